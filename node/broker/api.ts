@@ -80,8 +80,10 @@ export interface SessionInfo {
   readonly remoteAddress: string;
   /** The client's properties as it sent them, for management tools and logs. */
   readonly clientProperties: Arguments;
-  /** What `{client_id}` in topic permissions stands for, as a word of a routing key. */
-  readonly clientId?: string;
+  /** For a protocol whose topics are not routing keys: how the variables of topic permissions are filled in. */
+  readonly topics?: { readonly clientId: string; keyOf(text: string): string };
+  /** The door calls `BrokerSubscriber.claim` before all else. The session may then open at a limit of connections, since it may replace another one. */
+  readonly claimsName?: boolean;
 }
 
 export interface SessionEvents {

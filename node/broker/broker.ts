@@ -84,6 +84,8 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   /** Logins that wait until the metadata is fresh. */
   readonly #waitingLogins: { readonly run: () => void; readonly refuse: () => void }[] = [];
   #accessVersion = -1;
+  /** Sessions beyond a limit of connections, which may replace another one. They are not counted. */
+  readonly #onTrial = new Set<ClientSession>();
   #nextConsumer = 1;
   #nextConnection = 1;
   #sessionsOpened = 0;
@@ -117,6 +119,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.counts.answerOthers();
     this.rates.answerOthers();
     this.claims.answerOthers();
+    this.broadcasts.answerOthers();
     answerLastValues(this.cluster);
   }
 
@@ -198,18 +201,37 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     }
     const session = new ClientSession(this, this.newConnectionId(), vhost.uid, info, events);
     const { user, grant, isImporting } = info.principal;
-    const refused = session.rights.vhostRefusal() ?? (isImporting ? null : this.counts.refusal(user, info.vhost));
-    this.#noteSession(info, refused);
+    const beyond = isImporting ? null : this.counts.refusal(user, info.vhost);
+    const isOnTrial = beyond !== null && info.claimsName === true && this.counts.mayReplace(user, info.vhost);
+    const refused = session.rights.vhostRefusal() ?? (isOnTrial ? null : beyond);
+    if (refused !== null || !isOnTrial) this.#noteSession(info, refused);
     if (refused !== null) return { ok: false, error: refused };
     if (grant !== undefined && grant.expiresAt <= this.clock.wall())
       return { ok: false, error: new BrokerError('not-allowed', `the token of user '${user}' has expired`) };
     this.#sessionsOpened++;
     this.#sessions.add(session);
-    this.#countSession(session, 1);
+    if (isOnTrial) this.#onTrial.add(session);
+    else this.#countSession(session, 1);
     session.followExpiry();
     // The first requests may have come with the bytes that opened the session.
     session.received();
     return { ok: true, value: session };
+  }
+
+  admit(session: ClientSession, reply: Reply<void>): void {
+    if (!this.#onTrial.has(session)) return reply({ ok: true, value: undefined });
+    const { principal, vhost } = session.info;
+    const decide = () => {
+      const error = this.counts.refusal(principal.user, vhost);
+      if (!session.isOpen) return;
+      this.#noteSession(session.info, error);
+      if (error !== null) return reply({ ok: false, error });
+      this.#onTrial.delete(session);
+      this.#countSession(session, 1);
+      reply({ ok: true, value: undefined });
+    };
+    if (this.counts.refusal(principal.user, vhost) === null) decide();
+    else this.counts.whenAskedAgain(decide);
   }
 
   // -- Feed -----------------------------------------------------------------------------------------------------------------------
@@ -349,7 +371,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   }
   sessionClosed(session: ClientSession, lingers: boolean): void {
     this.tallies.ownerGone(session);
-    if (this.#sessions.delete(session)) this.#countSession(session, -1);
+    if (this.#sessions.delete(session) && !this.#onTrial.delete(session)) this.#countSession(session, -1);
     if (lingers) this.#lingering.add(session);
   }
 }

@@ -22,6 +22,8 @@ export class ConnectionCounts {
   readonly #own: Readonly<Record<keyof Told, Counts>> = { users: new Map(), channels: new Map(), vhosts: new Map() };
   #others: Told[] = [];
   #isAsking = false;
+  /** Called after the next round that begins. */
+  #waiting: (() => void)[] = [];
 
   constructor(cluster: Cluster, clock: Clock) {
     this.#cluster = cluster;
@@ -60,6 +62,19 @@ export class ConnectionCounts {
     return new BrokerError('not-allowed', `${what}: connection limit (${ofVhost}) is reached`);
   }
 
+  /** True if the user has a connection, and would get another one in its place. */
+  mayReplace(user: string, vhost: string): boolean {
+    const { metadata } = this.#cluster;
+    const limits = [metadata.access.user(user), metadata.vhost(vhost)].map((one) => one?.limits['max-connections']);
+    return !limits.includes(0) && this.#total('users', user) > 0;
+  }
+
+  /** Calls `done` when the counts of the other nodes are newer than this call. */
+  whenAskedAgain(done: () => void): void {
+    this.#waiting.push(done);
+    if (!this.#isAsking) void this.#askOthers();
+  }
+
   /** Returns the reason why no further channel may open, or null. */
   channelRefusal(user: string): BrokerError | null {
     const limit = this.#cluster.metadata.access.user(user)?.limits['max-channels'];
@@ -93,12 +108,14 @@ export class ConnectionCounts {
 
   async #askOthers(): Promise<void> {
     this.#isAsking = true;
+    const waiting = this.#waiting.splice(0);
     const { answers } = await this.#cluster.ask(question, null, { milliseconds: roundMilliseconds });
     this.#others = answers.filter(({ node }) => node !== this.#cluster.node).map(({ value }) => value as Told);
     const isNeeded = this.#hasLimits;
     this.#clock.after(roundMilliseconds, () => {
-      if (isNeeded) void this.#askOthers();
+      if (isNeeded || this.#waiting.length > 0) void this.#askOthers();
       else this.#isAsking = false;
     });
+    for (const done of waiting) done();
   }
 }

@@ -71,6 +71,8 @@ export interface BrokerOptions extends SettingsUserOptions {
   readonly lockedMilliseconds: number;
   /** Messages that wait for the subscribers of one virtual host, beyond which transient ones are dropped. */
   readonly broadcastBacklogMax: number;
+  /** Longest wait of a new subscription for the broadcasts that are on their way. */
+  readonly broadcastMilliseconds: number;
   /** Retained messages of one virtual host. */
   readonly retainedMax: number;
   /** Longest wait of a session for the end of another one with its name. */
@@ -139,6 +141,8 @@ export interface BrokerContext {
   newConnectionId(): ConnectionId;
   /** Asks for a flush at the end of this turn: the channel has deliveries or confirms to send. */
   channelDirty(channel: ChannelContext): void;
+  /** The session has claimed its name: counts it, if it was opened beyond a limit of connections and there is room now. */
+  admit(session: SessionContext, reply: Reply<void>): void;
   /** `lingers`: the session has publishes that wait for the metadata. */
   sessionClosed(session: SessionContext, lingers: boolean): void;
 }

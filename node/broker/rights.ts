@@ -8,7 +8,7 @@
 import { type AccessView, Memo, matches, type PermissionRecord } from '../../cluster/index.ts';
 import { type OperationName, operations, type Right, type Thing, type ThingOf } from '../access/operations.ts';
 import { BrokerError } from '../base/errors.ts';
-import type { Grant, Principal } from './api.ts';
+import type { Grant, Principal, SessionInfo } from './api.ts';
 
 export type Resource = 'queue' | 'exchange';
 
@@ -28,7 +28,7 @@ export class Rights {
   #principal: Principal;
   readonly #vhost: string;
   readonly #onRefusal: OnRefusal;
-  readonly #clientId: string | undefined;
+  readonly #topics: SessionInfo['topics'];
   /** The user's uid. Null: everything is allowed. */
   #uid: number | null;
   /** The session began before the cluster had users. */
@@ -45,9 +45,9 @@ export class Rights {
     principal: Principal,
     vhost: string,
     onRefusal: OnRefusal = () => {},
-    clientId?: string,
+    topics?: SessionInfo['topics'],
   ) {
-    this.#clientId = clientId;
+    this.#topics = topics;
     this.#onRefusal = onRefusal;
     this.#access = access;
     this.#principal = principal;
@@ -169,10 +169,12 @@ export class Rights {
 
   #expand(pattern: string): string {
     return pattern.replace(/\{(username|vhost|client_id)\}/g, (variable, name: string) => {
-      if (name !== 'client_id') return escaped(name === 'vhost' ? this.#vhost : this.#principal.user);
-      if (this.#clientId === undefined) return variable;
-      // A client chooses its id, and one such as `#` would allow it to subscribe to the topics of all others.
-      return /^[^.*#]+$/.test(this.#clientId) ? escaped(this.#clientId) : matchesNothing;
+      const topics = this.#topics;
+      const text = name === 'client_id' ? topics?.clientId : name === 'vhost' ? this.#vhost : this.#principal.user;
+      if (topics === undefined || text === undefined) return text === undefined ? variable : escaped(text);
+      const key = topics.keyOf(text);
+      // A name such as `#` or `a/b` would open the topics of others.
+      return name === 'vhost' || /^[^.*#]+$/.test(key) ? escaped(key) : matchesNothing;
     });
   }
 

@@ -100,7 +100,7 @@ export class ClientSession implements BrokerSession, SessionContext {
       // Requests by HTTP share sessions, which know no address: the request notes its refusal.
       if (info.protocol !== 'HTTP') note(this, refusalOf(...refusal));
     };
-    this.rights = new Rights(() => broker.cluster.metadata.access, info.principal, info.vhost, refused, info.clientId);
+    this.rights = new Rights(() => broker.cluster.metadata.access, info.principal, info.vhost, refused, info.topics);
     this.#shares = broker.rates.sharesOf(info.principal.user, info.vhost);
   }
 

@@ -287,6 +287,7 @@ class Parts implements NodeParts {
       removalMilliseconds: settings['declare.removal.milliseconds'],
       lockedMilliseconds: settings['declare.locked.milliseconds'],
       broadcastBacklogMax: settings['broadcast.backlog.max'],
+      broadcastMilliseconds: settings['broadcast.wait.milliseconds'],
       retainedMax: settings['retained.messages.max'],
       takeoverMilliseconds: settings['takeover.milliseconds'],
     };

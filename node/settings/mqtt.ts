@@ -61,7 +61,7 @@ export const mqttSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'memory for packets of all connections that have not arrived whole; beyond it large packets arrive one after another',
+    'memory for packets of all connections that have not arrived whole; beyond it large packets arrive one after another. As much again holds the last packets of clients that have left',
   ),
   'mqtt.backlog.bytes.max': bytes(
     64 * KiB,

@@ -31,7 +31,7 @@ export const publishingSettings = {
     500,
     0,
     60_000,
-    'a process that takes no messages for its subscribers pauses publishers at most this long; then these subscribers miss messages',
+    'a process that takes no messages for its subscribers pauses publishers at most this long; then these subscribers miss messages. A new subscription waits as long for a process that does not answer',
   ),
   'broadcast.backlog.max': integer(
     100_000,

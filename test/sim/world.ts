@@ -462,6 +462,7 @@ export class World implements FaultTarget, ClientWorld {
       removalMilliseconds: 10_000,
       lockedMilliseconds: 500,
       broadcastBacklogMax: 100_000,
+      broadcastMilliseconds: 500,
       retainedMax: 100_000,
       takeoverMilliseconds: 2_000,
     });

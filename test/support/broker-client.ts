@@ -58,6 +58,7 @@ export const createBroker = (
       removalMilliseconds: 10_000,
       lockedMilliseconds: 500,
       broadcastBacklogMax: 100_000,
+      broadcastMilliseconds: 500,
       retainedMax: 100_000,
       takeoverMilliseconds: 2_000,
       ...more,

@@ -34,17 +34,27 @@ export interface RetainedPage {
 }
 
 export interface BrokerSubscriber {
-  /** Ends every other session of the virtual host that has claimed this name, on any node. `done` follows their ends, or a timeout. Once a session. */
-  claim(name: string, done: () => void): void;
-  /** Messages that are published after the reply, through any node, come by `broadcast`. */
+  /**
+   * Ends every other session of the virtual host that has claimed this name, on any node. The reply follows their ends, or a timeout. It is an error if
+   * the session is still beyond a limit of connections (`SessionInfo.claimsName`). Once a session.
+   */
+  claim(name: string, reply: Reply<void>): void;
+  /** True if this reason of a shutdown is another session's claim. That waits for the end of this session, whose last requests still count. */
+  isTakeover(error: BrokerError): boolean;
+  /**
+   * Messages that are published after the reply, through any node, come by `broadcast`. Those from before the call do not, unless their node takes
+   * longer than `broadcast.wait.milliseconds` to pass them on.
+   */
   subscribe(pattern: string, reply: Reply<void>): void;
   unsubscribe(pattern: string): void;
   hasQueue(queue: string): boolean;
+  /** Returns why the user may not delete this queue, or null. */
+  deletionRefusal(queue: string): BrokerError | null;
   /**
-   * Returns the subscriptions of the session's queue, or those with one pattern. Fails unless the user may read the queue and each of them; from now on
+   * Returns the subscriptions of the session's queue. Fails unless the user may read the queue and each of them; from now on
    * a withdrawal of these rights ends the session.
    */
-  subscriptionsOf(queue: string, pattern?: string): Outcome<readonly LastingSubscription[]>;
+  subscriptionsOf(queue: string): Outcome<readonly LastingSubscription[]>;
   /** Returns why the user may not publish with this routing key, or null. */
   publishRefusal(routingKey: string): BrokerError | null;
   /**

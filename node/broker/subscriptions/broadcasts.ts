@@ -4,7 +4,7 @@
 //
 // State owned: a hub for each virtual host with subscribers; their patterns.
 //
-// Invariants: a hub never waits for a subscriber. A subscription gets no message that had reached the hub before it began. A hub that ends, other than
+// Invariants: a hub never waits for a subscriber. A subscription begins after the messages that were on their way to the hub. A hub that ends, other than
 // with its incarnation, deletes its queue: nobody else would ever empty that.
 
 import {
@@ -41,6 +41,7 @@ interface Subscription {
   from: number;
 }
 
+const question = 'broadcasts passed on';
 const noArguments = {};
 /** A hub without subscribers stays this long: most clients come back, and each new queue drops the cached routes of all nodes. */
 const idleMilliseconds = 10_000;
@@ -56,6 +57,16 @@ export class Broadcasts {
 
   constructor(broker: BrokerContext) {
     this.#broker = broker;
+  }
+
+  /** Answers a hub once this process has passed it all that was published here. */
+  answerOthers(): void {
+    const { cluster } = this.#broker;
+    cluster.answer(question, async (body) => {
+      const queue = cluster.metadata.queue(...(body as [vhost: string, name: string]));
+      const pipe = queue && cluster.pipe(queue.shard);
+      if (pipe?.dropsBroadcasts === false) await new Promise((done) => pipe.whenApplied(this, done));
+    });
   }
 
   hubOf(vhost: string, uid: number): Hub {
@@ -80,8 +91,10 @@ export class Hub implements ChannelContext {
   readonly #matcher = createMatcher<Subscription>('topic');
   readonly #subscribers = new Map<Subscriber, Map<string, Subscription>>();
   #stage: 'new' | 'opening' | 'open' | 'ended' = 'new';
-  /** Calls of `subscribe` that wait for the queue. */
+  /** Calls of `subscribe` that wait for the queue, or for the next question. */
   #waiting: (() => void)[] = [];
+  #isAsking = false;
+  #name = '';
   #consumer: Consumer | null = null;
   #idle: Timer | null = null;
   /** The subscribers of the last routing key. Null: subscriptions have changed. */
@@ -113,10 +126,23 @@ export class Hub implements ChannelContext {
       this.#matched = null;
       reply({ ok: true, value: undefined });
     };
-    // What this process has published before may still be on its way to the queue.
-    if (this.#stage === 'open') return this.#broker.cluster.pipe(this.#consumer!.shard).whenApplied(this, begin);
     this.#waiting.push(begin);
     if (this.#stage === 'new') this.#declare();
+    if (this.#stage === 'open' && !this.#isAsking) void this.#beginWaiting();
+  }
+
+  /** A copy that is still on its way would follow the retained message that has replaced it. */
+  async #beginWaiting(): Promise<void> {
+    const { cluster, clock, options } = this.#broker;
+    this.#isAsking = true;
+    while (this.#waiting.length > 0) {
+      // One question serves all filters of a packet.
+      await new Promise<void>((done) => clock.soon(done));
+      const waiting = this.#waiting.splice(0);
+      await cluster.ask(question, [this.#vhost, this.#name], { milliseconds: options.broadcastMilliseconds });
+      for (const begin of waiting) begin();
+    }
+    this.#isAsking = false;
   }
 
   unsubscribe(subscriber: Subscriber, pattern: string): void {
@@ -140,6 +166,7 @@ export class Hub implements ChannelContext {
     this.#stage = 'opening';
     const { cluster, random, options } = this.#broker;
     const [vhost, name] = [this.#vhost, broadcastPrefix + random.bytes(16).toString('base64url')];
+    this.#name = name;
     const declaration = { durable: false, autoDelete: false, exclusive: this.session, arguments: {}, near: [] };
     const home = { node: this.session.node, incarnation: this.session.incarnation };
     cluster.changeMetadata({ kind: 'declareQueue', vhost, name, home, ...declaration }, (declared) => {

@@ -25,6 +25,7 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
   readonly #shared: Subscribers;
   readonly #retained: Retained;
   #claim: Claim | null = null;
+  #takeover: BrokerError | null = null;
   #hub: Hub | null = null;
   #queue: string | null = null;
 
@@ -42,8 +43,17 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     this.#retained = new Retained(session);
   }
 
-  claim(name: string, done: () => void): void {
-    this.#claim = this.#shared.claims.claim(this.#session.vhostUid, name, this.end, done);
+  claim(name: string, reply: Reply<void>): void {
+    const session = this.#session;
+    const end = (error: BrokerError) => {
+      this.#takeover = error;
+      this.end(error);
+    };
+    this.#claim = this.#shared.claims.claim(session.vhostUid, name, end, () => session.broker.admit(session, reply));
+  }
+
+  isTakeover(error: BrokerError): boolean {
+    return error === this.#takeover;
   }
 
   subscribe(pattern: string, reply: Reply<void>): void {
@@ -65,14 +75,18 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     return this.#session.broker.cluster.metadata.queue(this.#session.vhost, queue) !== undefined;
   }
 
-  subscriptionsOf(queue: string, only?: string): Outcome<readonly LastingSubscription[]> {
+  deletionRefusal(queue: string): BrokerError | null {
+    return this.#session.rights.refusal('declare and delete queues', 'queue', queue);
+  }
+
+  subscriptionsOf(queue: string): Outcome<readonly LastingSubscription[]> {
     const { broker, vhost, rights } = this.#session;
     const { metadata } = broker.cluster;
     this.#queue = queue;
     const subscriptions: LastingSubscription[] = [];
     let error = rights.refusal('receive messages', 'queue', queue);
     for (const { source, routingKey: pattern, arguments: given } of metadata.bindingsTo(vhost, 'queue', queue)) {
-      if (source !== broadcastExchange || (only !== undefined && pattern !== only)) continue;
+      if (source !== broadcastExchange) continue;
       error ??= this.#readRefusal(pattern);
       subscriptions.push({ pattern, arguments: given });
     }

@@ -8,6 +8,9 @@
 // Packets wait in a backlog while a SUBSCRIBE has no answer, or the broker has paused the publisher. The socket is still read meanwhile, and PUBACK and
 // PINGREQ do not wait: a client without its PINGRESP would connect again.
 //
+// Many clients publish and disconnect without waiting for any answer. So a connection whose socket has closed, or whose client id was taken, is first
+// `leaving`: it gets no messages, and works off its backlog.
+//
 // PURE. State owned: the stage, the backlog, the will.
 
 import type { Timer } from '../../../cluster/index.ts';
@@ -44,6 +47,8 @@ type Stage = 'connect' | 'opening' | 'running' | 'closing' | 'closed';
 const keepAliveTicks = { perInterval: 6, silentMax: 9 };
 /** Memory of a packet in the backlog beside its bytes. */
 const overheadBytes = 128;
+/** Memory of a connection without its packets. */
+const connectionBytes = 16 * 1024;
 
 export class MqttConnection implements ProtocolConnection, PacketSink, SessionEvents, Sender, Client {
   readonly service: MqttService;
@@ -70,6 +75,8 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   #isProceeding = false;
   #hasAcknowledged = false;
   #hasWarned = false;
+  /** `bytes`: what the connection has added to `service.leavingBytes`. */
+  #leaving: { readonly error: BrokerError | null; readonly bytes: number } | null = null;
   #linger: Timer | null = null;
 
   constructor(service: MqttService, host: SocketHost) {
@@ -87,6 +94,9 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   }
   get isAlive(): boolean {
     return this.stage === 'running' || this.stage === 'opening';
+  }
+  get isLeaving(): boolean {
+    return this.#leaving !== null;
   }
   get channelCount(): number {
     return this.#channel === null ? 0 : 1;
@@ -140,6 +150,9 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     if (this.#state !== null && this.isAlive) this.session.received();
     this.#failIfMalformed(() => this.#reader.push(chunk));
     this.#countHeld();
+    // A client that has not logged in must not fill the memory with one large packet.
+    const waitingBytes = this.#backlogBytes + (this.stage === 'opening' ? this.heldBytes : 0);
+    if (waitingBytes > this.service.options.backlogBytesMax) this.#host.setPaused('backlog', true);
     if (this.#hasAcknowledged) this.#state!.deliveries.resume();
     this.#hasAcknowledged = false;
   }
@@ -166,24 +179,28 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     if (isUrgent || (this.#backlog.length === 0 && !this.#mustWait(type))) return this.#take(first, bytes, start, end);
     this.#backlog.push({ first, bytes: bytes.subarray(start, end) });
     this.#backlogBytes += end - start + overheadBytes;
-    if (this.#backlogBytes > this.service.options.backlogBytesMax) this.#host.setPaused('backlog', true);
   }
 
   #mustWait(type: number): boolean {
     if (this.stage !== 'running' || this.#isSubscribing) return true;
-    if (type === PacketType.PUBLISH) return this.#isPaused || this.#publishing?.isFull === true;
-    // A subscription must not get what its client has published before, and must get that until it ends.
+    if (type === PacketType.PUBLISH) return !this.isLeaving && (this.#isPaused || this.#publishing?.isFull === true);
+    // A subscription must not get what its client has published before, and a lasting one must get that until it ends.
     return (type === PacketType.SUBSCRIBE || type === PacketType.UNSUBSCRIBE) && this.#publishing?.isWaiting === true;
   }
 
   proceed(): void {
-    if (this.#isProceeding || this.#backlog.length === 0 || this.stage !== 'running') return;
+    if (this.#isProceeding || this.stage !== 'running') return;
     this.#isProceeding = true;
     this.#failIfMalformed(() => {
       while (this.#backlog.length > 0 && !this.#mustWait(this.#backlog[0]!.first >> 4)) this.#takeFirst();
     });
     this.#isProceeding = false;
     if (this.#backlogBytes <= this.service.options.backlogBytesMax / 2) this.#host.setPaused('backlog', false);
+    if (this.#leaving !== null && !this.#hasWork) this.#close(this.#leaving.error);
+  }
+
+  get #hasWork(): boolean {
+    return this.#backlog.length > 0 || this.#isSubscribing;
   }
 
   #takeFirst(): void {
@@ -203,14 +220,8 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
       case PacketType.PUBREL:
         return (this.#publishing ??= new Publishing(this)).release(readPacketId(type, bytes, start, end));
       case PacketType.SUBSCRIBE:
-      case PacketType.UNSUBSCRIBE: {
-        const filters = readFilters(type, bytes.subarray(start, end), this.service.options.subscriptionsMax);
-        this.#isSubscribing = true;
-        return this.#state![type === PacketType.SUBSCRIBE ? 'subscribe' : 'unsubscribe'](filters, () => {
-          this.#isSubscribing = false;
-          this.proceed();
-        });
-      }
+      case PacketType.UNSUBSCRIBE:
+        return this.#changeSubscriptions(type, bytes.subarray(start, end));
       case PacketType.PINGREQ:
       case PacketType.DISCONNECT:
         if (end > start) throw malformed(`${nameOf(type)} has ${end - start} bytes instead of none`);
@@ -220,6 +231,21 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
       default:
         throw new BrokerError('unexpected-frame', `the client sent ${nameOf(type)}, which was not expected`);
     }
+  }
+
+  #changeSubscriptions(type: number, bytes: Buffer): void {
+    const filters = readFilters(type, bytes, this.service.options.subscriptionsMax);
+    const next = () => {
+      this.#isSubscribing = false;
+      this.proceed();
+    };
+    let isAtOnce = true;
+    this.#isSubscribing = true;
+    // A packet can take milliseconds, and a chunk has many: other clients need their turns between them.
+    this.#state![type === PacketType.SUBSCRIBE ? 'subscribe' : 'unsubscribe'](filters, () =>
+      isAtOnce ? this.after(0, next) : next(),
+    );
+    isAtOnce = false;
   }
 
   // ---- CONNECT
@@ -240,6 +266,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     }
     if (will !== null) checkTopic(will.topic, options.topicBytesMax);
     this.stage = 'opening';
+    this.#reader.limit = { bytes: options.packetBytesMax, setting: 'mqtt.packet.bytes.max' };
     const login = loginOf(connect, this.#host.certificate, options, this.#host.broker);
     if (login instanceof BrokerError) return this.fail(login);
     const { user, password, vhost, mechanism } = login;
@@ -257,7 +284,9 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     const { level, keepAlive, clientId, vhost } = this.#about;
     const { broker, remoteAddress } = this.#host;
     this.user = principal.user;
-    const client = { clientProperties: { client_id: clientId }, clientId: keyOf(clientId) };
+    // A client that has left must not end its own next connection.
+    const claimsName = clientId !== '' && !this.isLeaving;
+    const client = { clientProperties: { client_id: clientId }, topics: { clientId, keyOf }, claimsName };
     const session = broker.openSession(
       { principal, vhost, protocol: protocolOf(level), remoteAddress, ...client },
       this,
@@ -271,13 +300,15 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     this.subscriber = subscriber.value;
     const refused = will === null ? null : this.subscriber.publishRefusal(publicationOf(will.topic).routingKey);
     if (refused !== null) return this.fail(refused);
-    state.begin((isPresent) => {
-      this.#will = will;
-      this.#reader.limit = { bytes: this.service.options.packetBytesMax, setting: 'mqtt.packet.bytes.max' };
+    state.begin(claimsName, (isPresent) => {
       writeConnack(this.output, isPresent && level > 3, ConnectReturn.accepted);
       this.#setStage('running', null);
-      this.#host.startHeartbeats(keepAlive, keepAliveTicks);
-      state.deliveries.release();
+      if (this.isLeaving) state.deliveries.close();
+      else {
+        this.#will = will;
+        this.#host.startHeartbeats(keepAlive, keepAliveTicks);
+        state.deliveries.release();
+      }
       this.proceed();
     });
   }
@@ -321,7 +352,8 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   // ---- the end
 
   shutdown(error: BrokerError): void {
-    this.fail(error);
+    if (this.subscriber?.isTakeover(error)) this.#leave(error);
+    else this.fail(error);
   }
 
   fail(error: BrokerError): void {
@@ -329,16 +361,33 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     else this.#close(error);
   }
 
-  /** What the client has sent before it closed its socket still counts: many publish, disconnect and close without waiting. */
   lost(error: BrokerError | null): void {
-    const isSubscription = ({ first }: { first: number }) =>
-      first >> 4 === PacketType.SUBSCRIBE || first >> 4 === PacketType.UNSUBSCRIBE;
-    this.#failIfMalformed(() => {
-      while (error === null && this.stage === 'running' && this.#backlog.length > 0)
-        if (isSubscription(this.#backlog[0]!)) this.#backlog.shift();
-        else this.#takeFirst();
-    });
-    this.#close(error);
+    if (error === null) this.#leave(null);
+    else this.#close(error);
+  }
+
+  /** Closes after the packets that have arrived. */
+  #leave(error: BrokerError | null): void {
+    if (this.isLeaving) return;
+    if (!this.isAlive || !this.#hasWork) return error === null ? this.#close(null) : this.fail(error);
+    const { service } = this;
+    // The listener's limit counts only connections with a socket.
+    const bytes = this.#backlogBytes + connectionBytes;
+    if (service.leavingBytes + bytes > service.options.assemblyBytesMax)
+      return this.#close(givenUp('too many wait (mqtt.assembly.bytes.max)'));
+    service.leavingBytes += bytes;
+    this.#leaving = { error, bytes };
+    this.#linger = this.after(service.options.lingerMilliseconds, () =>
+      this.#close(givenUp('they have waited too long (publish.deadline.milliseconds)')),
+    );
+    this.#stopTraffic();
+    this.proceed();
+  }
+
+  #stopTraffic(): void {
+    this.#reader.stop();
+    this.#countHeld();
+    this.#state?.deliveries.close();
   }
 
   answerClose(): void {}
@@ -349,8 +398,8 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   #close(error: BrokerError | null): void {
     if (this.stage === 'closing' || this.stage === 'closed') return;
     this.#forgetLogin?.();
-    this.#reader.stop();
-    this.#countHeld();
+    this.#linger?.cancel();
+    this.service.leavingBytes -= this.#leaving?.bytes ?? 0;
     this.#backlog.length = 0;
     if (error !== null && error.code !== 'login-refused' && error.code !== 'connection-forced')
       this.#host.warn(
@@ -358,7 +407,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
         'MQTT client is disconnected',
       );
     this.#setStage('closing', error?.code === 'login-refused' || error?.code === 'connection-forced' ? error : null);
-    this.#state?.deliveries.close();
+    this.#stopTraffic();
     if (this.#state === null || !this.session.isOpen) return this.#setStage('closed', null);
     const will = this.#will;
     if (will !== null) this.#publishing ??= new Publishing(this);
@@ -381,5 +430,8 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
 }
 
 const unknownClient = { level: 4, keepAlive: 0, clientId: '', user: '', vhost: '', mechanism: 'ANONYMOUS' } as const;
+
+const givenUp = (why: string): BrokerError =>
+  new BrokerError('resource-error', `the last packets of a client that has left are dropped: ${why}`);
 
 const protocolOf = (level: number): string => (level === 3 ? 'MQTT 3.1' : 'MQTT 3.1.1');

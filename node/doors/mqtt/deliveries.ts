@@ -16,7 +16,8 @@ import { isTransient } from '../../message/properties.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
 import { PublishFlag, remainingLengthMax } from './packets.ts';
 import type { Client } from './service.ts';
-import { isHiddenFrom, matches } from './topics.ts';
+import type { Subscriptions } from './subscriptions.ts';
+import { isHiddenFrom } from './topics.ts';
 import { WaitingPackets } from './waiting-packets.ts';
 import { writePublish } from './writing.ts';
 
@@ -24,9 +25,6 @@ const leaseIdMax = 0x8000;
 const idMax = 0xffff;
 /** Leaves room for the longest topic, with each of its bytes replaced by three. */
 const bodyBytesMax = remainingLengthMax - 1024;
-
-/** The QoS of each subscription, by its pattern. */
-export type Subscriptions = ReadonlyMap<string, number>;
 
 export class Deliveries {
   /** The consumer of a lasting session; 0: none. */
@@ -40,6 +38,7 @@ export class Deliveries {
   #isReading = false;
   /** A CONNECT or SUBSCRIBE has no answer yet. */
   #isHeld = true;
+  #isClosed = false;
   /** Called when no more retained messages can be read for now. */
   #onRead: (() => void) | null = null;
   /** Lease ordinals by packet identifier; 0 for other messages. */
@@ -60,7 +59,7 @@ export class Deliveries {
   /** True if a message may be written now. */
   get canDeliver(): boolean {
     const isWaiting = this.#isHeld || this.#unread !== null || this.#retained !== null || this.#broadcasts !== null;
-    return !isWaiting && this.#blocked === null && this.#client.output.hasRoom && this.#client.isAlive;
+    return !isWaiting && this.#blocked === null && this.#client.output.hasRoom && !this.#isClosed;
   }
 
   hold(): void {
@@ -76,12 +75,12 @@ export class Deliveries {
 
   /** Returns false if the message was dropped. */
   broadcast(message: StoredMessage, patterns: readonly string[]): boolean {
-    const { service, output, isAlive } = this.#client;
+    const { service, output } = this.#client;
     const { key, topic } = service.lastTopic.read(message);
     let qos = -1;
     for (const pattern of patterns)
       if (!isHiddenFrom(pattern, key)) qos = Math.max(qos, this.#subscriptions.get(pattern) ?? -1);
-    if (qos < 0 || !isAlive) return true;
+    if (qos < 0 || this.#isClosed) return true;
     if (this.#isTooLarge(message)) return false;
     if (qos > 0 && isTransient(message)) qos = 0;
     if (this.canDeliver && (qos === 0 || this.#hasId)) {
@@ -132,26 +131,11 @@ export class Deliveries {
     const { service, channel } = this.#client;
     if (this.#isTooLarge(message)) return channel.settle('discard', this.consumer, ordinal, 1);
     const { key, topic } = service.lastTopic.read(message);
-    const qos = Math.min(this.#qosOf(key), isTransient(message) ? 0 : 1);
+    const qos = Math.min(this.#subscriptions.qosOf(key), isTransient(message) ? 0 : 1);
     if (qos === 1) return this.#sendLease(ordinal, topic, message, redelivered);
-    // QoS 0 is at most once.
-    if (qos === 0 && !redelivered) writePublish(this.#client.output, 0, topic, 0, message);
+    // The predecessor may never have sent it. Only a message that was published with QoS 0 must not come twice (section 3.8.4).
+    if (qos === 0 && !(redelivered && isTransient(message))) writePublish(this.#client.output, 0, topic, 0, message);
     channel.settle('accept', this.consumer, ordinal, 1);
-  }
-
-  /** -1: only the binding of a wildcard has matched a topic with `$`. A message of a subscription that has ended is still delivered. */
-  #qosOf(key: string): number {
-    let qos = -1;
-    const isSpecial = key.startsWith('$');
-    // Most sessions have QoS 1 throughout, and need no matching.
-    if (!isSpecial && !this.#hasQos0()) return 1;
-    for (const [pattern, granted] of this.#subscriptions) if (granted > qos && matches(pattern, key)) qos = granted;
-    return qos < 0 && !isSpecial ? 1 : qos;
-  }
-
-  #hasQos0(): boolean {
-    for (const granted of this.#subscriptions.values()) if (granted === 0) return true;
-    return false;
   }
 
   #sendLease(ordinal: number, topic: Buffer, message: StoredMessage, redelivered: boolean): void {
@@ -181,6 +165,7 @@ export class Deliveries {
 
   /** Reads the retained messages of new subscriptions. `done`: they are all read, or the client must take some first. */
   readRetained(patterns: readonly string[], done: () => void): void {
+    if (this.#isClosed) return done();
     this.#client.subscriber.refreshRetained();
     for (const pattern of patterns) (this.#unread ??= new Map()).set(pattern, { from: '' });
     this.#onRead = done;
@@ -188,8 +173,8 @@ export class Deliveries {
   }
 
   #read(): void {
-    const { service, subscriber, isAlive } = this.#client;
-    if (this.#isReading || !isAlive) return;
+    const { service, subscriber } = this.#client;
+    if (this.#isReading || this.#isClosed) return;
     if (this.#unread?.size === 0) this.#unread = null;
     if (this.#unread === null || (this.#retained?.bytes ?? 0) >= service.options.socketBufferBytesMax) {
       const done = this.#onRead;
@@ -201,7 +186,7 @@ export class Deliveries {
     this.#isReading = true;
     subscriber.readRetained(pattern, place.from, (outcome) => {
       this.#isReading = false;
-      if (!this.#client.isAlive) return;
+      if (this.#isClosed) return;
       if (!outcome.ok) return this.#client.fail(outcome.error);
       // The client may have subscribed again meanwhile, or unsubscribed.
       if (unread.get(pattern) === place) {
@@ -228,7 +213,7 @@ export class Deliveries {
 
   /** Sends what waits, as far as the socket and the client take it. */
   resume(): void {
-    if (!this.#client.isAlive) return;
+    if (this.#isClosed) return;
     if (!this.#isHeld) this.#retained = this.#send(this.#retained);
     this.#read();
     if (this.#isHeld || this.#unread !== null || this.#retained !== null) return;
@@ -247,9 +232,12 @@ export class Deliveries {
     return null;
   }
 
-  /** Frees the waiting packets. */
+  /** Frees the waiting packets. No further message is sent, and acknowledgements still count. */
   close(): void {
+    const done = this.#onRead;
+    this.#isClosed = true;
     this.#client.service.waitingBytes -= (this.#broadcasts?.bytes ?? 0) + (this.#retained?.bytes ?? 0);
-    this.#broadcasts = this.#retained = this.#blocked = null;
+    this.#broadcasts = this.#retained = this.#blocked = this.#onRead = null;
+    done?.();
   }
 }

@@ -224,8 +224,10 @@ export function readConnect(bytes: Buffer): Connect | number {
   const will = has(ConnectFlag.will)
     ? { topic: fields.string('will topic'), message: Buffer.from(fields.binary('will message')), qos, retain }
     : null;
-  const userName = has(ConnectFlag.userName) ? fields.string('user name') : null;
-  const password = has(ConnectFlag.password) ? fields.binary('password').toString('utf8') : null;
+  // In MQTT 3.1 the packet may end before fields that its flags announce.
+  const comes = (flag: number) => has(flag) && (level > 3 || !fields.isDone);
+  const userName = comes(ConnectFlag.userName) ? fields.string('user name') : null;
+  const password = comes(ConnectFlag.password) ? fields.binary('password').toString('utf8') : null;
   if (!fields.isDone) throw malformed('CONNECT has bytes after its last field');
   return { level, cleanSession: has(ConnectFlag.clean), keepAlive, clientId, will, userName, password };
 }

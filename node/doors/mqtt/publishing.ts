@@ -53,6 +53,8 @@ export class Publishing {
   #unreleased: Set<number> | null = null;
   /** Rises when publishes are given up. */
   #failures = 0;
+  /** Set by `finish`. It is the last of the waiting publishes, if there are any. */
+  #will: Will | null = null;
   #done: (() => void) | null = null;
 
   constructor(client: Client) {
@@ -88,7 +90,7 @@ export class Publishing {
       tag = this.#expect(qos === 1 ? PacketType.PUBACK : PacketType.PUBREC, packetId);
       if (qos === 2 && this.#isRepeat(packetId)) return this.confirmed(tag, tag, true);
     }
-    this.#begin(publication, bytes.subarray(bodyStart, end), tag, (first & PublishFlag.retain) !== 0, qos);
+    this.#begin(publication, bytes.subarray(bodyStart, end), tag, (first & PublishFlag.retain) !== 0, qos, qos > 0);
   }
 
   #publicationOf(bytes: Buffer, start: number, end: number): Publication {
@@ -112,16 +114,29 @@ export class Publishing {
 
   /** Publishes the will, if there is one, after all else. `done`: every publish has its outcome. */
   finish(will: Will | null, done: () => void): void {
-    if (will !== null) this.#begin(publicationOf(will.topic), will.message, this.#expect(0, 0), will.retain, will.qos);
+    if (will !== null) this.#beginWill(will);
+    this.#will = will;
     this.#done = done;
     this.#tellIfDone();
+  }
+
+  #beginWill({ topic, message, retain, qos }: Will): void {
+    this.#begin(publicationOf(topic), message, this.#expect(0, 0), retain, qos, false);
   }
 
   #expect(type: number, packetId: number): number {
     return this.#firstTag + this.#answers.push((type << 16) | packetId) - 1;
   }
 
-  #begin(publication: Publication, body: Buffer, tag: number, isRetained: boolean, qos: number): void {
+  /** `comesAgain`: the client sends the message again unless it is acknowledged. */
+  #begin(
+    publication: Publication,
+    body: Buffer,
+    tag: number,
+    isRetained: boolean,
+    qos: number,
+    comesAgain: boolean,
+  ): void {
     const properties = qos === 0 ? transient : persistent;
     const request = { publication, properties, body: [body], bodyBytes: body.length, traits: null };
     if (!isRetained && this.#waiting.length === 0) return this.#publish(request, tag);
@@ -132,8 +147,7 @@ export class Publishing {
     const failures = this.#failures;
     this.#client.subscriber.retain(request, (outcome) => {
       if (failures !== this.#failures) return;
-      // Without a QoS the client does not send the message again, and its subscribers should still get it.
-      if (!outcome.ok && qos === 0 && outcome.error.code === 'limit-reached')
+      if (!outcome.ok && !comesAgain && outcome.error.code === 'limit-reached')
         this.#client.warn(outcome.error, 'a message was published, but not retained');
       else if (!outcome.ok) return this.failed(outcome.error);
       waiting.isReady = true;
@@ -178,11 +192,14 @@ export class Publishing {
     this.#tellIfDone();
   }
 
-  /** Gives up all publishes that are not acknowledged. */
+  /** Gives up all publishes that are not acknowledged. A will that has waited behind them is begun again. */
   failed(error: BrokerError): void {
+    const will = this.isWaiting ? this.#will : null;
+    this.#will = null;
     this.#failures++;
     this.#waiting.length = this.#waitingBytes = 0;
     this.#forget(this.#answers.length);
+    if (will !== null) this.#beginWill(will);
     this.#client.fail(error);
     this.#tellIfDone();
   }

@@ -9,6 +9,6 @@ import { LastTopic } from './topics.ts';
 
 export function createMqttServer(options: MqttOptions, node: ListenerNode): Listener {
   const assembly = new Assembly(options.assemblyBytesMax, 'mqtt.assembly.bytes.max');
-  const service = { options, assembly, lastTopic: new LastTopic(), waitingBytes: 0 };
+  const service = { options, assembly, lastTopic: new LastTopic(), waitingBytes: 0, leavingBytes: 0 };
   return new Listener('mqtt', options, node, new Counters(), (host) => new MqttConnection(service, host));
 }

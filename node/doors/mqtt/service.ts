@@ -34,6 +34,8 @@ export interface MqttService {
   readonly lastTopic: LastTopic;
   /** Bytes of the messages that wait for all subscribers together. */
   waitingBytes: number;
+  /** Memory of the connections that are leaving. */
+  leavingBytes: number;
 }
 
 /** A connection that has logged in, as its parts see it. */
@@ -46,6 +48,8 @@ export interface Client {
   readonly channel: BrokerChannel;
   /** False once the connection ends: nothing more is begun. */
   readonly isAlive: boolean;
+  /** The client gets nothing any more, and what it has sent still counts. */
+  readonly isLeaving: boolean;
   /** Ends the connection, and logs why. */
   fail(error: BrokerError): void;
   warn(error: BrokerError, message: string): void;

@@ -13,6 +13,7 @@ import type { ConsumerFacts } from '../listener/protocol.ts';
 import { Deliveries } from './deliveries.ts';
 import { type Filters, PacketType, subscriptionFailure } from './packets.ts';
 import type { Client } from './service.ts';
+import { Subscriptions } from './subscriptions.ts';
 import { checkFilter, keyOf, tooLong } from './topics.ts';
 import { writeAck, writeSuback } from './writing.ts';
 
@@ -30,8 +31,7 @@ export class Session {
   readonly #client: Client;
   readonly #clientId: string;
   readonly #isClean: boolean;
-  /** The QoS of each subscription, by its pattern. */
-  readonly #subscriptions = new Map<string, number>();
+  readonly #subscriptions = new Subscriptions();
 
   constructor(client: Client, clientId: string, isClean: boolean) {
     this.#client = client;
@@ -66,19 +66,25 @@ export class Session {
 
   // ---- CONNECT
 
-  /** Ends the earlier connection with this client id, unless the user may not take its session. */
-  begin(done: (isPresent: boolean) => void): void {
-    if (this.#clientId === '') return done(false);
+  /** `claims`: ends the earlier connection with this client id, unless the user may not take its session. */
+  begin(claims: boolean, done: (isPresent: boolean) => void): void {
     const { subscriber } = this.#client;
-    const claim = (next: () => void) => subscriber.claim(this.#clientId, () => void (this.#client.isAlive && next()));
-    if (this.#isClean) {
-      const begin = () => claim(() => done(false));
-      if (subscriber.hasQueue(this.#queue))
-        this.#client.channel.deleteQueue(this.#queue, false, false, this.#then(begin));
-      else begin();
-      return;
-    }
-    this.#then(() => claim(() => this.#findQueue(done)))(subscriber.subscriptionsOf(this.#queue));
+    const claim = (next: () => void) => (claims ? subscriber.claim(this.#clientId, this.#then(next)) : next());
+    if (!this.#isClean)
+      return this.#then(() => claim(() => this.#findQueue(done)))(subscriber.subscriptionsOf(this.#queue));
+    const hasQueue = () => claims && subscriber.hasQueue(this.#queue);
+    const refused = hasQueue() ? subscriber.deletionRefusal(this.#queue) : null;
+    if (refused !== null) return this.#client.fail(refused);
+    claim(() => {
+      // A session that begins after this connection has left belongs to a later one.
+      if (!hasQueue() || this.#client.isLeaving) return done(false);
+      this.#client.channel.deleteQueue(
+        this.#queue,
+        false,
+        false,
+        this.#then(() => done(false)),
+      );
+    });
   }
 
   #findQueue(done: (isPresent: boolean) => void): void {
@@ -108,6 +114,7 @@ export class Session {
         this.#subscriptions.set(one.pattern, Math.max(qosOf(one), this.#subscriptions.get(one.pattern) ?? 0));
       done();
     });
+    if (this.#client.isLeaving) return follow(subscriber.subscriptionsOf(this.#queue));
     channel.consume(
       { ...this.#consumeRequest, isLasting: true },
       this.#then(({ consumer }) => {
@@ -133,32 +140,38 @@ export class Session {
     let count = this.#subscriptions.size;
     for (const [at, { filter }] of filters.entries()) {
       const pattern = keyOf(filter);
-      const isNew = !wanted.has(pattern) && !this.#subscriptions.has(pattern);
+      const isNew = !wanted.has(pattern) && this.#subscriptions.get(pattern) === undefined;
       const refused =
         tooLong(filter, topicBytesMax) ??
         notShared(filter) ??
         (isNew && count >= subscriptionsMax ? tooMany(subscriptionsMax) : null);
       if (refused !== null) refuse(refused, [at]);
-      else wanted.set(pattern, [...(wanted.get(pattern) ?? []), at]);
+      else if (wanted.get(pattern)?.push(at) === undefined) wanted.set(pattern, [at]);
       if (refused === null && isNew) count++;
     }
-    const granted: string[] = [];
+    const granted = new Set<string>();
     const answer = () => {
+      if (!this.#client.isAlive) return;
       writeSuback(this.#client.output, packetId, codes);
       this.deliveries.release();
       done();
     };
+    const read = () => this.deliveries.readRetained([...granted], answer);
+    const isReplaced = (one: LastingSubscription) =>
+      granted.has(one.pattern) && qosOf(one) !== this.#subscriptions.get(one.pattern);
+    const repeats = count < this.#subscriptions.size + wanted.size;
     this.deliveries.hold();
     forAll(
       [...wanted],
       ([pattern, places], next) =>
         this.#add(pattern, codes[places.at(-1)!]!, (outcome) => {
-          if (outcome.ok) granted.push(pattern);
+          if (outcome.ok) granted.add(pattern);
           else if (outcome.error.code === 'access-refused') refuse(outcome.error, places);
           else return this.#client.fail(outcome.error);
           next();
         }),
-      () => this.deliveries.readRetained(granted, answer),
+      // The new bindings come first, so that no message is missed.
+      () => (repeats && !this.#isClean ? this.#unbind(isReplaced, read) : read()),
     );
   }
 
@@ -167,17 +180,8 @@ export class Session {
     // A broadcast can come before the reply.
     this.#subscriptions.set(pattern, qos);
     const added: Reply<void> = (outcome) => {
-      if (!this.#client.isAlive) return;
-      if (!outcome.ok && before === undefined) this.#subscriptions.delete(pattern);
-      if (!outcome.ok && before !== undefined) this.#subscriptions.set(pattern, before);
-      if (!outcome.ok || this.#isClean || before === undefined) reply(outcome);
-      // The new binding comes first, so that no message is missed.
-      else
-        this.#unbind(
-          pattern,
-          (other) => qosOf(other) !== qos,
-          () => reply(outcome),
-        );
+      if (!outcome.ok) this.#subscriptions.set(pattern, before);
+      if (this.#client.isAlive) reply(outcome);
     };
     if (this.#isClean) this.#client.subscriber.subscribe(pattern, added);
     else this.#client.channel.bind(this.#binding({ pattern, arguments: qos === 0 ? { [qosArgument]: 0 } : {} }), added);
@@ -186,24 +190,24 @@ export class Session {
   /** `done` follows the UNSUBACK. */
   unsubscribe({ packetId, filters }: Filters, done: () => void): void {
     for (const { filter } of filters) checkFilter(filter);
-    const remove = (pattern: string, next: () => void) => {
-      this.#subscriptions.delete(pattern);
-      if (!this.#isClean) return this.#unbind(pattern, () => true, next);
-      this.#client.subscriber.unsubscribe(pattern);
-      next();
-    };
-    forAll([...new Set(filters.map(({ filter }) => keyOf(filter)))], remove, () => {
+    const patterns = new Set(filters.map(({ filter }) => keyOf(filter)));
+    const answer = () => {
       writeAck(this.#client.output, PacketType.UNSUBACK, packetId);
       done();
-    });
+    };
+    for (const pattern of patterns) this.#subscriptions.set(pattern, undefined);
+    if (!this.#isClean) return this.#unbind(({ pattern }) => patterns.has(pattern), answer);
+    for (const pattern of patterns) this.#client.subscriber.unsubscribe(pattern);
+    answer();
   }
 
-  #unbind(pattern: string, isMeant: (one: LastingSubscription) => boolean, done: () => void): void {
+  /** Reads all bindings of the session: call it once for a packet. */
+  #unbind(isMeant: (one: LastingSubscription) => boolean, done: () => void): void {
     const { subscriber, channel } = this.#client;
     const unbind = this.#then((bound: readonly LastingSubscription[]) =>
       forAll(bound.filter(isMeant), (one, next) => channel.unbind(this.#binding(one), this.#then(next)), done),
     );
-    unbind(subscriber.subscriptionsOf(this.#queue, pattern));
+    unbind(subscriber.subscriptionsOf(this.#queue));
   }
 
   #binding({ pattern, arguments: given }: LastingSubscription): Binding {

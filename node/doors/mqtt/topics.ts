@@ -55,14 +55,6 @@ export function checkFilter(filter: string): void {
 export const isHiddenFrom = (pattern: string, key: string): boolean =>
   key.startsWith('$') && (pattern === '#' || pattern === '*' || pattern.startsWith('*.'));
 
-export function matches(pattern: string, key: string): boolean {
-  const [wanted, words] = [pattern.split('.'), key.split('.')];
-  const isOpen = wanted.at(-1) === '#';
-  if (isOpen) wanted.pop();
-  if (isOpen ? words.length < wanted.length : words.length !== wanted.length) return false;
-  return !isHiddenFrom(pattern, key) && wanted.every((word, at) => word === '*' || word === words[at]);
-}
-
 /** The topic of the last message: the next one, or the same one for the next subscriber, mostly has it too. */
 export class LastTopic {
   key = '';

@@ -39,6 +39,7 @@ const options = {
   removalMilliseconds: 10_000,
   lockedMilliseconds: 500,
   broadcastBacklogMax: 100_000,
+  broadcastMilliseconds: 500,
   retainedMax: 100_000,
   takeoverMilliseconds: 2_000,
 };

@@ -1,7 +1,7 @@
 // An MQTT connection: CONNECT, bad input, acknowledgements, pauses, wills.
 
-import { generate } from 'mqtt-packet';
-import { describe, expect, it } from 'vitest';
+import { generate, type Packet } from 'mqtt-packet';
+import { describe, expect, it, vi } from 'vitest';
 import { machineVersions, since } from '../../../../cluster/machine/versions.ts';
 import { MqttWorld } from '../../../support/mqtt-world.ts';
 
@@ -34,6 +34,10 @@ describe('CONNECT', () => {
     const withoutId = world.socket().send(hex('10 0c 0004 4d515454 04 00 0000 0000'));
     await world.run();
     expect(withoutId.connack?.code).toBe(2);
+    // MQTT 3.1 allows the flags of user name and password without their fields.
+    const withoutFields = world.socket().send(hex('10 0f 0006 4d5149736470 03 c2 0000 0001 63'));
+    await world.run();
+    expect(withoutFields.connack?.code).toBe(5);
   });
 
   it('is refused until every node knows subscriptions', async () => {
@@ -171,6 +175,66 @@ describe('publishes', () => {
   });
 });
 
+describe('a client that waits for no answer', () => {
+  const subscribe = (topic: string): Packet => ({ cmd: 'subscribe', messageId: 9, subscriptions: [{ topic, qos: 1 }] });
+
+  it.each([true, false])('loses no publish from before its CONNACK, clean session %s', async (clean) => {
+    const world = await MqttWorld.start();
+    const listener = await world.connect(2);
+    await listener.subscribe('t');
+    const closed = vi.spyOn(world.brokers[1]!, 'sessionClosed');
+    const bodies = ['a', 'b'.repeat(300_000), 'c'];
+    for (const body of bodies) {
+      const device = world.socket().send({ cmd: 'connect', clientId: 'c', clean, ...will({ topic: 't' }) });
+      device.publish('t', body, { qos: 0 });
+      device.send({ cmd: 'disconnect' }).close();
+      await world.run(body.length > 1 ? 200 : 0);
+    }
+    await world.run(500);
+    expect(listener.bodies.map(({ length }) => length)).toEqual(bodies.map(({ length }) => length));
+    expect([world.warnings, closed.mock.calls.length]).toEqual([[], 3]);
+  });
+
+  it('still changes the subscriptions of its lasting session, and takes none of its messages', async () => {
+    const world = await MqttWorld.start();
+    const [lasting, sender] = [{ clientId: 'c', clean: false }, await world.connect(2)];
+    const visit = async (...packets: Packet[]) => {
+      world
+        .socket()
+        .send({ cmd: 'connect', ...lasting }, ...packets, { cmd: 'disconnect' })
+        .close();
+      await world.run(500);
+      for (const topic of 'abc') sender.publish(topic, '', { qos: 0 });
+      await world.run();
+    };
+    await visit(...[...'abc'].map(subscribe));
+    await visit(...[...'ab'].map((topic): Packet => ({ cmd: 'unsubscribe', messageId: 9, unsubscriptions: [topic] })));
+    expect((await (await world.connect(3, lasting)).heard()).join()).toBe('a  q0,b  q0,c  q0,c  q0');
+  });
+
+  it.each([1, 2])('loses nothing to its own successor at node %i', async (node) => {
+    const world = await MqttWorld.start();
+    const listener = await world.connect(3);
+    await listener.subscribe(['t', 'w']);
+    const first = await world.connect(1, { clientId: 'c', clean: false, ...will() });
+    first.send(...[...'xyz'].map(subscribe)).publish('t', 'last');
+    first.send({ cmd: 'disconnect' });
+    const second = await world.connect(node, { clientId: 'c', clean: false });
+    expect([await listener.heard(), first.isClosed, second.isClosed]).toEqual([['t last q1'], true, false]);
+  });
+
+  it('is kept within a bound for all such clients', async () => {
+    const world = await MqttWorld.start({ mqtt: { assemblyBytesMax: 100_000 } });
+    for (let at = 0; at < 4; at++) {
+      const device = world.socket().send({ cmd: 'connect', clientId: `c${at}` });
+      device.publish('t', Buffer.alloc(30_000));
+      device.close();
+    }
+    await world.run(500);
+    expect(world.warnings.map((text) => text.includes('mqtt.assembly.bytes.max'))).toEqual([true, true]);
+  });
+});
+
 describe('a publisher that a disk alarm stops', () => {
   it('gets its PINGRESP, also behind a full backlog, and loses nothing', async () => {
     const world = await MqttWorld.start({
@@ -214,6 +278,19 @@ describe('a will', () => {
     await world.run(8_800);
     expect(await listener.heard()).toEqual([]);
     await world.run(1_100);
+    expect(await listener.heard()).toEqual(['w gone q1']);
+  });
+
+  it('is published also if it or the message before it cannot be retained', async () => {
+    const world = await MqttWorld.start({ broker: { retainedMax: 1 } });
+    const listener = await world.connect(2);
+    await listener.subscribe(['w', 'new']);
+    await listener.retain('w', 'here');
+    (await world.connect(1, will({ topic: 'new', retain: true }))).close();
+    expect(await listener.heard()).toEqual(['w here q1', 'new gone q1']);
+    const device = await world.connect(1, will({ retain: true }));
+    device.publish('new', 'refused', { retain: true });
+    device.close();
     expect(await listener.heard()).toEqual(['w gone q1']);
   });
 

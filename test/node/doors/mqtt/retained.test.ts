@@ -1,10 +1,28 @@
 // Retained messages: every node knows them, and a subscriber misses none.
 
-import { describe, expect, it } from 'vitest';
-import { defaultLimits, retainedQueue } from '../../../../cluster/index.ts';
+import { describe, expect, it, vi } from 'vitest';
+import { broadcastPrefix, defaultLimits, retainedQueue } from '../../../../cluster/index.ts';
 import { MqttWorld } from '../../../support/mqtt-world.ts';
 
 describe('retained messages', () => {
+  it('that were acknowledged before a subscription do not follow it, though their copies are slow', async () => {
+    const world = await MqttWorld.start();
+    const [sender, earlier, listener] = [await world.connect(1), await world.connect(2), await world.connect(2)];
+    await earlier.subscribe('t');
+    const { cluster } = world.cluster.node(1);
+    const hub = [...cluster.metadata.queues()].find(({ name }) => name.startsWith(broadcastPrefix))!;
+    // The pipe to the subscribers' process sends nothing for a moment.
+    const flush = vi.spyOn(cluster.pipe(hub.shard), 'flush').mockImplementation(() => {});
+    for (const body of ['old', 'new']) await sender.retain('t', body);
+    world.cluster.clock.after(100, () => {
+      flush.mockRestore();
+      cluster.pipe(hub.shard).flush();
+    });
+    await listener.subscribe('t');
+    await world.run(200);
+    expect([await listener.heard(), earlier.bodies]).toEqual([['t new q1 retain'], ['old', 'new']]);
+  });
+
   it('are replaced and deleted, and come with each subscription, also at nodes without a replica', async () => {
     const world = await MqttWorld.start({ nodes: 5 });
     const sender = await world.connect();

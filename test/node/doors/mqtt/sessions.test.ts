@@ -1,6 +1,6 @@
 // Lasting sessions, one connection for a client id, and the rights of subscribers.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { type Device, MqttWorld } from '../../../support/mqtt-world.ts';
 
 const lasting = { clientId: 'c', clean: false };
@@ -64,6 +64,41 @@ describe('a lasting session', () => {
     expect([...world.cluster.node(1).cluster.metadata.bindingsTo('/', 'queue', queue)]).toHaveLength(2);
   });
 
+  it('loses no confirmed message of a subscription with QoS 0 in a connection that has stalled', async () => {
+    const world = await MqttWorld.start({ nodes: 1 });
+    const [first, sender] = [await world.connect(1, lasting), await world.connect()];
+    await first.subscribe('t', 0);
+    first.stopReading();
+    for (let at = 0; at < 300; at++) sender.publish('t', `${at}`.padEnd(10_000));
+    await world.run(500);
+    const second = await world.connect(1, lasting);
+    await world.run(500);
+    first.readAgain();
+    expect(second.messages.length).toBeGreaterThan(100);
+    expect([...first.bodies, ...second.bodies].map(Number)).toEqual(Array.from({ length: 300 }, (_, at) => at));
+  });
+
+  it('reads its bindings once for a packet, and leaves turns to others between packets', async () => {
+    const world = await MqttWorld.start({ nodes: 1 });
+    const [device, bystander] = [await world.connect(1, lasting), await world.connect()];
+    const filters = Array.from({ length: 50 }, (_, at) => `t/${at}`);
+    await device.subscribe(filters);
+    const read = vi.spyOn(world.cluster.node(1).cluster.metadata, 'bindingsTo');
+    await device.subscribe(filters, 0);
+    await device.unsubscribe(...filters);
+    expect(read).toHaveBeenCalledTimes(2);
+    for (let at = 1; at <= 100; at++) device.send({ cmd: 'unsubscribe', messageId: at, unsubscriptions: filters });
+    let readBefore = 0;
+    const { onData } = bystander.socket;
+    bystander.socket.onData = (chunk) => {
+      readBefore = read.mock.calls.length;
+      onData(chunk);
+    };
+    bystander.send({ cmd: 'pingreq' });
+    await world.until(() => device.idsOf('unsuback').length === 101);
+    expect(readBefore).toBe(3);
+  });
+
   it('uses no packet identifier twice', async () => {
     const world = await MqttWorld.start({ nodes: 1 });
     const device = await world.connect(1, lasting);
@@ -105,6 +140,35 @@ describe.each([true, false])('with a clean session %s', (clean) => {
     await world.run(3_000);
     expect(devices.filter(({ isClosed }) => !isClosed).map(({ connack }) => connack?.code)).toEqual([0]);
   });
+
+  it('a client at the limit of its user can replace its own connection, and add none', async () => {
+    const world = await MqttWorld.start();
+    await world.change({ kind: 'setUser', name: 'u', tags: [] });
+    await world.change({ kind: 'setPermission', user: 'u', vhost: '/', configure: '.*', write: '.*', read: '.*' });
+    await world.change({ kind: 'setUserLimit', user: 'u', name: 'max-connections', value: 1 });
+    const devices: Device[] = [];
+    for (const [node, clientId] of [
+      [1, 'c'],
+      [1, 'c'],
+      [2, 'c'],
+      [3, 'other'],
+      [2, ''],
+    ] as const) {
+      await world.run(1_100);
+      devices.push(
+        await world.connect(node, {
+          username: 'u',
+          password: Buffer.from('u'),
+          clientId,
+          clean: clean || clientId === '',
+        }),
+      );
+    }
+    await world.run();
+    expect(devices.map(({ connack }) => connack?.code)).toEqual([0, 0, 0, 5, 5]);
+    expect(devices.map(({ isClosed }) => isClosed)).toEqual([true, true, false, true, true]);
+    expect(world.cluster.node(1).cluster.metadata.queue('/', 'mqtt-subscription-otherqos1')).toBeUndefined();
+  });
 });
 
 describe('rights', () => {
@@ -134,6 +198,23 @@ describe('rights', () => {
     expect(await device.heard()).toEqual(['own/a.b/x m q1 retain']);
     for (const clientId of ['+', '#', 'other/x'])
       expect(await (await connect({ clientId, clean })).subscribe(`own/${clientId}`)).toEqual([0x80]);
+  });
+
+  it('take the name of a user as one level', async () => {
+    const { world } = await start();
+    const codes: unknown[] = [];
+    for (const user of ['u.doe', 'u/doe']) {
+      const [vhost, rule] = ['/', '^own\\.{username}\\.'];
+      await world.change({ kind: 'setUser', name: user, tags: [] });
+      await world.change({ kind: 'setPermission', user, vhost, configure: '.*', write: '.*', read: '.*' });
+      await world.change({ kind: 'setTopicPermission', user, vhost, exchange: 'amq.topic', write: rule, read: rule });
+      const device = await world.connect(1, { username: user, password: Buffer.from(user) });
+      codes.push(await device.subscribe(['own/u.doe/#', 'own/u/doe/#']));
+    }
+    expect(codes).toEqual([
+      [1, 0x80],
+      [0x80, 0x80],
+    ]);
   });
 
   it('decide publishes, retained ones and wills', async () => {
