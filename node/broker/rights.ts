@@ -174,7 +174,7 @@ export class Rights {
       if (topics === undefined || text === undefined) return text === undefined ? variable : escaped(text);
       const key = topics.keyOf(text);
       // A name such as `#` or `a/b` would open the topics of others.
-      return name === 'vhost' || /^[^.*#]+$/.test(key) ? escaped(key) : matchesNothing;
+      return name === 'vhost' || !/^[*#]?$|\./.test(key) ? escaped(key) : matchesNothing;
     });
   }
 

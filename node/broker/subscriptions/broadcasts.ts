@@ -42,6 +42,8 @@ interface Subscription {
 }
 
 const question = 'broadcasts passed on';
+/** Subscriptions that come during a question gather this long, so that a fleet does not cost all nodes a question for each. */
+const gatherMilliseconds = 10;
 const noArguments = {};
 /** A hub without subscribers stays this long: most clients come back, and each new queue drops the cached routes of all nodes. */
 const idleMilliseconds = 10_000;
@@ -135,11 +137,12 @@ export class Hub implements ChannelContext {
   async #beginWaiting(): Promise<void> {
     const { cluster, clock, options } = this.#broker;
     this.#isAsking = true;
-    while (this.#waiting.length > 0) {
+    for (let isBusy = false; this.#waiting.length > 0; ) {
       // One question serves all filters of a packet.
-      await new Promise<void>((done) => clock.soon(done));
+      await new Promise<void>((done) => (isBusy ? clock.after(gatherMilliseconds, done) : clock.soon(done)));
       const waiting = this.#waiting.splice(0);
       await cluster.ask(question, [this.#vhost, this.#name], { milliseconds: options.broadcastMilliseconds });
+      isBusy = this.#waiting.length > 0;
       for (const begin of waiting) begin();
     }
     this.#isAsking = false;

@@ -16,6 +16,8 @@ const question = 'claimed names';
 /** Below the smallest value of `question.piece.bytes`. */
 const questionBytesMax = 4_000;
 const questionsMax = 16;
+/** While a question is open, claims gather this long. A listener accepts one client a turn, and a fleet would cost all nodes a question for each. */
+const gatherMilliseconds = 10;
 
 /** `key`: the uid of the virtual host, and the name. `since`: milliseconds since 1970. */
 type Told = readonly [key: string, since: number, node: number];
@@ -94,10 +96,12 @@ export class Claims {
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    this.#broker.clock.nextTurn(() => {
+    const ask = () => {
       this.#isScheduled = false;
       while (this.#untold.length > 0 && this.#questions < questionsMax) void this.#ask();
-    });
+    };
+    if (this.#questions === 0) this.#broker.clock.nextTurn(ask);
+    else this.#broker.clock.after(gatherMilliseconds, ask);
   }
 
   async #ask(): Promise<void> {

@@ -183,7 +183,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
 
   #mustWait(type: number): boolean {
     if (this.stage !== 'running' || this.#isSubscribing) return true;
-    if (type === PacketType.PUBLISH) return !this.isLeaving && (this.#isPaused || this.#publishing?.isFull === true);
+    if (type === PacketType.PUBLISH) return this.#isPaused || this.#publishing?.isFull === true;
     // A subscription must not get what its client has published before, and a lasting one must get that until it ends.
     return (type === PacketType.SUBSCRIBE || type === PacketType.UNSUBSCRIBE) && this.#publishing?.isWaiting === true;
   }
@@ -235,6 +235,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
 
   #changeSubscriptions(type: number, bytes: Buffer): void {
     const filters = readFilters(type, bytes, this.service.options.subscriptionsMax);
+    if (this.isLeaving && this.#state!.isClean) return;
     const next = () => {
       this.#isSubscribing = false;
       this.proceed();
@@ -352,8 +353,13 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   // ---- the end
 
   shutdown(error: BrokerError): void {
-    if (this.subscriber?.isTakeover(error)) this.#leave(error);
-    else this.fail(error);
+    if (this.subscriber?.isTakeover(error) !== true) return this.fail(error);
+    this.#leave(error);
+    // The successor waits only so long, and the will must come before it.
+    if (this.isAlive)
+      this.after(this.service.options.takeoverMilliseconds / 2, () =>
+        this.#giveUp('its successor waits (takeover.milliseconds)'),
+      );
   }
 
   fail(error: BrokerError): void {
@@ -374,14 +380,20 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     // The listener's limit counts only connections with a socket.
     const bytes = this.#backlogBytes + connectionBytes;
     if (service.leavingBytes + bytes > service.options.assemblyBytesMax)
-      return this.#close(givenUp('too many wait (mqtt.assembly.bytes.max)'));
+      return this.#giveUp('too many wait (mqtt.assembly.bytes.max)');
     service.leavingBytes += bytes;
     this.#leaving = { error, bytes };
     this.#linger = this.after(service.options.lingerMilliseconds, () =>
-      this.#close(givenUp('they have waited too long (publish.deadline.milliseconds)')),
+      this.#giveUp('they have waited too long (publish.deadline.milliseconds)'),
     );
+    if (this.#state?.isClean) this.#isSubscribing = false;
     this.#stopTraffic();
     this.proceed();
+  }
+
+  #giveUp(why: string): void {
+    if (this.#backlog.at(-1)?.first === PacketType.DISCONNECT << 4) this.#will = null;
+    this.#close(new BrokerError('resource-error', `the last packets of a client that has left are dropped: ${why}`));
   }
 
   #stopTraffic(): void {
@@ -430,8 +442,5 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
 }
 
 const unknownClient = { level: 4, keepAlive: 0, clientId: '', user: '', vhost: '', mechanism: 'ANONYMOUS' } as const;
-
-const givenUp = (why: string): BrokerError =>
-  new BrokerError('resource-error', `the last packets of a client that has left are dropped: ${why}`);
 
 const protocolOf = (level: number): string => (level === 3 ? 'MQTT 3.1' : 'MQTT 3.1.1');

@@ -56,5 +56,6 @@ export function mqttOptions(settings: Settings): MqttOptions {
     subscriberBytesMax: settings['mqtt.subscriber.bytes.max'],
     subscribersBytesMax: settings['mqtt.subscribers.bytes.max'],
     lingerMilliseconds: settings['publish.deadline.milliseconds'],
+    takeoverMilliseconds: settings['takeover.milliseconds'],
   };
 }

@@ -26,6 +26,7 @@ export interface MqttOptions extends ListenerOptions {
   readonly subscribersBytesMax: number;
   /** Longest time that a connection which has ended waits for its last publishes. */
   readonly lingerMilliseconds: number;
+  readonly takeoverMilliseconds: number;
 }
 
 export interface MqttService {

@@ -28,15 +28,15 @@ const qosMax = 1;
 
 export class Session {
   readonly deliveries: Deliveries;
+  readonly isClean: boolean;
   readonly #client: Client;
   readonly #clientId: string;
-  readonly #isClean: boolean;
   readonly #subscriptions = new Subscriptions();
 
   constructor(client: Client, clientId: string, isClean: boolean) {
     this.#client = client;
     this.#clientId = clientId;
-    this.#isClean = isClean;
+    this.isClean = isClean;
     this.deliveries = new Deliveries(client, this.#subscriptions);
   }
 
@@ -70,20 +70,20 @@ export class Session {
   begin(claims: boolean, done: (isPresent: boolean) => void): void {
     const { subscriber } = this.#client;
     const claim = (next: () => void) => (claims ? subscriber.claim(this.#clientId, this.#then(next)) : next());
-    if (!this.#isClean)
+    if (!this.isClean)
       return this.#then(() => claim(() => this.#findQueue(done)))(subscriber.subscriptionsOf(this.#queue));
-    const hasQueue = () => claims && subscriber.hasQueue(this.#queue);
+    const hasQueue = () => this.#clientId !== '' && subscriber.hasQueue(this.#queue);
     const refused = hasQueue() ? subscriber.deletionRefusal(this.#queue) : null;
     if (refused !== null) return this.#client.fail(refused);
     claim(() => {
-      // A session that begins after this connection has left belongs to a later one.
-      if (!hasQueue() || this.#client.isLeaving) return done(false);
-      this.#client.channel.deleteQueue(
-        this.#queue,
-        false,
-        false,
-        this.#then(() => done(false)),
-      );
+      const { isLeaving } = this.#client;
+      if (!hasQueue()) return done(false);
+      // If this client has left, a consumer of the session is a later connection.
+      this.#client.channel.deleteQueue(this.#queue, isLeaving, false, (outcome) => {
+        if (isLeaving && !outcome.ok && outcome.error.code === 'precondition-failed' && this.#client.isAlive)
+          done(false);
+        else this.#then(() => done(false))(outcome);
+      });
     });
   }
 
@@ -171,7 +171,7 @@ export class Session {
           next();
         }),
       // The new bindings come first, so that no message is missed.
-      () => (repeats && !this.#isClean ? this.#unbind(isReplaced, read) : read()),
+      () => (repeats && !this.isClean ? this.#unbind(isReplaced, read) : read()),
     );
   }
 
@@ -183,7 +183,7 @@ export class Session {
       if (!outcome.ok) this.#subscriptions.set(pattern, before);
       if (this.#client.isAlive) reply(outcome);
     };
-    if (this.#isClean) this.#client.subscriber.subscribe(pattern, added);
+    if (this.isClean) this.#client.subscriber.subscribe(pattern, added);
     else this.#client.channel.bind(this.#binding({ pattern, arguments: qos === 0 ? { [qosArgument]: 0 } : {} }), added);
   }
 
@@ -196,7 +196,7 @@ export class Session {
       done();
     };
     for (const pattern of patterns) this.#subscriptions.set(pattern, undefined);
-    if (!this.#isClean) return this.#unbind(({ pattern }) => patterns.has(pattern), answer);
+    if (!this.isClean) return this.#unbind(({ pattern }) => patterns.has(pattern), answer);
     for (const pattern of patterns) this.#client.subscriber.unsubscribe(pattern);
     answer();
   }

@@ -223,6 +223,54 @@ describe('a client that waits for no answer', () => {
     expect([await listener.heard(), first.isClosed, second.isClosed]).toEqual([['t last q1'], true, false]);
   });
 
+  it('is held to its rate limit', async () => {
+    const world = await MqttWorld.start({ nodes: 1 });
+    const listener = await world.connect();
+    await listener.subscribe('t');
+    await world.change({ kind: 'setVhostLimit', vhost: '/', name: 'max-messages-per-second', value: 10 });
+    const device = world.socket().send({ cmd: 'connect', clientId: 'c' });
+    for (let at = 0; at < 60; at++) device.publish('t', '', { qos: 0 });
+    device.close();
+    await world.run(1_000);
+    expect(listener.messages.length).toBeLessThan(30);
+    await world.until(() => listener.messages.length === 60);
+  });
+
+  it.each([true, false])('has its will published before its successor begins, clean session %s', async (clean) => {
+    const short = { takeoverMilliseconds: 100 };
+    const world = await MqttWorld.start({ mqtt: short, broker: short });
+    const listener = await world.connect(1);
+    await listener.subscribe('w');
+    const first = await world.connect(1, { clientId: 'c', clean, ...will() });
+    first.send(...Array.from({ length: 400 }, (_, at) => subscribe(`${at}`))).close();
+    const second = await world.connect(1, { clientId: 'c', clean });
+    second.publish('w', 'here');
+    await world.run(2_000);
+    expect(listener.bodies).toEqual(['gone', 'here']);
+    expect(world.warnings.map((text) => text.includes('takeover.milliseconds'))).toEqual(clean ? [] : [true]);
+  });
+
+  it('ends a lasting session by a clean one, unless a later connection has that', async () => {
+    const world = await MqttWorld.start();
+    const lasting = { clientId: 'c', clean: false };
+    const visit = async () => {
+      world.socket().send({ cmd: 'connect', clientId: 'c' }, { cmd: 'disconnect' }).close();
+      await world.run(500);
+    };
+    // A password is checked in the background.
+    const login = world.brokers[1]!.login.bind(world.brokers[1]!);
+    vi.spyOn(world.brokers[1]!, 'login').mockImplementation((...given) => {
+      world.cluster.clock.after(50, () => login(...given));
+      return () => {};
+    });
+    const holder = await world.connect(2, lasting);
+    await visit();
+    expect(holder.isClosed).toBe(false);
+    holder.close();
+    await visit();
+    expect((await world.connect(2, lasting)).connack?.isPresent).toBe(false);
+  });
+
   it('is kept within a bound for all such clients', async () => {
     const world = await MqttWorld.start({ mqtt: { assemblyBytesMax: 100_000 } });
     for (let at = 0; at < 4; at++) {
