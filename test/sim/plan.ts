@@ -24,6 +24,7 @@ import { repeating } from './workloads/repeating.ts';
 import { searching } from './workloads/searching.ts';
 import { sequencing } from './workloads/sequencing.ts';
 import { streaming } from './workloads/streaming.ts';
+import { subscribing } from './workloads/subscribing.ts';
 import { tenants } from './workloads/tenants.ts';
 import { topics } from './workloads/topics.ts';
 import { transactions } from './workloads/transactions.ts';
@@ -92,6 +93,8 @@ const rareSeeds = 3;
 const streamingSeeds = 4;
 /** One seed in this many changes topics, across an upgrade. */
 const topicsSeeds = 8;
+/** One seed in this many has clients of MQTT, unless it begins before an upgrade. */
+const subscribingSeeds = 8;
 const rareWorkloads = [transactions, repeating, redriving];
 
 export function planOf(options: SeedOptions): Plan {
@@ -131,6 +134,8 @@ export function planOf(options: SeedOptions): Plan {
   const forTopics = createMemoryRandom(Math.imul(options.seed, 0x6c8e_9cf5));
   const hasTopics = forTopics.integer(topicsSeeds) === 0;
   if (hasTopics) chosen.push(topics);
+  else if (createMemoryRandom(Math.imul(options.seed, 0x97d6_4303)).integer(subscribingSeeds) === 0)
+    chosen.push(subscribing);
   return {
     upgradeMilliseconds: hasTopics ? forTopics.integer(Math.floor(busyMilliseconds / 2)) : null,
     streams: options.streams === true,

@@ -229,7 +229,7 @@ class Run {
     if (failure !== null) throw new ViolationError('drain', failure);
     for (const workload of this.#running) {
       const problem = (await workload.verify?.(until)) ?? null;
-      if (problem !== null) throw new ViolationError('streams', problem);
+      if (problem !== null) throw new ViolationError('workload', problem);
     }
     await this.#untilOr(
       () => this.#allCaughtUp(),

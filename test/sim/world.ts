@@ -1,4 +1,4 @@
-// The simulated world: machines with a disk, a clock and a place in the network, and on each the production cluster, broker and AMQP front-end,
+// The simulated world: machines with a disk, a clock and a place in the network, and on each the production cluster, broker, and doors of AMQP and MQTT,
 // connected as in `node/server/parts.ts`; places for clients; and their history.
 //
 // State owned: the simulated time (and a slower clock for everything but the nodes: `stretch`), the network, and per machine its disk, its clocks and
@@ -31,9 +31,12 @@ import { segmentsFolder } from '../../cluster/streams/segments.ts';
 import type { BrokerApi } from '../../node/broker/api.ts';
 import { Broker } from '../../node/broker/broker.ts';
 import { createAmqpServer } from '../../node/doors/amqp/server.ts';
+import { mqttOptions } from '../../node/doors/mqtt/door.ts';
+import { createMqttServer } from '../../node/doors/mqtt/server.ts';
 import { withDeath } from '../../node/message/deaths.ts';
 import { createRecordFormat } from '../../node/message/kafka-batch/keyed.ts';
 import { readHeaders } from '../../node/message/properties.ts';
+import { defaultSettings } from '../../node/settings/index.ts';
 import { History } from '../history.ts';
 import { testLimits } from '../support/batches.ts';
 import { strictBulkhead } from '../support/bulkhead.ts';
@@ -43,15 +46,17 @@ import { createMemoryNetwork } from '../support/memory-net.ts';
 import { createMemoryRandom } from '../support/memory-random.ts';
 import { createNodeClock, type NodeClock } from '../support/node-clock.ts';
 import { amqpPort, type ClientWorld, hostOf } from './actor.ts';
+import { mqttPort } from './device.ts';
 import type { FaultTarget, NodeState } from './faults/target.ts';
 import { Invariants } from './invariants.ts';
 import type { Machine, NodeProcess } from './machine.ts';
 import { Marks, markLog } from './marks.ts';
 import { Membership } from './membership.ts';
-import { slowed, stretch } from './pace.ts';
+import { slowed, stretch, stretched } from './pace.ts';
 import type { Trace } from './trace.ts';
 
 const recordFormat = createRecordFormat(testLimits);
+const mqtt = stretched(mqttOptions(defaultSettings()));
 
 export interface WorldOptions {
   readonly seed: number;
@@ -462,16 +467,21 @@ export class World implements FaultTarget, ClientWorld {
       removalMilliseconds: 10_000,
       lockedMilliseconds: 500,
       broadcastBacklogMax: 100_000,
-      broadcastMilliseconds: 500,
+      broadcastMilliseconds: 500 * stretch,
       retainedMax: 100_000,
-      takeoverMilliseconds: 2_000,
+      takeoverMilliseconds: 2_000 * stretch,
     });
+    broker.answerOthers();
     const log = { debug: () => {}, info: () => {}, warn: () => {} };
     process.amqp = createAmqpServer({}, { ...ports, broker, bulkhead, log });
     process.broker = broker;
     await cluster.start();
     if (machine.process !== process) return;
-    await process.amqp.listen({ host: hostOf(machine.node), port: amqpPort }, ports.net);
+    const host = hostOf(machine.node);
+    await Promise.all([
+      process.amqp.listen({ host, port: amqpPort }, ports.net),
+      createMqttServer(mqtt, { ...ports, broker, bulkhead, log }).listen({ host, port: mqttPort }, ports.net),
+    ]);
     process.isServing = true;
     this.trace.line(hostOf(machine.node), 'serves clients');
   }

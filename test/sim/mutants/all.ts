@@ -7,6 +7,7 @@ import { membershipMutants, membershipNoMutants } from './membership.ts';
 import { raftMutants, raftNoMutants } from './raft.ts';
 import { seeds } from './seeds.ts';
 import { streamMutants, streamNoMutants } from './streams.ts';
+import { subscriptionMutants } from './subscriptions.ts';
 import { topicMutants } from './topics.ts';
 
 export const mutants: readonly Mutant[] = [
@@ -16,6 +17,7 @@ export const mutants: readonly Mutant[] = [
   ...membershipMutants,
   ...streamMutants,
   ...topicMutants,
+  ...subscriptionMutants,
 ].map((mutant) => {
   const seed = seeds[mutant.name];
   return seed === undefined ? mutant : { ...mutant, seed };

@@ -142,4 +142,8 @@ export const seeds: Readonly<Record<string, number>> = {
   'snapshot-drops-the-settings-of-topics': 16,
   'search-takes-times-as-ascending': 2,
   'new-leader-ignores-the-hold': 13,
+  'successor-takes-no-leases': 45,
+  'resumed-session-lacks-dup': 41,
+  'puback-before-the-commit': 102,
+  'retained-message-is-read-from-a-late-replica': 81,
 };
