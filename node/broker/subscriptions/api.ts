@@ -39,6 +39,8 @@ export interface BrokerSubscriber {
    * the session is still beyond a limit of connections (`SessionInfo.claimsName`). Once a session.
    */
   claim(name: string, reply: Reply<void>): void;
+  /** In place of `claim`, for a client that has left: ends no session, but later claims end this one. */
+  hold(name: string): void;
   /** True if this reason of a shutdown is another session's claim. That waits for the end of this session, whose last requests still count. */
   isTakeover(error: BrokerError): boolean;
   /**

@@ -1,6 +1,6 @@
 // Gives each name of a client, such as MQTT's client id, to one session of the cluster.
 //
-//   claim ──► the earlier session here ends, and all other processes are asked to end theirs ──► all have answered, or the time is over ──► done
+//   claim ──► the earlier sessions here end, and all other processes are asked to end theirs ──► all have answered, or the time is over ──► done
 //
 // No log records the names: a fleet that reconnects would flood it. A process that cannot be asked keeps its session until it is fenced. What must not
 // happen twice is kept by the session's queue, which has one lasting consumer.
@@ -27,14 +27,25 @@ export interface Claim {
   readonly end: (error: BrokerError) => void;
   /** Other processes may not know of the claim yet. */
   isPending: boolean;
-  /** Called when the session has ended. */
-  readonly onRelease: (() => void)[];
+  /** Rises with each claim of this process. */
+  readonly number: number;
+}
+
+/** The sessions of one name. There are several while earlier ones work off their last requests. */
+interface Holders {
+  /** The oldest comes first. */
+  readonly all: Set<Claim>;
+  /** Those that were not told to end. */
+  readonly staying: Set<Claim>;
+  /** Calls that wait for the end of all sessions up to a number. The lowest comes first. */
+  readonly waiting: Set<{ readonly number: number; readonly done: () => void }>;
 }
 
 export class Claims {
   readonly #broker: Pick<BrokerContext, 'cluster' | 'clock' | 'options'>;
-  readonly #claims = new Map<string, Claim>();
+  readonly #holders = new Map<string, Holders>();
   readonly #untold: { readonly claim: Claim; readonly done: () => void }[] = [];
+  #lastNumber = 0;
   #questions = 0;
   #isScheduled = false;
 
@@ -50,47 +61,63 @@ export class Claims {
   }
 
   #yieldTo([key, since, node]: Told): Promise<void> | null {
-    const claim = this.#claims.get(key);
-    if (claim === undefined || node === this.#broker.cluster.node) return null;
-    const [, ownSince, ownNode] = claim.told;
-    const isLater = ownSince === since ? ownNode > node : ownSince > since;
-    return claim.isPending && isLater ? null : new Promise((ended) => this.#end(claim, ended));
+    const holders = this.#holders.get(key);
+    if (holders === undefined || node === this.#broker.cluster.node) return null;
+    for (const { isPending, told } of holders.staying) {
+      const [, ownSince, ownNode] = told;
+      if (isPending && (ownSince === since ? ownNode > node : ownSince > since)) return null;
+    }
+    return new Promise((ended) => this.#endUpTo(this.#lastNumber, holders, ended));
   }
 
-  /** `end` must end the session, which then calls `release`. */
-  claim(vhost: number, name: string, end: Claim['end'], done: () => void): Claim {
+  /** Adds a session that later claims end and wait for. `end` must end the session, which then calls `release`. */
+  hold(vhost: number, name: string, end: Claim['end']): Claim {
     const { cluster, clock } = this.#broker;
     const key = `${vhost} ${name}`;
-    const claim: Claim = { told: [key, clock.wall(), cluster.node], end, isPending: true, onRelease: [] };
-    const earlier = this.#claims.get(key);
-    this.#claims.set(key, claim);
-    const tell = () => {
+    const claim: Claim = { told: [key, clock.wall(), cluster.node], end, isPending: false, number: ++this.#lastNumber };
+    const holders = this.#holders.get(key) ?? { all: new Set(), staying: new Set(), waiting: new Set() };
+    this.#holders.set(key, holders);
+    holders.all.add(claim);
+    holders.staying.add(claim);
+    return claim;
+  }
+
+  /** Ends all other sessions with the name of one that was just added. */
+  claim(claim: Claim, done: () => void): void {
+    claim.isPending = true;
+    this.#endUpTo(claim.number - 1, this.#holders.get(claim.told[0])!, () => {
       this.#untold.push({ claim, done });
       this.#schedule();
-    };
-    if (earlier === undefined) tell();
-    else this.#end(earlier, tell);
-    return claim;
+    });
   }
 
   release(claim: Claim): void {
     const [key] = claim.told;
-    if (this.#claims.get(key) === claim) this.#claims.delete(key);
-    for (const ended of claim.onRelease.splice(0)) ended();
+    const holders = this.#holders.get(key);
+    if (!holders?.all.delete(claim)) return;
+    holders.staying.delete(claim);
+    if (holders.all.size === 0) this.#holders.delete(key);
+    const oldest = oldestOf(holders);
+    for (const { number, done } of holders.waiting) {
+      if (number >= oldest) break;
+      done();
+    }
   }
 
-  /** Ends the session of a claim. It may need a majority for its last acknowledgements, so `ended` also follows a timeout. */
-  #end(claim: Claim, ended: () => void): void {
+  /** A session may need a majority for its last acknowledgements, so `ended` also follows a timeout. */
+  #endUpTo(number: number, holders: Holders, ended: () => void): void {
+    if (oldestOf(holders) > number) return ended();
     const { clock, options } = this.#broker;
-    let isCalled = false;
-    const once = () => {
+    const done = () => {
       timer.cancel();
-      if (!isCalled) ended();
-      isCalled = true;
+      holders.waiting.delete(waiting);
+      ended();
     };
-    const timer = clock.after(options.takeoverMilliseconds, once);
-    claim.onRelease.push(once);
-    claim.end(new BrokerError('connection-forced', 'another connection has taken over the client id'));
+    const [timer, waiting] = [clock.after(options.takeoverMilliseconds, done), { number, done }];
+    holders.waiting.add(waiting);
+    for (const claim of holders.staying)
+      if (claim.number <= number && holders.staying.delete(claim))
+        claim.end(new BrokerError('connection-forced', 'another connection has taken over the client id'));
   }
 
   #schedule(): void {
@@ -112,7 +139,9 @@ export class Claims {
     );
     const asked = this.#untold.splice(0, over < 0 ? this.#untold.length : Math.max(1, over));
     // A session that has ended meanwhile must not end the one that has replaced it.
-    const told = asked.map(({ claim }) => claim).filter((claim) => this.#claims.get(claim.told[0]) === claim);
+    const told = asked
+      .map(({ claim }) => claim)
+      .filter((claim) => this.#holders.get(claim.told[0])?.staying.has(claim));
     this.#questions++;
     await cluster.ask(
       question,
@@ -127,3 +156,5 @@ export class Claims {
     }
   }
 }
+
+const oldestOf = ({ all }: Holders): number => all.values().next().value?.number ?? Number.POSITIVE_INFINITY;

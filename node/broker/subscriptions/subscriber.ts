@@ -45,11 +45,15 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
 
   claim(name: string, reply: Reply<void>): void {
     const session = this.#session;
-    const end = (error: BrokerError) => {
+    this.hold(name);
+    this.#shared.claims.claim(this.#claim!, () => session.broker.admit(session, reply));
+  }
+
+  hold(name: string): void {
+    this.#claim = this.#shared.claims.hold(this.#session.vhostUid, name, (error) => {
       this.#takeover = error;
       this.end(error);
-    };
-    this.#claim = this.#shared.claims.claim(session.vhostUid, name, end, () => session.broker.admit(session, reply));
+    });
   }
 
   isTakeover(error: BrokerError): boolean {

@@ -66,25 +66,25 @@ export class Session {
 
   // ---- CONNECT
 
-  /** `claims`: ends the earlier connection with this client id, unless the user may not take its session. */
+  /**
+   * `claims`: ends the earlier connections with this client id, unless the user may not take their session. False for a client that has left during its
+   * login: a later connection may have overtaken it, whose session it must not end.
+   */
   begin(claims: boolean, done: (isPresent: boolean) => void): void {
+    if (this.#clientId === '') return done(false);
     const { subscriber } = this.#client;
-    const claim = (next: () => void) => (claims ? subscriber.claim(this.#clientId, this.#then(next)) : next());
+    const claim = (next: () => void) => {
+      if (claims) return subscriber.claim(this.#clientId, this.#then(next));
+      subscriber.hold(this.#clientId);
+      next();
+    };
     if (!this.isClean)
       return this.#then(() => claim(() => this.#findQueue(done)))(subscriber.subscriptionsOf(this.#queue));
-    const hasQueue = () => this.#clientId !== '' && subscriber.hasQueue(this.#queue);
-    const refused = hasQueue() ? subscriber.deletionRefusal(this.#queue) : null;
+    const deletes = () => claims && subscriber.hasQueue(this.#queue);
+    const refused = subscriber.hasQueue(this.#queue) ? subscriber.deletionRefusal(this.#queue) : null;
     if (refused !== null) return this.#client.fail(refused);
-    claim(() => {
-      const { isLeaving } = this.#client;
-      if (!hasQueue()) return done(false);
-      // If this client has left, a consumer of the session is a later connection.
-      this.#client.channel.deleteQueue(this.#queue, isLeaving, false, (outcome) => {
-        if (isLeaving && !outcome.ok && outcome.error.code === 'precondition-failed' && this.#client.isAlive)
-          done(false);
-        else this.#then(() => done(false))(outcome);
-      });
-    });
+    const begun = () => done(false);
+    claim(() => (deletes() ? this.#client.channel.deleteQueue(this.#queue, false, false, this.#then(begun)) : begun()));
   }
 
   #findQueue(done: (isPresent: boolean) => void): void {

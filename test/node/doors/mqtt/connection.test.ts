@@ -250,26 +250,57 @@ describe('a client that waits for no answer', () => {
     expect(world.warnings.map((text) => text.includes('takeover.milliseconds'))).toEqual(clean ? [] : [true]);
   });
 
-  it('ends a lasting session by a clean one, unless a later connection has that', async () => {
-    const world = await MqttWorld.start();
-    const lasting = { clientId: 'c', clean: false };
-    const visit = async () => {
-      world.socket().send({ cmd: 'connect', clientId: 'c' }, { cmd: 'disconnect' }).close();
-      await world.run(500);
-    };
-    // A password is checked in the background.
-    const login = world.brokers[1]!.login.bind(world.brokers[1]!);
-    vi.spyOn(world.brokers[1]!, 'login').mockImplementation((...given) => {
-      world.cluster.clock.after(50, () => login(...given));
+  /** A password that is not cached is checked in the background. */
+  function delayNextLogin(world: MqttWorld, milliseconds: number): void {
+    const broker = world.brokers[1]!;
+    const login = broker.login.bind(broker);
+    vi.spyOn(broker, 'login').mockImplementationOnce((...given) => {
+      world.cluster.clock.after(milliseconds, () => login(...given));
       return () => {};
     });
-    const holder = await world.connect(2, lasting);
-    await visit();
-    expect(holder.isClosed).toBe(false);
-    holder.close();
-    await visit();
-    expect((await world.connect(2, lasting)).connack?.isPresent).toBe(false);
+  }
+
+  it('ends a lasting session by a clean one, but not that of a connection which has overtaken its login', async () => {
+    const world = await MqttWorld.start();
+    const found: unknown[] = [];
+    const resume = async () => {
+      const device = await world.connect(2, { clientId: 'c', clean: false });
+      found.push(device.connack?.isPresent);
+      device.close();
+    };
+    await resume();
+    for (const isSlow of [false, true]) {
+      if (isSlow) delayNextLogin(world, 300);
+      world.socket().send({ cmd: 'connect', clientId: 'c' }, { cmd: 'disconnect' }).close();
+      await world.run();
+      await resume();
+      await world.run(500);
+    }
+    await resume();
+    expect(found).toEqual([false, false, true, true]);
   });
+
+  it.each([[[1]], [[2]], [[1, 1]], [[2, 1]], [[1, 2]]])(
+    'publishes nothing after its successors at nodes %j',
+    async (nodes) => {
+      const world = await MqttWorld.start();
+      const listener = await world.connect(3);
+      await listener.subscribe('t');
+      await world.change({ kind: 'setVhostLimit', vhost: '/', name: 'max-messages-per-second', value: 10 });
+      delayNextLogin(world, 10);
+      const first = world.socket().send({ cmd: 'connect', clientId: 'c' });
+      for (let at = 0; at < 60; at++) first.publish('t', 'old', { qos: 0 });
+      first.close();
+      for (const node of nodes.slice(0, -1)) {
+        await world.run();
+        world.socket(node).send({ cmd: 'connect', clientId: 'c' });
+      }
+      await world.run();
+      (await world.connect(nodes.at(-1), { clientId: 'c' })).publish('t', 'new');
+      await world.run(10_000);
+      expect([listener.bodies[0], listener.bodies.at(-1)]).toEqual(['old', 'new']);
+    },
+  );
 
   it('is kept within a bound for all such clients', async () => {
     const world = await MqttWorld.start({ mqtt: { assemblyBytesMax: 100_000 } });
