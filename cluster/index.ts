@@ -83,7 +83,7 @@ export { broadcastExchange, broadcastPrefix, isOwnQueue, retainedQueue } from '.
 export type { LastValue, LastValuePage, LastValueSearch } from './machine/queue/last-values.ts';
 export { perSecondMax as redrivePerSecondMax, type RedriveStatus } from './machine/queue/redrive.ts';
 export type { WaitingPage } from './machine/queue/waiting-pages.ts';
-export { createMatcher, isHeadersBinding } from './machine/routing.ts';
+export { createMatcher, isHeadersBinding, type Matcher, type RoutingEntry } from './machine/routing.ts';
 export { streamBounds } from './machine/streams/bounds.ts';
 export {
   type ConsumerGroups,

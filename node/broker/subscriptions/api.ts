@@ -10,7 +10,7 @@
 //
 // The session ends by `SessionEvents.shutdown` if another one claims its name, if its user may no longer read a subscription, or if its broadcasts end.
 
-import type { Arguments } from '../../../cluster/index.ts';
+import type { Arguments, Matcher, RoutingEntry } from '../../../cluster/index.ts';
 import type { BrokerError } from '../../base/errors.ts';
 import type { Outcome, Reply } from '../../base/outcome.ts';
 import type { PublishRequest, StoredMessage } from '../../message/types.ts';
@@ -49,6 +49,8 @@ export interface BrokerSubscriber {
    */
   subscribe(pattern: string, reply: Reply<void>): void;
   unsubscribe(pattern: string): void;
+  /** Returns an empty set of patterns that match as those of `amq.topic` do. */
+  newMatcher<T extends RoutingEntry>(): Matcher<T>;
   hasQueue(queue: string): boolean;
   /** Returns why the user may not delete this queue, or null. */
   deletionRefusal(queue: string): BrokerError | null;

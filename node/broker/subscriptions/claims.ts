@@ -35,7 +35,7 @@ export interface Claim {
 interface Holders {
   /** The oldest comes first. */
   readonly all: Set<Claim>;
-  /** Those that were not told to end. */
+  /** Sessions that were not told to end. */
   readonly staying: Set<Claim>;
   /** Calls that wait for the end of all sessions up to a number. The lowest comes first. */
   readonly waiting: Set<{ readonly number: number; readonly done: () => void }>;

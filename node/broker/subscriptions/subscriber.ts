@@ -2,7 +2,7 @@
 //
 // State owned: the session's claim, the hub with its patterns, the name of its queue.
 
-import { broadcastExchange } from '../../../cluster/index.ts';
+import { broadcastExchange, createMatcher, type Matcher, type RoutingEntry } from '../../../cluster/index.ts';
 import type { BrokerError } from '../../base/errors.ts';
 import type { Outcome, PublishRequest, Reply } from '../api.ts';
 import type { SessionContext } from '../context.ts';
@@ -73,6 +73,10 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
 
   unsubscribe(pattern: string): void {
     this.#hub?.unsubscribe(this, pattern);
+  }
+
+  newMatcher<T extends RoutingEntry>(): Matcher<T> {
+    return createMatcher('topic');
   }
 
   hasQueue(queue: string): boolean {

@@ -31,7 +31,7 @@ export class Session {
   readonly isClean: boolean;
   readonly #client: Client;
   readonly #clientId: string;
-  readonly #subscriptions = new Subscriptions();
+  readonly #subscriptions = new Subscriptions(() => this.#client.subscriber.newMatcher());
 
   constructor(client: Client, clientId: string, isClean: boolean) {
     this.#client = client;
@@ -80,11 +80,18 @@ export class Session {
     };
     if (!this.isClean)
       return this.#then(() => claim(() => this.#findQueue(done)))(subscriber.subscriptionsOf(this.#queue));
-    const deletes = () => claims && subscriber.hasQueue(this.#queue);
     const refused = subscriber.hasQueue(this.#queue) ? subscriber.deletionRefusal(this.#queue) : null;
     if (refused !== null) return this.#client.fail(refused);
-    const begun = () => done(false);
-    claim(() => (deletes() ? this.#client.channel.deleteQueue(this.#queue, false, false, this.#then(begun)) : begun()));
+    claim(() => (claims && subscriber.hasQueue(this.#queue) ? this.#deleteQueue(() => done(false)) : done(false)));
+  }
+
+  /** If this client has left, a consumer of the queue is a later connection, which could not tell this node of itself. */
+  #deleteQueue(done: () => void): void {
+    const { channel, isLeaving } = this.#client;
+    channel.deleteQueue(this.#queue, isLeaving, false, (outcome) => {
+      const isInUse = isLeaving && !outcome.ok && outcome.error.code === 'precondition-failed';
+      this.#then<unknown>(done)(isInUse ? { ok: true, value: null } : outcome);
+    });
   }
 
   #findQueue(done: (isPresent: boolean) => void): void {

@@ -2,7 +2,7 @@
 //
 // State owned: the QoS of each pattern; a matcher of them, which few sessions need.
 
-import { createMatcher } from '../../../cluster/index.ts';
+import type { Matcher } from '../../../cluster/index.ts';
 import { isHiddenFrom } from './topics.ts';
 
 interface Subscription {
@@ -15,8 +15,13 @@ const noArguments = {};
 
 export class Subscriptions {
   readonly #all = new Map<string, Subscription>();
+  readonly #newMatcher: () => Matcher<Subscription>;
   #withQos0 = 0;
-  #matcher: ReturnType<typeof createMatcher<Subscription>> | null = null;
+  #matcher: Matcher<Subscription> | null = null;
+
+  constructor(newMatcher: () => Matcher<Subscription>) {
+    this.#newMatcher = newMatcher;
+  }
 
   get size(): number {
     return this.#all.size;
@@ -45,7 +50,7 @@ export class Subscriptions {
     const isSpecial = key.startsWith('$');
     if (!isSpecial && this.#withQos0 === 0) return 1;
     if (this.#matcher === null) {
-      this.#matcher = createMatcher('topic');
+      this.#matcher = this.#newMatcher();
       for (const subscription of this.#all.values()) this.#matcher.add(subscription);
     }
     const found: Subscription[] = [];

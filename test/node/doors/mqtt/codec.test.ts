@@ -140,7 +140,7 @@ describe('topics', () => {
       matcher.add({ routingKey: keyOf(filter), arguments: {} });
       matcher.match(keyOf(topic), () => ({}), found);
       expect(found.length > 0).toBe(isMatch);
-      const subscriptions = new Subscriptions();
+      const subscriptions = new Subscriptions(() => createMatcher('topic'));
       subscriptions.set(keyOf(filter), 0);
       expect(subscriptions.qosOf(keyOf(topic)) === 0).toBe(isMatch && !(topic.startsWith('$') && /^[#+]/.test(filter)));
     });

@@ -3,6 +3,7 @@
 import { generate, type Packet } from 'mqtt-packet';
 import { describe, expect, it, vi } from 'vitest';
 import { machineVersions, since } from '../../../../cluster/machine/versions.ts';
+import type { Answers } from '../../../../cluster/questions/questions.ts';
 import { MqttWorld } from '../../../support/mqtt-world.ts';
 
 const hex = (text: string) => Buffer.from(text.replaceAll(' ', ''), 'hex');
@@ -278,6 +279,19 @@ describe('a client that waits for no answer', () => {
     }
     await resume();
     expect(found).toEqual([false, false, true, true]);
+  });
+
+  it('deletes no session that is in use at a node which it could not ask', async () => {
+    const world = await MqttWorld.start();
+    const unanswered = new Promise<Answers>((done) =>
+      world.cluster.clock.after(500, () => done({ answers: [], missing: [] })),
+    );
+    vi.spyOn(world.cluster.node(1).cluster, 'ask').mockReturnValue(unanswered);
+    vi.spyOn(world.cluster.node(2).cluster, 'ask').mockResolvedValue({ answers: [], missing: [] });
+    world.socket().send({ cmd: 'connect', clientId: 'c' }, { cmd: 'disconnect' }).close();
+    const successor = await world.connect(2, { clientId: 'c', clean: false });
+    await world.run(1_000);
+    expect([successor.isClosed, world.warnings]).toEqual([false, []]);
   });
 
   it.each([[[1]], [[2]], [[1, 1]], [[2, 1]], [[1, 2]]])(
