@@ -53,14 +53,14 @@ it.each(names)('the line of %s has the address at which the door answers', async
 
 it.each([
   ['status', (name: string, number: number) => `^${name} .* lines:${number}\\b`],
-  ['cluster status', (name: string, number: number) => `^\\d +${name} .* 127.0.0.1:${number}$`],
+  ['cluster status', (name: string, number: number) => `^\\d +${name} .* 127.0.0.1:${number}( |$)`],
 ])('warren %s shows the port of the door for each node', async (words, rowOf) => {
   for (const [at, name] of names.entries())
     await expect.poll(() => warren(words)).toMatch(new RegExp(rowOf(name, linePortOf(at)), 'm'));
 });
 
 it('warren doctor tries the ports of all doors', async () => {
-  const usual = doorPorts(defaultSettings()).filter((one) => one.port !== 0).length;
+  const usual = doorPorts(defaultSettings()).filter((one) => one.port !== 0 || one.launched !== undefined).length;
   await expect
     .poll(() => warren('doctor'))
     .toContain(`all ${names.length * (usual + 1)} ports of the nodes can be reached`);
