@@ -225,22 +225,23 @@ export class OutboxDriver {
   #routesOf(letter: Letter, view: MessageView, driven: Driven): Destination[] {
     const { ordinal, reason } = letter;
     const made = this.#letterOf({ view, ordinal, policy: letter, reason });
+    const route = this.#routeOf(letter, made);
     // The node of a transaction broadcasts its messages itself.
-    if (!letter.isRetried && letter.kind !== 'relayed') this.#broadcast(letter, made, driven);
+    if (!letter.isRetried && letter.kind !== 'relayed') this.#broadcast(route, made, driven);
     const { source } = made;
     // A kept dead letter waits for its binding instead, and one that closes a cycle is dropped.
     if (
       source !== undefined &&
       !letter.isKept &&
-      this.#reachedBy(letter, { ...made, forbidden: new Set() }).length === 0
+      this.#reachedBy(letter, { ...made, forbidden: new Set() }, route).length === 0
     )
       return this.#reachedBy(letter, { ...made, exchange: '', routingKeys: [source] });
-    return this.#reachedBy(letter, made);
+    return this.#reachedBy(letter, made, route);
   }
 
   /** No row records these copies, so a new leader may send them again. */
-  #broadcast(letter: Letter, made: DeadLetter, driven: Driven): void {
-    for (const { shard, queues } of this.#routeOf(letter, made)?.broadcasts ?? []) {
+  #broadcast(route: Route | undefined, made: DeadLetter, driven: Driven): void {
+    for (const { shard, queues } of route?.broadcasts ?? []) {
       const pipe = this.#context.pipe(shard);
       if (pipe.broadcast(pipe, queues, { ...made.message, bodyBytes: bytesOf(made.message.body) }))
         driven.filled = pipe;
@@ -254,10 +255,10 @@ export class OutboxDriver {
       : this.#context.metadata.routeLetter(vhost, exchange, key, () => headers, moreKeys);
   }
 
-  #reachedBy(policy: LetterPolicy, made: DeadLetter): Destination[] {
+  #reachedBy(policy: LetterPolicy, made: DeadLetter, route = this.#routeOf(policy, made)): Destination[] {
     const { metadata } = this.#context;
     const [{ uid }, { forbidden }] = [policy, made];
-    const shards = this.#routeOf(policy, made)?.shards ?? [];
+    const shards = route?.shards ?? [];
     const isOpen = (to: number) => {
       if (forbidden.size === 0) return true;
       if (to === uid || forbidden.size === 1) return to !== uid;
