@@ -169,12 +169,11 @@ export class Rights {
 
   #expand(pattern: string): string {
     return pattern.replace(/\{(username|vhost|client_id)\}/g, (variable, name: string) => {
-      const topics = this.#topics;
-      const text = name === 'client_id' ? topics?.clientId : name === 'vhost' ? this.#vhost : this.#principal.user;
-      if (topics === undefined || text === undefined) return text === undefined ? variable : escaped(text);
-      const key = topics.keyOf(text);
-      // A name such as `#` or `a/b` would open the topics of others.
-      return name === 'vhost' || !/^[*#]?$|\./.test(key) ? escaped(key) : matchesNothing;
+      const text = { username: this.#principal.user, vhost: this.#vhost, client_id: this.#topics?.clientId }[name];
+      if (text === undefined) return variable;
+      if (this.#topics === undefined) return escaped(text);
+      const key = this.#topics.keyOf(text);
+      return name === 'vhost' || isOneWord(key) ? escaped(key) : matchesNothing;
     });
   }
 
@@ -198,6 +197,9 @@ export class Rights {
 
 const shown = (resource: Resource, name: string): string =>
   resource === 'exchange' && name === '' ? defaultExchange : name;
+
+/** Any other name, such as `#` or `a.b`, would open the topics of others. */
+const isOneWord = (key: string): boolean => key !== '' && key !== '*' && key !== '#' && !key.includes('.');
 
 const matchesNothing = '[^\\s\\S]';
 
