@@ -96,7 +96,11 @@ describe('mqtt.js', () => {
       expect(await ask(path)).not.toMatch(/amq\.(retained|broadcast)/);
     }
     expect(JSON.parse(await ask('connections'))).toContainEqual(
-      expect.objectContaining({ protocol: 'MQTT 3.1.1', client_properties: { client_id: 'talker' } }),
+      expect.objectContaining({
+        protocol: 'MQTT 3.1.1',
+        client_properties: { client_id: 'talker' },
+        user_provided_name: 'talker',
+      }),
     );
   });
 

@@ -36,6 +36,8 @@ export interface ConnectionFacts {
   readonly vhost: string;
   /** The client's properties as it sent them. */
   readonly clientProperties: Arguments;
+  /** What the client calls itself. Absent: its property `connection_name`, if it has that. */
+  readonly clientName?: string;
   /** The mechanism of the client's login. */
   readonly mechanism?: string;
   readonly channelsMax?: number;

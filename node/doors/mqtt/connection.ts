@@ -114,6 +114,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     return {
       ...{ protocol: protocolOf(level), user: this.user, vhost, mechanism, heartbeatSeconds: keepAlive },
       clientProperties: { client_id: clientId },
+      ...(clientId !== '' && { clientName: clientId }),
       channels: () => (this.#channel === null ? [] : [channel]),
     };
   }

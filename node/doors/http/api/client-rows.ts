@@ -156,8 +156,8 @@ function consumerRow(
 }
 
 /** The connection name that the client has set. */
-const ownName = ({ protocol, clientProperties }: ClientFacts) => {
-  const name = protocol.startsWith('MQTT') ? clientProperties.client_id || undefined : clientProperties.connection_name;
+const ownName = ({ clientName, clientProperties }: ClientFacts) => {
+  const name = clientName ?? clientProperties.connection_name;
   return typeof name === 'string' ? { user_provided_name: name } : {};
 };
 
