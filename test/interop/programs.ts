@@ -20,7 +20,8 @@ import { useCluster } from '../e2e/support.ts';
 import { root } from '../support/root.ts';
 import { isForeign, uniqueName, until } from './brokers.ts';
 
-const runMillisecondsMax = 90_000;
+/** A program's time until it asks for the next kill or start of a node, or ends. The time that the harness takes for that is not the program's. */
+const stepMillisecondsMax = 90_000;
 /** By default RabbitMQ's management API has port 15672, and AMQP 5672. */
 const managementPortDistance = 10_000;
 
@@ -159,26 +160,45 @@ function useForeignNodes(): Nodes {
   };
 }
 
-function startProgram({ command, args, environment }: Command, nodes: Nodes, children: Set<ChildProcess>): Program {
+export function startProgram(
+  { command, args, environment }: Command,
+  nodes: Pick<Nodes, 'kill' | 'repair'>,
+  children: Set<ChildProcess>,
+  stepMilliseconds = stepMillisecondsMax,
+): Program {
   const child = spawn(command, args, { stdio: 'pipe', env: { ...process.env, ...environment } });
   children.add(child);
   const lines: string[] = [];
   let errors = '';
   let ending: number | NodeJS.Signals | Error | null = null;
+  const began = performance.now();
+  const seconds = () => Math.round((performance.now() - began) / 1_000);
+  /** The kills and starts that the program has asked for, with their times. */
+  const steps: string[] = [];
+  let deadline = 0;
   createInterface({ input: child.stdout }).on('line', async (line) => {
     const asked = /^(kill|start) (\d)$/.exec(line);
     if (!asked) return void lines.push(line);
-    if (asked[1] === 'kill') await nodes.kill(Number(asked[2]) - 1);
-    else await nodes.repair();
-    child.stdin.write('done\n');
+    const from = seconds();
+    deadline = Number.POSITIVE_INFINITY;
+    const done = asked[1] === 'kill' ? nodes.kill(Number(asked[2]) - 1) : nodes.repair();
+    await done.catch((error) => (ending = error));
+    steps.push(`${line} (${from} to ${seconds()} s)`);
+    deadline = performance.now() + stepMilliseconds;
+    if (ending === null) child.stdin.write('done\n');
   });
   child.stderr.on('data', (chunk) => (errors += chunk));
   child.stdin.on('error', () => {});
   child.once('error', (error) => (ending = error));
   child.once('close', (code, signal) => (ending = code ?? signal));
-  const told = () => `${command} ${args.join(' ')}: ${ending ?? 'runs'}\n${lines.join('\n')}\n${errors.slice(-4000)}`;
+  const told = () => {
+    const times = [...steps, `now ${seconds()} s`].join(', ');
+    return [`${command} ${args.join(' ')}: ${ending ?? 'runs'}`, times, ...lines, errors.slice(-4000)].join('\n');
+  };
   const wait = async (condition: () => boolean) => {
-    await until(condition, runMillisecondsMax).catch(() => expect.fail(`not done in time: ${told()}`));
+    deadline = Math.max(deadline, performance.now() + stepMilliseconds);
+    await until(() => condition() || performance.now() > deadline, Number.POSITIVE_INFINITY);
+    if (!condition()) expect.fail(`not done in time: ${told()}`);
   };
   return {
     lines,
