@@ -53,6 +53,9 @@ const judgingTimes = [
   'test/interop/connections-api.test.ts',
 ];
 
+/** Tests with nine or more processes under load. Beside them a node of another test takes ten times as long to start. */
+const crowding = ['test/e2e/{all-cores,growth}.test.ts'];
+
 /** Tests that start processes. A wait for a state ends as soon as that is there, so its limit only has to outlast a busy machine. */
 const processes = { testTimeout: 180_000, hookTimeout: 60_000, expect: { poll: { timeout: 30_000 } } };
 /** One file at a time, after all others. */
@@ -90,9 +93,10 @@ export default defineConfig({
       // Clients of all languages, chaos, nodes that die, the installed package: most of the time they wait, so files run beside each other.
       project('full clusters', ['test/{interop,chaos,e2e,generated,package}/**/*.test.ts'], {
         ...processes,
-        exclude: [...quickProcesses, ...judgingTimes],
+        exclude: [...quickProcesses, ...judgingTimes, ...crowding],
       }),
       project('full times', judgingTimes, alone),
+      project('full crowds', crowding, alone),
       // A real browser.
       project('full ui', ['test/ui/**/*.test.ts'], alone),
       // The files with random input once more, for other seeds: `SEED=N npm run test:random`.
