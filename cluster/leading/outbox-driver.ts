@@ -28,7 +28,7 @@ import { isStream } from '../streams/stream-service.ts';
 import { type DeadLetter, type DeadMessage, deadLetterOf, type PropertyFormat } from './dead-letter.ts';
 import { type JoinedRows, joinRows, refusedRows } from './joined-rows.ts';
 import type { LeaderBatches } from './leader-batches.ts';
-import { committedMessage, movedMessage, postponedMessage, redrivenMessage } from './relayed.ts';
+import { awaitedMessage, committedMessage, movedMessage, postponedMessage, redrivenMessage } from './relayed.ts';
 
 export interface OutboxContext {
   readonly limits: OutboxOptions;
@@ -226,6 +226,9 @@ export class OutboxDriver {
     const { ordinal, reason } = letter;
     const made = this.#letterOf({ view, ordinal, policy: letter, reason });
     const route = this.#routeOf(letter, made);
+    // Rows give each subscriber one copy, whoever leads meanwhile.
+    if (letter.kind === 'awaited' && !letter.isRetried)
+      return [...(route?.shards ?? []), ...(route?.broadcasts ?? [])].map(({ shard, queues }) => [shard, queues]);
     // The node of a transaction broadcasts its messages itself.
     if (!letter.isRetried && letter.kind !== 'relayed') this.#broadcast(route, made, driven);
     const { source } = made;
@@ -271,6 +274,7 @@ export class OutboxDriver {
   #letterOf(message: DeadMessage): DeadLetter {
     const { metadata, format } = this.#context;
     if (message.policy.kind === 'relayed') return committedMessage(message, format);
+    if (message.policy.kind === 'awaited') return awaitedMessage(message, format);
     if (message.policy.kind === 'moved') return movedMessage(message, format);
     if (message.policy.kind === 'postponed') return postponedMessage(message, format);
     if (message.policy.kind === 'redriven') return redrivenMessage(message, format);

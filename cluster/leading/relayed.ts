@@ -1,6 +1,6 @@
 // The messages that a shard's leader routes and sends besides dead letters: relayed and moved ones of transactions (`machine/shard/commits.ts`) as they
 // were published, postponed ones (`machine/messages/postponed.ts`) without their delay, redriven ones (`machine/queue/redrive.ts`) without the traces of
-// their deaths. PURE.
+// their deaths, and those of sessions (`machine/shard/sessions.ts`). PURE.
 
 import { commandOffset } from '../machine/batch.ts';
 import { PublishFlag, publishLayout, publishOffset } from '../machine/commands.ts';
@@ -56,6 +56,19 @@ export function postponedMessage(dead: DeadMessage, format: PropertyFormat): Dea
   const { extras } = relayed.message;
   const left = extras === null ? null : { ...extras, delay: 0, tellsPlace: false, keptIn: 0 };
   return { ...relayed, message: { ...relayed.message, extras: left } };
+}
+
+/** Returns the message of a session, without what it asked of its shard. */
+export function awaitedMessage(dead: DeadMessage, format: PropertyFormat): DeadLetter {
+  const relayed = relayedMessage(dead, format);
+  const { exchange, message } = relayed;
+  return {
+    exchange,
+    routingKeys: [routingKeyOf(dead.view)],
+    headers: relayed.headers,
+    forbidden: nowhere,
+    message: { ...message, extras: null },
+  };
 }
 
 /** Returns a redriven message. It counts as new in its queue: without a delay, with only the queue's time to live, and never dropped as a repeat. */

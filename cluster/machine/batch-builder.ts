@@ -304,6 +304,10 @@ export class BatchBuilder {
   addRedrive(json: string): number {
     return this.#json(CommandKind.redrive, 8, json);
   }
+  /** `json`: a `SessionCommand`. */
+  addSession(json: string): number {
+    return this.#json(CommandKind.session, 8, json);
+  }
   addMetadata(json: string): number {
     return this.#json(CommandKind.metadata, 8, json);
   }

@@ -53,6 +53,8 @@ export const CommandKind = {
   compaction: 23,
   /** As `get`, for the ready message at a given place in the log, wherever it waits in its queue. Since machine version 15. */
   pick: 24,
+  /** Changes a session of publish and subscribe (`SessionCommand` as JSON). Since machine version 22. */
+  session: 25,
 } as const;
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 
@@ -242,6 +244,7 @@ const fixedBytes: Record<CommandKind, number> = {
   22: 16,
   23: 8,
   24: 24,
+  25: 8,
 };
 /** Bytes of a receiver's lease time, which follows its tag. */
 const leaseBytes = 4;
@@ -278,6 +281,7 @@ export function commandBytes(view: DataView, offset: number, end: number): numbe
     case CommandKind.metadata:
     case CommandKind.redrive:
     case CommandKind.route:
+    case CommandKind.session:
       return fixed + view.getUint32(offset + 4, true);
     default:
       return fixed;

@@ -21,21 +21,45 @@ export interface Extras {
    * refuses a further key. Absent: a usual message. Since machine version 21.
    */
   readonly lastValuesMax?: number;
+  /** The message is the will of a connection (`queue/wills.ts`), with `repeatKey` as its name, and `delay`. Since machine version 22. */
+  readonly will?: { readonly connection: number; readonly since: number };
+  /** The message is published once for this number of a lasting consumer's client, and this checksum (`shard/sessions.ts`). Since machine version 22. */
+  readonly receipt?: { readonly consumer: number; readonly number: number; readonly checksum: number };
 }
 
 export const noExtras: Extras = { delay: 0, repeatKey: null, group: 0, tellsPlace: false, keptIn: 0 };
 
-const ExtraFlag = { delay: 1, repeatKey: 2, group: 4, tellsPlace: 8, keptIn: 16, lastValue: 32 } as const;
+const ExtraFlag = {
+  delay: 1,
+  repeatKey: 2,
+  group: 4,
+  tellsPlace: 8,
+  keptIn: 16,
+  lastValue: 32,
+  will: 64,
+  receipt: 128,
+} as const;
 /** Bytes of a hash, so many that two ids never share one: the second message would be lost. */
 export const repeatKeyBytes = 16;
 
-export const extraFlagsOf = ({ delay, repeatKey, group, tellsPlace, keptIn, lastValuesMax }: Extras): number =>
+export const extraFlagsOf = ({
+  delay,
+  repeatKey,
+  group,
+  tellsPlace,
+  keptIn,
+  lastValuesMax,
+  will,
+  receipt,
+}: Extras): number =>
   (delay > 0 ? ExtraFlag.delay : 0) |
   (repeatKey !== null ? ExtraFlag.repeatKey : 0) |
   (group > 0 ? ExtraFlag.group : 0) |
   (tellsPlace ? ExtraFlag.tellsPlace : 0) |
   (keptIn > 0 ? ExtraFlag.keptIn : 0) |
-  (lastValuesMax !== undefined ? ExtraFlag.lastValue : 0);
+  (lastValuesMax !== undefined ? ExtraFlag.lastValue : 0) |
+  (will !== undefined ? ExtraFlag.will : 0) |
+  (receipt !== undefined ? ExtraFlag.receipt : 0);
 
 /** Bytes behind the body. */
 export const extraBytes = (flags: number): number =>
@@ -43,25 +67,29 @@ export const extraBytes = (flags: number): number =>
   ((flags & ExtraFlag.repeatKey) === 0 ? 0 : repeatKeyBytes) +
   ((flags & ExtraFlag.group) === 0 ? 0 : 8) +
   ((flags & ExtraFlag.keptIn) === 0 ? 0 : 8) +
-  ((flags & ExtraFlag.lastValue) === 0 ? 0 : 8);
+  ((flags & ExtraFlag.lastValue) === 0 ? 0 : 8) +
+  ((flags & ExtraFlag.will) === 0 ? 0 : 16) +
+  ((flags & ExtraFlag.receipt) === 0 ? 0 : 12);
 
 export function writeExtras(bytes: Buffer, start: number, extras: Extras): void {
-  const { delay, repeatKey, group, keptIn, lastValuesMax } = extras;
+  const { delay, repeatKey, group, keptIn, lastValuesMax, will, receipt } = extras;
   let at = start;
-  if (delay > 0) {
-    writeU64(bytes, delay, at);
-    at += 8;
-  }
+  if (delay > 0) at = put(bytes, at, delay);
   if (repeatKey !== null) {
     for (let i = 0; i < repeatKeyBytes; i++) bytes[at + i] = repeatKey[i]!;
     at += repeatKeyBytes;
   }
-  if (group > 0) {
-    writeU64(bytes, group, at);
-    at += 8;
-  }
-  if (keptIn > 0) writeU64(bytes, keptIn, at);
-  if (lastValuesMax !== undefined) writeU64(bytes, lastValuesMax, keptIn > 0 ? at + 8 : at);
+  if (group > 0) at = put(bytes, at, group);
+  if (keptIn > 0) at = put(bytes, at, keptIn);
+  if (lastValuesMax !== undefined) at = put(bytes, at, lastValuesMax);
+  if (will !== undefined) at = put(bytes, put(bytes, at, will.connection), will.since);
+  if (receipt === undefined) return;
+  for (const word of [receipt.consumer, receipt.number, receipt.checksum]) at = bytes.writeUInt32LE(word, at);
+}
+
+function put(bytes: Buffer, at: number, value: number): number {
+  writeU64(bytes, value, at);
+  return at + 8;
 }
 
 /** `start`: the end of the body. The key is a view of `bytes`. */
@@ -84,8 +112,23 @@ export function readExtras(bytes: Buffer, start: number, flags: number): Extras 
   }
   const keptIn = (flags & ExtraFlag.keptIn) === 0 ? 0 : readNumber(bytes, at);
   const extras = { delay, repeatKey, group, tellsPlace: (flags & ExtraFlag.tellsPlace) !== 0, keptIn };
-  if ((flags & ExtraFlag.lastValue) === 0) return extras;
-  return { ...extras, lastValuesMax: readNumber(bytes, start + extraBytes(flags) - 8) };
+  if (flags < ExtraFlag.lastValue) return extras;
+  const before = (flag: number) => start + extraBytes(flags & (flag - 1));
+  const [willAt, receiptAt] = [before(ExtraFlag.will), before(ExtraFlag.receipt)];
+  return {
+    ...extras,
+    ...((flags & ExtraFlag.lastValue) !== 0 && { lastValuesMax: readNumber(bytes, before(ExtraFlag.lastValue)) }),
+    ...((flags & ExtraFlag.will) !== 0 && {
+      will: { connection: readNumber(bytes, willAt), since: readNumber(bytes, willAt + 8) },
+    }),
+    ...((flags & ExtraFlag.receipt) !== 0 && {
+      receipt: {
+        consumer: bytes.readUInt32LE(receiptAt),
+        number: bytes.readUInt16LE(receiptAt + 4),
+        checksum: bytes.readUInt32LE(receiptAt + 8),
+      },
+    }),
+  };
 }
 
 const readNumber = (bytes: Buffer, at: number): number => Math.min(readU64(bytes, at), Number.MAX_SAFE_INTEGER);

@@ -20,6 +20,23 @@ export interface Image {
   write(writer: ByteWriter, bytesMax: number): boolean;
 }
 
+/** Rows that never change, in a list of their own. */
+export class ListImage<Row> implements Image {
+  readonly #rows: readonly Row[];
+  readonly #writeRow: (writer: ByteWriter, row: Row) => void;
+  #at = 0;
+
+  constructor(rows: readonly Row[], writeRow: (writer: ByteWriter, row: Row) => void) {
+    this.#rows = rows;
+    this.#writeRow = writeRow;
+  }
+
+  write(writer: ByteWriter, bytesMax: number): boolean {
+    while (this.#at < this.#rows.length && writer.length < bytesMax) this.#writeRow(writer, this.#rows[this.#at++]!);
+    return this.#at === this.#rows.length;
+  }
+}
+
 /** The part of a chunk that an image needs. Numbers in `words` may be relative to `base`. */
 export interface Rows {
   readonly words: Uint32Array;

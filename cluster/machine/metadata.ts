@@ -188,6 +188,7 @@ export class MetadataMachine implements Machine, MetadataView {
     this.#rules = rulesOf(this.#options.versions, version, what);
     this.#tenants.policies.delaysRetries = this.#rules.delaysRetries === true;
     this.#members.groups.allowsTwoReplicas = this.#rules.allowsTwoReplicas === true;
+    this.#topology.configuresBases = this.#rules.configuresBases === true;
     this.#members.membersMax = this.#rules.membersMax ?? membersMax;
     this.#members.hasProcesses = this.#rules.hasProcesses === true;
   }
@@ -281,7 +282,6 @@ export class MetadataMachine implements Machine, MetadataView {
         if (record === undefined) return notFound;
         if (record === null) return done;
         const queue = this.#topology.queueByUid(record.uid)!;
-        // Policies still count for a stream. For other queues the command replaces what policies say, as in every released version.
         const isBase = this.#topology.baseArguments(queue) !== record.arguments;
         this.#rows.configured(queue, isBase ? undefined : command.arguments);
         return done;

@@ -22,6 +22,7 @@ import {
   thirteenthStoreBounds,
   twelfthStoreBounds,
   twentyFirstStoreBounds,
+  twentySecondStoreBounds,
 } from './queue/bounds.ts';
 import type { StreamBounds } from './streams/bounds.ts';
 
@@ -49,6 +50,8 @@ export interface MetadataRules {
   readonly hasTopics?: boolean;
   /** The entry that makes the records adds no row for a stream whose policy has changed: the sweep does. */
   readonly awaitsSweep?: boolean;
+  /** Policies add to the arguments of `configureQueue` for every queue. Absent: only for streams. */
+  readonly configuresBases?: boolean;
 }
 
 /** The rules of each version, from version 1 on. */
@@ -81,6 +84,7 @@ export const shardVersions: readonly StoreBounds[] = [
   eighteenthStoreBounds,
   eighteenthStoreBounds,
   twentyFirstStoreBounds,
+  twentySecondStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -117,6 +121,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   eighteenthMetadataRules,
   eighteenthMetadataRules,
   eighteenthMetadataRules,
+  { ...eighteenthMetadataRules, configuresBases: true },
 ];
 export const machineVersions: MachineVersions = { shard: shardVersions, metadata: metadataVersions };
 
@@ -183,6 +188,8 @@ export const since = {
   linkedSegments: 20,
   /** The queues of `own-queues.ts`, `ConsumeFlag.lasting` and `Extras.lastValuesMax`. */
   subscriptions: 21,
+  /** `CommandKind.session`, `Extras.will` and `.receipt`, last values that expire, and properties in the format of another protocol. */
+  sessions: 22,
 } as const;
 export type Novelty = keyof typeof since;
 

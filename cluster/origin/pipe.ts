@@ -44,6 +44,7 @@ import {
   settleRecordBytes,
 } from '../machine/commands.ts';
 import { isVolatileGroup } from '../machine/groups.ts';
+import type { SessionCommand } from '../machine/shard/sessions.ts';
 import type { GroupCommand } from '../machine/streams/consumer-groups.ts';
 import type { BatchReply } from '../peers/wire.ts';
 import { isOfLargeMessages, Lane, type OpenBatch, openBatch, splitBody } from './lanes.ts';
@@ -318,6 +319,10 @@ export class Pipe {
   redrive(source: Source, request: RedriveRequest, reply: CommandReply): void {
     const json = JSON.stringify(request);
     this.#command(this.#laneOf(source), source, (builder) => builder.addRedrive(json), reply);
+  }
+  session(source: Source, command: SessionCommand, reply: CommandReply): void {
+    const json = JSON.stringify(command);
+    this.#command(this.#laneOf(source), source, (builder) => builder.addSession(json), reply);
   }
   remove(source: Source, queue: number, flags: number, reply: CommandReply): void {
     this.#command(this.#laneOf(source), source, (builder) => builder.addRemove(queue, flags), reply);

@@ -11,6 +11,7 @@
 // State owned: the held dead letters. Each holds a reference to its message until it has left its line. While it is retried, its copy in `letters.ts`
 // or in the outbox has its own reference, and does not count again towards the length of its queue.
 
+import type { Awaited } from './awaited.ts';
 import { type HeldLetter, HeldLetters, lineOf } from './held-letters.ts';
 import { copyMarkOf, type Letters, policyOf } from './letters.ts';
 import type { Destination, DoneRow, Outbox } from './outbox.ts';
@@ -19,6 +20,7 @@ import type { Destination, DoneRow, Outbox } from './outbox.ts';
 export interface KeptLettersHost {
   readonly letters: Letters;
   readonly outbox: Outbox;
+  readonly awaited: Awaited;
   /** Milliseconds since 1970. */
   readonly now: number;
   /** As in `StoreBounds`. */
@@ -165,11 +167,13 @@ export class KeptLetters {
     this.#store.retain(index, ordinal);
     this.#store.letters.retain(mark);
     this.#store.letters.count(mark, bytes);
+    this.#store.awaited.change(index, ordinal, 1);
   }
 
   #drop({ index, ordinal, mark, bytes }: HeldLetter): void {
     this.#store.release(index, ordinal);
     this.#store.letters.count(mark, -bytes, -1);
+    this.#store.awaited.change(index, ordinal, -1);
     this.#store.letters.release(mark);
   }
 }

@@ -21,16 +21,18 @@ export type LetterReason = (typeof reasons)[number];
  */
 const marksPerPolicy = 8;
 /** In a snapshot the kind of a policy stands behind its other flags. */
-const kinds = ['dead', 'relayed', 'redriven', 'postponed', 'moved'] as const;
+const kinds = ['dead', 'relayed', 'redriven', 'postponed', 'moved', 'awaited'] as const;
 const kindShift = 3;
 const keptMark = 4;
 export const isKept = (mark: number): boolean => (mark & keptMark) !== 0;
 /** Messages other than dead letters have no reason. In its place 1 marks a copy for one of several queues. Since machine version 16. */
 export const copyMarkOf = (mark: number): number => mark - (mark % keptMark) + 1;
+/** A 2 there marks a copy of an awaited message that nobody waits for, and that is not kept. */
+export const spareMarkOf = (mark: number): number => mark - (mark % marksPerPolicy) + 2;
 export const policyOf = (mark: number): number => Math.floor(mark / marksPerPolicy);
 
 /** Messages that go where they were published. */
-type RelayKind = 'relayed' | 'postponed';
+type RelayKind = 'relayed' | 'postponed' | 'awaited';
 
 /** Where the dead letters of one queue are sent. */
 export interface LetterPolicy {
@@ -44,6 +46,7 @@ export interface LetterPolicy {
    * `relayed`: no dead letters but messages of transactions (`shard/commits.ts`), which go where they were published. `redriven`: messages of a
    * dead-letter queue that leave it again (`queue/redrive.ts`); `routingKey` is the queue they go to, null: each goes to where it died. `postponed`:
    * delayed messages that an exchange has kept (`postponed.ts`). `moved`: messages of a transaction that moves them (`shard/commits.ts`).
+   * `awaited`: messages of sessions (`awaited.ts`).
    */
   readonly kind: (typeof kinds)[number];
 }
@@ -136,9 +139,11 @@ export class Letters {
     this.#rows.push(index, ordinal, [mark, bytes]);
   }
 
-  /** Adds a message that goes where it was published, and stays until its queues have it. */
-  relay(kind: RelayKind, vhost: string, index: number, ordinal: number, bytes: number): void {
-    this.keep(this.#relayPolicy(kind, vhost), index, ordinal, 'rejected', bytes);
+  /** Adds a message that goes where it was published, and stays until its queues have it. `bytes` null: a full queue drops it. */
+  relay(kind: RelayKind, vhost: string, index: number, ordinal: number, bytes: number | null): void {
+    const policy = this.#relayPolicy(kind, vhost);
+    if (bytes === null) this.push(policy, index, ordinal, 'rejected');
+    else this.keep(policy, index, ordinal, 'rejected', bytes);
   }
 
   /** The mark for relayed messages that carry their route, and so skip this list. */
@@ -309,7 +314,8 @@ export class Letters {
       policy.current = (flags & 1) !== 0;
       policy.purged = (flags & 4) !== 0;
       this.#policies.set(id, policy);
-      if (kind === 'relayed' || kind === 'postponed') this.#relays.set(`${kind} ${vhost}`, policy);
+      if (kind === 'relayed' || kind === 'postponed' || kind === 'awaited')
+        this.#relays.set(`${kind} ${vhost}`, policy);
       else if (policy.current) visitCurrent(policy);
     }
     yield* this.#rows.restore(reader, (index, ordinal, values) => {

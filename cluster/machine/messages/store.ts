@@ -3,17 +3,18 @@
 //   publish → a queue refers to it (`retain`) → it is settled (`release`)
 //                                            → it becomes a dead letter → `route` → an outbox row per target → `release`
 //
-// State owned: live counts, parts, dead letters, outbox, inbox, tickets.
+// State owned: live counts, parts, dead letters, outbox, inbox, tickets, awaited messages.
 //
 // Invariant: a message is counted in `live` once per reference, from `retain` to `release`; so are its parts.
 
 import type { ByteReader, Steps } from '../bytes.ts';
-import { isEndedVolatileGroup } from '../groups.ts';
+import { isEndedVolatileGroup, isVolatileGroup } from '../groups.ts';
 import type { Sections } from '../images.ts';
 import { letterVhostOf } from '../metadata/graph.ts';
+import { Awaited } from './awaited.ts';
 import type { HeldLetter } from './held-letters.ts';
 import { KeptLetters, type KeptLettersHost } from './kept-letters.ts';
-import { isKept, Letters, type Policy } from './letters.ts';
+import { isKept, Letters, type Policy, spareMarkOf } from './letters.ts';
 import { LiveCounts } from './live.ts';
 import { type Destination, type DoneRow, Inbox, Outbox } from './outbox.ts';
 import { Parts } from './parts.ts';
@@ -44,6 +45,8 @@ export interface MessageHost {
   takeBack(policy: Policy, index: number, ordinal: number, bytes: number): boolean;
 }
 
+const isInMemory = ([group]: Destination): boolean => isVolatileGroup(group);
+
 export class MessageStore implements KeptLettersHost {
   readonly live = new LiveCounts();
   readonly parts = new Parts(this.live);
@@ -52,6 +55,7 @@ export class MessageStore implements KeptLettersHost {
   readonly inbox = new Inbox();
   readonly tickets = new Tickets();
   readonly postponed = new Postponed();
+  readonly awaited = new Awaited();
   readonly kept: KeptLetters;
   readonly #host: MessageHost;
 
@@ -109,6 +113,14 @@ export class MessageStore implements KeptLettersHost {
     this.fold(bytes);
   }
 
+  /** Sends a message where it was published; `awaited` has its name until it has arrived. `bytes`: as for `Letters.relay`. */
+  sendAwaited(name: string, vhost: string, index: number, ordinal: number, bytes: number | null): void {
+    this.retain(index, ordinal);
+    this.letters.relay('awaited', vhost, index, ordinal, bytes);
+    this.awaited.add(name, index, ordinal);
+    this.fold(ordinal);
+  }
+
   /** Adds a reference to the message. */
   retain(index: number, ordinal: number): void {
     this.live.add(index);
@@ -126,24 +138,35 @@ export class MessageStore implements KeptLettersHost {
    * there are fewer of them.
    */
   route({ first, version, letters: routes }: LetterRoutes, isGone: (group: number) => boolean): boolean {
-    const { letters, outbox } = this;
+    const { letters } = this;
     if (first > letters.routed || first + routes.length > letters.routed + letters.length) return false;
     letters.routedBy = Math.max(letters.routedBy, version);
     for (let i = letters.routed - first; i < routes.length; i++) {
       const { index, ordinal, mark } = letters;
-      const destinations = routes[i]!.filter(([group]) => !isGone(group));
+      let destinations = routes[i]!.filter(([group]) => !isGone(group));
+      const isFirstTry = letters.heldFor < 0;
+      if (letters.terms(mark).kind === 'awaited') {
+        // Queues in the memory of a node may be those of a dead one.
+        if (isFirstTry) this.#send(destinations.filter(isInMemory), index, ordinal, spareMarkOf(mark));
+        destinations = destinations.filter((destination) => !isInMemory(destination));
+        if (!isKept(mark)) this.awaited.change(index, ordinal, destinations.length);
+      }
       if (isKept(mark)) this.kept.route(destinations);
-      else
-        for (const [group, uids] of destinations) {
-          this.retain(index, ordinal);
-          letters.retain(mark);
-          letters.depart(mark, 1);
-          this.fold(outbox.push(group, index, ordinal, mark, uids));
-        }
+      else this.#send(destinations, index, ordinal, mark);
+      if (isFirstTry) this.awaited.change(index, ordinal, -1);
       letters.shift();
       this.release(index, ordinal);
     }
     return true;
+  }
+
+  #send(destinations: readonly Destination[], index: number, ordinal: number, mark: number): void {
+    for (const [group, uids] of destinations) {
+      this.retain(index, ordinal);
+      this.letters.retain(mark);
+      this.letters.depart(mark, 1);
+      this.fold(this.outbox.push(group, index, ordinal, mark, uids));
+    }
   }
 
   /** Releases up to `max` outbox rows that are done. Returns their number. */
@@ -156,6 +179,7 @@ export class MessageStore implements KeptLettersHost {
     const mark = row.values[0]!;
     if (isKept(mark)) return this.kept.settle(row);
     this.release(row.index, row.ordinal);
+    if (mark !== spareMarkOf(mark)) this.awaited.change(row.index, row.ordinal, -1);
     this.letters.depart(mark, -1);
     this.letters.release(mark);
   }

@@ -120,6 +120,8 @@ export class Topology {
   #openShards: readonly number[];
   /** The groups that take new streams, ascending. Null: streams are ordinary queues, by the rules of the machine's version. */
   #openStreams: readonly number[] | null = null;
+  /** As in `MetadataRules`. */
+  configuresBases = false;
   /** Homes that have queues, by the number of their volatile group. */
   readonly #homes = new Map<number, Home>();
   /** Volatile groups in `#homes` that have ended, ascending. */
@@ -324,10 +326,10 @@ export class Topology {
     return queue && (this.#configured.get(uid) ?? queue.record.arguments);
   }
 
-  /** The arguments that policies add to: the declared ones, or for a stream those that replaced them. Streams came with machine version 10. */
+  /** The arguments that policies add to: the declared ones, or those that replaced them. Before machine version 22 only streams have the latter. */
   baseArguments({ record }: QueueNode): Arguments {
     const replaced = this.#openStreams === null ? undefined : this.#configured.get(record.uid);
-    return replaced !== undefined && isStreamRecord(record) ? replaced : record.arguments;
+    return replaced !== undefined && (this.configuresBases || isStreamRecord(record)) ? replaced : record.arguments;
   }
 
   /** Replaces the arguments that a queue's group applies. Undefined: there is no such queue. Null: it has the same ones already. */

@@ -62,6 +62,8 @@ export interface StoreBounds {
   readonly hasLastingConsumers?: boolean;
   /** Queues keep last values (`last-values.ts`). Absent: a publish with `Extras.lastValuesMax` is refused. */
   readonly keepsLastValues?: boolean;
+  /** The commands of `shard/sessions.ts` count, and last values expire. Absent: these commands are refused. */
+  readonly hasSessions?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -108,3 +110,4 @@ export const twentyFirstStoreBounds: StoreBounds = {
   hasLastingConsumers: true,
   keepsLastValues: true,
 };
+export const twentySecondStoreBounds: StoreBounds = { ...twentyFirstStoreBounds, hasSessions: true };

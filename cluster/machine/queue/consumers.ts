@@ -63,7 +63,7 @@ export class Consumers {
 
   /** Adds a lasting consumer in place of the earlier one, and delivers the leases of that one again. */
   takeOver(owner: Owner, queue: Queue, options: ConsumerOptions): void {
-    const earlier = queue.attached.find((other) => this.#isLasting(other));
+    const earlier = queue.attached.find((other) => this.isLasting(other));
     const { leases, number } = this.attach(owner, queue, options, earlier);
     if (earlier === undefined) return;
     earlier.owner.sink?.consumerCancelled(earlier.number);
@@ -76,7 +76,7 @@ export class Consumers {
     }
   }
 
-  #isLasting({ flags }: Consumer): boolean {
+  isLasting({ flags }: Consumer): boolean {
     return flags === ConsumeFlag.lasting && this.#host.bounds.hasLastingConsumers === true;
   }
 
@@ -97,7 +97,7 @@ export class Consumers {
     else {
       consumer.unsettledMax = unsettledMax;
       consumer.grantedTo = Math.max(consumer.grantedTo, grantedTo);
-      const mayReserve = consumer.mode === ConsumerMode.active && !this.#isLasting(consumer);
+      const mayReserve = consumer.mode === ConsumerMode.active && !this.isLasting(consumer);
       if (this.#host.bounds.fillsReserves && mayReserve) consumer.reserveMax = reserveMax;
     }
     if (consumer.waiting && !consumer.hasCredit) this.#park(consumer);
@@ -181,7 +181,7 @@ export class Consumers {
   /** Keeps the leases of a lasting consumer for its successor. False if there are none to keep. */
   #keepLeases(consumer: Consumer): boolean {
     const { queue, leases, flags, tag } = consumer;
-    if (!this.#isLasting(consumer) || leases.unsettled === 0 || queue.isGrouped) return false;
+    if (!this.isLasting(consumer) || leases.unsettled === 0 || queue.isGrouped) return false;
     const owner = this.owner(absentNode, 0, null);
     if (owner.consumers.has(queue.uid)) return false;
     const idle = { mode: ConsumerMode.draining, priority: 0, unsettledMax: 0, grantedTo: 0 };

@@ -21,11 +21,14 @@ import type { MessageGroups } from './message-groups.ts';
 import type { Consumer, Front, Queue, UngroupedFront } from './queue.ts';
 import type { Redrive } from './redrive.ts';
 import type { Repeats } from './repeats.ts';
+import { retainedDue } from './retaining.ts';
 import type { ScheduledRow } from './schedule.ts';
 import { Stamps } from './stamps.ts';
 import { hasOwnLife, ownLifeBit } from './standing.ts';
 
 const never = Number.POSITIVE_INFINITY;
+/** A will or a last value takes as long as this many messages. */
+const retainedWork = 16;
 
 /** What expiry needs from the store of queues. */
 export interface ExpiryHost {
@@ -40,6 +43,7 @@ export interface ExpiryHost {
   markDirty(queue: Queue): void;
   readonly drops: { dropFirst(queue: Queue, reason: LetterReason, front?: Front): void };
   continueRedrive(queue: Queue, redrive: Redrive): void;
+  takeRetainedDue(queue: Queue): void;
   sealForRemoval(queue: Queue): void;
   fold(value: number): void;
 }
@@ -210,6 +214,8 @@ export class Expiry {
     queue.stamps?.forget(this.now, queue.terms.messageTtl);
     if (queue.repeats !== null) this.#forgetRepeats(queue, queue.repeats);
     if (queue.redrive !== null) store.continueRedrive(queue, queue.redrive);
+    for (; this.#budget > 0 && retainedDue(queue) <= this.now; this.#budget -= Math.min(this.#budget, retainedWork))
+      store.takeRetainedDue(queue);
     this.#queues.set(queue, hasMore ? 0 : this.#next(queue));
     // Expired messages may have prevented the assignment of those after them.
     if (queue.ready > 0 && (queue.nextWaiting() ?? queue.nextReserving()) !== null) store.markDirty(queue);
@@ -242,6 +248,7 @@ export class Expiry {
     let work = queue.ready > 0 ? this.firstDue(queue) : never;
     if (queue.repeats !== null) work = Math.min(work, queue.repeats.lastUntil(repeatWindow));
     if (queue.delays !== null) work = Math.min(work, queue.delays.next);
+    if (queue.lastValues !== null || queue.wills !== null) work = Math.min(work, retainedDue(queue));
     if (queue.redrive !== null) work = Math.min(work, queue.redrive.next(this.now));
     return expires >= 0 && queue.consumers === 0 ? Math.min(work, queue.lastUsed + expires) : work;
   }

@@ -6,6 +6,7 @@
 import type { ByteReader, Steps } from '../bytes.ts';
 import type { Extras } from '../extras.ts';
 import { type Sections, writtenAtOnceMax } from '../images.ts';
+import type { StoreBounds } from './bounds.ts';
 import { Delays } from './delays.ts';
 import { LastValues } from './last-values.ts';
 import { MessageGroups } from './message-groups.ts';
@@ -14,6 +15,7 @@ import { restoreRedrive } from './redrive.ts';
 import { Repeats } from './repeats.ts';
 import type { QueueStore } from './store.ts';
 import { TimedLeases } from './timed-leases.ts';
+import { Wills } from './wills.ts';
 
 /** A message on its way into its queues. */
 export interface Arrival {
@@ -52,17 +54,27 @@ export function enqueueWithExtras(store: QueueStore, queue: Queue, arrival: Arri
   return 'taken';
 }
 
-const Part = { repeats: 1, delays: 2, groups: 4, timed: 8, redrive: 16, lastValues: 32 } as const;
+const Part = {
+  repeats: 1,
+  delays: 2,
+  groups: 4,
+  timed: 8,
+  redrive: 16,
+  lastValues: 32,
+  wills: 64,
+  receipts: 128,
+} as const;
 
 /** True if the queue's structures for features are small enough to be written at once. */
-export const areFeaturesSmall = ({ repeats, delays, groups, lastValues }: Queue): boolean =>
+export const areFeaturesSmall = ({ repeats, delays, groups, lastValues, wills }: Queue): boolean =>
   lastValues === null &&
+  wills === null &&
   (repeats === null || repeats.length <= writtenAtOnceMax) &&
   (delays === null || delays.isSmall) &&
   (groups === null || groups.size <= writtenAtOnceMax);
 
-export function captureFeatures(sections: Sections, queue: Queue): void {
-  const { repeats, delays, groups, timed, redrive, lastValues } = queue;
+export function captureFeatures(sections: Sections, queue: Queue, bounds: StoreBounds): void {
+  const { repeats, delays, groups, timed, redrive, lastValues, wills, receipts } = queue;
   const hasGroups = groups !== null && groups.size > 0;
   sections.bytes.u8(
     (repeats !== null ? Part.repeats : 0) |
@@ -70,14 +82,20 @@ export function captureFeatures(sections: Sections, queue: Queue): void {
       (hasGroups ? Part.groups : 0) |
       (timed !== null ? Part.timed : 0) |
       (redrive !== null ? Part.redrive : 0) |
-      (lastValues !== null ? Part.lastValues : 0),
+      (lastValues !== null ? Part.lastValues : 0) |
+      (wills !== null ? Part.wills : 0) |
+      (receipts !== null ? Part.receipts : 0),
   );
   repeats?.capture(sections);
   delays?.capture(sections);
   if (hasGroups) groups.capture(sections);
   timed?.capture(sections);
   redrive?.serialise(sections.bytes);
-  lastValues?.capture(sections);
+  lastValues?.capture(sections, bounds.hasSessions === true);
+  wills?.capture(sections);
+  if (receipts === null) return;
+  sections.bytes.u32(receipts.size);
+  for (const row of receipts) for (const word of row) sections.bytes.u32(word);
 }
 
 export function* restoreFeatures(reader: ByteReader, store: QueueStore, queue: Queue): Steps {
@@ -106,8 +124,14 @@ export function* restoreFeatures(reader: ByteReader, store: QueueStore, queue: Q
   if ((parts & Part.redrive) !== 0) queue.redrive = restoreRedrive(reader, queue);
   if ((parts & Part.lastValues) !== 0) {
     queue.lastValues = new LastValues();
-    yield* queue.lastValues.restore(reader, live);
+    yield* queue.lastValues.restore(reader, live, store.bounds.hasSessions === true);
   }
+  if ((parts & Part.wills) !== 0) {
+    queue.wills = new Wills();
+    yield* queue.wills.restore(reader, live);
+  }
+  if ((parts & Part.receipts) !== 0)
+    queue.receipts = new Map(Array.from({ length: yield* reader.count(8) }, () => [reader.u32(), reader.u32()]));
 }
 
 /** Steps of `rejoinGroups` at a time. */

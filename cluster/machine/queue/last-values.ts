@@ -1,14 +1,14 @@
 // The latest message of each routing key, which a queue keeps beside its other messages and gives to no consumer. Since machine version 21. PURE.
 //
-// State owned: a row for each key, in the order of arrival; the same keys in ascending order, for searches.
+// State owned: a row for each key, in the order of arrival; the same keys in ascending order, for searches; the times of those that expire.
 //
 // Invariant: rows never change, so a list of them is an image.
 
-import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
-import type { Image, Sections } from '../images.ts';
+import type { ByteReader, Steps } from '../bytes.ts';
+import { ListImage, type Sections } from '../images.ts';
 import type { PipeId } from '../machine.ts';
 import type { LiveCounts } from '../messages/live.ts';
-import { SortedKeys } from './sorted-keys.ts';
+import { Deadlines, SortedKeys } from './sorted-keys.ts';
 
 export interface LastValue {
   readonly key: string;
@@ -16,6 +16,8 @@ export interface LastValue {
   readonly ordinal: number;
   /** Bytes of the body. */
   readonly bytes: number;
+  /** The stamp at which it expires; 0: never. Since machine version 22. */
+  readonly until: number;
 }
 
 /** Asks a replica for a page. */
@@ -41,6 +43,17 @@ const keysPerPageMax = 1_024;
 export class LastValues {
   readonly #rows = new Map<string, LastValue>();
   readonly #keys = new SortedKeys();
+  readonly #deadlines = new Deadlines();
+
+  /** Infinity: no value expires. */
+  get due(): number {
+    return this.#deadlines.time;
+  }
+
+  /** There must be one. */
+  get firstToExpire(): LastValue {
+    return this.#rows.get(this.#deadlines.key)!;
+  }
 
   get size(): number {
     return this.#rows.size;
@@ -52,20 +65,26 @@ export class LastValues {
 
   /** Returns the row that is replaced. */
   set(row: LastValue): LastValue | undefined {
-    const old = this.#rows.get(row.key);
+    const old = this.#take(row.key);
     if (old === undefined) this.#keys.add(row.key);
-    else this.#rows.delete(row.key);
     this.#rows.set(row.key, row);
+    if (row.until > 0) this.#deadlines.add(row.until, row.key);
     return old;
   }
 
   delete(key: string): LastValue | undefined {
-    const old = this.#rows.get(key);
-    if (this.#rows.delete(key)) this.#keys.delete(key);
+    const old = this.#take(key);
+    if (old !== undefined) this.#keys.delete(key);
     return old;
   }
 
-  /** In the order of the log. */
+  #take(key: string): LastValue | undefined {
+    const old = this.#rows.get(key);
+    if (this.#rows.delete(key) && old!.until > 0) this.#deadlines.delete(old!.until, key);
+    return old;
+  }
+
+  /** In the order in which they were set. */
   rows(): Iterable<LastValue> {
     return this.#rows.values();
   }
@@ -90,36 +109,28 @@ export class LastValues {
     return { values, next: key };
   }
 
-  capture(sections: Sections): void {
+  /** `hasTimes`: from machine version 22 on. */
+  capture(sections: Sections, hasTimes: boolean): void {
     sections.bytes.u32(this.size);
-    sections.add(this.#image(true));
+    const image = new ListImage([...this.rows()], (writer, { key, index, ordinal, bytes, until }) => {
+      writer.reference(index, ordinal, bytes);
+      writer.text(key);
+      if (hasTimes) writer.u64(until);
+    });
+    sections.add(image);
   }
 
   captureReferences(sections: Sections): void {
-    sections.add(this.#image(false));
-  }
-
-  #image(hasKeys: boolean): Image {
-    const rows = [...this.#rows.values()];
-    let at = 0;
-    const write = (writer: ByteWriter, bytesMax: number) => {
-      for (; at < rows.length && writer.length < bytesMax; at++) {
-        const { key, index, ordinal, bytes } = rows[at]!;
-        writer.reference(index, ordinal, bytes);
-        if (hasKeys) writer.text(key);
-      }
-      return at === rows.length;
-    };
-    return { write };
+    sections.add(new ListImage([...this.rows()], (writer, row) => writer.reference(row.index, row.ordinal, row.bytes)));
   }
 
   /** Restores into an empty object, and counts each message as live. */
-  *restore(reader: ByteReader, live: LiveCounts): Steps {
+  *restore(reader: ByteReader, live: LiveCounts, hasTimes: boolean): Steps {
     for (let left = reader.u32(); left > 0; left--) {
       if (reader.isTired) yield;
       reader.reference();
       const { index, ordinal, bytes } = reader;
-      this.set({ key: reader.text(), index, ordinal, bytes });
+      this.set({ key: reader.text(), index, ordinal, bytes, until: hasTimes ? reader.u64() : 0 });
       live.add(index);
     }
   }

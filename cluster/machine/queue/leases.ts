@@ -159,6 +159,13 @@ export class Leases {
     if (chunk.unsettled % joinStep === 0 && chunk.unsettled <= joinMax && this.#chunks.length > 1) this.#join();
   }
 
+  /** Sets `bit` in the history of a lease, if that is unsettled. Moves the cursor. */
+  mark(leaseOrdinal: number, bit: number): void {
+    if (!this.seek(leaseOrdinal, leaseOrdinal + 1)) return;
+    if (this.#chunks[this.#at]!.shared) this.#copyShared();
+    this.#words[this.#slot * wordsPerLease + 3]! |= bit;
+  }
+
   /** Sets `bit` in the histories of the last `count` unsettled leases. Makes the cursor invalid. */
   markLast(count: number, bit: number): void {
     let left = count;

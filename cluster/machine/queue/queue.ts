@@ -25,6 +25,7 @@ import type { Stamps } from './stamps.ts';
 import { priorityIn, standingOf } from './standing.ts';
 import { parseArguments, type QueueTerms } from './terms.ts';
 import type { TimedLeases } from './timed-leases.ts';
+import type { Wills } from './wills.ts';
 
 export const ConsumerMode = {
   /** Gets messages while it has credit. */
@@ -175,6 +176,10 @@ export class Queue {
   repeats: Repeats | null = null;
   /** The latest message of each routing key, in none of the queue's counts; null if there are none. */
   lastValues: LastValues | null = null;
+  /** Null if there are none. */
+  wills: Wills | null = null;
+  /** Checksums of what the client of the queue's session has published and not released, by its numbers (`shard/sessions.ts`); null if there are none. */
+  receipts: Map<number, number> | null = null;
   /** The redrive of the queue's messages, running or the last one; null if there was none. */
   redrive: Redrive | null = null;
   /** The stamp at which a consumer or a `get` last used the queue. Updated only if the queue expires. */

@@ -69,6 +69,7 @@ export class StoreReferences implements References, QueueCapture {
     for (const { leases } of queue.attached) leases.captureRows(sections, writeDropped);
     queue.timed?.captureReferences(sections);
     queue.lastValues?.captureReferences(sections);
+    queue.wills?.captureReferences(sections);
     sections.close();
     return { arguments: '', sections };
   }

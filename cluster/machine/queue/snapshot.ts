@@ -9,6 +9,7 @@
 //     before machine version 5: no standings, ranks are fifos only, and what came back is all in `returned`
 //   pending removals, ascending | queues with work left | debt | letters, outbox, inbox, parts | time | held letters (from machine version 5 on)
 //     | from machine version 7 on: tickets, the term, the last receiver | from machine version 8 on: postponed messages
+//     | from machine version 22 on: awaited messages
 //
 // A queue is captured (its small values are written, its large structures become images) when its turn comes, or before its first change, whichever
 // is earlier. Everything else is captured at the beginning.
@@ -139,6 +140,7 @@ export class StoreSnapshot implements SnapshotPieces {
       store.receivers.serialise(sections.bytes);
     }
     if (postpones) store.messages.postponed.capture(sections);
+    if (store.bounds.hasSessions) store.messages.awaited.capture(sections);
     sections.close();
     return sections;
   }
@@ -171,6 +173,7 @@ export function* restoreStore(reader: ByteReader, store: QueueStore): Steps {
   yield* messages.tickets.restore(reader, ({ node, incarnation }) => store.consumers.owner(node, incarnation, null));
   receivers.restore(reader);
   if (bounds.postpones) yield* messages.restorePostponed(reader);
+  if (bounds.hasSessions) yield* messages.awaited.restore(reader);
 }
 
 function* restoreNumbers(reader: ByteReader): Steps<number[]> {
@@ -213,7 +216,7 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
   queue.expirations?.capture(sections);
   captureReady(sections, queue, keepsRanks);
   captureLeaving(sections, queue.leaving ?? [], keepsRanks);
-  if (hasWorkFeatures) captureFeatures(sections, queue);
+  if (hasWorkFeatures) captureFeatures(sections, queue, bounds);
   bytes.u32(queue.attached.length);
   if (queue.attached.length === 0) return;
   if (queue.attached.length === 1) {

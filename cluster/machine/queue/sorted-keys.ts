@@ -48,3 +48,31 @@ function countWhile<T>(items: readonly T[], isBefore: (item: T) => boolean): num
   }
   return low;
 }
+
+/** Digits of a stamp in base 36. */
+const timeDigits = 11;
+const timed = (time: number, key: string): string => time.toString(36).padStart(timeDigits, '0') + key;
+
+/** Keys by their times; those of one time in ascending order. */
+export class Deadlines {
+  readonly #keys = new SortedKeys();
+
+  /** Infinity: there is no key. */
+  get time(): number {
+    const first = this.#keys.ceiling('');
+    return first === null ? Number.POSITIVE_INFINITY : Number.parseInt(first.slice(0, timeDigits), 36);
+  }
+
+  /** The key of `time`. There must be one. */
+  get key(): string {
+    return this.#keys.ceiling('')!.slice(timeDigits);
+  }
+
+  add(time: number, key: string): void {
+    this.#keys.add(timed(time, key));
+  }
+
+  delete(time: number, key: string): void {
+    this.#keys.delete(timed(time, key));
+  }
+}

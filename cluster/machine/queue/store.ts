@@ -27,6 +27,7 @@ import { ConsumerMode, Queue, type QueueIdentity, type QueueImage } from './queu
 import { Receivers, type ReceiversHost } from './receivers.ts';
 import type { Redrive } from './redrive.ts';
 import { continueRedrive, takeBack } from './redriving.ts';
+import { orphanWills, takeRetainedDue } from './retaining.ts';
 import { Settlements } from './settlements.ts';
 import { Totals } from './totals.ts';
 
@@ -158,6 +159,9 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     if (queue.timed !== null) this.debt.addSchedule(queue.timed.takeRows());
     this.receivers.drop(queue);
     this.purge(queue);
+    for (const { index, ordinal, bytes } of queue.wills?.rows() ?? []) queue.fifo.push(index, ordinal, bytes);
+    this.debt.addFifo(queue.fifo);
+    queue.wills = queue.receipts = null;
     this.expiry.end(queue);
     if (queue.policy !== null) this.messages.letters.retire(queue.policy);
     queue.policy = null;
@@ -249,8 +253,14 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     continueRedrive(this, queue, redrive);
   }
 
+  takeRetainedDue(queue: Queue): void {
+    takeRetainedDue(this, queue);
+  }
+
   /** A pipe of the node has ended. */
   endPipe(node: number, incarnation: number): void {
+    const keepers = [...this.queues.values()].filter(({ wills }) => wills !== null);
+    for (const queue of keepers.sort((a, b) => a.uid - b.uid)) orphanWills(this, queue, node);
     this.messages.parts.drop(node);
     this.messages.tickets.end(node);
     this.consumers.endOwner(node);

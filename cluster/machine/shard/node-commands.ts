@@ -31,6 +31,7 @@ import { beginRedrive, cancelRedrive } from '../queue/redriving.ts';
 import { mustGetWait, mustPurgeWait } from '../queue/reserves.ts';
 import type { NodeCommand } from './command-types.ts';
 import { publish } from './publishes.ts';
+import { applySessionCommand } from './sessions.ts';
 import { transfer } from './transfers.ts';
 
 export function applyNodeCommand(command: NodeCommand): ResultCode {
@@ -53,6 +54,8 @@ export function applyNodeCommand(command: NodeCommand): ResultCode {
       return remove(command);
     case CommandKind.redrive:
       return redrive(command);
+    case CommandKind.session:
+      return applySessionCommand(command);
     case CommandKind.part:
       return part(command);
     case CommandKind.publish:
@@ -217,7 +220,7 @@ function remove(command: NodeCommand): ResultCode {
   const waiting = queue.ready + queue.reserved + (queue.delays?.waiting ?? 0) + (queue.lastValues?.size ?? 0);
   // Messages being returned count as ready.
   if ((flags & RemoveFlag.ifEmpty) !== 0 && (waiting > 0 || queue.leaving !== null)) return ResultCode.notEmpty;
-  if ((flags & RemoveFlag.ifUnused) !== 0 && queue.consumers > 0) return ResultCode.inUse;
+  if (((flags & RemoveFlag.ifUnused) !== 0 && queue.consumers > 0) || queue.wills !== null) return ResultCode.inUse;
   command.store.sealForRemoval(queue);
   command.value = waiting;
   return ResultCode.ok;

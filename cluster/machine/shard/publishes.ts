@@ -5,10 +5,11 @@ import { type Extras, readExtras } from '../extras.ts';
 import { routingKeyOf, viewPublish } from '../message-view.ts';
 import { dueTime } from '../queue/delays.ts';
 import { type Arrival, enqueueWithExtras } from '../queue/features.ts';
-import { LastValues } from '../queue/last-values.ts';
 import type { Queue } from '../queue/queue.ts';
+import { setLastValue } from '../queue/retaining.ts';
 import type { QueueStore } from '../queue/store.ts';
 import type { NodeCommand } from './command-types.ts';
+import { keepWill, publishOnce } from './sessions.ts';
 
 /** Applies the publish at `at`, joined with its earlier parts if it has any. `add` puts the whole message into its queues. */
 export function publish(command: NodeCommand, at: number, add = enqueue): ResultCode {
@@ -30,7 +31,13 @@ function enqueue(command: NodeCommand, at: number, bytesBefore: number): ResultC
   if (flags === 0 || !store.bounds.hasWorkFeatures)
     return enqueueMessage(store, view, at, index, ordinal, bytesBefore, null);
   const extras = readExtras(payload, viewPublish(payload, at).bodyEnd, flags);
-  if (extras.lastValuesMax !== undefined) return setLastValue(command, at, bytesBefore, extras.lastValuesMax);
+  if (extras.receipt !== undefined || extras.will !== undefined || extras.lastValuesMax !== undefined) {
+    const bytes = bytesBefore + view.getUint32(at + publishLayout.bodyBytes, true);
+    if (extras.receipt !== undefined) return publishOnce(command, bytes, extras.receipt);
+    return extras.will !== undefined
+      ? keepWill(command, at, bytes, extras)
+      : retain(command, at, bytes, extras.lastValuesMax!);
+  }
   if (extras.keptIn > 0) return postpone(command, at, bytesBefore, extras);
   const offer: Offer = { extras, isTaken: false, repeatOf: null };
   const code = enqueueMessage(store, view, at, index, ordinal, bytesBefore, offer);
@@ -42,22 +49,16 @@ function enqueue(command: NodeCommand, at: number, bytesBefore: number): ResultC
 }
 
 /** Makes the message a last value of the first queue that it names. */
-function setLastValue(command: NodeCommand, at: number, bytesBefore: number, valuesMax: number): ResultCode {
+function retain(command: NodeCommand, at: number, bytes: number, valuesMax: number): ResultCode {
   const { store, index, ordinal, payload, view } = command;
   if (!store.bounds.keepsLastValues) return ResultCode.refused;
   const queue = store.openQueue(view.getUint32(at + publishLayout.queues, true));
   if (queue === undefined) return ResultCode.noQueue;
-  const key = routingKeyOf(viewPublish(payload, at));
-  const bytes = bytesBefore + view.getUint32(at + publishLayout.bodyBytes, true);
-  const values = queue.lastValues ?? new LastValues();
-  if (bytes > 0 && values.size >= valuesMax && !values.has(key)) return ResultCode.rejected;
-  store.touch(queue);
-  store.mix(queue.uid, 0x2c1b3c6d, bytes);
-  if (bytes > 0) store.messages.retain(index, ordinal);
-  const old = bytes > 0 ? values.set({ key, index, ordinal, bytes }) : values.delete(key);
-  if (old !== undefined) store.messages.release(old.index, old.ordinal);
-  queue.lastValues = values.size === 0 ? null : values;
-  return ResultCode.ok;
+  const message = viewPublish(payload, at);
+  const lifetime = lifetimeOf(message.flags, view.getUint32(at + publishLayout.expiration, true));
+  const until = lifetime < 0 || !store.bounds.hasSessions ? 0 : dueTime(store.now, lifetime);
+  const isSet = setLastValue(store, queue, { key: routingKeyOf(message), index, ordinal, bytes, until }, valuesMax);
+  return isSet ? ResultCode.ok : ResultCode.rejected;
 }
 
 /** The exchange keeps the message for its delay. */

@@ -74,7 +74,7 @@ it.each(testSeeds(1))('are found by patterns, and keep just their entries live, 
 it('skip the keys below a word that does not match', () => {
   const values = new LastValues();
   for (let at = 0; at < 50_000; at++)
-    values.set({ key: `site${at % 3}.device${at}.state`, index: 1, ordinal: 0, bytes: 1 });
+    values.set({ key: `site${at % 3}.device${at}.state`, index: 1, ordinal: 0, until: 0, bytes: 1 });
   for (const pattern of ['site1.device4.#', '*.device4.*'])
     expect(values.page(pattern, '', 1e6)).toMatchObject({ values: [{ key: 'site1.device4.state' }], next: null });
   expect(values.page('*.*.other', '', 1e6)).toMatchObject({ values: [], next: expect.any(String) });

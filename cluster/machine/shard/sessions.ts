@@ -1,0 +1,149 @@
+// The commands for sessions of publish and subscribe: messages that must arrive exactly once, and wills. Since machine version 22. PURE, without state.
+//
+//   from a client   publish with `Extras.receipt`: one entry notes the client's number beside its queue, and sends the message on its way. A publish
+//                   with a noted number is a repeat, unless its checksum differs: many clients forget their numbers when they start again.
+//                   `release` forgets numbers
+//   to a client     `answer` marks leases whose messages the client has: a successor must not send them again
+//   wills           publish with `Extras.will`; `succeed` and `end` (`queue/wills.ts`)
+//
+// The first two name the session's lasting consumer, so a connection that was taken over changes nothing: it gets `lost`. The result `returning` says
+// that a command has had its effect, and its messages have not reached all their queues yet. Each command can be repeated until they have.
+
+import { lifetimeOf, publishLayout, ResultCode, readJson } from '../commands.ts';
+import type { Extras } from '../extras.ts';
+import { routingKeyOf, viewPublish } from '../message-view.ts';
+import { isCount, isObject } from '../metadata/checks.ts';
+import { dueTime } from '../queue/delays.ts';
+import type { Consumer, Queue } from '../queue/queue.ts';
+import { dropWill, publishWill, setWill, willName } from '../queue/retaining.ts';
+import { answeredBit } from '../queue/standing.ts';
+import type { QueueStore } from '../queue/store.ts';
+import type { NodeCommand } from './command-types.ts';
+
+/** The JSON of a `session` command. `name`: `Extras.repeatKey` of the will, in base64. */
+export type SessionCommand =
+  | { readonly kind: 'release' | 'answer'; readonly consumer: number; readonly numbers: readonly number[] }
+  /** A new connection has the name. The earlier will is published now, unless it is delayed and the connection `resumes` its session. */
+  | {
+      readonly kind: 'succeed';
+      readonly queue: number;
+      readonly name: string;
+      readonly since: number;
+      readonly resumes: boolean;
+    }
+  /** The connection has ended. `delay` null: its will is dropped. */
+  | {
+      readonly kind: 'end';
+      readonly queue: number;
+      readonly name: string;
+      readonly connection: number;
+      readonly delay: number | null;
+    };
+
+export function applySessionCommand(command: NodeCommand): ResultCode {
+  const { store, payload, at } = command;
+  const given = store.bounds.hasSessions ? parse(readJson(payload, at)) : null;
+  if (given === null) return ResultCode.refused;
+  if ('consumer' in given) {
+    const consumer = lastingConsumer(command, given.consumer);
+    if (consumer === undefined) return ResultCode.lost;
+    store.touch(consumer.queue);
+    store.mix(consumer.queue.uid, 0x61c88647, given.numbers.length);
+    if (given.kind === 'release') return release(store, consumer.queue, given.numbers);
+    for (const ordinal of given.numbers) consumer.leases.mark(ordinal, answeredBit);
+    return ResultCode.ok;
+  }
+  const queue = store.openQueue(given.queue);
+  if (queue === undefined) return ResultCode.noQueue;
+  const will = queue.wills?.get(given.name);
+  if (will !== undefined && given.kind === 'succeed') {
+    if (will.due === 0 && will.since > given.since) return ResultCode.lost;
+    const isSpared = given.resumes && will.delay > 0 && (will.due === 0 || will.due > store.now);
+    (isSpared ? dropWill : publishWill)(store, queue, will);
+  } else if (given.kind === 'end' && will?.due === 0) {
+    const { connection, delay } = given;
+    if (will.node !== command.header.id || will.connection !== connection) return waitsFor(store, queue, given.name);
+    if (delay === null) dropWill(store, queue, will);
+    else if (delay === 0) publishWill(store, queue, will);
+    else setWill(store, queue, { ...will, delay, due: dueTime(store.now, delay) });
+  }
+  return waitsFor(store, queue, given.name);
+}
+
+const waitsFor = (store: QueueStore, queue: Queue, name: string): ResultCode =>
+  store.messages.awaited.has(willName(queue, name)) ? ResultCode.returning : ResultCode.ok;
+
+function lastingConsumer({ store, header }: NodeCommand, number: number): Consumer | undefined {
+  const consumer = store.consumers.owners.get(header.id)?.consumers.get(number);
+  return consumer !== undefined && store.consumers.isLasting(consumer) ? consumer : undefined;
+}
+
+const receiptName = ({ uid }: Queue, number: number): string => `${uid} ${number}`;
+
+function release({ messages }: QueueStore, queue: Queue, numbers: readonly number[]): ResultCode {
+  for (const number of numbers) queue.receipts?.delete(number);
+  if (queue.receipts?.size === 0) queue.receipts = null;
+  const isUnderway = numbers.some((number) => messages.awaited.has(receiptName(queue, number)));
+  return isUnderway ? ResultCode.returning : ResultCode.ok;
+}
+
+/** Applies the publish at `at`, which has `Extras.receipt`. */
+export function publishOnce(command: NodeCommand, bytes: number, receipt: NonNullable<Extras['receipt']>): ResultCode {
+  const { store, index, ordinal } = command;
+  if (!store.bounds.hasSessions) return ResultCode.refused;
+  const queue = lastingConsumer(command, receipt.consumer)?.queue;
+  if (queue === undefined) return ResultCode.lost;
+  if (queue.receipts?.get(receipt.number) === receipt.checksum) return ResultCode.repeated;
+  store.touch(queue);
+  (queue.receipts ??= new Map()).set(receipt.number, receipt.checksum);
+  store.messages.sendAwaited(receiptName(queue, receipt.number), queue.vhost, index, ordinal, bytes);
+  return ResultCode.ok;
+}
+
+/** Applies the publish at `at`, which has `Extras.will`. `lost`: a later connection has a will of this name. */
+export function keepWill(command: NodeCommand, at: number, bytes: number, extras: Extras): ResultCode {
+  const { store, header, index, ordinal, payload, view } = command;
+  const { repeatKey, delay, lastValuesMax = 0 } = extras;
+  if (!store.bounds.hasSessions || repeatKey === null) return ResultCode.refused;
+  const queue = store.openQueue(view.getUint32(at + publishLayout.queues, true));
+  if (queue === undefined) return ResultCode.noQueue;
+  const { connection, since } = extras.will!;
+  const name = repeatKey.toString('base64');
+  const earlier = queue.wills?.get(name);
+  if (earlier?.due === 0 && earlier.since > since) return ResultCode.lost;
+  if (earlier !== undefined) publishWill(store, queue, earlier);
+  const message = viewPublish(payload, at);
+  const lifetime = lifetimeOf(message.flags, view.getUint32(at + publishLayout.expiration, true));
+  const retained = { lastValuesMax, key: routingKeyOf(message), lifetime: lifetime < 0 ? 0 : Math.max(1, lifetime) };
+  store.messages.retain(index, ordinal);
+  setWill(store, queue, {
+    name,
+    index,
+    ordinal,
+    bytes,
+    node: header.id,
+    connection,
+    since,
+    delay,
+    due: 0,
+    ...retained,
+  });
+  return ResultCode.ok;
+}
+
+function parse(json: string): SessionCommand | null {
+  let value: unknown;
+  try {
+    value = JSON.parse(json);
+  } catch {
+    return null;
+  }
+  if (!isObject(value)) return null;
+  const { kind, consumer, numbers, queue, name, since, resumes, connection, delay } = value;
+  if (kind === 'release' || kind === 'answer')
+    return isCount(consumer) && Array.isArray(numbers) && numbers.every(isCount) ? { kind, consumer, numbers } : null;
+  if (!isCount(queue) || typeof name !== 'string') return null;
+  if (kind === 'succeed') return isCount(since) ? { kind, queue, name, since, resumes: resumes === true } : null;
+  const isEnd = kind === 'end' && isCount(connection) && (delay === null || isCount(delay));
+  return isEnd ? { kind, queue, name, connection, delay } : null;
+}
