@@ -80,8 +80,8 @@ export interface SessionInfo {
   readonly remoteAddress: string;
   /** The client's properties as it sent them, for management tools and logs. */
   readonly clientProperties: Arguments;
-  /** For a protocol whose topics are not routing keys: how the variables of topic permissions are filled in. */
-  readonly topics?: { readonly clientId: string; keyOf(text: string): string };
+  /** For a protocol whose topics are not routing keys: how the variables of topic permissions are filled in, and what a binding key lets the client read. */
+  readonly topics?: { readonly clientId: string; keyOf(text: string): string; patternIn?(bindingKey: string): string };
   /** The door calls `BrokerSubscriber.claim` before all else. The session may then open at a limit of connections, since it may replace another one. */
   readonly claimsName?: boolean;
 }
@@ -138,6 +138,8 @@ export interface BrokerSession {
 export interface ChannelEvents {
   /** The publishes with tags [first, last] are on a majority's disks (`ok`), or were refused or have an unknown result (nack). */
   confirmed(first: number, last: number, ok: boolean): void;
+  /** A queue is full, and has refused the publish. Comes before its nack; after a nack without this the result is unknown. */
+  full?(tag: number): void;
   /** A mandatory message found no queue after it had been sent to its shard. Comes before its confirm. `tag`: its publish's; 0 without confirms. */
   returned(message: StoredMessage, tag: number): void;
   /** Where a message was stored whose publisher asked for it (`MessageWishes.tellsPlace`). Comes before its confirm. */
@@ -146,7 +148,8 @@ export interface ChannelEvents {
   publishFailed(error: BrokerError, tag: number): void;
   /**
    * Called only while `canDeliver`; for a consumer with acknowledgements also only while there is `room`. `deliveryCount`: encoded by
-   * `deliveryCounts` (`properties.ts`), or 0 for queues without delivery counts.
+   * `deliveryCounts` (`properties.ts`), or 0 for queues without delivery counts. For a lasting consumer: 1 if the client has answered the
+   * message (`BrokerSubscriber.answer`), else 0.
    */
   deliver(
     consumer: number,
@@ -159,6 +162,8 @@ export interface ChannelEvents {
   readonly canDeliver: boolean;
   /** Deliveries that the channel-wide limit still allows; infinite without a limit. After it was 0, the channel calls `deliveriesResumed`. */
   readonly room: number;
+  /** Deliveries from queues keep the properties of other protocols than AMQP 0-9-1 (`message/foreign.ts`). Absent: they are converted. */
+  readonly takesForeign?: boolean | undefined;
   /** The largest properties that the client can take. Messages that are converted from another format keep to it. Absent: no limit. */
   readonly propertiesBytesMax?: number | undefined;
   /**

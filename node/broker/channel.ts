@@ -12,6 +12,7 @@ import {
   type QueueRecord,
   RemoveFlag,
   ResultCode,
+  relayedTo,
   routingTypeOf,
   SettleOperation,
   settleFailed,
@@ -55,7 +56,7 @@ import type { BrokerContext, ChannelContext, Consumer, SessionContext } from './
 import { whenFresh } from './fresh.ts';
 import { shownMessage } from './hidden-headers.ts';
 import { Confirms } from './publish/confirms.ts';
-import { delayRefusal, isPostponed, newMessage, routeTo, targetsOf } from './publish/publishing.ts';
+import { delayRefusal, isPostponed, newMessage, routeTo, type Targets, targetsOf } from './publish/publishing.ts';
 import { commit } from './publish/transactions.ts';
 import { declareReplyQueue } from './replies.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
@@ -67,7 +68,7 @@ import type { TopicChange, TopicChanged } from './topics/api.ts';
 import { changeTopic, notedChange } from './topics/changes.ts';
 import { streamRefusal } from './topology/stream-refusals.ts';
 import * as topology from './topology/topology.ts';
-import { metadataUnavailable, notReturned } from './unavailable.ts';
+import { metadataUnavailable, notReturned, sessionLost } from './unavailable.ts';
 
 /** About the time of a commit. */
 const retryMilliseconds = 5;
@@ -262,7 +263,11 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const stop = this.session.stopByAlarm(groups, request.bodyBytes);
     if (stop !== null) return stop === 'held' ? this.#hold(request, confirmTag) : stop;
     if (tally.publishes++ === 0) tallies.listRoute(tally);
-    const shards = targetsOf(cluster.metadata, this.session.vhost, publication, traits, route);
+    const shards =
+      traits?.receipt === undefined
+        ? targetsOf(cluster.metadata, this.session.vhost, publication, traits, route)
+        : this.#sessionOf(traits.receipt.consumer);
+    if (shards === null) return sessionLost();
     if (broadcasts !== undefined && !isPostponed(shards))
       this.session.broadcast(broadcasts, newMessage(request, cluster.metadata.machineVersion, 0));
     if (shards.length === 0) {
@@ -289,6 +294,11 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       }
     }
     return 'routed';
+  }
+
+  #sessionOf(consumer: number): Targets | null {
+    const shard = this.shardOf(consumer);
+    return shard === undefined ? null : [{ shard, queues: relayedTo }];
   }
 
   countUnroutable({ mandatory }: Publication): void {

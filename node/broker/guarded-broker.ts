@@ -199,6 +199,9 @@ class GuardedEvents implements Required<ChannelEvents> {
   confirmed(first: number, last: number, ok: boolean): void {
     this.#compartment.run(() => this.#events.confirmed(first, last, ok));
   }
+  full(tag: number): void {
+    this.#compartment.run(() => this.#events.full?.(tag));
+  }
   returned(message: StoredMessage, tag: number): void {
     this.#compartment.run(() => this.#events.returned(message, tag));
   }
@@ -224,6 +227,9 @@ class GuardedEvents implements Required<ChannelEvents> {
   }
   get room(): number {
     return this.#events.room;
+  }
+  get takesForeign(): boolean | undefined {
+    return this.#events.takesForeign;
   }
   get propertiesBytesMax(): number | undefined {
     return this.#events.propertiesBytesMax;

@@ -1,20 +1,23 @@
-// Headers that only brokers see, removed before a client gets the message: the BCC keys, the keys before a move, and the history of a dead letter.
+// What is changed before a client gets a message. Headers that only brokers see are removed: the BCC keys, the keys before a move, and the history of a
+// dead letter. Properties of another protocol are converted.
 
 import { hiddenHeaders, KeyHistory, type MessageView, type Note, PublishFlag } from '../../cluster/index.ts';
+import { asAmqp, isForeign } from '../message/foreign.ts';
 import { readHeaders, withHeaders } from '../message/properties.ts';
 
-/** Flag of a message with headers that are hidden from clients. */
-export const hasHiddenHeaders = PublishFlag.hiddenKeys | PublishFlag.notedDeaths;
+const hasHiddenHeaders = PublishFlag.hiddenKeys | PublishFlag.notedDeaths;
 
-/** Returns the message as clients see it. Copies its last piece only if it has something to hide. */
-export function shownMessage(message: MessageView): MessageView {
+/** Returns the message as clients see it. Copies its last piece only if something changes. `takesForeign`: as in `ChannelEvents`. */
+export const shownMessage = (message: MessageView, takesForeign = false): MessageView =>
+  (message.flags & hasHiddenHeaders) === 0 && (takesForeign || !isForeign(message)) ? message : changed(message);
+
+function changed(message: MessageView): MessageView {
   const { payload, flags, keyStart, propertiesStart, bodyStart, bodyEnd, before } = message;
-  const names = hiddenHeaders(flags);
-  if (names.length === 0) return message;
   const properties = payload.subarray(propertiesStart, bodyStart);
   // Most dead letters have no such headers.
-  if (!names.some((name) => properties.includes(name))) return message;
-  const shown = withHeaders(properties, names, []);
+  const names = hiddenHeaders(flags).filter((name) => properties.includes(name));
+  if (names.length === 0 && !isForeign(message)) return message;
+  const shown = names.length === 0 ? asAmqp(properties) : withHeaders(properties, names, []);
   const key = payload.subarray(keyStart, propertiesStart);
   const whole = Buffer.concat([key, shown, payload.subarray(bodyStart, bodyEnd)]);
   const [newPropertiesStart, newBodyStart] = [key.length, key.length + shown.length];

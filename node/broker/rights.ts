@@ -133,8 +133,9 @@ export class Rights {
   }
 
   /** Checks the permission for a routing key of a topic exchange. */
-  topicRefusal(right: 'write' | 'read', exchange: string, routingKey: string): BrokerError | null {
+  topicRefusal(right: 'write' | 'read', exchange: string, key: string): BrokerError | null {
     if (this.areUnlimited) return null;
+    const routingKey = right === 'read' ? (this.#topics?.patternIn?.(key) ?? key) : key;
     this.#current();
     const grant = this.#grant;
     const isOpen = grant?.allowsTopic(right, this.#vhost, exchange, routingKey) ?? !this.#hasTopicRules;

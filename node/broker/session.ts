@@ -394,7 +394,7 @@ export class ClientSession implements BrokerSession, SessionContext {
       this.channelClosed(channel);
     }
     this.broker.sessionClosed(this, false);
-    this.#subscriber?.release();
+    this.#subscriber?.ended();
   }
 
   close(done: () => void = () => {}): void {
@@ -404,13 +404,14 @@ export class ClientSession implements BrokerSession, SessionContext {
     this.#rest?.cancel();
     for (const open of this.#receives) open.giveUp();
     this.#receives.clear();
-    this.#subscriber?.close();
     let pending = 1;
     const oneIsDone = () => {
       if (--pending > 0) return;
       done();
-      this.#subscriber?.release();
+      this.#subscriber?.ended();
     };
+    if (this.#subscriber !== null) pending++;
+    this.#subscriber?.close(oneIsDone);
     for (const channel of [...this.#channels]) {
       pending++;
       channel.close(oneIsDone);

@@ -22,3 +22,6 @@ export const alarmed = (alarm: string) => new BrokerError('resource-error', `pub
 /** The error for a publish without a result: the message may be stored all the same. */
 export const notStored = () =>
   new BrokerError('unavailable', 'the message was refused, or its queue has no majority of its replicas at the moment');
+
+export const sessionLost = (): BrokerError =>
+  new BrokerError('connection-forced', 'the session was deleted, or another connection has taken it over');

@@ -4,10 +4,12 @@
 //   bit 15 content-type   14 content-encoding   13 headers (table)   12 delivery-mode (u8)   11 priority (u8)   10 correlation-id
 //   9 reply-to   8 expiration   7 message-id   6 timestamp (u64)   5 type   4 user-id   3 app-id   2 cluster-id; others short strings
 //
-// PURE. "Properties" below always means flags and list together, as they are stored.
+// PURE. "Properties" below always means flags and list together, as they are stored. Functions that take `stored` convert those of
+// another protocol first (`foreign.ts`).
 
 import type { Arguments } from '../../cluster/index.ts';
 import { ByteReader } from './bytes.ts';
+import { asAmqp } from './foreign.ts';
 import { encodeShortString, readTable, skipTable, skipValue } from './table.ts';
 import type { StoredMessage } from './types.ts';
 
@@ -53,7 +55,7 @@ export class PropertyScan {
     this.isTooDeep = false;
     const reader = new ByteReader(bytes, start, end);
     const flags = reader.u16();
-    // Bit 0 would announce more flags, and bit 1 is not assigned: no client sends either.
+    // Bit 0 marks the format of another protocol, and bit 1 is not assigned: no client may send either.
     if ((flags & 3) !== 0) return false;
     for (let bit = 15; bit >= flag.clusterId; bit--) {
       if ((flags & (1 << bit)) === 0) continue;
@@ -95,8 +97,9 @@ export class PropertyScan {
 
 const scratch = new PropertyScan();
 
-/** Returns the headers of a message; empty if it has none or they are invalid. `properties`: valid, as stored. */
-export function readHeaders(properties: Buffer): Arguments {
+/** Returns the headers of a message; empty if it has none or they are invalid. */
+export function readHeaders(stored: Buffer): Arguments {
+  const properties = asAmqp(stored);
   if (!scratch.scan(properties, 0, properties.length) || scratch.headersStart < 0) return {};
   return headersIn(properties, scratch);
 }
@@ -160,8 +163,9 @@ export function longField(name: string, value: number): Buffer {
   return Buffer.concat([encodeShortString(name), field]);
 }
 
-/** Returns the properties without the named headers, and with the given fields after the others, whose bytes stay unchanged. `properties`: valid. */
-export function withHeaders(properties: Buffer, without: readonly string[], added: readonly Buffer[]): Buffer {
+/** Returns the properties without the named headers, and with the given fields after the others, whose bytes stay unchanged. */
+export function withHeaders(stored: Buffer, without: readonly string[], added: readonly Buffer[]): Buffer {
+  const properties = asAmqp(stored);
   if (!scratch.scan(properties, 0, properties.length)) return properties;
   const { headersStart, headersEnd } = scratch;
   const names = without.map(encodeShortString);
@@ -188,8 +192,9 @@ export function withMoreHeaders(properties: Buffer, field: Buffer): Buffer {
   return whole;
 }
 
-/** Returns the bytes of a header, its name included; null: the message does not have it. `properties`: valid. */
-export function encodedHeader(properties: Buffer, name: string): Buffer | null {
+/** Returns the bytes of a header, its name included; null: the message does not have it. */
+export function encodedHeader(stored: Buffer, name: string): Buffer | null {
+  const properties = asAmqp(stored);
   if (!scratch.scan(properties, 0, properties.length) || scratch.headersStart < 0) return null;
   const reader = new ByteReader(properties, scratch.headersStart + 4, scratch.headersEnd);
   const wanted = encodeShortString(name);
@@ -211,8 +216,9 @@ export function withReplyTo(properties: Buffer, { replyToStart, replyToEnd }: Pr
   ]);
 }
 
-/** Returns the original expiration, or null, and the properties without it. `properties`: valid. */
-export function withoutExpiration(properties: Buffer): { readonly expiration: string | null; readonly rest: Buffer } {
+/** Returns the original expiration, or null, and the properties without it. */
+export function withoutExpiration(stored: Buffer): { readonly expiration: string | null; readonly rest: Buffer } {
+  const properties = asAmqp(stored);
   if (!scratch.scan(properties, 0, properties.length) || scratch.expirationStart < 0)
     return { expiration: null, rest: properties };
   const { expirationStart: start, expirationEnd: end } = scratch;

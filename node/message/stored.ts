@@ -1,6 +1,7 @@
 // A stored message as fields, for doors that need them. PURE.
 
 import { type MessageProperties, readProperties } from './fields.ts';
+import { asAmqp } from './foreign.ts';
 import type { StoredMessage } from './types.ts';
 
 export interface ReadMessage {
@@ -26,7 +27,7 @@ export function readStored(message: StoredMessage): ReadMessage {
   return {
     exchange: payload.toString('utf8', keyStart + 1, exchangeEnd),
     routingKey: payload.toString('utf8', exchangeEnd + 1, propertiesStart),
-    properties: readProperties(payload.subarray(propertiesStart, bodyStart)),
+    properties: readProperties(asAmqp(payload.subarray(propertiesStart, bodyStart))),
     body: bodyOf(message),
   };
 }

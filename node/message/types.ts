@@ -48,6 +48,11 @@ export interface Traits {
   readonly expiration: number;
   /** What the publisher wants besides; null: nothing. */
   readonly wishes: MessageWishes | null;
+  /**
+   * The session of this lasting consumer publishes the message once, however often it comes with this number, until `BrokerSubscriber.release`. The
+   * confirm says that the session's shard has it. It goes on from there, and waits for full queues.
+   */
+  readonly receipt?: { readonly consumer: number; readonly number: number };
 }
 
 /** What a publisher wants for a message besides storage. */

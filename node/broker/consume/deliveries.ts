@@ -1,6 +1,6 @@
 // A FIFO of leases that wait for their channel's socket: four numbers for each in one ring buffer, without an object per message.
 
-import type { NewLease } from '../../../cluster/index.ts';
+import { answeredBit, type NewLease } from '../../../cluster/index.ts';
 import { deliveryCounts } from '../../message/properties.ts';
 
 const fields = 4;
@@ -10,11 +10,14 @@ const flagRedelivered = 1;
 interface Told {
   /** The consumer is told how often a message has failed. */
   readonly tellsFailures: boolean;
+  readonly isLasting?: boolean;
 }
 
-/** The counts that deliveries of this lease tell their client, encoded by `deliveryCounts`; 0: none. */
-export const toldCounts = ({ tellsFailures }: Told, { deliveryCount, acquiredCount }: NewLease): number =>
-  tellsFailures ? deliveryCounts(deliveryCount, acquiredCount) : 0;
+/** What a delivery of this lease tells as `deliveryCount` (`ChannelEvents.deliver`). */
+export function toldCounts({ tellsFailures, isLasting }: Told, { deliveryCount, acquiredCount }: NewLease): number {
+  if (isLasting) return (deliveryCount & answeredBit) === 0 ? 0 : 1;
+  return tellsFailures ? deliveryCounts(deliveryCount, acquiredCount) : 0;
+}
 
 export class Deliveries<Consumer extends Told> {
   #numbers = new Float64Array(fields * 64);

@@ -18,7 +18,7 @@ import {
 } from '../../../cluster/index.ts';
 import type { ChannelEvents } from '../api.ts';
 import type { BrokerContext, Consumer } from '../context.ts';
-import { hasHiddenHeaders, shownMessage } from '../hidden-headers.ts';
+import { shownMessage } from '../hidden-headers.ts';
 import { Deliveries } from './deliveries.ts';
 import { EarlyReads } from './early-reads.ts';
 
@@ -39,7 +39,7 @@ interface Read {
 /** Limit for one turn of the event loop, however often deliveries resume in it: a socket's buffer takes small messages by the ten thousands. */
 const deliveriesPerTurnMax = 2_048;
 
-type DeliveryEvents = Pick<ChannelEvents, 'deliver' | 'canDeliver' | 'room'>;
+type DeliveryEvents = Pick<ChannelEvents, 'deliver' | 'canDeliver' | 'room' | 'takesForeign'>;
 
 /** Leases [first, first + count). */
 interface Range {
@@ -50,6 +50,7 @@ interface Range {
 export class Delivering {
   readonly #broker: BrokerContext;
   readonly #events: DeliveryEvents;
+  readonly #takesForeign: boolean;
   readonly #perTurnMax: number;
   /** Called when `pump` may continue: a read is done, or the next turn has come. */
   readonly #goOn: () => void;
@@ -72,6 +73,7 @@ export class Delivering {
     this.#perTurnMax = perTurnMax;
     this.#broker = broker;
     this.#events = events;
+    this.#takesForeign = events.takesForeign === true;
     this.#goOn = goOn;
     this.#early = new EarlyReads(broker.cluster, goOn);
   }
@@ -185,7 +187,7 @@ export class Delivering {
 
   #deliver(consumer: Consumer, message: MessageView): void {
     const { leaseOrdinal, redelivered, deliveryCount } = this.#deliveries;
-    const shown = (message.flags & hasHiddenHeaders) === 0 ? message : shownMessage(message);
+    const shown = shownMessage(message, this.#takesForeign);
     this.#events.deliver(consumer.number, leaseOrdinal, shown, redelivered, deliveryCount);
     const { tally } = consumer;
     tally.delivered++;

@@ -2,7 +2,7 @@
 // it, and refused if one of them refused it.
 
 import type { ConfirmTarget, MessageView } from '../../../cluster/index.ts';
-import { PublishFlag } from '../../../cluster/index.ts';
+import { PublishFlag, ResultCode } from '../../../cluster/index.ts';
 import type { ChannelEvents } from '../api.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import type { Tallies } from '../tallies.ts';
@@ -21,7 +21,11 @@ export class Confirms {
   constructor(events: ChannelEvents, tallies: Pick<Tallies, 'confirmed' | 'refused' | 'returned'>) {
     this.#events = events;
     this.#tallies = tallies;
+    const refused = (tag: number, code: ResultCode) => {
+      if (code === ResultCode.rejected && tag > 0) events.full?.(tag);
+    };
     this.one = {
+      refused,
       confirmed: (first, last, ok) => {
         if (first === 0) return;
         if (ok) tallies.confirmed += last - first + 1;
@@ -32,6 +36,7 @@ export class Confirms {
       placed: (tag, index, ordinal, isRepeat) => events.placed?.(tag, { index, ordinal, isRepeat }),
     };
     this.#several = {
+      refused,
       confirmed: (first, last, ok) => {
         for (let tag = first; tag <= last; tag++) this.#confirmPart(tag, ok);
       },

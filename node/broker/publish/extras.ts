@@ -1,8 +1,8 @@
 // What publishers want for their messages, as shards know it: names become hashes.
 
 import { hash } from 'node:crypto';
-import { type Extras, isInForce, Memo, repeatKeyBytes } from '../../../cluster/index.ts';
-import type { Traits } from '../api.ts';
+import { crc32c, type Extras, isInForce, Memo, noExtras, repeatKeyBytes } from '../../../cluster/index.ts';
+import type { PublishRequest, Traits } from '../api.ts';
 
 /** Null before all nodes know the extras: the message is then stored as by earlier versions, which ignore its headers. `keptIn`: as in `Extras`. */
 export function extrasOf(traits: Traits | null, machineVersion: number, keptIn = 0): Extras | null {
@@ -15,6 +15,12 @@ export function extrasOf(traits: Traits | null, machineVersion: number, keptIn =
     tellsPlace,
     keptIn,
   };
+}
+
+/** For a message with `Traits.receipt`. */
+export function receiptExtras({ publication, body, traits }: PublishRequest): Extras {
+  const checksum = body.reduce((sum, piece) => sum ^ crc32c(piece), crc32c(publication.key)) >>> 0;
+  return { ...noExtras, receipt: { ...traits!.receipt!, checksum } };
 }
 
 /**

@@ -14,7 +14,7 @@ import type { BrokerError } from '../../base/errors.ts';
 import { withServed } from '../../message/extras.ts';
 import { readHeaders } from '../../message/properties.ts';
 import type { Publication, PublishRequest, Traits } from '../api.ts';
-import { extrasOf, groupOf } from './extras.ts';
+import { extrasOf, groupOf, receiptExtras } from './extras.ts';
 
 const noExpiration = 0xffff_ffff;
 /** Longest expiration that fits into a publish, in milliseconds: some 49 days. */
@@ -85,7 +85,7 @@ export function targetsOf(
   return [{ shard, queues: relayedTo }];
 }
 
-/** True if an exchange is to keep the message. */
+/** True if a shard is to keep the message for an exchange or a session, and routes it later. */
 export const isPostponed = (targets: Targets): boolean => targets[0]?.queues === relayedTo;
 
 const nowhere: Route = { shards: [] };
@@ -115,6 +115,6 @@ export function newMessage(request: PublishRequest, machineVersion: number, kept
     properties: storedProperties(properties, traits, machineVersion),
     body,
     bodyBytes,
-    extras: extrasOf(traits, machineVersion, keptIn),
+    extras: traits?.receipt === undefined ? extrasOf(traits, machineVersion, keptIn) : receiptExtras(request),
   };
 }

@@ -4,6 +4,7 @@
 
 import type { Arguments, ArgumentValue, MessageView } from '../../../cluster/index.ts';
 import { ByteReader } from '../../message/bytes.ts';
+import { asAmqp, isForeign } from '../../message/foreign.ts';
 import { PropertyScan } from '../../message/properties.ts';
 import { FieldPicker, isList } from '../../message/table.ts';
 
@@ -33,8 +34,14 @@ const picker = new FieldPicker([valueHeader]);
 
 export function passes({ values, matchesUnfiltered }: StreamFilter, message: MessageView): boolean {
   const { payload, propertiesStart, bodyStart } = message;
-  const hasHeaders = scan.scan(payload, propertiesStart, bodyStart) && scan.headersStart >= 0;
-  if (!hasHeaders || !picker.pick(new ByteReader(payload, scan.headersStart, scan.headersEnd)))
+  const converted = isForeign(message) ? asAmqp(payload.subarray(propertiesStart, bodyStart)) : null;
+  const isValid =
+    converted === null ? scan.scan(payload, propertiesStart, bodyStart) : scan.scan(converted, 0, converted.length);
+  if (
+    !isValid ||
+    scan.headersStart < 0 ||
+    !picker.pick(new ByteReader(converted ?? payload, scan.headersStart, scan.headersEnd))
+  )
     return matchesUnfiltered;
   const value = picker.values[valueHeader];
   return typeof value === 'string' ? values.has(value) : matchesUnfiltered;

@@ -20,7 +20,7 @@ import type { BrokerError } from '../../base/errors.ts';
 import { withStreamOffset } from '../../message/stream-offset.ts';
 import type { ChannelEvents } from '../api.ts';
 import type { BrokerContext, SessionContext } from '../context.ts';
-import { hasHiddenHeaders, shownMessage } from '../hidden-headers.ts';
+import { shownMessage } from '../hidden-headers.ts';
 import type { ConsumerTally } from '../tallies.ts';
 import { passes, type StreamFilter } from './filter.ts';
 import { recordsLost } from './lost.ts';
@@ -127,7 +127,7 @@ export class StreamReader {
   }
 
   #deliver(offset: number, message: MessageView): void {
-    const shown = (message.flags & hasHiddenHeaders) === 0 ? message : shownMessage(message);
+    const shown = shownMessage(message);
     this.#held.add(offset);
     const { tally } = this;
     tally.delivered++;

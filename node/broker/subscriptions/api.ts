@@ -4,6 +4,8 @@
 //   a subscription that ends with its connection   `subscribe`: a broadcast, which no confirm waits for
 //   a subscription that outlives it                a queue, its bindings, and a lasting consumer (`ConsumeRequest.isLasting`)
 //   the latest message of each key                 `retain`, `readRetained`
+//   exactly once, across connections               `Traits.receipt` and `release` from the client, `answer` to it
+//   a message for the end of a connection          `succeed`, `endWill`
 //
 // A subscriber misses no retained message if both sides keep an order. The publisher retains first, and publishes after the reply. The subscriber
 // subscribes or binds first, and reads after the reply.
@@ -33,7 +35,20 @@ export interface RetainedPage {
   readonly next: string | null;
 }
 
+export interface Will {
+  /** Must never change. */
+  readonly request: PublishRequest;
+  readonly isRetained: boolean;
+  /** How long the will waits if the node of its connection dies. */
+  readonly delayMilliseconds: number;
+}
+
 export interface BrokerSubscriber {
+  /**
+   * Returns the error for `what` until the upgrade to this release is finished, then null. Until then there are no wills, receipts, answers, changes of
+   * expiries, or properties in another format.
+   */
+  earlyRefusal(what: string): BrokerError | null;
   /**
    * Ends every other session of the virtual host that has claimed this name, on any node. The reply follows their ends, or a timeout. It is an error if
    * the session is still beyond a limit of connections (`SessionInfo.claimsName`). Once a session.
@@ -52,13 +67,36 @@ export interface BrokerSubscriber {
   /** Returns an empty set of patterns that match as those of `amq.topic` do. */
   newMatcher<T extends RoutingEntry>(): Matcher<T>;
   hasQueue(queue: string): boolean;
+  /** Milliseconds after which the queue is deleted if it is unused, by its arguments and policies; Infinity: never. */
+  expiryOf(queue: string): number;
+  /** Replaces the queue's `x-expires`. Every node knows that when it replies. */
+  setExpiry(queue: string, milliseconds: number, reply: Reply<void>): void;
+  /** True if a queue has a binding with exactly this pattern. */
+  isBound(pattern: string): boolean;
+  /** False if no message with this routing key can reach anybody. */
+  mayBeHeard(routingKey: string): boolean;
+  /** Forgets numbers of `Traits.receipt`. Replies when that is on a majority's disks, and their messages are in all their queues. */
+  release(consumer: number, numbers: readonly number[], reply: Reply<void>): void;
+  /** Marks leases of a lasting consumer whose messages the client has. Replies when every successor will see that. */
+  answer(consumer: number, leaseOrdinals: readonly number[], reply: Reply<void>): void;
+  /**
+   * Call it after `claim`. Publishes the will of an earlier connection with this name, or drops it if it is delayed and this connection `resumes` its
+   * session. Replies when that has arrived, or after `takeover.milliseconds`, with whether the shard keeps `will`: during a disk alarm it does not.
+   * The name '' is the connection's own.
+   */
+  succeed(name: string, resumes: boolean, will: Will | null, reply: Reply<boolean>): void;
+  /** When the session closes, its will is published after so many milliseconds. Null, as before the first call: it is dropped. */
+  endWill(delayMilliseconds: number | null): void;
+  /** Returns why the user may not subscribe to this pattern, or null. */
+  readRefusal(pattern: string): BrokerError | null;
   /** Returns why the user may not delete this queue, or null. */
   deletionRefusal(queue: string): BrokerError | null;
   /**
-   * Returns the subscriptions of the session's queue. Fails unless the user may read the queue and each of them; from now on
-   * a withdrawal of these rights ends the session.
+   * Returns the subscriptions of a queue that the session consumes. Fails unless the user may read the queue and each of them; from now on
+   * a withdrawal of these rights ends the session, until `forget`.
    */
   subscriptionsOf(queue: string): Outcome<readonly LastingSubscription[]>;
+  forget(queue: string): void;
   /** Returns why the user may not publish with this routing key, or null. */
   publishRefusal(routingKey: string): BrokerError | null;
   /**

@@ -86,6 +86,7 @@ export class Broadcasts {
 export class Hub implements ChannelContext {
   readonly session: ConnectionId;
   readonly room = Number.POSITIVE_INFINITY;
+  readonly takesForeign = true;
   readonly #broker: BrokerContext;
   readonly #vhost: string;
   readonly #forget: () => void;

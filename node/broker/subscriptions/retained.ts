@@ -49,7 +49,7 @@ export class Retained {
   }
 
   store(request: PublishRequest, reply: Reply<void>): void {
-    this.#withQueue(reply, (queue) => this.#store(queue, request, reply));
+    this.withQueue(reply, (queue) => this.#store(queue, request, reply));
   }
 
   #store(queue: QueueRecord, request: PublishRequest, reply: Reply<void>): void {
@@ -90,7 +90,7 @@ export class Retained {
   read(pattern: string, from: string, reply: Reply<RetainedPage>): void {
     const session = this.#session;
     const { cluster, clock } = session.broker;
-    this.#withQueue(reply, (queue) => {
+    this.withQueue(reply, (queue) => {
       const { shard: group, uid } = queue;
       const read = (after: LastValueSearch['after']) =>
         void this.#readPage(queue, { group, uid, pattern, from, bytesMax: pageBytes, after }, reply);
@@ -132,7 +132,7 @@ export class Retained {
   }
 
   /** Readers declare the queue too: a queue that this node does not know yet could have messages already. */
-  #withQueue<T>(reply: Reply<T>, run: (queue: QueueRecord) => void): void {
+  withQueue<T>(reply: Reply<T>, run: (queue: QueueRecord) => void): void {
     const session = this.#session;
     const { cluster } = session.broker;
     const { vhost } = session;

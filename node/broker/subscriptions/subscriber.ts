@@ -1,16 +1,29 @@
 // One session as a subscriber: checks its rights, and passes its calls on. `api.ts` has the rules.
 //
-// State owned: the session's claim, the hub with its patterns, the name of its queue.
+// State owned: the session's claim, the hub with its patterns, the names of its queues, its will.
 
-import { broadcastExchange, createMatcher, type Matcher, type RoutingEntry } from '../../../cluster/index.ts';
-import type { BrokerError } from '../../base/errors.ts';
+import {
+  broadcastExchange,
+  createMatcher,
+  isInForce,
+  type Matcher,
+  notYetInForce,
+  ResultCode,
+  type Route,
+  type RoutingEntry,
+  retainedQueue,
+} from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { Outcome, PublishRequest, Reply } from '../api.ts';
 import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
-import type { BrokerSubscriber, LastingSubscription, RetainedPage, SubscriberEvents } from './api.ts';
+import { queueFor, unavailable } from '../topology/topology.ts';
+import { metadataUnavailable, sessionLost } from '../unavailable.ts';
+import type { BrokerSubscriber, LastingSubscription, RetainedPage, SubscriberEvents, Will } from './api.ts';
 import type { Broadcasts, Hub, Subscriber } from './broadcasts.ts';
 import type { Claim, Claims } from './claims.ts';
 import { Retained } from './retained.ts';
+import { KeptWill, untilArrived } from './will.ts';
 
 /** What the subscribers of a process share. */
 export interface Subscribers {
@@ -27,7 +40,8 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
   #claim: Claim | null = null;
   #takeover: BrokerError | null = null;
   #hub: Hub | null = null;
-  #queue: string | null = null;
+  #queues: readonly string[] = [];
+  #will: KeptWill | null = null;
 
   /** `end` ends the session. */
   constructor(
@@ -41,6 +55,12 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     this.#session = session;
     this.#shared = shared;
     this.#retained = new Retained(session);
+  }
+
+  earlyRefusal(what: string): BrokerError | null {
+    const { metadata } = this.#session.broker.cluster;
+    if (isInForce('sessions', metadata.machineVersion)) return null;
+    return new BrokerError('unavailable', notYetInForce('sessions', what, metadata));
   }
 
   claim(name: string, reply: Reply<void>): void {
@@ -64,7 +84,7 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     const session = this.#session;
     whenFresh(session, reply, () => {
       if (!session.isOpen) return;
-      const refused = this.#readRefusal(pattern);
+      const refused = this.readRefusal(pattern);
       if (refused !== null) return reply({ ok: false, error: refused });
       this.#hub = this.#shared.broadcasts.hubOf(session.vhost, session.vhostUid);
       this.#hub.subscribe(this, pattern, reply);
@@ -83,6 +103,91 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     return this.#session.broker.cluster.metadata.queue(this.#session.vhost, queue) !== undefined;
   }
 
+  expiryOf(name: string): number {
+    const { metadata } = this.#session.broker.cluster;
+    const queue = metadata.queue(this.#session.vhost, name);
+    const expires = queue && metadata.effectiveArguments(queue.uid)?.['x-expires'];
+    return typeof expires === 'number' ? expires : Number.POSITIVE_INFINITY;
+  }
+
+  setExpiry(name: string, milliseconds: number, reply: Reply<void>): void {
+    const session = this.#session;
+    const { cluster } = session.broker;
+    if (this.expiryOf(name) === milliseconds) return reply({ ok: true, value: undefined });
+    const queue = this.deletionRefusal(name) ?? queueFor(session, 'receive messages', name);
+    if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
+    const { 'x-expires': _, ...others } = queue.arguments;
+    const table = Number.isFinite(milliseconds) ? { ...others, 'x-expires': milliseconds } : others;
+    const told = (isDone: boolean) =>
+      reply(isDone ? { ok: true, value: undefined } : { ok: false, error: metadataUnavailable() });
+    cluster.changeMetadata({ kind: 'configureQueue', uid: queue.uid, arguments: table }, (result) =>
+      result === null ? told(false) : cluster.whenVisible(told),
+    );
+  }
+
+  isBound(pattern: string): boolean {
+    const { metadata } = this.#session.broker.cluster;
+    const hasIt = (uid: number) => {
+      const { vhost, name } = metadata.queueByUid(uid)!;
+      return [...metadata.bindingsTo(vhost, 'queue', name)].some(({ routingKey }) => routingKey === pattern);
+    };
+    // A pattern matches itself.
+    return this.#routeOf(pattern)?.shards.some(({ queues }) => queues.some(hasIt)) === true;
+  }
+
+  mayBeHeard(routingKey: string): boolean {
+    const route = this.#routeOf(routingKey);
+    return route !== undefined && (route.shards.length > 0 || route.broadcasts !== undefined);
+  }
+
+  #routeOf(routingKey: string): Route | undefined {
+    const { broker, vhost } = this.#session;
+    return broker.cluster.metadata.route(vhost, broadcastExchange, routingKey, () => ({}), []);
+  }
+
+  release(consumer: number, numbers: readonly number[], reply: Reply<void>): void {
+    this.#change('release', consumer, numbers, reply);
+  }
+
+  answer(consumer: number, leaseOrdinals: readonly number[], reply: Reply<void>): void {
+    this.#change('answer', consumer, leaseOrdinals, reply);
+  }
+
+  #change(kind: 'release' | 'answer', consumer: number, numbers: readonly number[], reply: Reply<void>): void {
+    const session = this.#session;
+    const { consumers, cluster } = session.broker;
+    const known = consumers.get(consumer);
+    const queue = known && cluster.metadata.queueByUid(known.queue);
+    if (queue === undefined) return reply({ ok: false, error: sessionLost() });
+    untilArrived(
+      session,
+      queue.shard,
+      { kind, consumer, numbers },
+      () => session.isOpen,
+      (code) => {
+        if (code === ResultCode.ok) reply({ ok: true, value: undefined });
+        else reply({ ok: false, error: code === null ? unavailable(queue) : sessionLost() });
+      },
+    );
+  }
+
+  succeed(name: string, resumes: boolean, will: Will | null, reply: Reply<boolean>): void {
+    if (will === null && !this.hasQueue(retainedQueue)) return reply({ ok: true, value: false });
+    this.#retained.withQueue(reply, (queue) => {
+      const kept = new KeptWill(this.#session, queue, name);
+      if (will !== null) this.#will = kept;
+      kept.begin(resumes, will, reply);
+    });
+  }
+
+  endWill(delayMilliseconds: number | null): void {
+    if (this.#will !== null) this.#will.delay = delayMilliseconds;
+  }
+
+  forget(queue: string): void {
+    this.#queues = this.#queues.filter((other) => other !== queue);
+  }
+
   deletionRefusal(queue: string): BrokerError | null {
     return this.#session.rights.refusal('declare and delete queues', 'queue', queue);
   }
@@ -90,12 +195,12 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
   subscriptionsOf(queue: string): Outcome<readonly LastingSubscription[]> {
     const { broker, vhost, rights } = this.#session;
     const { metadata } = broker.cluster;
-    this.#queue = queue;
+    if (!this.#queues.includes(queue)) this.#queues = [...this.#queues, queue];
     const subscriptions: LastingSubscription[] = [];
     let error = rights.refusal('receive messages', 'queue', queue);
     for (const { source, routingKey: pattern, arguments: given } of metadata.bindingsTo(vhost, 'queue', queue)) {
       if (source !== broadcastExchange) continue;
-      error ??= this.#readRefusal(pattern);
+      error ??= this.readRefusal(pattern);
       subscriptions.push({ pattern, arguments: given });
     }
     return error === null ? { ok: true, value: subscriptions } : { ok: false, error };
@@ -120,13 +225,13 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
   }
 
   readRetained(pattern: string, from: string, reply: Reply<RetainedPage>): void {
-    const refused = this.#readRefusal(pattern);
+    const refused = this.readRefusal(pattern);
     if (refused === null) this.#retained.read(pattern, from, reply);
     else reply({ ok: false, error: refused });
   }
 
   /** A subscription takes the rights of a binding, without those for a queue. */
-  #readRefusal(pattern: string): BrokerError | null {
+  readRefusal(pattern: string): BrokerError | null {
     const { rights } = this.#session;
     return (
       rights.refusal('bind and unbind', 'source', broadcastExchange) ??
@@ -134,23 +239,42 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     );
   }
 
-  /** Ends the session if its user may not read one of its subscriptions any more. */
+  /** Drops a will that the user may not publish any more, and ends the session if it may not read one of its subscriptions. */
   followPermission(): void {
-    const lasting = this.#queue === null ? null : this.subscriptionsOf(this.#queue);
-    let refused = lasting?.ok === false ? lasting.error : null;
-    for (const pattern of this.#hub?.patternsOf(this) ?? []) refused ??= this.#readRefusal(pattern);
+    if (this.#mayNotHaveWill) this.#endWill(() => {});
+    let refused: BrokerError | null = null;
+    for (const lasting of this.#queues.map((queue) => this.subscriptionsOf(queue)))
+      if (!lasting.ok) refused ??= lasting.error;
+    for (const pattern of this.#hub?.patternsOf(this) ?? []) refused ??= this.readRefusal(pattern);
     if (refused === null) return;
-    this.close();
+    this.#endBroadcasts();
     this.end(refused);
   }
 
-  /** Ends the broadcasts. */
-  close(): void {
+  get #mayNotHaveWill(): boolean {
+    return this.#will !== null && this.publishRefusal(this.#will.routingKey) !== null;
+  }
+
+  #endWill(done: () => void): void {
+    const will = this.#will;
+    if (will === null) return done();
+    if (will.delay !== null && this.#mayNotHaveWill) will.delay = null;
+    this.#will = null;
+    will.end(done);
+  }
+
+  #endBroadcasts(): void {
     for (const pattern of this.#hub?.patternsOf(this) ?? []) this.unsubscribe(pattern);
   }
 
+  /** `done`: the will has arrived, waits for its delay, or was dropped. */
+  close(done: () => void): void {
+    this.#endBroadcasts();
+    this.#endWill(done);
+  }
+
   /** The session has ended, and its settlements are applied: a successor may begin. */
-  release(): void {
+  ended(): void {
     if (this.#claim !== null) this.#shared.claims.release(this.#claim);
   }
 }

@@ -9,6 +9,7 @@
 
 import type { Arguments, ArgumentValue } from '../../../cluster/index.ts';
 import { encodeProperties, type MessageProperties, propertyKinds, readProperties } from '../fields.ts';
+import { asAmqp } from '../foreign.ts';
 import { bodyOf } from '../stored.ts';
 import { cutText, encodeShortString, encodeTable } from '../table.ts';
 import type { StoredMessage } from '../types.ts';
@@ -99,7 +100,11 @@ function withoutLargest(table: Arguments, excess: number): Arguments {
 /** `storedAt`: the time of a message that has none itself. */
 export function recordOf(message: StoredMessage, storedAt: number): KafkaRecord {
   const { payload, propertiesStart, bodyStart } = message;
-  const { headers: table = {}, timestamp, ...others } = readProperties(payload.subarray(propertiesStart, bodyStart));
+  const {
+    headers: table = {},
+    timestamp,
+    ...others
+  } = readProperties(asAmqp(payload.subarray(propertiesStart, bodyStart)));
   const { [keyHeader]: key, [nullHeader]: isNull, [timeHeader]: exactTime, ...further } = table;
   const headers: [string, Buffer | null][] = [];
   for (const [name, header] of headerOf) {
