@@ -1,6 +1,15 @@
 // A cluster in memory whose nodes speak MQTT, and clients that send exactly what a test wants. Their codec is that of `mqtt-packet`.
 
-import { generate, type IConnectPacket, type IPublishPacket, type Packet, parser } from 'mqtt-packet';
+import {
+  generate,
+  type IConnackPacket,
+  type IConnectPacket,
+  type IPublishPacket,
+  type ISubscribePacket,
+  type ISubscription,
+  type Packet,
+  parser,
+} from 'mqtt-packet';
 import { type ClusterLimits, type Connection, isInForce, type Net, type TenantCommand } from '../../cluster/index.ts';
 import type { MachineVersions } from '../../cluster/machine/versions.ts';
 import { type Logins, refusedLogin } from '../../node/access/logins.ts';
@@ -37,6 +46,7 @@ export class MqttWorld {
   readonly #terms: Terms;
   readonly #accept: ((socket: Connection) => void)[] = [];
   readonly #devices: Device[] = [];
+  #draws = 0;
 
   private constructor(terms: Terms) {
     this.#terms = terms;
@@ -49,7 +59,7 @@ export class MqttWorld {
     const world = new MqttWorld(terms);
     await world.cluster.start();
     const isRaised = () =>
-      world.cluster.nodes.every(({ cluster }) => isInForce('subscriptions', cluster.metadata.machineVersion));
+      world.cluster.nodes.every(({ cluster }) => isInForce('sessions', cluster.metadata.machineVersion));
     if (terms.versions === undefined) await world.until(isRaised);
     for (const { node } of world.cluster.nodes) await world.#serve(node);
     return world;
@@ -70,8 +80,15 @@ export class MqttWorld {
     broker.answerOthers();
     const warn = (details: object, message: string) => void this.warnings.push(`${message} ${JSON.stringify(details)}`);
     const options = { ...mqttOptions(defaultSettings()), ...this.#terms.mqtt };
+    const random = { integer: () => 0, bytes: (length: number) => Buffer.alloc(length, `${++this.#draws} `) };
     const log = { debug() {}, info() {}, warn };
-    const listener = createMqttServer(options, { broker, bulkhead: strictBulkhead(), clock: this.cluster.clock, log });
+    const listener = createMqttServer(options, {
+      broker,
+      bulkhead: strictBulkhead(),
+      clock: this.cluster.clock,
+      log,
+      random,
+    });
     const listen: Net['listen'] = async (_address, accept) => {
       this.#accept[node] = accept;
       return { port: 1883, close: async () => {} };
@@ -93,8 +110,8 @@ export class MqttWorld {
   }
 
   /** A socket on which nothing was sent yet. */
-  socket(node = 1): Device {
-    const device = new Device(this, node);
+  socket(node = 1, protocolVersion = 4): Device {
+    const device = new Device(this, node, protocolVersion);
     this.#devices.push(device);
     this.#accept[node]!(device.socket);
     return device;
@@ -102,9 +119,19 @@ export class MqttWorld {
 
   /** Sends CONNECT, and waits for its answer or the end of the socket. */
   async connect(node = 1, more: Partial<IConnectPacket> = {}): Promise<Device> {
-    const device = this.socket(node).send({ cmd: 'connect', clientId: '', keepalive: 0, ...more });
+    const device = this.socket(node, more.protocolVersion).send({
+      cmd: 'connect',
+      clientId: '',
+      keepalive: 0,
+      ...more,
+    });
     await this.until(() => device.connack !== null || device.isClosed);
     return device;
+  }
+
+  /** As `connect`, with MQTT 5. */
+  connect5(node = 1, more: Partial<IConnectPacket> = {}): Promise<Device> {
+    return this.connect(node, { protocolVersion: 5, ...more });
   }
 
   /** A client of another protocol. */
@@ -145,10 +172,16 @@ export class Device {
   readonly answers: Packet[] = [];
   readonly messages: IPublishPacket[] = [];
   connack: { readonly code: number | undefined; readonly isPresent: boolean } | null = null;
+  /** The properties of the CONNACK. */
+  granted: IConnackPacket['properties'];
   isClosed = false;
+  /** Answers PUBLISH and PUBREL. */
   acknowledges = true;
+  /** Answers PUBREC. */
+  releases = true;
   readonly #world: MqttWorld;
-  readonly #parser = parser();
+  readonly #dialect: { readonly protocolVersion: number };
+  readonly #parser: ReturnType<typeof parser>;
   /** What the server has not read yet; null: the end of the socket. */
   readonly #sent: (Buffer | null)[] = [];
   /** What the client has not read yet; null: it reads at once. */
@@ -156,7 +189,9 @@ export class Device {
   #isPaused = false;
   #lastId = 0;
 
-  constructor(world: MqttWorld, node: number) {
+  constructor(world: MqttWorld, node: number, protocolVersion: number) {
+    this.#dialect = { protocolVersion };
+    this.#parser = parser(this.#dialect);
     this.#world = world;
     this.node = node;
     this.#parser.on('packet', (packet) => this.#take(packet));
@@ -190,19 +225,33 @@ export class Device {
   }
 
   #take(packet: Packet): void {
-    if (packet.cmd === 'connack') this.connack = { code: packet.returnCode, isPresent: packet.sessionPresent };
-    else if (packet.cmd !== 'publish') this.answers.push(packet);
-    else {
-      this.messages.push(packet);
-      if (packet.qos === 1 && this.acknowledges) this.send({ cmd: 'puback', messageId: packet.messageId! });
-    }
+    const { cmd, messageId = 0 } = packet;
+    if (cmd === 'connack') {
+      this.connack = { code: packet.returnCode ?? packet.reasonCode, isPresent: packet.sessionPresent };
+      this.granted = packet.properties;
+    } else if (cmd === 'publish') this.messages.push(packet);
+    else this.answers.push(packet);
+    if (cmd === 'pubrec' && this.releases && (packet.reasonCode ?? 0) < 0x80) this.send({ cmd: 'pubrel', messageId });
+    if (!this.acknowledges) return;
+    if (cmd === 'pubrel') this.send({ cmd: 'pubcomp', messageId });
+    if (cmd === 'publish' && packet.qos > 0) this.send({ cmd: packet.qos === 1 ? 'puback' : 'pubrec', messageId });
+  }
+
+  /** The reason code of the server's DISCONNECT. */
+  get goodbye(): number | undefined {
+    return this.answers.find((packet) => packet.cmd === 'disconnect')?.reasonCode;
+  }
+
+  /** Reason codes of the acknowledgements of one type. */
+  reasonsOf(cmd: 'puback' | 'pubrec' | 'pubrel' | 'pubcomp'): (number | undefined)[] {
+    return this.answers.flatMap((packet) => (packet.cmd === cmd ? [packet.reasonCode] : []));
   }
 
   /** All that is sent in one turn arrives as one chunk. */
   send(...packets: (Packet | Buffer)[]): this {
     if (this.isClosed) return this;
     if (this.#sent.length === 0) this.#pass();
-    for (const packet of packets) this.#sent.push(Buffer.isBuffer(packet) ? packet : generate(packet));
+    for (const packet of packets) this.#sent.push(Buffer.isBuffer(packet) ? packet : generate(packet, this.#dialect));
     return this;
   }
 
@@ -251,16 +300,20 @@ export class Device {
   }
 
   /** Returns the return codes; none if the connection has ended. */
-  async subscribe(filters: string | readonly string[], qos: 0 | 1 | 2 = 1): Promise<unknown[]> {
-    const subscriptions = [filters].flat().map((topic) => ({ topic, qos }));
-    this.send({ cmd: 'subscribe', messageId: ++this.#lastId, subscriptions });
+  async subscribe(
+    filters: string | readonly string[],
+    qos: 0 | 1 | 2 = 1,
+    { properties, ...options }: Partial<ISubscription> & Pick<ISubscribePacket, 'properties'> = {},
+  ): Promise<unknown[]> {
+    const subscriptions = [filters].flat().map((topic) => ({ topic, qos, ...options }));
+    this.send({ cmd: 'subscribe', messageId: ++this.#lastId, subscriptions, ...(properties && { properties }) });
     const answer = await this.#answer('suback', this.#lastId);
     return answer?.cmd === 'suback' ? answer.granted : [];
   }
 
-  async unsubscribe(...unsubscriptions: string[]): Promise<void> {
+  async unsubscribe(...unsubscriptions: string[]): Promise<Packet | undefined> {
     this.send({ cmd: 'unsubscribe', messageId: ++this.#lastId, unsubscriptions });
-    await this.#answer('unsuback', this.#lastId);
+    return this.#answer('unsuback', this.#lastId);
   }
 
   async #answer(cmd: string, id: number): Promise<Packet | undefined> {

@@ -5,8 +5,8 @@
 // `opening`: the login is checked, and the session begins. `closing`: the last publishes and the will are stored, and then the broker's session ends.
 // The socket may be gone by then.
 //
-// Packets wait in a backlog while a SUBSCRIBE has no answer, or the broker has paused the publisher. The socket is still read meanwhile, and PUBACK and
-// PINGREQ do not wait: a client without its PINGRESP would connect again.
+// Packets wait in a backlog while a SUBSCRIBE or AUTH has no answer, or the broker has paused the publisher. The socket is still read meanwhile, and PINGREQ and
+// the answers to deliveries do not wait: a client without its PINGRESP would connect again.
 //
 // Many clients publish and disconnect without waiting for any answer. So a connection whose socket has closed, or whose client id was taken, is first
 // `leaving`: it gets no messages, and works off its backlog.
@@ -17,29 +17,31 @@ import type { Timer } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerChannel, BrokerSession, Principal, SessionEvents } from '../../broker/api.ts';
 import type { BrokerSubscriber } from '../../broker/subscriptions/api.ts';
+import { keyOf } from '../../message/mqtt-topics.ts';
 import type { Sender } from '../listener/assembly.ts';
 import { OutputBuffer } from '../listener/output-buffer.ts';
 import type { ClientLife, ConnectionFacts, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
-import { type Login, loginOf, returnCodeOf } from './login.ts';
+import { Fields } from './fields.ts';
+import { type Login, loginOf } from './login.ts';
+import { requestOfWill } from './messages.ts';
+import { checkFlags, nameOf, PacketReader, type PacketSink, PacketType } from './packets.ts';
+import { type OwnWill, Publishing } from './publishing.ts';
+import { connackReasonOf, MqttError, malformed, protocolError, Reason, reasonOf } from './reasons.ts';
 import {
   type Connect,
-  ConnectReturn,
-  checkFlags,
-  malformed,
-  nameOf,
-  PacketReader,
-  type PacketSink,
-  PacketType,
   readConnect,
   readFilters,
+  readLevel,
   readPacketId,
-  type Will,
-} from './packets.ts';
-import { Publishing, publicationOf } from './publishing.ts';
+  readVerdict,
+  unexpected,
+  type Verdict,
+} from './requests.ts';
 import type { Client, MqttService } from './service.ts';
 import { clientIdBytesMax, Session } from './session.ts';
-import { checkTopic, keyOf } from './topics.ts';
-import { writeConnack, writePingresp } from './writing.ts';
+import { expiryOf, firstTerms, grantedProperties, protocolOf, type Terms, termsOf } from './terms.ts';
+import { patternIn, topicRefusal } from './topics.ts';
+import { explained, writeConnack, writePingresp, writeVerdict } from './writing.ts';
 
 type Stage = 'connect' | 'opening' | 'running' | 'closing' | 'closed';
 
@@ -49,6 +51,12 @@ const keepAliveTicks = { perInterval: 6, silentMax: 9 };
 const overheadBytes = 128;
 /** Memory of a connection without its packets. */
 const connectionBytes = 16 * 1024;
+const urgentTypes: ReadonlySet<number> = new Set([
+  PacketType.PUBACK,
+  PacketType.PUBREC,
+  PacketType.PUBCOMP,
+  PacketType.PINGREQ,
+]);
 
 export class MqttConnection implements ProtocolConnection, PacketSink, SessionEvents, Sender, Client {
   readonly service: MqttService;
@@ -56,21 +64,25 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   readonly wasAnswered = false;
   stage: Stage = 'connect';
   user = '';
+  terms: Terms;
+  isUpgraded = false;
   /** Set by the login. */
   session!: BrokerSession;
   subscriber!: BrokerSubscriber;
   heldBytes = 0;
   readonly #host: SocketHost;
   readonly #reader: PacketReader;
-  #about: Pick<Connect, 'level' | 'keepAlive' | 'clientId'> & Omit<Login, 'password'> = unknownClient;
+  /** `method`: that of MQTT 5's enhanced authentication. */
+  #login: Omit<Login, 'password'> & { readonly method?: string | undefined } = unknownLogin;
   #forgetLogin: (() => void) | null = null;
   #state: Session | null = null;
   #channel: BrokerChannel | null = null;
   #publishing: Publishing | null = null;
-  #will: Will | null = null;
+  /** `own`: null if a shard keeps the will. */
+  #will: { readonly own: OwnWill | null; readonly delayMilliseconds: number } | null = null;
   readonly #backlog: { readonly first: number; readonly bytes: Buffer }[] = [];
   #backlogBytes = 0;
-  #isSubscribing = false;
+  #isAsking = false;
   #isPaused = false;
   #isProceeding = false;
   #hasAcknowledged = false;
@@ -78,10 +90,13 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   /** `bytes`: what the connection has added to `service.leavingBytes`. */
   #leaving: { readonly error: BrokerError | null; readonly bytes: number } | null = null;
   #linger: Timer | null = null;
+  /** What a client of MQTT 5 is told, after the last acknowledgements. */
+  #goodbye: BrokerError | null = null;
 
   constructor(service: MqttService, host: SocketHost) {
     this.service = service;
     this.#host = host;
+    this.terms = firstTerms(4, service.options);
     this.output = new OutputBuffer(() => host.wake());
     this.#reader = new PacketReader(
       { bytes: service.options.connectBytesMax, setting: 'mqtt.connect.bytes.max' },
@@ -98,21 +113,25 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   get isLeaving(): boolean {
     return this.#leaving !== null;
   }
+  get hasChannel(): boolean {
+    return this.#channel !== null;
+  }
   get channelCount(): number {
-    return this.#channel === null ? 0 : 1;
+    return Number(this.hasChannel);
   }
 
   facts(): ConnectionFacts | null {
     if (this.stage !== 'running') return null;
-    const { level, keepAlive, clientId, vhost, mechanism } = this.#about;
+    const { keepAlive, clientId, inFlightMax } = this.terms;
+    const { vhost, mechanism } = this.#login;
     const { deliveries, consumers } = this.#state!;
     const channel = {
       ...{ number: 1, hasConfirms: true, isTransactional: false, heldPublishes: 0, heldSettlements: 0, consumers },
-      ...{ prefetch: this.service.options.prefetch, channelPrefetch: 0 },
+      ...{ prefetch: inFlightMax, channelPrefetch: 0 },
       ...{ unsettled: deliveries.inFlight, unconfirmed: this.#publishing?.unconfirmed ?? 0 },
     };
     return {
-      ...{ protocol: protocolOf(level), user: this.user, vhost, mechanism, heartbeatSeconds: keepAlive },
+      ...{ protocol: protocolOf(this.terms), user: this.user, vhost, mechanism, heartbeatSeconds: keepAlive },
       clientProperties: { client_id: clientId },
       ...(clientId !== '' && { clientName: clientId }),
       channels: () => (this.#channel === null ? [] : [channel]),
@@ -120,12 +139,17 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   }
 
   get channel(): BrokerChannel {
-    const { deliveries } = this.#state!;
-    this.#channel ??= this.session.openChannel({
+    if (this.#channel !== null) return this.#channel;
+    const state = this.#state!;
+    const { deliveries } = state;
+    this.#channel = this.session.openChannel({
+      takesForeign: true,
+      full: (tag) => this.#publishing!.full(tag),
       confirmed: (first, last, ok) => this.#publishing!.confirmed(first, last, ok),
       publishFailed: (error) => this.#publishing!.failed(error),
       returned: () => {},
-      deliver: (_consumer, ordinal, message, redelivered) => deliveries.leased(ordinal, message, redelivered),
+      deliver: (consumer, ordinal, message, redelivered, count) =>
+        state.deliver(consumer, ordinal, message, redelivered, count),
       get canDeliver() {
         return deliveries.canDeliver;
       },
@@ -133,7 +157,10 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
       cancelled: (_consumer, reason) =>
         this.fail(
           reason ??
-            new BrokerError('connection-forced', 'the session was deleted, or another connection has taken it over'),
+            new BrokerError(
+              'connection-forced',
+              'the queue of the session or of a shared subscription was deleted, or another connection has taken the session over',
+            ),
         ),
     });
     return this.#channel;
@@ -141,7 +168,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
 
   warn({ detail }: BrokerError, message: string): void {
     // A client can cause the same warning with every packet.
-    if (!this.#hasWarned) this.#host.warn({ user: this.user, clientId: this.#about.clientId, reason: detail }, message);
+    if (!this.#hasWarned) this.#host.warn({ user: this.user, clientId: this.terms.clientId, reason: detail }, message);
     this.#hasWarned = true;
   }
 
@@ -154,8 +181,15 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     // A client that has not logged in must not fill the memory with one large packet.
     const waitingBytes = this.#backlogBytes + (this.stage === 'opening' ? this.heldBytes : 0);
     if (waitingBytes > this.service.options.backlogBytesMax) this.#host.setPaused('backlog', true);
-    if (this.#hasAcknowledged) this.#state!.deliveries.resume();
+    this.#passAnswers();
+  }
+
+  /** What many packets have in common is done once. */
+  #passAnswers(): void {
+    this.#publishing?.passReleases();
+    if (!this.#hasAcknowledged) return;
     this.#hasAcknowledged = false;
+    this.#state!.deliveries.resume();
   }
 
   #failIfMalformed(read: () => void): void {
@@ -176,14 +210,14 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   packet(first: number, bytes: Buffer, start: number, end: number): void {
     const type = first >> 4;
     if (this.stage === 'connect') return this.#connect(first, bytes.subarray(start, end));
-    const isUrgent = this.stage === 'running' && (type === PacketType.PUBACK || type === PacketType.PINGREQ);
+    const isUrgent = this.stage === 'running' && type !== PacketType.PUBLISH && urgentTypes.has(type);
     if (isUrgent || (this.#backlog.length === 0 && !this.#mustWait(type))) return this.#take(first, bytes, start, end);
     this.#backlog.push({ first, bytes: bytes.subarray(start, end) });
     this.#backlogBytes += end - start + overheadBytes;
   }
 
   #mustWait(type: number): boolean {
-    if (this.stage !== 'running' || this.#isSubscribing) return true;
+    if (this.stage !== 'running' || this.#isAsking) return true;
     if (type === PacketType.PUBLISH) return this.#isPaused || this.#publishing?.isFull === true;
     // A subscription must not get what its client has published before, and a lasting one must get that until it ends.
     return (type === PacketType.SUBSCRIBE || type === PacketType.UNSUBSCRIBE) && this.#publishing?.isWaiting === true;
@@ -196,12 +230,13 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
       while (this.#backlog.length > 0 && !this.#mustWait(this.#backlog[0]!.first >> 4)) this.#takeFirst();
     });
     this.#isProceeding = false;
+    this.#passAnswers();
     if (this.#backlogBytes <= this.service.options.backlogBytesMax / 2) this.#host.setPaused('backlog', false);
     if (this.#leaving !== null && !this.#hasWork) this.#close(this.#leaving.error);
   }
 
   get #hasWork(): boolean {
-    return this.#backlog.length > 0 || this.#isSubscribing;
+    return this.#backlog.length > 0 || this.#isAsking;
   }
 
   #takeFirst(): void {
@@ -212,42 +247,95 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
 
   #take(first: number, bytes: Buffer, start: number, end: number): void {
     const type = first >> 4;
-    if (type === PacketType.PUBLISH) return (this.#publishing ??= new Publishing(this)).take(first, bytes, start, end);
-    checkFlags(first, this.#about.level);
+    if (type === PacketType.PUBLISH) return this.#publisher.take(first, bytes, start, end);
+    const { terms } = this;
+    checkFlags(first, terms.level);
     switch (type) {
       case PacketType.PUBACK:
-        this.#hasAcknowledged = true;
-        return this.#state!.deliveries.acknowledged(readPacketId(type, bytes, start, end));
+      case PacketType.PUBREC:
       case PacketType.PUBREL:
-        return (this.#publishing ??= new Publishing(this)).release(readPacketId(type, bytes, start, end));
+      case PacketType.PUBCOMP: {
+        const packetId = readPacketId(type, bytes, start, end);
+        const { reason } = readVerdict(type, bytes, start + 2, end, terms);
+        if (type === PacketType.PUBREL) return this.#publisher.release(packetId);
+        this.#hasAcknowledged = true;
+        return this.#state!.deliveries.acknowledged(type, packetId, reason);
+      }
       case PacketType.SUBSCRIBE:
-      case PacketType.UNSUBSCRIBE:
-        return this.#changeSubscriptions(type, bytes.subarray(start, end));
+      case PacketType.UNSUBSCRIBE: {
+        const filters = readFilters(type, bytes.subarray(start, end), terms, this.service.options.subscriptionsMax);
+        if (this.isLeaving && this.#state!.isClean) return;
+        return this.#ask((done) =>
+          this.#state![type === PacketType.SUBSCRIBE ? 'subscribe' : 'unsubscribe'](filters, done),
+        );
+      }
       case PacketType.PINGREQ:
+        if (end > start) throw malformed(`PINGREQ has ${end - start} bytes instead of none`);
+        return writePingresp(this.output);
       case PacketType.DISCONNECT:
-        if (end > start) throw malformed(`${nameOf(type)} has ${end - start} bytes instead of none`);
-        if (type === PacketType.PINGREQ) return writePingresp(this.output);
-        this.#will = null;
-        return this.#close(null);
+        return this.#disconnect(readVerdict(type, bytes, start, end, terms));
+      case PacketType.AUTH:
+        return this.#renew(readVerdict(type, bytes, start, end, terms));
       default:
-        throw new BrokerError('unexpected-frame', `the client sent ${nameOf(type)}, which was not expected`);
+        throw unexpected(type);
     }
   }
 
-  #changeSubscriptions(type: number, bytes: Buffer): void {
-    const filters = readFilters(type, bytes, this.service.options.subscriptionsMax);
-    if (this.isLeaving && this.#state!.isClean) return;
+  get #publisher(): Publishing {
+    return (this.#publishing ??= new Publishing(this, this.#state!));
+  }
+
+  /** Later packets wait until `request` is done. */
+  #ask(request: (done: () => void) => void): void {
     const next = () => {
-      this.#isSubscribing = false;
+      this.#isAsking = false;
       this.proceed();
     };
     let isAtOnce = true;
-    this.#isSubscribing = true;
+    this.#isAsking = true;
     // A packet can take milliseconds, and a chunk has many: other clients need their turns between them.
-    this.#state![type === PacketType.SUBSCRIBE ? 'subscribe' : 'unsubscribe'](filters, () =>
-      isAtOnce ? this.after(0, next) : next(),
-    );
+    request(() => (isAtOnce ? this.after(0, next) : next()));
     isAtOnce = false;
+  }
+
+  #disconnect({ reason, properties: { sessionExpiry } }: Verdict): void {
+    const { expiryMilliseconds: before } = this.terms;
+    const expiry = sessionExpiry === undefined ? before : expiryOf(sessionExpiry, this.service.options);
+    if (before === 0 && expiry > 0) throw protocolError('DISCONNECT has a session expiry, and CONNECT had none');
+    this.#endWill(reason === Reason.success ? null : expiry);
+    if (expiry === before) return this.#close(null);
+    this.#state!.deliveries.close();
+    this.#ask(() => this.#state!.setExpiry(expiry, (outcome) => this.#close(outcome.ok ? null : outcome.error)));
+  }
+
+  /** Says what becomes of the will when the connection ends. It comes with the end of the session at the latest; null: never. */
+  #endWill(expiryMilliseconds: number | null): void {
+    if (this.#will === null) return;
+    this.subscriber.endWill(
+      expiryMilliseconds === null ? null : Math.min(this.#will.delayMilliseconds, expiryMilliseconds),
+    );
+    if (expiryMilliseconds === null) this.#will = null;
+  }
+
+  /** Takes an AUTH with a new token. */
+  #renew({ reason, properties: { authenticationMethod, authenticationData } }: Verdict): void {
+    const { user, method } = this.#login;
+    if (method === undefined || authenticationMethod !== method || reason !== Reason.reauthenticate)
+      throw unexpected(PacketType.AUTH);
+    this.#ask((done) => {
+      this.#forgetLogin = this.#host.broker.login(
+        user,
+        authenticationData?.toString('utf8') ?? '',
+        this.#host.remoteAddress,
+        (outcome) => {
+          const refused = outcome.ok ? this.session.renew(outcome.value) : outcome.error;
+          if (refused !== null) return this.fail(refused);
+          if (this.isAlive)
+            writeVerdict(this.output, this.terms, PacketType.AUTH, Reason.success, { authenticationMethod });
+          done();
+        },
+      );
+    });
   }
 
   // ---- CONNECT
@@ -255,69 +343,98 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   #connect(first: number, bytes: Buffer): void {
     if (first !== PacketType.CONNECT << 4)
       throw malformed(`the client began with ${nameOf(first >> 4)} instead of CONNECT`);
-    const { options } = this.service;
-    const connect = readConnect(bytes);
-    if (typeof connect === 'number') {
-      const text = `protocol level ${connect} is not available: use MQTT 3.1.1`;
-      return this.#refuse(ConnectReturn.unacceptableVersion, new BrokerError('not-implemented', text));
+    const { options, newClientId } = this.service;
+    const fields = new Fields(bytes);
+    const version = readLevel(fields);
+    this.terms = firstTerms(version.level, options);
+    const connect = { ...version, ...readConnect(fields, this.terms) };
+    const { level, clientId, isClean, will } = connect;
+    if (clientId === '' ? !isClean && level < 5 : Buffer.byteLength(clientId) > clientIdBytesMax) {
+      const text = `a client id may have ${clientIdBytesMax} bytes, and before MQTT 5 may be empty only for a clean session`;
+      throw new MqttError(Reason.clientIdentifierNotValid, 'precondition-failed', text);
     }
-    const { level, keepAlive, clientId, cleanSession, will } = connect;
-    if (clientId === '' ? !cleanSession : Buffer.byteLength(clientId) > clientIdBytesMax) {
-      const text = `a client id may have ${clientIdBytesMax} bytes, and may be empty only for a clean session`;
-      return this.#refuse(ConnectReturn.identifierRejected, new BrokerError('precondition-failed', text));
-    }
-    if (will !== null) checkTopic(will.topic, options.topicBytesMax);
+    this.terms = termsOf(connect, options, newClientId);
+    const refused = will && topicRefusal(will.topic, options.topicBytesMax);
+    if (refused !== null) throw refused;
     this.stage = 'opening';
     this.#reader.limit = { bytes: options.packetBytesMax, setting: 'mqtt.packet.bytes.max' };
     const login = loginOf(connect, this.#host.certificate, options, this.#host.broker);
     if (login instanceof BrokerError) return this.fail(login);
     const { user, password, vhost, mechanism } = login;
     this.user = user;
-    this.#about = { level, keepAlive, clientId, user, vhost, mechanism };
+    this.#login = { user, vhost, mechanism, method: connect.properties.authenticationMethod };
     // From here on the client waits for this node, whose operations have their own deadlines.
     this.#host.pauseHandshake();
     this.#forgetLogin = this.#host.broker.login(user, password, this.#host.remoteAddress, (outcome) => {
-      if (outcome.ok) this.#open(outcome.value, cleanSession, will);
+      if (outcome.ok) this.#open(outcome.value, connect);
       else this.fail(outcome.error);
     });
   }
 
-  #open(principal: Principal, isClean: boolean, will: Will | null): void {
-    const { level, keepAlive, clientId, vhost } = this.#about;
+  #open(principal: Principal, connect: Connect): void {
+    const { level, isBridge, clientId } = this.terms;
     const { broker, remoteAddress } = this.#host;
     this.user = principal.user;
     // A client that has left must not end its own next connection.
     const claimsName = clientId !== '' && !this.isLeaving;
-    const client = { clientProperties: { client_id: clientId }, topics: { clientId, keyOf }, claimsName };
+    const client = { clientProperties: { client_id: clientId }, topics: { clientId, keyOf, patternIn }, claimsName };
     const session = broker.openSession(
-      { principal, vhost, protocol: protocolOf(level), remoteAddress, ...client },
+      { principal, vhost: this.#login.vhost, protocol: protocolOf(this.terms), remoteAddress, ...client },
       this,
     );
     if (!session.ok) return this.fail(session.error);
     this.session = session.value;
-    const state = new Session(this, clientId, isClean);
+    const state = new Session(this);
     this.#state = state;
     const subscriber = this.session.openSubscriber(state.deliveries);
     if (!subscriber.ok) return this.fail(subscriber.error);
     this.subscriber = subscriber.value;
-    const refused = will === null ? null : this.subscriber.publishRefusal(publicationOf(will.topic).routingKey);
+    const early = this.subscriber.earlyRefusal(isBridge ? "Mosquitto's bridge protocol" : 'MQTT 5');
+    this.isUpgraded = early === null;
+    // Such clients can fall back to MQTT 3.1.1.
+    if (early !== null && (level === 5 || isBridge))
+      return this.fail(new MqttError(Reason.unsupportedProtocolVersion, 'not-implemented', early.detail));
+    const will = connect.will && { request: requestOfWill(this, connect.will), isRetained: connect.will.retain };
+    const refused = will && this.subscriber.publishRefusal(will.request.publication.routingKey);
     if (refused !== null) return this.fail(refused);
-    state.begin(claimsName, (isPresent) => {
-      writeConnack(this.output, isPresent && level > 3, ConnectReturn.accepted);
-      this.#setStage('running', null);
-      if (this.isLeaving) state.deliveries.close();
-      else {
-        this.#will = will;
-        this.#host.startHeartbeats(keepAlive, keepAliveTicks);
-        state.deliveries.release();
-      }
-      this.proceed();
+    state.begin(claimsName, (isPresent) => this.#succeed(connect, will, isPresent));
+  }
+
+  /** Ends the will of the predecessor, and stores this one. Without a session before it, a predecessor has no delayed will. */
+  #succeed(connect: Connect, will: OwnWill | null, isPresent: boolean): void {
+    const { clientId, expiryMilliseconds } = this.terms;
+    const delayMilliseconds = (connect.will?.properties.willDelay ?? 0) * 1000;
+    const run = (isKept: boolean) => {
+      if (will !== null && !this.isLeaving) this.#will = { own: isKept ? null : will, delayMilliseconds };
+      this.#run(connect, isPresent);
+    };
+    const hadSession = isPresent || this.#state!.hasReplaced;
+    if (!this.isUpgraded || this.isLeaving || (will === null && !hadSession)) return run(false);
+    const kept = will && { ...will, delayMilliseconds: Math.min(delayMilliseconds, expiryMilliseconds) };
+    this.subscriber.succeed(clientId, isPresent, kept, (outcome) => {
+      if (!outcome.ok) this.fail(outcome.error);
+      else if (this.isAlive) run(outcome.value);
     });
   }
 
-  #refuse(returnCode: number, error: BrokerError): void {
-    writeConnack(this.output, false, returnCode);
-    this.#close(error);
+  #run(connect: Connect, isPresent: boolean): void {
+    const { terms } = this;
+    const { deliveries } = this.#state!;
+    writeConnack(
+      this.output,
+      terms,
+      isPresent,
+      Reason.success,
+      grantedProperties(connect, terms, this.service.options),
+    );
+    this.#setStage('running', null);
+    if (this.isLeaving) deliveries.close();
+    else {
+      this.#endWill(terms.expiryMilliseconds);
+      this.#host.startHeartbeats(terms.keepAlive, keepAliveTicks);
+      deliveries.release();
+    }
+    this.proceed();
   }
 
   // ---- from the listener and the broker
@@ -364,8 +481,17 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   }
 
   fail(error: BrokerError): void {
-    if (this.stage === 'opening') this.#refuse(returnCodeOf(error, this.#about.mechanism === 'PLAIN'), error);
-    else this.#close(error);
+    const { stage, terms } = this;
+    // Before MQTT 5 a malformed CONNECT gets no answer.
+    if (stage === 'opening' || (stage === 'connect' && (terms.level === 5 || hasReturnCode(error))))
+      writeConnack(
+        this.output,
+        terms,
+        false,
+        connackReasonOf(error, this.#login.mechanism === 'PLAIN'),
+        explained(error),
+      );
+    this.#close(error);
   }
 
   lost(error: BrokerError | null): void {
@@ -387,13 +513,15 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     this.#linger = this.after(service.options.lingerMilliseconds, () =>
       this.#giveUp('they have waited too long (publish.deadline.milliseconds)'),
     );
-    if (this.#state?.isClean) this.#isSubscribing = false;
+    if (this.#state?.isClean) this.#isAsking = false;
     this.#stopTraffic();
     this.proceed();
   }
 
   #giveUp(why: string): void {
-    if (this.#backlog.at(-1)?.first === PacketType.DISCONNECT << 4) this.#will = null;
+    const last = this.#backlog.at(-1);
+    if (last?.first === PacketType.DISCONNECT << 4 && (last.bytes[0] ?? Reason.success) === Reason.success)
+      this.#endWill(null);
     this.#close(new BrokerError('resource-error', `the last packets of a client that has left are dropped: ${why}`));
   }
 
@@ -410,28 +538,35 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
 
   #close(error: BrokerError | null): void {
     if (this.stage === 'closing' || this.stage === 'closed') return;
+    if (this.stage === 'running' && this.terms.level === 5) this.#goodbye = error;
     this.#forgetLogin?.();
     this.#linger?.cancel();
     this.service.leavingBytes -= this.#leaving?.bytes ?? 0;
     this.#backlog.length = 0;
     if (error !== null && error.code !== 'login-refused' && error.code !== 'connection-forced')
       this.#host.warn(
-        { user: this.user, clientId: this.#about.clientId, reason: error.detail },
+        { user: this.user, clientId: this.terms.clientId, reason: error.detail },
         'MQTT client is disconnected',
       );
     this.#setStage('closing', error?.code === 'login-refused' || error?.code === 'connection-forced' ? error : null);
     this.#stopTraffic();
-    if (this.#state === null || !this.session.isOpen) return this.#setStage('closed', null);
-    const will = this.#will;
-    if (will !== null) this.#publishing ??= new Publishing(this);
+    if (this.#state === null) return this.#setStage('closed', null);
+    const will = this.#will?.own ?? null;
     // An alarm may last for days.
-    if (this.#publishing === null || this.session.isStoppedByAlarm) return this.#closeSession();
+    if ((this.#publishing ?? will) === null || !this.session.isOpen || this.session.isStoppedByAlarm)
+      return this.#closeSession();
     this.#linger = this.after(this.service.options.lingerMilliseconds, () => this.#closeSession());
-    this.#publishing.finish(will, () => this.#closeSession());
+    this.#publisher.finish(will, () => this.#closeSession());
   }
 
   #closeSession(): void {
     this.#linger?.cancel();
+    const error = this.#goodbye;
+    this.#goodbye = null;
+    if (error !== null) {
+      const reason = this.subscriber.isTakeover(error) ? Reason.sessionTakenOver : reasonOf(error);
+      writeVerdict(this.output, this.terms, PacketType.DISCONNECT, reason, explained(error));
+    }
     this.session.close(() => this.#setStage('closed', null));
   }
 
@@ -442,6 +577,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   }
 }
 
-const unknownClient = { level: 4, keepAlive: 0, clientId: '', user: '', vhost: '', mechanism: 'ANONYMOUS' } as const;
+const unknownLogin = { user: '', vhost: '', mechanism: 'ANONYMOUS' } as const;
 
-const protocolOf = (level: number): string => (level === 3 ? 'MQTT 3.1' : 'MQTT 3.1.1');
+const hasReturnCode = (error: BrokerError): boolean =>
+  reasonOf(error) === Reason.unsupportedProtocolVersion || reasonOf(error) === Reason.clientIdentifierNotValid;

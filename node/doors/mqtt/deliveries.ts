@@ -1,30 +1,27 @@
-// The messages for one client: writes them to its socket in order, and takes its acknowledgements.
+// The messages for one client: writes them to its socket in order.
 //
 //   retained messages of new subscriptions, then ──┬─ broadcasts: they wait here, within a bound
-//                                                  └─ leases of a lasting session: they wait in its queue
+//                                                  └─ leases of a lasting session, or of shared subscriptions: they wait in their queues
 //
-// A lease's packet identifier follows from its ordinal, so a successor on any node sends it again with the same one. Other messages have the upper half
-// of the identifiers.
+// PURE. State owned: waiting packets, the topic aliases that the client was given, subscriptions whose retained messages are not read yet.
 //
-// PURE. State owned: waiting packets, identifiers in flight, subscriptions whose retained messages are not read yet.
-//
-// Invariant: no other message is sent between a SUBSCRIBE and its last retained message, which may be older.
+// Invariants: no other message is sent between a SUBSCRIBE and its last retained message, which may be older. A lasting session gets QoS 2 only from
+// its queue: of other messages its client would keep an identifier that the next connection gives to a new one.
 
 import { BrokerError } from '../../base/errors.ts';
 import type { StoredMessage } from '../../broker/api.ts';
-import { isTransient } from '../../message/properties.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
-import { PublishFlag, remainingLengthMax } from './packets.ts';
+import { InFlight, idOfLease } from './in-flight.ts';
+import { PacketType, PublishFlag } from './packets.ts';
+import { Reason } from './reasons.ts';
 import type { Client } from './service.ts';
-import type { Subscriptions } from './subscriptions.ts';
+import { type Grant, grantWith, type Subscriptions } from './subscriptions.ts';
 import { isHiddenFrom } from './topics.ts';
 import { WaitingPackets } from './waiting-packets.ts';
-import { writePublish } from './writing.ts';
+import { nothing, packetBytes, publishLength, writeAck, writePublish } from './writing.ts';
 
-const leaseIdMax = 0x8000;
-const idMax = 0xffff;
-/** Leaves room for the longest topic, with each of its bytes replaced by three. */
-const bodyBytesMax = remainingLengthMax - 1024;
+/** Bytes that a topic alias adds to a packet, with those of longer lengths. */
+const aliasBytes = 5;
 
 export class Deliveries {
   /** The consumer of a lasting session; 0: none. */
@@ -41,11 +38,11 @@ export class Deliveries {
   #isClosed = false;
   /** Called when no more retained messages can be read for now. */
   #onRead: (() => void) | null = null;
-  /** Lease ordinals by packet identifier; 0 for other messages. */
-  #inFlight: Map<number, number> | null = null;
-  #lastId = leaseIdMax;
-  /** A lease that waits until the client has acknowledged an earlier one with its identifier. */
+  #inFlight: InFlight | null = null;
+  /** A lease that waits until the client has completed an earlier one with its identifier. */
   #blocked: { readonly packetId: number; readonly send: () => void } | null = null;
+  /** By routing key. Packets that wait have no alias, since others overtake them. */
+  #aliases: Map<string, number> | null = null;
 
   constructor(client: Client, subscriptions: Subscriptions) {
     this.#client = client;
@@ -56,10 +53,23 @@ export class Deliveries {
     return this.#inFlight?.size ?? 0;
   }
 
-  /** True if a message may be written now. */
-  get canDeliver(): boolean {
+  get #flight(): InFlight {
+    return (this.#inFlight ??= new InFlight(this.#client, this.consumer));
+  }
+
+  /** True if a message of QoS 0 may be written now. */
+  get #isFree(): boolean {
     const isWaiting = this.#isHeld || this.#unread !== null || this.#retained !== null || this.#broadcasts !== null;
     return !isWaiting && this.#blocked === null && this.#client.output.hasRoom && !this.#isClosed;
+  }
+
+  get #hasId(): boolean {
+    return this.inFlight < this.#client.terms.inFlightMax;
+  }
+
+  /** True if any message may be written now. */
+  get canDeliver(): boolean {
+    return this.#isFree && this.#hasId;
   }
 
   hold(): void {
@@ -71,30 +81,67 @@ export class Deliveries {
     this.resume();
   }
 
+  // ---- one message, which `service.last` has read
+
+  get #isOwn(): boolean {
+    const { origin } = this.#client.service.last;
+    return origin !== null && origin.toString() === this.#client.terms.clientId;
+  }
+
+  #flagsOf({ qos, retainAsPublished }: Grant): number {
+    const { last } = this.#client.service;
+    return (Math.min(qos, last.qos) << 1) | (retainAsPublished && last.isRetained ? PublishFlag.retain : 0);
+  }
+
+  /** Returns the properties for the client, or null if it cannot take a message of this size. */
+  #propertiesOf(message: StoredMessage, flags: number, { identifiers }: Grant): Buffer | null {
+    const { service, terms } = this.#client;
+    const properties = terms.level === 5 ? service.last.properties(identifiers) : nothing;
+    if (packetBytes(publishLength(flags, service.last.topic, properties, message)) <= terms.packetBytesMax)
+      return properties;
+    const text = `a message has ${bodyBytesOf(message)} bytes, and the client takes packets of ${terms.packetBytesMax}`;
+    this.#client.warn(new BrokerError('content-too-large', text), 'a message is too large, and was not delivered');
+    return null;
+  }
+
+  #write(message: StoredMessage, flags: number, packetId: number, properties: Buffer, grant: Grant): void {
+    const { service, terms, output } = this.#client;
+    const { last } = service;
+    const known = this.#aliases?.get(last.key);
+    const mayHaveAlias =
+      (known !== undefined || (this.#aliases?.size ?? 0) < terms.aliasesMax) &&
+      packetBytes(publishLength(flags, last.topic, properties, message)) + aliasBytes <= terms.packetBytesMax;
+    if (!mayHaveAlias) return writePublish(output, flags, last.topic, packetId, properties, message);
+    const alias = known ?? (this.#aliases ??= new Map()).size + 1;
+    this.#aliases!.set(last.key, alias);
+    const topic = known === undefined ? last.topic : nothing;
+    writePublish(output, flags, topic, packetId, last.properties(grant.identifiers, alias), message);
+  }
+
   // ---- broadcasts
 
   /** Returns false if the message was dropped. */
   broadcast(message: StoredMessage, patterns: readonly string[]): boolean {
-    const { service, output } = this.#client;
-    const { key, topic } = service.lastTopic.read(message);
-    let qos = -1;
-    for (const pattern of patterns)
-      if (!isHiddenFrom(pattern, key)) qos = Math.max(qos, this.#subscriptions.get(pattern) ?? -1);
-    if (qos < 0 || this.#isClosed) return true;
-    if (this.#isTooLarge(message)) return false;
-    if (qos > 0 && isTransient(message)) qos = 0;
-    if (this.canDeliver && (qos === 0 || this.#hasId)) {
-      writePublish(output, qos << 1, topic, qos === 0 ? 0 : this.#takeId(), message);
+    const { service } = this.#client;
+    const last = service.last.read(message);
+    const grant = this.#subscriptions.grantOf(patterns, last.key, this.#isOwn);
+    if (grant === null || this.#isClosed) return true;
+    const flags = this.#flagsOf(grant);
+    const properties = this.#propertiesOf(message, flags, grant);
+    if (properties === null) return false;
+    const needsId = (flags & PublishFlag.qos) !== 0;
+    if (this.#isFree && (!needsId || this.#hasId)) {
+      this.#write(message, flags, needsId ? this.#flight.add() : 0, properties, grant);
       return true;
     }
     const { subscriberBytesMax, subscribersBytesMax, socketBufferBytesMax } = service.options;
     const isShort = service.waitingBytes > subscribersBytesMax;
     if ((this.#broadcasts?.bytes ?? 0) < (isShort ? socketBufferBytesMax : subscriberBytesMax)) {
       this.#broadcasts ??= new WaitingPackets();
-      service.waitingBytes += this.#broadcasts.add(qos << 1, topic, message);
+      service.waitingBytes += this.#broadcasts.add(flags, last.topic, properties, message, last.expiresAt);
       return true;
     }
-    if (qos === 0) return false;
+    if (!needsId) return false;
     // The end of its session tells the client that it has missed messages.
     const setting = isShort ? 'mqtt.subscribers.bytes.max' : 'mqtt.subscriber.bytes.max';
     const text = `the client takes its messages too slowly (${setting}): without a clean session they would wait on disk`;
@@ -102,59 +149,51 @@ export class Deliveries {
     return false;
   }
 
-  #isTooLarge(message: StoredMessage): boolean {
-    if (message.before.length === 0 || bodyBytesOf(message) <= bodyBytesMax) return false;
-    const error = new BrokerError('content-too-large', `a message has ${bodyBytesOf(message)} bytes`);
-    this.#client.warn(error, 'a message is too large for MQTT, and was not delivered');
-    return true;
-  }
-
-  get #nextId(): number {
-    return this.#lastId === idMax ? leaseIdMax + 1 : this.#lastId + 1;
-  }
-
-  get #hasId(): boolean {
-    const inFlight = this.#inFlight;
-    if (inFlight === null) return true;
-    return inFlight.size < this.#client.service.options.prefetch && !inFlight.has(this.#nextId);
-  }
-
-  #takeId(): number {
-    this.#lastId = this.#nextId;
-    (this.#inFlight ??= new Map()).set(this.#lastId, 0);
-    return this.#lastId;
-  }
-
   // ---- leases
 
-  leased(ordinal: number, message: StoredMessage, redelivered: boolean): void {
-    const { service, channel } = this.#client;
-    if (this.#isTooLarge(message)) return channel.settle('discard', this.consumer, ordinal, 1);
-    const { key, topic } = service.lastTopic.read(message);
-    const qos = Math.min(this.#subscriptions.qosOf(key), isTransient(message) ? 0 : 1);
-    if (qos === 1) return this.#sendLease(ordinal, topic, message, redelivered);
-    // The predecessor may never have sent it. Only a message that was published with QoS 0 must not come twice (section 3.8.4).
-    if (qos === 0 && !(redelivered && isTransient(message))) writePublish(this.#client.output, 0, topic, 0, message);
-    channel.settle('accept', this.consumer, ordinal, 1);
-  }
-
-  #sendLease(ordinal: number, topic: Buffer, message: StoredMessage, redelivered: boolean): void {
-    const packetId = ((ordinal - 1) % leaseIdMax) + 1;
-    this.#inFlight ??= new Map();
-    if (this.#inFlight.has(packetId)) {
-      this.#blocked = { packetId, send: () => this.#sendLease(ordinal, topic, message, redelivered) };
+  /** A message from the session's queue. `isAnswered`: an earlier connection has got its PUBREC. */
+  leased(ordinal: number, message: StoredMessage, redelivered: boolean, isAnswered: boolean): void {
+    const { service, channel, output } = this.#client;
+    const packetId = idOfLease(ordinal);
+    if (this.#inFlight?.has(packetId)) {
+      this.#blocked = { packetId, send: () => this.leased(ordinal, message, redelivered, isAnswered) };
       return;
     }
-    this.#inFlight.set(packetId, ordinal);
-    writePublish(this.#client.output, 2 | (redelivered ? PublishFlag.dup : 0), topic, packetId, message);
+    if (isAnswered) {
+      this.#flight.addLease(ordinal);
+      return writeAck(output, PacketType.PUBREL, packetId);
+    }
+    const last = service.last.read(message);
+    // The predecessor may never have sent it. Only a message that was published with QoS 0 must not come twice (section 3.8.4).
+    const isOver = redelivered ? last.qos === 0 : last.hasExpired;
+    const grant = isOver ? null : this.#subscriptions.grantOfQueued(last.key, this.#isOwn, redelivered);
+    if (grant === null) return channel.settle('accept', this.consumer, ordinal, 1);
+    const flags = this.#flagsOf(grant);
+    const properties = this.#propertiesOf(message, flags, grant);
+    if (properties === null) return channel.settle('discard', this.consumer, ordinal, 1);
+    const needsId = (flags & PublishFlag.qos) !== 0;
+    this.#write(message, flags | (needsId && redelivered ? PublishFlag.dup : 0), packetId, properties, grant);
+    if (needsId) this.#flight.addLease(ordinal);
+    else channel.settle('accept', this.consumer, ordinal, 1);
   }
 
-  /** Takes a PUBACK. An unknown identifier may be that of an earlier connection. Call `resume` after the last one of a chunk. */
-  acknowledged(packetId: number): void {
-    const ordinal = this.#inFlight?.get(packetId);
-    if (ordinal === undefined) return;
-    this.#inFlight!.delete(packetId);
-    if (ordinal > 0) this.#client.channel.settle('accept', this.consumer, ordinal, 1);
+  /** A message from the queue of a shared subscription. */
+  shared(consumer: number, ordinal: number, message: StoredMessage, pattern: string, grant: Grant): void {
+    const { service, channel } = this.#client;
+    const last = service.last.read(message);
+    if (isHiddenFrom(pattern, last.key) || last.hasExpired) return channel.settle('accept', consumer, ordinal, 1);
+    const flags = this.#flagsOf(grant);
+    const properties = this.#propertiesOf(message, flags, grant);
+    if (properties === null) return channel.settle('discard', consumer, ordinal, 1);
+    const needsId = (flags & PublishFlag.qos) !== 0;
+    this.#write(message, flags, needsId ? this.#flight.add(consumer, ordinal) : 0, properties, grant);
+    if (!needsId) channel.settle('accept', consumer, ordinal, 1);
+  }
+
+  /** Takes a PUBACK, PUBREC or PUBCOMP. Call `resume` after the last one of a chunk. */
+  acknowledged(type: number, packetId: number, reason: number): void {
+    if (type === PacketType.PUBREC && reason < Reason.unspecifiedError) return this.#flight.received(packetId);
+    this.#inFlight?.complete(packetId);
     if (this.#blocked?.packetId !== packetId) return;
     const { send } = this.#blocked;
     this.#blocked = null;
@@ -191,43 +230,50 @@ export class Deliveries {
       // The client may have subscribed again meanwhile, or unsubscribed.
       if (unread.get(pattern) === place) {
         const { messages, next } = outcome.value;
-        const qos = this.#subscriptions.get(pattern);
-        if (qos !== undefined) for (const message of messages) this.#addRetained(message, pattern, qos);
-        if (next === null || qos === undefined) unread.delete(pattern);
+        const options = this.#subscriptions.get(pattern);
+        const grant =
+          options && grantWith(null, this.consumer > 0 ? { ...options, qos: Math.min(1, options.qos) } : options);
+        if (grant !== undefined) for (const message of messages) this.#addRetained(message, pattern, grant);
+        if (next === null || grant === undefined) unread.delete(pattern);
         else place.from = next;
       }
       this.resume();
     });
   }
 
-  #addRetained(message: StoredMessage, pattern: string, qos: number): void {
+  #addRetained(message: StoredMessage, pattern: string, grant: Grant): void {
     const { service } = this.#client;
-    const { key, topic } = service.lastTopic.read(message);
-    if (isHiddenFrom(pattern, key) || this.#isTooLarge(message)) return;
+    const last = service.last.read(message);
+    const flags = this.#flagsOf(grant) | PublishFlag.retain;
+    const properties = isHiddenFrom(pattern, last.key) ? null : this.#propertiesOf(message, flags, grant);
+    if (properties === null) return;
     this.#retained ??= new WaitingPackets();
-    const flags = (isTransient(message) ? 0 : qos << 1) | PublishFlag.retain;
-    service.waitingBytes += this.#retained.add(flags, topic, message);
+    service.waitingBytes += this.#retained.add(flags, last.topic, properties, message, last.expiresAt);
   }
 
   // ---- the socket
 
   /** Sends what waits, as far as the socket and the client take it. */
   resume(): void {
+    this.#inFlight?.store();
     if (this.#isClosed) return;
     if (!this.#isHeld) this.#retained = this.#send(this.#retained);
     this.#read();
     if (this.#isHeld || this.#unread !== null || this.#retained !== null) return;
     this.#broadcasts = this.#send(this.#broadcasts);
-    if (this.consumer > 0 && this.canDeliver) this.#client.channel.deliveriesResumed();
+    if (this.#client.hasChannel && this.canDeliver) this.#client.channel.deliveriesResumed();
   }
 
   /** Returns null if no packet is left. */
   #send(waiting: WaitingPackets | null): WaitingPackets | null {
+    if (waiting === null) return null;
     const { output, service } = this.#client;
-    while (waiting !== null && waiting.bytes > 0) {
+    const now = service.wall();
+    while (waiting.bytes > 0) {
       const { needsId } = waiting;
-      if (!output.hasRoom || (needsId && !this.#hasId)) return waiting;
-      service.waitingBytes -= waiting.send(output, needsId ? this.#takeId() : 0);
+      if (waiting.hasExpired(now)) service.waitingBytes -= waiting.send(null, 0, now);
+      else if (!output.hasRoom || (needsId && !this.#hasId)) return waiting;
+      else service.waitingBytes -= waiting.send(output, needsId ? this.#flight.add() : 0, now);
     }
     return null;
   }

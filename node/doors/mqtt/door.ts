@@ -11,11 +11,14 @@ export const mqttDoor: ConnectionDoor = {
   name: 'MQTT',
   rights: {
     'publish messages': ['PUBLISH', 'CONNECT with a will'],
-    'receive messages': ['CONNECT without a clean session'],
-    'settle received messages': ['PUBACK'],
-    'declare and delete queues': ['CONNECT that begins or deletes a lasting session'],
+    'receive messages': ['CONNECT with a lasting session', 'SUBSCRIBE to a shared subscription'],
+    'settle received messages': ['PUBACK', 'PUBREC', 'PUBCOMP'],
+    'declare and delete queues': [
+      'CONNECT or DISCONNECT that begins, changes or deletes a lasting session',
+      'SUBSCRIBE to a shared subscription',
+    ],
     'bind and unbind': ['SUBSCRIBE', 'UNSUBSCRIBE'],
-    'connect, and use channels': ['CONNECT', 'PUBREL', 'PINGREQ', 'DISCONNECT'],
+    'connect, and use channels': ['CONNECT', 'AUTH', 'PUBREL', 'PINGREQ', 'DISCONNECT'],
   },
   ports: (settings) => [
     {
@@ -49,6 +52,10 @@ export function mqttOptions(settings: Settings): MqttOptions {
     packetBytesMax: settings['mqtt.packet.bytes.max'],
     assemblyBytesMax: settings['mqtt.assembly.bytes.max'],
     backlogBytesMax: settings['mqtt.backlog.bytes.max'],
+    propertiesBytesMax: settings['mqtt.properties.bytes.max'],
+    aliasesMax: settings['mqtt.aliases.max'],
+    receiveMax: settings['mqtt.receive.max'],
+    keepAliveSecondsMax: settings['mqtt.keepalive.seconds.max'],
     topicBytesMax: settings['mqtt.topic.bytes.max'],
     subscriptionsMax: settings['mqtt.subscriptions.max'],
     prefetch: settings['mqtt.prefetch'],

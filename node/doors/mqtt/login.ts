@@ -1,9 +1,10 @@
-// Finds the user and the virtual host of a CONNECT, and the return code of a refusal. PURE, without state.
+// Finds the user and the virtual host of a CONNECT. PURE, without state.
 
 import type { CertifiedName } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerApi } from '../../broker/api.ts';
-import { type Connect, ConnectReturn } from './packets.ts';
+import { MqttError, protocolError, Reason } from './reasons.ts';
+import type { Connect } from './requests.ts';
 import type { MqttOptions } from './service.ts';
 
 export interface Login {
@@ -17,13 +18,24 @@ export interface Login {
 /** A client without a user name gets in exactly where `guest` gets in with its first password (`loopback.users`). */
 const guest = { user: 'guest', password: 'guest', mechanism: 'ANONYMOUS' } as const;
 
+/** Under these names of MQTT 5's enhanced authentication the data is a token, or a password. */
+const methods = ['OAUTH2-JWT', 'OAUTHBEARER'];
+
 export function loginOf(
-  { userName, password }: Connect,
+  { userName: name, password: plain, properties }: Connect,
   certificate: CertifiedName | null,
   { vhost, allowsAnonymous, certificateName }: MqttOptions,
   broker: Pick<BrokerApi, 'hasUser'>,
 ): Login | BrokerError {
-  if (userName !== null && (userName !== '' || password)) {
+  const { authenticationMethod: method, authenticationData: data } = properties;
+  if (method === undefined && data !== undefined)
+    return protocolError('CONNECT has authentication data without a method');
+  if (method !== undefined && !methods.includes(method)) {
+    const text = `the authentication method '${method.slice(0, 64)}' is not available: use ${methods.join(' or ')}, or none`;
+    return new MqttError(Reason.badAuthenticationMethod, 'not-implemented', text);
+  }
+  const [userName, password] = [name ?? '', data?.toString('utf8') ?? plain];
+  if (userName !== '' || password) {
     const colon = broker.hasUser(userName) ? -1 : userName.lastIndexOf(':');
     const named = { user: userName.slice(colon + 1), vhost: colon < 0 ? vhost : userName.slice(0, colon) };
     return { ...named, password: password ?? '', mechanism: 'PLAIN' };
@@ -33,12 +45,4 @@ export function loginOf(
   return allowsAnonymous
     ? { ...guest, vhost }
     : new BrokerError('login-refused', 'the client sent no user name (mqtt.anonymous)');
-}
-
-/** `hasPassword`: the client has sent a user name and a password. */
-export function returnCodeOf({ code }: BrokerError, hasPassword: boolean): number {
-  if (code === 'login-refused') return hasPassword ? ConnectReturn.badLogin : ConnectReturn.notAuthorized;
-  return code === 'access-refused' || code === 'not-allowed'
-    ? ConnectReturn.notAuthorized
-    : ConnectReturn.serverUnavailable;
 }

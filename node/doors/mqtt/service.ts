@@ -1,12 +1,13 @@
-// What all MQTT connections of a process share, and what the parts of one connection need of it. Types only.
+// What all MQTT connections of a process share, and what the parts of one connection need of it.
 
 import type { BrokerError } from '../../base/errors.ts';
-import type { BrokerChannel, BrokerSession } from '../../broker/api.ts';
+import type { BrokerChannel, BrokerSession, QueueDeclaration } from '../../broker/api.ts';
 import type { BrokerSubscriber } from '../../broker/subscriptions/api.ts';
 import type { Assembly } from '../listener/assembly.ts';
 import type { OutputBuffer } from '../listener/output-buffer.ts';
 import type { ListenerOptions } from '../listener/protocol.ts';
-import type { LastTopic } from './topics.ts';
+import type { LastMessage } from './last-message.ts';
+import type { Terms } from './terms.ts';
 
 /** `settings/mqtt.ts` says what each means. */
 export interface MqttOptions extends ListenerOptions {
@@ -18,7 +19,11 @@ export interface MqttOptions extends ListenerOptions {
   readonly packetBytesMax: number;
   readonly assemblyBytesMax: number;
   readonly backlogBytesMax: number;
+  readonly propertiesBytesMax: number;
   readonly topicBytesMax: number;
+  readonly aliasesMax: number;
+  readonly receiveMax: number;
+  readonly keepAliveSecondsMax: number;
   readonly subscriptionsMax: number;
   readonly prefetch: number;
   readonly sessionExpirySeconds: number;
@@ -32,7 +37,11 @@ export interface MqttOptions extends ListenerOptions {
 export interface MqttService {
   readonly options: MqttOptions;
   readonly assembly: Assembly;
-  readonly lastTopic: LastTopic;
+  readonly last: LastMessage;
+  /** Milliseconds since 1970. */
+  wall(): number;
+  /** Returns a client id that nobody can guess. */
+  newClientId(): string;
   /** Bytes of the messages that wait for all subscribers together. */
   waitingBytes: number;
   /** Memory of the connections that are leaving. */
@@ -43,10 +52,14 @@ export interface MqttService {
 export interface Client {
   readonly service: MqttService;
   readonly output: OutputBuffer;
+  readonly terms: Terms;
+  /** False if the connection began before the upgrade to this release was finished (`BrokerSubscriber.earlyRefusal`). */
+  readonly isUpgraded: boolean;
   readonly session: BrokerSession;
   readonly subscriber: BrokerSubscriber;
   /** Opened at its first use: a client that only listens needs none. */
   readonly channel: BrokerChannel;
+  readonly hasChannel: boolean;
   /** False once the connection ends: nothing more is begun. */
   readonly isAlive: boolean;
   /** The client gets nothing any more, and what it has sent still counts. */
@@ -57,3 +70,12 @@ export interface Client {
   /** Packets that had to wait may be taken now. */
   proceed(): void;
 }
+
+/** The queue of a session, or of a shared subscription. Priorities, which quorum queues have by default, would change the order of messages from other protocols. */
+export const queueTerms = (name: string, expiryMilliseconds: number): QueueDeclaration => ({
+  ...{ name, durable: true, exclusive: false, autoDelete: false },
+  arguments: {
+    'x-queue-type': 'classic',
+    ...(Number.isFinite(expiryMilliseconds) && { 'x-expires': expiryMilliseconds }),
+  },
+});

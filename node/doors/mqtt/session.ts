@@ -6,53 +6,95 @@
 // PURE. State owned: the subscriptions, as this connection knows them.
 
 import { BrokerError } from '../../base/errors.ts';
-import type { Arguments, Binding, Reply } from '../../broker/api.ts';
+import type { Arguments, Binding, Reply, StoredMessage } from '../../broker/api.ts';
 import { subscribersExchange } from '../../broker/names.ts';
 import type { LastingSubscription } from '../../broker/subscriptions/api.ts';
+import { filterOf, keyOf } from '../../message/mqtt-topics.ts';
 import type { ConsumerFacts } from '../listener/protocol.ts';
 import { Deliveries } from './deliveries.ts';
-import { type Filters, PacketType, subscriptionFailure } from './packets.ts';
-import type { Client } from './service.ts';
+import { PacketType } from './packets.ts';
+import { MqttError, protocolError, Reason, reasonOf } from './reasons.ts';
+import { type Filters, type Options, RetainHandling } from './requests.ts';
+import { type Client, queueTerms } from './service.ts';
+import { Shares } from './shares.ts';
 import { Subscriptions } from './subscriptions.ts';
-import { checkFilter, keyOf, tooLong } from './topics.ts';
-import { writeAck, writeSuback } from './writing.ts';
+import { checkFilter, filterRefusal, shareOf } from './topics.ts';
+import { writeReasons } from './writing.ts';
 
 const queueOf = (clientId: string): string => `mqtt-subscription-${clientId}qos1`;
 /** The name of a queue has 255 bytes. */
 export const clientIdBytesMax = 255 - queueOf('').length;
 
-/** A binding without this argument has QoS 1, as those that are imported from RabbitMQ. */
-const qosArgument = 'x-mqtt-qos';
-const qosOf = ({ arguments: given }: LastingSubscription): number => (given[qosArgument] === 0 ? 0 : 1);
-const qosMax = 1;
+/** The expiry of a queue whose session ends with its connection. */
+const endedMilliseconds = 1;
+/** A new queue must last until it has its consumer. */
+const declaredMillisecondsMin = 30_000;
+/** Leases beyond what the client takes at once, so that it does not wait for a commit after each acknowledgement. */
+const leasesAhead = 64;
+
+/** A binding without arguments has QoS 1, as those that are imported from RabbitMQ. */
+const argumentsOf = ({ qos, noLocal, retainAsPublished, identifier }: Options): Arguments => ({
+  ...(qos !== 1 && { 'x-mqtt-qos': qos }),
+  ...(noLocal && { 'x-mqtt-no-local': true }),
+  ...(retainAsPublished && { 'x-mqtt-retain-as-published': true }),
+  ...(identifier > 0 && { 'x-mqtt-subscription-id': identifier }),
+});
+
+function optionsOf(given: Arguments): Options {
+  const { 'x-mqtt-qos': qos, 'x-mqtt-subscription-id': identifier } = given;
+  return {
+    qos: qos === 0 || qos === 2 ? qos : 1,
+    noLocal: given['x-mqtt-no-local'] === true,
+    retainAsPublished: given['x-mqtt-retain-as-published'] === true,
+    identifier:
+      typeof identifier === 'number' && Number.isInteger(identifier) && identifier > 0 && identifier < 2 ** 28
+        ? identifier
+        : 0,
+  };
+}
+
+const isSame = (one: Options, other: Options): boolean =>
+  JSON.stringify(argumentsOf(one)) === JSON.stringify(argumentsOf(other));
 
 export class Session {
   readonly deliveries: Deliveries;
-  readonly isClean: boolean;
+  readonly subscriptions = new Subscriptions(() => this.#client.subscriber.newMatcher());
+  /** Known once `begin` has ended the earlier connections. */
+  isClean = true;
+  /** `begin` has deleted an earlier session. */
+  hasReplaced = false;
   readonly #client: Client;
-  readonly #clientId: string;
-  readonly #subscriptions = new Subscriptions(() => this.#client.subscriber.newMatcher());
+  #shares: Shares | null = null;
 
-  constructor(client: Client, clientId: string, isClean: boolean) {
+  constructor(client: Client) {
     this.#client = client;
-    this.#clientId = clientId;
-    this.isClean = isClean;
-    this.deliveries = new Deliveries(client, this.#subscriptions);
+    this.deliveries = new Deliveries(client, this.subscriptions);
   }
 
   get #queue(): string {
-    return queueOf(this.#clientId);
+    return queueOf(this.#client.terms.clientId);
   }
 
   get consumers(): ConsumerFacts[] {
-    const { consumer: number } = this.deliveries;
-    if (number === 0) return [];
-    return [{ ...this.#consumeRequest, number, timeoutMilliseconds: 0, ...this.#client.channel.figuresOf(number) }];
+    const client = this.#client;
+    const own = { ...this.#consumeRequest, number: this.deliveries.consumer };
+    const all = own.number === 0 ? [] : [own];
+    for (const { queue, consumer: number } of this.#shares?.all() ?? [])
+      all.push({ ...own, queue, number, prefetch: client.terms.inFlightMax });
+    return all.map((one) => ({ ...one, timeoutMilliseconds: 0, ...client.channel.figuresOf(one.number) }));
   }
 
   get #consumeRequest() {
-    const { prefetch } = this.#client.service.options;
-    return { queue: this.#queue, tag: this.#clientId, noAck: false, exclusive: false, prefetch, arguments: {} };
+    const { service, terms } = this.#client;
+    const prefetch = Math.min(service.options.prefetch, terms.inFlightMax + leasesAhead);
+    return { queue: this.#queue, tag: terms.clientId, noAck: false, exclusive: false, prefetch, arguments: {} };
+  }
+
+  /** As `ChannelEvents.deliver`. */
+  deliver(consumer: number, ordinal: number, message: StoredMessage, redelivered: boolean, count: number): void {
+    if (consumer === this.deliveries.consumer) return this.deliveries.leased(ordinal, message, redelivered, count > 0);
+    const { pattern, grant } = this.#shares!.ofConsumer(consumer)!;
+    this.deliveries.shared(consumer, ordinal, message, pattern, grant);
   }
 
   /** Returns a reply that continues with `next`, and ends the connection at an error. */
@@ -71,141 +113,225 @@ export class Session {
    * login: a later connection may have overtaken it, whose session it must not end.
    */
   begin(claims: boolean, done: (isPresent: boolean) => void): void {
-    if (this.#clientId === '') return done(false);
-    const { subscriber } = this.#client;
-    const claim = (next: () => void) => {
-      if (claims) return subscriber.claim(this.#clientId, this.#then(next));
-      subscriber.hold(this.#clientId);
-      next();
+    const { subscriber, terms } = this.#client;
+    const { clientId, startsAnew, expiryMilliseconds } = terms;
+    if (clientId === '') return done(false);
+    const claim = () => {
+      if (claims)
+        return subscriber.claim(
+          clientId,
+          this.#then(() => this.#choose(done)),
+        );
+      subscriber.hold(clientId);
+      if (startsAnew || this.#hasEnded) done(false);
+      else this.#choose(done);
     };
-    if (!this.isClean)
-      return this.#then(() => claim(() => this.#findQueue(done)))(subscriber.subscriptionsOf(this.#queue));
-    const refused = subscriber.hasQueue(this.#queue) ? subscriber.deletionRefusal(this.#queue) : null;
-    if (refused !== null) return this.#client.fail(refused);
-    claim(() => (claims && subscriber.hasQueue(this.#queue) ? this.#deleteQueue(() => done(false)) : done(false)));
+    if (expiryMilliseconds === 0 && !subscriber.hasQueue(this.#queue)) return claim();
+    if (!startsAnew) return this.#then(claim)(subscriber.subscriptionsOf(this.#queue));
+    const refused = subscriber.deletionRefusal(this.#queue);
+    if (refused === null) claim();
+    else this.#client.fail(refused);
   }
 
-  /** If this client has left, a consumer of the queue is a later connection, which could not tell this node of itself. */
-  #deleteQueue(done: () => void): void {
-    const { channel, isLeaving } = this.#client;
-    channel.deleteQueue(this.#queue, isLeaving, false, (outcome) => {
-      const isInUse = isLeaving && !outcome.ok && outcome.error.code === 'precondition-failed';
-      this.#then<unknown>(done)(isInUse ? { ok: true, value: null } : outcome);
-    });
+  get #hasEnded(): boolean {
+    return this.#client.subscriber.expiryOf(this.#queue) === endedMilliseconds;
   }
 
-  #findQueue(done: (isPresent: boolean) => void): void {
-    const { channel, subscriber, service } = this.#client;
-    const declare = () => {
-      const { sessionExpirySeconds: seconds } = service.options;
-      // Priorities, which quorum queues have by default, would change the order of messages from other protocols.
-      const terms: Arguments = { 'x-queue-type': 'classic', ...(seconds > 0 && { 'x-expires': seconds * 1000 }) };
-      const queue = { name: this.#queue, durable: true, exclusive: false, autoDelete: false, arguments: terms };
-      channel.declareQueue(
-        queue,
-        this.#then(() => this.#consume(() => done(false))),
-      );
-    };
-    if (!subscriber.hasQueue(this.#queue)) return declare();
+  #choose(done: (isPresent: boolean) => void): void {
+    const { subscriber, terms } = this.#client;
+    const beginNew = () => (terms.expiryMilliseconds === 0 ? done(false) : this.#declare(done));
+    if (!subscriber.hasQueue(this.#queue)) return beginNew();
+    if (terms.startsAnew || this.#hasEnded) return this.#deleteQueue(beginNew, () => done(false));
     // The queue may be expiring.
-    channel.checkQueue(this.#queue, (outcome) => {
-      if (!outcome.ok && outcome.error.code === 'not-found' && this.#client.isAlive) declare();
-      else this.#then(() => this.#consume(() => done(true)))(outcome);
+    this.#client.channel.checkQueue(this.#queue, (outcome) => {
+      if (!outcome.ok && outcome.error.code === 'not-found' && this.#client.isAlive) beginNew();
+      else this.#then(() => this.#consume(terms.level === 5, () => done(true)))(outcome);
     });
   }
 
-  #consume(done: () => void): void {
-    const { channel, subscriber } = this.#client;
-    const follow = this.#then((bound: readonly LastingSubscription[]) => {
-      for (const one of bound)
-        this.#subscriptions.set(one.pattern, Math.max(qosOf(one), this.#subscriptions.get(one.pattern) ?? 0));
-      done();
+  /** `overtaken`: this client has left, and the queue has a consumer. That is a later connection, which could not tell this node of itself. */
+  #deleteQueue(done: () => void, overtaken: () => void): void {
+    const { channel, isLeaving } = this.#client;
+    this.hasReplaced = true;
+    channel.deleteQueue(this.#queue, isLeaving, false, (outcome) => {
+      if (isLeaving && !outcome.ok && outcome.error.code === 'precondition-failed')
+        this.#then(overtaken)({ ok: true, value: null });
+      else this.#then(done)(outcome);
     });
-    if (this.#client.isLeaving) return follow(subscriber.subscriptionsOf(this.#queue));
+  }
+
+  #declare(done: (isPresent: boolean) => void): void {
+    const { channel, terms, isUpgraded } = this.#client;
+    const isShort = terms.expiryMilliseconds < declaredMillisecondsMin && isUpgraded;
+    const queue = queueTerms(this.#queue, isShort ? declaredMillisecondsMin : terms.expiryMilliseconds);
+    channel.declareQueue(
+      queue,
+      this.#then(() => this.#consume(isShort, () => done(false))),
+    );
+  }
+
+  #consume(setsExpiry: boolean, done: () => void): void {
+    const { channel, subscriber, terms } = this.#client;
+    this.isClean = false;
+    const follow = () =>
+      this.#then((bound: readonly LastingSubscription[]) => this.#follow(bound, done))(
+        subscriber.subscriptionsOf(this.#queue),
+      );
+    if (this.#client.isLeaving) return follow();
     channel.consume(
       { ...this.#consumeRequest, isLasting: true },
       this.#then(({ consumer }) => {
         this.deliveries.consumer = consumer;
-        follow(subscriber.subscriptionsOf(this.#queue));
+        if (setsExpiry) this.setExpiry(terms.expiryMilliseconds, this.#then(follow));
+        else follow();
       }),
     );
   }
 
+  #follow(bound: readonly LastingSubscription[], done: () => void): void {
+    const shared = new Map<string, Options>();
+    for (const { pattern, arguments: given } of bound) {
+      const [options, filter] = [optionsOf(given), filterOf(pattern)];
+      // A change of options that has stopped halfway has left two bindings.
+      if (options.qos < (this.subscriptions.get(pattern)?.qos ?? 0)) continue;
+      if (!filter.startsWith('$share/')) this.subscriptions.set(pattern, options);
+      else if (filterRefusal(filter, Number.POSITIVE_INFINITY) === null)
+        shared.set(filter, { ...options, qos: Math.min(1, options.qos) });
+    }
+    forAll([...shared], ([filter, options], next) => this.#memberships.join(filter, options, this.#then(next)), done);
+  }
+
+  get #memberships(): Shares {
+    return (this.#shares ??= new Shares(this.#client));
+  }
+
+  /** How long the session outlives this connection. */
+  setExpiry(milliseconds: number, reply: Reply<void>): void {
+    if (this.deliveries.consumer === 0) return reply({ ok: true, value: undefined });
+    this.#client.subscriber.setExpiry(this.#queue, Math.max(endedMilliseconds, milliseconds), reply);
+  }
+
   // ---- SUBSCRIBE and UNSUBSCRIBE
+
+  #has(filter: string): boolean {
+    return this.subscriptions.get(keyOf(filter)) !== undefined || this.#shares?.has(filter) === true;
+  }
+
+  #granted(filter: string, asked: Options): Options {
+    const { terms, isUpgraded } = this.#client;
+    if (shareOf(filter) === null) {
+      const options = isUpgraded ? asked : { ...asked, qos: Math.min(1, asked.qos) };
+      return terms.isBridge ? { ...options, noLocal: true, retainAsPublished: true } : options;
+    }
+    if (asked.noLocal) throw protocolError(`the shared subscription '${filter.slice(0, 255)}' has No Local`);
+    // A message that one member has not acknowledged goes to another one.
+    return { ...asked, qos: Math.min(1, asked.qos) };
+  }
+
+  #refusalOf(filter: string, count: number): BrokerError | null {
+    const { service, subscriber } = this.#client;
+    const { subscriptionsMax: most, topicBytesMax } = service.options;
+    if (count > most)
+      return new BrokerError('limit-reached', `the session has ${most} subscriptions (mqtt.subscriptions.max)`);
+    const early = shareOf(filter) === null ? null : subscriber.earlyRefusal('a shared subscription');
+    return (
+      filterRefusal(filter, topicBytesMax) ??
+      (early && new MqttError(Reason.sharedSubscriptionsNotSupported, early.code, early.detail))
+    );
+  }
 
   /** `done` follows the SUBACK. */
   subscribe({ packetId, filters }: Filters, done: () => void): void {
     for (const { filter } of filters) checkFilter(filter);
-    const { subscriptionsMax, topicBytesMax } = this.#client.service.options;
-    const codes: number[] = filters.map(({ qos }) => Math.min(qos, qosMax));
+    const granted = filters.map(({ filter, options }) => this.#granted(filter, options));
+    const reasons = granted.map(({ qos }) => qos);
+    let problem: BrokerError | null = null;
     const refuse = (error: BrokerError, places: readonly number[]) => {
       this.#client.warn(error, 'a subscription was refused');
-      for (const at of places) codes[at] = subscriptionFailure;
+      problem ??= error;
+      for (const at of places) reasons[at] = reasonOf(error);
     };
-    /** The places of each pattern in the packet. The last one has its QoS. */
+    /** The places of each filter in the packet. The last one has its options. */
     const wanted = new Map<string, number[]>();
-    let count = this.#subscriptions.size;
+    let count = this.subscriptions.size + (this.#shares?.size ?? 0);
     for (const [at, { filter }] of filters.entries()) {
-      const pattern = keyOf(filter);
-      const isNew = !wanted.has(pattern) && this.#subscriptions.get(pattern) === undefined;
-      const refused =
-        tooLong(filter, topicBytesMax) ??
-        notShared(filter) ??
-        (isNew && count >= subscriptionsMax ? tooMany(subscriptionsMax) : null);
+      const isNew = !wanted.has(filter) && !this.#has(filter);
+      const refused = this.#refusalOf(filter, isNew ? count + 1 : 0);
       if (refused !== null) refuse(refused, [at]);
-      else if (wanted.get(pattern)?.push(at) === undefined) wanted.set(pattern, [at]);
+      else if (wanted.get(filter)?.push(at) === undefined) wanted.set(filter, [at]);
       if (refused === null && isNew) count++;
     }
-    const granted = new Set<string>();
+    const [replaced, toRead] = [new Map<string, Options>(), [] as string[]];
     const answer = () => {
       if (!this.#client.isAlive) return;
-      writeSuback(this.#client.output, packetId, codes);
+      writeReasons(this.#client.output, this.#client.terms, PacketType.SUBACK, packetId, reasons, problem);
       this.deliveries.release();
       done();
     };
-    const read = () => this.deliveries.readRetained([...granted], answer);
+    const read = () => this.deliveries.readRetained(toRead, answer);
     const isReplaced = (one: LastingSubscription) =>
-      granted.has(one.pattern) && qosOf(one) !== this.#subscriptions.get(one.pattern);
-    const repeats = count < this.#subscriptions.size + wanted.size;
+      replaced.has(one.pattern) && !isSame(optionsOf(one.arguments), replaced.get(one.pattern)!);
     this.deliveries.hold();
     forAll(
       [...wanted],
-      ([pattern, places], next) =>
-        this.#add(pattern, codes[places.at(-1)!]!, (outcome) => {
-          if (outcome.ok) granted.add(pattern);
-          else if (outcome.error.code === 'access-refused') refuse(outcome.error, places);
-          else return this.#client.fail(outcome.error);
+      ([filter, places], next) => {
+        const [at, isNew] = [places.at(-1)!, !this.#has(filter)];
+        const { retainHandling } = filters[at]!;
+        const isRead = retainHandling === RetainHandling.always || (retainHandling === RetainHandling.ifNew && isNew);
+        this.#add(filter, granted[at]!, (outcome) => {
+          if (!outcome.ok && !isRefusal(outcome.error)) return this.#client.fail(outcome.error);
+          if (!outcome.ok) refuse(outcome.error, places);
+          if (outcome.ok && !isNew) replaced.set(keyOf(filter), granted[at]!);
+          if (outcome.ok && isRead && shareOf(filter) === null) toRead.push(keyOf(filter));
           next();
-        }),
+        });
+      },
       // The new bindings come first, so that no message is missed.
-      () => (repeats && !this.isClean ? this.#unbind(isReplaced, read) : read()),
+      () => (replaced.size > 0 && !this.isClean ? this.#unbind(isReplaced, read) : read()),
     );
   }
 
-  #add(pattern: string, qos: number, reply: Reply<void>): void {
-    const before = this.#subscriptions.get(pattern);
+  #add(filter: string, options: Options, reply: Reply<void>): void {
+    const pattern = keyOf(filter);
+    const bind = (bound: Reply<void>) =>
+      this.#client.channel.bind(this.#binding({ pattern, arguments: argumentsOf(options) }), bound);
+    if (shareOf(filter) !== null)
+      return this.#memberships.join(filter, options, (joined) => {
+        if (!joined.ok || this.isClean) return reply(joined);
+        bind(
+          (outcome) =>
+            void (
+              this.#client.isAlive &&
+              (outcome.ok ? reply(outcome) : this.#memberships.leave(filter, () => reply(outcome)))
+            ),
+        );
+      });
+    const before = this.subscriptions.get(pattern);
     // A broadcast can come before the reply.
-    this.#subscriptions.set(pattern, qos);
+    this.subscriptions.set(pattern, options);
     const added: Reply<void> = (outcome) => {
-      if (!outcome.ok) this.#subscriptions.set(pattern, before);
+      if (!outcome.ok) this.subscriptions.set(pattern, before);
       if (this.#client.isAlive) reply(outcome);
     };
     if (this.isClean) this.#client.subscriber.subscribe(pattern, added);
-    else this.#client.channel.bind(this.#binding({ pattern, arguments: qos === 0 ? { [qosArgument]: 0 } : {} }), added);
+    else bind(added);
   }
 
   /** `done` follows the UNSUBACK. */
   unsubscribe({ packetId, filters }: Filters, done: () => void): void {
     for (const { filter } of filters) checkFilter(filter);
+    const reasons = filters.map(({ filter }) => (this.#has(filter) ? Reason.success : Reason.noSubscriptionExisted));
     const patterns = new Set(filters.map(({ filter }) => keyOf(filter)));
     const answer = () => {
-      writeAck(this.#client.output, PacketType.UNSUBACK, packetId);
+      writeReasons(this.#client.output, this.#client.terms, PacketType.UNSUBACK, packetId, reasons);
       done();
     };
-    for (const pattern of patterns) this.#subscriptions.set(pattern, undefined);
-    if (!this.isClean) return this.#unbind(({ pattern }) => patterns.has(pattern), answer);
+    const shared = [...patterns].map(filterOf).filter((filter) => this.#shares?.has(filter));
+    const leave = () => forAll(shared, (filter, next) => this.#memberships.leave(filter, next), answer);
+    for (const pattern of patterns) this.subscriptions.set(pattern, undefined);
+    if (!this.isClean) return this.#unbind(({ pattern }) => patterns.has(pattern), leave);
     for (const pattern of patterns) this.#client.subscriber.unsubscribe(pattern);
-    answer();
+    leave();
   }
 
   /** Reads all bindings of the session: call it once for a packet. */
@@ -223,6 +349,9 @@ export class Session {
   }
 }
 
+/** True if the subscription is certainly not made. */
+const isRefusal = ({ code }: BrokerError): boolean => code === 'access-refused' || code === 'precondition-failed';
+
 /** Begins `work` for all items at once. `done` follows the last `next`. */
 function forAll<T>(items: readonly T[], work: (item: T, next: () => void) => void, done: () => void): void {
   let left = items.length + 1;
@@ -230,12 +359,3 @@ function forAll<T>(items: readonly T[], work: (item: T, next: () => void) => voi
   for (const item of items) work(item, next);
   next();
 }
-
-const tooMany = (most: number): BrokerError =>
-  new BrokerError('limit-reached', `the session has ${most} subscriptions (mqtt.subscriptions.max)`);
-
-/** As a usual filter it would match nothing, and the client would wait for ever. */
-const notShared = (filter: string): BrokerError | null =>
-  filter.startsWith('$share/')
-    ? new BrokerError('not-implemented', `filter '${filter}': shared subscriptions are not available`)
-    : null;

@@ -1,22 +1,52 @@
-// The subscriptions of one session, as its connection knows them. PURE.
+// The subscriptions of one session, as its connection knows them, and what they make of a message. Shared ones are in `shares.ts`. PURE.
 //
-// State owned: the QoS of each pattern; a matcher of them, which few sessions need.
+// State owned: the options of each pattern; a matcher of them, which few sessions need.
 
 import type { Matcher } from '../../../cluster/index.ts';
+import type { Options } from './requests.ts';
 import { isHiddenFrom } from './topics.ts';
 
-interface Subscription {
+interface Subscription extends Options {
   readonly routingKey: string;
   readonly arguments: typeof noArguments;
-  readonly qos: number;
 }
 
 const noArguments = {};
 
+/** What all subscriptions that match a message ask together. */
+export interface Grant {
+  readonly qos: number;
+  readonly retainAsPublished: boolean;
+  readonly identifiers: readonly number[];
+}
+
+/** By QoS. */
+export const plainGrants: readonly Grant[] = [0, 1, 2].map((qos) => ({
+  qos,
+  retainAsPublished: false,
+  identifiers: [],
+}));
+
+const isPlain = ({ noLocal, retainAsPublished, identifier }: Options): boolean =>
+  !noLocal && !retainAsPublished && identifier === 0;
+
+/** Adds a subscription to a grant; null: to none. */
+export function grantWith(grant: Grant | null, { qos, retainAsPublished, identifier }: Options): Grant {
+  if (grant === null && !retainAsPublished && identifier === 0) return plainGrants[qos]!;
+  const { identifiers } = grant ?? plainGrants[0]!;
+  return {
+    qos: Math.max(qos, grant?.qos ?? 0),
+    retainAsPublished: retainAsPublished || grant?.retainAsPublished === true,
+    identifiers: identifier === 0 || identifiers.includes(identifier) ? identifiers : [...identifiers, identifier],
+  };
+}
+
 export class Subscriptions {
   readonly #all = new Map<string, Subscription>();
   readonly #newMatcher: () => Matcher<Subscription>;
-  #withQos0 = 0;
+  /** Subscriptions without further options, by their QoS. */
+  readonly #plain = [0, 0, 0];
+  #noLocal = 0;
   #matcher: Matcher<Subscription> | null = null;
 
   constructor(newMatcher: () => Matcher<Subscription>) {
@@ -27,36 +57,65 @@ export class Subscriptions {
     return this.#all.size;
   }
 
-  get(pattern: string): number | undefined {
-    return this.#all.get(pattern)?.qos;
+  /** The session's messages must tell who has published them. */
+  get hasNoLocal(): boolean {
+    return this.#noLocal > 0;
+  }
+
+  get(pattern: string): Options | undefined {
+    return this.#all.get(pattern);
   }
 
   /** Undefined ends the subscription. */
-  set(pattern: string, qos: number | undefined): void {
+  set(pattern: string, options: Options | undefined): void {
     const before = this.#all.get(pattern);
-    if (before !== undefined) this.#matcher?.remove(before);
-    this.#withQos0 += Number(qos === 0) - Number(before?.qos === 0);
-    if (qos === undefined) return void this.#all.delete(pattern);
-    const subscription = { routingKey: pattern, arguments: noArguments, qos };
+    if (before !== undefined) {
+      this.#matcher?.remove(before);
+      this.#count(before, -1);
+    }
+    if (options === undefined) return void this.#all.delete(pattern);
+    const { qos, noLocal, retainAsPublished, identifier } = options;
+    const subscription = { routingKey: pattern, arguments: noArguments, qos, noLocal, retainAsPublished, identifier };
     this.#all.set(pattern, subscription);
     this.#matcher?.add(subscription);
+    this.#count(subscription, 1);
+  }
+
+  #count(options: Options, change: number): void {
+    if (isPlain(options)) this.#plain[options.qos]! += change;
+    if (options.noLocal) this.#noLocal += change;
+  }
+
+  /** For a message that matches these patterns. Null: the client does not get it. `isOwn`: this session has published it. */
+  grantOf(patterns: readonly string[], key: string, isOwn: boolean): Grant | null {
+    let grant: Grant | null = null;
+    for (let i = 0; i < patterns.length; i++) {
+      const one = this.#all.get(patterns[i]!);
+      if (one !== undefined && !(isOwn && one.noLocal) && !isHiddenFrom(one.routingKey, key))
+        grant = grantWith(grant, one);
+    }
+    return grant;
   }
 
   /**
-   * The QoS for a message from the session's queue. -1: only the binding of a wildcard has matched a topic with `$`. A message of a subscription that
-   * has ended is still delivered.
+   * For a message from the session's queue. One whose subscription has ended is still delivered, and with QoS 2 if it may have been sent with that
+   * before.
    */
-  qosOf(key: string): number {
+  grantOfQueued(key: string, isOwn: boolean, redelivered: boolean): Grant | null {
     const isSpecial = key.startsWith('$');
-    if (!isSpecial && this.#withQos0 === 0) return 1;
+    const usual = isSpecial || redelivered || this.size === 0 ? -1 : this.#plain.indexOf(this.size);
+    if (usual >= 0) return plainGrants[usual]!;
     if (this.#matcher === null) {
       this.#matcher = this.#newMatcher();
       for (const subscription of this.#all.values()) this.#matcher.add(subscription);
     }
     const found: Subscription[] = [];
     this.#matcher.match(key, () => noArguments, found);
-    let qos = -1;
-    for (const one of found) if (one.qos > qos && !isHiddenFrom(one.routingKey, key)) qos = one.qos;
-    return qos < 0 && !isSpecial ? 1 : qos;
+    if (found.length === 0 && !isSpecial && !isOwn) return plainGrants[redelivered ? 2 : 1]!;
+    return this.grantOf(
+      found.map(({ routingKey }) => routingKey),
+      key,
+      isOwn,
+    );
   }
 }

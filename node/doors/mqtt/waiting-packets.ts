@@ -1,13 +1,14 @@
 // PUBLISH packets that wait for their socket, or for a packet identifier. They are stored as they will be sent: the stored message of a small body would
 // keep its whole entry in memory. PURE.
 //
-// State owned: the packets, one after the other. Invariant: the bytes before a packet's payload are in one buffer.
+// State owned: the packets, one after the other; the times of those that expire. Invariant: the bytes before a packet's payload are in one buffer.
 
 import { copyBytes } from '../../message/bytes.ts';
 import type { StoredMessage } from '../../message/types.ts';
 import { OutputBuffer, referencedBytesMin } from '../listener/output-buffer.ts';
+import { secondsUntil } from './last-message.ts';
 import { PublishFlag } from './packets.ts';
-import { writePublish, writeU16 } from './writing.ts';
+import { nothing, writePublish, writeU16 } from './writing.ts';
 
 export class WaitingPackets {
   bytes = 0;
@@ -16,11 +17,19 @@ export class WaitingPackets {
   #buffers: Buffer[] = [];
   #next = 0;
   #at = 0;
+  /** Packets that were added, and that have left. */
+  #count = 0;
+  #left = 0;
+  /** By the number of the packet. `isTold`: its first property is the expiry. */
+  #expiries: Map<number, { readonly time: number; readonly isTold: boolean }> | null = null;
 
-  /** Returns the bytes of the packet. */
-  add(flags: number, topic: Buffer, message: StoredMessage): number {
+  /** Returns the bytes of the packet. `expiresAt`: as in `LastMessage`. */
+  add(flags: number, topic: Buffer, properties: Buffer, message: StoredMessage, expiresAt: number): number {
     const before = this.#added.bytes;
-    writePublish(this.#added, flags, topic, 0, message);
+    writePublish(this.#added, flags, topic, 0, properties, message);
+    if (expiresAt < Number.POSITIVE_INFINITY)
+      (this.#expiries ??= new Map()).set(this.#count, { time: expiresAt, isTold: properties.length > 0 });
+    this.#count++;
     this.bytes += this.#added.bytes - before;
     return this.#added.bytes - before;
   }
@@ -30,8 +39,13 @@ export class WaitingPackets {
     return (this.#buffer[this.#at]! & PublishFlag.qos) !== 0;
   }
 
-  /** Moves the first packet to the output. Returns its bytes. */
-  send(output: OutputBuffer, packetId: number): number {
+  /** Of the first packet. `now`: milliseconds since 1970. */
+  hasExpired(now: number): boolean {
+    return (this.#expiries?.get(this.#left)?.time ?? Number.POSITIVE_INFINITY) <= now;
+  }
+
+  /** Moves the first packet to the output; null drops it. Returns its bytes. */
+  send(output: OutputBuffer | null, packetId: number, now: number): number {
     const head = this.#buffer;
     let at = this.#at + 1;
     let length = 0;
@@ -39,34 +53,44 @@ export class WaitingPackets {
       byte = head[at++]!;
       length |= (byte & 0x7f) << shift;
     }
-    if (this.needsId) writeU16(head, at + 2 + ((head[at]! << 8) | head[at + 1]!), packetId);
     const bytes = at - this.#at + length;
+    at += 2 + ((head[at]! << 8) | head[at + 1]!);
+    if (this.needsId) at = writeU16(head, at, packetId);
+    const expiry = this.#expiries?.get(this.#left);
+    if (expiry?.isTold) {
+      while (head[at]! >= 0x80) at++;
+      head.writeUInt32BE(Math.min(head.readUInt32BE(at + 2), secondsUntil(expiry.time, now)), at + 2);
+    }
+    this.#expiries?.delete(this.#left);
+    this.#left++;
+    this.bytes -= bytes;
+    this.#move(output, bytes);
+    return bytes;
+  }
+
+  #move(output: OutputBuffer | null, bytes: number): void {
     for (let left = bytes; left > 0; ) {
       const buffer = this.#buffer;
       const count = Math.min(left, buffer.length - this.#at);
-      if (count >= referencedBytesMin) output.refer(buffer.subarray(this.#at, this.#at + count));
-      else {
+      if (count >= referencedBytesMin) output?.refer(buffer.subarray(this.#at, this.#at + count));
+      else if (output !== null) {
         const to = output.reserve(count);
         copyBytes(output.buffer, to, buffer, this.#at, this.#at + count);
       }
       this.#at += count;
       left -= count;
     }
-    output.deliveryBytes += bytes;
-    this.bytes -= bytes;
-    return bytes;
+    if (output !== null) output.deliveryBytes += bytes;
   }
 
   /** The buffer with the next byte, at `#at`. */
   get #buffer(): Buffer {
     while (this.#at === this.#buffers[this.#next]?.length) {
-      this.#buffers[this.#next++] = sent;
+      // The memory of a buffer that is sent is freed.
+      this.#buffers[this.#next++] = nothing;
       this.#at = 0;
     }
     if (this.#next === this.#buffers.length) [this.#buffers, this.#next] = [this.#added.take(), 0];
     return this.#buffers[this.#next]!;
   }
 }
-
-/** Takes the place of a buffer that is sent, so that its memory is freed. */
-const sent = Buffer.alloc(0);

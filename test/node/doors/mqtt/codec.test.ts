@@ -5,11 +5,14 @@ import { describe, expect, it } from 'vitest';
 import { createMatcher } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../../node/base/errors.ts';
 import { OutputBuffer } from '../../../../node/doors/listener/output-buffer.ts';
-import { PacketReader, readConnect, readFilters } from '../../../../node/doors/mqtt/packets.ts';
+import { Fields } from '../../../../node/doors/mqtt/fields.ts';
+import { PacketReader } from '../../../../node/doors/mqtt/packets.ts';
+import { readConnect, readFilters, readLevel } from '../../../../node/doors/mqtt/requests.ts';
 import { Subscriptions } from '../../../../node/doors/mqtt/subscriptions.ts';
-import { checkFilter, keyOf, topicOf } from '../../../../node/doors/mqtt/topics.ts';
+import { checkFilter } from '../../../../node/doors/mqtt/topics.ts';
 import { WaitingPackets } from '../../../../node/doors/mqtt/waiting-packets.ts';
-import { writePublish } from '../../../../node/doors/mqtt/writing.ts';
+import { nothing, writePublish } from '../../../../node/doors/mqtt/writing.ts';
+import { filterOf, keyOf, topicOf } from '../../../../node/message/mqtt-topics.ts';
 import { fc } from '../../../support/fast-check.ts';
 
 const options = { numRuns: 300 };
@@ -44,7 +47,16 @@ function split(chunks: readonly Buffer[]): [number, Buffer][] {
   expect(reader.heldBytes).toBe(0);
   return packets;
 }
-const fieldsOf = (packet: Packet) => split([generate(packet)])[0]![1];
+const fieldsOf = (packet: Packet, protocolVersion = 4) => split([generate(packet, { protocolVersion })])[0]![1];
+const dialect = (level: 3 | 4 | 5) => ({ level, propertiesBytesMax: 1_000 });
+const plain = { noLocal: false, retainAsPublished: false, identifier: 0 };
+const noProperties = { passedOn: Buffer.alloc(0) };
+
+function connectOf(bytes: Buffer) {
+  const fields = new Fields(bytes);
+  const version = readLevel(fields);
+  return { ...version, ...readConnect(fields, dialect(version.level)) };
+}
 
 describe('packets', () => {
   it('are the same however the stream is cut', () => {
@@ -77,11 +89,11 @@ describe('packets', () => {
           bodyEnd: payload.length,
           before,
         };
-        writePublish(direct, (qos << 1) | Number(retain), Buffer.from(topic), 258, message);
-        waiting.add((qos << 1) | Number(retain), Buffer.from(topic), message);
-        if (sendsOne) waiting.send(late, 258);
+        writePublish(direct, (qos << 1) | Number(retain), Buffer.from(topic), 258, nothing, message);
+        waiting.add((qos << 1) | Number(retain), Buffer.from(topic), nothing, message, Number.POSITIVE_INFINITY);
+        if (sendsOne) waiting.send(late, 258, 0);
       }
-      while (waiting.bytes > 0) waiting.send(late, 258);
+      while (waiting.bytes > 0) waiting.send(late, 258, 0);
       const expected = Buffer.concat(steps.map(([packet]) => generate(packet)));
       for (const output of [direct, late]) expect(Buffer.concat(output.take()).equals(expected)).toBe(true);
     });
@@ -91,27 +103,74 @@ describe('packets', () => {
   it('have the fields of CONNECT and SUBSCRIBE', () => {
     const will = { topic: 'w', payload: Buffer.from('gone'), qos: 2, retain: true } as const;
     const connect = { clientId: 'ü', clean: false, keepalive: 300, username: 'u', password: Buffer.from('p:w'), will };
-    expect(readConnect(fieldsOf({ cmd: 'connect', ...connect }))).toEqual({
-      ...{ level: 4, cleanSession: false, keepAlive: 300, clientId: 'ü', userName: 'u', password: 'p:w' },
-      will: { topic: 'w', message: Buffer.from('gone'), qos: 2, retain: true },
+    expect(connectOf(fieldsOf({ cmd: 'connect', ...connect }))).toEqual({
+      ...{
+        level: 4,
+        isBridge: false,
+        properties: noProperties,
+        isClean: false,
+        keepAlive: 300,
+        clientId: 'ü',
+        userName: 'u',
+        password: 'p:w',
+      },
+      will: { topic: 'w', message: Buffer.from('gone'), qos: 2, retain: true, properties: noProperties },
     });
     const subscriptions = [
       { topic: 'a/+', qos: 2 },
       { topic: '#', qos: 0 },
     ] as const;
-    expect(readFilters(8, fieldsOf({ cmd: 'subscribe', messageId: 7, subscriptions: [...subscriptions] }), 2)).toEqual({
+    expect(
+      readFilters(8, fieldsOf({ cmd: 'subscribe', messageId: 7, subscriptions: [...subscriptions] }), dialect(4), 2),
+    ).toEqual({
       packetId: 7,
       filters: [
-        { filter: 'a/+', qos: 2 },
-        { filter: '#', qos: 0 },
+        { filter: 'a/+', options: { ...plain, qos: 2 }, retainHandling: 0 },
+        { filter: '#', options: { ...plain, qos: 0 }, retainHandling: 0 },
       ],
     });
   });
 
-  it('of a CONNECT that ends early are refused by a BrokerError', () => {
-    const whole = fieldsOf({ cmd: 'connect', clientId: 'c', username: 'u', password: Buffer.from('p') });
-    for (let end = 0; end < whole.length; end++) expect(() => readConnect(whole.subarray(0, end))).toThrow(BrokerError);
+  it('have the properties of MQTT 5, and pass those of a message on as they came', () => {
+    const passed = {
+      contentType: 'text/plain',
+      userProperties: { b: ['1', '3'], a: '2' },
+      correlationData: Buffer.of(0, 255),
+    };
+    const will = {
+      topic: 'w',
+      payload: Buffer.from('gone'),
+      properties: { willDelayInterval: 9, ...passed, messageExpiryInterval: 7 },
+    };
+    const properties = {
+      sessionExpiryInterval: 60,
+      receiveMaximum: 3,
+      maximumPacketSize: 500,
+      requestProblemInformation: false,
+    };
+    const read = connectOf(fieldsOf({ cmd: 'connect', protocolVersion: 5, clientId: 'c', properties, will }, 5));
+    expect(read.properties).toMatchObject({
+      sessionExpiry: 60,
+      receiveMaximum: 3,
+      maximumPacketSize: 500,
+      requestProblemInformation: 0,
+    });
+    const alone = fieldsOf(
+      { cmd: 'publish', topic: 't', payload: '', qos: 0, dup: false, retain: false, properties: passed },
+      5,
+    );
+    expect(read.will?.properties).toMatchObject({ willDelay: 9, messageExpiry: 7, passedOn: alone.subarray(4) });
   });
+
+  it.each([4, 5] as const)(
+    'of a CONNECT of level %i that ends early are refused by a BrokerError',
+    (protocolVersion) => {
+      const properties = { sessionExpiryInterval: 1, userProperties: { a: 'b' } };
+      const connect = { protocolVersion, clientId: 'c', username: 'u', password: Buffer.from('p'), properties };
+      const whole = fieldsOf({ cmd: 'connect', ...connect }, protocolVersion);
+      for (let end = 0; end < whole.length; end++) expect(() => connectOf(whole.subarray(0, end))).toThrow(BrokerError);
+    },
+  );
 });
 
 describe('topics', () => {
@@ -130,6 +189,7 @@ describe('topics', () => {
   it('match a filter by the rules of section 4.7, and so do their keys', () => {
     const property = fc.property(filters, topics, (filter, topic) => {
       checkFilter(filter);
+      expect(filterOf(keyOf(filter))).toBe(filter);
       const pattern = filter
         .replace(/[.*$]/g, '\\$&')
         .replaceAll('+', '[^/]*')
@@ -141,8 +201,10 @@ describe('topics', () => {
       matcher.match(keyOf(topic), () => ({}), found);
       expect(found.length > 0).toBe(isMatch);
       const subscriptions = new Subscriptions(() => createMatcher('topic'));
-      subscriptions.set(keyOf(filter), 0);
-      expect(subscriptions.qosOf(keyOf(topic)) === 0).toBe(isMatch && !(topic.startsWith('$') && /^[#+]/.test(filter)));
+      subscriptions.set(keyOf(filter), { ...plain, qos: 0 });
+      expect(subscriptions.grantOfQueued(keyOf(topic), false, true)?.qos === 0).toBe(
+        isMatch && !(topic.startsWith('$') && /^[#+]/.test(filter)),
+      );
     });
     fc.assert(property, { ...options, numRuns: 3_000 });
   });

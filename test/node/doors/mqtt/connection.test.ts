@@ -26,7 +26,8 @@ describe('CONNECT', () => {
       0,
       false,
     ]);
-    expect(await codeOf({ protocolVersion: 5 })).toEqual([1, true]);
+    expect(await codeOf({ protocolVersion: 5 })).toEqual([0x87, true]);
+    expect(await codeOf({ protocolVersion: 4, protocolId: 'MQIsdp' })).toEqual([1, true]);
     expect(await codeOf({ ...login('guest'), clientId: 'x'.repeat(234) })).toEqual([2, true]);
     expect(await codeOf({ ...login('guest'), clientId: 'x'.repeat(233), clean: false })).toEqual([0, false]);
     expect(await codeOf(login('guest', 'wrong'))).toEqual([4, true]);
@@ -100,10 +101,10 @@ describe('bad input', () => {
       [hex('30 ffffffff01'), 'more than four bytes'],
       [hex('80 06 0001 0001 61 00'), 'has the flags 0'],
       [hex('82 02 0001'), 'ends within the topic filter'],
-      [hex('82 06 0001 0001 61 03'), 'QoS is 3'],
+      [hex('82 06 0001 0001 61 03'), 'options 0x3 are not valid'],
       [hex('82 08 0001 0003 232f61 00'), '# before its end'],
       [hex('a2 0b 0001 000161 000162 000163'), 'mqtt.subscriptions.max'],
-      [hex('40 01 00'), 'instead of 2'],
+      [hex('40 01 00'), 'within its packet identifier'],
       [hex('c0 01 00'), 'instead of none'],
       [hex('50 02 0001'), 'sent PUBREC'],
       [hex('f0 00'), 'type 15'],
@@ -154,10 +155,11 @@ describe('publishes', () => {
   it('of QoS 2 count once until their PUBREL', async () => {
     const world = await MqttWorld.start({ nodes: 1 });
     const device = await world.connect();
-    expect(await device.subscribe('t', 2)).toEqual([1]);
+    device.releases = false;
+    expect(await device.subscribe('t', 2)).toEqual([2]);
     for (const body of ['a', 'a']) device.publish('t', body, { qos: 2, messageId: 5 });
     device.send({ cmd: 'pubrel', messageId: 5 }).publish('t', 'b', { qos: 2, messageId: 5 });
-    expect(await device.heard()).toEqual(['t a q1', 't b q1']);
+    expect(await device.heard()).toEqual(['t a q2', 't b q2']);
     expect([device.idsOf('pubrec'), device.idsOf('pubcomp')]).toEqual([[5, 5, 5], [5]]);
   });
 
