@@ -32,6 +32,11 @@ export function bodyOf(id: string): Buffer {
   return Buffer.concat([Buffer.from(headOf(id, payload)), payload]);
 }
 
+/** Reads the id that a body begins with, for protocols whose messages have no properties. */
+export function idOf(body: Buffer): string {
+  return body.toString('latin1', 0, Math.max(0, body.indexOf(' ')));
+}
+
 /** Whether this is the body that was sent under this id, byte for byte. */
 export function isBodyOf(id: string, body: Buffer): boolean {
   if (!Number.isInteger(sequenceOf(id))) return false;

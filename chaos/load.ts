@@ -1,4 +1,4 @@
-// What a run needs of its load, whatever protocol that speaks. Types only.
+// What a run needs of its load, whatever protocol that speaks, and several loads as one.
 
 import type { Violation } from '../test/history/violations.ts';
 
@@ -23,4 +23,30 @@ export interface Load {
   finish(signal?: AbortSignal): Promise<DrainReport>;
   /** Deletes what the load has declared. */
   remove(): Promise<void>;
+}
+
+export function joinLoads(loads: readonly Load[]): Load {
+  return {
+    get reconnects() {
+      return loads.reduce((sum, load) => sum + load.reconnects, 0);
+    },
+    dropAll() {
+      for (const load of loads) load.dropAll();
+    },
+    async stop() {
+      await Promise.all(loads.map((load) => load.stop()));
+    },
+    async finish(signal) {
+      const reports = await Promise.all(loads.map((load) => load.finish(signal)));
+      return {
+        unanswered: reports.reduce((sum, report) => sum + report.unanswered, 0),
+        leftovers: reports.flatMap((report) => report.leftovers),
+        incomplete: reports.find((report) => report.incomplete !== null)?.incomplete ?? null,
+        violations: reports.flatMap((report) => report.violations),
+      };
+    },
+    async remove() {
+      await Promise.all(loads.map((load) => load.remove()));
+    },
+  };
 }

@@ -76,13 +76,13 @@ async function run(options: ChaosOptions, io: ChaosIo): Promise<number> {
     replay,
     target: typeof target === 'string' ? target : target.map(withoutPassword).join(', '),
   };
-  const { rate, features, strict, protocol } = options;
+  const { rate, features, strict, protocols, qos } = options;
   const view = createView(io.out, { plain: options.plain, seconds: plan.faultSeconds });
   const context = { open: (nodesMin: number) => io.open(options, nodesMin), observer: view, signal: io.signal };
   const name = `chaos-${Date.now().toString(36)}`;
   const time = { seconds: count * plan.faultSeconds, secondsMax: options.seconds };
   const ran = await runChaos(
-    { scenarios: plan.scenarios, ...time, seed, rate, features, protocol, strict, ledgers, run: name },
+    { scenarios: plan.scenarios, ...time, seed, rate, features, protocols, qos, strict, ledgers, run: name },
     about,
     context,
   );
@@ -168,8 +168,8 @@ export async function chaosProgram(flags: readonly string[]): Promise<number> {
     out: process.stdout,
     print: (line) => process.stdout.write(`${line}\n`),
     printError: (line) => process.stderr.write(`${line}\n`),
-    open: ({ target, nodes, toxiproxy, protocol }, nodesMin) =>
-      openTarget(target, { nodes: Math.max(nodes, nodesMin), toxiproxy, hasKafka: protocol === 'kafka' }),
+    open: ({ target, nodes, toxiproxy, protocols }, nodesMin) =>
+      openTarget(target, { nodes: Math.max(nodes, nodesMin), toxiproxy, protocols }),
     signal: interrupted.signal,
   });
 }

@@ -1,12 +1,13 @@
 // The command line of the chaos suite. No side effects.
 
 import { parseArgs } from 'node:util';
+import type { Qos } from './mqtt-inbox.ts';
 import { scenarios } from './scenarios/index.ts';
 import type { Scenario } from './types.ts';
 import { type Feature, features } from './workload.ts';
 
 /** `amqp`: AMQP, and HTTP beside it. */
-export const protocols = ['amqp', 'kafka'] as const;
+export const protocols = ['amqp', 'kafka', 'mqtt'] as const;
 export type Protocol = (typeof protocols)[number];
 
 export interface ChaosOptions {
@@ -20,7 +21,9 @@ export interface ChaosOptions {
   /** Messages per second; infinite: as fast as possible. */
   readonly rate: number;
   readonly features: readonly Feature[];
-  readonly protocol: Protocol;
+  /** Each has a load of its own, with an equal share of the rate. */
+  readonly protocols: readonly Protocol[];
+  readonly qos: Qos;
   /** The Toxiproxy to use; null: the best available one. */
   readonly toxiproxy: string | null;
   readonly out: string;
@@ -60,7 +63,9 @@ acknowledgement. Writes a report.
   --nodes 1|3|5      of a local cluster; default ${defaults.nodes}, or what a scenario needs
   --rate N|full      messages a second, over all publishers; default ${defaults.rate}. A scenario is limited to two million events,
                      because all of them are kept in memory for the check
-  --protocol P       what the clients speak: amqp (default) or kafka, whose producers and consumer groups need the local target
+  --protocol LIST    what the clients speak: amqp (default), kafka or mqtt; amqp,mqtt runs both loads at once. Kafka and MQTT need the
+                     local target
+  --qos 1|2          of MQTT's publishers and subscribers; default 1. With 2 no message may come twice
   --features LIST    features that queues use: ${features.join(', ')}
   --toxiproxy WHICH  the Toxiproxy that breaks links: embedded, path (toxiproxy-server on the PATH), /the/program, or the URL
                      of a running one; default: TOXIPROXY_URL, else the one on the PATH, else embedded
@@ -109,6 +114,7 @@ function parseFlags(flags: readonly string[]) {
       rate: { type: 'string', default: defaults.rate },
       features: { type: 'string', default: '' },
       protocol: { type: 'string', default: 'amqp' },
+      qos: { type: 'string' },
       toxiproxy: { type: 'string' },
       out: { type: 'string', default: defaults.out },
       strict: { type: 'boolean', default: false },
@@ -137,7 +143,8 @@ function readOptions(values: Values): ChaosOptions {
     nodes: Number(nodes),
     rate: rate === 'full' ? Number.POSITIVE_INFINITY : whole('rate', rate, 1, rateMax, ', or full'),
     features: readFeatures(values.features),
-    protocol: readProtocol(values),
+    protocols: readProtocols(values),
+    qos: readQos(values),
     toxiproxy,
     out,
     strict,
@@ -162,13 +169,22 @@ function readTarget(text: string): ChaosOptions['target'] {
   throw new Error(`--target = "${text}": must be local, compose, or AMQP URLs separated by commas`);
 }
 
-function readProtocol({ protocol, target, features: wanted }: Values): Protocol {
-  const known = protocols.find((name) => name === protocol);
-  if (known === undefined) throw new Error(`--protocol = "${protocol}": must be one of ${protocols.join(', ')}`);
-  if (known === 'kafka' && target !== 'local') throw new Error('--protocol = "kafka": needs --target local');
-  if (known === 'kafka' && wanted !== '')
-    throw new Error(`--features = "${wanted}": are those of queues, not of Kafka`);
+function readProtocols({ protocol, target, features: wanted }: Values): Protocol[] {
+  const names = protocol.split(',');
+  const known = protocols.filter((name) => names.includes(name));
+  if (known.length < names.length || (known.length > 1 && known.includes('kafka')))
+    throw new Error(`--protocol = "${protocol}": must be one of ${protocols.join(', ')}, or amqp,mqtt for both`);
+  if (protocol !== 'amqp' && target !== 'local') throw new Error(`--protocol = "${protocol}": needs --target local`);
+  if (!known.includes('amqp') && wanted !== '')
+    throw new Error(`--features = "${wanted}": are those of queues, and need --protocol amqp`);
   return known;
+}
+
+function readQos({ qos, protocol }: Values): Qos {
+  if (qos === undefined) return 1;
+  if (qos !== '1' && qos !== '2') throw new Error(`--qos = "${qos}": must be 1 or 2`);
+  if (!protocol.split(',').includes('mqtt')) throw new Error(`--qos = "${qos}": needs --protocol mqtt`);
+  return qos === '1' ? 1 : 2;
 }
 
 function readFeatures(text: string): Feature[] {
@@ -199,7 +215,8 @@ export function replayOf(options: ChaosOptions, seed: number): string {
   if (target === 'local') flags.push(`--nodes ${nodes}`);
   else flags.push(`--target ${target === 'compose' ? target : target.map(withoutPassword).join(',')}`);
   if (rate !== Number(defaults.rate)) flags.push(`--rate ${Number.isFinite(rate) ? rate : 'full'}`);
-  if (options.protocol !== 'amqp') flags.push(`--protocol ${options.protocol}`);
+  if (options.protocols.join() !== 'amqp') flags.push(`--protocol ${options.protocols.join()}`);
+  if (options.qos !== 1) flags.push(`--qos ${options.qos}`);
   if (options.features.length > 0) flags.push(`--features ${options.features.join(',')}`);
   if (toxiproxy !== null) flags.push(`--toxiproxy ${toxiproxy}`);
   if (options.strict) flags.push('--strict');

@@ -13,9 +13,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { checkHistory, History, type Verdict, type Violation } from '../test/history.ts';
 import { KafkaLoad } from './kafka-load.ts';
 import { type LedgerSummary, openLedger } from './ledger.ts';
-import type { DrainReport, Load } from './load.ts';
+import { type DrainReport, joinLoads, type Load } from './load.ts';
 import { MachineWatch } from './machine-watch.ts';
 import { Meter } from './measure.ts';
+import type { Qos } from './mqtt-inbox.ts';
+import { MqttLoad } from './mqtt-load.ts';
 import type { Protocol } from './options.ts';
 import { ProcessorWaits } from './processors.ts';
 import { createRandom, RunningStage, recoveryMillisecondsMax } from './stage.ts';
@@ -33,7 +35,9 @@ export interface RunOptions {
   readonly rate: number;
   readonly features: readonly Feature[];
   /** What the clients speak. Default: AMQP and HTTP. */
-  readonly protocol?: Protocol;
+  readonly protocols?: readonly Protocol[];
+  /** The QoS of MQTT's clients. Default: 1. */
+  readonly qos?: Qos;
   /** A missed goal fails its scenario. */
   readonly strict: boolean;
   /** Folder for the ledgers; null: none are written. */
@@ -291,28 +295,41 @@ class ScenarioRun {
   /** Starts the load, and waits until all of it is served. Returns the node that leads none of its queues, if the scenario needs one. */
   async #warmUp(): Promise<number> {
     const { scenario, follower, declarers } = await this.#plan();
-    const { rate, features, run } = this.#options;
-    const urls = this.#target.nodes.map(({ url }) => url);
-    const https = this.#target.nodes.flatMap(({ http }) => http ?? []);
+    const { protocols = ['amqp'], run } = this.#options;
     // One publisher more than nodes: it switches to another node when its own fails.
-    const publishers = urls.length + 1;
-    const name = `${run}-${scenario}`;
-    const queues = Array.from({ length: queuesCount }, (_, i) => `${name}-${i + 1}`);
-    const settlements = { requeueEvery: 97, rejectEvery: 89, discardEvery: 113 };
-    const load = { publishers, consumers: 2 * queuesCount, rate: rate / publishers, retry: true, ...settlements };
-    const expected = this.#milliseconds + aroundMilliseconds;
-    const mayPublish = () => this.#history.events.length < (eventsMax * (this.#now() + sampleMilliseconds)) / expected;
-    if (this.#options.protocol === 'kafka') {
-      const brokers = this.#target.nodes.flatMap(({ kafka }) => kafka ?? []);
-      const options = { brokers, run: name, partitions: queuesCount, publishers, rate: load.rate, mayPublish };
-      this.#workload = await KafkaLoad.start(options, this.#history);
-    } else {
-      const options = { urls, https, queues, run: name, ...load, declarers, features, heartbeatSeconds, mayPublish };
-      this.#workload = await Workload.start(options, this.#history);
+    const publishers = this.#target.nodes.length + 1;
+    const rate = this.#options.rate / publishers / protocols.length;
+    const loads: Load[] = [];
+    for (const protocol of protocols) {
+      loads.push(await this.#startLoad(protocol, { run: `${run}-${scenario}`, publishers, rate }, declarers));
+      this.#workload = joinLoads(loads);
     }
     await sleep(warmMilliseconds, undefined, { signal: this.#context.signal });
-    await this.#waitUntilServed(0, warmMillisecondsMax, publishers);
+    await this.#waitUntilServed(0, warmMillisecondsMax, publishers * protocols.length);
     return follower;
+  }
+
+  #startLoad(
+    protocol: Protocol,
+    share: { readonly run: string; readonly publishers: number; readonly rate: number },
+    declarers: readonly number[],
+  ): Promise<Load> {
+    const { features, qos = 1 } = this.#options;
+    const { nodes } = this.#target;
+    const expected = this.#milliseconds + aroundMilliseconds;
+    const mayPublish = () => this.#history.events.length < (eventsMax * (this.#now() + sampleMilliseconds)) / expected;
+    const load = { ...share, heartbeatSeconds, mayPublish };
+    const namesOf = (prefix: string) => Array.from({ length: queuesCount }, (_, i) => `${prefix}-${i + 1}`);
+    if (protocol === 'amqp') {
+      const addresses = { urls: nodes.map(({ url }) => url), https: nodes.flatMap(({ http }) => http ?? []) };
+      const consuming = { consumers: 2 * queuesCount, requeueEvery: 97, rejectEvery: 89, discardEvery: 113 };
+      const queues = { queues: namesOf(share.run), declarers, features };
+      return Workload.start({ ...load, ...addresses, ...queues, ...consuming, retry: true }, this.#history);
+    }
+    const brokers = nodes.flatMap((node) => node[protocol] ?? []);
+    if (protocol === 'kafka') return KafkaLoad.start({ ...load, brokers, partitions: queuesCount }, this.#history);
+    const run = `${share.run}-mqtt`;
+    return MqttLoad.start({ ...load, run, brokers, topics: namesOf(run), qos }, this.#history);
   }
 
   async #plan(): Promise<{ scenario: string; follower: number; declarers: number[] }> {

@@ -59,6 +59,8 @@ export interface TargetNode {
   readonly http?: string;
   /** HOST:PORT for Kafka's clients; absent: there is none. */
   readonly kafka?: string;
+  /** HOST:PORT for MQTT's clients; absent: there is none. */
+  readonly mqtt?: string;
 }
 
 /** A running cluster. Do not call methods for abilities that it lacks. */

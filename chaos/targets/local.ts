@@ -52,6 +52,10 @@ export async function startLocalTarget(options: TargetOptions = {}): Promise<Tar
   }
 }
 
+/** Doors that are open only for a load that needs them, each behind a proxy. */
+const optionalDoors = ['kafka', 'mqtt'] as const;
+type Door = (typeof optionalDoors)[number];
+
 /** A node with its process, links and faults. */
 interface Member {
   readonly node: LocalNode;
@@ -89,13 +93,13 @@ class LocalTarget implements Target {
 
   async begin(count: number, options: TargetOptions): Promise<void> {
     const numbers = Array.from({ length: count }, (_, i) => i + 1);
-    const hasKafka = options.hasKafka === true;
-    const free = await freePorts(3 * count + count * (count - 1) + count + (hasKafka ? 2 * count : 0));
+    const doors = optionalDoors.filter((door) => options.protocols?.includes(door));
+    const free = await freePorts(3 * count + count * (count - 1) + count + 2 * count * doors.length);
     const own = free.splice(0, 3 * count);
     const peerPorts = new Map(numbers.map((number) => [number, own[3 * number - 1]!]));
     const links = new Map<number, Map<number, number>>();
     const nodes: TargetNode[] = [];
-    const kafkaPorts = new Map<number, number>();
+    const doorSettings = new Map<number, Record<string, string>>();
     for (const number of numbers) {
       const to = new Map<number, number>();
       for (const other of numbers) {
@@ -107,15 +111,17 @@ class LocalTarget implements Target {
       const clientPort = free.pop()!;
       await this.#links.add(clientName(number), host, clientPort, `${host}:${own[3 * number - 3]}`);
       const http = `http://${host}:${own[3 * number - 2]}`;
-      const node = { number, name: `n${number}`, url: `amqp://guest:guest@${host}:${clientPort}`, http };
-      if (!hasKafka) {
-        nodes.push(node);
-        continue;
+      const addresses: { [door in Door]?: string } = {};
+      const settings: Record<string, string> = { 'kafka.port': '0' };
+      for (const door of doors) {
+        const [port, proxyPort] = [free.pop()!, free.pop()!];
+        await this.#links.add(doorName(door, number), host, proxyPort, `${host}:${port}`);
+        addresses[door] = `${host}:${proxyPort}`;
+        settings[`${door}.port`] = `${port}`;
       }
-      const [port, proxyPort] = [free.pop()!, free.pop()!];
-      await this.#links.add(kafkaName(number), host, proxyPort, `${host}:${port}`);
-      nodes.push({ ...node, kafka: `${host}:${proxyPort}` });
-      kafkaPorts.set(number, port);
+      if (addresses.kafka !== undefined) settings['kafka.address'] = addresses.kafka;
+      nodes.push({ number, name: `n${number}`, url: `amqp://guest:guest@${host}:${clientPort}`, http, ...addresses });
+      doorSettings.set(number, settings);
     }
     this.nodes = nodes;
     const addressOf = (by: number, of: number) =>
@@ -129,8 +135,7 @@ class LocalTarget implements Target {
       settingsOf: (by) => ({
         'cluster.nodes': numbers.map((of) => addressOf(by, of)).join(','),
         'node.zone': zoneOf(by),
-        'kafka.port': `${kafkaPorts.get(by) ?? 0}`,
-        ...(hasKafka ? { 'kafka.address': nodes[by - 1]!.kafka! } : {}),
+        ...doorSettings.get(by),
       }),
       launchOf: ({ number }) => ({ flags: shimFlags(), environment: shimEnvironment(this.#ordersOf(number)) }),
     });
@@ -280,7 +285,8 @@ class LocalTarget implements Target {
     if (!this.nodes.some(({ number }) => number === node)) throw new Error(`no client knows node ${node}`);
     const direction = toNode ? 'upstream' : 'downstream';
     await this.#links.set(clientName(node), fault, direction);
-    if (this.nodes[node - 1]?.kafka !== undefined) await this.#links.set(kafkaName(node), fault, direction);
+    for (const door of optionalDoors)
+      if (this.nodes[node - 1]?.[door] !== undefined) await this.#links.set(doorName(door, node), fault, direction);
   }
 
   async disk(node: number, fault: DiskFault | null): Promise<void> {
@@ -447,7 +453,7 @@ const isEachInZone = (nodes: ClusterView['nodes']): boolean => nodes.every(({ zo
 
 const linkName = (from: number, to: number): string => `link-${from}-${to}`;
 const clientName = (node: number): string => `client-${node}`;
-const kafkaName = (node: number): string => `kafka-${node}`;
+const doorName = (door: Door, node: number): string => `${door}-${node}`;
 
 /** A disk that fails syncs or writes ends its node's process, which is the only safe reaction. */
 const endsProcess = (fault: DiskFault | null): boolean => fault?.kind === 'failing' || fault?.kind === 'full';

@@ -5,6 +5,7 @@ import os from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
 import { packageFolder } from '../local-cluster.ts';
+import type { Protocol } from '../options.ts';
 import type { Ability } from '../types.ts';
 
 export interface TargetOptions {
@@ -14,8 +15,8 @@ export interface TargetOptions {
   readonly settings?: Readonly<Record<string, string>>;
   /** The Toxiproxy to use: `embedded`, `path`, a file, or the URL of a running one; null: the best available. A compose project has its own. */
   readonly toxiproxy?: string | null;
-  /** Nodes also serve clients of Kafka. */
-  readonly hasKafka?: boolean;
+  /** What the load speaks. Nodes serve Kafka's and MQTT's clients only if these are named. */
+  readonly protocols?: readonly Protocol[];
   /** Keeps the nodes' data and output in their temporary folder. */
   readonly keep?: boolean;
 }

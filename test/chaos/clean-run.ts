@@ -5,6 +5,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect } from 'vitest';
+import type { Qos } from '../../chaos/mqtt-inbox.ts';
 import type { Protocol } from '../../chaos/options.ts';
 import { machinesPartOf } from '../../chaos/report/words.ts';
 import { exitCodeOf, runChaos } from '../../chaos/run.ts';
@@ -31,17 +32,17 @@ export const realToxiproxy = existsSync(real) ? real : 'path';
 interface RunChoices {
   readonly toxiproxy?: string;
   readonly features?: Feature[];
-  readonly protocol?: Protocol;
+  readonly protocols?: Protocol[];
+  readonly qos?: Qos;
 }
 
 export async function expectCleanRun(
   name: string,
-  { toxiproxy = 'embedded', features = [], protocol = 'amqp' }: RunChoices = {},
+  { toxiproxy = 'embedded', features = [], protocols = ['amqp'], qos = 1 }: RunChoices = {},
 ): Promise<void> {
   const about = { warren: 'test', replay: 'test', target: 'local' };
   const context = {
-    open: (nodesMin: number) =>
-      openTarget('local', { toxiproxy, nodes: Math.max(3, nodesMin), hasKafka: protocol === 'kafka' }),
+    open: (nodesMin: number) => openTarget('local', { toxiproxy, nodes: Math.max(3, nodesMin), protocols }),
     observer: quietObserver,
     signal: new AbortController().signal,
   };
@@ -50,9 +51,10 @@ export async function expectCleanRun(
     scenarios: chosen,
     seconds: 6,
     seed: testSeed,
-    rate,
+    rate: rate * protocols.length,
     features,
-    protocol,
+    protocols,
+    qos,
     strict: false,
     ledgers: folder,
     run: `test-${name}`,

@@ -20,10 +20,27 @@ test('no flags: all scenarios on a local cluster of three nodes', () => {
     rate: 600,
     seed: null,
     features: [],
-    protocol: 'amqp',
+    protocols: ['amqp'],
+    qos: 1,
     toxiproxy: null,
   });
   expect(optionsOf().scenarios).toEqual(scenarios);
+});
+
+test('the loads of AMQP and MQTT run together, and the replay names both and the QoS', () => {
+  const options = optionsOf('--protocol', 'mqtt,amqp', '--qos', '2', '--features', 'dlx');
+  expect(options).toMatchObject({ protocols: ['amqp', 'mqtt'], qos: 2 });
+  expect(replayOf(options, 1)).toContain('--protocol amqp,mqtt --qos 2');
+});
+
+test.each([
+  ['--protocol mqtt --qos 0', 'must be 1 or 2'],
+  ['--qos 2', 'needs --protocol mqtt'],
+  ['--protocol kafka,mqtt', 'must be one of'],
+  ['--protocol mqtt --target compose', 'needs --target local'],
+  ['--protocol mqtt --features dlx', 'need --protocol amqp'],
+])('%s is refused', (flags, error) => {
+  expect(parseChaosFlags(flags.split(' '))).toEqual({ ok: false, error: expect.stringContaining(error) });
 });
 
 test('all flags', () => {

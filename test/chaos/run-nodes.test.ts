@@ -4,8 +4,8 @@ import { describe, test } from 'vitest';
 import { expectCleanRun, scenarioMilliseconds } from './clean-run.ts';
 
 test(
-  'delayed messages with priorities, while leaders die',
-  () => expectCleanRun('kill-leader', { features: ['delay', 'priorities'] }),
+  'delayed messages with priorities, and lasting sessions of MQTT, while leaders die',
+  () => expectCleanRun('kill-leader', { features: ['delay', 'priorities'], protocols: ['amqp', 'mqtt'] }),
   scenarioMilliseconds,
 );
 
@@ -21,7 +21,7 @@ describe.skipIf(!process.env.CI)('at length', () => {
 
   test(
     "Kafka's producers and a consumer group, while leaders die",
-    () => expectCleanRun('kill-leader', { protocol: 'kafka' }),
+    () => expectCleanRun('kill-leader', { protocols: ['kafka'] }),
     scenarioMilliseconds,
   );
 });

@@ -24,7 +24,7 @@ Suites
   museum   puts known bugs into the code, one at a time: the simulator must find each
   sim      whole clusters in the simulator
   tests    the test files with random input, among them those of fast-check
-  chaos    scenarios against real processes, with loads of AMQP and Kafka
+  chaos    scenarios against real processes, with loads of AMQP, Kafka and MQTT
 
 Options
   --minutes M    starts no further command after M minutes (default 30); most commands take less than a minute. Ctrl-C stops them at once

@@ -45,7 +45,7 @@ describe('the suites', () => {
     expect(seededFiles).toEqual(expect.arrayContaining(filesWith(/^ +(await )?fc\.assert\(/m)));
   });
 
-  it('run every scenario of chaos before any runs again, with both protocols', () => {
+  it('run every scenario of chaos before any runs again, with every protocol', () => {
     const options = trialsOf('chaos', scenarios.length).map(({ flags }) => {
       const parsed = parseChaosFlags(flags);
       if (!parsed.ok || parsed.command.kind !== 'run') throw new Error(JSON.stringify(parsed));
@@ -53,7 +53,7 @@ describe('the suites', () => {
     });
     expect(new Set(options.flatMap((run) => run.scenarios))).toEqual(new Set(scenarios));
     expect(new Set(options.map(({ seed }) => seed)).size).toBe(scenarios.length);
-    expect(new Set(options.map(({ protocol }) => protocol))).toEqual(new Set(['amqp', 'kafka']));
+    expect(new Set(options.flatMap(({ protocols }) => protocols))).toEqual(new Set(['amqp', 'kafka', 'mqtt']));
   });
 });
 

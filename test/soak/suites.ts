@@ -1,6 +1,7 @@
 // What a soak runs: for each suite a sequence of commands with fresh seeds. Variants take turns in a random order, so that short soaks differ and a
 // long one misses none.
 
+import { protocols } from '../../chaos/options.ts';
 import { scenarios } from '../../chaos/scenarios/index.ts';
 import { features } from '../../chaos/workload.ts';
 import type { Draw } from '../cluster/raft-ts/random.ts';
@@ -65,7 +66,10 @@ function* testTrials(draw: Draw): Generator<Trial, void> {
 }
 
 function* chaosTrials(draw: Draw): Generator<Trial, void> {
-  const loads = inTurns(['--protocol amqp', '--protocol kafka', ...features.map((name) => `--features ${name}`)], draw);
+  const loads = inTurns(
+    [...protocols.map((name) => `--protocol ${name}`), ...features.map((name) => `--features ${name}`)],
+    draw,
+  );
   // A light load, because other trials keep the processors busy.
   const common = '--duration 30 --rate 200 --toxiproxy embedded';
   for (const { name } of inTurns(scenarios, draw))
