@@ -1,10 +1,11 @@
-// `npm run bench`: a load generator for any broker of AMQP 0-9-1 or of Kafka's protocol. See `usage` for what it does.
+// `npm run bench`: a load generator for any broker of AMQP 0-9-1, MQTT or Kafka's protocol. See `usage` for what it does.
 
 import process from 'node:process';
 import { checksumsText, measureChecksums } from './checksums.ts';
 import { compare, verdictsText } from './compare.ts';
 import { declarationsText, measureDeclarations } from './declare.ts';
 import { diskText, measureDisk } from './disk.ts';
+import { doorsText, measureDoors } from './doors.ts';
 import { measureMemory, measureStall, stallDefaults } from './failures.ts';
 import { groupedText, measureGrouped } from './grouped.ts';
 import { jobsText, measureJobs } from './jobs.ts';
@@ -157,6 +158,10 @@ async function special(suite: string, options: Options, progress: ProgressLine):
     case 'kafka': {
       const costs = await measureKafka(options, progress);
       return { suite, result: costs, text: kafkaText(costs) };
+    }
+    case 'doors': {
+      const doors = await measureDoors(options, progress);
+      return { suite, result: doors, text: doorsText(doors) };
     }
     case 'checksums': {
       const rates = measureChecksums(progress);

@@ -7,6 +7,8 @@ export interface Options {
   readonly urls: readonly string[];
   /** False: `urls` is the default, because neither --url nor --against was given. */
   readonly hasUrls: boolean;
+  /** True if --url was given. */
+  readonly hasOwnUrls: boolean;
   /** The second broker of a comparison; empty: none. */
   readonly against: readonly string[];
   /** HOST:PORT of a broker of Kafka's protocol, and of the second one of a comparison. */
@@ -44,7 +46,7 @@ export interface Options {
   readonly disrupt: boolean;
 }
 
-export const usage = `warren bench: a load generator for any broker of AMQP 0-9-1 or of Kafka's protocol
+export const usage = `warren bench: a load generator for any broker of AMQP 0-9-1, MQTT or Kafka's protocol
 
   npm run bench -- --url amqp://127.0.0.1:5672 [--suite throughput,latency] [--against amqp://127.0.0.1:5681]
 
@@ -93,6 +95,15 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
                 death   the longest wait after the death of a leader
                 rates   short for tools,lean,steady: some minutes, where all take half an hour
               Both sides are started once and measured in turn; only idle and death start each side alone, for each run
+  doors       MQTT at --url and --against (mqtt://user:password@host:port); without --url it starts clusters of its own. Its --trials:
+                qos1     100 B to a lasting session for --seconds (default 3), window 1,000
+                qos2     the same with QoS 2, between lasting sessions
+                puback   qos1 with window 1, for the time to the PUBACK
+                qos0     QoS 0 to one subscriber
+                fanout   QoS 0 to --consumers subscribers (default 1,000)
+                clean    --n idle subscribers (default 10,000) at the first node: memory for each, and the time until all are subscribed at
+                         the other nodes after its kill. A given broker needs --pid, and --disrupt for the kill of its first --pid
+                lasting  the same with lasting sessions
   checksums   no broker: CRC-32 and CRC-32C beside their plain functions
   security    starts clusters of its own: what TLS between nodes, the audit log and logins by token cost, as processor time of the nodes
   snapshot    no broker: what taking, sending and installing a snapshot of --n ready messages (default 10 million) costs the event loop
@@ -110,15 +121,17 @@ Options
                    any broker of a cluster that speaks Kafka's protocol without a login, and of a second cluster
   --product TEXT  --against-product TEXT
                    product and version of these for the tables, because that protocol does not tell them; --against-product also
-                   for the other server of requests. Brokers of AMQP are asked. Warren's version is that of this package
+                   for the other server of requests. Both also for doors. Brokers of AMQP are asked.
+                   Warren's version is that of this package
   --size BYTES  --n MESSAGES  --window N  --prefetch N  --publishers N  --consumers N  --queues N
                    instead of what the suite says
   --queue-type T   x-queue-type of the queues: quorum (default), stream, classic, or '' for none
   --runs N         measured runs of each line, the median is shown (default 3), after a warm-up until they no
                    longer get faster. A line with ! tells of a warm-up that ended before that
-  --warm-up N      seconds after which lean, steady, kafka and replay begin no further round of a warm-up (default 180); 0: no warm-up
+  --warm-up N      seconds after which lean, steady, kafka, replay and doors begin no further round of a warm-up (default 180; doors 30);
+                   0: no warm-up
   --trials T       which of the stalls, comma separated: nothing, purge, consume, large, expire, remove; or which parts of processes:
-                   messages, consumers, deaths, idle; or of lean: small, large, fetch; or of kafka (default: all)
+                   messages, consumers, deaths, idle; or of lean: small, large, fetch; or of kafka or doors (default: all)
   --seconds N      how long a stall is watched (default 20);  --rate N: messages a second meanwhile (default 2000); also for steady
   --pid PID        a process of the broker at --url or --kafka, for memory, and for the processor time of a message; repeatable
   --against-pid PID  the same of the broker at --against or --against-kafka
@@ -127,7 +140,7 @@ Options
 Only for compare
   --warren URL  --rabbitmq URL   repeat for each node;  --ceiling URL
   --http URL       HTTP address of the first Warren node, for process ids and leaders
-  --disrupt        allows to kill and to pause (25 s) Warren's processes for the lines about failures
+  --disrupt        allows to kill and to pause (25 s) Warren's processes for the lines about failures; see also doors
 `;
 
 export function parseOptions(args: readonly string[]): Options | null {
@@ -171,6 +184,7 @@ export function parseOptions(args: readonly string[]): Options | null {
     suites: values.suite === 'default' ? ['throughput', 'publish', 'latency', 'fanin'] : values.suite.split(','),
     urls,
     hasUrls: values.url !== undefined || values.against.length > 0,
+    hasOwnUrls: values.url !== undefined,
     against: values.against,
     kafka: values.kafka ?? null,
     againstKafka: values['against-kafka'] ?? null,

@@ -1,0 +1,212 @@
+// The suite `doors`: any broker of MQTT 3.1.1, beside another one. Without --url the first side is a cluster of Warren that the suite starts.
+
+import process from 'node:process';
+import { freePorts } from '../../chaos/free-ports.ts';
+import { LocalCluster } from '../../chaos/local-cluster.ts';
+import { type Fleet, type FleetBroker, runFleet } from './mqtt-fleet.ts';
+import { type Flow, type FlowShape, numberBytes, packetIdMax, runFlow } from './mqtt-flow.ts';
+import { chosenTrials, type Options } from './options.ts';
+import { unnamedProduct, warrenProduct } from './products.ts';
+import { bytes, count, median, milliseconds, type ProgressLine, tableText } from './report.ts';
+import { warmUp } from './warm-up.ts';
+
+const lasting = { qos: 1, subscribers: 1, bodyBytes: 100, window: 1_000 } as const;
+const flows = {
+  qos1: lasting,
+  qos2: { ...lasting, qos: 2 },
+  puback: { ...lasting, window: 1 },
+  qos0: { ...lasting, qos: 0, window: 10_000 },
+  fanout: { ...lasting, qos: 0, subscribers: 1_000, window: 100 },
+} as const satisfies Record<string, FlowShape>;
+const fleets = ['clean', 'lasting'];
+const defaults = { seconds: 3, clients: 10_000 };
+const warmUpRoundSeconds = 1;
+/** Above this share of a core the load generator may bound a rate. */
+const ownShareMax = 0.9;
+
+interface Broker extends FleetBroker {
+  close(): Promise<void>;
+}
+
+interface Side {
+  readonly name: string;
+  /** Each `open` starts a new cluster. */
+  readonly isOwn: boolean;
+  open(): Promise<Broker>;
+}
+
+/** One work on each side. A side without runs cannot do that work. */
+interface Line<Run> {
+  readonly title: string;
+  readonly sides: readonly { readonly name: string; readonly runs: Run[] }[];
+}
+
+export interface Doors {
+  readonly flows: readonly Line<Flow>[];
+  readonly fleets: readonly Line<Fleet>[];
+}
+
+export async function measureDoors(options: Options, progress: ProgressLine): Promise<Doors> {
+  const trials = chosenTrials(options.trials, [...Object.keys(flows), ...fleets]);
+  const shapes = Object.entries(flows).flatMap(([name, shape]) =>
+    trials.includes(name) ? adjusted(shape, options) : [],
+  );
+  const { urls, pids, product, against, againstPids, againstProduct, disrupt } = options;
+  const sides = [options.hasOwnUrls ? givenSide(urls, pids, product, disrupt) : ownSide];
+  if (against.length > 0) sides.push(givenSide(against, againstPids, againstProduct, disrupt));
+  const chosen = fleets.filter((name) => trials.includes(name));
+  if (disrupt && chosen.length > 1 && sides.some(({ isOwn }) => !isOwn))
+    throw new Error('--disrupt kills a node that the suite cannot restart: give --trials only one of clean, lasting');
+  const result = { flows: [] as Line<Flow>[], fleets: [] as Line<Fleet>[] };
+  const brokers: Broker[] = [];
+  try {
+    for (const side of shapes.length === 0 ? [] : sides) brokers.push(await side.open());
+    for (const shape of shapes) result.flows.push(await measureFlow(shape, sides, brokers, options, progress));
+  } finally {
+    for (const broker of brokers) await broker.close();
+  }
+  for (const name of chosen) result.fleets.push(await measureFleet(name, sides, options, progress));
+  return result;
+}
+
+function adjusted(shape: FlowShape, { size, window, consumers }: Options): FlowShape {
+  if (size !== null && size < numberBytes) throw new Error(`the suite doors needs a --size from ${numberBytes}`);
+  if (window !== null && window > packetIdMax) throw new Error(`the suite doors needs a --window up to ${packetIdMax}`);
+  return {
+    qos: shape.qos,
+    bodyBytes: size ?? shape.bodyBytes,
+    window: shape.window === 1 ? 1 : (window ?? shape.window),
+    subscribers: shape.subscribers === 1 ? 1 : consumers || shape.subscribers,
+  };
+}
+
+const ownSide: Side = {
+  name: `${warrenProduct}, three nodes`,
+  isOwn: true,
+  async open() {
+    const ports = await freePorts(3);
+    const cluster = await LocalCluster.start({ settingsOf: (node) => ({ 'mqtt.port': `${ports[node - 1]}` }) });
+    return {
+      urls: ports.map((port) => `mqtt://127.0.0.1:${port}`),
+      pids: cluster.pids,
+      kill: () => cluster.nodes[0]!.signal('SIGKILL'),
+      isKept: false,
+      close: () => cluster.stop('SIGKILL'),
+    };
+  },
+};
+
+function givenSide(urls: readonly string[], pids: readonly number[], product: string | null, disrupt: boolean): Side {
+  if (!urls.every((url) => url.startsWith('mqtt://') && URL.canParse(url)))
+    throw new Error('the suite doors needs --url and --against as mqtt://user:password@host:port');
+  const [pid] = pids;
+  const kill = disrupt && urls.length > 1 && pid !== undefined ? () => process.kill(pid, 'SIGKILL') : null;
+  return {
+    name: `${product ?? unnamedProduct} at ${new URL(urls[0]!).host}`,
+    isOwn: false,
+    open: async () => ({ urls, pids, kill, isKept: true, close: async () => {} }),
+  };
+}
+
+function titleOf({ qos, subscribers, bodyBytes, window }: FlowShape): string {
+  const way = [`one to ${count(subscribers)}`, 'to a lasting session', 'between lasting sessions'][qos];
+  return `MQTT, QoS ${qos} ${way}, ${bytes(bodyBytes)}, window ${count(window)}`;
+}
+
+async function measureFlow(
+  shape: FlowShape,
+  sides: readonly Side[],
+  brokers: readonly Broker[],
+  options: Options,
+  progress: ProgressLine,
+): Promise<Line<Flow>> {
+  const title = titleOf(shape);
+  const results = sides.map(({ name }, i) => ({ name, runs: [] as Flow[], broker: brokers[i]! }));
+  for (const { name, broker } of results) {
+    const round = async () => 1 / ((await runFlow(broker, shape, warmUpRoundSeconds))?.messagesPerSecond ?? 1);
+    await warmUp(`${title} · ${name}`, progress, round, options.warmUpSeconds ?? undefined);
+  }
+  for (let run = 1; run <= options.runs; run++) {
+    for (const { name, runs, broker } of results) {
+      const what = `${title} · ${name}`;
+      progress.show(`${what} · run ${run}/${options.runs}`);
+      const flow = await runFlow(broker, shape, options.seconds ?? defaults.seconds);
+      if (flow === null) continue;
+      runs.push(flow);
+      if (flow.missing + flow.wrong > 0)
+        progress.warn(
+          `${what}: ${count(flow.missing)} messages missing, ${count(flow.wrong)} repeated or out of order`,
+        );
+      if (flow.ownShare > ownShareMax) progress.warn(`${what}: the load took a whole core, and may bound the rate`);
+    }
+  }
+  progress.done(`${title}: ${results.map(({ name, runs }) => `${name} ${shown(rateOf(runs), count)}`).join(', ')}`);
+  return { title, sides: results.map(({ name, runs }) => ({ name, runs })) };
+}
+
+/** A process reuses the memory of earlier clients, so a broker that the suite cannot start again gets one run. */
+async function measureFleet(
+  kind: string,
+  sides: readonly Side[],
+  options: Options,
+  progress: ProgressLine,
+): Promise<Line<Fleet>> {
+  const clients = options.messages ?? defaults.clients;
+  const title = `MQTT, ${count(clients)} idle subscribers, ${kind}`;
+  const results = sides.map(({ name }) => ({ name, runs: [] as Fleet[] }));
+  for (let run = 1; run <= options.runs; run++) {
+    for (const [i, side] of sides.entries()) {
+      if (run > 1 && !side.isOwn) continue;
+      progress.show(`${title} · ${side.name} · run ${run}`);
+      const broker = await side.open();
+      const fleet = await runFleet(broker, clients, kind === 'lasting').finally(() => broker.close());
+      results[i]!.runs.push(fleet);
+      if (fleet.missing > 0) progress.warn(`${title} · ${side.name}: ${count(fleet.missing)} clients got no message`);
+    }
+  }
+  progress.done(`${title}: done`);
+  return { title, sides: results };
+}
+
+const rateOf = (runs: readonly Flow[]): number => median(runs.map((run) => run.messagesPerSecond));
+const shown = (value: number, format: (value: number) => string): string => (Number.isNaN(value) ? '-' : format(value));
+
+export function doorsText(doors: Doors): string {
+  const tenths = (value: number) => value.toFixed(1);
+  const flowRows = doors.flows.flatMap(({ title, sides }) =>
+    sides.map(({ name, runs }, i) => {
+      const head = [i === 0 ? title : '', name];
+      if (runs.length === 0) return [...head, 'not granted'];
+      const of = (value: (run: Flow) => number | undefined) => median(runs.map((run) => value(run) ?? Number.NaN));
+      return [
+        ...head,
+        count(rateOf(runs)),
+        ...(['p50', 'p99'] as const).map((key) =>
+          shown(
+            of((run) => run.answerMilliseconds?.[key]),
+            milliseconds,
+          ),
+        ),
+        shown(
+          of((run) => run.microsecondsPerMessage),
+          (cost) => cost.toFixed(2),
+        ),
+        `${count(100 * of((run) => run.ownShare))} %`,
+        i === 0 ? '' : shown(rateOf(sides[0]!.runs) / rateOf(runs), (ratio) => `${ratio.toFixed(2)}x`),
+      ];
+    }),
+  );
+  const figures = ['subscribeSeconds', 'nodeKilobytes', 'clusterKilobytes', 'returnSeconds'] as const;
+  const fleetRows = doors.fleets.flatMap(({ title, sides }) =>
+    sides.map(({ name, runs }, i) => [
+      ...[i === 0 ? title : '', name, `${runs.length}`],
+      ...figures.map((key) => shown(median(runs.map((run) => run[key])), tenths)),
+    ]),
+  );
+  const flowHeader = ['work', 'broker', 'arrived/s', 'answer p50 ms', 'p99', 'cpu us/msg', 'cpu of the load', 'ratio'];
+  const fleetHeader = ['work', 'broker', 'runs', 'subscribed, s', 'KB each, its node', 'all nodes', 'after a kill, s'];
+  return [
+    ...(flowRows.length > 0 ? [tableText(flowHeader, flowRows)] : []),
+    ...(fleetRows.length > 0 ? [tableText(fleetHeader, fleetRows)] : []),
+  ].join('\n\n');
+}
