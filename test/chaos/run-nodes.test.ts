@@ -5,7 +5,7 @@ import { expectCleanRun, scenarioMilliseconds } from './clean-run.ts';
 
 test(
   'delayed messages with priorities, and lasting sessions of MQTT, while leaders die',
-  () => expectCleanRun('kill-leader', { features: ['delay', 'priorities'], protocols: ['amqp', 'mqtt'] }),
+  () => expectCleanRun('kill-leader', { features: ['delay', 'priorities'], protocols: ['amqp', 'mqtt'], qos: 2 }),
   scenarioMilliseconds,
 );
 

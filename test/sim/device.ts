@@ -12,6 +12,9 @@ const pingMilliseconds = 2_000;
 export class Device {
   /** The connection has its CONNACK. */
   isOpen = false;
+  /** Rises with each attempt to connect, and with each end. */
+  connection = 0;
+  will: (() => NonNullable<IConnectPacket['will']>) | null = null;
   readonly #world: ClientWorld;
   readonly #name: string;
   readonly #net: Net;
@@ -19,7 +22,6 @@ export class Device {
   readonly #received: (packet: Packet) => void;
   #socket: Connection | null = null;
   #timer: Timer | null = null;
-  #attempt = 0;
   #silentPings = 0;
 
   /** `received` gets the packets of the present connection, from a CONNACK that accepts it on. */
@@ -43,7 +45,7 @@ export class Device {
   }
 
   stop(): void {
-    this.#attempt++;
+    this.connection++;
     this.isOpen = false;
     this.#timer?.cancel();
     this.#socket?.close();
@@ -54,18 +56,18 @@ export class Device {
     const { random, trace } = this.#world;
     const nodes = this.#world.nodesToTry();
     const host = hostOf(nodes[random.integer(nodes.length)]!);
-    const attempt = this.#attempt;
+    const attempt = this.connection;
     trace.line(this.#name, `connects to ${host}`);
     this.#silentPings = 0;
     this.#ping();
     this.#net.connect({ host, port: mqttPort }, (error, socket) => {
-      if (attempt !== this.#attempt) return socket?.close();
+      if (attempt !== this.connection) return socket?.close();
       if (error !== null || !socket) return this.drop();
-      const reader = parser().on('packet', (packet) => attempt === this.#attempt && this.#take(packet));
+      const reader = parser().on('packet', (packet) => attempt === this.connection && this.#take(packet));
       socket.onData = (chunk) => void reader.parse(chunk);
-      socket.onClose = () => attempt === this.#attempt && this.drop();
+      socket.onClose = () => attempt === this.connection && this.drop();
       this.#socket = socket;
-      this.send({ cmd: 'connect', keepalive: 30, ...this.#connect });
+      this.send({ cmd: 'connect', keepalive: 30, ...this.#connect, ...(this.will && { will: this.will() }) });
     });
   }
 

@@ -67,7 +67,11 @@ function* testTrials(draw: Draw): Generator<Trial, void> {
 
 function* chaosTrials(draw: Draw): Generator<Trial, void> {
   const loads = inTurns(
-    [...protocols.map((name) => `--protocol ${name}`), ...features.map((name) => `--features ${name}`)],
+    [
+      ...protocols.map((name) => `--protocol ${name}`),
+      '--protocol mqtt --qos 2',
+      ...features.map((name) => `--features ${name}`),
+    ],
     draw,
   );
   // A light load, because other trials keep the processors busy.

@@ -1,4 +1,4 @@
-// Bugs in lasting sessions and retained messages. The simulation of the whole cluster hunts them, in the runs with clients of MQTT.
+// Bugs in lasting sessions, retained messages, QoS 2 and wills. The simulation of the whole cluster hunts them, in the runs with clients of MQTT.
 
 import type { Mutant } from '../museum/mutant.ts';
 
@@ -32,6 +32,34 @@ const rows: readonly Row[] = [
     file: 'node/broker/subscriptions/retained.ts',
     find: 'pipe.whenUpToDate(session, (result) => {',
     replace: 'pipe.whenApplied(session, (result) => {',
+  },
+  {
+    name: 'session-forgets-its-receipts',
+    mistake: 'a message of QoS 2 that a later connection repeats is published again',
+    file: 'cluster/machine/shard/sessions.ts',
+    find: 'if (queue.receipts?.get(receipt.number) === receipt.checksum)',
+    replace: 'if (false)',
+  },
+  {
+    name: 'answered-lease-is-sent-again',
+    mistake: 'a resumed session gets a message of QoS 2 again after its PUBREL',
+    file: 'cluster/machine/shard/sessions.ts',
+    find: 'consumer.leases.mark(ordinal, answeredBit);',
+    replace: 'consumer.leases.mark(ordinal, 0);',
+  },
+  {
+    name: 'successor-drops-the-will',
+    mistake: 'the will of a dead node is lost if its client is back before the node is fenced',
+    file: 'cluster/machine/shard/sessions.ts',
+    find: '(isSpared ? dropWill : publishWill)',
+    replace: '(dropWill)',
+  },
+  {
+    name: 'will-is-published-by-its-node-too',
+    mistake: 'the node publishes a will that the shard keeps',
+    file: 'node/doors/mqtt/connection.ts',
+    find: 'own: isKept ? null : will',
+    replace: 'own: will',
   },
 ];
 

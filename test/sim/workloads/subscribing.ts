@@ -1,11 +1,13 @@
 // Clients of MQTT at changing nodes: a publisher that retains its numbers, lasting sessions, and a clean session that reads the retained number.
 //
 // A lasting session must get every acknowledged number, those of one connection in their order, and again only with DUP and the same packet identifier.
-// A retained number must not be one that was replaced before the subscription. The history does not know these messages.
+// A retained number must not be one that was replaced before the subscription. The history does not know these messages. `once.ts` adds
+// QoS 2 and wills.
 
 import type { IPublishPacket, Packet } from 'mqtt-packet';
 import { Device } from '../device.ts';
 import type { RunningWorkload, Workload, WorkloadContext } from '../workload.ts';
+import { ExactlyOnce } from './once.ts';
 
 const topic = 'numbers';
 const windowMax = 8;
@@ -19,14 +21,16 @@ export const subscribing: Workload = {
     const sender = new Sender(context);
     const sessions = [1, 2].map((number) => new LastingSession(context, number, sender, problems));
     const reader = new Reader(context, sender, problems);
-    const devices = [sender, ...sessions, reader].map(({ device }) => device);
+    const once = new ExactlyOnce(context, problems);
+    const devices = () => [...[sender, ...sessions, reader].map(({ device }) => device), ...once.devices];
     let isPaused = false;
     context.repeat(
       () => (isPaused ? null : context.between(10, 300)),
       () => {
         if (isPaused) return;
         if (sessions.every(({ isSubscribed }) => isSubscribed)) sender.publish(context.between(1, 4));
-        if (context.oneIn(8)) context.pick(devices).drop();
+        once.publish();
+        if (context.oneIn(5)) context.pick(devices()).drop();
       },
     );
     return {
@@ -39,10 +43,11 @@ export const subscribing: Workload = {
       stop: () => sender.device.stop(),
       queues: () => [],
       async verify(until) {
-        const missing = () => sessions.flatMap((session) => session.missing());
+        const missing = () => [...sessions, once].flatMap((session) => session.missing());
+        once.finish();
         reader.readAgain();
         await until(() => missing().length === 0 && (reader.hasRead || sender.latest === 0), 30_000);
-        for (const device of devices) device.stop();
+        for (const device of devices()) device.stop();
         if (!reader.hasRead && sender.latest > 0) problems.push('a new subscription gets no retained message');
         return [...problems, ...missing()][0] ?? null;
       },

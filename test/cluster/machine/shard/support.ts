@@ -20,6 +20,7 @@ import { type Extras, noExtras } from '../../../../cluster/machine/extras.ts';
 import type { NewLease, PipeId, PipeSink } from '../../../../cluster/machine/machine.ts';
 import type { Arguments, ShardChange } from '../../../../cluster/machine/metadata-types.ts';
 import { type StoreBounds, storeBounds } from '../../../../cluster/machine/queue/bounds.ts';
+import type { SessionCommand } from '../../../../cluster/machine/shard/sessions.ts';
 import { ShardMachine } from '../../../../cluster/machine/shard/shard.ts';
 import { drain } from '../../../../cluster/machine/snapshot-pieces.ts';
 import { repeatKeyOf } from '../../../../node/broker/publish/extras.ts';
@@ -107,6 +108,9 @@ export type FurtherCommand =
       readonly bytes: number;
       readonly valuesMax: number;
     }
+  | { readonly kind: 'session'; readonly command: SessionCommand }
+  /** A publish with these extras, whose routing key is `k`. */
+  | { readonly kind: 'extras'; readonly queue: number; readonly extras: Partial<Extras>; readonly expiration?: number }
   | { readonly kind: 'redrive'; readonly request: RedriveRequest }
   | {
       readonly kind: 'pick';
@@ -162,6 +166,18 @@ function addFurther(builder: BatchBuilder, command: FurtherCommand): void {
       const key = Buffer.from([0, Buffer.byteLength(command.key), ...Buffer.from(command.key)]);
       const extras = { ...noExtras, lastValuesMax: command.valuesMax };
       builder.addPublish([command.queue], newMessage(Buffer.alloc(command.bytes), { key, extras }));
+      return;
+    }
+    case 'session':
+      builder.addSession(JSON.stringify(command.command));
+      return;
+    case 'extras': {
+      const { queue, extras, expiration } = command;
+      const life = expiration === undefined ? {} : { flags: PublishFlag.expiration, expiration };
+      builder.addPublish(
+        [queue],
+        newMessage(Buffer.alloc(5), { key: Buffer.from('\0\x01k'), extras: { ...noExtras, ...extras }, ...life }),
+      );
       return;
     }
     case 'suspect':
