@@ -56,7 +56,7 @@ export class HttpListener {
     const settings = this.#settings;
     const limits = {
       requestTimeout: settings['http.request.seconds'] * 1000,
-      headersTimeout: headersMilliseconds,
+      headersTimeout: Math.min(headersMilliseconds, settings['http.request.seconds'] * 1000),
       // Basic authentication has a token in base64.
       maxHeaderSize: usualHeaderSize + Math.ceil((tokenBytesMax(settings) * 4) / 3),
     };
