@@ -1,5 +1,5 @@
 # Three nodes in three containers, each queue on all of them. AMQP on this machine's ports 5672 to 5674 as guest, guest; HTTP on 15672 to 15674;
-# Kafka's clients on 9092 to 9094, and in containers of this file at node1:9092; MQTT on 1883 to 1885.
+# Kafka's clients on 9092 to 9094, and in containers of this file at node1:9092; MQTT on 1883 to 1885, and by WebSocket at /ws of the HTTP ports.
 #
 #   docker compose up                                   the three nodes; --build after a change of the sources
 #   docker compose --profile monitoring up              also Prometheus on 9090, and Grafana on 3000 with its dashboards
@@ -34,6 +34,9 @@ x-environment: &environment
   # "guest", so may Kafka's and MQTT's clients without a login.
   WARREN_LOOPBACK_USERS: ""
   WARREN_MQTT_PORT: "1883"
+  WARREN_WEBSOCKET_HTTP_PROTOCOLS: ${WARREN_WEBSOCKET_HTTP_PROTOCOLS-mqtt}
+  # Any web page in a browser of this machine can reach the ports: only those of WARREN_WEBSOCKET_ORIGINS may be "guest".
+  WARREN_WEBSOCKET_LOCAL_USERS: ${WARREN_WEBSOCKET_LOCAL_USERS-guest}
   WARREN_LOG_FORMAT: ${WARREN_LOG_FORMAT:-pretty}
 
 services:

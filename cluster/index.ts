@@ -104,12 +104,16 @@ export { justMade } from './origin/origin.ts';
 export { type Pipe, relayedTo } from './origin/pipe.ts';
 export type { CommandReply, ConfirmTarget } from './origin/pipe-types.ts';
 export {
+  certifiedName,
   createNet,
   createPeerNet,
   createPorts,
+  formatAddress,
+  netDefaults,
   type OsNet,
   type PeerNet,
   type PeerTls,
+  progressOf,
   type ServerFront,
   type StartListening,
   startListening,

@@ -9,8 +9,12 @@ import { createNet } from './net.ts';
 export { createClock } from './clock.ts';
 export { createDisk } from './disk.ts';
 export {
+  certifiedName,
   createNet,
+  formatAddress,
+  netDefaults,
   type OsNet,
+  progressOf,
   type ServerFront,
   type StartListening,
   startListening,

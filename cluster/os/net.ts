@@ -152,7 +152,7 @@ const secureOptions = ({ certificate, key, authority, revoked = [], versionMin =
 });
 
 /** Null if the client has shown no certificate, or none that is trusted. */
-function certifiedName(socket: Socket): CertifiedName | null {
+export function certifiedName(socket: Socket): CertifiedName | null {
   if (!(socket instanceof TLSSocket) || !socket.authorized) return null;
   const subject = socket.getPeerX509Certificate()?.subject;
   return subject === undefined ? null : namesOf(subject);
@@ -201,6 +201,15 @@ export function dialSocket(
 /** Private fields of Node.js' sockets, which a version may lack: then only whole writes count. */
 interface Handle {
   readonly writeQueueSize?: number;
+}
+
+/** `Connection.progress` of a socket. */
+export function progressOf(socket: Socket): number {
+  // The stream counts only whole writes, and one may have 128 MiB. Only its handle knows the bytes sent so far (`Socket.setTimeout` uses it too).
+  const { _handle: handle } = socket as unknown as { readonly _handle?: Handle & { readonly _parent?: Handle } };
+  // Under TLS, the handle below has the waiting bytes.
+  const { writeQueueSize = 0 } = handle?._parent ?? handle ?? {};
+  return (socket.bytesWritten ?? 0) - socket.writableLength - writeQueueSize;
 }
 
 export class OsConnection implements Connection {
@@ -258,12 +267,7 @@ export class OsConnection implements Connection {
   }
 
   get progress(): number {
-    // The stream counts only whole writes, and one may have 128 MiB. Only its handle knows the bytes sent so far (`Socket.setTimeout` uses it too).
-    const socket = this.#socket;
-    const { _handle: handle } = socket as unknown as { readonly _handle?: Handle & { readonly _parent?: Handle } };
-    // Under TLS, the handle below has the waiting bytes.
-    const { writeQueueSize = 0 } = handle?._parent ?? handle ?? {};
-    return (socket.bytesWritten ?? 0) - socket.writableLength - writeQueueSize;
+    return progressOf(this.#socket);
   }
 
   write(buffers: readonly Uint8Array[], sent?: () => void): boolean {
@@ -313,7 +317,7 @@ export class OsConnection implements Connection {
 }
 
 /** `127.0.0.1:5672` or `[::1]:5672`; an IPv4 address mapped into IPv6 is shown as IPv4. */
-function formatAddress(host: string | undefined, port: number | undefined): string {
+export function formatAddress(host: string | undefined, port: number | undefined): string {
   if (host === undefined || port === undefined) return 'unknown:0';
   if (host.startsWith('::ffff:') && host.includes('.')) return `${host.slice(7)}:${port}`;
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;

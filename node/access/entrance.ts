@@ -54,6 +54,10 @@ export class Entrance {
     return loopbackRefusal(user, remoteAddress, this.#options.loopbackUsers);
   }
 
+  isLoopbackUser(user: string): boolean {
+    return this.#options.loopbackUsers.includes(user);
+  }
+
   /** `user`: the name that the client gave, or the id of an unknown access key. `reason`: for the log, not for the client. Never rejects. */
   async failed(user: string, remoteAddress: string, reason: string): Promise<void> {
     const details = refusedLogin(user, remoteAddress, new BrokerError('login-refused', reason));

@@ -37,6 +37,12 @@ export type {
   Traits,
 };
 
+/** A further condition for the logins of one client. */
+export interface LoginGuard {
+  /** Returns null if the client may be this user, whose proof was right. */
+  refusal(principal: Principal, hasPassword: boolean): BrokerError | null;
+}
+
 export interface BrokerApi {
   readonly clusterId: string;
   /** False until the upgrade to this release is finished. */
@@ -57,6 +63,7 @@ export interface BrokerApi {
     remoteAddress: string,
     reply: Reply<Principal>,
     isStaleEnough?: boolean,
+    guard?: LoginGuard,
   ): () => void;
   /** True if the cluster has a user of this name. */
   hasUser(name: string): boolean;

@@ -18,6 +18,7 @@ import type {
   AuditEntry,
   BrokerApi,
   BrokerSession,
+  LoginGuard,
   Outcome,
   Principal,
   Reply,
@@ -135,10 +136,13 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     remoteAddress: string,
     reply: Reply<Principal>,
     isStaleEnough = false,
+    guard?: LoginGuard,
   ): () => void {
     // The check may last longer than the client stays: then it must not keep the client's connection in memory.
     const client: { reply: Reply<Principal> | null } = { reply };
-    const answer: Reply<Principal> = (outcome) => {
+    const answer: Reply<Principal> = (checked) => {
+      const error = checked.ok ? (guard?.refusal(checked.value, password !== null) ?? null) : null;
+      const outcome = error === null ? checked : ({ ok: false, error } as const);
       if (!outcome.ok) this.#noteLogin(user, remoteAddress, outcome.error.detail);
       client.reply?.(outcome);
     };

@@ -15,6 +15,7 @@ import type {
   BrokerChannel,
   BrokerSession,
   ChannelEvents,
+  LoginGuard,
   Outcome,
   Place,
   PublishRequest,
@@ -34,10 +35,17 @@ export class GuardedBroker {
   readonly #compartment: Compartment;
   readonly #sessions: BrokerSession[] = [];
 
-  constructor(broker: BrokerApi, compartment: Compartment) {
+  /** `loginGuard`: applies to every login of the compartment. */
+  constructor(broker: BrokerApi, compartment: Compartment, loginGuard: LoginGuard | null = null) {
     this.#broker = broker;
     this.#compartment = compartment;
-    this.api = this.#guard(broker, { openSession: (info, events) => this.#openSession(info, events) });
+    this.api = this.#guard(broker, {
+      openSession: (info, events) => this.#openSession(info, events),
+      ...(loginGuard !== null && {
+        login: (user, password, remoteAddress, reply, isStaleEnough) =>
+          broker.login(user, password, remoteAddress, reply, isStaleEnough, loginGuard),
+      }),
+    });
   }
 
   /** Closes the sessions, for a door that has failed and may not have. */

@@ -78,9 +78,14 @@ type Values = Readonly<Record<string, string | number>>;
 export const launcherKeys: readonly string[] = [
   'amqp.port',
   'http.port',
-  // `ownValues` leaves out the settings that give way to this variable.
+  // `ownValues` leaves out the settings that give way to these variables.
   ...Object.keys(
-    ownValues({ nodesCount: 1, dataFolder: null, port: usualPort }, '', { WARREN_NODE_PROCESSES: '1' }, 1),
+    ownValues(
+      { nodesCount: 1, dataFolder: null, port: usualPort },
+      '',
+      { WARREN_NODE_PROCESSES: '1', WARREN_WEBSOCKET_HTTP_PROTOCOLS: '' },
+      1,
+    ),
   ),
 ];
 
@@ -101,6 +106,7 @@ function ownValues(
     'peer.host': '127.0.0.1',
     'peer.port': peerPortOf(node),
     'log.format': 'json',
+    ...(environment.WARREN_WEBSOCKET_HTTP_PROTOCOLS === undefined ? { 'websocket.http.protocols': 'mqtt' } : {}),
     // The ports after a node's are those of its neighbours.
     ...(environment.WARREN_NODE_PROCESSES === undefined ? {} : { 'process.port.step': nodesCount }),
   };

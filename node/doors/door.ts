@@ -19,6 +19,7 @@ import type { Administration } from '../broker/admin/administration.ts';
 import type { BrokerApi } from '../broker/api.ts';
 import type { SharedClients } from '../broker/shared-clients.ts';
 import type { Phase } from '../observe/health.ts';
+import type { KnownProcess } from '../observe/node-health.ts';
 import type { LoginCounts } from '../observe/statistics/counts.ts';
 import type { Key, Settings } from '../settings/index.ts';
 import type { ListenPort } from '../settings/ports.ts';
@@ -33,6 +34,8 @@ export interface DoorPort extends ListenPort {
   /** What the port serves, as management tools list it: `http`, `http/prometheus`. */
   readonly protocol: string;
   readonly hasTls: boolean;
+  /** For a port of HTTP with TLS: it asks clients for certificates, if `tls.ca.file` is set. The door must check them. */
+  readonly asksCertificates?: boolean;
   /** The clients of the port, for messages. */
   readonly purpose?: string;
   /** Where clients find the port, as HOST:PORT, if that is not what it listens on. */
@@ -64,7 +67,23 @@ export interface ConnectionDoor extends WithPorts {
   readonly name: string;
   /** What clients send, by the operation whose right it requires. The broker checks these rights; the manual lists them. */
   readonly rights: { readonly [O in OperationName]?: readonly string[] };
+  /** Absent: the protocol is not served by WebSocket. */
+  readonly webSocket?: WebSocketProtocol;
   open(settings: Settings, node: ServingNode): Promise<Listener>;
+}
+
+export interface WebSocketProtocol {
+  /** The protocol's name in `websocket.http.protocols`, and the first word of its settings. */
+  readonly name: string;
+  /** A client that offers one of these comes to this door. */
+  readonly subprotocols: readonly string[];
+  /** What the node sends. With `binary` clients may not send text either. */
+  readonly frames: 'binary' | 'text';
+}
+
+/** An open door that takes clients by WebSocket. */
+export interface WebSocketTarget extends WebSocketProtocol {
+  readonly listener: Listener;
 }
 
 /** What a door for connections gets of the node. */
@@ -77,6 +96,8 @@ export interface ServingNode extends ListenerNode {
 /** What every door for requests may know of the node, from its start on. */
 export interface StartingNode {
   phase(): Phase;
+  /** The other processes of the node. */
+  others(): readonly KnownProcess[];
   /** Reports a request that failed because of a bug. */
   failed(path: string, error: unknown): void;
 }
@@ -101,7 +122,7 @@ export interface OpenRequestDoor {
   /** Takes its requests at the ports of the HTTP door, too. */
   readonly guest?: HttpGuest;
   /** Called once, when the node has a broker. Requests must be refused until its phase is `running`. */
-  serve?(node: RequestNode): void;
+  serve?(node: RequestNode, targets: readonly WebSocketTarget[]): void;
   /** Logins since the process began, by the protocol's name in monitoring. */
   logins?(): Readonly<Record<string, LoginCounts>>;
 }

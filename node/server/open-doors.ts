@@ -111,9 +111,12 @@ export class OpenDoors {
     for (const opened of this.#forRequests) await this.#listen(opened, opened.open.listener);
   }
 
-  /** Gives the doors for requests the node's broker. */
+  /** Gives the doors for requests the node's broker, and the doors for connections that are open by now. */
   serveRequests(node: RequestNode): void {
-    for (const { open } of this.#forRequests) open.serve?.(node);
+    const targets = this.#forConnections.flatMap(({ door: { webSocket }, open: listener }) =>
+      webSocket === undefined ? [] : [{ ...webSocket, listener }],
+    );
+    for (const { open } of this.#forRequests) open.serve?.(node, targets);
   }
 
   async #hold(port: DoorPort): Promise<void> {

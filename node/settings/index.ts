@@ -22,6 +22,7 @@ import { statisticsSettings } from './statistics.ts';
 import { storageSettings } from './storage.ts';
 import { streamSettings } from './streams.ts';
 import { tlsSettings } from './tls.ts';
+import { webSocketSettings } from './websocket.ts';
 
 export { allowedText, type KeySpec } from './spec.ts';
 
@@ -33,6 +34,7 @@ export const owners = [
   { title: 'HTTP', table: httpSettings },
   { title: "Kafka's clients", table: kafkaSettings },
   { title: 'MQTT clients', table: mqttSettings },
+  { title: 'WebSocket', table: webSocketSettings },
   { title: 'TLS', table: tlsSettings },
   { title: 'Logins by OAuth 2', table: oauthSettings },
   { title: 'Proxies', table: proxySettings },

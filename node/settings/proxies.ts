@@ -19,7 +19,7 @@ export const proxySettings = {
     64,
     networkPattern,
     networkAllowed,
-    'proxies whose X-Forwarded-For tells the address of an HTTP client',
+    'proxies whose X-Forwarded-For tells the address of an HTTP or WebSocket client',
   ),
 } as const satisfies Table;
 

@@ -5,6 +5,7 @@
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import type { ListenAddress, StartListening } from '../../cluster/index.ts';
+import { upgradedEvent } from '../base/upgraded.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { KnownProcess, ProcessState } from '../observe/node-health.ts';
 import type { ToParent, ToProcess } from './messages.ts';
@@ -114,7 +115,11 @@ class Link implements ParentLink {
       socket?.destroy();
       return this.#ended(listener);
     }
-    socket.once('close', () => this.#ended(listener));
+    const end = () => {
+      socket.off('close', end);
+      this.#ended(listener);
+    };
+    socket.once('close', end).once(upgradedEvent, end);
     listening.server.emit('connection', socket);
   }
 

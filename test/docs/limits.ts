@@ -49,6 +49,7 @@ const ofMessages = [
   set('a request by HTTP', 'http.body.bytes.max'),
   set('a request of a Kafka client', 'kafka.request.bytes.max'),
   set('a packet of an MQTT client', 'mqtt.packet.bytes.max'),
+  set('a WebSocket message from a client', 'websocket.message.bytes.max'),
   set('bytes of an MQTT topic', 'mqtt.topic.bytes.max'),
   set('retained messages of a virtual host', 'retained.messages.max'),
   set('an AMQP frame, which must hold all properties and headers of a message', 'amqp.frame.bytes.max'),

@@ -24,6 +24,7 @@ type ZoneName =
   | 'amqp'
   | 'kafka'
   | 'mqtt'
+  | 'websocket'
   | 'bulkhead'
   | 'cli'
   | 'migration'
@@ -67,6 +68,7 @@ const inNode: readonly ZoneName[] = [
   'amqp',
   'kafka',
   'mqtt',
+  'websocket',
   'http',
   'answers',
   'broker',
@@ -184,7 +186,7 @@ const zones: readonly Zone[] = [
   {
     name: 'door',
     files: /^node\/doors\/[a-z0-9-]+\/door\.ts$/,
-    imports: ['amqp server', 'kafka', 'mqtt', 'http', 'listener', 'process', 'cluster/index'],
+    imports: ['amqp server', 'kafka', 'mqtt', 'websocket', 'http', 'listener', 'process', 'cluster/index'],
     types: ['amqp', 'operations'],
     modules: 'none',
     globals: 'ports',
@@ -220,6 +222,14 @@ const zones: readonly Zone[] = [
     types: ['cluster/index'],
     modules: 'none',
     globals: 'pure',
+  },
+  {
+    name: 'websocket',
+    files: /^node\/doors\/websocket\//,
+    imports: ['websocket', 'http', 'listener', 'errors', 'process', 'cluster/index'],
+    types: ['api'],
+    modules: 'all',
+    globals: 'all',
   },
   // An AMQP client of another broker.
   {

@@ -10,23 +10,33 @@ import {
   maxHeaderSize as usualHeaderSize,
 } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
+import type { Socket } from 'node:net';
 import type { ListenAddress, OsNet } from '../../../cluster/index.ts';
 import { internalError } from '../../base/bulkhead.ts';
 import { matcherOf } from '../../base/hosts.ts';
 import type { Settings } from '../../settings/index.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';
 import { noteForwarded } from './client-address.ts';
+import { type HttpUpgrades, requestClassOf, stopCounting } from './upgrades.ts';
 
 export interface HttpService {
   /** Throws and rejects only with errors of Warren itself. `protocol`: what the request's port serves. */
   answer(request: IncomingMessage, response: ServerResponse, protocol: string): Promise<void> | void;
   /** Answers a request after `answer` has thrown, and closes its connection, because a part of the body may be unread. */
   answerFailure(request: IncomingMessage, response: ServerResponse, detail: string): void;
+  /** Absent: `answer` gets every request. */
+  readonly upgrades?: HttpUpgrades | undefined;
 }
 
 /** A protocol that also takes requests at the ports of the HTTP door. */
 export interface HttpGuest extends HttpService {
   claims(request: IncomingMessage, query: string): boolean;
+}
+
+interface HttpPort {
+  readonly protocol: string;
+  readonly hasTls: boolean;
+  readonly asksCertificates?: boolean;
 }
 
 /** A client has this long to send the headers of a request. */
@@ -51,10 +61,12 @@ export class HttpListener {
   async listen(
     address: ListenAddress,
     net: OsNet,
-    { protocol, hasTls }: { readonly protocol: string; readonly hasTls: boolean },
+    { protocol, hasTls, asksCertificates = false }: HttpPort,
   ): Promise<number> {
     const settings = this.#settings;
+    const upgrades = protocol === 'http/prometheus' ? undefined : this.#service.upgrades;
     const limits = {
+      ...(upgrades !== undefined && { IncomingMessage: requestClassOf(upgrades) }),
       requestTimeout: settings['http.request.seconds'] * 1000,
       headersTimeout: Math.min(headersMilliseconds, settings['http.request.seconds'] * 1000),
       // Basic authentication has a token in base64.
@@ -69,7 +81,20 @@ export class HttpListener {
         this.#fail(request, response, error);
       }
     };
-    const server = hasTls ? createSecureServer(limits, handle) : createServer(limits, handle);
+    const certificates = { requestCert: asksCertificates && settings['tls.ca.file'] !== '', rejectUnauthorized: false };
+    const server = hasTls ? createSecureServer({ ...limits, ...certificates }, handle) : createServer(limits, handle);
+    if (upgrades !== undefined)
+      server.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
+        // The server has removed its handlers, and a reset must not end the process.
+        socket.on('error', () => {});
+        try {
+          if (isProxy !== null) noteForwarded(request, isProxy);
+          upgrades.take(request, head, protocol, () => stopCounting(server, socket));
+        } catch (error) {
+          this.#failed(splitUrl(request)[0], error);
+          socket.destroy();
+        }
+      });
     server.keepAliveTimeout = settings['http.idle.seconds'] * 1000;
     server.maxConnections = this.connectionsMax;
     const port = await net.serve(address, server);

@@ -18,6 +18,10 @@ export function openHttp(settings: Settings, sources: HttpSources, guests: reado
   const limits = { patternSizeMax: settings['http.pattern.size.max'] };
   const guestOf = (request: IncomingMessage, query: string) => guests.find((guest) => guest.claims(request, query));
   const service: HttpService = {
+    // Guests open after this door.
+    get upgrades() {
+      return guests.find(({ upgrades }) => upgrades !== undefined)?.upgrades;
+    },
     answer(request, response, protocol) {
       const [path, query] = splitUrl(request);
       if (protocol === 'http/prometheus' && !metricsPaths.includes(path))

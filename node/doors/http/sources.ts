@@ -3,7 +3,6 @@
 import type { Changes } from '../../access/changes.ts';
 import type { StatusView } from '../../observe/health.ts';
 import type { ProcessMetricsText } from '../../observe/metrics/joined-metrics.ts';
-import type { KnownProcess } from '../../observe/node-health.ts';
 import type { Finding } from '../../observe/statistics/counts.ts';
 import type { Measures } from '../../observe/statistics/measures.ts';
 import type { StartingNode } from '../door.ts';
@@ -25,8 +24,6 @@ export interface HttpSources extends StartingNode {
   process(): number | null;
   /** The metrics of the node's other processes that answer. */
   metricsOfOthers(path: string, query: string): Promise<readonly ProcessMetricsText[]>;
-  /** The other processes of this node. */
-  others(): readonly KnownProcess[];
   /** The node's measurements; null while the process is still starting. */
   measures(): Measures | null;
   /** Problems that this node finds, without names of queues and users. Asks no other node. */

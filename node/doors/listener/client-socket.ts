@@ -9,7 +9,7 @@
 import type { CertifiedName, Clock, Connection as Socket, Timer } from '../../../cluster/index.ts';
 import { type Bulkhead, Compartment, internalError } from '../../base/bulkhead.ts';
 import { type BrokerError, refusedLogin } from '../../base/errors.ts';
-import type { BrokerApi } from '../../broker/api.ts';
+import type { BrokerApi, LoginGuard } from '../../broker/api.ts';
 import { GuardedBroker } from '../../broker/guarded-broker.ts';
 import type { Counters } from '../../observe/statistics/connections.ts';
 import type {
@@ -42,10 +42,18 @@ export interface Arrival {
   /** Increases with each client of the listener. */
   readonly number: number;
   readonly hasTls: boolean;
+  /** Absent: the client does not use WebSocket. */
+  readonly web?: WebClient;
+}
+
+export interface WebClient {
+  /** Refuses logins that the client's web page may not use; null: it may use all. */
+  readonly guard: LoginGuard | null;
+  loggedIn(): void;
 }
 
 /** A running connection, for management tools. */
-export interface ClientFacts extends ConnectionFacts, Arrival {
+export interface ClientFacts extends ConnectionFacts, Omit<Arrival, 'web'> {
   /** The client's certificate; null: none. */
   readonly certificate: CertifiedName | null;
   /** `address:port`. */
@@ -117,7 +125,7 @@ export class ClientSocket implements SocketHost {
       { remoteAddress: socket.remoteAddress },
       abortSoon,
     );
-    this.#guarded = new GuardedBroker(host.broker, this.#compartment);
+    this.#guarded = new GuardedBroker(host.broker, this.#compartment, arrival.web?.guard ?? null);
     this.#connection = host.open(this);
     this.#connection.output.room = host.options.socketBufferBytesMax;
     this.restartHandshake();
@@ -153,10 +161,13 @@ export class ClientSocket implements SocketHost {
   facts(): ClientFacts | null {
     const facts = this.#connection.facts();
     if (facts === null) return null;
-    const { arrival, certificate, remoteAddress, localAddress, channelCount, isHeld } = this;
+    const { web, ...arrival } = this.arrival;
+    // As RabbitMQ names it.
+    const protocol = web === undefined ? facts.protocol : `Web ${facts.protocol}`;
+    const { certificate, remoteAddress, localAddress, channelCount, isHeld } = this;
     const addresses = { certificate, remoteAddress, localAddress };
     const figures = { connectedAt: this.#connectedAt, receivedBytes: this.#receivedBytes, sentBytes: this.#sentBytes };
-    return { ...facts, ...arrival, ...addresses, ...figures, channelCount, isHeld };
+    return { ...facts, protocol, ...arrival, ...addresses, ...figures, channelCount, isHeld };
   }
 
   /** Asks the client to disconnect; the socket is closed within `closeMilliseconds`. */
@@ -205,6 +216,8 @@ export class ClientSocket implements SocketHost {
 
   #received(chunk: Buffer): void {
     this.#hasReceived = true;
+    // A WebSocket reports so that a part of a message has arrived.
+    if (chunk.length === 0) return;
     this.#host.counters.receivedBytes += chunk.length;
     this.#receivedBytes += chunk.length;
     this.#connection.push(chunk);
@@ -400,6 +413,7 @@ export class ClientSocket implements SocketHost {
     switch (life) {
       case 'running':
         this.#cancelDeadline();
+        this.arrival.web?.loggedIn();
         log.debug({ remoteAddress: this.remoteAddress, user: this.#connection.user }, 'connection opened');
         return;
       case 'closing':

@@ -7,7 +7,7 @@ import type { Bulkhead } from '../../base/bulkhead.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerApi } from '../../broker/api.ts';
 import type { Counters, ListenerMeasures } from '../../observe/statistics/connections.ts';
-import { ClientSocket, type ClientSocketHost } from './client-socket.ts';
+import { type Arrival, ClientSocket, type ClientSocketHost } from './client-socket.ts';
 import type { ListenerLog, ListenerOptions, OpenProtocol } from './protocol.ts';
 
 /** What a listener needs of its node. */
@@ -78,18 +78,19 @@ export class Listener implements ClientSocketHost {
 
   /** Listens at a further address; returns the port. */
   async listen(address: ListenAddress, net: Net, { hasTls }: { readonly hasTls: boolean } = plain): Promise<number> {
-    const listening = await net.listen(address, (socket) => this.#accept(socket, hasTls));
+    const listening = await net.listen(address, (socket) => this.accept(socket, { hasTls }));
     this.#listening.push(listening);
     return listening.port;
   }
 
-  #accept(socket: Socket, hasTls: boolean): void {
+  /** Takes a new client, also one that another door has accepted. */
+  accept(socket: Socket, arrival: Omit<Arrival, 'number'>): void {
     if (this.#isClosing || this.#clients.size >= this.options.connectionsMax) {
       this.counters.connectionsRefused++;
       socket.close();
       return;
     }
-    this.#clients.add(new ClientSocket(socket, this, { number: ++this.#lastNumber, hasTls }));
+    this.#clients.add(new ClientSocket(socket, this, { number: ++this.#lastNumber, ...arrival }));
   }
 
   async stopAccepting(): Promise<void> {

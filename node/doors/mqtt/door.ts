@@ -20,6 +20,7 @@ export const mqttDoor: ConnectionDoor = {
     'bind and unbind': ['SUBSCRIBE', 'UNSUBSCRIBE'],
     'connect, and use channels': ['CONNECT', 'AUTH', 'PUBREL', 'PINGREQ', 'DISCONNECT'],
   },
+  webSocket: { name: 'mqtt', subprotocols: ['mqtt', 'mqttv3.1'], frames: 'binary' },
   ports: (settings) => [
     {
       ...readPort(settings, 'mqtt.port', 'mqtt.host', 'amqp.host'),
