@@ -11,6 +11,7 @@ import { oauthLists, oauthRules } from './oauth.ts';
 import { pluginRules } from './plugins.ts';
 import type { Others, Rules } from './rule.ts';
 import { type Content, type Outside, type RabbitEntry, readValue } from './value.ts';
+import { webMqttRules } from './web-mqtt.ts';
 
 export type { RabbitEntry } from './value.ts';
 
@@ -21,6 +22,7 @@ const rules: Rules = {
   ...clusterRules,
   ...managementRules,
   ...mqttRules,
+  ...webMqttRules,
   ...pluginRules,
 };
 const isFamily = (name: string): boolean => /[._]$/.test(name);
@@ -98,7 +100,14 @@ function add<T>(groups: Map<string, T[]>, name: string, item: T): void {
 }
 
 /** Settings that several keys add to: one listener for each address, one key for each user. */
-const lists: ReadonlySet<Key> = new Set(['amqp.host', 'amqp.tls.host', 'loopback.users', ...oauthLists]);
+const lists: ReadonlySet<Key> = new Set([
+  'amqp.host',
+  'amqp.tls.host',
+  'loopback.users',
+  'websocket.origins',
+  'websocket.local.users',
+  ...oauthLists,
+]);
 
 function gathered(settings: readonly RabbitSetting[]): RabbitSetting[] {
   const result: RabbitSetting[] = [];

@@ -151,6 +151,17 @@ http.port = 15674
     expect(errorOf('rabbit.colour = red')).toMatch(/unknown key/);
   });
 
+  it('opens WebSocket as it did for the plugin', () => {
+    const origins = 'web_mqtt.allow_origins.1 = https://a.example\nweb_mqtt.allow_origins.2 = http://b.example:81';
+    expect(settingsOf(`web_mqtt.tcp.port = 15675\nweb_mqtt.tcp.ip = ::1\n${origins}`)).toMatchObject({
+      'websocket.port': 15675,
+      'websocket.host': ['::1'],
+      'websocket.origins': ['https://a.example', 'http://b.example:81'],
+      'websocket.local.users': ['guest'],
+      'websocket.http.protocols': [],
+    });
+  });
+
   it('opens MQTT as it did for the plugin', () => {
     const file =
       'mqtt.listeners.tcp.default = 1884\nmqtt.allow_anonymous = false\nmqtt.vhost = a\nmqtt.max_session_expiry_interval_seconds = infinity';
