@@ -18,6 +18,7 @@ export const mqttRules: Rules = {
     sets: [['mqtt.session.expiry.seconds', value === 'infinity' ? '0' : value === '0' ? '1' : value]],
   }),
   'mqtt.max_packet_size_authenticated': size('mqtt.packet.bytes.max'),
+  'mqtt.topic_alias_maximum': (value) => ({ sets: [['mqtt.aliases.max', value]] }),
   'mqtt.exchange': usually(['amq.topic'], 'MQTT uses amq.topic'),
   'mqtt.default_user': usually(['guest'], 'clients without a user name are guest'),
   'mqtt.durable_queue_type': unused('all queues are replicated alike'),

@@ -24,7 +24,7 @@ export class LastMessage {
   topic = Buffer.from(topicOf(''));
   /** The highest QoS that a subscriber may get. */
   qos = 1;
-  /** Its publisher has set RETAIN. */
+  /** The publisher has set RETAIN. */
   isRetained = false;
   /** As in `MqttProperties`. */
   origin: Buffer | null = null;
