@@ -60,6 +60,13 @@ export class BrokerError extends Error {
   }
 }
 
+/** The node stops, and disconnects its clients. */
+export class StopError extends BrokerError {
+  constructor() {
+    super('connection-forced', "broker forced connection closure with reason 'shutdown'");
+  }
+}
+
 /** Whether this machine lacks the address (as opposed to: the port is busy). */
 export function isMissingAddress(error: unknown): boolean {
   const code = (error as NodeJS.ErrnoException).code;

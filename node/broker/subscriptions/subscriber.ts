@@ -174,6 +174,8 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
   succeed(name: string, resumes: boolean, will: Will | null, reply: Reply<boolean>): void {
     if (will === null && !this.hasQueue(retainedQueue)) return reply({ ok: true, value: false });
     this.#retained.withQueue(reply, (queue) => {
+      // Nothing would end a will that is stored now.
+      if (!this.#session.isOpen) return;
       const kept = new KeptWill(this.#session, queue, name);
       if (will !== null) this.#will = kept;
       kept.begin(resumes, will, reply);

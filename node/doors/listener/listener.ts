@@ -4,7 +4,7 @@
 
 import type { Clock, ListenAddress, Net, Connection as Socket } from '../../../cluster/index.ts';
 import type { Bulkhead } from '../../base/bulkhead.ts';
-import { BrokerError } from '../../base/errors.ts';
+import { StopError } from '../../base/errors.ts';
 import type { BrokerApi } from '../../broker/api.ts';
 import type { Counters, ListenerMeasures } from '../../observe/statistics/connections.ts';
 import { type Arrival, ClientSocket, type ClientSocketHost } from './client-socket.ts';
@@ -103,8 +103,7 @@ export class Listener implements ClientSocketHost {
   async close(): Promise<void> {
     this.#isClosing = true;
     const accepting = this.stopAccepting();
-    const reason = "broker forced connection closure with reason 'shutdown'";
-    for (const client of [...this.#clients]) client.close(new BrokerError('connection-forced', reason));
+    for (const client of [...this.#clients]) client.close(new StopError());
     if (this.#clients.size > 0) await this.#whenEmpty();
     await accepting;
   }

@@ -27,7 +27,8 @@ export class InFlight {
   /** The consumers of messages from shared subscriptions. */
   #shared: Map<number, number> | null = null;
   #lastId = leaseIdMax;
-  #received: number[] = [];
+  #received: Set<number> | null = null;
+  #isStoring = false;
 
   constructor(client: Client, consumer: number) {
     this.#client = client;
@@ -71,22 +72,25 @@ export class InFlight {
     const { output, terms } = this.#client;
     if (packetId <= leaseIdMax && this.#consumer > 0 && this.#client.isUpgraded) {
       // Some clients repeat their PUBREC at once. After a PUBREL they would take the repeated message for a new one.
-      if (ordinal !== undefined) this.#received.push(ordinal);
+      if (ordinal !== undefined) (this.#received ??= new Set()).add(ordinal);
     } else {
       const isMissed = ordinal === undefined && terms.level === 5;
       writeAck(output, PacketType.PUBREL, packetId, isMissed ? Reason.packetIdentifierNotFound : Reason.success);
     }
   }
 
+  /** One request at a time, so that a client cannot fill the pipe with them. */
   store(): void {
     const client = this.#client;
-    const ordinals = this.#received;
-    if (ordinals.length === 0 || !client.isAlive) return;
-    this.#received = [];
+    if (this.#received === null || this.#isStoring || !client.isAlive) return;
+    const ordinals = [...this.#received];
+    [this.#received, this.#isStoring] = [null, true];
     client.subscriber.answer(this.#consumer, ordinals, (outcome) => {
+      this.#isStoring = false;
       if (!outcome.ok) return client.fail(outcome.error);
       if (client.isAlive)
         for (const ordinal of ordinals) writeAck(client.output, PacketType.PUBREL, idOfLease(ordinal));
+      this.store();
     });
   }
 }

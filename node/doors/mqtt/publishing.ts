@@ -25,6 +25,8 @@ const backlogsWaiting = 16;
 /** In an entry of `#answers`, above the packet's type and identifier: the publish has its outcome. Above that is its reason code. */
 const confirmedBit = 1 << 20;
 const reasonShift = 21;
+/** A release is repeated while a full queue holds one of its messages. */
+const releasedAtOnceMax = 1_024;
 const publishProperties = [...messageProperties, 'topicAlias'] as const;
 
 interface Waiting {
@@ -151,7 +153,8 @@ export class Publishing {
     const { consumer } = this.#session.deliveries;
     const released = this.#released;
     if (released === null || released.size === 0 || this.#isReleasing || consumer === 0 || !client.isAlive) return;
-    const packetIds = [...released];
+    const packetIds: number[] = [];
+    for (const packetId of released) if (packetIds.push(packetId) === releasedAtOnceMax) break;
     this.#isReleasing = true;
     client.subscriber.release(consumer, packetIds, (outcome) => {
       if (!outcome.ok) return client.fail(outcome.error);

@@ -1,6 +1,6 @@
 // MQTT 5's reason codes, and the return codes of earlier versions, for the broker's errors. PURE, without state.
 
-import { BrokerError, type ErrorCode } from '../../base/errors.ts';
+import { BrokerError, type ErrorCode, StopError } from '../../base/errors.ts';
 
 export const Reason = {
   success: 0,
@@ -18,6 +18,7 @@ export const Reason = {
   notAuthorized: 0x87,
   serverUnavailable: 0x88,
   serverBusy: 0x89,
+  serverShuttingDown: 0x8b,
   badAuthenticationMethod: 0x8c,
   sessionTakenOver: 0x8e,
   topicFilterInvalid: 0x8f,
@@ -57,8 +58,10 @@ const reasons: { readonly [Code in ErrorCode]?: number } = {
   unavailable: Reason.serverBusy,
 };
 
-export const reasonOf = (error: BrokerError): number =>
-  error instanceof MqttError ? error.reason : (reasons[error.code] ?? Reason.unspecifiedError);
+export function reasonOf(error: BrokerError): number {
+  if (error instanceof MqttError) return error.reason;
+  return error instanceof StopError ? Reason.serverShuttingDown : (reasons[error.code] ?? Reason.unspecifiedError);
+}
 
 /** `hasPassword`: the client has sent a user name and a password. */
 export function connackReasonOf(error: BrokerError, hasPassword: boolean): number {

@@ -270,6 +270,14 @@ it('bad input gets DISCONNECT with its reason', async () => {
   }
 });
 
+it('a node that stops says so', async () => {
+  const world = await MqttWorld.start({ nodes: 1 });
+  const device = await world.connect5();
+  void world.listeners[1]!.close();
+  await world.until(() => device.isClosed);
+  expect(device.goodbye).toBe(0x8b);
+});
+
 it("a bridge of Mosquitto's gets none of its own messages, and RETAIN as it was published", async () => {
   const world = await MqttWorld.start({ nodes: 1 });
   const [bridge, sender] = [await world.connect(1, { bridgeMode: true } as object), await world.connect()];
