@@ -152,7 +152,7 @@ const zones: readonly Zone[] = [
   // The part of the broker that every door may import.
   {
     name: 'api',
-    files: /^node\/(broker\/(([a-z-]+\/)?api|names)|access\/(principal|audit-entry))\.ts$/,
+    files: /^node\/(broker\/(([a-z-]+\/)?api|names|mqtt-names)|access\/(principal|audit-entry))\.ts$/,
     imports: ['api'],
     types: ['message', 'errors', 'cluster/index'],
     modules: 'none',
