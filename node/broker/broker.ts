@@ -39,10 +39,11 @@ import { ClientSession } from './session.ts';
 import { Broadcasts, Hub } from './subscriptions/broadcasts.ts';
 import { Claims } from './subscriptions/claims.ts';
 import { answerLastValues } from './subscriptions/retained.ts';
-import { Tallies } from './tallies.ts';
+import { type ConsumerTally, Tallies } from './tallies.ts';
 import { ProducerIds } from './topics/producer-ids.ts';
 import { TopicTable } from './topics/table.ts';
 import { Removals } from './topology/removals.ts';
+import type { Traffic } from './traffic.ts';
 import { metadataUnavailable } from './unavailable.ts';
 
 /** The system's functions that the broker uses. */
@@ -348,11 +349,17 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     }
   }
 
-  /** Consumers that clients know of; excludes those made for `get`. */
   get consumerCount(): number {
-    let count = this.streamReaders.size;
-    for (const { getter, cancelling, channel } of this.consumers.values())
-      if (!getter && !cancelling && !(channel instanceof Hub)) count++;
+    return this.countConsumers();
+  }
+
+  /** Counts the consumers that clients know of, without those made for `get`. `of`: only those of this protocol. */
+  countConsumers(of?: Traffic): number {
+    const isMeant = ({ traffic }: ConsumerTally) => of === undefined || traffic === of;
+    let count = 0;
+    for (const { tally } of this.streamReaders) if (isMeant(tally)) count++;
+    for (const { getter, cancelling, channel, tally } of this.consumers.values())
+      if (!getter && !cancelling && !(channel instanceof Hub) && isMeant(tally)) count++;
     return count;
   }
 

@@ -86,6 +86,7 @@ interface CachedRoute {
 export class ClientChannel implements BrokerChannel, ChannelContext {
   readonly broker: BrokerContext;
   readonly session: SessionContext;
+  readonly traffic: SessionContext['traffic'];
   readonly #events: ChannelEvents;
   readonly #consumers = new Set<Consumer>();
   readonly #getters = new Map<number, Consumer>();
@@ -108,8 +109,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   constructor(broker: BrokerContext, session: SessionContext, events: ChannelEvents) {
     this.broker = broker;
     this.session = session;
+    this.traffic = session.traffic;
     this.#events = events;
-    this.#confirms = new Confirms(events, broker.tallies);
+    this.#confirms = new Confirms(events, this.traffic);
     this.#delivering = new Delivering(broker, events, () => this.pump());
     this.#windows = new Windows(broker, events, this.#delivering, () => this.pump());
   }
@@ -247,7 +249,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   publish(request: PublishRequest, confirmTag: number): 'routed' | 'unroutable' | BrokerError {
     const refused = this.session.spend(1, request.bodyBytes);
     if (refused !== null) return refused;
-    this.broker.tallies.published(1, request.bodyBytes, confirmTag > 0);
+    this.traffic.published(1, request.bodyBytes, confirmTag > 0);
     return this.#publish(request, confirmTag);
   }
 
@@ -272,7 +274,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       this.session.broadcast(broadcasts, newMessage(request, cluster.metadata.machineVersion, 0));
     if (shards.length === 0) {
       // The door confirms the publish by itself.
-      if (confirmTag > 0) tallies.confirmed++;
+      if (confirmTag > 0) this.traffic.confirmed++;
       if (broadcasts === undefined || publication.mandatory) this.countUnroutable(publication);
       return 'unroutable';
     }
@@ -302,9 +304,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   }
 
   countUnroutable({ mandatory }: Publication): void {
-    this.broker.tallies.unroutable++;
-    if (mandatory) this.broker.tallies.returned++;
-    else this.broker.tallies.dropped++;
+    this.traffic.unroutable++;
+    if (mandatory) this.traffic.returned++;
+    else this.traffic.dropped++;
   }
 
   /** This node may not route now: publish later, with copies of what belongs to the caller. */
@@ -361,10 +363,10 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     if (error !== null) return error;
     if (!this.#hasPublished) {
       this.#hasPublished = true;
-      if (!this.#closed) this.broker.tallies.publishers++;
+      if (!this.#closed) this.traffic.publishers++;
     }
     const route = routeTo(metadata, vhost, publication, properties, hasMoreKeys ? traits.moreKeys : []);
-    const tally = this.broker.tallies.newRoute(vhost, publication.exchange, route);
+    const tally = this.broker.tallies.newRoute(this.traffic, vhost, publication.exchange, route);
     if (hasMoreKeys) return tally;
     publication.route = metadata.usesHeaders(vhost, publication.exchange)
       ? null
@@ -395,7 +397,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const refused = publishes.length === 0 ? null : this.session.spend(publishes.length, bytes);
     if (refused !== null) return reply({ ok: false, error: refused });
     const { tallies } = this.broker;
-    for (const { bodyBytes } of publishes) tallies.published(1, bodyBytes, false);
+    for (const { bodyBytes } of publishes) this.traffic.published(1, bodyBytes, false);
     for (const { settlement, count } of settlements) tallies.settled[settlement] += count;
     // Streams lease nothing, so their settlements need no entry. They count once the commit has succeeded.
     const read = this.#readers?.takeOwn(settlements);
@@ -563,7 +565,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       if (result?.code === ResultCode.empty) {
         if (this.#deadLetters?.mayBeInFlight)
           return this.#deadLetters.whenDelivered(() => this.get(name, noAck, reply, chosen));
-        this.broker.tallies.got(queue.uid, null);
+        this.broker.tallies.got(this.traffic, queue.uid, null);
         return reply({ ok: true, value: null });
       }
       if (result?.code === ResultCode.noQueue)
@@ -585,7 +587,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
         if (found === null || found === undefined) return reply({ ok: true, value: null });
         const message = shownMessage(found);
         getter.outstanding++;
-        this.broker.tallies.got(queue.uid, { noAck, redelivered });
+        this.broker.tallies.got(this.traffic, queue.uid, { noAck, redelivered });
         if (noAck) {
           // No client will acknowledge the message.
           getter.tally.acknowledged--;
@@ -705,7 +707,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   close(done: () => void = () => {}): void {
     if (this.#closed) return done();
     this.#closed = true;
-    if (this.#hasPublished) this.broker.tallies.publishers--;
+    if (this.#hasPublished) this.traffic.publishers--;
     this.#windows.close();
     this.#readers?.close();
     this.#deadLetters?.close();
@@ -751,7 +753,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
 
   /** This incarnation has ended, and its consumers with it. */
   abandon(): void {
-    if (this.#hasPublished && !this.#closed) this.broker.tallies.publishers--;
+    if (this.#hasPublished && !this.#closed) this.traffic.publishers--;
     this.#closed = true;
     this.#windows.close();
     this.#readers?.close();

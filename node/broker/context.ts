@@ -35,6 +35,7 @@ import type { ConsumerTally, RouteTally, Tallies } from './tallies.ts';
 import type { ProducerIds } from './topics/producer-ids.ts';
 import type { TopicTable } from './topics/table.ts';
 import type { Removals } from './topology/removals.ts';
+import type { Traffic } from './traffic.ts';
 
 export interface BrokerOptions extends SettingsUserOptions {
   /** Keeps an entry of the audit log. Absent: there is none. */
@@ -108,6 +109,7 @@ export interface WorkerReserves {
 
 /** A consumer of a stream. */
 export interface Reading {
+  readonly tally: ConsumerTally;
   readonly queue: QueueRecord;
   /** Everything before this offset is acknowledged; null: the stream has not told yet where the reader begins. */
   readonly acknowledgedTo: number | null;
@@ -155,6 +157,7 @@ export interface SessionContext {
   readonly vhost: string;
   readonly vhostUid: number;
   readonly rights: Rights;
+  readonly traffic: Traffic;
   readonly gate: Gate;
   readonly isOpen: boolean;
   /** Set by the first exclusive queue. */
@@ -185,6 +188,7 @@ export interface SessionContext {
 export interface ChannelContext {
   /** The source of the channel's commands in pipes. */
   readonly session: object;
+  readonly traffic: Traffic;
   pump(): void;
   /** `lease` is valid until the call returns. */
   leased(consumer: Consumer, lease: NewLease): void;

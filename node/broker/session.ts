@@ -44,6 +44,7 @@ import type { BrokerSubscriber, SubscriberEvents } from './subscriptions/api.ts'
 import { SessionSubscriber, type Subscribers } from './subscriptions/subscriber.ts';
 import type { BrokerTopics } from './topics/api.ts';
 import { SessionTopics } from './topics/topics.ts';
+import type { Traffic } from './traffic.ts';
 import { alarmed } from './unavailable.ts';
 
 /** Timers cannot be longer than some 24 days. */
@@ -59,6 +60,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   readonly vhost: string;
   readonly events: SessionEvents;
   readonly rights: Rights;
+  readonly traffic: Traffic;
   /** Set by the first exclusive queue. */
   ownsQueues = false;
   readonly gate = new Gate();
@@ -96,6 +98,7 @@ export class ClientSession implements BrokerSession, SessionContext {
     this.info = info;
     this.vhost = info.vhost;
     this.events = events;
+    this.traffic = broker.tallies.trafficOf(info.protocol);
     const refused: OnRefusal = (...refusal) => {
       // Requests by HTTP share sessions, which know no address: the request notes its refusal.
       if (info.protocol !== 'HTTP') note(this, refusalOf(...refusal));
@@ -155,7 +158,14 @@ export class ClientSession implements BrokerSession, SessionContext {
         ok: false,
         error: new BrokerError('unavailable', notYetInForce('subscriptions', this.info.protocol, metadata)),
       };
-    this.#subscriber = new SessionSubscriber(this, this.broker, events, (error) => this.events.shutdown(error));
+    const counted: SubscriberEvents = {
+      broadcast: (...given) => {
+        const isTaken = events.broadcast(...given);
+        if (isTaken) this.traffic.broadcastDelivered();
+        return isTaken;
+      },
+    };
+    this.#subscriber = new SessionSubscriber(this, this.broker, counted, (error) => this.events.shutdown(error));
     return { ok: true, value: this.#subscriber };
   }
 

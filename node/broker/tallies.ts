@@ -1,27 +1,18 @@
 // Counts what clients do with queues and exchanges through this node: publishes, deliveries, acknowledgements.
 //
 //   publish ──► route's tally ─────┐
-//   deliver, acknowledge ──► consumer's tally ─┴─► collect ──► sums: by queue, by exchange, of the node ──► sample ──► rates
+//   deliver, acknowledge ──► consumer's tally ─┴─► collect ──► sums: by queue, by exchange, by protocol ──► sample ──► rates
 //
 // PURE. State owned: all tallies and sums. The hot path adds to a tally that it already has, and lists the tally at its first change since `collect`.
 // All other work happens in `collect` and `sample`, in proportion to the changes. Invariant: sums never go down.
 
 import type { Route } from '../../cluster/index.ts';
-import { sizeBounds, sizeClass } from '../message/sizes.ts';
 import type { LeaseSettlement } from './api.ts';
 import { Sweep } from './sweep.ts';
+import { queueCounts, sumOfTraffic, Traffic } from './traffic.ts';
 
-/** The counts of a queue, in RabbitMQ's words, in the order of `Sums.counts`. */
-export const queueCounts = [
-  'publish',
-  'deliver',
-  'deliver_no_ack',
-  'get',
-  'get_no_ack',
-  'get_empty',
-  'ack',
-  'redeliver',
-] as const;
+export { queueCounts };
+
 /** The counts of an exchange: messages published to it, and copies that went to queues. */
 export const exchangeCounts = ['publish_in', 'publish_out'] as const;
 
@@ -55,12 +46,14 @@ export interface ExchangeId {
 export interface RouteTally {
   readonly exchange: Sums<ExchangeId>;
   readonly route: Route;
+  readonly traffic: Traffic;
   publishes: number;
 }
 
 /** Deliveries to one consumer, and its acknowledgements. */
 export interface ConsumerTally {
   readonly queue: Sums<number>;
+  readonly traffic: Traffic;
   readonly noAck: boolean;
   isListed: boolean;
   /** Counts since the last `collect`. */
@@ -89,36 +82,15 @@ const newSums = <Id>(id: Id, serial: number, length: number): Sums<Id> => ({
 export class Tallies {
   readonly queues = new Map<number, Sums<number>>();
   readonly #exchanges = new Map<string, Map<string, Sums<ExchangeId>>>();
-  /** Counts of all queues together, including deleted ones. */
-  readonly ofQueues: number[] = new Array(queueCounts.length).fill(0);
+  /** By `SessionInfo.protocol`. */
+  readonly byProtocol = new Map<string, Traffic>();
   #exchangesMade = 0;
-  /** Bytes of published bodies. */
-  publishedBytes = 0;
-  /** Published bodies by `sizeBounds`; the last number counts the larger ones. */
-  readonly sizes: number[] = new Array(sizeBounds.length + 1).fill(0);
-  /** Publishes whose publishers wait for a confirm. */
-  toConfirm = 0;
-  /** Confirmed publishes. */
-  confirmed = 0;
-  /** Publishes that were refused, or whose result is unknown. */
-  refused = 0;
   /** The stream that last had no place for a new idempotent producer, and when, in milliseconds since 1970. */
   refusedProducer: { readonly uid: number; readonly at: number } | null = null;
   /** Deliveries that clients have settled; without those that need no acknowledgement. */
   readonly settled: Record<LeaseSettlement, number> = { accept: 0, requeue: 0, reject: 0, discard: 0, release: 0 };
-  /** Publishes that found no queue in this node's metadata. */
-  unroutable = 0;
-  /** Messages returned to their publishers. */
-  returned = 0;
-  /** Messages dropped because they had no queue. */
-  dropped = 0;
   /** Broadcasts that this process, or one of its subscribers, was too slow for. */
   broadcastsDropped = 0;
-  /** Copies of messages that went to queues. */
-  routed = 0;
-  publishes = 0;
-  /** Channels that have published. */
-  publishers = 0;
   queuesDeclared = 0;
   queuesCreated = 0;
   queuesDeleted = 0;
@@ -136,13 +108,6 @@ export class Tallies {
 
   // -- the hot path -----------------------------------------------------------------------------------------------------------------
 
-  /** A client has published this many messages, with this many bytes in all. */
-  published(count: number, bytes: number, isToConfirm: boolean): void {
-    this.publishedBytes += bytes;
-    this.sizes[sizeClass(bytes / count)]! += count;
-    if (isToConfirm) this.toConfirm += count;
-  }
-
   /** Call this at the first publish by a route since the last `collect`. */
   listRoute(tally: RouteTally): void {
     if (this.#routes.push(tally) >= routesMax) this.#collectRoutes();
@@ -156,13 +121,26 @@ export class Tallies {
 
   // -- now and then -----------------------------------------------------------------------------------------------------------------
 
-  newRoute(vhost: string, exchange: string, route: Route): RouteTally {
-    return { exchange: this.exchange(vhost, exchange), route, publishes: 0 };
+  trafficOf(protocol: string): Traffic {
+    let traffic = this.byProtocol.get(protocol);
+    if (traffic === undefined) this.byProtocol.set(protocol, (traffic = new Traffic()));
+    return traffic;
   }
 
-  newConsumer(queue: number, noAck: boolean): ConsumerTally {
+  /** Returns the present counts of all protocols together. */
+  total(): Readonly<Traffic> {
+    this.collect();
+    return sumOfTraffic(this.byProtocol.values());
+  }
+
+  newRoute(traffic: Traffic, vhost: string, exchange: string, route: Route): RouteTally {
+    return { exchange: this.exchange(vhost, exchange), route, traffic, publishes: 0 };
+  }
+
+  newConsumer(traffic: Traffic, queue: number, noAck: boolean): ConsumerTally {
     return {
       queue: this.#queue(queue),
+      traffic,
       noAck,
       isListed: false,
       delivered: 0,
@@ -175,24 +153,27 @@ export class Tallies {
   }
 
   /** A `get` was answered, with or without a message. */
-  got(queue: number, answer: { readonly noAck: boolean; readonly redelivered: boolean } | null): void {
+  got(
+    traffic: Traffic,
+    queue: number,
+    answer: { readonly noAck: boolean; readonly redelivered: boolean } | null,
+  ): void {
     const sums = this.#queue(queue);
-    if (answer === null) this.#add(sums, getEmpty, 1);
+    if (answer === null) this.#add(traffic, sums, getEmpty, 1);
     else {
-      this.#add(sums, answer.noAck ? getNoAck : get, 1);
-      if (answer.redelivered) this.#add(sums, redeliver, 1);
+      this.#add(traffic, sums, answer.noAck ? getNoAck : get, 1);
+      if (answer.redelivered) this.#add(traffic, sums, redeliver, 1);
     }
   }
 
   /** A request has got records of a stream. */
-  read(queue: number, records: number): void {
-    this.#add(this.#queue(queue), deliverNoAck, records);
+  read(traffic: Traffic, queue: number, records: number): void {
+    this.#add(traffic, this.#queue(queue), deliverNoAck, records);
   }
 
   /** Messages given to clients in any way, and those among them that came again. */
   deliveries(): { readonly all: number; readonly again: number } {
-    this.#collectConsumers();
-    const counts = this.ofQueues;
+    const counts = this.total().ofQueues;
     return {
       all: counts[deliver]! + counts[deliverNoAck]! + counts[get]! + counts[getNoAck]!,
       again: counts[redeliver]!,
@@ -200,9 +181,9 @@ export class Tallies {
   }
 
   /** Counts a message that was received with a handle, and settled by it. */
-  settledByName(queue: number, settlement: LeaseSettlement): void {
+  settledByName(traffic: Traffic, queue: number, settlement: LeaseSettlement): void {
     this.settled[settlement]++;
-    if (settlement === 'accept') this.#add(this.#queue(queue), ack, 1);
+    if (settlement === 'accept') this.#add(traffic, this.#queue(queue), ack, 1);
   }
 
   /** `owner`: the connection that owns an exclusive queue. */
@@ -240,10 +221,10 @@ export class Tallies {
     return sums;
   }
 
-  #add(queue: Sums<number>, field: number, count: number): void {
+  #add(traffic: Traffic, queue: Sums<number>, field: number, count: number): void {
     if (count === 0) return;
     queue.counts[field]! += count;
-    this.ofQueues[field]! += count;
+    traffic.ofQueues[field]! += count;
     this.#changed.add(queue);
   }
 
@@ -255,15 +236,14 @@ export class Tallies {
 
   #collectRoutes(): void {
     for (const tally of this.#routes) {
-      const { exchange, route, publishes } = tally;
+      const { exchange, route, traffic, publishes } = tally;
       tally.publishes = 0;
       let copies = 0;
       for (const { queues } of route.shards) {
         copies += queues.length;
-        for (const uid of queues) this.#add(this.#queue(uid), publish, publishes);
+        for (const uid of queues) this.#add(traffic, this.#queue(uid), publish, publishes);
       }
-      this.publishes += publishes;
-      this.routed += publishes * copies;
+      traffic.publishes += publishes;
       exchange.counts[0]! += publishes;
       exchange.counts[1]! += publishes * copies;
       this.#changed.add(exchange);
@@ -273,9 +253,9 @@ export class Tallies {
 
   #collectConsumers(): void {
     for (const tally of this.#consumers) {
-      this.#add(tally.queue, tally.noAck ? deliverNoAck : deliver, tally.delivered);
-      this.#add(tally.queue, redeliver, tally.redelivered);
-      this.#add(tally.queue, ack, tally.acknowledged);
+      this.#add(tally.traffic, tally.queue, tally.noAck ? deliverNoAck : deliver, tally.delivered);
+      this.#add(tally.traffic, tally.queue, redeliver, tally.redelivered);
+      this.#add(tally.traffic, tally.queue, ack, tally.acknowledged);
       tally.acknowledgedBefore += tally.acknowledged;
       tally.delivered = tally.redelivered = tally.acknowledged = 0;
       tally.isListed = false;

@@ -33,7 +33,7 @@ export function createStatistics(
       tallies: broker.tallies,
       connections: () => doors.measures(),
       clients: () => doors.clients(),
-      consumers: () => broker.consumerCount,
+      consumers: (of) => broker.countConsumers(of),
       streamLags: () => ownLags(broker),
       groupLags: () => ownGroups(broker),
       listeners: () => doors.endpoints,

@@ -1,5 +1,6 @@
 // The manual's tables of metrics, with the names, types, labels and help texts that /metrics prints.
 
+import { Tallies } from '../../node/broker/tallies.ts';
 import { renderMetrics } from '../../node/observe/metrics/metrics.ts';
 import { seriesByFamily } from '../../node/observe/metrics/object-metrics.ts';
 import type { ChannelSums } from '../../node/observe/statistics/counts.ts';
@@ -42,7 +43,7 @@ function metricsIn(text: string): Metric[] {
 }
 
 const durations = { bounds: [], counts: [] };
-const tallies = { sizes: [], settled: {}, ofQueues: [], deliveries: () => ({}) };
+const tallies = new Tallies();
 
 /** A node with one row in every list, because /metrics leaves out a metric without samples. The values do not matter. */
 const measures = {
@@ -61,6 +62,13 @@ const measures = {
     groups: { series: () => [{ vhost: '', group: '', protocol: '', topic: '', partition: 0 }] },
     metadata: { parameters: { parameter: () => undefined } },
     resources: new Proxy({}, { get: () => 0 }),
-    ...{ depths: { groups: [] }, logins: { amqp091: {} }, tallies, sums: () => [], confirmSeconds: () => 0 },
+    ...{
+      depths: { groups: [] },
+      logins: { amqp091: {} },
+      tallies,
+      sums: () => [],
+      consumersOf: () => 0,
+      confirmSeconds: () => 0,
+    },
   },
 } as unknown as Measures;

@@ -35,7 +35,7 @@ export function newConsumer(
     reserve: null,
     getter,
     isLasting,
-    tally: broker.tallies.newConsumer(queue.uid, noAck),
+    tally: broker.tallies.newConsumer(channel.traffic, queue.uid, noAck),
     nextLease: 0,
     // The ordinals of a lasting consumer continue those of its predecessor.
     grantedTo: getter || isLasting ? Number.MAX_SAFE_INTEGER : grantedTo,

@@ -297,9 +297,6 @@ export class Receiver {
   #answer(receive: Receive): void {
     receive.isOver = true;
     this.#forget(receive);
-    const { tallies } = this.#broker;
-    if (receive.messages.length === 0) tallies.got(this.queue.uid, null);
-    for (const { redelivered } of receive.messages) tallies.got(this.queue.uid, { noAck: false, redelivered });
     receive.reply({ ok: true, value: receive.messages });
   }
 

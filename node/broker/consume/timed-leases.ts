@@ -43,17 +43,28 @@ export function receive(
     if (isGivenUp) return;
     const queue = receivableQueue(session, request);
     if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
+    const answer = counting(session, queue, reply);
     const begin = () => {
-      if (!isGivenUp) giveUp = session.broker.receivers.receive(queue, request, reply);
+      if (!isGivenUp) giveUp = session.broker.receivers.receive(queue, request, answer);
     };
     if (request.waitMilliseconds > 0) begin();
-    else lookFirst(session, queue, begin, reply);
+    else lookFirst(session, queue, begin, answer);
   });
   return () => {
     isGivenUp = true;
     giveUp?.();
   };
 }
+
+/** Returns a reply that counts its messages. */
+const counting =
+  ({ broker, traffic }: SessionContext, { uid }: QueueRecord, reply: Reply<readonly LeasedMessage[]>): typeof reply =>
+  (outcome) => {
+    if (!outcome.ok) return reply(outcome);
+    if (outcome.value.length === 0) broker.tallies.got(traffic, uid, null);
+    for (const { redelivered } of outcome.value) broker.tallies.got(traffic, uid, { noAck: false, redelivered });
+    reply(outcome);
+  };
 
 /** Answers from the state of the queue if it is empty: asking again and again must write nothing. */
 function lookFirst(
@@ -70,7 +81,6 @@ function lookFirst(
       if (status === undefined)
         return reply({ ok: false, error: isKnown ? noQueue(queue.vhost, queue.name) : unavailable(queue) });
       if (status.ready + status.returning > 0) return begin();
-      broker.tallies.got(uid, null);
       reply({ ok: true, value: [] });
     });
   });
@@ -118,7 +128,7 @@ export function settleLease(
   const [operation, flags] = operations[settlement];
   const { tallies } = session.broker;
   change(session, lease, { operation, flags, milliseconds: 0 }, (outcome, queue) => {
-    if (outcome.ok && outcome.value === 'done') tallies.settledByName(queue!.uid, settlement);
+    if (outcome.ok && outcome.value === 'done') tallies.settledByName(session.traffic, queue!.uid, settlement);
     reply(outcome);
   });
 }

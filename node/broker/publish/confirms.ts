@@ -5,20 +5,20 @@ import type { ConfirmTarget, MessageView } from '../../../cluster/index.ts';
 import { PublishFlag, ResultCode } from '../../../cluster/index.ts';
 import type { ChannelEvents } from '../api.ts';
 import { shownMessage } from '../hidden-headers.ts';
-import type { Tallies } from '../tallies.ts';
+import type { Traffic } from '../traffic.ts';
 
 export class Confirms {
   /** Receives results of messages that go to one shard. */
   readonly one: ConfirmTarget;
   readonly #several: ConfirmTarget;
   readonly #events: ChannelEvents;
-  readonly #tallies: Pick<Tallies, 'confirmed' | 'refused' | 'returned'>;
+  readonly #tallies: Pick<Traffic, 'confirmed' | 'refused' | 'returned'>;
   /** By tag: the number of pending shards, and whether all others accepted the message. */
   readonly #waiting = new Map<number, { shards: number; ok: boolean }>();
   /** Publishes that this node refused; reported at the end of the turn. */
   #refused: { readonly target: ConfirmTarget; readonly tag: number }[] = [];
 
-  constructor(events: ChannelEvents, tallies: Pick<Tallies, 'confirmed' | 'refused' | 'returned'>) {
+  constructor(events: ChannelEvents, tallies: Pick<Traffic, 'confirmed' | 'refused' | 'returned'>) {
     this.#events = events;
     this.#tallies = tallies;
     const refused = (tag: number, code: ResultCode) => {

@@ -77,7 +77,7 @@ export class StreamReader {
     const { broker } = session;
     this.number = broker.newConsumerNumber();
     this.queue = terms.queue;
-    this.tally = broker.tallies.newConsumer(terms.queue.uid, false);
+    this.tally = broker.tallies.newConsumer(session.traffic, terms.queue.uid, false);
     this.#broker = broker;
     this.#session = session;
     this.#events = events;

@@ -69,7 +69,7 @@ export function readRecords(session: SessionContext, request: ReadRequest, reply
     const { value: piece, done } = slices.next();
     for (const { offset, time, message } of piece.records) {
       found.push({ offset, time, message: shownMessage(message) });
-      tallies.read(queue.uid, 1);
+      tallies.read(session.traffic, queue.uid, 1);
       bytes += bodyBytesOf(message) + message.bodyStart - message.propertiesStart;
       if (found.length === request.count || bytes >= request.bytesMax) return answer(offset + 1);
     }

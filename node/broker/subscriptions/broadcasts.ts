@@ -23,6 +23,7 @@ import type { Reply, StoredMessage } from '../api.ts';
 import { autoSettle, newConsumer } from '../consume/consumer.ts';
 import { Delivering } from '../consume/delivering.ts';
 import type { BrokerContext, ChannelContext, Consumer } from '../context.ts';
+import { Traffic } from '../traffic.ts';
 import { metadataUnavailable } from '../unavailable.ts';
 import type { SubscriberEvents } from './api.ts';
 
@@ -85,6 +86,8 @@ export class Broadcasts {
 
 export class Hub implements ChannelContext {
   readonly session: ConnectionId;
+  /** In no sum: each session counts its broadcasts for its own protocol. */
+  readonly traffic = new Traffic();
   readonly room = Number.POSITIVE_INFINITY;
   readonly takesForeign = true;
   readonly #broker: BrokerContext;

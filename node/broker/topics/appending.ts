@@ -40,10 +40,11 @@ export class Appending {
 
   append(partition: TopicPartition, batch: Buffer, records: number, done: (outcome: Appended) => void): void {
     const { cluster, tallies, clock } = this.#session.broker;
+    const { traffic } = this.#session;
     // Bytes count as they came: most batches are compressed.
-    tallies.published(records, batch.length, true);
+    traffic.published(records, batch.length, true);
     const reply = (outcome: Appended) => {
-      tallies[outcome.kind === 'stored' ? 'confirmed' : 'refused'] += records;
+      traffic[outcome.kind === 'stored' ? 'confirmed' : 'refused'] += records;
       if (outcome.kind === 'too-many-producers') tallies.refusedProducer = { uid: partition.uid, at: clock.wall() };
       done(outcome);
     };
@@ -78,7 +79,9 @@ export class Appending {
     this.#talliesVersion = topologyVersion;
     let tally = this.#tallies.get(uid);
     if (tally === undefined) {
-      tally = tallies.newRoute(this.#session.vhost, '', { shards: [{ shard: group, queues: [uid] }] });
+      tally = tallies.newRoute(this.#session.traffic, this.#session.vhost, '', {
+        shards: [{ shard: group, queues: [uid] }],
+      });
       this.#tallies.set(uid, tally);
     }
     if (tally.publishes === 0) tallies.listRoute(tally);

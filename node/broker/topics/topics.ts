@@ -207,7 +207,7 @@ export class SessionTopics implements BrokerTopics {
   }
 
   delivered({ uid }: TopicPartition, records: number): void {
-    this.#session.broker.tallies.read(uid, records);
+    this.#session.broker.tallies.read(this.#session.traffic, uid, records);
   }
 
   wait({ group, uid }: TopicPartition, from: number, readable: () => void): () => void {

@@ -4,6 +4,8 @@ import type { Durations } from '../../../cluster/index.ts';
 
 export type Labels = Readonly<Record<string, string | number>>;
 export type Sample = readonly [labels: Labels, value: number];
+/** `counts`: values up to each bound, and larger ones. */
+type Buckets = readonly [labels: Labels, counts: ArrayLike<number>, sum: number];
 
 /** Writes families of samples, each with its HELP and TYPE. A family without samples is left out. */
 export class Exposition {
@@ -19,26 +21,21 @@ export class Exposition {
   /** A histogram, in seconds. */
   durations(name: string, help: string, { bounds, counts, totalMilliseconds }: Durations): void {
     const seconds = bounds.map((bound) => `${bound / 1000}`);
-    this.histogram(name, help, {}, seconds, counts, totalMilliseconds / 1000);
+    this.histogram(name, help, seconds, [[{}, counts, totalMilliseconds / 1000]]);
   }
 
-  /** `counts`: values up to each bound, and larger ones. `bounds`: as written in the label. */
-  histogram(
-    name: string,
-    help: string,
-    labels: Labels,
-    bounds: readonly string[],
-    counts: ArrayLike<number>,
-    sum: number,
-  ): void {
+  /** `bounds`: as written in the label. */
+  histogram(name: string, help: string, bounds: readonly string[], series: readonly Buckets[]): void {
     this.#head(name, 'histogram', help);
-    let count = 0;
-    for (const [bucket, le] of [...bounds, '+Inf'].entries()) {
-      count += counts[bucket]!;
-      this.#sample(`${name}_bucket`, { ...labels, le }, count);
+    for (const [labels, counts, sum] of series) {
+      let count = 0;
+      for (const [bucket, le] of [...bounds, '+Inf'].entries()) {
+        count += counts[bucket]!;
+        this.#sample(`${name}_bucket`, { ...labels, le }, count);
+      }
+      this.#sample(`${name}_sum`, labels, sum);
+      this.#sample(`${name}_count`, labels, count);
     }
-    this.#sample(`${name}_sum`, labels, sum);
-    this.#sample(`${name}_count`, labels, count);
   }
 
   text(): string {

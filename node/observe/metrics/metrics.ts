@@ -305,20 +305,21 @@ function writeClients(out: Exposition, clients: NonNullable<Measures['clients']>
   counter('warren_received_bytes_total', 'Bytes received from clients.', counters.receivedBytes);
   counter('warren_sent_bytes_total', 'Bytes sent to clients.', counters.sentBytes);
   const { tallies } = clients;
-  const publishes = tallies.sizes.reduce((sum, count) => sum + count, 0);
+  const total = tallies.total();
+  const publishes = total.sizes.reduce((sum, count) => sum + count, 0);
   counter('warren_publishes_total', 'Messages published by clients.', publishes);
-  counter('warren_published_bytes_total', 'Size of the bodies of published messages.', tallies.publishedBytes);
-  counter('warren_publishes_confirmed_total', 'Publishes confirmed to their publishers.', tallies.confirmed);
-  counter('warren_publishes_refused_total', 'Publishes answered with a nack.', tallies.refused);
+  counter('warren_published_bytes_total', 'Size of the bodies of published messages.', total.publishedBytes);
+  counter('warren_publishes_confirmed_total', 'Publishes confirmed to their publishers.', total.confirmed);
+  counter('warren_publishes_refused_total', 'Publishes answered with a nack.', total.refused);
   counter(
     'warren_publishes_returned_total',
     'Mandatory messages returned to their publishers because no queue matched.',
-    tallies.returned,
+    total.returned,
   );
   counter(
     'warren_publishes_unroutable_total',
     'Published messages that no queue matched, returned or dropped.',
-    tallies.unroutable,
+    total.unroutable,
   );
   const deliveries = tallies.deliveries();
   counter('warren_deliveries_total', 'Messages delivered to consumers.', deliveries.all);

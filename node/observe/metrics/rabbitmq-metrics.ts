@@ -4,16 +4,24 @@
 // such.
 
 import { nodeOfProcess } from '../../../cluster/index.ts';
-import { queueCounts } from '../../broker/tallies.ts';
+import { queueCounts, Traffic } from '../../broker/traffic.ts';
 import { sizeBounds } from '../../message/sizes.ts';
 import { shownClusterName } from '../cluster-name.ts';
-import { type ChannelSums, type LoginCounts, messagesIn, type SumName, sumNames } from '../statistics/counts.ts';
+import {
+  type ChannelSums,
+  deliveryNames,
+  type LoginCounts,
+  messagesIn,
+  type SumName,
+  sumNames,
+} from '../statistics/counts.ts';
 import type { Measures } from '../statistics/measures.ts';
 import type { NodeStatistics } from '../statistics/node-statistics.ts';
-import type { Exposition, Labels } from './exposition.ts';
+import type { Exposition, Labels, Sample } from './exposition.ts';
 
-const protocol: Labels = { protocol: 'amqp091' };
-const ofQueues: Labels = { ...protocol, queue_type: 'rabbit_quorum_queue' };
+/** Turns `SessionInfo.protocol` into RabbitMQ's label: `AMQP 0-9-1` is `amqp091`. Protocols that RabbitMQ lacks get theirs by the same rule. */
+const labelOf = (protocol: string): string =>
+  protocol === 'MQTT 3.1' ? 'mqtt310' : protocol.toLowerCase().replace(/[^a-z0-9]/g, '');
 
 /** Formats numbers like Erlang, because dashboards compare the texts. */
 const sizeLabels = sizeBounds.map((bound) => {
@@ -38,7 +46,8 @@ export function writeRabbitmq(
   writeNode(out, process.uptimeSeconds, statistics);
   writeObjects(out, clients, statistics);
   if (endpoint === 'aggregated') writeQueues(out, statistics);
-  writeMessages(out, statistics);
+  writeChurn(out, statistics);
+  writeProtocols(out, statistics);
   writeDeadLetters(out, cluster);
   writeChannels(out, clients, statistics, channels);
   writeLogins(out, statistics);
@@ -123,7 +132,7 @@ function writeQueues(out: Exposition, statistics: NodeStatistics): void {
     total(({ delayed = 0 }) => delayed),
   );
   gauge('queue_messages', 'All messages of the queues that this node leads.', total(messagesIn));
-  const published = statistics.tallies.ofQueues[queueCounts.indexOf('publish')]!;
+  const published = countOf(statistics.tallies.total(), 'publish');
   out.counter('rabbitmq_queue_messages_published_total', 'Messages published to queues, counted once for each queue.', [
     [{}, published],
   ]);
@@ -139,12 +148,11 @@ function writeQueues(out: Exposition, statistics: NodeStatistics): void {
   );
 }
 
-function writeMessages(out: Exposition, statistics: NodeStatistics): void {
-  const { tallies } = statistics;
+function writeChurn(out: Exposition, statistics: NodeStatistics): void {
   const sums = statistics.sums();
   const sumOf = (name: SumName) => sums[sumNames.indexOf(name)]!;
-  const counter = (name: string, help: string, value: number, labels: Labels = {}) =>
-    out.counter(`rabbitmq_${name}_total`, help, [[labels, value]]);
+  const counter = (name: string, help: string, value: number) =>
+    out.counter(`rabbitmq_${name}_total`, help, [[{}, value]]);
   counter('connections_opened', 'Client connections that logged in.', sumOf('connection_created'));
   counter('connections_closed', 'Client connections that were closed after their login.', sumOf('connection_closed'));
   counter('channels_opened', 'Channels that were opened.', sumOf('channel_created'));
@@ -152,55 +160,52 @@ function writeMessages(out: Exposition, statistics: NodeStatistics): void {
   counter('queues_declared', 'Declarations of queues, new or not.', sumOf('queue_declared'));
   counter('queues_created', 'Queues that were created.', sumOf('queue_created'));
   counter('queues_deleted', 'Queues that were deleted.', sumOf('queue_deleted'));
-
-  out.gauge('rabbitmq_global_publishers', 'Channels that have published.', [[protocol, tallies.publishers]]);
-  out.gauge('rabbitmq_global_consumers', 'Consumers connected to this node.', [[protocol, statistics.consumers]]);
-  const global = (name: string, help: string, value: number, labels = protocol) =>
-    counter(`global_messages_${name}`, help, value, labels);
-  global('received', 'Messages published by clients.', sumOf('publish'));
-  global('received_confirm', 'Messages published on channels with publisher confirms.', tallies.toConfirm);
-  global('routed', 'Messages routed to queues, counted once for each queue.', tallies.routed);
-  global('confirmed', 'Published messages that were confirmed.', sumOf('confirm'));
-  global('unroutable_dropped', 'Messages dropped because no queue matched.', sumOf('drop_unroutable'));
-  global(
-    'unroutable_returned',
-    'Messages returned to their publishers because no queue matched.',
-    sumOf('return_unroutable'),
-  );
-  const delivered = sumOf('deliver') + sumOf('deliver_no_ack') + sumOf('get') + sumOf('get_no_ack');
-  global('delivered', 'Messages delivered to clients, by consumers and basic.get.', delivered, ofQueues);
-  global(
-    'delivered_consume_manual_ack',
-    'Messages delivered to consumers that acknowledge.',
-    sumOf('deliver'),
-    ofQueues,
-  );
-  global(
-    'delivered_consume_auto_ack',
-    'Messages delivered to consumers without acknowledgement.',
-    sumOf('deliver_no_ack'),
-    ofQueues,
-  );
-  global('delivered_get_manual_ack', 'Messages fetched with basic.get, to be acknowledged.', sumOf('get'), ofQueues);
-  global(
-    'delivered_get_auto_ack',
-    'Messages fetched with basic.get, without acknowledgement.',
-    sumOf('get_no_ack'),
-    ofQueues,
-  );
-  global('get_empty', 'Requests with basic.get that found the queue empty.', sumOf('get_empty'), ofQueues);
-  global('redelivered', 'Messages delivered again after an earlier delivery.', sumOf('redeliver'), ofQueues);
-  global('acknowledged', 'Messages acknowledged by clients.', sumOf('ack'), ofQueues);
-  const { sizes, publishedBytes } = tallies;
-  out.histogram(
-    'rabbitmq_message_size_bytes',
-    'Body sizes of published messages.',
-    protocol,
-    sizeLabels,
-    sizes,
-    publishedBytes,
-  );
 }
+
+/** Writes series for each protocol that has had a client, and always for AMQP, as RabbitMQ does. */
+function writeProtocols(out: Exposition, statistics: NodeStatistics): void {
+  const { tallies } = statistics;
+  tallies.collect();
+  const all = new Map([['amqp091', new Traffic()]]);
+  for (const [protocol, traffic] of tallies.byProtocol) all.set(labelOf(protocol), traffic);
+  const each = (value: (traffic: Traffic) => number, labels: Labels = {}) =>
+    Array.from(all, ([protocol, traffic]): Sample => [{ protocol, ...labels }, value(traffic)]);
+  const counter = (name: string, help: string, samples: readonly Sample[]) =>
+    out.counter(`rabbitmq_global_messages_${name}_total`, help, samples);
+  const [publishers, consumers] = [each((one) => one.publishers), each((one) => statistics.consumersOf(one))];
+  out.gauge('rabbitmq_global_publishers', 'Channels that have published.', publishers);
+  out.gauge('rabbitmq_global_consumers', 'Consumers connected to this node.', consumers);
+  for (const [name, help, value] of publishCounters) counter(name, help, each(value));
+  for (const [name, help, counts] of deliveryCounters) {
+    const value = (traffic: Traffic) => counts.reduce((sum, count) => sum + countOf(traffic, count), 0);
+    counter(name, help, each(value, { queue_type: 'rabbit_quorum_queue' }));
+  }
+  const sizes = Array.from(all, ([protocol, one]) => [{ protocol }, one.sizes, one.publishedBytes] as const);
+  out.histogram('rabbitmq_message_size_bytes', 'Body sizes of published messages.', sizeLabels, sizes);
+}
+
+type QueueCount = (typeof queueCounts)[number];
+const countOf = ({ ofQueues }: Traffic, name: QueueCount): number => ofQueues[queueCounts.indexOf(name)]!;
+
+const publishCounters: readonly (readonly [name: string, help: string, value: (traffic: Traffic) => number])[] = [
+  ['received', 'Messages published by clients.', (one) => one.publishes],
+  ['received_confirm', 'Messages published on channels with publisher confirms.', (one) => one.toConfirm],
+  ['routed', 'Messages routed to queues, counted once for each queue.', (one) => countOf(one, 'publish')],
+  ['confirmed', 'Published messages that were confirmed.', (one) => one.confirmed],
+  ['unroutable_dropped', 'Messages dropped because no queue matched.', (one) => one.dropped],
+  ['unroutable_returned', 'Messages returned to their publishers because no queue matched.', (one) => one.returned],
+];
+
+const deliveryCounters: readonly (readonly [name: string, help: string, counts: readonly QueueCount[]])[] = [
+  ['delivered', 'Messages delivered to clients, by consumers and basic.get.', deliveryNames],
+  ['delivered_consume_manual_ack', 'Messages delivered to consumers that acknowledge.', ['deliver']],
+  ['delivered_consume_auto_ack', 'Messages delivered to consumers without acknowledgement.', ['deliver_no_ack']],
+  ['delivered_get_manual_ack', 'Messages fetched with basic.get, to be acknowledged.', ['get']],
+  ['delivered_get_auto_ack', 'Messages fetched with basic.get, without acknowledgement.', ['get_no_ack']],
+  ['get_empty', 'Requests with basic.get that found the queue empty.', ['get_empty']],
+  ['redelivered', 'Messages delivered again after an earlier delivery.', ['redeliver']],
+  ['acknowledged', 'Messages acknowledged by clients.', ['ack']],
+];
 
 /** Writes the counts of dead letters. Their strategy is "at least once": each dead letter is kept until its queue has it. */
 function writeDeadLetters(out: Exposition, { deadLetters }: ClusterPart): void {

@@ -20,6 +20,7 @@ import { Turns } from '../../base/turns.ts';
 import type { GroupLag } from '../../broker/consumer-groups/lags.ts';
 import type { StreamLag } from '../../broker/reader-sums.ts';
 import type { Sums, Tallies } from '../../broker/tallies.ts';
+import type { Traffic } from '../../broker/traffic.ts';
 import { Conditions, certificateConditions, conditionsOf } from './conditions.ts';
 import type { Endpoint, ListenerMeasures } from './connections.ts';
 import { GroupWatch } from './consumer-group-watch.ts';
@@ -79,7 +80,8 @@ export interface StatisticsSources {
   readonly tallies: Tallies;
   readonly connections: () => ListenerMeasures;
   readonly clients: () => Iterable<{ facts(): { channels(): Iterable<ChannelSums> } | null }>;
-  readonly consumers: () => number;
+  /** `of`: only those of this protocol. */
+  readonly consumers: (of?: Traffic) => number;
   readonly streamLags: () => AsyncIterable<StreamLag>;
   readonly groupLags: () => AsyncIterable<GroupLag>;
   readonly listeners: () => readonly Endpoint[];
@@ -333,6 +335,10 @@ export class NodeStatistics {
     return this.#sources.consumers();
   }
 
+  consumersOf(traffic: Traffic): number {
+    return this.#sources.consumers(traffic);
+  }
+
   /** Recent mean time until a batch was confirmed, in seconds; 0: there was none yet. */
   confirmSeconds({ counts, totalMilliseconds }: Durations): number {
     const count = Array.from(counts).reduce((sum, one) => sum + one, 0);
@@ -368,14 +374,14 @@ export class NodeStatistics {
   /** Returns the present sums in the order of `sumNames`. */
   sums(): number[] {
     const { connections, tallies } = this.#sources;
-    tallies.collect();
-    const [, deliver, deliverNoAck, get, getNoAck, getEmpty, ack, redeliver] = tallies.ofQueues;
+    const total = tallies.total();
+    const [, deliver, deliverNoAck, get, getNoAck, getEmpty, ack, redeliver] = total.ofQueues;
     const { channels, counters } = connections();
     return [
-      tallies.publishes,
-      tallies.confirmed,
-      tallies.returned,
-      tallies.dropped,
+      total.publishes,
+      total.confirmed,
+      total.returned,
+      total.dropped,
       deliver!,
       deliverNoAck!,
       get!,

@@ -164,17 +164,18 @@ describe('records', () => {
     const client = world.connect();
     await make(client, 'counted');
     const { tallies } = world.brokers[0]!;
-    const before = { ...tallies, sizes: [...tallies.sizes], deliveries: tallies.deliveries().all };
+    const kafka = tallies.trafficOf('Kafka');
+    const before = { ...kafka, sizes: [...kafka.sizes], deliveries: tallies.deliveries().all };
     const batch = writeBatch([record('a'), record('b')], 0);
     expect(await send(client, 'counted', batch)).toEqual([ErrorCode.none, 0]);
     expect(await send(client, 'counted', batch, 1)).toEqual([ErrorCode.unknownTopicOrPartition, -1]);
     expect((await read(client, 'counted', 0)).values).toEqual(['a', 'b']);
-    expect(tallies).toMatchObject({
+    expect(kafka).toMatchObject({
       toConfirm: before.toConfirm + 2,
       confirmed: before.confirmed + 2,
       publishedBytes: before.publishedBytes + batch.length,
     });
-    expect([tallies.sizes[0], tallies.deliveries().all]).toEqual([before.sizes[0]! + 2, before.deliveries + 2]);
+    expect([kafka.sizes[0], tallies.deliveries().all]).toEqual([before.sizes[0]! + 2, before.deliveries + 2]);
   });
 
   test('are sent to a waiting consumer as soon as they are there', async () => {

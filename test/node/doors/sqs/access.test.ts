@@ -134,7 +134,8 @@ describe('a user', () => {
 
   it('has his messages counted like those of all protocols', async () => {
     const { tallies } = world.brokers[0]!;
-    const counts = () => [tallies.sizes[0]!, tallies.confirmed, tallies.deliveries().all, tallies.settled.accept];
+    const http = tallies.trafficOf('HTTP');
+    const counts = () => [http.sizes[0]!, http.confirmed, tallies.deliveries().all, tallies.settled.accept];
     const before = counts();
     await errorOf('SendMessage', { QueueUrl: 'own', MessageBody: 'x' }, 'sender');
     const { Messages } = await world.sqs('ReceiveMessage', { QueueUrl: 'own', WaitTimeSeconds: 5 }, 1, keys.sender);

@@ -104,7 +104,7 @@ beforeAll(async () => {
         clients: () => server.clients,
       },
       ...{
-        consumers: () => backend.consumerCount,
+        consumers: (of) => backend.countConsumers(of),
         streamLags: () => ownLags(backend),
         groupLags: async function* () {},
         listeners: () => [],
