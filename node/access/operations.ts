@@ -123,6 +123,7 @@ export const operations = {
         'PUT stream/super-streams/:vhost/:stream',
         'PUT topics/:vhost/:topic',
         'DELETE topics/:vhost/:topic',
+        'DELETE mqtt-sessions/:vhost/:client',
       ],
       sqs: [
         'CreateQueue',
@@ -213,6 +214,9 @@ export const operations = {
         'GET consumer-groups',
         'GET consumer-groups/:vhost',
         'GET consumer-groups/:vhost/:group',
+        'GET mqtt-sessions',
+        'GET mqtt-sessions/:vhost',
+        'GET mqtt-sessions/:vhost/:client',
         'GET bindings',
         'GET bindings/:vhost',
         'GET bindings/:vhost/e/:source/q/:name',

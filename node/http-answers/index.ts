@@ -7,5 +7,6 @@ export * from './cluster.ts';
 export * from './common.ts';
 export * from './definitions.ts';
 export * from './messages.ts';
+export * from './mqtt.ts';
 export * from './queues.ts';
 export * from './topics.ts';

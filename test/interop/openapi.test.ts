@@ -55,7 +55,7 @@ const definitions = {
   exchanges: [{ ...known, name: 'hub', type: 'topic' }, known],
   queues: [
     { ...known, name: 'orders', arguments: deadLetters },
-    ...['dead', 'known', 'busy'].map((name) => ({ ...known, name })),
+    ...['dead', 'known', 'busy', 'mqtt-subscription-meterqos1'].map((name) => ({ ...known, name })),
   ],
   topics: [{ ...known, name: 'events', partitions: 2, settings: { 'retention.ms': '86400000' } }],
   bindings: [
@@ -68,6 +68,7 @@ const definitions = {
 const names: Record<string, string> = {
   ...{ vhost: '/', queue: 'orders', exchange: 'hub', source: 'hub', name: 'known', key: 'key', user: 'clerk' },
   ...{ policy: 'known', component: 'notes', topic: 'events', stream: 'parts', group: 'billing', id: 'none' },
+  client: 'meter',
   ...{ limit: 'max-connections', check: 'alarms', about: '1', within: '1', unit: 'days', pattern: 'o' },
 };
 const pathOf = (pattern: string, other: Readonly<Record<string, string>> = {}) =>

@@ -20,6 +20,7 @@ import { drainRoutes } from './api/drain-routes.ts';
 import { exchangeRoutes } from './api/exchange-routes.ts';
 import { findRoutes } from './api/find-routes.ts';
 import { healthRoutes } from './api/health-routes.ts';
+import { mqttSessionRoutes } from './api/mqtt-session-routes.ts';
 import { openApiOf } from './api/openapi.ts';
 import { policyRoutes } from './api/policy-routes.ts';
 import { queueRoutes } from './api/queue-routes.ts';
@@ -58,6 +59,7 @@ export function apiRoutes(context: Context, { clients, publishLimits, sealer, pl
       topicRoutes,
       findRoutes,
       groupRoutes,
+      mqttSessionRoutes,
       exchangeRoutes,
       bindingRoutes,
       vhostRoutes,

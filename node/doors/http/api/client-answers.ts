@@ -6,6 +6,7 @@
 // Listeners know their clients; `byte-rates.ts` remembers the last look at them. Invariant: a page is short, however many clients there are, and
 // however much data they sent about themselves.
 
+import { crc32 } from 'node:zlib';
 import type { QueueRecord, QueueStatus } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Turns } from '../../../base/turns.ts';
@@ -35,6 +36,8 @@ export interface PageRequest extends Selection {
   readonly queue?: string;
   /** The list has only the consumers of this topic in `vhost`. */
   readonly topic?: string;
+  /** The list has only MQTT clients whose ids have one of these checksums: a question has no room for a page of ids. */
+  readonly clientIdSums?: readonly number[];
   /** The wanted fields; omitted: all. */
   readonly fields?: readonly string[];
   readonly after?: Place;
@@ -145,12 +148,15 @@ async function pageOf(
 ): Promise<Page> {
   const { list, fields, after: [firstListener, firstClient, rowsTold] = [0, 0, 0] } = request;
   const rows: Description[] = [];
+  const sums = request.clientIdSums && new Set<number | null>(request.clientIdSums);
   let length = 0;
   for (let listener = firstListener; listener < listeners.length; listener++)
     for (const client of listeners[listener]!.clients) {
       const { number } = client.arrival;
       const isBegun = listener === firstListener && number === firstClient;
       if (listener === firstListener && number < firstClient) continue;
+      if (sums !== undefined && !clientIdSums.has(client) && turns.isOver) await turns.next();
+      if (sums?.has(clientIdSumOf(client)) === false) continue;
       const facts = selected(client, request);
       if (facts === null) continue;
       const extra = list === 'connections' ? rates.of(client, facts, Date.now()) : {};
@@ -170,6 +176,21 @@ async function pageOf(
     }
   return { rows };
 }
+
+/** The facts of a client take microseconds, which is too long for each look at a fleet. Null: no client of MQTT. */
+const clientIdSums = new WeakMap<ClientSocket, number | null>();
+
+function clientIdSumOf(client: ClientSocket): number | null {
+  const known = clientIdSums.get(client);
+  if (known !== undefined) return known;
+  const facts = client.facts();
+  if (facts === null) return null;
+  const sum = isMqtt(facts) ? crc32(facts.clientName ?? '') : null;
+  clientIdSums.set(client, sum);
+  return sum;
+}
+
+export const isMqtt = ({ protocol }: { readonly protocol: string }): boolean => protocol.startsWith('MQTT');
 
 /** Returns null if the connection does not match, or is not running. */
 function selected(client: ClientSocket, { connection, vhost, user }: Selection): ClientFacts | null {

@@ -2,6 +2,7 @@
 //
 // The header `x-missing-nodes` names the nodes that did not answer, so that clients can recognise a partial list.
 
+import { crc32 } from 'node:zlib';
 import type { Tag } from '../../../access/operations.ts';
 import { hasTag } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
@@ -14,6 +15,7 @@ import { done, ok, type Route, route, whenDone } from '../../http-kit/routes.ts'
 import type { Description } from '../../http-kit/values.ts';
 import {
   closeQuestion,
+  isMqtt,
   listQuestion,
   type Page,
   type PageRequest,
@@ -159,6 +161,17 @@ export const consumersOf = async (context: Context, vhost: string, queue: string
 export const consumersOfTopic = async (context: Context, vhost: string, topic: string): Promise<readonly Consumer[]> =>
   (await find(context, { list: 'consumers', vhost, topic })).rows;
 
+/** Finds the MQTT connections with up to 300 client ids, as far as the user may see them. The rows may include other client ids. */
+export async function mqttConnections(
+  context: Context,
+  request: ApiRequest,
+  clientIds: readonly string[],
+): Promise<Found<Connection>> {
+  const own = mayDoAll('monitoring', request) ? {} : { user: request.principal.user };
+  const found = await find(context, { list: 'connections', clientIdSums: clientIds.map((id) => crc32(id)), ...own });
+  return { ...found, rows: found.rows.filter(isMqtt) };
+}
+
 /** Returns the rows of all nodes, by node and then in the order in which clients connected. */
 async function find<List extends ClientList>(
   { admin, turns }: Context,
@@ -199,7 +212,7 @@ function describeMissing(
 }
 
 /** Returns the row that was found. Throws if there is none. */
-function one<Row>({ rows, missing, isPartial }: Found<Row>, what: string, name: string): Row {
+export function one<Row>({ rows, missing, isPartial }: Found<Row>, what: string, name: string): Row {
   const [found] = rows;
   if (found !== undefined) return found;
   const rest = missing === '' ? '' : `; without an answer from ${missing}`;

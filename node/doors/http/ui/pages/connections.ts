@@ -35,7 +35,7 @@ const columns = (showsVhost: boolean): readonly Column<Connection>[] => [
     sort: 'user_provided_name',
     cell: (
       row,
-    ) => html`<button class="link" title="Close…" onClick=${() => close(row)}>${visibleName(titleOf(row))}</button>${isBlocked(row) && html`<span class="tag warn">Publisher waits</span>`}
+    ) => html`<button class="link" title="Close…" onClick=${() => closeConnection(row)}>${visibleName(titleOf(row))}</button>${isBlocked(row) && html`<span class="tag warn">Publisher waits</span>`}
       <small class="sub">${addressOf(row)}</small>`,
   },
   { title: 'From', kind: 'w3', sort: 'peer_host', cell: addressOf },
@@ -60,7 +60,7 @@ const columns = (showsVhost: boolean): readonly Column<Connection>[] => [
   {
     title: '',
     kind: 'n w2',
-    cell: (row) => html`<button class="btn small" onClick=${() => close(row)}>Close…</button>`,
+    cell: (row) => html`<button class="btn small" onClick=${() => closeConnection(row)}>Close…</button>`,
   },
 ];
 
@@ -77,7 +77,7 @@ export function ConnectionsPage({ route }: { route: Route }) {
     keyOf=${({ name, node }: Connection) => `${node} ${name}`} empty="No client is connected." />`;
 }
 
-function close(connection: Connection): void {
+export function closeConnection(connection: Connection): void {
   const title = titleOf(connection);
   const { user } = connection;
   ask({

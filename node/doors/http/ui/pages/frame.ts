@@ -14,6 +14,7 @@ import { GroupPage, GroupsPage } from './groups.ts';
 import { html } from './html.ts';
 import { handleKey } from './keys.ts';
 import { isLoading, liveState, pause, retryNow, useLive } from './live.ts';
+import { MqttSessionPage, MqttSessionsPage } from './mqtt-sessions.ts';
 import { NodesPage } from './nodes.ts';
 import { useOtherNodes } from './nodes-known.ts';
 import { OverviewPage, overviewPath } from './overview.ts';
@@ -33,6 +34,8 @@ interface Place {
   readonly total?: keyof Overview['object_totals'];
   /** True if phones show the link only behind "More". */
   readonly isRest?: boolean;
+  /** The link is shown only if a node listens for this protocol. */
+  readonly protocol?: string;
 }
 
 const places: readonly Place[] = [
@@ -42,6 +45,7 @@ const places: readonly Place[] = [
   { page: 'exchanges', title: 'Exchanges', total: 'exchanges', isRest: true },
   { page: 'groups', title: 'Consumer groups', isRest: true },
   { page: 'connections', title: 'Connections', total: 'connections', isRest: true },
+  { page: 'mqtt-sessions', title: 'MQTT sessions', isRest: true, protocol: 'mqtt' },
   { page: 'dead-letters', title: 'Dead letters', isRest: true },
   { page: 'nodes', title: 'Nodes' },
   { page: 'admin', title: 'Admin', isRest: true },
@@ -57,6 +61,7 @@ function pageOf(current: Route): ComponentType<{ route: Route }> {
   if (page === 'queues') return names.length > 1 ? QueuePage : QueuesPage;
   if (page === 'exchanges') return names.length > 1 ? ExchangePage : ExchangesPage;
   if (page === 'groups') return names.length > 1 ? GroupPage : GroupsPage;
+  if (page === 'mqtt-sessions') return names.length > 1 ? MqttSessionPage : MqttSessionsPage;
   if (adminPages.includes(page)) return AdminPage;
   const pages: Readonly<Record<string, ComponentType<{ route: Route }>>> = {
     connections: ConnectionsPage,
@@ -93,11 +98,15 @@ export function Frame({ session }: { session: Session }) {
     ].join(' · ');
   }, [view]);
   const Page = pageOf(current);
+  const isOfUse = ({ page, protocol }: Place) =>
+    protocol === undefined ||
+    page === current.page ||
+    overview?.listeners?.some((listener) => listener.protocol.includes(protocol));
   return html`<a class="skip" href="#main" onClick=${skip}>Skip to content</a>
   <header class="side">
     <a class="brand" href="#/"><${Sign} /><span>Warren<small>cluster ${session.cluster}</small></span></a>
     <nav aria-label="Pages" class=${isOpen ? 'open' : ''}><ul>
-      ${places.map(({ page, title, total, isRest }) => {
+      ${places.filter(isOfUse).map(({ page, title, total, isRest }) => {
         const known = total === undefined ? undefined : overview?.object_totals?.[total];
         const streams = total === 'queues' ? (overview?.stream_count ?? 0) : 0;
         return html`<li class=${isRest ? 'rest' : ''}><a href=${`#/${page}`} aria-current=${isCurrent(page, current) ? 'page' : undefined}>${title}
