@@ -74,6 +74,7 @@ export const definitions = {
   queues: [
     { name: 'jobs', vhost: '/', arguments: { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'other' } },
     ...['other', 'spare'].map((name) => ({ name, vhost: '/' })),
+    ...['known', 'spare'].map((id) => ({ name: `mqtt-subscription-${id}qos1`, vhost: '/' })),
     { name: 'log', vhost: '/', arguments: { 'x-queue-type': 'stream' } },
   ],
   topics: ['known', 'spare'].map((name) => ({ name, vhost: '/', partitions: 2, settings: { 'retention.ms': '-1' } })),
