@@ -1,14 +1,14 @@
 // How MQTT's sessions and subscriptions are stored as queues and bindings. The MQTT door writes them, and the management API reads them. PURE.
 //
 //   a lasting session            the queue `mqtt-subscription-IDqos1`, as in RabbitMQ. Its `x-expires` is the session's expiry
-//   a subscription               a binding from `amq.topic` with `keyOf(filter)`; its arguments are the options
+//   a subscription               a binding from `amq.topic` with `keyOf(filter)` (`message/mqtt-topics.ts`); its arguments are the options
 //   `$share/GROUP/FILTER`        the queue `mqtt-share-GROUP/FILTER`. A lasting member has a binding for the whole filter
 
 import type { Arguments } from '../../cluster/index.ts';
 
 const sessionPrefix = 'mqtt-subscription-';
 const sessionSuffix = 'qos1';
-const sharePrefix = '$share/';
+export const sharePrefix = '$share/';
 
 export const sessionQueueOf = (clientId: string): string => `${sessionPrefix}${clientId}${sessionSuffix}`;
 
@@ -24,21 +24,6 @@ export const clientIdOf = (queue: string): string | null =>
 /** Returns the queue of a shared subscription, or null for any other filter. */
 export const shareQueueOf = (filter: string): string | null =>
   filter.startsWith(sharePrefix) ? `mqtt-share-${filter.slice(sharePrefix.length)}` : null;
-
-const swapped = /[./]/g;
-const swapSeparator = (character: string): string => (character === '.' ? '/' : '.');
-const swapWildcard = (word: string): string => (word === '+' ? '*' : word === '*' ? '+' : word);
-
-/** Returns the key of a topic or filter: `/` and `.` change places, and so do the levels `+` and `*`. */
-export function keyOf(topic: string): string {
-  const key = topic.replace(swapped, swapSeparator);
-  if (!key.includes('+') && !key.includes('*')) return key;
-  return key.split('.').map(swapWildcard).join('.');
-}
-
-/** The inverse of `keyOf`. */
-export const filterOf = (bindingKey: string): string =>
-  bindingKey.split('.').map(swapWildcard).join('.').replace(swapped, swapSeparator);
 
 export interface SubscriptionOptions {
   readonly qos: number;

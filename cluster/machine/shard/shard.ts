@@ -557,7 +557,7 @@ function statusOf(queue: Queue, store: QueueStore): QueueStatus {
   // No spreading: long lists ask for every queue, and it takes ten times as long.
   const status: { -readonly [K in keyof QueueStatus]: QueueStatus[K] } = {
     uid,
-    ready: ready + reserved,
+    ready: ready + reserved + (queue.lastValues?.size ?? 0),
     unsettled: unsettled - reserved,
     returning,
     consumers,

@@ -16,6 +16,7 @@
 import type { Timer } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerChannel, BrokerSession, Principal, SessionEvents } from '../../broker/api.ts';
+import { clientIdBytesMax } from '../../broker/mqtt-names.ts';
 import type { BrokerSubscriber } from '../../broker/subscriptions/api.ts';
 import { keyOf } from '../../message/mqtt-topics.ts';
 import type { Sender } from '../listener/assembly.ts';
@@ -38,7 +39,7 @@ import {
   type Verdict,
 } from './requests.ts';
 import type { Client, MqttService } from './service.ts';
-import { clientIdBytesMax, Session } from './session.ts';
+import { Session } from './session.ts';
 import { expiryOf, firstTerms, grantedProperties, protocolOf, type Terms, termsOf } from './terms.ts';
 import { patternIn, topicRefusal } from './topics.ts';
 import { explained, writeConnack, writePingresp, writeVerdict } from './writing.ts';

@@ -3,6 +3,7 @@
 // Each function throws a `BrokerError` for a malformed packet.
 
 import { BrokerError } from '../../base/errors.ts';
+import type { SubscriptionOptions } from '../../broker/mqtt-names.ts';
 import { Fields, noProperties, type PropertyName, type ReadProperties } from './fields.ts';
 import { nameOf, PacketType } from './packets.ts';
 import { MqttError, malformed, protocolError, Reason } from './reasons.ts';
@@ -115,28 +116,23 @@ function readWill(fields: Fields, dialect: Dialect, qos: number, retain: boolean
   };
 }
 
-/** What a client asks of one subscription. */
-export interface Options {
-  readonly qos: number;
-  readonly noLocal: boolean;
-  readonly retainAsPublished: boolean;
-  /** 0: none. */
-  readonly identifier: number;
-}
-
 export const RetainHandling = { always: 0, ifNew: 1, never: 2 } as const;
 
 /** SUBSCRIBE, or UNSUBSCRIBE without options. */
 export interface Filters {
   readonly packetId: number;
-  readonly filters: readonly { readonly filter: string; readonly options: Options; readonly retainHandling: number }[];
+  readonly filters: readonly {
+    readonly filter: string;
+    readonly options: SubscriptionOptions;
+    readonly retainHandling: number;
+  }[];
 }
 
 export function readFilters(type: number, bytes: Buffer, dialect: Dialect, filtersMax: number): Filters {
   const fields = new Fields(bytes);
   const packetId = fields.packetId();
   const hasOptions = type === PacketType.SUBSCRIBE;
-  const { subscriptionIdentifier: identifier = 0 } = propertiesIn(
+  const { subscriptionIdentifier: subscriptionId = 0 } = propertiesIn(
     fields,
     dialect,
     hasOptions ? ['subscriptionIdentifier'] : [],
@@ -150,7 +146,7 @@ export function readFilters(type: number, bytes: Buffer, dialect: Dialect, filte
     const [qos, retainHandling] = [bits & 3, bits >> 4];
     if (qos > 2 || retainHandling > 2 || (dialect.level < 5 && bits > 2))
       throw malformed(`the subscription options 0x${bits.toString(16)} are not valid`);
-    const options = { qos, noLocal: (bits & 4) !== 0, retainAsPublished: (bits & 8) !== 0, identifier };
+    const options = { qos, noLocal: (bits & 4) !== 0, retainAsPublished: (bits & 8) !== 0, subscriptionId };
     filters.push({ filter, options, retainHandling });
   } while (!fields.isDone);
   return { packetId, filters };

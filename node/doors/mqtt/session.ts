@@ -6,7 +6,14 @@
 // PURE. State owned: the subscriptions, as this connection knows them.
 
 import { BrokerError } from '../../base/errors.ts';
-import type { Arguments, Binding, Reply, StoredMessage } from '../../broker/api.ts';
+import type { Binding, Reply, StoredMessage } from '../../broker/api.ts';
+import {
+  argumentsOf,
+  optionsOf,
+  type SubscriptionOptions,
+  sessionQueueOf,
+  sharePrefix,
+} from '../../broker/mqtt-names.ts';
 import { subscribersExchange } from '../../broker/names.ts';
 import type { LastingSubscription } from '../../broker/subscriptions/api.ts';
 import { filterOf, keyOf } from '../../message/mqtt-topics.ts';
@@ -14,16 +21,12 @@ import type { ConsumerFacts } from '../listener/protocol.ts';
 import { Deliveries } from './deliveries.ts';
 import { PacketType } from './packets.ts';
 import { MqttError, protocolError, Reason, reasonOf } from './reasons.ts';
-import { type Filters, type Options, RetainHandling } from './requests.ts';
+import { type Filters, RetainHandling } from './requests.ts';
 import { type Client, queueTerms } from './service.ts';
 import { Shares } from './shares.ts';
 import { Subscriptions } from './subscriptions.ts';
 import { checkFilter, filterRefusal, shareOf } from './topics.ts';
 import { writeReasons } from './writing.ts';
-
-const queueOf = (clientId: string): string => `mqtt-subscription-${clientId}qos1`;
-/** The name of a queue has 255 bytes. */
-export const clientIdBytesMax = 255 - queueOf('').length;
 
 /** The expiry of a queue whose session ends with its connection. */
 const endedMilliseconds = 1;
@@ -32,28 +35,7 @@ const declaredMillisecondsMin = 30_000;
 /** Leases beyond what the client takes at once, so that it does not wait for a commit after each acknowledgement. */
 const leasesAhead = 64;
 
-/** A binding without arguments has QoS 1, as those that are imported from RabbitMQ. */
-const argumentsOf = ({ qos, noLocal, retainAsPublished, identifier }: Options): Arguments => ({
-  ...(qos !== 1 && { 'x-mqtt-qos': qos }),
-  ...(noLocal && { 'x-mqtt-no-local': true }),
-  ...(retainAsPublished && { 'x-mqtt-retain-as-published': true }),
-  ...(identifier > 0 && { 'x-mqtt-subscription-id': identifier }),
-});
-
-function optionsOf(given: Arguments): Options {
-  const { 'x-mqtt-qos': qos, 'x-mqtt-subscription-id': identifier } = given;
-  return {
-    qos: qos === 0 || qos === 2 ? qos : 1,
-    noLocal: given['x-mqtt-no-local'] === true,
-    retainAsPublished: given['x-mqtt-retain-as-published'] === true,
-    identifier:
-      typeof identifier === 'number' && Number.isInteger(identifier) && identifier > 0 && identifier < 2 ** 28
-        ? identifier
-        : 0,
-  };
-}
-
-const isSame = (one: Options, other: Options): boolean =>
+const isSame = (one: SubscriptionOptions, other: SubscriptionOptions): boolean =>
   JSON.stringify(argumentsOf(one)) === JSON.stringify(argumentsOf(other));
 
 export class Session {
@@ -72,7 +54,7 @@ export class Session {
   }
 
   get #queue(): string {
-    return queueOf(this.#client.terms.clientId);
+    return sessionQueueOf(this.#client.terms.clientId);
   }
 
   get consumers(): ConsumerFacts[] {
@@ -189,12 +171,12 @@ export class Session {
   }
 
   #follow(bound: readonly LastingSubscription[], done: () => void): void {
-    const shared = new Map<string, Options>();
+    const shared = new Map<string, SubscriptionOptions>();
     for (const { pattern, arguments: given } of bound) {
       const [options, filter] = [optionsOf(given), filterOf(pattern)];
       // A change of options that has stopped halfway has left two bindings.
       if (options.qos < (this.subscriptions.get(pattern)?.qos ?? 0)) continue;
-      if (!filter.startsWith('$share/')) this.subscriptions.set(pattern, options);
+      if (!filter.startsWith(sharePrefix)) this.subscriptions.set(pattern, options);
       else if (filterRefusal(filter, Number.POSITIVE_INFINITY) === null)
         shared.set(filter, { ...options, qos: Math.min(1, options.qos) });
     }
@@ -217,7 +199,7 @@ export class Session {
     return this.subscriptions.get(keyOf(filter)) !== undefined || this.#shares?.has(filter) === true;
   }
 
-  #granted(filter: string, asked: Options): Options {
+  #granted(filter: string, asked: SubscriptionOptions): SubscriptionOptions {
     const { terms, isUpgraded } = this.#client;
     if (shareOf(filter) === null) {
       const options = isUpgraded ? asked : { ...asked, qos: Math.min(1, asked.qos) };
@@ -261,7 +243,7 @@ export class Session {
       else if (wanted.get(filter)?.push(at) === undefined) wanted.set(filter, [at]);
       if (refused === null && isNew) count++;
     }
-    const [replaced, toRead] = [new Map<string, Options>(), [] as string[]];
+    const [replaced, toRead] = [new Map<string, SubscriptionOptions>(), [] as string[]];
     const answer = () => {
       if (!this.#client.isAlive) return;
       writeReasons(this.#client.output, this.#client.terms, PacketType.SUBACK, packetId, reasons, problem);
@@ -291,7 +273,7 @@ export class Session {
     );
   }
 
-  #add(filter: string, options: Options, reply: Reply<void>): void {
+  #add(filter: string, options: SubscriptionOptions, reply: Reply<void>): void {
     const pattern = keyOf(filter);
     const bind = (bound: Reply<void>) =>
       this.#client.channel.bind(this.#binding({ pattern, arguments: argumentsOf(options) }), bound);

@@ -6,9 +6,9 @@
 // PURE. State owned: the memberships, with their consumers.
 
 import type { Reply } from '../../broker/api.ts';
+import type { SubscriptionOptions } from '../../broker/mqtt-names.ts';
 import { subscribersExchange } from '../../broker/names.ts';
 import { keyOf } from '../../message/mqtt-topics.ts';
-import type { Options } from './requests.ts';
 import { type Client, queueTerms } from './service.ts';
 import { type Grant, grantWith } from './subscriptions.ts';
 import { shareOf } from './topics.ts';
@@ -52,7 +52,7 @@ export class Shares {
   }
 
   /** `filter`: a valid shared one. */
-  join(filter: string, options: Options, reply: Reply<void>, attempts = attemptsMax): void {
+  join(filter: string, options: SubscriptionOptions, reply: Reply<void>, attempts = attemptsMax): void {
     const { channel, subscriber, terms } = this.#client;
     const { queue, filter: own } = shareOf(filter)!;
     const [pattern, grant] = [keyOf(own), grantWith(null, options)];

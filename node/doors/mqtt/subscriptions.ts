@@ -3,10 +3,10 @@
 // State owned: the options of each pattern; a matcher of them, which few sessions need.
 
 import type { Matcher } from '../../../cluster/index.ts';
-import type { Options } from './requests.ts';
+import type { SubscriptionOptions } from '../../broker/mqtt-names.ts';
 import { isHiddenFrom } from './topics.ts';
 
-interface Subscription extends Options {
+interface Subscription extends SubscriptionOptions {
   readonly routingKey: string;
   readonly arguments: typeof noArguments;
 }
@@ -27,17 +27,18 @@ export const plainGrants: readonly Grant[] = [0, 1, 2].map((qos) => ({
   identifiers: [],
 }));
 
-const isPlain = ({ noLocal, retainAsPublished, identifier }: Options): boolean =>
-  !noLocal && !retainAsPublished && identifier === 0;
+const isPlain = ({ noLocal, retainAsPublished, subscriptionId }: SubscriptionOptions): boolean =>
+  !noLocal && !retainAsPublished && subscriptionId === 0;
 
 /** Adds a subscription to a grant; null: to none. */
-export function grantWith(grant: Grant | null, { qos, retainAsPublished, identifier }: Options): Grant {
-  if (grant === null && !retainAsPublished && identifier === 0) return plainGrants[qos]!;
+export function grantWith(grant: Grant | null, { qos, retainAsPublished, subscriptionId }: SubscriptionOptions): Grant {
+  if (grant === null && !retainAsPublished && subscriptionId === 0) return plainGrants[qos]!;
   const { identifiers } = grant ?? plainGrants[0]!;
   return {
     qos: Math.max(qos, grant?.qos ?? 0),
     retainAsPublished: retainAsPublished || grant?.retainAsPublished === true,
-    identifiers: identifier === 0 || identifiers.includes(identifier) ? identifiers : [...identifiers, identifier],
+    identifiers:
+      subscriptionId === 0 || identifiers.includes(subscriptionId) ? identifiers : [...identifiers, subscriptionId],
   };
 }
 
@@ -62,26 +63,33 @@ export class Subscriptions {
     return this.#noLocal > 0;
   }
 
-  get(pattern: string): Options | undefined {
+  get(pattern: string): SubscriptionOptions | undefined {
     return this.#all.get(pattern);
   }
 
   /** Undefined ends the subscription. */
-  set(pattern: string, options: Options | undefined): void {
+  set(pattern: string, options: SubscriptionOptions | undefined): void {
     const before = this.#all.get(pattern);
     if (before !== undefined) {
       this.#matcher?.remove(before);
       this.#count(before, -1);
     }
     if (options === undefined) return void this.#all.delete(pattern);
-    const { qos, noLocal, retainAsPublished, identifier } = options;
-    const subscription = { routingKey: pattern, arguments: noArguments, qos, noLocal, retainAsPublished, identifier };
+    const { qos, noLocal, retainAsPublished, subscriptionId } = options;
+    const subscription = {
+      routingKey: pattern,
+      arguments: noArguments,
+      qos,
+      noLocal,
+      retainAsPublished,
+      subscriptionId,
+    };
     this.#all.set(pattern, subscription);
     this.#matcher?.add(subscription);
     this.#count(subscription, 1);
   }
 
-  #count(options: Options, change: number): void {
+  #count(options: SubscriptionOptions, change: number): void {
     if (isPlain(options)) this.#plain[options.qos]! += change;
     if (options.noLocal) this.#noLocal += change;
   }

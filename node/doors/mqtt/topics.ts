@@ -1,6 +1,7 @@
 // The rules for topics and filters. `message/mqtt-topics.ts` makes routing keys of them. PURE, without state.
 
 import type { BrokerError } from '../../base/errors.ts';
+import { sharePrefix, shareQueueOf } from '../../broker/mqtt-names.ts';
 import { filterOf, keyOf, wildcards } from '../../message/mqtt-topics.ts';
 import { MqttError, malformed, Reason } from './reasons.ts';
 
@@ -24,25 +25,19 @@ export function checkFilter(filter: string): void {
     throw malformed(`filter '${filter.slice(0, 255)}' is empty, or has a wildcard within a level, or # before its end`);
 }
 
-const sharePrefix = '$share/';
-const shareQueuePrefix = 'mqtt-share-';
-const queueBytesMax = 255;
+/** The name of its queue has 255 bytes. */
+const shareBytesMax = 255 - shareQueueOf(sharePrefix)!.length + sharePrefix.length;
 
 /** Returns the queue of a shared subscription, and the filter without its group. Null: the filter is a usual one, or no valid shared one. */
 export function shareOf(filter: string): { readonly queue: string; readonly filter: string } | null {
   const own = /^\$share\/[^/+#]+\/(.+)$/s.exec(filter)?.[1];
-  return own === undefined ? null : { queue: shareQueuePrefix + filter.slice(sharePrefix.length), filter: own };
+  return own === undefined ? null : { queue: shareQueueOf(filter)!, filter: own };
 }
 
 /** Returns why a filter is refused, or null. */
 export function filterRefusal(filter: string, bytesMax: number): BrokerError | null {
   if (!filter.startsWith(sharePrefix)) return tooLong(Reason.topicFilterInvalid, filter, bytesMax);
-  if (shareOf(filter) !== null)
-    return tooLong(
-      Reason.topicFilterInvalid,
-      filter,
-      Math.min(bytesMax, queueBytesMax - shareQueuePrefix.length + sharePrefix.length),
-    );
+  if (shareOf(filter) !== null) return tooLong(Reason.topicFilterInvalid, filter, Math.min(bytesMax, shareBytesMax));
   return new MqttError(
     Reason.topicFilterInvalid,
     'precondition-failed',

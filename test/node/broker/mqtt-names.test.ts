@@ -1,7 +1,8 @@
 // MQTT's sessions and subscriptions as names and arguments.
 
 import { expect, test } from 'vitest';
-import { argumentsOf, clientIdOf, filterOf, keyOf, optionsOf } from '../../../node/broker/mqtt-names.ts';
+import { argumentsOf, clientIdOf, optionsOf } from '../../../node/broker/mqtt-names.ts';
+import { filterOf, keyOf } from '../../../node/message/mqtt-topics.ts';
 
 test('only the queue of a session has a client id', () => {
   const queues = ['mqtt-subscription-a/qos1qos1', 'mqtt-subscription-qos1', 'mqtt-subscription-aqos0', 'ordersqos1'];

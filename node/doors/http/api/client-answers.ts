@@ -190,7 +190,7 @@ function clientIdSumOf(client: ClientSocket): number | null {
   return sum;
 }
 
-export const isMqtt = ({ protocol }: { readonly protocol: string }): boolean => protocol.startsWith('MQTT');
+export const isMqtt = ({ protocol }: { readonly protocol: string }): boolean => /^(Web )?MQTT/.test(protocol);
 
 /** Returns null if the connection does not match, or is not running. */
 function selected(client: ClientSocket, { connection, vhost, user }: Selection): ClientFacts | null {

@@ -49,7 +49,7 @@ function split(chunks: readonly Buffer[]): [number, Buffer][] {
 }
 const fieldsOf = (packet: Packet, protocolVersion = 4) => split([generate(packet, { protocolVersion })])[0]![1];
 const dialect = (level: 3 | 4 | 5) => ({ level, propertiesBytesMax: 1_000 });
-const plain = { noLocal: false, retainAsPublished: false, identifier: 0 };
+const plain = { noLocal: false, retainAsPublished: false, subscriptionId: 0 };
 const noProperties = { passedOn: Buffer.alloc(0) };
 
 function connectOf(bytes: Buffer) {

@@ -112,7 +112,7 @@ describe('retained messages', () => {
     const remove = (ifEmpty: boolean) =>
       other.ask((reply) => other.channel.deleteQueue(retainedQueue, false, ifEmpty, reply));
     await expect(remove(true)).rejects.toThrow('not empty');
-    expect(await other.get(retainedQueue)).toBeNull();
+    expect([await other.get(retainedQueue), (await other.state(retainedQueue)).messages]).toEqual([null, 1]);
     expect(await remove(false)).toEqual({ messages: 1 });
     await device.retain('b', 'new');
     await device.subscribe('#');
