@@ -1,29 +1,38 @@
 // Real clients of MQTT on three nodes of two processes, of which one is killed, and one is stopped.
 
-import { execFile } from 'node:child_process';
+import { type ChildProcess, execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { connectAsync, type IClientOptions } from 'mqtt';
+import { connectAsync, type IClientOptions, type MqttClient } from 'mqtt';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { openConnection } from '../../chaos/client.ts';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster } from '../../chaos/local-cluster.ts';
 import { killWholeNode, missingProcesses } from '../e2e/whole-nodes.ts';
 import { root } from '../support/root.ts';
-import { cacheFolder, isMissing, source } from './programs.ts';
+import { createSigner, cluster as resource, TokenProvider } from '../support/token-provider.ts';
+import { useBalancer } from './balancer.ts';
+import { type Device, devices } from './mqtt-devices.ts';
+import { cacheFolder, isMissing, type Program, source, startProgram } from './programs.ts';
 
 const run = promisify(execFile);
 const python = join(cacheFolder, 'python', 'bin', 'python');
 /** AMQP, HTTP and peers of three nodes. */
 const portsCount = 9;
+const provider = new TokenProvider(createSigner('one'));
 let cluster: LocalCluster;
 let ports: number[];
 
 beforeAll(async () => {
   const free = await freePorts(2 * portsCount + 3);
   ports = free.slice(-3);
-  const settings = { 'node.processes': '2', 'process.port.step': `${portsCount}`, shards: '4', 'shards.per.node': '0' };
+  await provider.start();
+  const settings = {
+    ...{ 'node.processes': '2', 'process.port.step': `${portsCount}`, shards: '4', 'shards.per.node': '0' },
+    ...{ 'auth.backends': 'internal,oauth2', 'oauth.resource.server.id': resource, 'oauth.issuer': provider.issuer },
+  };
   const settingsOf = (node: number) => ({ 'mqtt.port': `${ports[node - 1]}` });
   cluster = await LocalCluster.start({ ports: free.slice(0, portsCount), settings, settingsOf });
   await vi.waitFor(async () => expect(await missingProcesses(cluster.nodes[0]!, 6)).toEqual([]), {
@@ -31,15 +40,20 @@ beforeAll(async () => {
     interval: 200,
   });
 }, 240_000);
-afterAll(() => cluster?.stop());
+afterAll(async () => {
+  await cluster?.stop();
+  await provider.stop();
+});
+
+const endWithTest = (client: MqttClient) => onTestFinished(() => client.endAsync(true));
 
 /** A client of mqtt.js that begins at this node, and tries the next one when it loses its connection. */
-async function connect(node: number, options: IClientOptions = {}) {
+async function connect(node: number, options: IClientOptions = {}, keep = endWithTest) {
   const servers = [0, 1, 2].map((step) => ({ host: '127.0.0.1', port: ports[(node - 1 + step) % 3]! }));
   const client = await connectAsync({ servers, reconnectPeriod: 100, reconnectOnConnackError: true, ...options });
   const heard: string[] = [];
   client.on('message', (topic, body) => heard.push(`${topic} ${body}`)).on('error', () => {});
-  onTestFinished(() => client.endAsync(true));
+  keep(client);
   return { client, heard };
 }
 
@@ -116,21 +130,131 @@ describe('mqtt.js', () => {
     await cluster.waitHealthy([node]);
     await expect.poll(() => missingProcesses(node, 6)).toEqual([]);
   });
+});
 
-  test('loses no acknowledged message of a lasting session, and none changes its place, when its node is killed', async () => {
-    const reader = await connect(1, { clientId: 'lasting', clean: false, resubscribe: false });
+describe('when the node of all clients is killed', () => {
+  const present = devices.filter(({ isAbsent }) => !isAbsent);
+  const properties = {
+    ...{ contentType: 'text/plain', responseTopic: 'answers/7', correlationData: Buffer.from('order-7') },
+    userProperties: { unit: 'pieces' },
+  };
+  const numbers = Array.from({ length: 150 }, (_, at) => `${at}`);
+  const jobs = Array.from({ length: 60 }, (_, at) => `${1000 + at}`);
+  const programs = new Map<string, Program>();
+  const children = new Set<ChildProcess>();
+  const clients: MqttClient[] = [];
+  const keep = (client: MqttClient) => void clients.push(client);
+  const lasting = (clientId: string) => ({ clientId, clean: false, resubscribe: false });
+  const lasting5 = (id: string) =>
+    ({ ...lasting(id), protocolVersion: 5, properties: { sessionExpiryInterval: 600 } }) as const;
+  let reachable = [1];
+  const balancer = useBalancer(() => reachable.map((node) => `mqtt://127.0.0.1:${ports[node - 1]}`));
+  let writer: MqttClient;
+  /** What a subscriber with QoS 1 has got. */
+  let atLeastOnce: string[];
+  /** What a subscriber at another node has got from the devices. */
+  let watched: string[];
+  const lastProperties = new Map<string, unknown>();
+
+  const bodiesOn = (topic: string, lines: readonly string[]) =>
+    lines.filter((line) => line.startsWith(`${topic} `)).map((line) => line.slice(topic.length + 1));
+  const printed = (name: string, topic: string) => bodiesOn(topic, programs.get(name)!.lines);
+
+  function start({ name, level, prepare }: Device): void {
+    const tokens = ['read', 'write'].map((right) => provider.token(`${resource}.${right}:*/*/*`));
+    const environment = {
+      ...{ NAME: name, LEVEL: `${level}`, PORT: balancer().split(':')[1]!, MORTAL_PORT: `${ports[0]}` },
+      ...{ FILTERS: `numbers ${level === 5 ? '$share/workers/jobs ' : ''}hello`, TOKENS: tokens.join(' ') },
+    };
+    const asksNothing = () => Promise.reject(new Error('a device must not kill or start a node'));
+    const nodes = { kill: asksNothing, repair: asksNothing };
+    programs.set(name, startProgram({ ...prepare(), environment }, nodes, children));
+  }
+
+  beforeAll(async () => {
+    const watcher = await connect(2, lasting5('watcher'), keep);
+    watched = watcher.heard;
+    watcher.client.on('message', (topic, body, packet) => lastProperties.set(`${topic} ${body}`, packet.properties));
+    await watcher.client.subscribeAsync(['echo/+', 'wills/+'], { qos: 2 });
+    const reader = await connect(1, lasting('reader'), keep);
+    atLeastOnce = reader.heard;
     await reader.client.subscribeAsync('kill/#', { qos: 1 });
-    const { client } = await connect(1, { clientId: 'writer', clean: false });
-    const all = Array.from({ length: 300 }, (_, at) => `kill/t ${at}`);
+    writer = (await connect(1, lasting5('writer'), keep)).client;
+    await writer.publishAsync('hello', '-1', { qos: 2, retain: true, properties });
+    for (const device of present) start(device);
+    await Promise.all([...programs.values()].map((program) => program.wrote('hello -1')));
+
+    // The node dies while messages are in every step of their delivery.
+    const sent: Promise<unknown>[] = [];
     let killed: Promise<void> | undefined;
-    for (const at of all.keys()) {
-      if (at === 100) killed = killWholeNode(cluster.nodes[0]!);
-      if (at === 200) await killed;
-      await client.publishAsync('kill/t', `${at}`, { qos: 1, retain: true });
+    for (const [at, body] of numbers.entries()) {
+      if (at === 50) {
+        await sent[40];
+        reachable = [2, 3];
+        killed = killWholeNode(cluster.nodes[0]!);
+      }
+      if (at === 120) await killed;
+      sent.push(writer.publishAsync('numbers', body, { qos: 2, properties }));
+      sent.push(reader.client.publishAsync('kill/t', body, { qos: 1, retain: true }));
+      await sleep(5);
     }
-    await expect.poll(() => [...new Set(reader.heard)]).toEqual(all);
+    await Promise.all(sent);
+  }, 240_000);
+
+  afterAll(async () => {
+    for (const child of children) child.kill();
+    await Promise.all(clients.map((client) => client.endAsync(true)));
+  });
+
+  describe.for(devices)('$name', ({ name, level, isAbsent, mayRepeat }) => {
+    const counted = (bodies: string[]) => (mayRepeat ? [...new Set(bodies)] : bodies);
+
+    test.skipIf(isAbsent)('gets every message once and in order, at another node', async () => {
+      await expect.poll(() => printed(name, 'numbers')).toContain(numbers.at(-1));
+      expect(counted(printed(name, 'numbers'))).toEqual(numbers);
+    });
+
+    test.skipIf(isAbsent)('has every publish arrive once and in order', async () => {
+      const echoes = () => bodiesOn(`echo/${name}`, watched).filter((body) => body !== '-1');
+      await expect.poll(echoes).toContain(numbers.at(-1));
+      expect(counted(echoes())).toEqual(counted(printed(name, 'numbers')));
+    });
+
+    if (level < 5) return;
+    test.skipIf(isAbsent)('gets and sends properties', () => {
+      expect(lastProperties.get(`echo/${name} ${numbers.at(-1)}`)).toEqual(properties);
+    });
+  });
+
+  test.skipIf(!present.some(({ name }) => name === 'hivemq-5'))('HiveMQ has got new rights by AUTH', () => {
+    expect(printed('hivemq-5', 'token')).toEqual(['first: NOT_AUTHORIZED', 'second: published']);
+  });
+
+  test('a subscriber with QoS 1 misses nothing, and the last message is retained', async () => {
+    await expect.poll(() => [...new Set(bodiesOn('kill/t', atLeastOnce))]).toEqual(numbers);
     const late = await connect(3);
     await late.client.subscribeAsync('kill/+');
-    await expect.poll(() => late.heard).toEqual(['kill/t 299']);
+    await expect.poll(() => late.heard).toEqual([`kill/t ${numbers.at(-1)}`]);
+  });
+
+  test('the clients of MQTT 5 still share their subscription', async () => {
+    await Promise.all(jobs.map((job) => writer.publishAsync('jobs', job, { qos: 1, properties })));
+    const members = present.filter(({ level }) => level === 5).map(({ name }) => name);
+    await expect.poll(() => members.flatMap((name) => printed(name, 'jobs')).sort()).toEqual(jobs);
+    expect(members.filter((name) => printed(name, 'jobs').length === 0)).toEqual([]);
+  });
+
+  test('the will of each client that died with the node is published once', async () => {
+    const wills = () => watched.filter((line) => line.startsWith('wills/')).sort();
+    const expected = present.map(({ name }) => `wills/${name} gone`).sort();
+    await expect.poll(wills).toEqual(expected);
+    // The node must not publish them again when it returns.
+    const node = cluster.nodes[0]!;
+    node.start();
+    await cluster.waitHealthy([node]);
+    await expect.poll(() => missingProcesses(node, 6)).toEqual([]);
+    await writer.publishAsync('echo/writer', 'last', { qos: 2 });
+    await expect.poll(() => watched).toContain('echo/writer last');
+    expect(wills()).toEqual(expected);
   });
 });

@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { useBalancer } from '../balancer.ts';
 import { uniqueName } from '../brokers.ts';
 import { type Command, cacheFolder, isMissing, source, useHarness } from '../programs.ts';
-import { useBalancer } from './balancer.ts';
 
 const harness = useHarness();
 const balancer = useBalancer(() => harness().http);
