@@ -28,8 +28,8 @@ const thorough = [
   'test/cluster/follower-faults.test.ts',
 ];
 
-/** Files that do fewer rounds in "quick", and run again in "full" with all of them. */
-const shortened = filesWith(/\/support\/rounds\.ts'/);
+/** Files that do fewer rounds in "quick", and run again in "full" with all of them. Generated requests do all only in "random". */
+const shortened = filesWith(/\/support\/rounds\.ts'/).filter((path) => !path.startsWith('test/generated/'));
 
 /** Files that measure their own process: its memory, processor time, open files, timers, event loop. Each gets a process. */
 const measuring = [

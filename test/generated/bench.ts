@@ -36,13 +36,14 @@ const shownRequests = 3;
 export function useBench(more: Readonly<Record<string, string>> = {}): () => Bench {
   let bench: Bench | null = null;
   beforeAll(async () => {
-    const kafkaPorts = await freePorts(3);
+    const ports = await freePorts(6);
+    const [kafkaPorts, mqttPorts] = [ports.slice(0, 3), ports.slice(3)];
     const cluster = await LocalCluster.start({
       settings: { ...settings, ...more },
-      settingsOf: (node) => ({ 'kafka.port': String(kafkaPorts[node - 1]) }),
+      settingsOf: (node) => ({ 'kafka.port': String(kafkaPorts[node - 1]), 'mqtt.port': String(mqttPorts[node - 1]) }),
       launchOf: () => withProbe,
     });
-    bench = new Bench(cluster, kafkaPorts[0]!);
+    bench = new Bench(cluster, kafkaPorts[0]!, mqttPorts);
     await bench.prepare();
   });
   afterAll(() => bench?.cluster.stop('SIGKILL'));
@@ -54,14 +55,17 @@ export class Bench {
   /** The node that gets the requests. */
   readonly node: LocalNode;
   readonly kafkaPort: number;
+  /** One for each node. */
+  readonly mqttPorts: readonly number[];
   readonly #judge = new Judge();
   #awake: readonly LocalNode[];
   #last: (() => string)[] = [];
 
-  constructor(cluster: LocalCluster, kafkaPort: number) {
+  constructor(cluster: LocalCluster, kafkaPort: number, mqttPorts: readonly number[]) {
     this.cluster = cluster;
     this.node = cluster.nodes[0]!;
     this.kafkaPort = kafkaPort;
+    this.mqttPorts = mqttPorts;
     this.#awake = cluster.nodes;
   }
 
