@@ -82,7 +82,7 @@ export type {
 export { broadcastExchange, broadcastPrefix, isOwnQueue, retainedQueue } from './machine/own-queues.ts';
 export type { LastValue, LastValuePage, LastValueSearch } from './machine/queue/last-values.ts';
 export { perSecondMax as redrivePerSecondMax, type RedriveStatus } from './machine/queue/redrive.ts';
-export { answeredBit } from './machine/queue/standing.ts';
+export { answeredBit, pinnedBit } from './machine/queue/standing.ts';
 export type { WaitingPage } from './machine/queue/waiting-pages.ts';
 export { createMatcher, isHeadersBinding, type Matcher, type RoutingEntry } from './machine/routing.ts';
 export type { SessionCommand } from './machine/shard/sessions.ts';

@@ -26,7 +26,7 @@ export interface NewLease {
   readonly ordinal: number;
   /** The message was delivered before. */
   readonly redelivered: boolean;
-  /** Number of failed deliveries. For a lasting consumer with `answeredBit`. */
+  /** Number of failed deliveries. For a lasting consumer with `sessionBits`. */
   readonly deliveryCount: number;
   /** How often consumers had the message before. Counted since machine version 5; 0 in states of earlier ones. */
   readonly acquiredCount: number;

@@ -278,7 +278,7 @@ export class MetadataMachine implements Machine, MetadataView {
       case 'configureQueue': {
         if (this.#topics.table.decidesLimits(this.#topology.queueByUid(command.uid)))
           return refusedFor(Refusal.topicHasRecord);
-        const record = this.#topology.configureQueue(command.uid, command.arguments);
+        const record = this.#topology.configureQueue(command.uid, command.arguments, command.lengthens);
         if (record === undefined) return notFound;
         if (record === null) return done;
         const queue = this.#topology.queueByUid(record.uid)!;

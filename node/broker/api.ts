@@ -155,8 +155,7 @@ export interface ChannelEvents {
   publishFailed(error: BrokerError, tag: number): void;
   /**
    * Called only while `canDeliver`; for a consumer with acknowledgements also only while there is `room`. `deliveryCount`: encoded by
-   * `deliveryCounts` (`properties.ts`), or 0 for queues without delivery counts. For a lasting consumer: 1 if the client has answered the
-   * message (`BrokerSubscriber.answer`), else 0.
+   * `deliveryCounts` (`properties.ts`), or 0 for queues without delivery counts. For a lasting consumer: a `LeaseMark`, or 0.
    */
   deliver(
     consumer: number,

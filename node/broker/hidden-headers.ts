@@ -8,8 +8,10 @@ import { readHeaders, withHeaders } from '../message/properties.ts';
 const hasHiddenHeaders = PublishFlag.hiddenKeys | PublishFlag.notedDeaths;
 
 /** Returns the message as clients see it. Copies its last piece only if something changes. `takesForeign`: as in `ChannelEvents`. */
-export const shownMessage = (message: MessageView, takesForeign = false): MessageView =>
-  (message.flags & hasHiddenHeaders) === 0 && (takesForeign || !isForeign(message)) ? message : changed(message);
+export function shownMessage(message: MessageView, takesForeign = false): MessageView {
+  const isChanged = isForeign(message) ? !takesForeign : (message.flags & hasHiddenHeaders) !== 0;
+  return isChanged ? changed(message) : message;
+}
 
 function changed(message: MessageView): MessageView {
   const { payload, flags, keyStart, propertiesStart, bodyStart, bodyEnd, before } = message;

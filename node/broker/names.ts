@@ -27,3 +27,6 @@ export const keepsGroups = ({ name }: { readonly name: string }): boolean => nam
 
 /** The exchange of protocols with publish and subscribe. The compiler compares its name with the cluster's. */
 export const subscribersExchange: typeof broadcastExchange = 'amq.topic';
+
+/** What `BrokerSubscriber.answer` and `pin` have noted of a lasting consumer's lease. */
+export const LeaseMark = { answered: 1, pinned: 2 } as const;

@@ -107,7 +107,7 @@ export function mqttOfFields(fields: MessageProperties): Pick<MqttProperties, 'e
       pieces.push(Buffer.of(identifier), ...all.flatMap((one) => [Buffer.of(one.length >> 8, one.length & 0xff), one]));
   };
   if (contentType !== undefined) add(PassedOn.contentType, contentType);
-  if (typeof replyKey === 'string') add(PassedOn.responseTopic, topicOf(replyKey));
+  if (typeof replyKey === 'string' && replyKey !== '') add(PassedOn.responseTopic, topicOf(replyKey));
   if (typeof correlation === 'string') add(PassedOn.correlationData, Buffer.from(correlation));
   else if (typeof correlation === 'object' && correlation !== null && 'bytes' in correlation)
     add(PassedOn.correlationData, Buffer.from(correlation.bytes, 'base64'));

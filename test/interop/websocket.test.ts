@@ -78,7 +78,7 @@ describe('a node', () => {
   }
 
   it('carries messages between all ports, beyond the limits and timeouts of HTTP', async () => {
-    const urls = [url(), url('/mqtt?a=b'), `wss://localhost:${https}/ws`, `ws://127.0.0.1:${own}/ws`];
+    const urls = [url('/'), url('/mqtt?a=b'), `wss://localhost:${https}/ws`, `ws://127.0.0.1:${own}/ws`];
     const clients = [await connect(url(), { protocolId: 'MQIsdp', protocolVersion: 3 })];
     for (const one of [...urls, `wss://localhost:${ownTls}/mqtt`, ...Array(5).fill(url())])
       clients.push(await connect(one, { ca }));

@@ -15,7 +15,13 @@ export function parseTopologyCommand(value: Fields, hasTenants: boolean): Topolo
       return isNode(value.uid) ? { kind: value.kind, uid: value.uid } : null;
     case 'configureQueue': {
       const table = parseArguments(value.arguments);
-      return isNode(value.uid) && table !== null ? { kind: value.kind, uid: value.uid, arguments: table } : null;
+      if (!isNode(value.uid) || table === null) return null;
+      return {
+        kind: value.kind,
+        uid: value.uid,
+        arguments: table,
+        ...(value.lengthens === true && { lengthens: true }),
+      };
     }
     case 'deleteExclusive': {
       const owner = parseOwner(value.owner);

@@ -56,7 +56,13 @@ export type TopologyCommand =
   /** Removes exactly this queue (not a later one of the same name) and its bindings. */
   | { readonly kind: 'deleteQueue'; readonly uid: number }
   /** Replaces the arguments that a queue's group applies. The declared ones stay in its record. */
-  | { readonly kind: 'configureQueue'; readonly uid: number; readonly arguments: Arguments }
+  | {
+      readonly kind: 'configureQueue';
+      readonly uid: number;
+      readonly arguments: Arguments;
+      /** No effect if an earlier command has set an `x-expires` that is at least as late. Since machine version 22. */
+      readonly lengthens?: boolean;
+    }
   /** Deletes all exclusive queues of a connection. */
   | { readonly kind: 'deleteExclusive'; readonly owner: ConnectionId }
   | {

@@ -333,10 +333,15 @@ export class Topology {
   }
 
   /** Replaces the arguments that a queue's group applies. Undefined: there is no such queue. Null: it has the same ones already. */
-  configureQueue(uid: number, table: Arguments): QueueRecord | null | undefined {
+  configureQueue(uid: number, table: Arguments, lengthens = false): QueueRecord | null | undefined {
     const queue = this.queueByUid(uid);
     if (queue === undefined) return undefined;
-    if (canonicalArguments(this.effectiveArguments(uid)!) === canonicalArguments(table)) return null;
+    const earlier = this.#configured.get(uid);
+    const isNeedless =
+      lengthens && this.configuresBases
+        ? earlier !== undefined && expiryIn(earlier) >= expiryIn(table)
+        : canonicalArguments(earlier ?? queue.record.arguments) === canonicalArguments(table);
+    if (isNeedless) return null;
     this.forgetConfigured(uid);
     this.putConfigured(uid, table);
     return queue.record;
@@ -738,3 +743,6 @@ function entryOf<K, V>(map: Map<K, V>, key: K, make: () => V): V {
   if (value === undefined) map.set(key, (value = make()));
   return value;
 }
+
+const expiryIn = ({ 'x-expires': expires }: Arguments): number =>
+  typeof expires === 'number' ? expires : Number.POSITIVE_INFINITY;

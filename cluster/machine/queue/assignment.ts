@@ -9,7 +9,7 @@ import { Fifo } from './fifo.ts';
 import type { QueueHost } from './host.ts';
 import { type Consumer, ConsumerMode, type Front, type Queue } from './queue.ts';
 import { reviewPause } from './reserves.ts';
-import { acquiredCountOf, answeredBit, deliveryCountMax, redeliveredBit, standingOf } from './standing.ts';
+import { acquiredCountOf, deliveryCountMax, redeliveredBit, sessionBits, standingOf } from './standing.ts';
 
 export class Assignment {
   readonly #host: QueueHost;
@@ -116,7 +116,7 @@ export class Assignment {
     told.entryIndex = index;
     told.ordinal = ordinal;
     told.redelivered = (history & redeliveredBit) !== 0;
-    told.deliveryCount = history & (deliveryCountMax | answeredBit);
+    told.deliveryCount = history & (deliveryCountMax | sessionBits);
     told.acquiredCount = this.#host.bounds.keepsRanks ? acquiredCountOf(history, standing) : 0;
     sink.lease(told);
   }

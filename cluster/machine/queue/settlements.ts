@@ -9,7 +9,7 @@ import type { QueueHost } from './host.ts';
 import { Leases } from './leases.ts';
 import type { Consumer, Queue } from './queue.ts';
 import { retryDelay } from './retries.ts';
-import { answeredBit, deliveryCountMax, reservedBit, returnedHistory, returnedStanding } from './standing.ts';
+import { deliveryCountMax, reservedBit, returnedHistory, returnedStanding, sessionBits } from './standing.ts';
 
 export class Settlements {
   readonly #host: QueueHost;
@@ -147,7 +147,7 @@ export class Settlements {
       return 0;
     }
     const isRelease = operation === SettleOperation.release;
-    const next = isRelease ? leases.history & ~answeredBit : returnedHistory(leases.history, failed);
+    const next = isRelease ? leases.history & ~sessionBits : returnedHistory(leases.history, failed);
     const standing = isRelease ? leases.standing : this.#standingAfter(leases);
     if (failed && this.#exceedsDeliveryLimit(queue, next)) return this.#dropFailed(queue, leases);
     if (isRelease) queue.giveBack(index, ordinal, leases.bytes, next, standing);

@@ -1,6 +1,6 @@
 // What a lease and a returned message store besides the message: its history and its standing, one word each. PURE.
 //
-//   history:  bit 30: it was delivered before | bit 29: no client is known to have it | bit 28: its client has answered | number of failed deliveries (24 bits)
+//   history:  bit 30: it was delivered before | bit 29: no client is known to have it | bits 28 and 27: marks of a session | number of failed deliveries (24 bits)
 //   standing: bit 31: its time to live is in `expirations` alone | priority + 1 (9 bits), 0 if unknown | how often a consumer returned it (22 bits)
 //
 // Standings are stored from machine version 5 on. Before that all are 0, so that equal states have equal words, whichever version wrote them.
@@ -9,8 +9,10 @@ export const deliveryCountMax = 0xff_ffff;
 export const redeliveredBit = 0x4000_0000;
 /** Only in leases: those that were picked, and those in the reserve of a removed consumer. Their return counts as no failure. */
 export const reservedBit = 0x2000_0000;
-/** Only in leases of lasting consumers (`shard/sessions.ts`). `NewLease.deliveryCount` has it too. */
+/** Only in leases of lasting consumers (`shard/sessions.ts`). `NewLease.deliveryCount` has them too. */
 export const answeredBit = 0x1000_0000;
+export const pinnedBit = 0x0800_0000;
+export const sessionBits = answeredBit | pinnedBit;
 export const acquiredCountMax = 0x3f_ffff;
 const priorityShift = 22;
 /** The message was delayed: its time to live counts from when it was due, not from its arrival. */

@@ -2,8 +2,8 @@
 //
 //   from a client   publish with `Extras.receipt`: one entry notes the client's number beside its queue, and sends the message on its way. A publish
 //                   with a noted number is a repeat, unless its checksum differs: many clients forget their numbers when they start again.
-//                   `release` forgets numbers
-//   to a client     `answer` marks leases whose messages the client has: a successor must not send them again
+//                   `release` forgets numbers; `await` only asks about them; `look` answers `repeated` for a noted number and checksum
+//   to a client     `answer` marks leases whose messages the client has: a successor must not send them again. `pin` marks all leases
 //   wills           publish with `Extras.will`; `succeed` and `end` (`queue/wills.ts`)
 //
 // The first two name the session's lasting consumer, so a connection that was taken over changes nothing: it gets `lost`. The result `returning` says
@@ -16,13 +16,19 @@ import { isCount, isObject } from '../metadata/checks.ts';
 import { dueTime } from '../queue/delays.ts';
 import type { Consumer, Queue } from '../queue/queue.ts';
 import { dropWill, publishWill, setWill, willName } from '../queue/retaining.ts';
-import { answeredBit } from '../queue/standing.ts';
+import { answeredBit, pinnedBit } from '../queue/standing.ts';
 import type { QueueStore } from '../queue/store.ts';
 import type { NodeCommand } from './command-types.ts';
 
+const consumerKinds = ['release', 'await', 'look', 'answer', 'pin'] as const;
+
 /** The JSON of a `session` command. `name`: `Extras.repeatKey` of the will, in base64. */
 export type SessionCommand =
-  | { readonly kind: 'release' | 'answer'; readonly consumer: number; readonly numbers: readonly number[] }
+  | {
+      readonly kind: (typeof consumerKinds)[number];
+      readonly consumer: number;
+      readonly numbers: readonly number[];
+    }
   /** A new connection has the name. The earlier will is published now, unless it is delayed and the connection `resumes` its session. */
   | {
       readonly kind: 'succeed';
@@ -47,9 +53,15 @@ export function applySessionCommand(command: NodeCommand): ResultCode {
   if ('consumer' in given) {
     const consumer = lastingConsumer(command, given.consumer);
     if (consumer === undefined) return ResultCode.lost;
+    if (given.kind === 'look') {
+      const [number = 0, checksum = 0] = given.numbers;
+      return consumer.queue.receipts?.get(number) === checksum ? ResultCode.repeated : ResultCode.ok;
+    }
     store.touch(consumer.queue);
     store.mix(consumer.queue.uid, 0x61c88647, given.numbers.length);
-    if (given.kind === 'release') return release(store, consumer.queue, given.numbers);
+    if (given.kind === 'release' || given.kind === 'await')
+      return release(store, consumer.queue, given.numbers, given.kind === 'release');
+    if (given.kind === 'pin') consumer.leases.markLast(consumer.leases.unsettled, pinnedBit);
     for (const ordinal of given.numbers) consumer.leases.mark(ordinal, answeredBit);
     return ResultCode.ok;
   }
@@ -80,8 +92,8 @@ function lastingConsumer({ store, header }: NodeCommand, number: number): Consum
 
 const receiptName = ({ uid }: Queue, number: number): string => `${uid} ${number}`;
 
-function release({ messages }: QueueStore, queue: Queue, numbers: readonly number[]): ResultCode {
-  for (const number of numbers) queue.receipts?.delete(number);
+function release({ messages }: QueueStore, queue: Queue, numbers: readonly number[], forgets: boolean): ResultCode {
+  if (forgets) for (const number of numbers) queue.receipts?.delete(number);
   if (queue.receipts?.size === 0) queue.receipts = null;
   const isUnderway = numbers.some((number) => messages.awaited.has(receiptName(queue, number)));
   return isUnderway ? ResultCode.returning : ResultCode.ok;
@@ -140,8 +152,11 @@ function parse(json: string): SessionCommand | null {
   }
   if (!isObject(value)) return null;
   const { kind, consumer, numbers, queue, name, since, resumes, connection, delay } = value;
-  if (kind === 'release' || kind === 'answer')
-    return isCount(consumer) && Array.isArray(numbers) && numbers.every(isCount) ? { kind, consumer, numbers } : null;
+  const ofConsumer = consumerKinds.find((known) => known === kind);
+  if (ofConsumer !== undefined)
+    return isCount(consumer) && Array.isArray(numbers) && numbers.every(isCount)
+      ? { kind: ofConsumer, consumer, numbers }
+      : null;
   if (!isCount(queue) || typeof name !== 'string') return null;
   if (kind === 'succeed') return isCount(since) ? { kind, queue, name, since, resumes: resumes === true } : null;
   const isEnd = kind === 'end' && isCount(connection) && (delay === null || isCount(delay));

@@ -1,7 +1,8 @@
 // A FIFO of leases that wait for their channel's socket: four numbers for each in one ring buffer, without an object per message.
 
-import { answeredBit, type NewLease } from '../../../cluster/index.ts';
+import { answeredBit, type NewLease, pinnedBit } from '../../../cluster/index.ts';
 import { deliveryCounts } from '../../message/properties.ts';
+import { LeaseMark } from '../names.ts';
 
 const fields = 4;
 const flagRedelivered = 1;
@@ -15,7 +16,12 @@ interface Told {
 
 /** What a delivery of this lease tells as `deliveryCount` (`ChannelEvents.deliver`). */
 export function toldCounts({ tellsFailures, isLasting }: Told, { deliveryCount, acquiredCount }: NewLease): number {
-  if (isLasting) return (deliveryCount & answeredBit) === 0 ? 0 : 1;
+  if (isLasting)
+    return (deliveryCount & answeredBit) !== 0
+      ? LeaseMark.answered
+      : (deliveryCount & pinnedBit) !== 0
+        ? LeaseMark.pinned
+        : 0;
   return tellsFailures ? deliveryCounts(deliveryCount, acquiredCount) : 0;
 }
 

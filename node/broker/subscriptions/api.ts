@@ -69,16 +69,22 @@ export interface BrokerSubscriber {
   hasQueue(queue: string): boolean;
   /** Milliseconds after which the queue is deleted if it is unused, by its arguments and policies; Infinity: never. */
   expiryOf(queue: string): number;
-  /** Replaces the queue's `x-expires`. Every node knows that when it replies. */
-  setExpiry(queue: string, milliseconds: number, reply: Reply<void>): void;
+  /** Replaces the queue's `x-expires`. Every node knows that when it replies. `lengthens`: of all such calls for a queue the longest time stays. */
+  setExpiry(queue: string, milliseconds: number, lengthens: boolean, reply: Reply<void>): void;
   /** True if a queue has a binding with exactly this pattern. */
   isBound(pattern: string): boolean;
   /** False if no message with this routing key can reach anybody. */
   mayBeHeard(routingKey: string): boolean;
+  /** Whether the session has published this message with its `Traits.receipt` before. */
+  isRepeat(request: PublishRequest, reply: Reply<boolean>): void;
   /** Forgets numbers of `Traits.receipt`. Replies when that is on a majority's disks, and their messages are in all their queues. */
-  release(consumer: number, numbers: readonly number[], reply: Reply<void>): void;
+  release(consumer: number, numbers: readonly number[], reply: Reply<unknown>): void;
+  /** As `release`, and forgets nothing. */
+  whenArrived(consumer: number, numbers: readonly number[], reply: Reply<unknown>): void;
+  /** Marks all present leases of a lasting consumer as sent with a promise that its subscriptions will no longer show. Replies as `answer`. */
+  pin(consumer: number, reply: Reply<unknown>): void;
   /** Marks leases of a lasting consumer whose messages the client has. Replies when every successor will see that. */
-  answer(consumer: number, leaseOrdinals: readonly number[], reply: Reply<void>): void;
+  answer(consumer: number, leaseOrdinals: readonly number[], reply: Reply<unknown>): void;
   /**
    * Call it after `claim`. Publishes the will of an earlier connection with this name, or drops it if it is delayed and this connection `resumes` its
    * session. Replies when that has arrived, or after `takeover.milliseconds`, with whether the shard keeps `will`: during a disk alarm it does not.

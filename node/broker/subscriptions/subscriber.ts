@@ -12,11 +12,13 @@ import {
   type Route,
   type RoutingEntry,
   retainedQueue,
+  type SessionCommand,
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Outcome, PublishRequest, Reply } from '../api.ts';
 import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
+import { receiptExtras } from '../publish/extras.ts';
 import { queueFor, unavailable } from '../topology/topology.ts';
 import { metadataUnavailable, sessionLost } from '../unavailable.ts';
 import type { BrokerSubscriber, LastingSubscription, RetainedPage, SubscriberEvents, Will } from './api.ts';
@@ -110,17 +112,17 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     return typeof expires === 'number' ? expires : Number.POSITIVE_INFINITY;
   }
 
-  setExpiry(name: string, milliseconds: number, reply: Reply<void>): void {
+  setExpiry(name: string, milliseconds: number, lengthens: boolean, reply: Reply<void>): void {
     const session = this.#session;
     const { cluster } = session.broker;
-    if (this.expiryOf(name) === milliseconds) return reply({ ok: true, value: undefined });
+    if (!lengthens && this.expiryOf(name) === milliseconds) return reply({ ok: true, value: undefined });
     const queue = this.deletionRefusal(name) ?? queueFor(session, 'receive messages', name);
     if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
     const { 'x-expires': _, ...others } = queue.arguments;
     const table = Number.isFinite(milliseconds) ? { ...others, 'x-expires': milliseconds } : others;
     const told = (isDone: boolean) =>
       reply(isDone ? { ok: true, value: undefined } : { ok: false, error: metadataUnavailable() });
-    cluster.changeMetadata({ kind: 'configureQueue', uid: queue.uid, arguments: table }, (result) =>
+    cluster.changeMetadata({ kind: 'configureQueue', uid: queue.uid, arguments: table, lengthens }, (result) =>
       result === null ? told(false) : cluster.whenVisible(told),
     );
   }
@@ -145,15 +147,33 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     return broker.cluster.metadata.route(vhost, broadcastExchange, routingKey, () => ({}), []);
   }
 
-  release(consumer: number, numbers: readonly number[], reply: Reply<void>): void {
+  isRepeat(request: PublishRequest, reply: Reply<boolean>): void {
+    const { consumer, number, checksum } = receiptExtras(request).receipt!;
+    this.#change('look', consumer, [number, checksum], reply);
+  }
+
+  release(consumer: number, numbers: readonly number[], reply: Reply<unknown>): void {
     this.#change('release', consumer, numbers, reply);
   }
 
-  answer(consumer: number, leaseOrdinals: readonly number[], reply: Reply<void>): void {
+  whenArrived(consumer: number, numbers: readonly number[], reply: Reply<unknown>): void {
+    this.#change('await', consumer, numbers, reply);
+  }
+
+  pin(consumer: number, reply: Reply<unknown>): void {
+    this.#change('pin', consumer, [], reply);
+  }
+
+  answer(consumer: number, leaseOrdinals: readonly number[], reply: Reply<unknown>): void {
     this.#change('answer', consumer, leaseOrdinals, reply);
   }
 
-  #change(kind: 'release' | 'answer', consumer: number, numbers: readonly number[], reply: Reply<void>): void {
+  #change(
+    kind: Extract<SessionCommand, { consumer: number }>['kind'],
+    consumer: number,
+    numbers: readonly number[],
+    reply: Reply<boolean>,
+  ): void {
     const session = this.#session;
     const { consumers, cluster } = session.broker;
     const known = consumers.get(consumer);
@@ -165,7 +185,7 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
       { kind, consumer, numbers },
       () => session.isOpen,
       (code) => {
-        if (code === ResultCode.ok) reply({ ok: true, value: undefined });
+        if (code === ResultCode.ok || code === ResultCode.repeated) reply({ ok: true, value: code !== ResultCode.ok });
         else reply({ ok: false, error: code === null ? unavailable(queue) : sessionLost() });
       },
     );

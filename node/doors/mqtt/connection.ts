@@ -88,6 +88,8 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   #isProceeding = false;
   #hasAcknowledged = false;
   #hasWarned = false;
+  /** The broker's session is being closed. */
+  #isEnding = false;
   /** `bytes`: what the connection has added to `service.leavingBytes`. */
   #leaving: { readonly error: BrokerError | null; readonly bytes: number } | null = null;
   #linger: Timer | null = null;
@@ -557,13 +559,21 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     if ((this.#publishing ?? will) === null || !this.session.isOpen || this.session.isStoppedByAlarm)
       return this.#closeSession();
     this.#linger = this.after(this.service.options.lingerMilliseconds, () => this.#closeSession());
-    this.#publisher.finish(will, () => this.#closeSession());
+    const close = () => this.#closeSession();
+    // The will comes after the messages, and a successor waits only so long for it.
+    this.#publisher.finish(will, () => {
+      if (this.#will === null) return close();
+      this.#linger?.cancel();
+      this.#linger = this.after(this.service.options.takeoverMilliseconds / 2, close);
+      this.#publisher.whenArrived(close);
+    });
   }
 
   #closeSession(): void {
+    if (this.#isEnding) return;
+    this.#isEnding = true;
     this.#linger?.cancel();
     const error = this.#goodbye;
-    this.#goodbye = null;
     if (error !== null) {
       const reason = this.subscriber.isTakeover(error) ? Reason.sessionTakenOver : reasonOf(error);
       writeVerdict(this.output, this.terms, PacketType.DISCONNECT, reason, explained(error));

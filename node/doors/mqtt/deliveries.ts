@@ -10,12 +10,13 @@
 
 import { BrokerError } from '../../base/errors.ts';
 import type { StoredMessage } from '../../broker/api.ts';
+import { LeaseMark } from '../../broker/names.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
 import { InFlight, idOfLease } from './in-flight.ts';
 import { PacketType, PublishFlag } from './packets.ts';
 import { Reason } from './reasons.ts';
 import type { Client } from './service.ts';
-import { type Grant, grantWith, type Subscriptions } from './subscriptions.ts';
+import { type Grant, grantWith, plainGrants, type Subscriptions } from './subscriptions.ts';
 import { isHiddenFrom } from './topics.ts';
 import { WaitingPackets } from './waiting-packets.ts';
 import { nothing, packetBytes, publishLength, writeAck, writePublish } from './writing.ts';
@@ -26,6 +27,8 @@ const aliasBytes = 5;
 export class Deliveries {
   /** The consumer of a lasting session; 0: none. */
   consumer = 0;
+  /** This connection has pinned the leases that it took over, which may not all be sent yet. */
+  isPinned = false;
   readonly #client: Client;
   readonly #subscriptions: Subscriptions;
   #broadcasts: WaitingPackets | null = null;
@@ -151,23 +154,25 @@ export class Deliveries {
 
   // ---- leases
 
-  /** A message from the session's queue. `isAnswered`: an earlier connection has got its PUBREC. */
-  leased(ordinal: number, message: StoredMessage, redelivered: boolean, isAnswered: boolean): void {
+  /** A message from the session's queue. `mark`: an earlier connection has got its PUBREC, or may have sent it with QoS 2. */
+  leased(ordinal: number, message: StoredMessage, redelivered: boolean, mark: number): void {
     const { service, channel, output } = this.#client;
     const packetId = idOfLease(ordinal);
     if (this.#inFlight?.has(packetId)) {
-      this.#blocked = { packetId, send: () => this.leased(ordinal, message, redelivered, isAnswered) };
+      this.#blocked = { packetId, send: () => this.leased(ordinal, message, redelivered, mark) };
       return;
     }
-    if (isAnswered) {
+    const last = service.last.read(message);
+    let grant = this.#subscriptions.grantOfQueued(last.key, this.#isOwn, redelivered);
+    if (redelivered && (mark === LeaseMark.pinned || this.isPinned)) grant = { ...(grant ?? plainGrants[2]!), qos: 2 };
+    // The predecessor may never have sent the message, or the client may keep its identifier.
+    if (mark === LeaseMark.answered || (redelivered && last.hasExpired && grant?.qos === 2 && last.qos === 2)) {
       this.#flight.addLease(ordinal);
       return writeAck(output, PacketType.PUBREL, packetId);
     }
-    const last = service.last.read(message);
-    // The predecessor may never have sent it. Only a message that was published with QoS 0 must not come twice (section 3.8.4).
-    const isOver = redelivered ? last.qos === 0 : last.hasExpired;
-    const grant = isOver ? null : this.#subscriptions.grantOfQueued(last.key, this.#isOwn, redelivered);
-    if (grant === null) return channel.settle('accept', this.consumer, ordinal, 1);
+    // Only a message that was published with QoS 0 must not come twice (section 3.8.4).
+    if (grant === null || last.hasExpired || (redelivered && last.qos === 0))
+      return channel.settle('accept', this.consumer, ordinal, 1);
     const flags = this.#flagsOf(grant);
     const properties = this.#propertiesOf(message, flags, grant);
     if (properties === null) return channel.settle('discard', this.consumer, ordinal, 1);

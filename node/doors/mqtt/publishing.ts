@@ -59,6 +59,8 @@ export class Publishing {
   /** Identifiers whose PUBREL waits for the session's shard. */
   #released: Set<number> | null = null;
   #isReleasing = false;
+  #mayRepeat: boolean;
+  #isAsking = false;
   /** Rises when publishes are given up. */
   #failures = 0;
   /** Set by `finish`. It is the last of the waiting publishes, if there are any. */
@@ -69,6 +71,7 @@ export class Publishing {
     this.#client = client;
     this.#session = session;
     this.#topics = new Topics(client);
+    this.#mayRepeat = this.#hasReceipts;
   }
 
   get unconfirmed(): number {
@@ -77,12 +80,12 @@ export class Publishing {
 
   /** Further packets must wait. */
   get isFull(): boolean {
-    return this.#waitingBytes > backlogsWaiting * this.#client.service.options.backlogBytesMax;
+    return this.#isAsking || this.#waitingBytes > backlogsWaiting * this.#client.service.options.backlogBytesMax;
   }
 
   /** Some publishes have not reached the broker yet. */
   get isWaiting(): boolean {
-    return this.#waiting.length > 0;
+    return this.#isAsking || this.#waiting.length > 0;
   }
 
   /** The session keeps the identifiers of QoS 2 for its next connection. */
@@ -119,7 +122,23 @@ export class Publishing {
     let request = requestOf(client, publication, bytes.subarray(bodyStart, end), qos, isRetained, given, when);
     if (qos === 2 && this.#hasReceipts)
       request = { ...request, traits: { ...(request.traits ?? noTraits), receipt: { consumer, number: packetId } } };
-    this.#begin(request, tag, isRetained, qos > 0);
+    if (isRetained && qos === 2 && this.#mayRepeat) this.#beginUnlessRepeated(request, tag);
+    else this.#begin(request, tag, isRetained, qos > 0);
+  }
+
+  /** A repeat must not replace a newer retained message. Clients send their repeats first, so the first new message ends these questions. */
+  #beginUnlessRepeated(request: PublishRequest, tag: number): void {
+    const failures = this.#failures;
+    this.#isAsking = true;
+    this.#client.subscriber.isRepeat(request, (outcome) => {
+      this.#isAsking = false;
+      if (failures !== this.#failures || !this.#client.session.isOpen) return;
+      if (!outcome.ok) return this.failed(outcome.error);
+      this.#mayRepeat = outcome.value;
+      if (outcome.value) this.confirmed(tag, tag, true);
+      else this.#begin(request, tag, true, true);
+      this.#client.proceed();
+    });
   }
 
   #checkQuota(): void {
@@ -165,6 +184,13 @@ export class Publishing {
       }
       this.passReleases();
     });
+  }
+
+  /** Calls `done` once the last messages of QoS 2 are in their queues, or that cannot be known. */
+  whenArrived(done: () => void): void {
+    const packetIds = [...(this.#released ?? []), ...(this.#unreleased ?? [])].slice(-releasedAtOnceMax);
+    if (!this.#hasReceipts || packetIds.length === 0) return done();
+    this.#client.subscriber.whenArrived(this.#session.deliveries.consumer, packetIds, done);
   }
 
   /** Publishes the will, if there is one, after all else. `done`: every publish has its outcome. */
@@ -275,7 +301,7 @@ export class Publishing {
 
   /** Gives up all publishes that are not acknowledged. A will that has waited behind them is begun again. */
   failed(error: BrokerError): void {
-    const will = this.isWaiting ? this.#will : null;
+    const will = this.#waiting.length > 0 ? this.#will : null;
     this.#will = null;
     this.#failures++;
     this.#waiting.length = this.#waitingBytes = 0;

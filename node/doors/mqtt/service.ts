@@ -71,11 +71,11 @@ export interface Client {
   proceed(): void;
 }
 
-/** The queue of a session, or of a shared subscription. Priorities, which quorum queues have by default, would change the order of messages from other protocols. */
-export const queueTerms = (name: string, expiryMilliseconds: number): QueueDeclaration => ({
+/**
+ * The queue of a session, or of a shared subscription. It is declared with the longest expiry, which holds until it has a consumer, and in exported
+ * definitions. Priorities, which quorum queues have by default, would change the order of messages from other protocols.
+ */
+export const queueTerms = (name: string, { sessionExpirySeconds: seconds }: MqttOptions): QueueDeclaration => ({
   ...{ name, durable: true, exclusive: false, autoDelete: false },
-  arguments: {
-    'x-queue-type': 'classic',
-    ...(Number.isFinite(expiryMilliseconds) && { 'x-expires': expiryMilliseconds }),
-  },
+  arguments: { 'x-queue-type': 'classic', ...(seconds > 0 && { 'x-expires': seconds * 1000 }) },
 });

@@ -30,8 +30,6 @@ import { writeReasons } from './writing.ts';
 
 /** The expiry of a queue whose session ends with its connection. */
 const endedMilliseconds = 1;
-/** A new queue must last until it has its consumer. */
-const declaredMillisecondsMin = 30_000;
 /** Leases beyond what the client takes at once, so that it does not wait for a commit after each acknowledgement. */
 const leasesAhead = 64;
 
@@ -74,7 +72,7 @@ export class Session {
 
   /** As `ChannelEvents.deliver`. */
   deliver(consumer: number, ordinal: number, message: StoredMessage, redelivered: boolean, count: number): void {
-    if (consumer === this.deliveries.consumer) return this.deliveries.leased(ordinal, message, redelivered, count > 0);
+    if (consumer === this.deliveries.consumer) return this.deliveries.leased(ordinal, message, redelivered, count);
     const { pattern, grant } = this.#shares!.ofConsumer(consumer)!;
     this.deliveries.shared(consumer, ordinal, message, pattern, grant);
   }
@@ -127,7 +125,7 @@ export class Session {
     // The queue may be expiring.
     this.#client.channel.checkQueue(this.#queue, (outcome) => {
       if (!outcome.ok && outcome.error.code === 'not-found' && this.#client.isAlive) beginNew();
-      else this.#then(() => this.#consume(terms.level === 5, () => done(true)))(outcome);
+      else this.#then(() => this.#consume(() => done(true)))(outcome);
     });
   }
 
@@ -143,16 +141,14 @@ export class Session {
   }
 
   #declare(done: (isPresent: boolean) => void): void {
-    const { channel, terms, isUpgraded } = this.#client;
-    const isShort = terms.expiryMilliseconds < declaredMillisecondsMin && isUpgraded;
-    const queue = queueTerms(this.#queue, isShort ? declaredMillisecondsMin : terms.expiryMilliseconds);
+    const { channel, service } = this.#client;
     channel.declareQueue(
-      queue,
-      this.#then(() => this.#consume(isShort, () => done(false))),
+      queueTerms(this.#queue, service.options),
+      this.#then(() => this.#consume(() => done(false))),
     );
   }
 
-  #consume(setsExpiry: boolean, done: () => void): void {
+  #consume(done: () => void): void {
     const { channel, subscriber, terms } = this.#client;
     this.isClean = false;
     const follow = () =>
@@ -164,7 +160,9 @@ export class Session {
       { ...this.#consumeRequest, isLasting: true },
       this.#then(({ consumer }) => {
         this.deliveries.consumer = consumer;
-        if (setsExpiry) this.setExpiry(terms.expiryMilliseconds, this.#then(follow));
+        // Before MQTT 5 a client asks for no time, and an imported session keeps a longer one.
+        const isOther = terms.level === 5 || subscriber.expiryOf(this.#queue) < terms.expiryMilliseconds;
+        if (isOther && this.#client.isUpgraded) this.setExpiry(terms.expiryMilliseconds, this.#then(follow));
         else follow();
       }),
     );
@@ -187,10 +185,16 @@ export class Session {
     return (this.#shares ??= new Shares(this.#client));
   }
 
-  /** How long the session outlives this connection. */
+  /** How long the session, and so its shared subscriptions, outlive this connection. */
   setExpiry(milliseconds: number, reply: Reply<void>): void {
     if (this.deliveries.consumer === 0) return reply({ ok: true, value: undefined });
-    this.#client.subscriber.setExpiry(this.#queue, Math.max(endedMilliseconds, milliseconds), reply);
+    const set = () =>
+      this.#client.subscriber.setExpiry(this.#queue, Math.max(endedMilliseconds, milliseconds), false, reply);
+    forAll(
+      [...(this.#shares?.all() ?? [])],
+      ({ queue }, next) => this.#memberships.lengthen(queue, milliseconds, this.#then(next)),
+      set,
+    );
   }
 
   // ---- SUBSCRIBE and UNSUBSCRIBE
@@ -254,23 +258,40 @@ export class Session {
     const isReplaced = (one: LastingSubscription) =>
       replaced.has(one.pattern) && !isSame(optionsOf(one.arguments), replaced.get(one.pattern)!);
     this.deliveries.hold();
-    forAll(
-      [...wanted],
-      ([filter, places], next) => {
-        const [at, isNew] = [places.at(-1)!, !this.#has(filter)];
-        const { retainHandling } = filters[at]!;
-        const isRead = retainHandling === RetainHandling.always || (retainHandling === RetainHandling.ifNew && isNew);
-        this.#add(filter, granted[at]!, (outcome) => {
-          if (!outcome.ok && !isRefusal(outcome.error)) return this.#client.fail(outcome.error);
-          if (!outcome.ok) refuse(outcome.error, places);
-          if (outcome.ok && !isNew) replaced.set(keyOf(filter), granted[at]!);
-          if (outcome.ok && isRead && shareOf(filter) === null) toRead.push(keyOf(filter));
-          next();
-        });
-      },
-      // The new bindings come first, so that no message is missed.
-      () => (replaced.size > 0 && !this.isClean ? this.#unbind(isReplaced, read) : read()),
+    const add = () =>
+      forAll(
+        [...wanted],
+        ([filter, places], next) => {
+          const [at, isNew] = [places.at(-1)!, !this.#has(filter)];
+          const { retainHandling } = filters[at]!;
+          const isRead = retainHandling === RetainHandling.always || (retainHandling === RetainHandling.ifNew && isNew);
+          this.#add(filter, granted[at]!, (outcome) => {
+            if (!outcome.ok && !isRefusal(outcome.error)) return this.#client.fail(outcome.error);
+            if (!outcome.ok) refuse(outcome.error, places);
+            if (outcome.ok && !isNew) replaced.set(keyOf(filter), granted[at]!);
+            if (outcome.ok && isRead && shareOf(filter) === null) toRead.push(keyOf(filter));
+            next();
+          });
+        },
+        // The new bindings come first, so that no message is missed.
+        () => (replaced.size > 0 && !this.isClean ? this.#unbind(isReplaced, read) : read()),
+      );
+    this.#pinIf(
+      [...wanted].some(([filter, places]) => granted[places.at(-1)!]!.qos < 2 && this.#hasQos2(keyOf(filter))),
+      add,
     );
+  }
+
+  #hasQos2(pattern: string): boolean {
+    return this.subscriptions.get(pattern)?.qos === 2;
+  }
+
+  /** Before a subscription loses QoS 2: a successor must repeat its messages with that, or the client would keep their identifiers. */
+  #pinIf(isLowered: boolean, next: () => void): void {
+    const { deliveries } = this;
+    if (!isLowered || deliveries.consumer === 0) return next();
+    deliveries.isPinned = true;
+    this.#client.subscriber.pin(deliveries.consumer, this.#then(next));
   }
 
   #add(filter: string, options: SubscriptionOptions, reply: Reply<void>): void {
@@ -310,8 +331,9 @@ export class Session {
     };
     const shared = [...patterns].map(filterOf).filter((filter) => this.#shares?.has(filter));
     const leave = () => forAll(shared, (filter, next) => this.#memberships.leave(filter, next), answer);
+    const isLowered = [...patterns].some((pattern) => this.#hasQos2(pattern));
     for (const pattern of patterns) this.subscriptions.set(pattern, undefined);
-    if (!this.isClean) return this.#unbind(({ pattern }) => patterns.has(pattern), leave);
+    if (!this.isClean) return this.#pinIf(isLowered, () => this.#unbind(({ pattern }) => patterns.has(pattern), leave));
     for (const pattern of patterns) this.#client.subscriber.unsubscribe(pattern);
     leave();
   }

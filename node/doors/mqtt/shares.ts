@@ -13,7 +13,7 @@ import { type Client, queueTerms } from './service.ts';
 import { type Grant, grantWith } from './subscriptions.ts';
 import { shareOf } from './topics.ts';
 
-/** A group outlives its last connection this long at least: a new member needs the time between its declaration and its consumer. */
+/** A group outlives its last connection this long at least, so that a worker can start again. */
 const lingerMilliseconds = 5_000;
 const attemptsMax = 3;
 
@@ -72,14 +72,12 @@ export class Shares {
           else reply(outcome);
         });
       };
-    const lengthen = () => {
-      if (subscriber.expiryOf(queue) >= terms.expiryMilliseconds) return reply({ ok: true, value: undefined });
-      subscriber.setExpiry(
+    const lengthen = () =>
+      this.lengthen(
         queue,
         terms.expiryMilliseconds,
         then(() => reply({ ok: true, value: undefined })),
       );
-    };
     const bind = ({ consumer }: { readonly consumer: number }) => {
       const membership = { queue, pattern, consumer, grant };
       this.#all.set(filter, membership);
@@ -98,10 +96,14 @@ export class Shares {
       prefetch: terms.inFlightMax,
       arguments: {},
     };
-    channel.declareQueue(
-      queueTerms(queue, lingerMilliseconds),
-      then(() => channel.consume(request, then(bind))),
-    );
+    const consume = () => channel.consume(request, then(bind));
+    if (attempts === attemptsMax && subscriber.hasQueue(queue)) consume();
+    else channel.declareQueue(queueTerms(queue, this.#client.service.options), then(consume));
+  }
+
+  /** `milliseconds`: the expiry of a member's session. */
+  lengthen(queue: string, milliseconds: number, reply: Reply<void>): void {
+    this.#client.subscriber.setExpiry(queue, Math.max(lingerMilliseconds, milliseconds), true, reply);
   }
 
   /** Call it after the session's own binding is gone. */

@@ -19,6 +19,8 @@ import { WebSocketConnection } from './connection.ts';
 import { guardOf, type PageRules } from './pages.ts';
 
 const paths = ['/ws', '/mqtt'];
+/** Mosquitto takes any path, and mqtt.js asks for `/` by default. */
+const servedPath = /^\/((ws|mqtt)\/?)?$/;
 /** Clients split a message into fragments of 4 KiB or more, and each fragment takes memory beside its bytes. */
 const fragmentBytes = 4_000;
 
@@ -73,7 +75,7 @@ class Upgrades implements HttpUpgrades {
   }
 
   claims(request: IncomingMessage): boolean {
-    return request.headers.upgrade?.toLowerCase() === 'websocket' && paths.includes(splitUrl(request)[0]);
+    return request.headers.upgrade?.toLowerCase() === 'websocket' && servedPath.test(splitUrl(request)[0]);
   }
 
   take(request: IncomingMessage, head: Buffer, protocol: string, upgraded: () => void): void {

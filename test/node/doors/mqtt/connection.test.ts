@@ -106,8 +106,10 @@ describe('bad input', () => {
       [hex('a2 0b 0001 000161 000162 000163'), 'mqtt.subscriptions.max'],
       [hex('40 01 00'), 'within its packet identifier'],
       [hex('c0 01 00'), 'instead of none'],
-      [hex('50 02 0001'), 'sent PUBREC'],
-      [hex('f0 00'), 'type 15'],
+      [hex('40 03 0001 00'), 'bytes after its last field'],
+      [hex('b0 02 0001'), 'sent UNSUBACK'],
+      [hex('f0 00'), 'sent AUTH'],
+      [hex('00 00'), 'type 0'],
     ] as const;
     for (const [bytes, reason] of cases) {
       const device = (await world.connect()).send(bytes);

@@ -34,6 +34,20 @@ describe('a publisher with a lasting session', () => {
     for (const listener of listeners) expect(await listener.heard()).toEqual(['t a q2', 't b q2', 't a q2']);
   });
 
+  it('that repeats a retained message replaces no newer one', async () => {
+    const world = await MqttWorld.start({ nodes: 1 });
+    const [first, other] = [await world.connect(1, lasting('sender')), await world.connect()];
+    first.releases = false;
+    first.publish('t', 'old', once(1, { retain: true }));
+    await world.run();
+    await other.retain('t', 'new');
+    const second = await world.connect(1, lasting('sender'));
+    for (const [at, topic] of ['t', 'u'].entries()) second.publish(topic, 'old', once(at + 1, { retain: true }));
+    await world.until(() => second.idsOf('pubcomp').length === 2);
+    await other.subscribe('+');
+    expect((await other.heard()).sort()).toEqual(['t new q1 retain', 'u old q1 retain']);
+  });
+
   it('that has forgotten its identifiers loses no new message', async () => {
     const world = await MqttWorld.start({ nodes: 1 });
     const listener = await world.connect();
@@ -70,6 +84,25 @@ describe('a publisher with a lasting session', () => {
     await other.consume('q', { noAck: true });
     await world.until(() => sender.idsOf('pubcomp').length === 2);
     expect(other.bodies).toEqual(['a', 'b'.repeat(600_000)]);
+  });
+
+  it.each([1, 2, 3])('has its will published after its last message, at node %i', async (node) => {
+    const world = await MqttWorld.start({ seed: node });
+    const listener = await world.connect5(3, { ...lasting('listener'), properties: { sessionExpiryInterval: 60 } });
+    await listener.subscribe('t', 2);
+    const will = { topic: 't', payload: 'gone', qos: 2 } as const;
+    const sender = await world.connect5(node, {
+      ...lasting('sender'),
+      properties: { sessionExpiryInterval: 60 },
+      will,
+    });
+    sender.releases = false;
+    for (let id = 1; id <= 600; id++)
+      sender.publish('t', 'm', once(id, { properties: { userProperties: { 'x-death': 'odd' } } }));
+    await world.until(() => sender.idsOf('pubrec').length === 600);
+    sender.close();
+    await world.until(() => listener.messages.length === 601);
+    expect([listener.bodies.indexOf('gone'), listener.messages[0]?.qos]).toEqual([600, 2]);
   });
 
   it('publishes nothing through a node that has missed its takeover', async () => {
@@ -115,6 +148,25 @@ describe('a subscriber with a lasting session', () => {
     expect([shown(second), second.idsOf('pubrel')]).toEqual([['c q2 #3 dup'], [2, 3]]);
     const third = await world.connect(3, lasting('c'));
     expect([await third.heard(), third.answers]).toEqual([[], []]);
+  });
+
+  it.each(['unsubscribes', 'lowers its QoS'])('that %s gets an open message again with QoS 2', async (how) => {
+    const world = await MqttWorld.start({ nodes: 1 });
+    const first = await world.connect(1, lasting('c'));
+    await first.subscribe('t', 2);
+    await first.subscribe('#', 1);
+    first.acknowledges = false;
+    first.publish('t', 'a', once(9));
+    await world.until(() => first.messages.length === 1);
+    await (how === 'unsubscribes' ? first.unsubscribe('t') : first.subscribe('t', 0));
+    first.publish('t', 'b', once(10));
+    await world.run();
+    const second = await world.connect(1, lasting('c'));
+    await world.run();
+    expect([shown(first), shown(second)]).toEqual([
+      ['a q2 #1', 'b q1 #2'],
+      ['a q2 #1 dup', 'b q1 #2 dup'],
+    ]);
   });
 
   it('gets each message with the lower QoS of publish and subscription, and retained ones with QoS 1 at most', async () => {

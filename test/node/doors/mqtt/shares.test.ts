@@ -94,3 +94,33 @@ it.each([true, false])('take the right to read their filter, also later, clean s
   await allow('^other');
   await world.until(() => device.isClosed);
 });
+
+it.each(['joins beside a shorter one', 'was lengthened by its DISCONNECT'])(
+  'last as long as a session that %s',
+  async (how) => {
+    const world = await MqttWorld.start();
+    const session = (clientId: string, sessionExpiryInterval: number) => ({
+      clientId,
+      clean: false,
+      properties: { sessionExpiryInterval },
+    });
+    const isLate = how.includes('DISCONNECT');
+    const members = [
+      await world.connect5(1, session('long', isLate ? 10 : 3_600)),
+      await world.connect5(2, session('short', 10)),
+    ];
+    for (const member of members)
+      member.send({ cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: filter, qos: 1 }] });
+    await world.run(1_000);
+    members[0]!.send({ cmd: 'disconnect', properties: { sessionExpiryInterval: 3_600 } });
+    members[1]!.close();
+    await world.run(1_000);
+    (await world.connect(3)).publish('t/x', 'a');
+    await world.run(15_000);
+    expect(await (await world.connect5(3, session('long', 10))).heard()).toEqual(['t/x a q1']);
+    // Exported definitions have the declared arguments.
+    const { metadata } = world.cluster.node(1).cluster;
+    for (const name of ['mqtt-share-g/t/+', 'mqtt-subscription-longqos1'])
+      expect(metadata.queue('/', name)?.arguments['x-expires']).toBe(86_400_000);
+  },
+);

@@ -120,6 +120,26 @@ describe('a session', () => {
     expect((await isPresentAfter(6_000, 0)).isPresent).toBe(false);
   });
 
+  it('lasts the whole time once a client of MQTT 3.1.1 has resumed it', async () => {
+    const world = await MqttWorld.start({ nodes: 1 });
+    await world.connect5(1, session(5));
+    (await world.connect(1, { clientId: 'c', clean: false })).close();
+    await world.run(8_000);
+    expect((await world.connect5(1, session(5))).connack?.isPresent).toBe(true);
+  });
+
+  it('that is resumed gets no message that has expired meanwhile, and PUBREL for one of QoS 2', async () => {
+    const world = await MqttWorld.start({ nodes: 1 });
+    const [first, sender] = [await world.connect5(1, session(60)), await world.connect5()];
+    await first.subscribe('t', 2);
+    first.acknowledges = false;
+    for (const qos of [1, 2] as const) sender.publish('t', 'late', { qos, properties: { messageExpiryInterval: 2 } });
+    sender.publish('t', 'lasting');
+    await world.run(3_000);
+    const second = await world.connect5(1, session(60));
+    expect([await second.heard(), second.idsOf('pubrel')]).toEqual([['t lasting q1 dup'], [2]]);
+  });
+
   it('begins anew with Clean Start, and cannot be made lasting by DISCONNECT', async () => {
     const world = await MqttWorld.start({ nodes: 1 });
     await (await world.connect5(1, session(60))).subscribe('t');
