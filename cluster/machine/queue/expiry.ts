@@ -21,7 +21,6 @@ import type { MessageGroups } from './message-groups.ts';
 import type { Consumer, Front, Queue, UngroupedFront } from './queue.ts';
 import type { Redrive } from './redrive.ts';
 import type { Repeats } from './repeats.ts';
-import { retainedDue } from './retaining.ts';
 import type { ScheduledRow } from './schedule.ts';
 import { Stamps } from './stamps.ts';
 import { hasOwnLife, ownLifeBit } from './standing.ts';
@@ -29,6 +28,9 @@ import { hasOwnLife, ownLifeBit } from './standing.ts';
 const never = Number.POSITIVE_INFINITY;
 /** A will or a last value takes as long as this many messages. */
 const retainedWork = 16;
+
+/** When a last value expires next, or a will is due. */
+const retainedDue = ({ lastValues, wills }: Queue): number => Math.min(lastValues?.due ?? never, wills?.due ?? never);
 
 /** What expiry needs from the store of queues. */
 export interface ExpiryHost {

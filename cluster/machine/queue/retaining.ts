@@ -55,11 +55,7 @@ export function orphanWills(host: QueueHost, queue: Queue, node: number): void {
     if (will.node === node && will.due === 0) setWill(host, queue, { ...will, due: dueTime(host.now, will.delay) });
 }
 
-/** When a last value expires next, or a will is due; Infinity: never. */
-export const retainedDue = ({ lastValues, wills }: Queue): number =>
-  Math.min(lastValues?.due ?? Number.POSITIVE_INFINITY, wills?.due ?? Number.POSITIVE_INFINITY);
-
-/** Drops one expired last value, or publishes one will. Call it only if `retainedDue` has come. */
+/** Drops one expired last value, or publishes one will. One of them must be due. */
 export function takeRetainedDue(host: QueueHost, queue: Queue): void {
   const { lastValues, wills } = queue;
   if (lastValues !== null && lastValues.due <= host.now)

@@ -3,7 +3,7 @@
 //   from a client   publish with `Extras.receipt`: one entry notes the client's number beside its queue, and sends the message on its way. A publish
 //                   with a noted number is a repeat, unless its checksum differs: many clients forget their numbers when they start again.
 //                   `release` forgets numbers; `await` only asks about them; `look` answers `repeated` for a noted number and checksum
-//   to a client     `answer` marks leases whose messages the client has: a successor must not send them again. `pin` marks all leases
+//   to a client     `answer` marks leases whose messages the client has: a successor must not send them again. `pin` sets another mark
 //   wills           publish with `Extras.will`; `succeed` and `end` (`queue/wills.ts`)
 //
 // The first two name the session's lasting consumer, so a connection that was taken over changes nothing: it gets `lost`. The result `returning` says
@@ -61,8 +61,7 @@ export function applySessionCommand(command: NodeCommand): ResultCode {
     store.mix(consumer.queue.uid, 0x61c88647, given.numbers.length);
     if (given.kind === 'release' || given.kind === 'await')
       return release(store, consumer.queue, given.numbers, given.kind === 'release');
-    if (given.kind === 'pin') consumer.leases.markLast(consumer.leases.unsettled, pinnedBit);
-    for (const ordinal of given.numbers) consumer.leases.mark(ordinal, answeredBit);
+    for (const ordinal of given.numbers) consumer.leases.mark(ordinal, given.kind === 'pin' ? pinnedBit : answeredBit);
     return ResultCode.ok;
   }
   const queue = store.openQueue(given.queue);

@@ -81,8 +81,8 @@ export interface BrokerSubscriber {
   release(consumer: number, numbers: readonly number[], reply: Reply<unknown>): void;
   /** As `release`, and forgets nothing. */
   whenArrived(consumer: number, numbers: readonly number[], reply: Reply<unknown>): void;
-  /** Marks all present leases of a lasting consumer as sent with a promise that its subscriptions will no longer show. Replies as `answer`. */
-  pin(consumer: number, reply: Reply<unknown>): void;
+  /** Marks leases of a lasting consumer as sent with a promise that its subscriptions will no longer show. Replies as `answer`. */
+  pin(consumer: number, leaseOrdinals: readonly number[], reply: Reply<unknown>): void;
   /** Marks leases of a lasting consumer whose messages the client has. Replies when every successor will see that. */
   answer(consumer: number, leaseOrdinals: readonly number[], reply: Reply<unknown>): void;
   /**

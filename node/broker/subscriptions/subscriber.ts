@@ -160,8 +160,8 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     this.#change('await', consumer, numbers, reply);
   }
 
-  pin(consumer: number, reply: Reply<unknown>): void {
-    this.#change('pin', consumer, [], reply);
+  pin(consumer: number, leaseOrdinals: readonly number[], reply: Reply<unknown>): void {
+    this.#change('pin', consumer, leaseOrdinals, reply);
   }
 
   answer(consumer: number, leaseOrdinals: readonly number[], reply: Reply<unknown>): void {

@@ -12,6 +12,7 @@ import { BrokerError } from '../../base/errors.ts';
 import type { StoredMessage } from '../../broker/api.ts';
 import { LeaseMark } from '../../broker/names.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
+import { nothing } from './fields.ts';
 import { InFlight, idOfLease } from './in-flight.ts';
 import { PacketType, PublishFlag } from './packets.ts';
 import { Reason } from './reasons.ts';
@@ -19,7 +20,7 @@ import type { Client } from './service.ts';
 import { type Grant, grantWith, plainGrants, type Subscriptions } from './subscriptions.ts';
 import { isHiddenFrom } from './topics.ts';
 import { WaitingPackets } from './waiting-packets.ts';
-import { nothing, packetBytes, publishLength, writeAck, writePublish } from './writing.ts';
+import { packetBytes, publishLength, writeAck, writePublish } from './writing.ts';
 
 /** Bytes that a topic alias adds to a packet, with those of longer lengths. */
 const aliasBytes = 5;
@@ -27,8 +28,6 @@ const aliasBytes = 5;
 export class Deliveries {
   /** The consumer of a lasting session; 0: none. */
   consumer = 0;
-  /** This connection has pinned the leases that it took over, which may not all be sent yet. */
-  isPinned = false;
   readonly #client: Client;
   readonly #subscriptions: Subscriptions;
   #broadcasts: WaitingPackets | null = null;
@@ -54,6 +53,10 @@ export class Deliveries {
 
   get inFlight(): number {
     return this.#inFlight?.size ?? 0;
+  }
+
+  get leasesWithQos2(): number[] {
+    return this.#inFlight?.withQos2 ?? [];
   }
 
   get #flight(): InFlight {
@@ -154,7 +157,7 @@ export class Deliveries {
 
   // ---- leases
 
-  /** A message from the session's queue. `mark`: an earlier connection has got its PUBREC, or may have sent it with QoS 2. */
+  /** A message from the session's queue. `mark`: an earlier connection has got its PUBREC, or has sent it with QoS 2. */
   leased(ordinal: number, message: StoredMessage, redelivered: boolean, mark: number): void {
     const { service, channel, output } = this.#client;
     const packetId = idOfLease(ordinal);
@@ -164,7 +167,7 @@ export class Deliveries {
     }
     const last = service.last.read(message);
     let grant = this.#subscriptions.grantOfQueued(last.key, this.#isOwn, redelivered);
-    if (redelivered && (mark === LeaseMark.pinned || this.isPinned)) grant = { ...(grant ?? plainGrants[2]!), qos: 2 };
+    if (mark === LeaseMark.pinned) grant = { ...(grant ?? plainGrants[2]!), qos: 2 };
     // The predecessor may never have sent the message, or the client may keep its identifier.
     if (mark === LeaseMark.answered || (redelivered && last.hasExpired && grant?.qos === 2 && last.qos === 2)) {
       this.#flight.addLease(ordinal);
@@ -178,7 +181,7 @@ export class Deliveries {
     if (properties === null) return channel.settle('discard', this.consumer, ordinal, 1);
     const needsId = (flags & PublishFlag.qos) !== 0;
     this.#write(message, flags | (needsId && redelivered ? PublishFlag.dup : 0), packetId, properties, grant);
-    if (needsId) this.#flight.addLease(ordinal);
+    if (needsId) this.#flight.addLease(ordinal, (flags & PublishFlag.qos) >> 1 === 2);
     else channel.settle('accept', this.consumer, ordinal, 1);
   }
 

@@ -4,7 +4,7 @@ import type { Settings } from '../../settings/index.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';
 import { readPort } from '../../settings/ports.ts';
 import type { ConnectionDoor } from '../door.ts';
-import type { MqttOptions } from './service.ts';
+import type { MqttOptions } from './options.ts';
 
 export const mqttDoor: ConnectionDoor = {
   kind: 'connections',

@@ -61,7 +61,9 @@ export interface ReadProperties extends Properties {
   readonly passedOn: Buffer;
 }
 
-export const noProperties: ReadProperties = { passedOn: Buffer.alloc(0) };
+/** Also the properties of a packet before MQTT 5. */
+export const nothing: Buffer = Buffer.alloc(0);
+export const noProperties: ReadProperties = { passedOn: nothing };
 
 const names = new Map(
   Object.entries(table).map(([name, [identifier]]) => [identifier as number, name as PropertyName]),

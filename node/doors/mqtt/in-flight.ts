@@ -28,6 +28,7 @@ export class InFlight {
   #shared: Map<number, number> | null = null;
   #lastId = leaseIdMax;
   #received: Set<number> | null = null;
+  #withQos2: Set<number> | null = null;
   #isStoring = false;
 
   constructor(client: Client, consumer: number) {
@@ -43,7 +44,13 @@ export class InFlight {
     return this.#ordinals.has(packetId);
   }
 
-  addLease(ordinal: number): void {
+  /** Leases that were sent with QoS 2. */
+  get withQos2(): number[] {
+    return [...(this.#withQos2 ?? [])];
+  }
+
+  addLease(ordinal: number, hasQos2 = false): void {
+    if (hasQos2) (this.#withQos2 ??= new Set()).add(ordinal);
     this.#ordinals.set(idOfLease(ordinal), ordinal);
   }
 
@@ -62,7 +69,7 @@ export class InFlight {
     if (ordinal === undefined) return;
     const consumer = this.#shared?.get(packetId) ?? this.#consumer;
     this.#ordinals.delete(packetId);
-    this.#shared?.delete(packetId);
+    if (this.#shared?.delete(packetId) !== true) this.#withQos2?.delete(ordinal);
     if (ordinal > 0) this.#client.channel.settle('accept', consumer, ordinal, 1);
   }
 

@@ -10,8 +10,7 @@ import { type MqttProperties, mqttOfFields, readMqtt } from '../../message/mqtt-
 import { topicOf } from '../../message/mqtt-topics.ts';
 import { isTransient } from '../../message/properties.ts';
 import type { StoredMessage } from '../../message/types.ts';
-import { encodeProperty, joinProperties } from './fields.ts';
-import { nothing } from './writing.ts';
+import { encodeProperty, joinProperties, nothing } from './fields.ts';
 
 const never = Number.POSITIVE_INFINITY;
 const noIdentifiers: readonly number[] = [];

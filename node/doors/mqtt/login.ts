@@ -3,9 +3,9 @@
 import type { CertifiedName } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerApi } from '../../broker/api.ts';
+import type { MqttOptions } from './options.ts';
 import { MqttError, protocolError, Reason } from './reasons.ts';
 import type { Connect } from './requests.ts';
-import type { MqttOptions } from './service.ts';
 
 export interface Login {
   readonly user: string;

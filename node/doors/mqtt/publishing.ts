@@ -122,11 +122,12 @@ export class Publishing {
     let request = requestOf(client, publication, bytes.subarray(bodyStart, end), qos, isRetained, given, when);
     if (qos === 2 && this.#hasReceipts)
       request = { ...request, traits: { ...(request.traits ?? noTraits), receipt: { consumer, number: packetId } } };
-    if (isRetained && qos === 2 && this.#mayRepeat) this.#beginUnlessRepeated(request, tag);
+    const mayRepeat = this.#mayRepeat || ((first & PublishFlag.dup) !== 0 && this.#hasReceipts);
+    if (isRetained && qos === 2 && mayRepeat) this.#beginUnlessRepeated(request, tag);
     else this.#begin(request, tag, isRetained, qos > 0);
   }
 
-  /** A repeat must not replace a newer retained message. Clients send their repeats first, so the first new message ends these questions. */
+  /** A repeat must not replace a newer retained message. Some clients set no DUP, but send their repeats before all new messages. */
   #beginUnlessRepeated(request: PublishRequest, tag: number): void {
     const failures = this.#failures;
     this.#isAsking = true;

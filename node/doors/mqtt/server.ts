@@ -6,7 +6,7 @@ import { Assembly } from '../listener/assembly.ts';
 import { Listener, type ListenerNode } from '../listener/listener.ts';
 import { MqttConnection } from './connection.ts';
 import { LastMessage } from './last-message.ts';
-import type { MqttOptions } from './service.ts';
+import type { MqttOptions } from './options.ts';
 
 export function createMqttServer(options: MqttOptions, node: ListenerNode & { readonly random: Random }): Listener {
   const assembly = new Assembly(options.assemblyBytesMax, 'mqtt.assembly.bytes.max');

@@ -45,6 +45,7 @@ export class Session {
   hasReplaced = false;
   readonly #client: Client;
   #shares: Shares | null = null;
+  #isNew = false;
 
   constructor(client: Client) {
     this.#client = client;
@@ -142,6 +143,7 @@ export class Session {
 
   #declare(done: (isPresent: boolean) => void): void {
     const { channel, service } = this.#client;
+    this.#isNew = true;
     channel.declareQueue(
       queueTerms(this.#queue, service.options),
       this.#then(() => this.#consume(() => done(false))),
@@ -155,15 +157,18 @@ export class Session {
       this.#then((bound: readonly LastingSubscription[]) => this.#follow(bound, done))(
         subscriber.subscriptionsOf(this.#queue),
       );
-    if (this.#client.isLeaving) return follow();
+    const setExpiry = () => {
+      // Before MQTT 5 a client asks for no time, and an imported session keeps a longer one.
+      const isOther = terms.level === 5 || subscriber.expiryOf(this.#queue) < terms.expiryMilliseconds;
+      if (isOther && this.#client.isUpgraded) this.setExpiry(terms.expiryMilliseconds, this.#then(follow));
+      else follow();
+    };
+    if (this.#client.isLeaving) return setExpiry();
     channel.consume(
       { ...this.#consumeRequest, isLasting: true },
       this.#then(({ consumer }) => {
         this.deliveries.consumer = consumer;
-        // Before MQTT 5 a client asks for no time, and an imported session keeps a longer one.
-        const isOther = terms.level === 5 || subscriber.expiryOf(this.#queue) < terms.expiryMilliseconds;
-        if (isOther && this.#client.isUpgraded) this.setExpiry(terms.expiryMilliseconds, this.#then(follow));
-        else follow();
+        setExpiry();
       }),
     );
   }
@@ -187,7 +192,10 @@ export class Session {
 
   /** How long the session, and so its shared subscriptions, outlive this connection. */
   setExpiry(milliseconds: number, reply: Reply<void>): void {
-    if (this.deliveries.consumer === 0) return reply({ ok: true, value: undefined });
+    // A client that has left before its CONNACK may have been overtaken, and must not shorten the session of its successor.
+    const mayShorten = this.deliveries.consumer > 0 || this.#isNew;
+    if (this.isClean || (!mayShorten && this.#client.subscriber.expiryOf(this.#queue) >= milliseconds))
+      return reply({ ok: true, value: undefined });
     const set = () =>
       this.#client.subscriber.setExpiry(this.#queue, Math.max(endedMilliseconds, milliseconds), false, reply);
     forAll(
@@ -288,10 +296,9 @@ export class Session {
 
   /** Before a subscription loses QoS 2: a successor must repeat its messages with that, or the client would keep their identifiers. */
   #pinIf(isLowered: boolean, next: () => void): void {
-    const { deliveries } = this;
-    if (!isLowered || deliveries.consumer === 0) return next();
-    deliveries.isPinned = true;
-    this.#client.subscriber.pin(deliveries.consumer, this.#then(next));
+    const open = isLowered ? this.deliveries.leasesWithQos2 : [];
+    if (open.length === 0) return next();
+    this.#client.subscriber.pin(this.deliveries.consumer, open, this.#then(next));
   }
 
   #add(filter: string, options: SubscriptionOptions, reply: Reply<void>): void {

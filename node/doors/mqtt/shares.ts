@@ -72,10 +72,13 @@ export class Shares {
           else reply(outcome);
         });
       };
+    // An imported group has only its declared time, and may have members that are away.
+    const isKnown = subscriber.hasQueue(queue);
+    const least = isKnown && subscriber.isBound(keyOf(filter)) ? subscriber.expiryOf(queue) : 0;
     const lengthen = () =>
       this.lengthen(
         queue,
-        terms.expiryMilliseconds,
+        Math.max(least, terms.expiryMilliseconds),
         then(() => reply({ ok: true, value: undefined })),
       );
     const bind = ({ consumer }: { readonly consumer: number }) => {
@@ -97,7 +100,7 @@ export class Shares {
       arguments: {},
     };
     const consume = () => channel.consume(request, then(bind));
-    if (attempts === attemptsMax && subscriber.hasQueue(queue)) consume();
+    if (attempts === attemptsMax && isKnown) consume();
     else channel.declareQueue(queueTerms(queue, this.#client.service.options), then(consume));
   }
 

@@ -2,9 +2,9 @@
 
 import { expirySecondsMax } from '../../message/mqtt-properties.ts';
 import type { Properties } from './fields.ts';
+import type { MqttOptions } from './options.ts';
 import { headBytesMax, remainingLengthMax } from './packets.ts';
 import type { Connect, Dialect, Level } from './requests.ts';
-import type { MqttOptions } from './service.ts';
 
 export interface Terms extends Dialect {
   readonly isBridge: boolean;

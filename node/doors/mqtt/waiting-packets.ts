@@ -6,9 +6,10 @@
 import { copyBytes } from '../../message/bytes.ts';
 import type { StoredMessage } from '../../message/types.ts';
 import { OutputBuffer, referencedBytesMin } from '../listener/output-buffer.ts';
+import { nothing } from './fields.ts';
 import { secondsUntil } from './last-message.ts';
 import { PublishFlag } from './packets.ts';
-import { nothing, writePublish, writeU16 } from './writing.ts';
+import { writePublish, writeU16 } from './writing.ts';
 
 export class WaitingPackets {
   bytes = 0;

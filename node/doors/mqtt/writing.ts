@@ -6,13 +6,11 @@ import { forbiddenCharacters } from '../../message/mqtt-topics.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
 import type { StoredMessage } from '../../message/types.ts';
 import { type OutputBuffer, referencedBytesMin } from '../listener/output-buffer.ts';
-import { encodeProperties, type Properties, variableBytes, writeVariable } from './fields.ts';
+import { encodeProperties, nothing, type Properties, variableBytes, writeVariable } from './fields.ts';
 import { PacketType, PublishFlag } from './packets.ts';
 import { Reason, returnCodeOf } from './reasons.ts';
 import type { Terms } from './terms.ts';
 
-/** The properties of a packet before MQTT 5. */
-export const nothing: Buffer = Buffer.alloc(0);
 const reasonLengthMax = 512;
 const notInReasons = new RegExp(forbiddenCharacters.source, 'gu');
 

@@ -144,6 +144,10 @@ export const seeds: Readonly<Record<string, number>> = {
   'new-leader-ignores-the-hold': 13,
   'successor-takes-no-leases': 45,
   'resumed-session-lacks-dup': 41,
-  'puback-before-the-commit': 102,
+  'puback-before-the-commit': 45,
+  'session-forgets-its-receipts': 41,
+  'answered-lease-is-sent-again': 41,
+  'successor-drops-the-will': 120,
+  'will-is-published-by-its-node-too': 41,
   'retained-message-is-read-from-a-late-replica': 81,
 };

@@ -44,8 +44,8 @@ const rows: readonly Row[] = [
     name: 'answered-lease-is-sent-again',
     mistake: 'a resumed session gets a message of QoS 2 again after its PUBREL',
     file: 'cluster/machine/shard/sessions.ts',
-    find: 'consumer.leases.mark(ordinal, answeredBit);',
-    replace: 'consumer.leases.mark(ordinal, 0);',
+    find: "given.kind === 'pin' ? pinnedBit : answeredBit",
+    replace: '0',
   },
   {
     name: 'successor-drops-the-will',

@@ -5,13 +5,13 @@ import { describe, expect, it } from 'vitest';
 import { createMatcher } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../../node/base/errors.ts';
 import { OutputBuffer } from '../../../../node/doors/listener/output-buffer.ts';
-import { Fields } from '../../../../node/doors/mqtt/fields.ts';
+import { Fields, nothing } from '../../../../node/doors/mqtt/fields.ts';
 import { PacketReader } from '../../../../node/doors/mqtt/packets.ts';
 import { readConnect, readFilters, readLevel } from '../../../../node/doors/mqtt/requests.ts';
 import { Subscriptions } from '../../../../node/doors/mqtt/subscriptions.ts';
 import { checkFilter } from '../../../../node/doors/mqtt/topics.ts';
 import { WaitingPackets } from '../../../../node/doors/mqtt/waiting-packets.ts';
-import { nothing, writePublish } from '../../../../node/doors/mqtt/writing.ts';
+import { writePublish } from '../../../../node/doors/mqtt/writing.ts';
 import { filterOf, keyOf, topicOf } from '../../../../node/message/mqtt-topics.ts';
 import { fc } from '../../../support/fast-check.ts';
 

@@ -119,7 +119,7 @@ describe('bad input', () => {
     const browser = world.socket().send(Buffer.from(`GET / HTTP/1.1\r\n${'x'.repeat(99)}`));
     await world.until(() => browser.isClosed);
     expect(await bystander.subscribe(['a', 'b'.repeat(256)])).toEqual([1, 0x80]);
-    expect(await bystander.subscribe(['$share/g/a', 'a'])).toEqual([0x80, 1]);
+    expect(await bystander.subscribe(['$share/g', 'a'])).toEqual([0x80, 1]);
     expect(await bystander.subscribe(['b', 'c'])).toEqual([1, 0x80]);
   });
 });

@@ -157,15 +157,16 @@ describe('a subscriber with a lasting session', () => {
     await first.subscribe('#', 1);
     first.acknowledges = false;
     first.publish('t', 'a', once(9));
-    await world.until(() => first.messages.length === 1);
+    first.publish('u', 'other', once(11));
+    await world.until(() => first.messages.length === 2);
     await (how === 'unsubscribes' ? first.unsubscribe('t') : first.subscribe('t', 0));
     first.publish('t', 'b', once(10));
     await world.run();
     const second = await world.connect(1, lasting('c'));
     await world.run();
     expect([shown(first), shown(second)]).toEqual([
-      ['a q2 #1', 'b q1 #2'],
-      ['a q2 #1 dup', 'b q1 #2 dup'],
+      ['a q2 #1', 'other q1 #2', 'b q1 #3'],
+      ['a q2 #1 dup', 'other q1 #2 dup', 'b q1 #3 dup'],
     ]);
   });
 

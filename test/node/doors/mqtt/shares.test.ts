@@ -124,3 +124,24 @@ it.each(['joins beside a shorter one', 'was lengthened by its DISCONNECT'])(
       expect(metadata.queue('/', name)?.arguments['x-expires']).toBe(86_400_000);
   },
 );
+
+it('that are imported keep their time when a clean session joins', async () => {
+  const world = await MqttWorld.start({ nodes: 1 });
+  const other = world.other();
+  for (const [name, routingKey] of [
+    ['mqtt-share-g/t/+', 't.*'],
+    ['mqtt-subscription-cqos1', '$share.g.t.*'],
+  ] as const) {
+    const queue = { name, durable: true, exclusive: false, autoDelete: false, arguments: { 'x-expires': 60_000 } };
+    await other.ask((reply) => other.channel.declareQueue(queue, reply));
+    const destination = { kind: 'queue', name } as const;
+    await other.ask((reply) =>
+      other.channel.bind({ source: 'amq.topic', destination, routingKey, arguments: {} }, reply),
+    );
+  }
+  const clean = await world.connect();
+  await clean.subscribe(filter);
+  clean.close();
+  await world.run(10_000);
+  expect(hasQueue(world)).toBe(true);
+});

@@ -140,6 +140,25 @@ describe('a session', () => {
     expect([await second.heard(), second.idsOf('pubrel')]).toEqual([['t lasting q1 dup'], [2]]);
   });
 
+  it('gets the time of a client that leaves before its CONNACK, unless that shortens an earlier one', async () => {
+    const world = await MqttWorld.start({ nodes: 1 });
+    const { metadata } = world.cluster.node(1).cluster;
+    const expiries: unknown[] = [];
+    for (const seconds of [5, 3_600, 10]) {
+      const subscribe = { cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: 't', qos: 1 as const }] } as const;
+      world
+        .socket(1, 5)
+        .send(
+          { cmd: 'connect', protocolVersion: 5, ...session(seconds) },
+          { ...subscribe, subscriptions: [...subscribe.subscriptions] },
+        )
+        .close();
+      await world.run(1_000);
+      expiries.push(metadata.effectiveArguments(metadata.queue('/', 'mqtt-subscription-cqos1')!.uid)?.['x-expires']);
+    }
+    expect(expiries).toEqual([5_000, 3_600_000, 3_600_000]);
+  });
+
   it('begins anew with Clean Start, and cannot be made lasting by DISCONNECT', async () => {
     const world = await MqttWorld.start({ nodes: 1 });
     await (await world.connect5(1, session(60))).subscribe('t');

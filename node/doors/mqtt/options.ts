@@ -1,0 +1,28 @@
+// The settings of the MQTT door, in the units that its code uses.
+
+import type { ListenerOptions } from '../listener/protocol.ts';
+
+/** `settings/mqtt.ts` says what each means. */
+export interface MqttOptions extends ListenerOptions {
+  readonly vhost: string;
+  readonly allowsAnonymous: boolean;
+  /** The part of a certificate that names the user of a client without a user name; null: certificates name no user. */
+  readonly certificateName: 'commonName' | 'subject' | null;
+  readonly connectBytesMax: number;
+  readonly packetBytesMax: number;
+  readonly assemblyBytesMax: number;
+  readonly backlogBytesMax: number;
+  readonly propertiesBytesMax: number;
+  readonly topicBytesMax: number;
+  readonly aliasesMax: number;
+  readonly receiveMax: number;
+  readonly keepAliveSecondsMax: number;
+  readonly subscriptionsMax: number;
+  readonly prefetch: number;
+  readonly sessionExpirySeconds: number;
+  readonly subscriberBytesMax: number;
+  readonly subscribersBytesMax: number;
+  /** Longest time that a connection which has ended waits for its last publishes. */
+  readonly lingerMilliseconds: number;
+  readonly takeoverMilliseconds: number;
+}
