@@ -316,8 +316,9 @@ const queues: readonly Row[] = [
     pitfall: 'A6',
     mistake: 'a dead letter is dropped when it is sent, not when its target has it',
     file: 'cluster/machine/messages/store.ts',
-    find: 'this.fold(outbox.push(group, index, ordinal, mark, uids));',
-    replace: 'this.fold(outbox.push(group, index, ordinal, mark, uids)); if (index % 8 === 0) outbox.done(group, 1);',
+    find: 'this.fold(this.outbox.push(group, index, ordinal, mark, uids));',
+    replace:
+      'this.fold(this.outbox.push(group, index, ordinal, mark, uids)); if (index % 8 === 0) this.outbox.done(group, 1);',
     seedsMax: 300,
     workloads: ['letters'],
   },
