@@ -20,5 +20,8 @@ echo_lines() {
   exec 3> >(mosquitto_pub "${lasting[@]}" -i "$NAME-sender" -t "echo/$NAME" -l "${properties[@]}")
   while echo "$topic $body" && echo "$body" >&3 && read -r topic body _; do :; done
 }
-mosquitto_sub "${lasting[@]}" -i "$NAME" "${topics[@]}" -F '%t %p %C %R %D %P' > >(echo_lines) &
+# libmosquitto counts a resent message twice against its Receive Maximum, and exits when that is used up.
+room=()
+[ "$LEVEL" = 4 ] || room=(-D connect receive-maximum 1000)
+mosquitto_sub "${lasting[@]}" -i "$NAME" "${room[@]}" "${topics[@]}" -F '%t %p %C %R %D %P' > >(echo_lines) &
 wait
