@@ -2,8 +2,8 @@
 //
 // Publisher i belongs to node i and waits for it; publishers beyond the number of nodes switch to the next node after each failure. PUBACK and PUBREC
 // count as confirms. A new connection first repeats the unanswered PUBLISH and PUBREL packets, in order and with their identifiers (section 4.4).
-// With QoS 1 the broker may store each attempt; with QoS 2 only one. A message has its place in the order from its confirm on. MQTT would also
-// allow a broker to forward it only at the PUBREL.
+// With QoS 1 the broker may store each attempt; with QoS 2 only one. A PUBREC promises no place before the messages of other
+// publishers, since a broker may forward the message later.
 //
 // State owned: its count, and the packet identifiers with their messages.
 
@@ -121,7 +121,7 @@ export class MqttPublisher {
     const { topics, qos } = this.#options;
     const topic = topics[(this.#index + sequenceOf(id)) % topics.length]!;
     const targets = [{ queue: topic, binding: null }];
-    const promises = { mandatory: false, confirms: true, deduplicates: qos === 2 };
+    const promises = { mandatory: false, confirms: true, deduplicates: qos === 2, travels: qos === 2 };
     const place = this.#history.publish({ id, channel: this.#channel, targets, ...promises });
     this.client.send({ cmd: 'publish', topic, payload: bodyOf(id), qos, messageId, dup, retain: false });
     return place;

@@ -367,6 +367,17 @@ describe('order', () => {
     expect(recording.kinds()).toEqual([]);
   });
 
+  test.for([
+    ['p2', []],
+    [undefined, ['order']],
+  ] as const)('lets only another channel overtake a confirmed message that travels: %s', ([channel, kinds]) => {
+    const recording = withConsumer();
+    recording.publish('a', 'confirmed', { travels: true });
+    recording.publish('b', 'confirmed', channel === undefined ? {} : { channel });
+    recording.take('b').take('a');
+    expect(recording.kinds()).toEqual(kinds);
+  });
+
   test('holds for messages of which one was confirmed before the other was sent', () => {
     const recording = withConsumer();
     recording.publish('a');

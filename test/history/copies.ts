@@ -52,6 +52,7 @@ export interface Message {
   expires: boolean;
   /** The message was published in a transaction: it may arrive late, and behind later messages. */
   readonly inTransaction: boolean;
+  readonly travels: boolean;
   attempts: number;
   /** Place of the first attempt. */
   readonly published: number;
@@ -194,7 +195,7 @@ function addAttempt(
 ): Attempt {
   let message = messages.get(event.id);
   if (message === undefined) {
-    const { id, channel, priority = 0, delay = 0, group = null, inTransaction = false } = event;
+    const { id, channel, priority = 0, delay = 0, group = null, inTransaction = false, travels = false } = event;
     const fresh = {
       attempts: 0,
       published: place,
@@ -204,7 +205,7 @@ function addAttempt(
       expires: false,
       copies: [],
     };
-    message = { id, channel, priority, delay, group, inTransaction, ...fresh };
+    message = { id, channel, priority, delay, group, inTransaction, travels, ...fresh };
     messages.set(id, message);
   }
   message.attempts++;

@@ -75,6 +75,8 @@ export interface Publication {
   readonly deduplicates?: boolean;
   /** The publish takes effect with a later `commit`, or never. A confirmed one may still be on its way to queues of other shards. */
   readonly inTransaction?: boolean;
+  /** A confirmed message may still be on its way to its queues, so messages of other channels may overtake it. */
+  readonly travels?: boolean;
   readonly priority?: number;
   /** Milliseconds before which the message is not delivered. */
   readonly delay?: number;

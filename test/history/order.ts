@@ -1,7 +1,7 @@
 // Checks that a consumer gets first deliveries in the order of the queue. Pure.
 //
 // Messages of one publishing channel (and priority, and ordered group) keep the order in which they were sent; and a message that was confirmed
-// before another was sent comes first. Messages that were sent twice, delayed, delivered before, or are dead letters have no
+// before another was sent comes first, unless it `travels`. Messages that were sent twice, delayed, delivered before, or are dead letters have no
 // fixed place. Messages that a consumer was leased and not shown return to their old places without a trace when it stops: others may have got later
 // messages meanwhile. Messages of a transaction have a place only among each other, in the queues that its commit names.
 
@@ -46,7 +46,7 @@ export function checkOrder(
     const before = reached.ofChannel.get(channelKey);
     const latest = reached.latest.get(key);
     const isBehind = before !== undefined && before.published > message.published;
-    const isOvertaken = latest !== undefined && message.confirmed < latest.published;
+    const isOvertaken = latest !== undefined && !message.travels && message.confirmed < latest.published;
     if ((isBehind || isOvertaken) && !mayHaveReturned(lifetimes, copy, event.consumer, place)) {
       const [overtaker, why] = isBehind
         ? [before, 'it was published first on the same channel']
