@@ -1,6 +1,6 @@
 // The outcomes of the publishes and commands of one batch, and the callers to tell. PURE.
 //
-// Invariant: a confirm or reply is given once; `true` only after the batch was applied.
+// Invariant: a confirm or reply is given once; `true` only after the batch was applied, or as `ConfirmTarget.acceptsEnd` says.
 
 import { ResultCode } from '../machine/commands.ts';
 import { type MessageView, viewMessage } from '../machine/message-view.ts';
@@ -96,11 +96,12 @@ export function addToRuns(runs: Run[], target: ConfirmTarget, tag: number, ordin
   else runs.push({ target, first: tag, ordinal, count: 1 });
 }
 
-/** Tells publishers and callers once that the fate of their requests is unknown. The batch itself is still sent and applied. */
-export function abandon(batch: Awaited): void {
+/** Tells publishers and callers once that the fate of their requests is unknown. The batch itself is still sent and applied, unless `isGone`: its volatile group has ended. */
+export function abandon(batch: Awaited, isGone = false): void {
   const { runs, replies } = batch;
   batch.runs = [];
   batch.replies = [];
-  for (const run of runs) run.target.confirmed(run.first, run.first + run.count - 1, false);
+  for (const { target, first, count } of runs)
+    target.confirmed(first, first + count - 1, isGone && target.acceptsEnd === true);
   for (const { reply } of replies) reply(null);
 }

@@ -51,6 +51,8 @@ export interface ConfirmTarget {
   placed?(tag: number, index: number, ordinal: number, isRepeat: boolean): void;
   /** Why the publish was refused. Its `confirmed` (not ok) follows. */
   refused?(tag: number, code: ResultCode): void;
+  /** A publish to a volatile group that has ended is ok: no queue is left that could miss it. */
+  readonly acceptsEnd?: boolean;
 }
 
 /** Answer to a command: its result, or null when its fate is unknown (deadline, or this incarnation ended). */

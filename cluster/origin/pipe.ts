@@ -510,11 +510,11 @@ export class Pipe {
 
   /** The group has ended: answers "unknown" to all waiting callers. The pipe must not be used any more. */
   end(): void {
-    this.restart(this.#origin);
+    this.restart(this.#origin, isVolatileGroup(this.group));
   }
 
   /** This incarnation ended: answers "unknown" to all waiting callers, and restarts the pipe under the next incarnation. */
-  restart(origin: Origin): void {
+  restart(origin: Origin, isGone = false): void {
     const sent = this.#sent;
     const open = [...this.#lane.open, ...this.#largeLane.open];
     this.#origin = origin;
@@ -530,8 +530,8 @@ export class Pipe {
     this.#isUrgent = false;
     this.#measureCongestion();
     // Last: a caller may retry at once, and must do so under the new incarnation.
-    sent.abandon();
-    for (const batch of open) abandon(batch);
+    sent.abandon(isGone);
+    for (const batch of open) abandon(batch, isGone);
   }
 
   #command(lane: Lane, source: Source, add: (builder: BatchBuilder) => number, reply: CommandReply | null): void {

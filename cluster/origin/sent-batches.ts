@@ -213,7 +213,7 @@ export class SentBatches {
   }
 
   /** Tells publishers and callers that the fate of their requests is unknown. */
-  abandon(): void {
-    for (const batch of this.#batches) abandon(batch);
+  abandon(isGone = false): void {
+    for (const batch of this.#batches) abandon(batch, isGone);
   }
 }

@@ -145,6 +145,8 @@ export interface BrokerSession {
 export interface ChannelEvents {
   /** The publishes with tags [first, last] are on a majority's disks (`ok`), or were refused or have an unknown result (nack). */
   confirmed(first: number, last: number, ok: boolean): void;
+  /** For a protocol without a nack: a queue in the memory of a node that has died fails no publish. */
+  readonly acceptsEnd?: boolean | undefined;
   /** A queue is full, and has refused the publish. Comes before its nack; after a nack without this the result is unknown. */
   full?(tag: number): void;
   /** A mandatory message found no queue after it had been sent to its shard. Comes before its confirm. `tag`: its publish's; 0 without confirms. */

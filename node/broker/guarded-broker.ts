@@ -236,6 +236,9 @@ class GuardedEvents implements Required<ChannelEvents> {
   get room(): number {
     return this.#events.room;
   }
+  get acceptsEnd(): boolean | undefined {
+    return this.#events.acceptsEnd;
+  }
   get takesForeign(): boolean | undefined {
     return this.#events.takesForeign;
   }

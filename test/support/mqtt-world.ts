@@ -10,111 +10,21 @@ import {
   type Packet,
   parser,
 } from 'mqtt-packet';
-import { type ClusterLimits, type Connection, isInForce, type Net, type TenantCommand } from '../../cluster/index.ts';
-import type { MachineVersions } from '../../cluster/machine/versions.ts';
-import { type Logins, refusedLogin } from '../../node/access/logins.ts';
-import type { Broker, BrokerOptions } from '../../node/broker/broker.ts';
-import type { Listener } from '../../node/doors/listener/listener.ts';
 import { mqttOptions } from '../../node/doors/mqtt/door.ts';
 import type { MqttOptions } from '../../node/doors/mqtt/options.ts';
 import { createMqttServer } from '../../node/doors/mqtt/server.ts';
-import { withDeath } from '../../node/message/deaths.ts';
-import type { MessageProperties } from '../../node/message/fields.ts';
-import { composeMessage } from '../../node/message/outgoing.ts';
-import { readHeaders } from '../../node/message/properties.ts';
-import type { PublishRequest } from '../../node/message/types.ts';
 import { defaultSettings } from '../../node/settings/index.ts';
-import { BrokerClient, createBroker } from './broker-client.ts';
-import { strictBulkhead } from './bulkhead.ts';
-import { MemoryCluster } from './memory-cluster.ts';
+import { DoorWorld, MemoryClient, type Terms } from './door-world.ts';
 
-interface Terms {
-  readonly nodes?: number;
-  readonly seed?: number;
-  readonly mqtt?: Partial<MqttOptions>;
-  readonly broker?: Partial<BrokerOptions>;
-  readonly limits?: Partial<ClusterLimits>;
-  readonly versions?: MachineVersions;
-}
-
-export class MqttWorld {
-  readonly cluster: MemoryCluster;
-  /** By node, from 1 on. */
-  readonly brokers: Broker[] = [];
-  readonly listeners: Listener[] = [];
-  readonly warnings: string[] = [];
-  readonly #terms: Terms;
-  readonly #accept: ((socket: Connection) => void)[] = [];
-  readonly #devices: Device[] = [];
-  #draws = 0;
-
-  private constructor(terms: Terms) {
-    this.#terms = terms;
-    this.cluster = new MemoryCluster(terms.nodes ?? 3, terms.seed ?? 1, terms.limits);
-    this.cluster.machineVersions = terms.versions;
-    this.cluster.properties = { readHeaders, withDeath };
-  }
-
-  static async start(terms: Terms = {}): Promise<MqttWorld> {
-    const world = new MqttWorld(terms);
-    await world.cluster.start();
-    const isRaised = () =>
-      world.cluster.nodes.every(({ cluster }) => isInForce('sessions', cluster.metadata.machineVersion));
-    if (terms.versions === undefined) await world.until(isRaised);
-    for (const { node } of world.cluster.nodes) await world.#serve(node);
-    return world;
-  }
-
-  async #serve(node: number): Promise<void> {
-    const row = this.cluster.node(node);
-    const { cluster } = row;
-    // The password of each user is its name. `guest` may do everything.
-    const logins: Logins = {
-      login: (user, password, _address, reply) => {
-        const uid = user === 'guest' ? null : cluster.metadata.access.user(user)?.uid;
-        const isRight = uid !== undefined && (password ?? user) === user;
-        reply(isRight ? { ok: true, value: { user, uid, tags: [] } } : refusedLogin('wrong'));
-      },
-    };
-    const broker = createBroker(row, this.cluster, 1000, logins, this.#terms.broker);
-    broker.answerOthers();
-    const warn = (details: object, message: string) => void this.warnings.push(`${message} ${JSON.stringify(details)}`);
-    const options = { ...mqttOptions(defaultSettings()), ...this.#terms.mqtt };
-    const random = { integer: () => 0, bytes: (length: number) => Buffer.alloc(length, `${++this.#draws} `) };
-    const log = { debug() {}, info() {}, warn };
-    const listener = createMqttServer(options, {
-      broker,
-      bulkhead: strictBulkhead(),
-      clock: this.cluster.clock,
-      log,
-      random,
-    });
-    const listen: Net['listen'] = async (_address, accept) => {
-      this.#accept[node] = accept;
-      return { port: 1883, close: async () => {} };
-    };
-    await listener.listen({ host: 'memory', port: 1883 }, { listen } as Net);
-    [this.brokers[node], this.listeners[node]] = [broker, listener];
-  }
-
-  /** The node's clients see their sockets close. The node does not. */
-  kill(node: number): void {
-    this.cluster.crash(node);
-    for (const device of this.#devices) if (device.node === node) device.isClosed = true;
-  }
-
-  async restart(node: number): Promise<void> {
-    await this.cluster.restart(node);
-    await this.until(() => this.cluster.node(node).cluster.isReady, 30_000);
-    await this.#serve(node);
+export class MqttWorld extends DoorWorld {
+  static start(terms: Terms & { readonly mqtt?: Partial<MqttOptions> } = {}): Promise<MqttWorld> {
+    const options = { ...mqttOptions(defaultSettings()), ...terms.mqtt };
+    return new MqttWorld(terms, (node) => createMqttServer(options, node)).begin();
   }
 
   /** A socket on which nothing was sent yet. */
   socket(node = 1, protocolVersion = 4): Device {
-    const device = new Device(this, node, protocolVersion);
-    this.#devices.push(device);
-    this.#accept[node]!(device.socket);
-    return device;
+    return this.attach(new Device(this, node, protocolVersion));
   }
 
   /** Sends CONNECT, and waits for its answer or the end of the socket. */
@@ -133,48 +43,15 @@ export class MqttWorld {
   connect5(node = 1, more: Partial<IConnectPacket> = {}): Promise<Device> {
     return this.connect(node, { protocolVersion: 5, ...more });
   }
-
-  /** A client of another protocol. */
-  other(node = 1): BrokerClient {
-    return new BrokerClient(this.brokers[node]!, this.cluster);
-  }
-
-  async change(command: TenantCommand): Promise<void> {
-    let code: number | undefined;
-    this.cluster.node(1).cluster.changeMetadata(command, (result) => {
-      code = result?.code ?? -1;
-    });
-    await this.until(() => code !== undefined);
-    if (code !== 0) throw new Error(`${command.kind} has the result ${code}`);
-  }
-
-  run(milliseconds = 100): Promise<void> {
-    return this.cluster.clock.run(milliseconds);
-  }
-
-  async until(condition: () => boolean, milliseconds = 20_000): Promise<void> {
-    if (!(await this.cluster.until(condition, milliseconds)))
-      throw new Error(`not within ${milliseconds} ms: ${condition}`);
-  }
 }
 
-/** A message of another protocol. */
-export const foreign = (routingKey: string, body: string, properties: MessageProperties = {}, exchange = 'amq.topic') =>
-  composeMessage(
-    { exchange, routingKey, mandatory: false, properties, body: Buffer.from(body) },
-    'guest',
-  ) as PublishRequest;
-
-export class Device {
-  readonly node: number;
-  readonly socket: Connection;
+export class Device extends MemoryClient {
   /** All but CONNACK and PUBLISH. */
   readonly answers: Packet[] = [];
   readonly messages: IPublishPacket[] = [];
   connack: { readonly code: number | undefined; readonly isPresent: boolean } | null = null;
   /** The properties of the CONNACK. */
   granted: IConnackPacket['properties'];
-  isClosed = false;
   /** Answers PUBLISH and PUBREL. */
   acknowledges = true;
   /** Answers PUBREC. */
@@ -182,46 +59,21 @@ export class Device {
   readonly #world: MqttWorld;
   readonly #dialect: { readonly protocolVersion: number };
   readonly #parser: ReturnType<typeof parser>;
-  /** What the server has not read yet; null: the end of the socket. */
-  readonly #sent: (Buffer | null)[] = [];
-  /** What the client has not read yet; null: it reads at once. */
-  #unread: Buffer[] | null = null;
-  #isPaused = false;
   #lastId = 0;
 
   constructor(world: MqttWorld, node: number, protocolVersion: number) {
+    super(world, node);
     this.#dialect = { protocolVersion };
     this.#parser = parser(this.#dialect);
     this.#world = world;
-    this.node = node;
     this.#parser.on('packet', (packet) => this.#take(packet));
     this.#parser.on('error', (error) => {
       throw error;
     });
-    const socket = {
-      ...{ bufferedBytes: 0, progress: 0, remoteAddress: '127.0.0.1:1', localAddress: '127.0.0.1:1883' },
-      ...{ onData: (_: Buffer) => {}, onDrain() {}, onClose(_: Error | null) {} },
-      write: (buffers: readonly Uint8Array[]) => {
-        const bytes = Buffer.concat(buffers);
-        if (this.#unread === null) return this.isClosed || this.#parser.parse(bytes) >= 0;
-        this.#unread.push(bytes);
-        socket.bufferedBytes += bytes.length;
-        return false;
-      },
-      pause: () => {
-        this.#isPaused = true;
-      },
-      resume: () => {
-        this.#isPaused = false;
-        this.#pass();
-      },
-      close: () => {
-        this.isClosed = true;
-        this.#sent.length = 0;
-        world.cluster.clock.after(0, () => socket.onClose(null));
-      },
-    };
-    this.socket = socket;
+  }
+
+  protected receive(bytes: Buffer): void {
+    this.#parser.parse(bytes);
   }
 
   #take(packet: Packet): void {
@@ -247,45 +99,8 @@ export class Device {
     return this.answers.flatMap((packet) => (packet.cmd === cmd ? [packet.reasonCode] : []));
   }
 
-  /** All that is sent in one turn arrives as one chunk. */
   send(...packets: (Packet | Buffer)[]): this {
-    if (this.isClosed) return this;
-    if (this.#sent.length === 0) this.#pass();
-    for (const packet of packets) this.#sent.push(Buffer.isBuffer(packet) ? packet : generate(packet, this.#dialect));
-    return this;
-  }
-
-  #pass(): void {
-    this.#world.cluster.clock.after(0, () => {
-      if (!this.#world.cluster.node(this.node).alive) return;
-      while (!this.#isPaused && this.#sent.length > 0) {
-        let bytes = 0;
-        const end = this.#sent.findIndex((piece, at) => piece === null || ((bytes += piece.length) > 65_536 && at > 0));
-        const pieces = this.#sent.splice(0, end < 0 ? this.#sent.length : Math.max(1, end));
-        if (pieces[0] === null) this.socket.onClose(null);
-        else this.socket.onData(Buffer.concat(pieces as Buffer[]));
-      }
-    });
-  }
-
-  /** Closes the socket after what was sent. */
-  close(): void {
-    if (this.isClosed) return;
-    this.isClosed = true;
-    this.#sent.push(null);
-    this.#pass();
-  }
-
-  stopReading(): void {
-    this.#unread ??= [];
-  }
-
-  readAgain(): void {
-    const unread = this.#unread ?? [];
-    this.#unread = null;
-    Object.assign(this.socket, { bufferedBytes: 0, progress: this.socket.progress + 1 });
-    for (const bytes of unread) this.#parser.parse(bytes);
-    this.socket.onDrain();
+    return this.write(...packets.map((packet) => (Buffer.isBuffer(packet) ? packet : generate(packet, this.#dialect))));
   }
 
   /** Returns the packet identifier. */

@@ -24,7 +24,9 @@ export class Confirms {
     const refused = (tag: number, code: ResultCode) => {
       if (code === ResultCode.rejected && tag > 0) events.full?.(tag);
     };
+    const acceptsEnd = events.acceptsEnd === true;
     this.one = {
+      acceptsEnd,
       refused,
       confirmed: (first, last, ok) => {
         if (first === 0) return;
@@ -36,6 +38,7 @@ export class Confirms {
       placed: (tag, index, ordinal, isRepeat) => events.placed?.(tag, { index, ordinal, isRepeat }),
     };
     this.#several = {
+      acceptsEnd,
       refused,
       confirmed: (first, last, ok) => {
         for (let tag = first; tag <= last; tag++) this.#confirmPart(tag, ok);

@@ -2,8 +2,8 @@
 
 import type { BrokerError } from '../../base/errors.ts';
 import type { Counters } from '../../observe/statistics/connections.ts';
+import type { OverdueHost } from '../listener/overdue.ts';
 import type { MethodId } from './methods.ts';
-import type { OverdueHost } from './overdue.ts';
 import type { TopologyHost } from './topology.ts';
 import type { FrameWriter } from './writer.ts';
 

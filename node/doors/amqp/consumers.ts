@@ -6,11 +6,11 @@ import { BrokerError } from '../../base/errors.ts';
 import type { BrokerChannel, Consuming, Got, StoredMessage } from '../../broker/api.ts';
 import { directReplyTo, withDeliveryCounts } from '../../message/properties.ts';
 import { encodeShortString } from '../../message/table.ts';
+import { type LeaseRun, Overdue } from '../listener/overdue.ts';
 import type { ChannelFacts, ConsumerFacts } from '../listener/protocol.ts';
 import type { ChannelCore, ChannelHost } from './channel-host.ts';
 import type { Content } from './content.ts';
 import type { MethodArguments } from './methods.ts';
-import { type LeaseRun, Overdue } from './overdue.ts';
 import type { Settlements } from './settlements.ts';
 import type { Topology } from './topology.ts';
 

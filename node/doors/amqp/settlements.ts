@@ -5,7 +5,7 @@
 
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerChannel, HeldSettlement, Settlement } from '../../broker/api.ts';
-import { DeliveryTags } from './delivery-tags.ts';
+import { DeliveryTags } from '../listener/delivery-tags.ts';
 import type { Method } from './methods.ts';
 import type { TopologyHost } from './topology.ts';
 import type { Transaction } from './transaction.ts';
@@ -101,17 +101,8 @@ export class Settlements {
     const runs: HeldSettlement[] = [];
     for (const [tag, settlement] of settled) {
       if (!this.tags.take(tag)) throw new Error(`delivery ${tag} was settled twice`);
-      if (this.tags.takenConsumer === 0) continue;
-      addTo(runs, settlement, this.tags.takenConsumer, this.tags.takenOrdinal);
+      this.tags.addTaken(runs, settlement);
     }
     return runs;
   }
-}
-
-/** Extends the last run with a lease, if the lease continues it. */
-function addTo(runs: HeldSettlement[], settlement: Settlement, consumer: number, ordinal: number): void {
-  const last = runs[runs.length - 1];
-  if (last?.settlement === settlement && last.consumer === consumer && last.first + last.count === ordinal)
-    runs[runs.length - 1] = { ...last, count: last.count + 1 };
-  else runs.push({ settlement, consumer, first: ordinal, count: 1 });
 }

@@ -4,7 +4,7 @@
 // stays unsettled in its channel. So a rollback has nothing to restore, and the channel's prefetch counts the tag until the commit.
 
 import type { PublishRequest, Settlement } from '../../broker/api.ts';
-import type { DeliveryTags } from './delivery-tags.ts';
+import type { DeliveryTags } from '../listener/delivery-tags.ts';
 
 /** Approximate memory of a held publish beside its bytes. */
 const publishBytes = 256;

@@ -8,8 +8,7 @@
 // Packets wait in a backlog while a SUBSCRIBE or AUTH has no answer, or the broker has paused the publisher. The socket is still read meanwhile, and PINGREQ and
 // the answers to deliveries do not wait: a client without its PINGRESP would connect again.
 //
-// Many clients publish and disconnect without waiting for any answer. So a connection whose socket has closed, or whose client id was taken, is first
-// `leaving`: it gets no messages, and works off its backlog.
+// A connection whose socket has closed, or whose client id was taken, is first leaving (`listener/backlog.ts`), and gets no messages.
 //
 // PURE. State owned: the stage, the backlog, the will.
 
@@ -20,6 +19,7 @@ import { clientIdBytesMax } from '../../broker/mqtt-names.ts';
 import type { BrokerSubscriber } from '../../broker/subscriptions/api.ts';
 import { keyOf } from '../../message/mqtt-topics.ts';
 import type { Sender } from '../listener/assembly.ts';
+import { Backlog } from '../listener/backlog.ts';
 import { OutputBuffer } from '../listener/output-buffer.ts';
 import type { ClientLife, ConnectionFacts, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
 import { Fields } from './fields.ts';
@@ -50,8 +50,6 @@ type Stage = 'connect' | 'opening' | 'running' | 'closing' | 'closed';
 const keepAliveTicks = { perInterval: 6, silentMax: 9 };
 /** Memory of a packet in the backlog beside its bytes. */
 const overheadBytes = 128;
-/** Memory of a connection without its packets. */
-const connectionBytes = 16 * 1024;
 const urgentTypes: ReadonlySet<number> = new Set([
   PacketType.PUBACK,
   PacketType.PUBREC,
@@ -81,8 +79,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   #publishing: Publishing | null = null;
   /** `own`: null if a shard keeps the will. */
   #will: { readonly own: OwnWill | null; readonly delayMilliseconds: number } | null = null;
-  readonly #backlog: { readonly first: number; readonly bytes: Buffer }[] = [];
-  #backlogBytes = 0;
+  readonly #backlog: Backlog<{ readonly first: number; readonly bytes: Buffer; readonly heldBytes: number }>;
   #isAsking = false;
   #isPaused = false;
   #isProceeding = false;
@@ -90,8 +87,8 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   #hasWarned = false;
   /** The broker's session is being closed. */
   #isEnding = false;
-  /** `bytes`: what the connection has added to `service.leavingBytes`. */
-  #leaving: { readonly error: BrokerError | null; readonly bytes: number } | null = null;
+  /** Why a leaving connection ends; null: its socket has closed. */
+  #leavingFor: BrokerError | null = null;
   #linger: Timer | null = null;
   /** What a client of MQTT 5 is told, after the last acknowledgements. */
   #goodbye: BrokerError | null = null;
@@ -99,6 +96,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   constructor(service: MqttService, host: SocketHost) {
     this.service = service;
     this.#host = host;
+    this.#backlog = new Backlog(service, host);
     this.terms = firstTerms(4, service.options);
     this.output = new OutputBuffer(() => host.wake());
     this.#reader = new PacketReader(
@@ -114,7 +112,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     return this.stage === 'running' || this.stage === 'opening';
   }
   get isLeaving(): boolean {
-    return this.#leaving !== null;
+    return this.#backlog.isLeaving;
   }
   get hasChannel(): boolean {
     return this.#channel !== null;
@@ -147,6 +145,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     const { deliveries } = state;
     this.#channel = this.session.openChannel({
       takesForeign: true,
+      acceptsEnd: true,
       full: (tag) => this.#publishing!.full(tag),
       confirmed: (first, last, ok) => this.#publishing!.confirmed(first, last, ok),
       publishFailed: (error) => this.#publishing!.failed(error),
@@ -182,8 +181,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     this.#failIfMalformed(() => this.#reader.push(chunk));
     this.#countHeld();
     // A client that has not logged in must not fill the memory with one large packet.
-    const waitingBytes = this.#backlogBytes + (this.stage === 'opening' ? this.heldBytes : 0);
-    if (waitingBytes > this.service.options.backlogBytesMax) this.#host.setPaused('backlog', true);
+    this.#backlog.pauseIfFull(this.stage === 'opening' ? this.heldBytes : 0);
     this.#passAnswers();
   }
 
@@ -214,9 +212,8 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     const type = first >> 4;
     if (this.stage === 'connect') return this.#connect(first, bytes.subarray(start, end));
     const isUrgent = this.stage === 'running' && type !== PacketType.PUBLISH && urgentTypes.has(type);
-    if (isUrgent || (this.#backlog.length === 0 && !this.#mustWait(type))) return this.#take(first, bytes, start, end);
-    this.#backlog.push({ first, bytes: bytes.subarray(start, end) });
-    this.#backlogBytes += end - start + overheadBytes;
+    if (isUrgent || (this.#backlog.isEmpty && !this.#mustWait(type))) return this.#take(first, bytes, start, end);
+    this.#backlog.add({ first, bytes: bytes.subarray(start, end), heldBytes: end - start + overheadBytes });
   }
 
   #mustWait(type: number): boolean {
@@ -230,21 +227,20 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     if (this.#isProceeding || this.stage !== 'running') return;
     this.#isProceeding = true;
     this.#failIfMalformed(() => {
-      while (this.#backlog.length > 0 && !this.#mustWait(this.#backlog[0]!.first >> 4)) this.#takeFirst();
+      while (!this.#backlog.isEmpty && !this.#mustWait(this.#backlog.first!.first >> 4)) this.#takeFirst();
     });
     this.#isProceeding = false;
     this.#passAnswers();
-    if (this.#backlogBytes <= this.service.options.backlogBytesMax / 2) this.#host.setPaused('backlog', false);
-    if (this.#leaving !== null && !this.#hasWork) this.#close(this.#leaving.error);
+    this.#backlog.resumeIfRoom();
+    if (this.isLeaving && !this.#hasWork) this.#close(this.#leavingFor);
   }
 
   get #hasWork(): boolean {
-    return this.#backlog.length > 0 || this.#isAsking;
+    return !this.#backlog.isEmpty || this.#isAsking;
   }
 
   #takeFirst(): void {
-    const { first, bytes } = this.#backlog.shift()!;
-    this.#backlogBytes -= bytes.length + overheadBytes;
+    const { first, bytes } = this.#backlog.take();
     this.#take(first, bytes, 0, bytes.length);
   }
 
@@ -506,23 +502,16 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   #leave(error: BrokerError | null): void {
     if (this.isLeaving) return;
     if (!this.isAlive || !this.#hasWork) return error === null ? this.#close(null) : this.fail(error);
-    const { service } = this;
-    // The listener's limit counts only connections with a socket.
-    const bytes = this.#backlogBytes + connectionBytes;
-    if (service.leavingBytes + bytes > service.options.assemblyBytesMax)
-      return this.#giveUp('too many wait (mqtt.assembly.bytes.max)');
-    service.leavingBytes += bytes;
-    this.#leaving = { error, bytes };
-    this.#linger = this.after(service.options.lingerMilliseconds, () =>
-      this.#giveUp('they have waited too long (publish.deadline.milliseconds)'),
-    );
+    this.#leavingFor = error;
+    this.#backlog.leave('mqtt.assembly.bytes.max', (why) => this.#giveUp(why));
+    if (!this.isLeaving) return;
     if (this.#state?.isClean) this.#isAsking = false;
     this.#stopTraffic();
     this.proceed();
   }
 
   #giveUp(why: string): void {
-    const last = this.#backlog.at(-1);
+    const { last } = this.#backlog;
     if (last?.first === PacketType.DISCONNECT << 4 && (last.bytes[0] ?? Reason.success) === Reason.success)
       this.#endWill(null);
     this.#close(new BrokerError('resource-error', `the last packets of a client that has left are dropped: ${why}`));
@@ -543,9 +532,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     if (this.stage === 'closing' || this.stage === 'closed') return;
     if (this.stage === 'running' && this.terms.level === 5) this.#goodbye = error;
     this.#forgetLogin?.();
-    this.#linger?.cancel();
-    this.service.leavingBytes -= this.#leaving?.bytes ?? 0;
-    this.#backlog.length = 0;
+    this.#backlog.close();
     if (error !== null && error.code !== 'login-refused' && error.code !== 'connection-forced')
       this.#host.warn(
         { user: this.user, clientId: this.terms.clientId, reason: error.detail },

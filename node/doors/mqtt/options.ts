@@ -1,13 +1,11 @@
 // The settings of the MQTT door, in the units that its code uses.
 
+import type { NamelessOptions } from '../listener/nameless.ts';
 import type { ListenerOptions } from '../listener/protocol.ts';
 
 /** `settings/mqtt.ts` says what each means. */
-export interface MqttOptions extends ListenerOptions {
+export interface MqttOptions extends ListenerOptions, NamelessOptions {
   readonly vhost: string;
-  readonly allowsAnonymous: boolean;
-  /** The part of a certificate that names the user of a client without a user name; null: certificates name no user. */
-  readonly certificateName: 'commonName' | 'subject' | null;
   readonly connectBytesMax: number;
   readonly packetBytesMax: number;
   readonly assemblyBytesMax: number;

@@ -3,6 +3,7 @@
 //   packet = type (4 bits) and flags (4 bits), remaining length (1 to 4 bytes of 7 bits each, lowest first), that many bytes
 
 import { BrokerError } from '../../base/errors.ts';
+import { Unfinished } from '../listener/unfinished.ts';
 import { malformed } from './reasons.ts';
 
 export const PacketType = {
@@ -33,18 +34,14 @@ export interface PacketSink {
   packet(first: number, bytes: Buffer, start: number, end: number): void;
 }
 
-const empty: Buffer = Buffer.alloc(0);
 /** Type and remaining length. */
 export const headBytesMax = 5;
 
 export class PacketReader {
   /** The largest remaining length, and the setting that it comes from. */
   limit: { readonly bytes: number; readonly setting: string };
-  /** Bytes of the unfinished packet. */
-  heldBytes = 0;
   readonly #sink: PacketSink;
-  /** Begins with the unfinished packet. Grows with what has arrived, and not with what its length promises. */
-  #held = empty;
+  readonly #held = new Unfinished();
   /** Bytes of the whole unfinished packet; 0: its length is unfinished too. */
   #wanted = 0;
   #isStopped = false;
@@ -54,6 +51,11 @@ export class PacketReader {
     this.#sink = sink;
   }
 
+  /** Bytes of the unfinished packet. */
+  get heldBytes(): number {
+    return this.#held.bytes;
+  }
+
   /** The chunk must never change. */
   push(chunk: Buffer): void {
     if (this.#isStopped) return;
@@ -61,31 +63,18 @@ export class PacketReader {
     const taken = Math.min(chunk.length, this.#wanted === 0 ? headBytesMax : this.#wanted - this.heldBytes);
     this.#hold(chunk.subarray(0, taken));
     if (this.heldBytes < this.#wanted) return;
-    const held = this.#held.subarray(0, this.heldBytes);
-    this.#forget();
-    this.#split(held);
+    this.#wanted = 0;
+    this.#split(this.#held.take());
     if (taken < chunk.length) this.push(chunk.subarray(taken));
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.#forget();
-  }
-
-  #forget(): void {
-    this.#held = empty;
-    this.heldBytes = this.#wanted = 0;
+    this.#held.take();
   }
 
   #hold(piece: Buffer): void {
-    const bytes = this.heldBytes + piece.length;
-    if (bytes > this.#held.length) {
-      const grown = Buffer.allocUnsafeSlow(Math.max(bytes, Math.min(this.#wanted, 2 * bytes)));
-      this.#held.copy(grown, 0, 0, this.heldBytes);
-      this.#held = grown;
-    }
-    piece.copy(this.#held, this.heldBytes);
-    this.heldBytes = bytes;
+    this.#held.add(piece, this.#wanted);
   }
 
   #split(bytes: Buffer): void {

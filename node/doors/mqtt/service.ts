@@ -4,12 +4,13 @@ import type { BrokerError } from '../../base/errors.ts';
 import type { BrokerChannel, BrokerSession, QueueDeclaration } from '../../broker/api.ts';
 import type { BrokerSubscriber } from '../../broker/subscriptions/api.ts';
 import type { Assembly } from '../listener/assembly.ts';
+import type { BacklogService } from '../listener/backlog.ts';
 import type { OutputBuffer } from '../listener/output-buffer.ts';
 import type { LastMessage } from './last-message.ts';
 import type { MqttOptions } from './options.ts';
 import type { Terms } from './terms.ts';
 
-export interface MqttService {
+export interface MqttService extends BacklogService {
   readonly options: MqttOptions;
   readonly assembly: Assembly;
   readonly last: LastMessage;
@@ -19,8 +20,6 @@ export interface MqttService {
   newClientId(): string;
   /** Bytes of the messages that wait for all subscribers together. */
   waitingBytes: number;
-  /** Memory of the connections that are leaving. */
-  leavingBytes: number;
 }
 
 /** A connection that has logged in, as its parts see it. */

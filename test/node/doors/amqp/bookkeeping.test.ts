@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { Confirms } from '../../../../node/doors/amqp/confirms.ts';
-import { DeliveryTags } from '../../../../node/doors/amqp/delivery-tags.ts';
+import { DeliveryTags } from '../../../../node/doors/listener/delivery-tags.ts';
 import { fc } from '../../../support/fast-check.ts';
 import { createMemoryRandom } from '../../../support/memory-random.ts';
 

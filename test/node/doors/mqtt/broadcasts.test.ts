@@ -2,7 +2,8 @@
 
 import { describe, expect, it } from 'vitest';
 import { defaultLimits, isOwnQueue } from '../../../../cluster/index.ts';
-import { foreign, MqttWorld } from '../../../support/mqtt-world.ts';
+import { foreign } from '../../../support/door-world.ts';
+import { MqttWorld } from '../../../support/mqtt-world.ts';
 
 const queuesOf = (world: MqttWorld) => Array.from(world.cluster.node(1).cluster.metadata.queues(), ({ name }) => name);
 const hubsOf = (world: MqttWorld) => queuesOf(world).filter((name) => name.startsWith('amq.broadcast.'));

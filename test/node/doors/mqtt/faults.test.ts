@@ -61,3 +61,21 @@ it.each(testSeeds(rounds(1, 3)))('a lasting subscriber misses no acknowledged me
   expect(seen[0]!.map((line) => Number(line.split(' ')[1]) >= acknowledged - topics)).toEqual(Array(topics).fill(true));
   for (const row of world.cluster.nodes) expect(row.fatal).toBeNull();
 });
+
+it('a publisher keeps its connection when a node dies with an exclusive queue for its topic', async () => {
+  const world = await MqttWorld.start();
+  const other = world.other(1);
+  await other.declare('own', { exclusive: true });
+  const binding = {
+    source: 'amq.topic',
+    destination: { kind: 'queue', name: 'own' },
+    routingKey: 't',
+    arguments: {},
+  } as const;
+  await other.ask((reply) => other.channel.bind(binding, reply));
+  const device = await world.connect(2);
+  world.kill(1);
+  const id = device.publish('t', '');
+  await world.run(30_000);
+  expect([device.isClosed, device.idsOf('puback')]).toEqual([false, [id]]);
+});

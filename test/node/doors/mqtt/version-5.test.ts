@@ -3,9 +3,9 @@
 import { describe, expect, it } from 'vitest';
 import { machineVersions, since } from '../../../../cluster/machine/versions.ts';
 import type { ChannelEvents, Peeked, ReadRecords, StoredMessage } from '../../../../node/broker/api.ts';
-import { answerPeeks } from '../../../../node/broker/consume/peek.ts';
 import { readStored } from '../../../../node/message/stored.ts';
-import { foreign, MqttWorld } from '../../../support/mqtt-world.ts';
+import { foreign } from '../../../support/door-world.ts';
+import { MqttWorld } from '../../../support/mqtt-world.ts';
 
 const hex = (text: string) => Buffer.from(text.replaceAll(' ', ''), 'hex');
 const session = (sessionExpiryInterval: number, clean = false) => ({
@@ -337,7 +337,6 @@ describe('other protocols', () => {
   it('get its properties as their own: by a consumer, a get, a look, a stream and as a dead letter', async () => {
     const world = await MqttWorld.start({ nodes: 1 });
     const other = await withQueue(world, 'q');
-    answerPeeks(world.cluster.node(1).cluster);
     await withQueue(world, 'stream', { 'x-queue-type': 'stream' });
     await withQueue(world, 'dying', {
       'x-max-length': 0,

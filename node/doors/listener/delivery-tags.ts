@@ -1,9 +1,11 @@
-// Unsettled deliveries of a channel: delivery tag → (consumer, lease ordinal).
+// Unsettled deliveries of a channel or subscription: delivery tag → (consumer, lease ordinal).
 //
 // PURE. State: chunks with columns of numbers, sorted by tag, with holes where tags were settled out of order. No operation scans all chunks, because
 // a consumer without a limit may have millions of unsettled messages. Memory is proportional to the unsettled messages, even if one in thousands is
 // never settled. Invariants: tags grow strictly. `outstanding` counts the live tags, `windowed` those that a channel-wide prefetch counts. The first
 // entry of a chunk is live, and only the last chunk may have no live entry.
+
+import type { HeldSettlement, Settlement } from '../../broker/api.ts';
 
 const capacityMin = 32;
 /** Large chunks, so that the garbage collector visits few of them even with millions of tags. */
@@ -57,6 +59,16 @@ export class DeliveryTags {
     if (!this.#find(tag)) return false;
     this.#takeAt(this.#foundIn, this.#foundAt);
     return true;
+  }
+
+  /** Adds the lease taken last to the runs. Extends the last run, if the lease continues it. */
+  addTaken(runs: HeldSettlement[], settlement: Settlement): void {
+    const { takenConsumer: consumer, takenOrdinal: first } = this;
+    if (consumer === 0) return;
+    const last = runs[runs.length - 1];
+    if (last?.settlement === settlement && last.consumer === consumer && last.first + last.count === first)
+      runs[runs.length - 1] = { ...last, count: last.count + 1 };
+    else runs.push({ settlement, consumer, first, count: 1 });
   }
 
   has(tag: number): boolean {

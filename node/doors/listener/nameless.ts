@@ -1,0 +1,31 @@
+// Finds the user of a client that has sent neither a name nor a password. PURE, without state.
+
+import type { CertifiedName } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+
+export interface Credentials {
+  readonly user: string;
+  /** Null: a certificate has proven the user. */
+  readonly password: string | null;
+  readonly mechanism: 'PLAIN' | 'EXTERNAL' | 'ANONYMOUS';
+}
+
+export interface NamelessOptions {
+  readonly allowsAnonymous: boolean;
+  /** The part of a certificate that names the user; null: certificates name no user. */
+  readonly certificateName: 'commonName' | 'subject' | null;
+}
+
+/** Such a client gets in exactly where `guest` gets in with its first password (`loopback.users`). */
+const guest = { user: 'guest', password: 'guest', mechanism: 'ANONYMOUS' } as const;
+
+/** `setting`: that of `allowsAnonymous`. */
+export function namelessLogin(
+  certificate: CertifiedName | null,
+  { allowsAnonymous, certificateName }: NamelessOptions,
+  setting: string,
+): Credentials | BrokerError {
+  if (certificate !== null && certificateName !== null)
+    return { user: certificate[certificateName], password: null, mechanism: 'EXTERNAL' };
+  return allowsAnonymous ? guest : new BrokerError('login-refused', `the client sent no user name (${setting})`);
+}
