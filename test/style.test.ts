@@ -22,6 +22,7 @@ const plainTestLines = 30;
 /** Modules without side effects; of `node:crypto` only deterministic functions. */
 const computingModules = new Map<string, readonly string[]>([
   ['node:zlib', ['crc32', 'gunzipSync', 'gzipSync', 'inflateRawSync']],
+  ['node:buffer', ['isUtf8']],
   ['re2js', ['RE2JS']],
   ['node:crypto', ['createCipheriv', 'createDecipheriv', 'createHash', 'createHmac', 'hkdfSync', 'timingSafeEqual']],
 ]);

@@ -106,7 +106,7 @@ function ownValues(
     'peer.host': '127.0.0.1',
     'peer.port': peerPortOf(node),
     'log.format': 'json',
-    ...(environment.WARREN_WEBSOCKET_HTTP_PROTOCOLS === undefined ? { 'websocket.http.protocols': 'mqtt' } : {}),
+    ...(environment.WARREN_WEBSOCKET_HTTP_PROTOCOLS === undefined ? { 'websocket.http.protocols': 'mqtt,stomp' } : {}),
     // The ports after a node's are those of its neighbours.
     ...(environment.WARREN_NODE_PROCESSES === undefined ? {} : { 'process.port.step': nodesCount }),
   };

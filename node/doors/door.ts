@@ -75,9 +75,9 @@ export interface ConnectionDoor extends WithPorts {
 export interface WebSocketProtocol {
   /** The protocol's name in `websocket.http.protocols`, and the first word of its settings. */
   readonly name: string;
-  /** A client that offers one of these comes to this door. */
+  /** A client that offers one of these comes to this door, by the first of them. The empty one stands for none. */
   readonly subprotocols: readonly string[];
-  /** What the node sends. With `binary` clients may not send text either. */
+  /** What the node sends. With `binary` clients may not send text either. With `text` a message that is not UTF-8 is binary. */
   readonly frames: 'binary' | 'text';
 }
 

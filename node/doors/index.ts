@@ -8,9 +8,18 @@ import type { HttpSources } from './http/sources.ts';
 import { kafkaDoor } from './kafka/door.ts';
 import { mqttDoor } from './mqtt/door.ts';
 import { sqsDoor } from './sqs/door.ts';
+import { stompDoor } from './stomp/door.ts';
 import { webSocketDoor } from './websocket/door.ts';
 
-export const doors: readonly Door<HttpSources>[] = [amqpDoor, kafkaDoor, mqttDoor, httpDoor, sqsDoor, webSocketDoor];
+export const doors: readonly Door<HttpSources>[] = [
+  amqpDoor,
+  kafkaDoor,
+  mqttDoor,
+  stompDoor,
+  httpDoor,
+  sqsDoor,
+  webSocketDoor,
+];
 
 /** The ports of all doors, closed ones included. */
 export const doorPorts = (settings: Settings): DoorPort[] => doors.flatMap((door) => door.ports(settings));

@@ -7,7 +7,7 @@ import { encodeProperties, type MessageProperties } from './fields.ts';
 import { readStored } from './stored.ts';
 import { encodeShortString } from './table.ts';
 import { PropertyJudge } from './traits.ts';
-import type { PublishRequest, StoredMessage, Traits } from './types.ts';
+import type { Publication, PublishRequest, StoredMessage, Traits } from './types.ts';
 
 export interface OutgoingMessage {
   readonly exchange: string;
@@ -22,6 +22,11 @@ export interface OutgoingMessage {
   readonly tellsPlace?: boolean;
 }
 
+export function publicationOf(exchange: string, routingKey: string, mandatory: boolean): Publication {
+  const key = Buffer.concat([encodeShortString(exchange), encodeShortString(routingKey)]);
+  return { exchange, routingKey, key, mandatory, route: null };
+}
+
 /** `user`: the only user name that the message may carry, unless `mayImpersonate` allows others. */
 export function composeMessage(
   message: OutgoingMessage,
@@ -32,8 +37,7 @@ export function composeMessage(
   const judge = new PropertyJudge(mayImpersonate);
   const problem = judge.judge(Buffer.isBuffer(given) ? given : encodeProperties(given), user, null);
   if (problem !== null) return problem;
-  const key = Buffer.concat([encodeShortString(exchange), encodeShortString(routingKey)]);
-  const publication = { exchange, routingKey, key, mandatory, route: null };
+  const publication = publicationOf(exchange, routingKey, mandatory);
   const { properties } = judge;
   const traits = message.tellsPlace === true ? withPlace(judge.traits) : judge.traits;
   return { publication, properties, body: [body], bodyBytes: body.length, traits };

@@ -21,13 +21,21 @@ export function bodyOf({ payload, bodyStart, bodyEnd, before }: StoredMessage): 
   return before.length === 0 ? last : Buffer.concat([...before, last]);
 }
 
-export function readStored(message: StoredMessage): ReadMessage {
-  const { payload, keyStart, propertiesStart, bodyStart } = message;
+export function readKey({
+  payload,
+  keyStart,
+  propertiesStart,
+}: StoredMessage): Pick<ReadMessage, 'exchange' | 'routingKey'> {
   const exchangeEnd = keyStart + 1 + payload[keyStart]!;
   return {
     exchange: payload.toString('utf8', keyStart + 1, exchangeEnd),
     routingKey: payload.toString('utf8', exchangeEnd + 1, propertiesStart),
-    properties: readProperties(asAmqp(payload.subarray(propertiesStart, bodyStart))),
-    body: bodyOf(message),
   };
+}
+
+export function readStored(message: StoredMessage): ReadMessage {
+  const { payload, propertiesStart, bodyStart } = message;
+  const { exchange, routingKey } = readKey(message);
+  const properties = readProperties(asAmqp(payload.subarray(propertiesStart, bodyStart)));
+  return { exchange, routingKey, properties, body: bodyOf(message) };
 }

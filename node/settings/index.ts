@@ -19,6 +19,7 @@ import { questionSettings } from './questions.ts';
 import { replicationSettings } from './replication.ts';
 import { type Parsed, parseBy, type Table, textBy, type Values } from './spec.ts';
 import { statisticsSettings } from './statistics.ts';
+import { stompSettings } from './stomp.ts';
 import { storageSettings } from './storage.ts';
 import { streamSettings } from './streams.ts';
 import { tlsSettings } from './tls.ts';
@@ -34,6 +35,7 @@ export const owners = [
   { title: 'HTTP', table: httpSettings },
   { title: "Kafka's clients", table: kafkaSettings },
   { title: 'MQTT clients', table: mqttSettings },
+  { title: 'STOMP clients', table: stompSettings },
   { title: 'WebSocket', table: webSocketSettings },
   { title: 'TLS', table: tlsSettings },
   { title: 'Logins by OAuth 2', table: oauthSettings },

@@ -1,21 +1,6 @@
 // Settings: MQTT's clients.
 
-import {
-  bytes,
-  choice,
-  common,
-  GiB,
-  hostAllowed,
-  hostPattern,
-  integer,
-  KiB,
-  list,
-  MiB,
-  type Table,
-  text,
-} from './spec.ts';
-
-const hosts = (doc: string) => list([], 16, hostPattern, `${hostAllowed}, or several, separated by commas`, doc);
+import { bytes, choice, common, GiB, hosts, integer, KiB, MiB, type Table, text } from './spec.ts';
 
 export const mqttSettings = {
   'mqtt.host': hosts('addresses to listen on for MQTT clients; default: those of amqp.host'),

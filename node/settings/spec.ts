@@ -142,3 +142,6 @@ function bytesText(value: number): string {
   }
   return String(value);
 }
+
+/** Addresses to listen on; none by default. */
+export const hosts = (doc: string) => list([], 16, hostPattern, `${hostAllowed}, or several, separated by commas`, doc);

@@ -1,16 +1,14 @@
 // Settings: clients that connect by WebSocket.
 
-import { bytes, common, GiB, hostAllowed, hostPattern, integer, KiB, list, MiB, type Table } from './spec.ts';
-
-const hosts = (doc: string) => list([], 16, hostPattern, `${hostAllowed}, or several, separated by commas`, doc);
+import { bytes, common, GiB, hosts, integer, KiB, list, MiB, type Table } from './spec.ts';
 
 export const webSocketSettings = {
   'websocket.http.protocols': common(
     list(
       [],
       8,
-      /^mqtt$/,
-      'mqtt, or nothing',
+      /^(mqtt|stomp)$/,
+      'mqtt, stomp, both separated by a comma, or nothing',
       'protocols that http.port and http.tls.port serve by WebSocket, at /ws and /mqtt',
     ),
   ),
@@ -23,6 +21,8 @@ export const webSocketSettings = {
     65535,
     'further port for WebSocket with TLS, usually 15676; unlike http.tls.port it asks for client certificates; 0: none',
   ),
+  'websocket.second.port': integer(0, 0, 65535, 'like websocket.port, for clients of STOMP that expect 15674; 0: none'),
+  'websocket.second.tls.port': integer(0, 0, 65535, 'like websocket.tls.port, for those that expect 15673; 0: none'),
   'websocket.origins': common(
     list(
       [],
@@ -43,7 +43,7 @@ export const webSocketSettings = {
     32 * MiB,
     64 * KiB,
     1 * GiB,
-    'largest WebSocket message from a client; browsers send one or several packets of MQTT in one message',
+    'largest WebSocket message from a client; browsers send one or several packets or frames in one message',
   ),
   'websocket.login.bytes.max': bytes(
     256 * KiB,

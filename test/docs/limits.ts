@@ -49,6 +49,8 @@ const ofMessages = [
   set('a request by HTTP', 'http.body.bytes.max'),
   set('a request of a Kafka client', 'kafka.request.bytes.max'),
   set('a packet of an MQTT client', 'mqtt.packet.bytes.max'),
+  set('the body of a STOMP frame', 'stomp.body.bytes.max'),
+  set('the headers of a STOMP frame', 'stomp.headers.bytes.max'),
   set('a WebSocket message from a client', 'websocket.message.bytes.max'),
   set('bytes of an MQTT topic', 'mqtt.topic.bytes.max'),
   set('retained messages of a virtual host', 'retained.messages.max'),
@@ -70,6 +72,8 @@ const ofClients = [
   set("connections of Kafka's clients to a node", 'kafka.connections.max'),
   set('MQTT connections to a node', 'mqtt.connections.max'),
   set('subscriptions of an MQTT session', 'mqtt.subscriptions.max'),
+  set('STOMP connections to a node', 'stomp.connections.max'),
+  set('subscriptions of a STOMP connection', 'stomp.subscriptions.max'),
   set('HTTP connections to each address of a node', 'http.connections.max'),
   set('a token of OAuth 2', 'oauth.token.bytes.max'),
 ];

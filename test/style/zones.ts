@@ -24,6 +24,8 @@ type ZoneName =
   | 'amqp'
   | 'kafka'
   | 'mqtt'
+  | 'stomp'
+  | 'queue arguments'
   | 'websocket'
   | 'bulkhead'
   | 'cli'
@@ -68,6 +70,8 @@ const inNode: readonly ZoneName[] = [
   'amqp',
   'kafka',
   'mqtt',
+  'stomp',
+  'queue arguments',
   'websocket',
   'http',
   'answers',
@@ -186,7 +190,7 @@ const zones: readonly Zone[] = [
   {
     name: 'door',
     files: /^node\/doors\/[a-z0-9-]+\/door\.ts$/,
-    imports: ['amqp server', 'kafka', 'mqtt', 'websocket', 'http', 'listener', 'process', 'cluster/index'],
+    imports: ['amqp server', 'kafka', 'mqtt', 'stomp', 'websocket', 'http', 'listener', 'process', 'cluster/index'],
     types: ['amqp', 'operations'],
     modules: 'none',
     globals: 'ports',
@@ -220,6 +224,22 @@ const zones: readonly Zone[] = [
     files: /^node\/doors\/mqtt\//,
     imports: ['mqtt', 'api', 'listener', 'message', 'errors'],
     types: ['cluster/index'],
+    modules: 'none',
+    globals: 'pure',
+  },
+  {
+    name: 'stomp',
+    files: /^node\/doors\/stomp\//,
+    imports: ['stomp', 'api', 'queue arguments', 'listener', 'message', 'errors'],
+    types: ['cluster/index'],
+    modules: 'computing',
+    globals: 'pure',
+  },
+  // The table of the arguments of queues, for doors that get them as text.
+  {
+    name: 'queue arguments',
+    files: /^node\/broker\/topology\/(queue-arguments|argument-values)\.ts$/,
+    imports: ['queue arguments', 'cluster/index'],
     modules: 'none',
     globals: 'pure',
   },
@@ -266,6 +286,7 @@ const zones: readonly Zone[] = [
       'answers',
       'broker',
       'api',
+      'queue arguments',
       'bulkhead',
       'message',
       'errors',
@@ -281,7 +302,7 @@ const zones: readonly Zone[] = [
   {
     name: 'broker',
     files: /^node\/(broker\/|access\/(logins|roles)\.ts$)/,
-    imports: ['broker', 'api', 'message', 'records', 'errors', 'operations', 'cluster/index'],
+    imports: ['broker', 'api', 'queue arguments', 'message', 'records', 'errors', 'operations', 'cluster/index'],
     types: ['process'],
     modules: 'all',
     globals: 'all',

@@ -112,3 +112,16 @@ export const connectionRules: Rules = {
   'amqp_client.': unused('nodes are no clients'),
   'amqp10_client.': unused('nodes are no clients'),
 };
+
+/** The rules for the listeners of a plugin. */
+export function listenerRules(plugin: 'mqtt' | 'stomp'): Rules {
+  const rulesOf = (kind: 'tcp' | 'ssl', own: typeof plugin | `${typeof plugin}.tls`): Rules => {
+    const name = `${plugin}.listeners.${kind}`;
+    return {
+      [name]: word(`${own}.port`, { none: '0' }),
+      [`${name}.`]: (value, others) =>
+        others.value(name) === 'none' ? same : listener(value, `${own}.port`, `${own}.host`),
+    };
+  };
+  return { ...rulesOf('tcp', plugin), ...rulesOf('ssl', `${plugin}.tls`) };
+}

@@ -10,8 +10,9 @@ import { mqttRules } from './mqtt.ts';
 import { oauthLists, oauthRules } from './oauth.ts';
 import { pluginRules } from './plugins.ts';
 import type { Others, Rules } from './rule.ts';
+import { stompRules } from './stomp.ts';
 import { type Content, type Outside, type RabbitEntry, readValue } from './value.ts';
-import { webMqttRules } from './web-mqtt.ts';
+import { webSocketRules } from './websocket.ts';
 
 export type { RabbitEntry } from './value.ts';
 
@@ -22,7 +23,8 @@ const rules: Rules = {
   ...clusterRules,
   ...managementRules,
   ...mqttRules,
-  ...webMqttRules,
+  ...stompRules,
+  ...webSocketRules,
   ...pluginRules,
 };
 const isFamily = (name: string): boolean => /[._]$/.test(name);
@@ -104,6 +106,8 @@ const lists: ReadonlySet<Key> = new Set([
   'amqp.host',
   'amqp.tls.host',
   'loopback.users',
+  'websocket.host',
+  'websocket.tls.host',
   'websocket.origins',
   'websocket.local.users',
   ...oauthLists,

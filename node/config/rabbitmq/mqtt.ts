@@ -1,17 +1,10 @@
 // Keys of rabbitmq.conf: the plugin for MQTT. `mqtt.vhost` and `mqtt.prefetch` have the same names here.
 
-import { listener } from './connections.ts';
-import { type Rules, same, size, unused, usually, word } from './rule.ts';
-
-const none = (key: 'mqtt.port' | 'mqtt.tls.port') => word(key, { none: '0' });
+import { listenerRules } from './connections.ts';
+import { type Rules, size, unused, usually, word } from './rule.ts';
 
 export const mqttRules: Rules = {
-  'mqtt.listeners.tcp': none('mqtt.port'),
-  'mqtt.listeners.tcp.': (value, others) =>
-    others.value('mqtt.listeners.tcp') === 'none' ? same : listener(value, 'mqtt.port', 'mqtt.host'),
-  'mqtt.listeners.ssl': none('mqtt.tls.port'),
-  'mqtt.listeners.ssl.': (value, others) =>
-    others.value('mqtt.listeners.ssl') === 'none' ? same : listener(value, 'mqtt.tls.port', 'mqtt.tls.host'),
+  ...listenerRules('mqtt'),
   'mqtt.allow_anonymous': word('mqtt.anonymous', { true: 'on', false: 'off' }),
   'mqtt.ssl_cert_login': word('mqtt.certificate.login', { true: 'on', false: 'off' }),
   'mqtt.max_session_expiry_interval_seconds': (value) => ({

@@ -5,8 +5,6 @@ import { type Rules, unused } from './rule.ts';
 const noProtocol = (name: string) => unused(`Warren has no ${name}`);
 
 export const pluginRules: Rules = {
-  'stomp.': noProtocol('STOMP'),
-  'web_stomp.': noProtocol('STOMP'),
   'stream.': unused('clients read streams by AMQP, HTTP and the protocol of Kafka'),
   'shovel.': noProtocol('shovels'),
   'federation.': noProtocol('federation'),

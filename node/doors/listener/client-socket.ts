@@ -146,6 +146,9 @@ export class ClientSocket implements SocketHost {
   get hasTls(): boolean {
     return this.arrival.hasTls;
   }
+  get isWebSocket(): boolean {
+    return this.arrival.web !== undefined;
+  }
   get certificate(): CertifiedName | null {
     return this.#socket.certificate ?? null;
   }

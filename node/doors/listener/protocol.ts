@@ -1,4 +1,4 @@
-// The interfaces between a listener and a protocol. Types only.
+// The interfaces between a listener and a protocol. Types, and one mark.
 //
 //   socket ──► ClientSocket (limits, deadlines, heartbeats, backpressure) ──► ProtocolConnection (bytes into calls of the broker, and back)
 
@@ -11,6 +11,9 @@ export type ClientLife = 'opening' | 'running' | 'closing' | 'closed';
 
 /** A reason to pause reading a socket. */
 export type PauseReason = 'broker' | 'backlog' | 'replies' | 'rest' | 'assembly';
+
+/** Among the buffers of an `Output`: ends a WebSocket message, for a protocol whose frames are text. */
+export const endOfMessage: Buffer = Buffer.alloc(0);
 
 /** Bytes for the client, gathered until the end of the turn. */
 export interface Output {
@@ -135,6 +138,7 @@ export interface SocketHost {
   readonly localAddress: string;
   /** The client uses TLS. */
   readonly hasTls: boolean;
+  readonly isWebSocket: boolean;
   /** The identity in the client's certificate; null: no certificate. */
   readonly certificate: CertifiedName | null;
   /** Too many replies wait for the socket: produce no more. */

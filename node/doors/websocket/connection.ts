@@ -8,17 +8,19 @@
 // State owned: whole messages that the protocol has not got yet, and an estimate of what `ws` holds. Invariants: the socket is not read while a
 // message waits. `onClose` follows the last message, unless `close` was called.
 
+import { isUtf8 } from 'node:buffer';
 import type { Socket } from 'node:net';
 import type { WebSocket } from 'ws';
 import { type CertifiedName, type Connection, netDefaults, progressOf, type Timer } from '../../../cluster/index.ts';
+import type { WebSocketProtocol } from '../door.ts';
 import type { Assembly, Sender } from '../listener/assembly.ts';
+import { endOfMessage } from '../listener/protocol.ts';
 
 export interface WebSocketOptions {
   readonly remoteAddress: string;
   readonly localAddress: string;
   readonly certificate: CertifiedName | null;
-  /** What the node sends. With `binary` the client may not send text either. */
-  readonly frames: 'binary' | 'text';
+  readonly frames: WebSocketProtocol['frames'];
   /** Memory for an unfinished message before `loggedIn`. */
   readonly loginBytesMax: number;
   readonly assembly: Assembly;
@@ -118,13 +120,17 @@ export class WebSocketConnection implements Connection, Sender {
   write(buffers: readonly Uint8Array[], sent?: () => void): boolean {
     if (!this.#isWritable) return false;
     const socket = this.#socket;
-    const binary = this.#options.frames === 'binary';
     const ended = sent && ((error?: Error) => void (error || socket.destroyed || sent()));
     socket.cork();
-    for (const [at, buffer] of buffers.entries()) {
-      const isLast = at === buffers.length - 1;
-      // A buffer may end within a character, and a text message may not.
-      this.#webSocket.send(buffer, { binary, fin: binary || isLast }, isLast ? ended : undefined);
+    const isText = this.#options.frames === 'text';
+    const messages = isText ? splitAtMarks(buffers) : buffers.map((buffer) => [buffer]);
+    for (const pieces of messages) {
+      // A browser closes its connection at a text that is not UTF-8. A piece may end within a character.
+      const binary = !isText || !(pieces.every((piece) => isUtf8(piece)) || isUtf8(Buffer.concat(pieces)));
+      for (const [at, piece] of pieces.entries()) {
+        const fin = at === pieces.length - 1;
+        this.#webSocket.send(piece, { binary, fin }, fin && pieces === messages.at(-1) ? ended : undefined);
+      }
     }
     socket.uncork();
     if (socket.writableLength <= netDefaults.highWaterBytes) return true;
@@ -251,6 +257,15 @@ export class WebSocketConnection implements Connection, Sender {
     this.#webSocket.close(code, reason);
     this.#schedule();
   }
+}
+
+/** Bytes after the last mark are a message too. */
+function splitAtMarks(buffers: readonly Uint8Array[]): Uint8Array[][] {
+  const messages: Uint8Array[][] = [[]];
+  for (const buffer of buffers)
+    if (buffer === endOfMessage) messages.push([]);
+    else messages.at(-1)!.push(buffer);
+  return messages.filter((pieces) => pieces.length > 0);
 }
 
 const reasonOf = ({ code, message }: NodeJS.ErrnoException): string =>

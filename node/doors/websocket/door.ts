@@ -8,11 +8,14 @@ const served = { protocol: 'ws', purpose: 'WebSocket clients' };
 export const webSocketDoor: RequestDoor = {
   kind: 'requests',
   ports: (settings) => [
-    { ...readPort(settings, 'websocket.port', 'websocket.host', 'amqp.host'), ...served, hasTls: false },
-    {
-      ...readPort(settings, 'websocket.tls.port', 'websocket.tls.host', 'websocket.host', 'amqp.host'),
+    ...(['websocket.port', 'websocket.second.port'] as const).map((key) => ({
+      ...readPort(settings, key, 'websocket.host', 'amqp.host'),
+      ...{ ...served, hasTls: false },
+    })),
+    ...(['websocket.tls.port', 'websocket.second.tls.port'] as const).map((key) => ({
+      ...readPort(settings, key, 'websocket.tls.host', 'websocket.host', 'amqp.host'),
       ...{ ...served, hasTls: true, asksCertificates: true },
-    },
+    })),
   ],
   open: async (settings, node) => (await import('./server.ts')).openWebSocket(settings, node),
 };

@@ -86,9 +86,11 @@ class Upgrades implements HttpUpgrades {
     const { targets, pages } = this.#serving;
     const offered = (headers['sec-websocket-protocol'] ?? '').split(',').map((name) => name.trim());
     const known = targets.flatMap(({ subprotocols }) => subprotocols);
-    const subprotocol = offered.find((name) => known.includes(name));
-    if (subprotocol === undefined)
-      return refuse(socket, [400, 'bad_request', `Sec-WebSocket-Protocol must name one of ${known.join(', ')}`]);
+    const subprotocol = known.find((name) => offered.includes(name));
+    if (subprotocol === undefined) {
+      const names = known.filter((name) => name !== '').join(', ');
+      return refuse(socket, [400, 'bad_request', `Sec-WebSocket-Protocol must name one of ${names}`]);
+    }
     const target = targets.find(({ subprotocols }) => subprotocols.includes(subprotocol))!;
     const refusal = this.#refusalOf(socket, protocol, target);
     if (refusal !== null) return refuse(socket, refusal);

@@ -174,6 +174,15 @@ http.port = 15674
     expect(settingsOf(`${file}\nmqtt.listeners.tcp = none`)['mqtt.port']).toBe(0);
   });
 
+  it('opens the ports of STOMP, and those of both plugins for WebSocket', () => {
+    const file = `stomp.listeners.tcp.1 = 127.0.0.1:61000\nstomp.default_vhost = a\nstomp.default_nack_requeue = false
+web_stomp.tcp.port = 15674\nweb_stomp.tcp.ip = 127.0.0.1\nweb_mqtt.tcp.port = 15675\nweb_mqtt.tcp.ip = 127.0.0.1`;
+    expect(settingsOf(file)).toMatchObject({
+      ...{ 'stomp.port': 61_000, 'stomp.host': ['127.0.0.1'], 'stomp.vhost': 'a', 'stomp.nack.requeue': 'off' },
+      ...{ 'websocket.port': 15_675, 'websocket.second.port': 15_674, 'websocket.host': ['127.0.0.1'] },
+    });
+  });
+
   it('is taken with keys that have no effect here, and the log tells them once, by reason', () => {
     const file = 'hipe_compile = false\ntcp_listen_options.backlog = 4096\ntcp_listen_options.nodelay = true\n';
     const quiet = 'log.console = true\nlog.file = false\nauth_backends.1 = internal\ndefault_permissions.read = .*\n';
@@ -182,7 +191,7 @@ http.port = 15674
         'tcp_listen_options.backlog, tcp_listen_options.nodelay: a node tunes its sockets itself',
     );
     expect(unusedOf('vm_memory_high_watermark.relative = 0.4\nstomp.default_user = 10')).toMatch(
-      /^vm_memory_high_watermark.relative: messages are on disk.*\nstomp.default_user: Warren has no STOMP$/,
+      /^vm_memory_high_watermark.relative: messages are on disk.*\nstomp.default_user: clients without a login are guest$/,
     );
     expect(unusedOf(quiet)).toBe('');
   });

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
 import { Assembly } from '../../../../node/doors/listener/assembly.ts';
+import { endOfMessage } from '../../../../node/doors/listener/protocol.ts';
 import { WebSocketConnection, type WebSocketOptions } from '../../../../node/doors/websocket/connection.ts';
 
 const KiB = 1024;
@@ -101,4 +102,21 @@ it('text may be split within a character, and is sent before the close', async (
   expect(seen.closes).toBe(0);
   expect(await once(client, 'message')).toEqual([bytes, false]);
   await expect.poll(() => seen.closes).toBe(1);
+});
+
+it('text is cut into messages at its marks, and a message that is not UTF-8 is binary', async () => {
+  const { client, connection } = await open({ frames: 'text' });
+  const got: unknown[] = [];
+  client.on('message', (bytes, isBinary) => got.push([bytes.toString('hex'), isBinary]));
+  connection.write(
+    ['61', '', '62c3', 'bc', '', 'ff', '', '63'].map((hex) => (hex ? Buffer.from(hex, 'hex') : endOfMessage)),
+  );
+  await expect
+    .poll(() => got)
+    .toEqual([
+      ['61', false],
+      ['62c3bc', false],
+      ['ff', true],
+      ['63', false],
+    ]);
 });

@@ -1,0 +1,258 @@
+// The messages of one connection's subscriptions: sends them, and finds those that ACK and NACK name.
+//
+//   message-id = session "." number of the subscription "." tag
+//
+// PURE. State owned: the subscriptions by number, by consumer and by pattern; their unsettled messages; this connection's share of
+// `StompService.waitingBytes`. Invariant: a subscription that has ended stays as long as its client can settle one of its messages.
+
+import { BrokerError } from '../../base/errors.ts';
+import type { HeldSettlement, Peeked, Settlement, StoredMessage } from '../../broker/api.ts';
+import type { SubscriberEvents } from '../../broker/subscriptions/api.ts';
+import { isTransient } from '../../message/properties.ts';
+import { DeliveryTags } from '../listener/delivery-tags.ts';
+import { Overdue } from '../listener/overdue.ts';
+import type { ConsumerFacts } from '../listener/protocol.ts';
+import { type Frame, quoted } from './frames.ts';
+import { flagIn, invalid, required } from './headers.ts';
+import type { Client } from './service.ts';
+import { frameText } from './writer.ts';
+
+export const ackModes = ['auto', 'client', 'client-individual'] as const;
+
+export interface Subscription {
+  readonly number: number;
+  /** Without the header `id` its destination. */
+  readonly name: string;
+  readonly ack: (typeof ackModes)[number];
+  readonly keepsSlashes: boolean;
+  /** How each of its frames begins. */
+  readonly first: Buffer;
+  readonly consumers: ConsumerFacts[];
+  /** The patterns of its broadcasts. */
+  readonly patterns: string[];
+  /** Null with `auto`. */
+  readonly unsettled: DeliveryTags | null;
+  overdue: Overdue | null;
+  nextTag: number;
+  hasEnded: boolean;
+}
+
+export interface Acknowledgement {
+  readonly subscription: Subscription;
+  readonly tag: number;
+  readonly settlement: Settlement;
+}
+
+export class Deliveries implements SubscriberEvents {
+  /** The client gets no further messages. */
+  isStopped = false;
+  readonly #client: Client;
+  readonly #byNumber = new Map<number, Subscription>();
+  readonly #byConsumer = new Map<number, Subscription>();
+  readonly #byPattern = new Map<string, Set<Subscription>>();
+  #lastNumber = 0;
+  #waitingBytes = 0;
+
+  constructor(client: Client) {
+    this.#client = client;
+  }
+
+  get canDeliver(): boolean {
+    return !this.isStopped && this.#client.writer.output.hasRoom;
+  }
+
+  /** For management tools. */
+  get facts(): { unsettled: number; consumers: ConsumerFacts[] } {
+    const all = [...this.#byNumber.values()];
+    const consumers = all.flatMap(({ consumers, hasEnded }) => (hasEnded ? [] : consumers));
+    return {
+      unsettled: all.reduce((sum, { unsettled }) => sum + (unsettled?.outstanding ?? 0), 0),
+      consumers: consumers.map((facts) => ({ ...facts, ...this.#client.channel.figuresOf(facts.number) })),
+    };
+  }
+
+  // ---- subscriptions
+
+  /** `id`: absent if the client has named none. */
+  open(name: string, id: string | undefined, ack: Subscription['ack'], keepsSlashes: boolean): Subscription {
+    const { service, writer } = this.#client;
+    const { subscriptionsMax } = service.options;
+    if (this.#byNumber.size >= subscriptionsMax) {
+      const text = `a connection may have ${subscriptionsMax} subscriptions (stomp.subscriptions.max), with its temporary queues and ended ones that wait for an ACK`;
+      throw new BrokerError('limit-reached', text);
+    }
+    const first = Buffer.from(`MESSAGE\n${id === undefined ? '' : writer.line('subscription', id)}`);
+    const subscription: Subscription = {
+      ...{ number: ++this.#lastNumber, name, ack, keepsSlashes, first, consumers: [], patterns: [] },
+      ...{ unsettled: ack === 'auto' ? null : new DeliveryTags(), overdue: null, nextTag: 1, hasEnded: false },
+    };
+    this.#byNumber.set(subscription.number, subscription);
+    return subscription;
+  }
+
+  addConsumer(subscription: Subscription, consumer: ConsumerFacts): void {
+    subscription.consumers.push(consumer);
+    this.#byConsumer.set(consumer.number, subscription);
+    const { unsettled, name } = subscription;
+    if (unsettled === null || consumer.timeoutMilliseconds === 0) return;
+    subscription.overdue ??= new Overdue(
+      this.#client,
+      unsettled,
+      () => subscription.nextTag,
+      (_consumer, _runs, milliseconds) => {
+        const text = `the subscription ${quoted(name)} has not acknowledged a message for ${milliseconds} ms (x-consumer-timeout, consumer.timeout.milliseconds)`;
+        this.#client.fail(new BrokerError('precondition-failed', text));
+      },
+    );
+    subscription.overdue.watch(consumer.number, consumer.timeoutMilliseconds, false);
+  }
+
+  addPattern(subscription: Subscription, pattern: string): void {
+    subscription.patterns.push(pattern);
+    this.#byPattern.set(pattern, (this.#byPattern.get(pattern) ?? new Set()).add(subscription));
+  }
+
+  /** Ends the subscription, and calls `then` once its consumers are cancelled. */
+  end(subscription: Subscription, then: () => void = () => {}): void {
+    const client = this.#client;
+    const { patterns, consumers } = subscription;
+    subscription.hasEnded = true;
+    for (const pattern of patterns) {
+      const all = this.#byPattern.get(pattern);
+      if (all?.delete(subscription) !== true || all.size > 0) continue;
+      this.#byPattern.delete(pattern);
+      client.subscriber.unsubscribe(pattern);
+    }
+    const cancel = (at: number): void => {
+      const consumer = consumers[at];
+      if (consumer !== undefined)
+        return client.channel.cancel(
+          consumer.number,
+          client.ask(() => cancel(at + 1)),
+        );
+      then();
+      const { unsettled } = subscription;
+      if (unsettled?.outstanding && consumers.some(({ queue }) => client.subscriber.hasQueue(queue))) return;
+      // The broker keeps a consumer until all its messages are settled, also if they have gone with their queue.
+      const runs: HeldSettlement[] = [];
+      while (unsettled?.outstanding) this.take({ subscription, tag: unsettled.oldest, settlement: 'requeue' }, runs);
+      for (const run of runs) client.channel.settle(run.settlement, run.consumer, run.first, run.count);
+      this.#forget(subscription);
+    };
+    cancel(0);
+  }
+
+  #forget({ number, consumers, overdue }: Subscription): void {
+    overdue?.close();
+    this.#byNumber.delete(number);
+    for (const consumer of consumers) this.#byConsumer.delete(consumer.number);
+  }
+
+  /** As `ChannelEvents.cancelled`. */
+  cancelled(consumer: number, reason?: BrokerError): void {
+    const subscription = this.#byConsumer.get(consumer);
+    if (subscription === undefined || subscription.hasEnded || this.isStopped) return;
+    const text = `the subscription ${quoted(subscription.name)} has ended: ${reason?.detail ?? 'its queue was deleted'}`;
+    this.#client.fail(new BrokerError(reason?.code ?? 'not-found', text));
+  }
+
+  close(): void {
+    this.isStopped = true;
+    for (const { overdue } of this.#byNumber.values()) overdue?.close();
+    this.drained();
+  }
+
+  // ---- messages
+
+  /** As `ChannelEvents.deliver`. */
+  deliver(consumer: number, leaseOrdinal: number, message: StoredMessage, redelivered: boolean, counts: number): void {
+    const subscription = this.#byConsumer.get(consumer)!;
+    subscription.unsettled?.add(subscription.nextTag, consumer, leaseOrdinal, false);
+    this.#client.writer.output.deliveryBytes += this.#write(subscription, message, redelivered, counts);
+  }
+
+  /** Broadcasts do not wait for the socket, so they are written behind what it has not taken. */
+  broadcast(message: StoredMessage, patterns: readonly string[]): boolean {
+    const { service, writer } = this.#client;
+    const { output } = writer;
+    const all = this.#byPattern;
+    const subscriptions =
+      patterns.length === 1 ? all.get(patterns[0]!) : new Set(patterns.flatMap((one) => [...(all.get(one) ?? [])]));
+    for (const subscription of subscriptions ?? []) {
+      if (this.isStopped || (!output.hasRoom && !this.#mayWait(message))) return false;
+      output.deliveryBytes += this.#write(subscription, message, false, 0);
+      const waitingBytes = Math.max(0, output.bytes - output.room);
+      service.waitingBytes += waitingBytes - this.#waitingBytes;
+      this.#waitingBytes = waitingBytes;
+    }
+    return true;
+  }
+
+  /** A message that may not wait is dropped if its publisher has accepted that. Otherwise the client must learn that it misses messages. */
+  #mayWait(message: StoredMessage): boolean {
+    const { service, writer } = this.#client;
+    const { subscriberBytesMax, subscribersBytesMax, socketBufferBytesMax } = service.options;
+    const isCrowded = service.waitingBytes > subscribersBytesMax;
+    if (writer.output.bytes - writer.output.room < (isCrowded ? socketBufferBytesMax : subscriberBytesMax)) return true;
+    if (isTransient(message)) return false;
+    const text = `the client reads its topics too slowly (stomp.${isCrowded ? 'subscribers' : 'subscriber'}.bytes.max): subscribe with ack:client, and messages wait in a queue`;
+    this.#client.fail(new BrokerError('resource-error', text));
+    return false;
+  }
+
+  /** The socket has room again. */
+  drained(): void {
+    this.#client.service.waitingBytes -= this.#waitingBytes;
+    this.#waitingBytes = 0;
+  }
+
+  /** Sends messages that stay in their queue, and then the frame with which ActiveMQ ends them. */
+  browse(subscription: Subscription, destination: string, all: readonly Peeked[]): void {
+    const { writer, sessionId } = this.#client;
+    for (const { message, redelivered } of all) this.#write(subscription, message, redelivered, 0);
+    const lines = `${writer.line('destination', destination)}message-id:${sessionId}.${subscription.number}.0\nbrowser:end\n`;
+    writer.text(frameText(subscription.first.toString().slice(0, -1), lines));
+  }
+
+  #write(subscription: Subscription, message: StoredMessage, redelivered: boolean, counts: number): number {
+    const { service, writer, sessionId } = this.#client;
+    const id = `${sessionId}.${subscription.number}.${subscription.nextTag++}`;
+    const ack = subscription.unsettled !== null && writer.version === '1.2' ? `ack:${id}\n` : '';
+    const lines = service.last.linesOf(message, counts, writer.version, subscription.keepsSlashes);
+    return writer.message(subscription.first, `message-id:${id}\n${ack}redelivered:${redelivered}\n`, lines, message);
+  }
+
+  // ---- ACK and NACK
+
+  /** Returns null if nothing is left of the message's subscription. */
+  read(frame: Frame): Acknowledgement | null {
+    const { service, writer, sessionId } = this.#client;
+    const { headers, command } = frame;
+    const [own, other] = writer.version === '1.2' ? ['id', 'message-id'] : ['message-id', 'id'];
+    const header = headers.has(own) || !headers.has(other) ? own : other;
+    const id = required(frame, header);
+    const [, session, number, digits] = /^([^.]+)\.(\d+)\.(\d+)$/.exec(id) ?? [];
+    if (session !== sessionId || Number(number) > this.#lastNumber)
+      throw invalid(header, id, 'this connection has sent no such message. Those of an earlier one come again');
+    const subscription = this.#byNumber.get(Number(number));
+    if (subscription === undefined) return null;
+    const tag = Number(digits);
+    if (subscription.unsettled === null) throw invalid(header, id, 'its subscription has ack:auto');
+    if (!subscription.unsettled.has(tag))
+      throw invalid(header, id, 'that message was acknowledged before, or never sent');
+    if (command === 'ACK') return { subscription, tag, settlement: 'accept' };
+    const requeues = flagIn(headers, 'requeue') ?? service.options.requeues;
+    return { subscription, tag, settlement: requeues ? 'requeue' : 'discard' };
+  }
+
+  /** Adds the leases of the messages that are still unsettled to `runs`. */
+  take({ subscription, tag, settlement }: Acknowledgement, runs: HeldSettlement[]): void {
+    const unsettled = subscription.unsettled!;
+    while (subscription.ack === 'client' && unsettled.oldest < tag) {
+      unsettled.takeOldest();
+      unsettled.addTaken(runs, settlement);
+    }
+    if (unsettled.take(tag)) unsettled.addTaken(runs, settlement);
+    if (subscription.hasEnded && unsettled.outstanding === 0) this.#forget(subscription);
+  }
+}

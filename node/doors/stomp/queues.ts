@@ -1,0 +1,107 @@
+// The queues that frames ask for: their names, declarations, and the arguments of their consumers. Throws for a header that is wrong. PURE, without state.
+
+import { createHash } from 'node:crypto';
+import type { Arguments, ArgumentValue, ConsumeRequest, QueueDeclaration } from '../../broker/api.ts';
+import { queueArgumentRows } from '../../broker/topology/queue-arguments.ts';
+import { type Headers, malformed } from './frames.ts';
+import { flagIn, flagOf, integerIn, integerOf, invalid, isShort, shortIn } from './headers.ts';
+
+const subscriptionPrefix = 'stomp-subscription-';
+const rules = new Map(queueArgumentRows.map(([name, { value }]) => [name, value]));
+const flagHeaders = ['durable', 'exclusive', 'auto-delete'];
+
+/** True if the frame says how its queue must be. */
+export const hasTerms = (headers: Headers): boolean =>
+  flagHeaders.some((name) => headers.has(name)) || hasArguments(headers);
+
+export const hasArguments = (headers: Headers): boolean => [...headers.keys()].some((name) => rules.has(name));
+
+/** A queue that is not durable ends with its connection, or its last subscription, unless the headers say otherwise. */
+export function declarationOf(name: string, durable: boolean, headers: Headers): QueueDeclaration {
+  const table: Record<string, ArgumentValue> = {};
+  for (const [header, text] of headers) {
+    const rule = rules.get(header);
+    if (rule === undefined) continue;
+    const value = [text.trim(), integerOf(text), flagOf(text)].find(
+      (one) => one !== undefined && rule.check(one) === null,
+    );
+    if (value === undefined) throw invalid(header, text, `must be ${rule.allowed}`);
+    table[header] = value;
+  }
+  const [exclusive = !durable, autoDelete = !durable] = [flagIn(headers, 'exclusive'), flagIn(headers, 'auto-delete')];
+  return { name, durable, exclusive, autoDelete, arguments: table };
+}
+
+/** Returns the declaration for the destination `/queue/NAME`. */
+export function namedDeclaration(name: string, headers: Headers): QueueDeclaration {
+  if (name.split('.').some((word) => word === '>' || word === '*'))
+    throw invalid('destination', name, 'only topics have wildcards');
+  return declarationOf(name, flagIn(headers, 'durable') ?? true, headers);
+}
+
+/** `random`: unique. */
+export const ownQueueName = (random: string): string => subscriptionPrefix + random;
+
+/**
+ * Returns the name that RabbitMQ 4.2 gives to the queue of a durable subscription, so that imported queues are found: the MD5 of Erlang's external
+ * format for a tuple of two strings.
+ */
+export function durableQueueName(key: string, id: string): string {
+  const term = (text: string) => {
+    const bytes = Buffer.from(text);
+    return bytes.length === 0 ? [106] : [107, 0, bytes.length, ...bytes];
+  };
+  const tuple = Buffer.from([131, 104, 2, ...term(key), ...term(id)]);
+  return subscriptionPrefix + createHash('md5').update(tuple).digest('base64url');
+}
+
+const nameHeaders = ['activemq.subscriptionName', 'durable-subscription-name', 'durable-subscriber-name'];
+
+/** Returns the queue of a durable subscription as ActiveMQ's and Artemis' clients name it, or null if the frame names none. */
+export function namedSubscriptionQueue(clientId: string, headers: Headers): string | null {
+  const header = nameHeaders.find((name) => headers.has(name));
+  if (header === undefined) return null;
+  if (clientId === '') throw malformed(`the header '${header}' needs the header 'client-id' in CONNECT`);
+  const name = shortIn(headers, header)!;
+  const queue = `${subscriptionPrefix}${clientId.replaceAll('%', '%25').replaceAll('.', '%2E')}.${name}`;
+  if (!isShort(queue)) throw invalid(header, name, `is too long for the name of a queue, together with 'client-id'`);
+  return queue;
+}
+
+/** Returns the pattern of the topics that fill ActiveMQ's queue `Consumer.NAME.VirtualTopic.TOPIC`; null for any other queue. */
+export const virtualTopicOf = (queue: string): string | null =>
+  /^Consumer\.[^.]+\.(VirtualTopic\..+)$/.exec(queue)?.[1] ?? null;
+
+export type ConsumerTerms = Pick<ConsumeRequest, 'prefetch' | 'exclusive' | 'arguments'>;
+
+const prefetchMax = 0xffff;
+
+/** `prefetch`: for a frame without its own. */
+export function consumerTerms(headers: Headers, prefetch: number): ConsumerTerms {
+  const given = integerIn(headers, 'prefetch-count', 0) ?? integerIn(headers, 'activemq.prefetchSize', 0);
+  return {
+    prefetch: Math.min(given ?? prefetch, prefetchMax),
+    exclusive: flagIn(headers, 'activemq.exclusive') ?? false,
+    arguments: consumerArguments(headers),
+  };
+}
+
+function consumerArguments(headers: Headers): Arguments {
+  const table: Record<string, ArgumentValue> = {};
+  const priority = integerIn(headers, 'x-priority') ?? integerIn(headers, 'activemq.priority');
+  if (priority !== undefined) table['x-priority'] = priority;
+  const offset = headers.get('x-stream-offset');
+  if (offset !== undefined) table['x-stream-offset'] = offsetOf(offset);
+  const filter = headers.get('x-stream-filter');
+  if (filter !== undefined) table['x-stream-filter'] = filter.split(',');
+  for (const name of ['x-stream-match-unfiltered', 'x-stream-automatic-offset-tracking'])
+    if (headers.has(name)) table[name] = flagIn(headers, name)!;
+  return table;
+}
+
+/** The broker checks all other texts. */
+function offsetOf(text: string): ArgumentValue {
+  const [, kind, number] = /^(offset=|timestamp=)?(\d{1,15})$/.exec(text) ?? [];
+  if (number === undefined) return text;
+  return kind === 'timestamp=' ? { timestamp: Number(number) } : Number(number);
+}

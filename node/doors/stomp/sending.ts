@@ -1,0 +1,109 @@
+// Turns the frame SEND into publishes, after it has declared the queues that they need. PURE.
+//
+// State owned: the last destinations with their routes, the last properties, and the queues whose terms were compared.
+
+import { BrokerError } from '../../base/errors.ts';
+import type { Publication, PublishRequest } from '../../broker/api.ts';
+import { encodeProperties } from '../../message/fields.ts';
+import { publicationOf } from '../../message/outgoing.ts';
+import { PropertyJudge } from '../../message/traits.ts';
+import { type Destination, destinationsOf, isTemporary } from './destinations.ts';
+import type { Frame, Headers } from './frames.ts';
+import { invalid, required, shortIn } from './headers.ts';
+import { frameHeaders, hasTimes, propertiesOf } from './properties.ts';
+import { hasTerms, namedDeclaration } from './queues.ts';
+import type { Client } from './service.ts';
+import type { Subscriptions } from './subscriptions.ts';
+
+interface Target {
+  readonly kind: Destination['kind'];
+  readonly publication: Publication;
+  /** The queue is as the client has asked for. As in RabbitMQ, only the first SEND is compared. */
+  isCompared: boolean;
+}
+
+/** Destinations whose routes a connection keeps. */
+const targetsMax = 256;
+
+export const noQueue = (name: string): BrokerError =>
+  new BrokerError('not-found', `no queue '${name}': the message was not stored`);
+
+export class Sending {
+  readonly #client: Client;
+  readonly #subscriptions: Subscriptions;
+  readonly #judge: PropertyJudge;
+  readonly #targets = new Map<string, readonly Target[]>();
+  /** The names and values that `#judge` has the properties of. Null: it must judge again. */
+  #judged: string[] | null = null;
+
+  constructor(client: Client, subscriptions: Subscriptions) {
+    this.#client = client;
+    this.#subscriptions = subscriptions;
+    this.#judge = new PropertyJudge(() => client.channel.mayImpersonate);
+  }
+
+  /** Calls `take` for each destination, at once or after the declarations. A frame that is refused here has no publish. */
+  send(frame: Frame, take: (request: PublishRequest) => void): void {
+    const { headers, body } = frame;
+    const replyTo = headers.get('reply-to');
+    if (replyTo !== undefined && isTemporary(replyTo))
+      return this.#subscriptions.withTemporary(shortIn(headers, 'reply-to')!, (queue) => {
+        headers.set('reply-to', queue);
+        this.send(frame, take);
+      });
+    const targets = this.#targetsOf(required(frame, 'destination'), headers);
+    const { properties, traits } = this.#judgeOf(headers);
+    this.#declare(targets, 0, headers, () => {
+      for (const { publication } of targets)
+        take({ publication, properties, body: [body], bodyBytes: body.length, traits });
+    });
+  }
+
+  #targetsOf(text: string, headers: Headers): readonly Target[] {
+    const isMulticast = headers.get('destination-type') === 'MULTICAST';
+    const known = isMulticast ? undefined : this.#targets.get(text);
+    if (known !== undefined) return known;
+    const { service, channel } = this.#client;
+    const destinations = destinationsOf(text, service.options.destinationsMax, isMulticast ? 'topic' : 'queue');
+    const targets = destinations.map(({ kind, exchange, key }) => {
+      const routingKey = kind === 'temporary' ? this.#subscriptions.temporaryQueue(key) : key;
+      if (routingKey === undefined) throw invalid('destination', key, 'this connection has no such temporary queue');
+      // A requester that has gone must not end the connection of the one who answers.
+      const publication = publicationOf(exchange, routingKey, kind === 'queue' || kind === 'existing');
+      const refused = channel.checkPublication(publication);
+      if (refused !== null) throw refused;
+      return { kind, publication, isCompared: false };
+    });
+    if (this.#targets.size === targetsMax) this.#targets.clear();
+    if (!isMulticast && targets.length === 1 && targets[0]!.kind !== 'temporary') this.#targets.set(text, targets);
+    return targets;
+  }
+
+  #judgeOf(headers: Headers): PropertyJudge {
+    const texts: string[] = [];
+    for (const [name, value] of headers) if (!frameHeaders.has(name)) texts.push(name, value);
+    const judge = this.#judge;
+    if (this.#judged?.length === texts.length && this.#judged.every((text, at) => text === texts[at])) return judge;
+    const { service, user } = this.#client;
+    const problem = judge.judge(encodeProperties(propertiesOf(headers, service.wall())), user, null);
+    if (problem !== null) throw problem;
+    this.#judged = judge.isOfOtherUser || hasTimes(headers) ? null : texts;
+    return judge;
+  }
+
+  /** A queue that exists is used as it is, unless the frame says how it must be. */
+  #declare(targets: readonly Target[], from: number, headers: Headers, then: () => void): void {
+    const client = this.#client;
+    for (let at = from; at < targets.length; at++) {
+      const target = targets[at]!;
+      if (target.kind !== 'queue') continue;
+      const { routingKey: name } = target.publication;
+      const mustCompare = !target.isCompared && hasTerms(headers);
+      target.isCompared = true;
+      if (!mustCompare && client.subscriber.hasQueue(name)) continue;
+      const next = client.ask(() => this.#declare(targets, at + 1, headers, then));
+      return client.channel.declareQueue(namedDeclaration(name, headers), next);
+    }
+    then();
+  }
+}

@@ -1,0 +1,41 @@
+// What all STOMP connections of a process share, and what the parts of one connection need of it.
+
+import type { BrokerError } from '../../base/errors.ts';
+import type { BrokerChannel, Reply } from '../../broker/api.ts';
+import type { BrokerSubscriber } from '../../broker/subscriptions/api.ts';
+import type { Assembly } from '../listener/assembly.ts';
+import type { BacklogService } from '../listener/backlog.ts';
+import type { OverdueHost } from '../listener/overdue.ts';
+import type { LastHeaders } from './last-headers.ts';
+import type { StompOptions } from './options.ts';
+import type { FrameWriter } from './writer.ts';
+
+export interface StompService extends BacklogService {
+  readonly options: StompOptions;
+  readonly assembly: Assembly;
+  readonly last: LastHeaders;
+  /** Milliseconds since 1970. */
+  wall(): number;
+  /** Returns a name that nobody can guess, in base64url. */
+  newName(): string;
+  /** Bytes of the broadcasts that wait for all subscribers together. */
+  waitingBytes: number;
+}
+
+/** A connection that has logged in, as its parts see it. They throw a `BrokerError` for a frame that they refuse. */
+export interface Client extends OverdueHost {
+  readonly service: StompService;
+  readonly writer: FrameWriter;
+  readonly user: string;
+  /** As CONNECTED tells it. */
+  readonly sessionId: string;
+  /** The header `client-id` of CONNECT; empty without it. */
+  readonly clientId: string;
+  readonly subscriber: BrokerSubscriber;
+  /** Opened at its first use: a client that only listens needs none. */
+  readonly channel: BrokerChannel;
+  /** Returns a reply for the broker. The present frame is done only after `then`, which may ask again, or throw. An error ends the connection. */
+  ask<T>(then?: (value: T) => void): Reply<T>;
+  /** Ends the connection with an ERROR. */
+  fail(error: BrokerError): void;
+}

@@ -1,0 +1,260 @@
+// SUBSCRIBE and UNSUBSCRIBE: finds or makes the queue of each destination, and consumes from it.
+//
+//   a queue                                   declared if it is missing
+//   a topic, with `ack:auto`                  a broadcast, without a queue
+//   other topics and exchanges                an exclusive queue, which ends with the subscription
+//   with `durable`, or a subscription's name  a durable queue, which only an UNSUBSCRIBE with the same header deletes
+//   a temporary queue                         an exclusive queue. A SEND that names it in `reply-to` subscribes unasked
+//
+// PURE. State owned: the running subscriptions by their names, and the temporary queues.
+
+import { BrokerError } from '../../base/errors.ts';
+import type { Binding, Consuming, Peeked, QueueState } from '../../broker/api.ts';
+import { subscribersExchange } from '../../broker/names.ts';
+import { ackModes, type Deliveries, type Subscription } from './deliveries.ts';
+import { type Destination, destinationsOf, patternOf } from './destinations.ts';
+import { type Frame, type Headers, malformed } from './frames.ts';
+import { flagIn, invalid, required, shortIn } from './headers.ts';
+import {
+  type ConsumerTerms,
+  consumerTerms,
+  declarationOf,
+  durableQueueName,
+  hasArguments,
+  hasTerms,
+  namedDeclaration,
+  namedSubscriptionQueue,
+  ownQueueName,
+  virtualTopicOf,
+} from './queues.ts';
+import type { Client } from './service.ts';
+
+interface Running {
+  readonly subscription: Subscription;
+  /** The queues that it has declared for topics and exchanges. */
+  readonly queues: Set<string>;
+}
+
+/** A SUBSCRIBE that is being carried out. */
+interface Request extends Running {
+  readonly headers: Headers;
+  readonly destinations: readonly Destination[];
+  readonly terms: ConsumerTerms;
+}
+
+const noHeaders: Headers = new Map();
+
+const isDurable = (headers: Headers): boolean => flagIn(headers, 'durable') ?? flagIn(headers, 'persistent') ?? false;
+
+const bindingOf = (source: string, routingKey: string, name: string): Binding => ({
+  source,
+  destination: { kind: 'queue', name },
+  routingKey,
+  arguments: {},
+});
+
+export class Subscriptions {
+  readonly #client: Client;
+  readonly #deliveries: Deliveries;
+  readonly #running = new Map<string, Running>();
+  /** By the name that the client uses. `isUnasked`: the subscription is the one that a SEND has made. */
+  readonly #temporary = new Map<string, { readonly queue: string; readonly owner: Subscription; isUnasked: boolean }>();
+
+  constructor(client: Client, deliveries: Deliveries) {
+    this.#client = client;
+    this.#deliveries = deliveries;
+  }
+
+  subscribe(frame: Frame): void {
+    const { headers } = frame;
+    const text = required(frame, 'destination');
+    const bare = headers.get('subscription-type') === 'MULTICAST' ? 'topic' : 'queue';
+    const destinations = destinationsOf(text, this.#client.service.options.destinationsMax, bare);
+    const mode = headers.get('ack') ?? 'auto';
+    const ack = ackModes.find((known) => known === mode);
+    if (ack === undefined) throw invalid('ack', mode, `must be one of ${ackModes.join(', ')}`);
+    refuseFilters(headers);
+    const terms = consumerTerms(headers, this.#client.service.options.prefetch);
+    const id = shortIn(headers, 'id');
+    const keepsSlashes = destinations.some(({ hasSlashes }) => hasSlashes);
+    const name = id ?? shortIn(headers, 'destination')!;
+    if (this.#running.has(name))
+      throw invalid(id === undefined ? 'destination' : 'id', name, 'a subscription has that already');
+    const subscription = this.#deliveries.open(name, id, ack, keepsSlashes);
+    if (flagIn(headers, 'browser')) return this.#browse(subscription, text, destinations);
+    const running = { subscription, queues: new Set<string>() };
+    this.#running.set(name, running);
+    this.#attach({ ...running, headers, destinations, terms }, 0);
+  }
+
+  /** Attaches the destinations from `at` on, one after the other. */
+  #attach(request: Request, at: number): void {
+    const destination = request.destinations[at];
+    if (destination === undefined) return;
+    const { kind, key } = destination;
+    const { subscription, headers, terms } = request;
+    const next = () => this.#attach(request, at + 1);
+    const consume = () => this.#consume(subscription, key, terms, next);
+    if (kind === 'exchange') this.#attachExchange(request, destination, next);
+    else if (kind === 'temporary') this.#attachTemporary(subscription, key, terms, next);
+    else if (kind === 'queue') this.#prepareQueue(key, headers, consume);
+    else consume();
+  }
+
+  #prepareQueue(name: string, headers: Headers, then: () => void): void {
+    const client = this.#client;
+    const pattern = virtualTopicOf(name);
+    const bind = () =>
+      pattern === null ? then() : client.channel.bind(bindingOf(subscribersExchange, pattern, name), client.ask(then));
+    if (client.subscriber.hasQueue(name) && !hasTerms(headers)) bind();
+    else client.channel.declareQueue(namedDeclaration(name, headers), client.ask(bind));
+  }
+
+  #attachExchange(request: Request, destination: Destination, then: () => void): void {
+    const client = this.#client;
+    const { subscription, headers, queues } = request;
+    const { exchange, key } = destination;
+    const pattern = patternOf(destination);
+    const named = namedSubscriptionQueue(client.clientId, headers);
+    const durable = named !== null || isDurable(headers);
+    if (durable && named === null && !headers.has('id'))
+      throw malformed(`a durable subscription needs the header 'id'`);
+    const given =
+      named ?? shortIn(headers, 'x-queue-name') ?? (durable ? durableQueueName(key, subscription.name) : null);
+    if (exchange === subscribersExchange && subscription.ack === 'auto' && given === null && !hasArguments(headers))
+      return client.subscriber.subscribe(
+        pattern,
+        client.ask(() => {
+          this.#deliveries.addPattern(subscription, pattern);
+          then();
+        }),
+      );
+    const declaration = declarationOf(given ?? ownQueueName(client.service.newName()), durable, headers);
+    const consume = (queue: string) => {
+      if (queues.has(queue)) return then();
+      queues.add(queue);
+      if (named !== null) this.#unbindOthers(request, queue);
+      this.#consume(subscription, queue, request.terms, then);
+    };
+    const bind = ({ name }: QueueState) =>
+      client.channel.bind(
+        bindingOf(exchange, pattern, name),
+        client.ask(() => consume(name)),
+      );
+    const declare = () => client.channel.declareQueue(declaration, client.ask(bind));
+    // A subscription that is refused must leave no durable queue.
+    const refused = exchange === subscribersExchange ? client.subscriber.readRefusal(pattern) : null;
+    if (refused !== null) throw refused;
+    if (durable && exchange !== subscribersExchange) client.channel.checkExchange(exchange, client.ask(declare));
+    else declare();
+  }
+
+  /** A named subscription that comes back with other topics no longer gets the earlier ones. */
+  #unbindOthers({ destinations }: Request, queue: string): void {
+    const client = this.#client;
+    const bound = client.subscriber.subscriptionsOf(queue);
+    client.subscriber.forget(queue);
+    if (!bound.ok) throw bound.error;
+    const wanted = destinations.map(patternOf);
+    for (const { pattern, arguments: given } of bound.value)
+      if (!wanted.includes(pattern))
+        client.channel.unbind({ ...bindingOf(subscribersExchange, pattern, queue), arguments: given }, client.ask());
+  }
+
+  #consume(subscription: Subscription, queue: string, terms: ConsumerTerms, then: () => void): void {
+    const client = this.#client;
+    const request = { ...terms, queue, tag: subscription.name, noAck: subscription.ack === 'auto' };
+    const attached = ({ consumer: number, timeoutMilliseconds }: Consuming) => {
+      this.#deliveries.addConsumer(subscription, { ...request, number, timeoutMilliseconds });
+      then();
+    };
+    client.channel.consume(request, client.ask(attached));
+  }
+
+  #browse(subscription: Subscription, text: string, [destination, other]: readonly Destination[]): void {
+    const client = this.#client;
+    const { kind, key } = destination!;
+    if (other !== undefined || (kind !== 'queue' && kind !== 'existing'))
+      throw invalid('destination', text, 'a browser looks at one queue');
+    const send = (all: readonly Peeked[]) => {
+      this.#deliveries.browse(subscription, text, all);
+      this.#deliveries.end(subscription);
+    };
+    const { browsedMax, bodyBytesMax } = client.service.options;
+    if (kind === 'queue' && !client.subscriber.hasQueue(key)) send([]);
+    else client.channel.peekQueue(key, browsedMax, bodyBytesMax, client.ask(send));
+  }
+
+  // ---- temporary queues
+
+  temporaryQueue(name: string): string | undefined {
+    return this.#temporary.get(name)?.queue;
+  }
+
+  /** Calls `then` with the queue's name in the broker. A new one gets a subscription whose id is the client's name for it. */
+  withTemporary(name: string, then: (queue: string) => void): void {
+    const known = this.temporaryQueue(name);
+    if (known !== undefined) return then(known);
+    if (this.#running.has(name)) throw invalid('reply-to', name, 'a subscription to something else has that id');
+    const subscription = this.#deliveries.open(name, name, 'auto', false);
+    this.#running.set(name, { subscription, queues: new Set() });
+    this.#attachTemporary(subscription, name, consumerTerms(noHeaders, 0), () => {
+      const made = this.#temporary.get(name)!;
+      made.isUnasked = true;
+      then(made.queue);
+    });
+  }
+
+  #attachTemporary(owner: Subscription, name: string, terms: ConsumerTerms, then: () => void): void {
+    const client = this.#client;
+    const known = this.#temporary.get(name);
+    if (known?.isUnasked === false)
+      throw invalid('destination', name, 'that temporary queue has a subscription already');
+    const consume = (queue: string) =>
+      this.#consume(owner, queue, terms, () => {
+        this.#temporary.set(name, { queue, owner, isUnasked: false });
+        if (known === undefined) then();
+        else this.#end(known.owner, then);
+      });
+    if (known !== undefined) consume(known.queue);
+    else
+      client.channel.declareQueue(
+        declarationOf('', false, noHeaders),
+        client.ask<QueueState>((made) => consume(made.name)),
+      );
+  }
+
+  // ---- the end
+
+  /** An id that is unknown is no error: clients unsubscribe from what an earlier connection had. */
+  unsubscribe(frame: Frame): void {
+    const client = this.#client;
+    const { headers } = frame;
+    const named = namedSubscriptionQueue(client.clientId, headers);
+    const name = headers.get('id') ?? headers.get('destination') ?? named ?? required(frame, 'id');
+    const running = this.#running.get(name);
+    if (running === undefined && named === null && isDurable(headers))
+      throw invalid('id', name, 'this connection has no such subscription: SUBSCRIBE first, to delete a durable one');
+    const queues = named !== null ? [named] : isDurable(headers) ? [...running!.queues] : [];
+    const deleteQueues = () => {
+      for (const queue of queues) client.channel.deleteQueue(queue, named !== null, false, client.ask());
+    };
+    if (running === undefined) deleteQueues();
+    else this.#end(running.subscription, deleteQueues);
+  }
+
+  #end(subscription: Subscription, then: () => void): void {
+    this.#running.delete(subscription.name);
+    for (const [name, { owner }] of this.#temporary) if (owner === subscription) this.#temporary.delete(name);
+    this.#deliveries.end(subscription, then);
+  }
+}
+
+/** A client must not get, and so consume, messages that it has asked to be spared. */
+function refuseFilters(headers: Headers): void {
+  const isLocal = (name: string) => flagIn(headers, name);
+  const header = headers.get('selector')?.trim() ? 'selector' : ['activemq.noLocal', 'no-local'].find(isLocal);
+  if (header === undefined) return;
+  const text = `the header '${header}' is not available: choose messages by their topic, or bind a queue to a headers exchange`;
+  throw new BrokerError('not-implemented', text);
+}

@@ -1,0 +1,79 @@
+// The open transactions of one connection. PURE.
+//
+// State owned: copies of their publishes, and their ACKs and NACKs. These messages stay unsettled until the commit, so ABORT has nothing to restore.
+
+import { BrokerError } from '../../base/errors.ts';
+import type { PublishRequest } from '../../broker/api.ts';
+import type { Acknowledgement } from './deliveries.ts';
+import { invalid } from './headers.ts';
+
+export interface Transaction {
+  readonly publishes: PublishRequest[];
+  readonly acknowledgements: Acknowledgement[];
+  heldBytes: number;
+}
+
+/** Memory beside the bytes of names and messages. */
+const transactionBytes = 256;
+const publishBytes = 1_024;
+const acknowledgementBytes = 64;
+
+export class Transactions {
+  heldBytes = 0;
+  readonly #bytesMax: number;
+  readonly #open = new Map<string, Transaction>();
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
+  }
+
+  /** For management tools. */
+  get counts(): { isTransactional: boolean; heldPublishes: number; heldSettlements: number } {
+    const counts = { isTransactional: this.#open.size > 0, heldPublishes: 0, heldSettlements: 0 };
+    for (const { publishes, acknowledgements } of this.#open.values()) {
+      counts.heldPublishes += publishes.length;
+      counts.heldSettlements += acknowledgements.length;
+    }
+    return counts;
+  }
+
+  begin(name: string): void {
+    if (this.#open.has(name)) throw invalid('transaction', name, 'that transaction has begun before');
+    const transaction = { publishes: [], acknowledgements: [], heldBytes: 0 };
+    this.#count(transaction, transactionBytes + name.length);
+    this.#open.set(name, transaction);
+  }
+
+  named(name: string): Transaction {
+    const transaction = this.#open.get(name);
+    if (transaction === undefined) throw invalid('transaction', name, 'no such transaction is open: send BEGIN first');
+    return transaction;
+  }
+
+  /** The body is copied, because it would keep its whole chunk in memory. */
+  publish(transaction: Transaction, request: PublishRequest): void {
+    this.#count(transaction, publishBytes + request.properties.length + request.bodyBytes);
+    transaction.publishes.push({ ...request, body: [Buffer.concat(request.body)] });
+  }
+
+  acknowledge(transaction: Transaction, acknowledgement: Acknowledgement): void {
+    this.#count(transaction, acknowledgementBytes);
+    transaction.acknowledgements.push(acknowledgement);
+  }
+
+  end(name: string): Transaction {
+    const transaction = this.named(name);
+    this.#open.delete(name);
+    this.heldBytes -= transaction.heldBytes;
+    return transaction;
+  }
+
+  #count(transaction: Transaction, bytes: number): void {
+    if (this.heldBytes + bytes > this.#bytesMax) {
+      const text = `the open transactions hold over ${this.#bytesMax} bytes (stomp.transactions.bytes.max): commit sooner`;
+      throw new BrokerError('resource-error', text);
+    }
+    transaction.heldBytes += bytes;
+    this.heldBytes += bytes;
+  }
+}

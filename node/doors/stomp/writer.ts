@@ -1,0 +1,81 @@
+// Writes the frames of one connection. PURE.
+//
+// A line feed follows each frame, as with RabbitMQ and ActiveMQ. By WebSocket each frame is a message of its own, because some clients read no
+// second one.
+
+import { copyBytes } from '../../message/bytes.ts';
+import { bodyBytesOf } from '../../message/stored.ts';
+import type { StoredMessage } from '../../message/types.ts';
+import { OutputBuffer, referencedBytesMin } from '../listener/output-buffer.ts';
+import { endOfMessage, type SocketHost } from '../listener/protocol.ts';
+import type { Version } from './frames.ts';
+
+const escapes: Readonly<Record<string, string>> = {
+  '\n': '\\n',
+  '\r': '\\r',
+  ':': '\\c',
+  '\\': '\\\\',
+  '\0': '\ufffd',
+};
+/** STOMP 1.0 has no escapes, but a value of another publisher must not end its line or its frame. */
+const escapedIn: Readonly<Record<Version, RegExp>> = { '1.0': /[\n\0]/g, '1.1': /[\n:\\\0]/g, '1.2': /[\n\r:\\\0]/g };
+const escaped = (text: string, pattern: RegExp): string => text.replace(pattern, (character) => escapes[character]!);
+
+export const headerLine = (name: string, value: string, version: Version): string =>
+  `${escaped(name, escapedIn[version === '1.0' ? '1.1' : version])}:${escaped(value, escapedIn[version])}\n`;
+
+const frameEnd = '\0\n';
+
+export function frameText(command: string, lines: string, body = ''): string {
+  const length = body === '' ? '' : `content-type:text/plain\ncontent-length:${Buffer.byteLength(body)}\n`;
+  return `${command}\n${lines}${length}\n${body}${frameEnd}`;
+}
+
+export class FrameWriter {
+  version: Version = '1.0';
+  readonly output: OutputBuffer;
+  readonly #isWebSocket: boolean;
+
+  constructor(host: SocketHost) {
+    this.output = new OutputBuffer(() => host.wake());
+    this.#isWebSocket = host.isWebSocket;
+  }
+
+  line(name: string, value: string): string {
+    return headerLine(name, value, this.version);
+  }
+
+  /** Writes a whole frame, or a heart-beat. */
+  text(text: string): void {
+    const { output } = this;
+    const at = output.reserve(Buffer.byteLength(text));
+    output.buffer.write(text, at);
+    if (this.#isWebSocket) output.refer(endOfMessage);
+  }
+
+  /** Writes a MESSAGE, and returns its bytes. `first`: the command and the subscription. `own`: further lines, in ASCII. `lines`: those of the message. */
+  message(first: Buffer, own: string, lines: Buffer, message: StoredMessage): number {
+    const { output } = this;
+    const { payload, bodyStart, bodyEnd, before } = message;
+    const bodyBytes = bodyBytesOf(message);
+    const isCopied = bodyBytes < referencedBytesMin && before.length === 0;
+    const middle = `${own}content-length:${bodyBytes}\n`;
+    const headBytes = first.length + middle.length + lines.length + 1;
+    const bytes = headBytes + bodyBytes + frameEnd.length;
+    let at = output.reserve(isCopied ? bytes : headBytes);
+    const { buffer } = output;
+    at = copyBytes(buffer, at, first, 0, first.length);
+    at += buffer.write(middle, at, 'latin1');
+    at = copyBytes(buffer, at, lines, 0, lines.length);
+    buffer[at++] = 0x0a;
+    if (isCopied) at = copyBytes(buffer, at, payload, bodyStart, bodyEnd);
+    else {
+      for (const piece of [...before, payload.subarray(bodyStart, bodyEnd)]) if (piece.length > 0) output.refer(piece);
+      at = output.reserve(frameEnd.length);
+    }
+    output.buffer[at] = 0;
+    output.buffer[at + 1] = 0x0a;
+    if (this.#isWebSocket) output.refer(endOfMessage);
+    return bytes;
+  }
+}

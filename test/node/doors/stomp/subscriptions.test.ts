@@ -1,0 +1,327 @@
+// Subscriptions, acknowledgements and transactions.
+
+import { describe, expect, it } from 'vitest';
+import { type Received, StompWorld } from '../../../support/stomp-world.ts';
+
+const destination = '/queue/q';
+const topic = { destination: '/topic/t' };
+const idOf = (message?: Received) => ({ id: message!.headers.ack! });
+
+/** A subscriber that has got the messages a, b and c. */
+async function holding(ack: string, terms: Parameters<typeof StompWorld.start>[0] = {}) {
+  const world = await StompWorld.start({ nodes: 1, ...terms });
+  const script = await (await world.connect()).do('SUBSCRIBE', { id: 1, destination, ack });
+  for (const body of 'abc') await script.do('SEND', { destination }, body);
+  const left = async () => {
+    await script.do('DISCONNECT');
+    return (await (await world.connect()).do('SUBSCRIBE', { id: 1, destination })).heard();
+  };
+  return { world, script, got: await script.taken(), left };
+}
+
+describe('ACK', () => {
+  it.each([
+    ['client', ['c']],
+    ['client-individual', ['a', 'c']],
+  ])('of the second message with ack:%s leaves %j', async (ack, rest) => {
+    const { script, got, left } = await holding(ack);
+    script.send('ACK', idOf(got[1]));
+    expect(await left()).toEqual(rest);
+  });
+
+  it('with ack:client covers no other subscription', async () => {
+    const { script, left } = await holding('client');
+    await script.do('SUBSCRIBE', { id: 2, destination: '/queue/other', ack: 'client' });
+    await script.do('SEND', { destination: '/queue/other' });
+    await script.do('ACK', idOf((await script.taken())[0]));
+    expect(await left()).toEqual(['a', 'b', 'c']);
+  });
+
+  it.each(['1.0', '1.1'])('names the message-id in %s, and makes room under the prefetch', async (version) => {
+    const world = await StompWorld.start({ nodes: 1 });
+    const script = await world.connect(1, { 'accept-version': version });
+    for (const body of 'abc') await script.do('SEND', { destination }, body);
+    await script.do('SUBSCRIBE', {
+      destination,
+      ack: 'client',
+      [version === '1.0' ? 'activemq.prefetchSize' : 'prefetch-count']: 2,
+    });
+    const got = await script.taken();
+    expect(got.map(({ body, headers }) => [body, headers.ack, headers.subscription].join(''))).toEqual(['a', 'b']);
+    await script.do('ACK', { 'message-id': got[0]!.headers['message-id']! });
+    expect(await script.heard()).toEqual(['c']);
+  });
+
+  it('counts after UNSUBSCRIBE, and is refused the second time', async () => {
+    const { world, script, got } = await holding('client-individual');
+    await script.do('UNSUBSCRIBE', { id: 1 });
+    await script.do('ACK', idOf(got[0]));
+    expect(await script.ask('ACK', idOf(got[0]))).toContain('acknowledged before');
+    expect(await world.ready('q')).toBe(2);
+  });
+
+  it('must come within the timeout of its queue', async () => {
+    const world = await StompWorld.start({ nodes: 1 });
+    const script = await world.connect();
+    await script.do('SUBSCRIBE', { id: 1, destination, ack: 'client', 'x-consumer-timeout': 2_000 });
+    await script.do('SEND', { destination });
+    await world.run(1_500);
+    expect(script.error).toBeUndefined();
+    await world.run(1_500);
+    expect([script.error?.body, await world.ready('q')]).toEqual([expect.stringContaining('x-consumer-timeout'), 1]);
+  });
+});
+
+describe('NACK', () => {
+  it.each([
+    [true, {}, ['a', 'b']],
+    [true, { requeue: false }, []],
+    [false, {}, []],
+    [false, { requeue: true }, ['a', 'b']],
+  ])('with the setting %s and %j returns %j', async (requeues, headers, again) => {
+    const { script, got, left } = await holding('client', { stomp: { requeues } });
+    await script.do('NACK', { ...idOf(got[1]), ...headers });
+    expect((await script.taken()).map(({ body, headers }) => headers.redelivered === 'true' && body)).toEqual(again);
+    expect((await left()).sort()).toEqual([...again, 'c']);
+  });
+});
+
+describe('a transaction', () => {
+  it('publishes and settles at its COMMIT, and nothing after ABORT', async () => {
+    const { world, script, got, left } = await holding('client-individual');
+    for (const [at, transaction] of ['kept', 'dropped', 'open'].entries()) {
+      await script.do('BEGIN', { transaction });
+      await script.do('SEND', { destination: '/queue/out', transaction }, transaction);
+      await script.do('ACK', { ...idOf(got[at]), transaction });
+    }
+    expect(await world.ready('out')).toBe(0);
+    await script.do('ABORT', { transaction: 'dropped' });
+    await script.do('COMMIT', { transaction: 'kept' });
+    expect([await left(), await world.ready('out')]).toEqual([['b', 'c'], 1]);
+  });
+
+  it('settles nothing if the queue of one of its messages was deleted', async () => {
+    const { world, script, got } = await holding('client');
+    const [transaction, other] = ['t', world.other()];
+    await script.do('BEGIN', { transaction });
+    await script.do('SEND', { destination: '/queue/out', transaction });
+    await script.do('ACK', { ...idOf(got[2]), transaction });
+    await other.ask((reply) => other.channel.deleteQueue('out', false, false, reply));
+    expect(await script.ask('COMMIT', { transaction })).toBe("nothing was committed: no queue 'out'");
+    expect(await world.ready('q')).toBe(3);
+  });
+
+  it('is bounded, and frees its memory at its end', async () => {
+    const world = await StompWorld.start({ nodes: 1, stomp: { transactionsBytesMax: 20_000 } });
+    const script = await world.connect();
+    const send = () => script.ask('SEND', { ...topic, transaction: 't' }, 'x'.repeat(10_000));
+    for (const end of ['COMMIT', 'ABORT', 'COMMIT']) {
+      await script.do('BEGIN', { transaction: 't' });
+      expect(await send()).toBe('ok');
+      await script.do(end, { transaction: 't' });
+    }
+    await script.do('BEGIN', { transaction: 't' });
+    expect([await send(), await send()]).toEqual(['ok', expect.stringContaining('stomp.transactions.bytes.max')]);
+  });
+});
+
+describe('a subscription to a topic', () => {
+  it('has a queue only if it acknowledges, which ends with it or with its connection', async () => {
+    const world = await StompWorld.start();
+    const [script, publisher] = [await world.connect(1), await world.connect(2)];
+    for (const id of ['a', 'b']) await script.do('SUBSCRIBE', { id, ...topic });
+    expect(world.queues).toEqual([]);
+    for (const id of ['c', 'd']) await script.do('SUBSCRIBE', { id, ...topic, ack: 'client' });
+    const hearers = async () => {
+      await publisher.do('SEND', topic);
+      return (await script.taken()).map(({ headers }) => headers.subscription).sort();
+    };
+    expect([await hearers(), world.queues.length]).toEqual([['a', 'b', 'c', 'd'], 2]);
+    for (const id of ['a', 'c', 'unknown']) await script.do('UNSUBSCRIBE', { id });
+    expect([await hearers(), world.queues.length]).toEqual([['b', 'd'], 1]);
+    script.close();
+    await world.run();
+    expect(world.queues).toEqual([]);
+  });
+
+  it('is counted until it has ended, also if its messages were never acknowledged', async () => {
+    const world = await StompWorld.start({ nodes: 1, stomp: { subscriptionsMax: 2 } });
+    const script = await world.connect();
+    for (let round = 0; round < 3; round++) {
+      await script.do('SUBSCRIBE', { id: 1, ...topic, ack: 'client' });
+      await script.do('SEND', topic);
+      expect(await script.taken()).toHaveLength(1);
+      await script.do('UNSUBSCRIBE', { id: 1 });
+    }
+    expect(world.brokers[1]!.consumers.size).toBe(0);
+    for (const id of [1, 2]) await script.do('SUBSCRIBE', { id, ...topic });
+    expect(await script.ask('SUBSCRIBE', { id: 3, ...topic })).toContain('stomp.subscriptions.max');
+  });
+
+  it.each([
+    // The name is that of RabbitMQ 4.2.
+    [{ durable: true }, 'stomp-subscription-pr5vuq-KUslpU6vphpFR9g'],
+    [{ durable: true, 'x-queue-name': 'mine' }, 'mine'],
+    [{ 'activemq.subscriptionName': 'n' }, 'stomp-subscription-a%2Eb.n'],
+  ])('lasts with %j, in the queue %s, until UNSUBSCRIBE says so', async (lasting, queue) => {
+    const world = await StompWorld.start();
+    const subscribe = async (node: number) =>
+      (await world.connect(node, { 'client-id': 'a.b' })).do('SUBSCRIBE', { id: 's', ...topic, ...lasting });
+    await (await subscribe(1)).do('UNSUBSCRIBE', { id: 's' });
+    await (await world.connect(2)).do('SEND', topic, 'missed');
+    const script = await subscribe(3);
+    expect([await script.heard(), world.queues]).toEqual([['missed'], [queue]]);
+    await script.do('UNSUBSCRIBE', { id: 's', ...lasting });
+    expect(world.queues).toEqual([]);
+  });
+
+  it('with a name changes its topic when it comes back with another one', async () => {
+    const world = await StompWorld.start({ nodes: 1 });
+    const script = await world.connect(1, { 'client-id': 'c' });
+    for (const name of ['old', 'new']) {
+      await script.do('UNSUBSCRIBE', { id: 1 });
+      await script.do('SUBSCRIBE', { id: 1, destination: `/topic/${name}`, 'durable-subscription-name': 'n' });
+    }
+    for (const name of ['old', 'new']) await script.do('SEND', { destination: `/topic/${name}` }, name);
+    expect(await script.heard()).toEqual(['new']);
+  });
+
+  it.each([
+    [false, undefined],
+    [true, expect.stringContaining('stomp.subscriber.bytes.max')],
+  ])(
+    'that is too slow for messages with persistent:%s holds up nobody, and gets the ERROR %s',
+    async (persistent, error) => {
+      const world = await StompWorld.start({
+        nodes: 1,
+        stomp: { socketBufferBytesMax: 16_384, subscriberBytesMax: 50_000 },
+      });
+      const [slow, quick] = [await world.connect(), await world.connect()];
+      for (const script of [slow, quick]) await script.do('SUBSCRIBE', { id: 1, ...topic });
+      slow.stopReading();
+      for (let at = 0; at < 20; at++) {
+        await quick.do('SEND', { ...topic, persistent }, 'x'.repeat(10_000));
+        await world.run();
+      }
+      slow.readAgain();
+      expect([slow.messages.length, quick.messages.length, slow.error?.body]).toEqual([7, 20, error]);
+      expect(world.brokers[1]!.tallies.broadcastsDropped).toBe(persistent ? 1 : 13);
+    },
+  );
+});
+
+describe('a subscription to a queue', () => {
+  it('continues when its socket has room again', async () => {
+    const world = await StompWorld.start({ nodes: 1, stomp: { socketBufferBytesMax: 16_384 } });
+    const [slow, publisher] = [await world.connect(), await world.connect()];
+    await slow.do('SUBSCRIBE', { id: 1, destination });
+    slow.stopReading();
+    for (let at = 0; at < 20; at++) await publisher.do('SEND', { destination }, 'x'.repeat(10_000));
+    slow.readAgain();
+    expect([slow.messages.length, (await slow.taken()).length]).toEqual([2, 20]);
+  });
+
+  it('ends its connection when the queue is deleted', async () => {
+    const { world, script } = await holding('client');
+    const other = world.other();
+    await other.ask((reply) => other.channel.deleteQueue('q', false, false, reply));
+    await world.until(() => script.isClosed);
+    expect(script.error!.body).toBe("the subscription '1' has ended: its queue was deleted\n");
+  });
+
+  it('with browser:true shows the messages, and leaves them', async () => {
+    const world = await StompWorld.start({ nodes: 1 });
+    const script = await world.connect();
+    for (const body of 'ab') await script.do('SEND', { destination }, body);
+    await script.do('SUBSCRIBE', { id: 1, destination, browser: true, ack: 'client' });
+    const got = await script.taken();
+    expect(got.map(({ body, headers }) => `${headers.subscription} ${headers.browser ?? body}`)).toEqual([
+      '1 a',
+      '1 b',
+      '1 end',
+    ]);
+    await script.do('ACK', idOf(got[0]));
+    expect(await world.ready('q')).toBe(2);
+  });
+
+  it('reads a stream from an offset', async () => {
+    const world = await StompWorld.start();
+    const script = await world.connect();
+    for (const body of 'abc') await script.do('SEND', { destination, 'x-queue-type': 'stream' }, body);
+    await script.do('SUBSCRIBE', {
+      id: 1,
+      destination,
+      ack: 'client',
+      'prefetch-count': 1,
+      'x-stream-offset': 'offset=1',
+    });
+    const got = await script.taken();
+    expect(got).toMatchObject([{ body: 'b', headers: { 'x-stream-offset': '1' } }]);
+    await script.do('ACK', idOf(got[0]));
+    expect(await script.heard()).toEqual(['c']);
+  });
+});
+
+describe('a temporary queue', () => {
+  const temporary = '/temp-queue/t';
+  it.each([
+    ['never', temporary],
+    ['before', 'mine'],
+    ['after', 'mine'],
+  ])('that is subscribed to %s the request gets the answer as %s', async (when, subscription) => {
+    const world = await StompWorld.start();
+    const [requester, worker] = [await world.connect(1), await world.connect(2)];
+    const subscribe = () => requester.do('SUBSCRIBE', { id: 'mine', destination: temporary });
+    await worker.do('SUBSCRIBE', { id: 1, destination });
+    if (when === 'before') await subscribe();
+    for (const body of 'ab') requester.send('SEND', { destination, 'reply-to': temporary }, body);
+    if (when === 'after') await subscribe();
+    for (const { headers, body } of await worker.taken())
+      await worker.do('SEND', { destination: headers['reply-to']! }, body);
+    expect(await requester.taken()).toMatchObject(['a', 'b'].map((body) => ({ body, headers: { subscription } })));
+    await requester.do('UNSUBSCRIBE', { id: subscription });
+    expect(world.queues).toEqual(['q']);
+  });
+});
+
+describe('rights', () => {
+  async function limited(patterns: { configure: string; write: string; read: string }) {
+    const world = await StompWorld.start({ nodes: 1 });
+    await world.change({ kind: 'setUser', name: 'u', tags: [] });
+    await world.change({ kind: 'setPermission', user: 'u', vhost: '/', ...patterns });
+    const topics = (read: string) =>
+      world.change({ kind: 'setTopicPermission', user: 'u', vhost: '/', exchange: 'amq.topic', write: '^own', read });
+    await topics('^own');
+    return { world, topics, connect: () => world.connect(1, { login: 'u', passcode: 'u', 'client-id': 'c' }) };
+  }
+
+  it.each([
+    ['SEND', topic],
+    ['SEND', { destination }],
+    ['SEND', { destination: '/topic/own,/topic/t' }],
+    ['SUBSCRIBE', topic],
+    ['SUBSCRIBE', { destination: '/topic/>' }],
+    ['SUBSCRIBE', { ...topic, ack: 'client' }],
+    ['SUBSCRIBE', { ...topic, durable: true }],
+    ['SUBSCRIBE', { destination: '/queue/secret' }],
+    ['SUBSCRIBE', { destination: '/queue/secret', browser: true }],
+    ['SUBSCRIBE', { destination: '/topic/own', durable: true, 'x-queue-name': 'secret' }],
+  ])('refuse %s with %j, which leaves no queue', async (command, headers) => {
+    const own = '^(amq.topic|stomp-|q$)';
+    const { world, connect } = await limited({ configure: own, write: own, read: own });
+    await world.other().declare('secret');
+    expect(await (await connect()).ask(command, { id: 1, ...headers })).toContain("refused for user 'u'");
+    expect(world.queues).toEqual(['secret']);
+  });
+
+  it('need no configure for a queue that exists, or for a topic, and end a subscription when they are withdrawn', async () => {
+    const { world, topics, connect } = await limited({ configure: '', write: '.*', read: '.*' });
+    await world.other().declare('q');
+    const script = await (await connect()).do('SEND', { destination }, 'a');
+    await script.do('SUBSCRIBE', { id: 1, destination: '/queue/q,/topic/own' });
+    expect(await script.heard()).toEqual(['a']);
+    await topics('^other');
+    await world.until(() => script.isClosed);
+    expect(script.error!.body).toContain("read access to topic 'own'");
+  });
+});
