@@ -13,18 +13,14 @@ import type { History } from '../test/history.ts';
 import { bodyOf, sequenceOf } from './bodies.ts';
 import { MqttClient } from './mqtt-client.ts';
 import type { Qos } from './mqtt-inbox.ts';
+import type { PublisherOptions } from './publisher.ts';
 
-export interface MqttPublisherOptions {
+export interface MqttPublisherOptions
+  extends Pick<PublisherOptions, 'run' | 'rate' | 'heartbeatSeconds' | 'mayPublish'> {
   /** HOST:PORT of each node. */
   readonly brokers: readonly string[];
   readonly topics: readonly string[];
-  readonly run: string;
   readonly qos: Qos;
-  /** Messages per second; infinite: as fast as the window allows. */
-  readonly rate: number;
-  readonly heartbeatSeconds: number;
-  /** Returns false to pause the publisher. */
-  readonly mayPublish: () => boolean;
 }
 
 /** Also the number of packet identifiers. Each is soon used again, so a broker that remembers one for too long loses a message. */

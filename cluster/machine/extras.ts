@@ -113,11 +113,12 @@ export function readExtras(bytes: Buffer, start: number, flags: number): Extras 
   const keptIn = (flags & ExtraFlag.keptIn) === 0 ? 0 : readNumber(bytes, at);
   const extras = { delay, repeatKey, group, tellsPlace: (flags & ExtraFlag.tellsPlace) !== 0, keptIn };
   if (flags < ExtraFlag.lastValue) return extras;
-  const before = (flag: number) => start + extraBytes(flags & (flag - 1));
-  const [willAt, receiptAt] = [before(ExtraFlag.will), before(ExtraFlag.receipt)];
+  const lastValueAt = (flags & ExtraFlag.keptIn) === 0 ? at : at + 8;
+  const willAt = lastValueAt + extraBytes(flags & ExtraFlag.lastValue);
+  const receiptAt = willAt + extraBytes(flags & ExtraFlag.will);
   return {
     ...extras,
-    ...((flags & ExtraFlag.lastValue) !== 0 && { lastValuesMax: readNumber(bytes, before(ExtraFlag.lastValue)) }),
+    ...((flags & ExtraFlag.lastValue) !== 0 && { lastValuesMax: readNumber(bytes, lastValueAt) }),
     ...((flags & ExtraFlag.will) !== 0 && {
       will: { connection: readNumber(bytes, willAt), since: readNumber(bytes, willAt + 8) },
     }),
