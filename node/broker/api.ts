@@ -149,8 +149,11 @@ export interface ChannelEvents {
   readonly acceptsEnd?: boolean | undefined;
   /** A queue is full, and has refused the publish. Comes before its nack; after a nack without this the result is unknown. */
   full?(tag: number): void;
-  /** A mandatory message found no queue after it had been sent to its shard. Comes before its confirm. `tag`: its publish's; 0 without confirms. */
-  returned(message: StoredMessage, tag: number): void;
+  /**
+   * A mandatory message has found no queue, after `publish` has returned. Comes before its confirm. `tag`: its publish's; 0 without confirms.
+   * `wasRouted`: its queue was deleted while it was on its way.
+   */
+  returned(message: StoredMessage, tag: number, wasRouted: boolean): void;
   /** Where a message was stored whose publisher asked for it (`MessageWishes.tellsPlace`). Comes before its confirm. */
   placed?(tag: number, place: Place): void;
   /** A publish that was answered `routed` has failed; later ones were dropped. `tag`: its own, 0 without confirms. */

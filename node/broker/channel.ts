@@ -344,7 +344,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const bodyStart = propertiesStart + properties.length;
     const payload = Buffer.concat([key, properties, ...body]);
     const message = { payload, keyStart: 0, propertiesStart, bodyStart, bodyEnd: payload.length, before: [] };
-    this.#events.returned(message, tag);
+    this.#events.returned(message, tag, false);
   }
 
   /** Finds a message's route in this node's metadata, and the tally that counts it. */

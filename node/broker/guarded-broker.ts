@@ -210,8 +210,8 @@ class GuardedEvents implements Required<ChannelEvents> {
   full(tag: number): void {
     this.#compartment.run(() => this.#events.full?.(tag));
   }
-  returned(message: StoredMessage, tag: number): void {
-    this.#compartment.run(() => this.#events.returned(message, tag));
+  returned(message: StoredMessage, tag: number, wasRouted: boolean): void {
+    this.#compartment.run(() => this.#events.returned(message, tag, wasRouted));
   }
   placed(tag: number, place: Place): void {
     this.#compartment.run(() => this.#events.placed?.(tag, place));

@@ -80,6 +80,6 @@ export class Confirms {
   #return(message: MessageView, tag: number): void {
     if ((message.flags & PublishFlag.mandatory) === 0) return;
     this.#tallies.returned++;
-    this.#events.returned(shownMessage(message), tag);
+    this.#events.returned(shownMessage(message), tag, true);
   }
 }

@@ -159,7 +159,7 @@ function send(
   const target: ConfirmTarget = {
     confirmed: (first, last, ok) => answered(last - first + 1, ok),
     unroutable: (_tag, message) => {
-      if ((message.flags & PublishFlag.mandatory) !== 0) events.returned(shownMessage(message), 0);
+      if ((message.flags & PublishFlag.mandatory) !== 0) events.returned(shownMessage(message), 0, true);
     },
   };
   let tag = 0;

@@ -141,7 +141,7 @@ export function commitWhole(
   const target: ConfirmTarget = {
     confirmed: () => {},
     unroutable: (_tag, message) => {
-      if ((message.flags & PublishFlag.mandatory) !== 0) events.returned(shownMessage(message), 0);
+      if ((message.flags & PublishFlag.mandatory) !== 0) events.returned(shownMessage(message), 0, true);
     },
   };
   const arrived = () => done(ResultCode.ok);

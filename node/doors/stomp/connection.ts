@@ -144,7 +144,10 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
         this.#failAt(first, new BrokerError('unavailable', text));
       },
       full: (tag) => this.#failAt(tag, new BrokerError('limit-reached', 'a queue is full, and did not take a message')),
-      returned: (message, tag) => this.#failAt(tag, noQueue(readKey(message).routingKey)),
+      returned: (message, tag, wasRouted) => {
+        // A queue that is deleted at this moment would have taken the message with it.
+        if (!wasRouted) this.#failAt(tag, noQueue(readKey(message).routingKey));
+      },
       publishFailed: (error, tag) => this.#failAt(tag, error),
       deliver: (consumer, ordinal, message, redelivered, counts) =>
         deliveries.deliver(consumer, ordinal, message, redelivered, counts),

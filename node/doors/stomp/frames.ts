@@ -2,7 +2,8 @@
 //
 //   frame = command EOL *(name ":" value EOL) EOL body NUL *EOL        EOL = [CR] LF
 //
-// The body has `content-length` bytes, or ends at the first NUL. Of several headers with one name the first counts.
+// The body of SEND has `content-length` bytes, or ends at the first NUL. Other frames always end there: clients put all headers of a MESSAGE into
+// its ACK. Of several headers with one name the first counts.
 //
 // State owned: the unfinished frame. Invariants: each byte is searched once, however the frame is cut. No frame follows one with a problem.
 
@@ -93,8 +94,8 @@ export class FrameReader {
   /** Returns where to continue, as `#readBody` does. */
   #readHead(chunk: Buffer, from: number): number {
     let start = from;
-    // Heart-beats.
-    if (this.#held.bytes === 0) while (chunk[start] === LF || chunk[start] === CR) start++;
+    // Heart-beats, and a NUL too many.
+    if (this.#held.bytes === 0) while (chunk[start] === LF || chunk[start] === CR || chunk[start] === NUL) start++;
     if (start === chunk.length) return start;
     let end = start;
     let isLineEmpty = this.#isLineEmpty;
@@ -115,7 +116,7 @@ export class FrameReader {
     if (frame.problem !== null) return this.#refuse(frame, frame.problem);
     if (chunk[end] === NUL)
       return this.#refuse(frame, malformed(`${frame.command} has no empty line after its headers`));
-    const length = frame.headers.get('content-length');
+    const length = frame.command === 'SEND' ? frame.headers.get('content-length') : undefined;
     if (length !== undefined && !/^ *\d+ *$/.test(length))
       return this.#refuse(frame, malformed(`the header 'content-length' is ${quoted(length)}, and no number of bytes`));
     this.#length = length === undefined ? -1 : Number(length);
@@ -201,7 +202,6 @@ function readHead(head: Buffer, version: Version | null): Frame {
     } else if (end > start)
       frame.problem ??= malformed(`the header ${quoted(head.toString('utf8', start, end))} must be NAME:VALUE`);
   }
-  if (head.length === 0) frame.problem = malformed('a frame has no command: the one before it may have a NUL too many');
   frame.heldBytes += head.length + headers.size * headerBytes;
   return frame;
 }

@@ -29,7 +29,7 @@ const propertyNames = new Map<string, Exclude<keyof MessageProperties, 'headers'
 /** These headers belong to a frame, and not to its message. A client may send on a MESSAGE with all its headers. */
 export const frameHeaders: ReadonlySet<string> = new Set([
   ...['destination', 'receipt', 'transaction', 'content-length'],
-  ...['subscription', 'ack', 'redelivered', 'browser'],
+  ...['subscription', 'ack', 'redelivered'],
 ]);
 
 /** The headers that `propertiesOf` compares with the clock. */

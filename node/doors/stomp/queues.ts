@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import type { Arguments, ArgumentValue, ConsumeRequest, QueueDeclaration } from '../../broker/api.ts';
 import { queueArgumentRows } from '../../broker/topology/queue-arguments.ts';
-import { type Headers, malformed } from './frames.ts';
+import type { Headers } from './frames.ts';
 import { flagIn, flagOf, integerIn, integerOf, invalid, isShort, shortIn } from './headers.ts';
 
 const subscriptionPrefix = 'stomp-subscription-';
@@ -16,7 +16,7 @@ export const hasTerms = (headers: Headers): boolean =>
 
 export const hasArguments = (headers: Headers): boolean => [...headers.keys()].some((name) => rules.has(name));
 
-/** A queue that is not durable ends with its connection, or its last subscription, unless the headers say otherwise. */
+/** A queue that is not durable ends with its last subscription, and is exclusive without `x-queue-name`, unless the headers say otherwise. */
 export function declarationOf(name: string, durable: boolean, headers: Headers): QueueDeclaration {
   const table: Record<string, ArgumentValue> = {};
   for (const [header, text] of headers) {
@@ -28,7 +28,8 @@ export function declarationOf(name: string, durable: boolean, headers: Headers):
     if (value === undefined) throw invalid(header, text, `must be ${rule.allowed}`);
     table[header] = value;
   }
-  const [exclusive = !durable, autoDelete = !durable] = [flagIn(headers, 'exclusive'), flagIn(headers, 'auto-delete')];
+  const exclusive = flagIn(headers, 'exclusive') ?? (!durable && !headers.has('x-queue-name'));
+  const autoDelete = flagIn(headers, 'auto-delete') ?? !durable;
   return { name, durable, exclusive, autoDelete, arguments: table };
 }
 
@@ -60,8 +61,8 @@ const nameHeaders = ['activemq.subscriptionName', 'durable-subscription-name', '
 /** Returns the queue of a durable subscription as ActiveMQ's and Artemis' clients name it, or null if the frame names none. */
 export function namedSubscriptionQueue(clientId: string, headers: Headers): string | null {
   const header = nameHeaders.find((name) => headers.has(name));
-  if (header === undefined) return null;
-  if (clientId === '') throw malformed(`the header '${header}' needs the header 'client-id' in CONNECT`);
+  // Without a client id the subscription lasts in neither ActiveMQ nor RabbitMQ.
+  if (header === undefined || clientId === '') return null;
   const name = shortIn(headers, header)!;
   const queue = `${subscriptionPrefix}${clientId.replaceAll('%', '%25').replaceAll('.', '%2E')}.${name}`;
   if (!isShort(queue)) throw invalid(header, name, `is too long for the name of a queue, together with 'client-id'`);

@@ -18,7 +18,7 @@ import type { Subscriptions } from './subscriptions.ts';
 interface Target {
   readonly kind: Destination['kind'];
   readonly publication: Publication;
-  /** The queue is as the client has asked for. As in RabbitMQ, only the first SEND is compared. */
+  /** The queue is as the client has asked for. As in RabbitMQ, only the first SEND is compared, and none after a SUBSCRIBE. */
   isCompared: boolean;
 }
 
@@ -53,8 +53,8 @@ export class Sending {
       });
     const targets = this.#targetsOf(required(frame, 'destination'), headers);
     const { properties, traits } = this.#judgeOf(headers);
-    this.#declare(targets, 0, headers, () => {
-      for (const { publication } of targets)
+    this.#declare(targets, 0, headers, (left) => {
+      for (const { publication } of left)
         take({ publication, properties, body: [body], bodyBytes: body.length, traits });
     });
   }
@@ -92,18 +92,21 @@ export class Sending {
   }
 
   /** A queue that exists is used as it is, unless the frame says how it must be. */
-  #declare(targets: readonly Target[], from: number, headers: Headers, then: () => void): void {
+  #declare(targets: readonly Target[], from: number, headers: Headers, then: (left: readonly Target[]) => void): void {
     const client = this.#client;
     for (let at = from; at < targets.length; at++) {
       const target = targets[at]!;
       if (target.kind !== 'queue') continue;
       const { routingKey: name } = target.publication;
-      const mustCompare = !target.isCompared && hasTerms(headers);
+      const mustCompare = !target.isCompared && hasTerms(headers) && !this.#subscriptions.consumes(name);
       target.isCompared = true;
       if (!mustCompare && client.subscriber.hasQueue(name)) continue;
       const next = client.ask(() => this.#declare(targets, at + 1, headers, then));
       return client.channel.declareQueue(namedDeclaration(name, headers), next);
     }
-    then();
+    // A queue that was deleted meanwhile would have taken the message with it.
+    const isThere = ({ kind, publication }: Target) =>
+      kind !== 'queue' || client.subscriber.hasQueue(publication.routingKey);
+    then(from === 0 ? targets : targets.filter(isThere));
   }
 }

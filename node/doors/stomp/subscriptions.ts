@@ -14,7 +14,7 @@ import { subscribersExchange } from '../../broker/names.ts';
 import { ackModes, type Deliveries, type Subscription } from './deliveries.ts';
 import { type Destination, destinationsOf, patternOf } from './destinations.ts';
 import { type Frame, type Headers, malformed } from './frames.ts';
-import { flagIn, invalid, required, shortIn } from './headers.ts';
+import { flagIn, invalid, isShort, required, shortIn } from './headers.ts';
 import {
   type ConsumerTerms,
   consumerTerms,
@@ -31,6 +31,8 @@ import type { Client } from './service.ts';
 
 interface Running {
   readonly subscription: Subscription;
+  /** The header `destination`, if that is a short one. */
+  readonly text?: string | undefined;
   /** The queues that it has declared for topics and exchanges. */
   readonly queues: Set<string>;
 }
@@ -82,7 +84,7 @@ export class Subscriptions {
       throw invalid(id === undefined ? 'destination' : 'id', name, 'a subscription has that already');
     const subscription = this.#deliveries.open(name, id, ack, keepsSlashes);
     if (flagIn(headers, 'browser')) return this.#browse(subscription, text, destinations);
-    const running = { subscription, queues: new Set<string>() };
+    const running = { subscription, text: isShort(text) ? text : undefined, queues: new Set<string>() };
     this.#running.set(name, running);
     this.#attach({ ...running, headers, destinations, terms }, 0);
   }
@@ -185,6 +187,12 @@ export class Subscriptions {
     else client.channel.peekQueue(key, browsedMax, bodyBytesMax, client.ask(send));
   }
 
+  consumes(name: string): boolean {
+    return [...this.#running.values()].some(({ subscription }) =>
+      subscription.consumers.some(({ queue }) => queue === name),
+    );
+  }
+
   // ---- temporary queues
 
   temporaryQueue(name: string): string | undefined {
@@ -232,7 +240,7 @@ export class Subscriptions {
     const { headers } = frame;
     const named = namedSubscriptionQueue(client.clientId, headers);
     const name = headers.get('id') ?? headers.get('destination') ?? named ?? required(frame, 'id');
-    const running = this.#running.get(name);
+    const running = this.#running.get(name) ?? (headers.has('id') ? undefined : this.#subscribedTo(name));
     if (running === undefined && named === null && isDurable(headers))
       throw invalid('id', name, 'this connection has no such subscription: SUBSCRIBE first, to delete a durable one');
     const queues = named !== null ? [named] : isDurable(headers) ? [...running!.queues] : [];
@@ -241,6 +249,11 @@ export class Subscriptions {
     };
     if (running === undefined) deleteQueues();
     else this.#end(running.subscription, deleteQueues);
+  }
+
+  /** STOMP 1.0 may unsubscribe by the destination, also from a subscription with an id. */
+  #subscribedTo(destination: string): Running | undefined {
+    return [...this.#running.values()].find(({ text }) => text === destination);
   }
 
   #end(subscription: Subscription, then: () => void): void {

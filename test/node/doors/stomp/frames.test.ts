@@ -32,6 +32,13 @@ describe('a frame', () => {
     ]);
   });
 
+  it('has no content-length unless it is SEND, and may have a NUL too many', () => {
+    expect(read('ACK\ncontent-length:3\n\n\0\0\nABORT\n\n\0')).toEqual([
+      ['ACK', { 'content-length': '3' }, ''],
+      ['ABORT', {}, ''],
+    ]);
+  });
+
   it('has the first of repeated headers, empty values, and colons in values', () => {
     expect(read('SEND\nfoo:World\nfoo:Hello\ne:\nu:a:b\n\n\0')).toEqual([
       ['SEND', { foo: 'World', e: '', u: 'a:b' }, ''],
@@ -62,7 +69,6 @@ describe('a frame', () => {
     [`SEND\n\n${'x'.repeat(51)}`, 'over 50 bytes (stomp.body.bytes.max)'],
     [`SEND\na:${'x'.repeat(100)}`, 'over 100 bytes (stomp.headers.bytes.max)'],
     ['SEND\na:1\n\0', 'SEND has no empty line after its headers'],
-    ['\0', 'a frame has no command'],
     ['POST / HTTP/1.1\r\nHost: x\r\n\r\n', "'POST / HTTP/1.1' is no command"],
     [Buffer.from('SEND\na:\xfc\n\n\0', 'latin1'), "the header 'a' is not in UTF-8"],
   ])('is the last one if it is %j', (text, problem) => {

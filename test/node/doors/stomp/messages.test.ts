@@ -141,6 +141,25 @@ describe('a destination', () => {
     expect(await world.ready('q')).toBe(1);
   });
 
+  it('that is a queue is not compared if the connection has subscribed to it', async () => {
+    const { script } = await subscribed();
+    await script.do('SEND', { destination, 'x-max-priority': 5, browser: 'Firefox' });
+    expect(await script.taken()).toMatchObject([{ headers: { browser: 'Firefox' } }]);
+  });
+
+  it('that is deleted with its subscriber ends no sender', async () => {
+    const world = await StompWorld.start();
+    const [terms, sender] = [{ destination, 'auto-delete': true }, await world.connect(1)];
+    for (let round = 0; round < 3; round++) {
+      (await (await world.connect(2)).do('SUBSCRIBE', { id: 1, ...terms })).close();
+      for (let at = 0; at < 30; at++) {
+        sender.send('SEND', terms);
+        await world.run(1);
+      }
+    }
+    expect([await sender.ask('SEND', terms), (await world.ready('q'))! > 0]).toEqual(['ok', true]);
+  });
+
   it('for a reply whose requester has gone is no error', async () => {
     const { script } = await subscribed();
     expect(await script.ask('SEND', { destination: '/reply-queue/gone' })).toBe('ok');
@@ -173,7 +192,6 @@ it.each([
   ['SUBSCRIBE', { id: 1, destination, 'prefetch-count': -1 }, "the header 'prefetch-count' is '-1'"],
   ['SUBSCRIBE', { id: 1, destination: '/exchange/none/k', durable: true }, "no exchange 'none'"],
   ['SUBSCRIBE', { destination: '/topic/t', durable: true }, "needs the header 'id'"],
-  ['SUBSCRIBE', { id: 1, destination: '/topic/t', 'activemq.subscriptionName': 'n' }, "'client-id' in CONNECT"],
   ['UNSUBSCRIBE', {}, "UNSUBSCRIBE needs the header 'id'"],
   ['UNSUBSCRIBE', { id: 1, durable: true }, 'no such subscription'],
   ['ACK', { id: 'session-other.1.1' }, 'this connection has sent no such message'],

@@ -175,6 +175,16 @@ describe('a subscription to a topic', () => {
     expect(world.queues).toEqual([]);
   });
 
+  it('with x-queue-name is shared by workers, until the last one leaves', async () => {
+    const world = await StompWorld.start({ nodes: 1 });
+    const workers = [await world.connect(), await world.connect()];
+    for (const worker of workers) await worker.do('SUBSCRIBE', { id: 1, ...topic, 'x-queue-name': 'shared' });
+    for (const body of 'ab') await workers[0]!.do('SEND', topic, body);
+    expect([await workers[0]!.heard(), await workers[1]!.heard()].sort()).toEqual([['a'], ['b']]);
+    for (const worker of workers) await worker.do('UNSUBSCRIBE', topic);
+    expect(world.queues).toEqual([]);
+  });
+
   it('with a name changes its topic when it comes back with another one', async () => {
     const world = await StompWorld.start({ nodes: 1 });
     const script = await world.connect(1, { 'client-id': 'c' });
