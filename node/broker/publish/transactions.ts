@@ -156,7 +156,9 @@ function send(
     if (waiting > 0) return;
     reply(isWhole ? { ok: true, value: undefined } : { ok: false, error: partial() });
   };
+  const acceptsEnd = events.acceptsEnd === true;
   const target: ConfirmTarget = {
+    acceptsEnd,
     confirmed: (first, last, ok) => answered(last - first + 1, ok),
     unroutable: (_tag, message) => {
       if ((message.flags & PublishFlag.mandatory) !== 0) events.returned(shownMessage(message), 0, true);
@@ -176,7 +178,8 @@ function send(
           pipe.publish(channel.session, queues, newMessage(held, machineVersion, keptIn), target, ++tag);
         }
       },
-      (result) => answered(1, result !== null),
+      // Publishes have their own results.
+      (result) => answered(1, result !== null || (acceptsEnd && settlements.length === 0)),
     );
     channel.session.published(pipe);
   }

@@ -226,16 +226,18 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     this.#steps++;
     return (outcome) => {
       // A frame that is answered at once can take milliseconds, and a chunk has many: other clients need their turns between them.
-      if (this.#isProceeding) {
-        const goOn = this.ask<void>();
-        this.after(0, () => goOn({ ok: true, value: undefined }));
-      }
+      if (this.#isProceeding) this.rest();
       this.#step(() => {
         if (!outcome.ok) throw outcome.error;
         then?.(outcome.value);
       });
       this.#proceed();
     };
+  }
+
+  rest(): void {
+    const goOn = this.ask<void>();
+    this.after(0, () => goOn({ ok: true, value: undefined }));
   }
 
   #step(work: () => void): void {
@@ -393,6 +395,11 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     for (const { publication } of publishes)
       if (publication.mandatory && !this.subscriber.hasQueue(publication.routingKey))
         throw new BrokerError('not-found', `nothing was committed: no queue '${publication.routingKey}'`);
+    if (acknowledgements.some(({ subscription, tag }) => !subscription.unsettled!.has(tag))) {
+      const text =
+        'nothing was committed: a message to acknowledge was settled outside of the transaction, or has gone with its queue';
+      throw new BrokerError('precondition-failed', text);
+    }
     const settlements: HeldSettlement[] = [];
     for (const acknowledgement of acknowledgements) this.#deliveries.take(acknowledgement, settlements);
     if (publishes.length + settlements.length > 0) this.channel.commit(publishes, settlements, this.ask());

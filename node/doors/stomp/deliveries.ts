@@ -14,7 +14,7 @@ import { Overdue } from '../listener/overdue.ts';
 import type { ConsumerFacts } from '../listener/protocol.ts';
 import { type Frame, quoted } from './frames.ts';
 import { flagIn, invalid, required } from './headers.ts';
-import type { Client } from './service.ts';
+import { type Client, inTurn } from './service.ts';
 import { frameText } from './writer.ts';
 
 export const ackModes = ['auto', 'client', 'client-individual'] as const;
@@ -123,13 +123,8 @@ export class Deliveries implements SubscriberEvents {
       this.#byPattern.delete(pattern);
       client.subscriber.unsubscribe(pattern);
     }
-    const cancel = (at: number): void => {
-      const consumer = consumers[at];
-      if (consumer !== undefined)
-        return client.channel.cancel(
-          consumer.number,
-          client.ask(() => cancel(at + 1)),
-        );
+    const cancel = ({ number }: ConsumerFacts, next: () => void) => client.channel.cancel(number, client.ask(next));
+    inTurn(consumers, cancel, () => {
       then();
       const { unsettled } = subscription;
       if (unsettled?.outstanding && consumers.some(({ queue }) => client.subscriber.hasQueue(queue))) return;
@@ -138,8 +133,7 @@ export class Deliveries implements SubscriberEvents {
       while (unsettled?.outstanding) this.take({ subscription, tag: unsettled.oldest, settlement: 'requeue' }, runs);
       for (const run of runs) client.channel.settle(run.settlement, run.consumer, run.first, run.count);
       this.#forget(subscription);
-    };
-    cancel(0);
+    });
   }
 
   #forget({ number, consumers, overdue }: Subscription): void {
@@ -173,19 +167,23 @@ export class Deliveries implements SubscriberEvents {
 
   /** Broadcasts do not wait for the socket, so they are written behind what it has not taken. */
   broadcast(message: StoredMessage, patterns: readonly string[]): boolean {
-    const { service, writer } = this.#client;
-    const { output } = writer;
+    const { output } = this.#client.writer;
     const all = this.#byPattern;
     const subscriptions =
       patterns.length === 1 ? all.get(patterns[0]!) : new Set(patterns.flatMap((one) => [...(all.get(one) ?? [])]));
     for (const subscription of subscriptions ?? []) {
       if (this.isStopped || (!output.hasRoom && !this.#mayWait(message))) return false;
       output.deliveryBytes += this.#write(subscription, message, false, 0);
-      const waitingBytes = Math.max(0, output.bytes - output.room);
-      service.waitingBytes += waitingBytes - this.#waitingBytes;
-      this.#waitingBytes = waitingBytes;
+      this.#countWaiting();
     }
     return true;
+  }
+
+  #countWaiting(): void {
+    const { service, writer } = this.#client;
+    const waitingBytes = Math.max(0, writer.output.bytes - writer.output.room);
+    service.waitingBytes += waitingBytes - this.#waitingBytes;
+    this.#waitingBytes = waitingBytes;
   }
 
   /** A message that may not wait is dropped if its publisher has accepted that. Otherwise the client must learn that it misses messages. */
@@ -208,8 +206,15 @@ export class Deliveries implements SubscriberEvents {
 
   /** Sends messages that stay in their queue, and then the frame with which ActiveMQ ends them. */
   browse(subscription: Subscription, destination: string, all: readonly Peeked[]): void {
-    const { writer, sessionId } = this.#client;
+    const { service, writer, sessionId } = this.#client;
+    if (this.isStopped) return;
+    if (service.waitingBytes > service.options.subscribersBytesMax)
+      throw new BrokerError(
+        'resource-error',
+        'too much waits for slow clients (stomp.subscribers.bytes.max): browse later',
+      );
     for (const { message, redelivered } of all) this.#write(subscription, message, redelivered, 0);
+    this.#countWaiting();
     const lines = `${writer.line('destination', destination)}message-id:${sessionId}.${subscription.number}.0\nbrowser:end\n`;
     writer.text(frameText(subscription.first.toString().slice(0, -1), lines));
   }

@@ -50,7 +50,7 @@ export const ownQueueName = (random: string): string => subscriptionPrefix + ran
 export function durableQueueName(key: string, id: string): string {
   const term = (text: string) => {
     const bytes = Buffer.from(text);
-    return bytes.length === 0 ? [106] : [107, 0, bytes.length, ...bytes];
+    return bytes.length === 0 ? [106] : [107, bytes.length >> 8, bytes.length & 0xff, ...bytes];
   };
   const tuple = Buffer.from([131, 104, 2, ...term(key), ...term(id)]);
   return subscriptionPrefix + createHash('md5').update(tuple).digest('base64url');

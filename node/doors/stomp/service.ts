@@ -36,6 +36,14 @@ export interface Client extends OverdueHost {
   readonly channel: BrokerChannel;
   /** Returns a reply for the broker. The present frame is done only after `then`, which may ask again, or throw. An error ends the connection. */
   ask<T>(then?: (value: T) => void): Reply<T>;
+  /** The next frame waits for the next turn of the event loop. */
+  rest(): void;
   /** Ends the connection with an ERROR. */
   fail(error: BrokerError): void;
+}
+
+/** Does the work for one item after the other, and then calls `done`. */
+export function inTurn<T>(items: readonly T[], work: (item: T, next: () => void) => void, done: () => void): void {
+  const from = (at: number): void => (at === items.length ? done() : work(items[at]!, () => from(at + 1)));
+  from(0);
 }

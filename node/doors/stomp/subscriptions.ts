@@ -27,21 +27,14 @@ import {
   ownQueueName,
   virtualTopicOf,
 } from './queues.ts';
-import type { Client } from './service.ts';
+import { type Client, inTurn } from './service.ts';
 
 interface Running {
   readonly subscription: Subscription;
   /** The header `destination`, if that is a short one. */
-  readonly text?: string | undefined;
-  /** The queues that it has declared for topics and exchanges. */
-  readonly queues: Set<string>;
-}
-
-/** A SUBSCRIBE that is being carried out. */
-interface Request extends Running {
-  readonly headers: Headers;
-  readonly destinations: readonly Destination[];
-  readonly terms: ConsumerTerms;
+  readonly text: string | null;
+  /** The queue for its topics and exchanges. */
+  queue: string | null;
 }
 
 const noHeaders: Headers = new Map();
@@ -80,27 +73,24 @@ export class Subscriptions {
     const id = shortIn(headers, 'id');
     const keepsSlashes = destinations.some(({ hasSlashes }) => hasSlashes);
     const name = id ?? shortIn(headers, 'destination')!;
-    if (this.#running.has(name))
+    const isUnasked = text === name && this.#temporary.get(name)?.isUnasked === true;
+    if (this.#running.has(name) && !isUnasked)
       throw invalid(id === undefined ? 'destination' : 'id', name, 'a subscription has that already');
     const subscription = this.#deliveries.open(name, id, ack, keepsSlashes);
     if (flagIn(headers, 'browser')) return this.#browse(subscription, text, destinations);
-    const running = { subscription, text: isShort(text) ? text : undefined, queues: new Set<string>() };
+    const running: Running = { subscription, text: isShort(text) ? text : null, queue: null };
     this.#running.set(name, running);
-    this.#attach({ ...running, headers, destinations, terms }, 0);
-  }
-
-  /** Attaches the destinations from `at` on, one after the other. */
-  #attach(request: Request, at: number): void {
-    const destination = request.destinations[at];
-    if (destination === undefined) return;
-    const { kind, key } = destination;
-    const { subscription, headers, terms } = request;
-    const next = () => this.#attach(request, at + 1);
-    const consume = () => this.#consume(subscription, key, terms, next);
-    if (kind === 'exchange') this.#attachExchange(request, destination, next);
-    else if (kind === 'temporary') this.#attachTemporary(subscription, key, terms, next);
-    else if (kind === 'queue') this.#prepareQueue(key, headers, consume);
-    else consume();
+    const attach = ({ kind, key }: Destination, next: () => void) => {
+      const consume = () => this.#consume(subscription, key, terms, next);
+      if (kind === 'exchange') next();
+      else if (kind === 'temporary') this.#attachTemporary(subscription, key, terms, next);
+      else if (kind === 'queue') this.#prepareQueue(key, headers, consume);
+      else consume();
+    };
+    const exchanges = destinations.filter(({ kind }) => kind === 'exchange');
+    inTurn(destinations, attach, () => {
+      if (exchanges.length > 0) this.#attachExchanges(running, exchanges, headers, terms);
+    });
   }
 
   #prepareQueue(name: string, headers: Headers, then: () => void): void {
@@ -112,55 +102,58 @@ export class Subscriptions {
     else client.channel.declareQueue(namedDeclaration(name, headers), client.ask(bind));
   }
 
-  #attachExchange(request: Request, destination: Destination, then: () => void): void {
+  /** All exchanges of a subscription share one queue, so a message that matches several comes once. */
+  #attachExchanges(running: Running, all: readonly Destination[], headers: Headers, terms: ConsumerTerms): void {
     const client = this.#client;
-    const { subscription, headers, queues } = request;
-    const { exchange, key } = destination;
-    const pattern = patternOf(destination);
+    const { subscription } = running;
+    const patterns = all.filter(({ exchange }) => exchange === subscribersExchange).map(patternOf);
+    // A subscription that is refused must leave no durable queue.
+    for (const pattern of patterns) {
+      const refused = client.subscriber.readRefusal(pattern);
+      if (refused !== null) throw refused;
+    }
     const named = namedSubscriptionQueue(client.clientId, headers);
     const durable = named !== null || isDurable(headers);
     if (durable && named === null && !headers.has('id'))
       throw malformed(`a durable subscription needs the header 'id'`);
+    const keys = all.map(({ key }) => key).join();
     const given =
-      named ?? shortIn(headers, 'x-queue-name') ?? (durable ? durableQueueName(key, subscription.name) : null);
-    if (exchange === subscribersExchange && subscription.ack === 'auto' && given === null && !hasArguments(headers))
-      return client.subscriber.subscribe(
-        pattern,
-        client.ask(() => {
-          this.#deliveries.addPattern(subscription, pattern);
-          then();
-        }),
-      );
+      named ?? shortIn(headers, 'x-queue-name') ?? (durable ? durableQueueName(keys, subscription.name) : null);
+    if (patterns.length === all.length && subscription.ack === 'auto' && given === null && !hasArguments(headers)) {
+      for (const pattern of patterns)
+        client.subscriber.subscribe(
+          pattern,
+          client.ask(() => this.#deliveries.addPattern(subscription, pattern)),
+        );
+      return;
+    }
     const declaration = declarationOf(given ?? ownQueueName(client.service.newName()), durable, headers);
-    const consume = (queue: string) => {
-      if (queues.has(queue)) return then();
-      queues.add(queue);
-      if (named !== null) this.#unbindOthers(request, queue);
-      this.#consume(subscription, queue, request.terms, then);
+    const check = ({ exchange }: Destination, next: () => void) =>
+      durable && exchange !== subscribersExchange ? client.channel.checkExchange(exchange, client.ask(next)) : next();
+    const declared = (queue: QueueState) => {
+      running.queue = queue.name;
+      if (named !== null) this.#unbindOthers(queue, patterns);
+      const bind = (destination: Destination, next: () => void) =>
+        client.channel.bind(bindingOf(destination.exchange, patternOf(destination), queue.name), client.ask(next));
+      inTurn(all, bind, () => this.#consume(subscription, queue.name, terms, () => {}));
     };
-    const bind = ({ name }: QueueState) =>
-      client.channel.bind(
-        bindingOf(exchange, pattern, name),
-        client.ask(() => consume(name)),
-      );
-    const declare = () => client.channel.declareQueue(declaration, client.ask(bind));
-    // A subscription that is refused must leave no durable queue.
-    const refused = exchange === subscribersExchange ? client.subscriber.readRefusal(pattern) : null;
-    if (refused !== null) throw refused;
-    if (durable && exchange !== subscribersExchange) client.channel.checkExchange(exchange, client.ask(declare));
-    else declare();
+    inTurn(all, check, () => client.channel.declareQueue(declaration, client.ask(declared)));
   }
 
-  /** A named subscription that comes back with other topics no longer gets the earlier ones. */
-  #unbindOthers({ destinations }: Request, queue: string): void {
+  /** A named subscription that comes back with other topics no longer gets the earlier ones. Nobody may be using it. */
+  #unbindOthers({ name, consumers }: QueueState, wanted: readonly string[]): void {
     const client = this.#client;
-    const bound = client.subscriber.subscriptionsOf(queue);
-    client.subscriber.forget(queue);
+    const bound = client.subscriber.subscriptionsOf(name);
+    client.subscriber.forget(name);
     if (!bound.ok) throw bound.error;
-    const wanted = destinations.map(patternOf);
-    for (const { pattern, arguments: given } of bound.value)
-      if (!wanted.includes(pattern))
-        client.channel.unbind({ ...bindingOf(subscribersExchange, pattern, queue), arguments: given }, client.ask());
+    const others = bound.value.filter(({ pattern }) => !wanted.includes(pattern));
+    if (consumers > 0 && (others.length > 0 || bound.value.length < new Set(wanted).size))
+      throw new BrokerError(
+        'resource-locked',
+        `the subscription in queue '${name}' is in use, with another destination`,
+      );
+    for (const { pattern, arguments: given } of others)
+      client.channel.unbind({ ...bindingOf(subscribersExchange, pattern, name), arguments: given }, client.ask());
   }
 
   #consume(subscription: Subscription, queue: string, terms: ConsumerTerms, then: () => void): void {
@@ -181,10 +174,11 @@ export class Subscriptions {
     const send = (all: readonly Peeked[]) => {
       this.#deliveries.browse(subscription, text, all);
       this.#deliveries.end(subscription);
+      client.rest();
     };
-    const { browsedMax, bodyBytesMax } = client.service.options;
-    if (kind === 'queue' && !client.subscriber.hasQueue(key)) send([]);
-    else client.channel.peekQueue(key, browsedMax, bodyBytesMax, client.ask(send));
+    const { browsedMax, subscriberBytesMax } = client.service.options;
+    if (this.#deliveries.isStopped || (kind === 'queue' && !client.subscriber.hasQueue(key))) send([]);
+    else client.channel.peekQueue(key, browsedMax, subscriberBytesMax, client.ask(send));
   }
 
   consumes(name: string): boolean {
@@ -205,7 +199,7 @@ export class Subscriptions {
     if (known !== undefined) return then(known);
     if (this.#running.has(name)) throw invalid('reply-to', name, 'a subscription to something else has that id');
     const subscription = this.#deliveries.open(name, name, 'auto', false);
-    this.#running.set(name, { subscription, queues: new Set() });
+    this.#running.set(name, { subscription, text: name, queue: null });
     this.#attachTemporary(subscription, name, consumerTerms(noHeaders, 0), () => {
       const made = this.#temporary.get(name)!;
       made.isUnasked = true;
@@ -243,12 +237,12 @@ export class Subscriptions {
     const running = this.#running.get(name) ?? (headers.has('id') ? undefined : this.#subscribedTo(name));
     if (running === undefined && named === null && isDurable(headers))
       throw invalid('id', name, 'this connection has no such subscription: SUBSCRIBE first, to delete a durable one');
-    const queues = named !== null ? [named] : isDurable(headers) ? [...running!.queues] : [];
-    const deleteQueues = () => {
-      for (const queue of queues) client.channel.deleteQueue(queue, named !== null, false, client.ask());
+    const queue = named ?? (isDurable(headers) ? running!.queue : null);
+    const deleteQueue = () => {
+      if (queue !== null) client.channel.deleteQueue(queue, named !== null, false, client.ask());
     };
-    if (running === undefined) deleteQueues();
-    else this.#end(running.subscription, deleteQueues);
+    if (running === undefined) deleteQueue();
+    else this.#end(running.subscription, deleteQueue);
   }
 
   /** STOMP 1.0 may unsubscribe by the destination, also from a subscription with an id. */
@@ -257,7 +251,7 @@ export class Subscriptions {
   }
 
   #end(subscription: Subscription, then: () => void): void {
-    this.#running.delete(subscription.name);
+    if (this.#running.get(subscription.name)?.subscription === subscription) this.#running.delete(subscription.name);
     for (const [name, { owner }] of this.#temporary) if (owner === subscription) this.#temporary.delete(name);
     this.#deliveries.end(subscription, then);
   }

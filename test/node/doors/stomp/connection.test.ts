@@ -1,6 +1,7 @@
 // CONNECT, heart-beats, receipts, and the ends of a connection.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { FrameWriter } from '../../../../node/doors/stomp/writer.ts';
 import { frame, StompWorld } from '../../../support/stomp-world.ts';
 
 const mib = 2 ** 20;
@@ -159,6 +160,19 @@ describe('a client that does not wait', () => {
     expect([await script.heard(), world.brokers[1]!.consumerCount]).toEqual([numbers(100), 0]);
   });
 
+  it('gets nothing written for the browsers that it has asked for', async () => {
+    const world = await StompWorld.start({ nodes: 1 });
+    const script = await (await world.connect()).do('SEND', { destination }, 'x'.repeat(200_000));
+    const written = vi.spyOn(FrameWriter.prototype, 'message');
+    onTestFinished(() => written.mockRestore());
+    script.stopReading();
+    for (const id of numbers(50)) script.send('SUBSCRIBE', { id, destination, browser: true });
+    await world.run();
+    script.close();
+    await world.run(1_000);
+    expect(written).toHaveBeenCalledTimes(1);
+  });
+
   it('is given up after the deadline, and the log says so', async () => {
     const world = await StompWorld.start({ nodes: 1, stomp: { lingerMilliseconds: 1_000 } });
     await world.change({ kind: 'setVhostLimit', vhost: '/', name: 'max-messages-per-second', value: 10 });
@@ -192,6 +206,15 @@ describe('a publisher that a disk alarm stops', () => {
 });
 
 describe('the death of a node', () => {
+  it("fails no COMMIT to its subscriber's topic", async () => {
+    const world = await StompWorld.start();
+    await (await world.connect(1)).do('SUBSCRIBE', { id: 1, destination: '/topic/t', ack: 'client' });
+    const publisher = await (await world.connect(2)).do('BEGIN', { transaction: 't' });
+    await publisher.do('SEND', { destination: '/topic/t', transaction: 't' });
+    world.kill(1);
+    expect(await publisher.ask('COMMIT', { transaction: 't' })).toBe('ok');
+  });
+
   it('returns what its subscriber has not acknowledged, and ends no publisher to its topics', async () => {
     const world = await StompWorld.start();
     const [doomed, publisher] = [await world.connect(1), await world.connect(2)];

@@ -111,6 +111,19 @@ describe('a transaction', () => {
     expect(await world.ready('q')).toBe(3);
   });
 
+  it('publishes nothing if one of its messages has returned meanwhile', async () => {
+    const { world, script, got } = await holding('client');
+    const transaction = 't';
+    await script.do('BEGIN', { transaction });
+    await script.do('SEND', { destination: '/queue/out', transaction });
+    await script.do('ACK', { ...idOf(got[0]), transaction });
+    await script.do('NACK', idOf(got[1]));
+    expect([await script.ask('COMMIT', { transaction }), await world.ready('out')]).toEqual([
+      expect.stringContaining('nothing was committed'),
+      0,
+    ]);
+  });
+
   it('is bounded, and frees its memory at its end', async () => {
     const world = await StompWorld.start({ nodes: 1, stomp: { transactionsBytesMax: 20_000 } });
     const script = await world.connect();
@@ -185,13 +198,17 @@ describe('a subscription to a topic', () => {
     expect(world.queues).toEqual([]);
   });
 
-  it('with a name changes its topic when it comes back with another one', async () => {
+  it('with a name changes its topic when it comes back with another one, and not while it is in use', async () => {
     const world = await StompWorld.start({ nodes: 1 });
     const script = await world.connect(1, { 'client-id': 'c' });
     for (const name of ['old', 'new']) {
       await script.do('UNSUBSCRIBE', { id: 1 });
       await script.do('SUBSCRIBE', { id: 1, destination: `/topic/${name}`, 'durable-subscription-name': 'n' });
     }
+    const rival = await world.connect(1, { 'client-id': 'c' });
+    expect(
+      await rival.ask('SUBSCRIBE', { id: 1, destination: '/topic/old', 'durable-subscription-name': 'n' }),
+    ).toContain('is in use');
     for (const name of ['old', 'new']) await script.do('SEND', { destination: `/topic/${name}` }, name);
     expect(await script.heard()).toEqual(['new']);
   });
@@ -278,10 +295,11 @@ describe('a temporary queue', () => {
     ['never', temporary],
     ['before', 'mine'],
     ['after', 'mine'],
+    ['after', temporary],
   ])('that is subscribed to %s the request gets the answer as %s', async (when, subscription) => {
     const world = await StompWorld.start();
     const [requester, worker] = [await world.connect(1), await world.connect(2)];
-    const subscribe = () => requester.do('SUBSCRIBE', { id: 'mine', destination: temporary });
+    const subscribe = () => requester.do('SUBSCRIBE', { id: subscription, destination: temporary });
     await worker.do('SUBSCRIBE', { id: 1, destination });
     if (when === 'before') await subscribe();
     for (const body of 'ab') requester.send('SEND', { destination, 'reply-to': temporary }, body);
