@@ -1,30 +1,38 @@
-// The suite `doors`: any broker of MQTT 3.1.1, beside another one. Without --url the first side is a cluster of Warren that the suite starts.
+// The suite `doors`: any broker of MQTT 3.1.1 or STOMP 1.2, beside another one. Without --url the first side is a cluster of Warren that the suite starts.
 
 import process from 'node:process';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster } from '../../chaos/local-cluster.ts';
+import { type Flow, idMax, numberBytes } from './flow.ts';
 import { type Fleet, type FleetBroker, runFleet } from './mqtt-fleet.ts';
-import { type Flow, type FlowShape, numberBytes, packetIdMax, runFlow } from './mqtt-flow.ts';
+import { type MqttShape, runMqttFlow } from './mqtt-flow.ts';
 import { chosenTrials, type Options } from './options.ts';
 import { unnamedProduct, warrenProduct } from './products.ts';
 import { bytes, count, median, milliseconds, type ProgressLine, tableText } from './report.ts';
+import { runStompFlow, type StompShape } from './stomp-flow.ts';
 import { warmUp } from './warm-up.ts';
 
-const lasting = { qos: 1, subscribers: 1, bodyBytes: 100, window: 1_000 } as const;
+const protocols = ['mqtt', 'stomp'] as const;
+type Protocol = (typeof protocols)[number];
+type Shape = ({ readonly protocol: 'mqtt' } & MqttShape) | ({ readonly protocol: 'stomp' } & StompShape);
+
+const lasting = { protocol: 'mqtt', qos: 1, subscribers: 1, bodyBytes: 100, window: 1_000 } as const;
 const flows = {
   qos1: lasting,
   qos2: { ...lasting, qos: 2 },
   puback: { ...lasting, window: 1 },
   qos0: { ...lasting, qos: 0, window: 10_000 },
   fanout: { ...lasting, qos: 0, subscribers: 1_000, window: 100 },
-} as const satisfies Record<string, FlowShape>;
+  stomp: { protocol: 'stomp', subscribers: 1, bodyBytes: 1_024, window: 1_000, prefetch: 1_000, queueType: 'quorum' },
+} as const satisfies Record<string, Shape>;
 const fleets = ['clean', 'lasting'];
 const defaults = { seconds: 3, clients: 10_000 };
 const warmUpRoundSeconds = 1;
 /** Above this share of a core the load generator may bound a rate. */
 const ownShareMax = 0.9;
 
-interface Broker extends FleetBroker {
+interface Broker extends Omit<FleetBroker, 'urls'> {
+  readonly urls: Readonly<Record<Protocol, readonly string[]>>;
   close(): Promise<void>;
 }
 
@@ -32,6 +40,7 @@ interface Side {
   readonly name: string;
   /** Each `open` starts a new cluster. */
   readonly isOwn: boolean;
+  readonly protocols: readonly Protocol[];
   open(): Promise<Broker>;
 }
 
@@ -47,13 +56,13 @@ export interface Doors {
 }
 
 export async function measureDoors(options: Options, progress: ProgressLine): Promise<Doors> {
-  const trials = chosenTrials(options.trials, [...Object.keys(flows), ...fleets]);
-  const shapes = Object.entries(flows).flatMap(([name, shape]) =>
-    trials.includes(name) ? adjusted(shape, options) : [],
-  );
   const { urls, pids, product, against, againstPids, againstProduct, disrupt } = options;
   const sides = [options.hasOwnUrls ? givenSide(urls, pids, product, disrupt) : ownSide];
   if (against.length > 0) sides.push(givenSide(against, againstPids, againstProduct, disrupt));
+  const trials = possibleTrials(options.trials, sides);
+  const shapes = Object.entries(flows).flatMap(([name, shape]) =>
+    trials.includes(name) ? adjusted(shape, options) : [],
+  );
   const chosen = fleets.filter((name) => trials.includes(name));
   if (disrupt && chosen.length > 1 && sides.some(({ isOwn }) => !isOwn))
     throw new Error('--disrupt kills a node that the suite cannot restart: give --trials only one of clean, lasting');
@@ -69,11 +78,24 @@ export async function measureDoors(options: Options, progress: ProgressLine): Pr
   return result;
 }
 
-function adjusted(shape: FlowShape, { size, window, consumers }: Options): FlowShape {
+/** Without `wanted` returns all trials for whose protocol each side has a URL. */
+function possibleTrials(wanted: readonly string[], sides: readonly Side[]): readonly string[] {
+  const protocolOf = (trial: string) => (flows as Record<string, Shape>)[trial]?.protocol ?? 'mqtt';
+  const lacking = (trial: string) => sides.find((side) => !side.protocols.includes(protocolOf(trial)));
+  const trials = chosenTrials(wanted, [...Object.keys(flows), ...fleets]);
+  const possible = trials.filter((trial) => lacking(trial) === undefined);
+  const impossible = trials.find((trial) => !possible.includes(trial));
+  if (impossible === undefined || (wanted.length === 0 && possible.length > 0)) return possible;
+  throw new Error(
+    `the trial ${impossible} needs a URL with ${protocolOf(impossible)}:// for ${lacking(impossible)!.name}`,
+  );
+}
+
+function adjusted(shape: Shape, { size, window, consumers, prefetch, queueType }: Options): Shape {
   if (size !== null && size < numberBytes) throw new Error(`the suite doors needs a --size from ${numberBytes}`);
-  if (window !== null && window > packetIdMax) throw new Error(`the suite doors needs a --window up to ${packetIdMax}`);
+  if (window !== null && window > idMax) throw new Error(`the suite doors needs a --window up to ${idMax}`);
   return {
-    qos: shape.qos,
+    ...(shape.protocol === 'stomp' ? { ...shape, prefetch: prefetch ?? shape.prefetch, queueType } : shape),
     bodyBytes: size ?? shape.bodyBytes,
     window: shape.window === 1 ? 1 : (window ?? shape.window),
     subscribers: shape.subscribers === 1 ? 1 : consumers || shape.subscribers,
@@ -83,11 +105,17 @@ function adjusted(shape: FlowShape, { size, window, consumers }: Options): FlowS
 const ownSide: Side = {
   name: `${warrenProduct}, three nodes`,
   isOwn: true,
+  protocols,
   async open() {
-    const ports = await freePorts(3);
-    const cluster = await LocalCluster.start({ settingsOf: (node) => ({ 'mqtt.port': `${ports[node - 1]}` }) });
+    const ports = await freePorts(6);
+    const [mqtt, stomp] = [ports.slice(0, 3), ports.slice(3)];
+    const settingsOf = (node: number) => ({ 'mqtt.port': `${mqtt[node - 1]}`, 'stomp.port': `${stomp[node - 1]}` });
+    const cluster = await LocalCluster.start({ settingsOf });
     return {
-      urls: ports.map((port) => `mqtt://127.0.0.1:${port}`),
+      urls: {
+        mqtt: mqtt.map((port) => `mqtt://127.0.0.1:${port}`),
+        stomp: stomp.map((port) => `stomp://127.0.0.1:${port}`),
+      },
       pids: cluster.pids,
       kill: () => cluster.nodes[0]!.signal('SIGKILL'),
       isKept: false,
@@ -97,24 +125,35 @@ const ownSide: Side = {
 };
 
 function givenSide(urls: readonly string[], pids: readonly number[], product: string | null, disrupt: boolean): Side {
-  if (!urls.every((url) => url.startsWith('mqtt://') && URL.canParse(url)))
-    throw new Error('the suite doors needs --url and --against as mqtt://user:password@host:port');
+  const urlsOf = (protocol: Protocol) => urls.filter((url) => url.startsWith(`${protocol}://`) && URL.canParse(url));
+  const [mqtt, stomp] = [urlsOf('mqtt'), urlsOf('stomp')];
+  if (mqtt.length + stomp.length < urls.length)
+    throw new Error('the suite doors needs --url and --against as mqtt://user:password@host:port, or with stomp://');
   const [pid] = pids;
-  const kill = disrupt && urls.length > 1 && pid !== undefined ? () => process.kill(pid, 'SIGKILL') : null;
+  const kill = disrupt && mqtt.length > 1 && pid !== undefined ? () => process.kill(pid, 'SIGKILL') : null;
   return {
     name: `${product ?? unnamedProduct} at ${new URL(urls[0]!).host}`,
     isOwn: false,
-    open: async () => ({ urls, pids, kill, isKept: true, close: async () => {} }),
+    protocols: protocols.filter((protocol) => urlsOf(protocol).length > 0),
+    open: async () => ({ urls: { mqtt, stomp }, pids, kill, isKept: true, close: async () => {} }),
   };
 }
 
-function titleOf({ qos, subscribers, bodyBytes, window }: FlowShape): string {
+function runFlow(broker: Broker, shape: Shape, seconds: number): Promise<Flow | null> {
+  const door = { ...broker, urls: broker.urls[shape.protocol] };
+  return shape.protocol === 'mqtt' ? runMqttFlow(door, shape, seconds) : runStompFlow(door, shape, seconds);
+}
+
+function titleOf(shape: Shape): string {
+  const sizes = `${bytes(shape.bodyBytes)}, window ${count(shape.window)}`;
+  if (shape.protocol === 'stomp') return `STOMP with receipts, ${sizes}`;
+  const { qos, subscribers } = shape;
   const way = [`one to ${count(subscribers)}`, 'to a lasting session', 'between lasting sessions'][qos];
-  return `MQTT, QoS ${qos} ${way}, ${bytes(bodyBytes)}, window ${count(window)}`;
+  return `MQTT, QoS ${qos} ${way}, ${sizes}`;
 }
 
 async function measureFlow(
-  shape: FlowShape,
+  shape: Shape,
   sides: readonly Side[],
   brokers: readonly Broker[],
   options: Options,
@@ -159,7 +198,8 @@ async function measureFleet(
       if (run > 1 && !side.isOwn) continue;
       progress.show(`${title} · ${side.name} · run ${run}`);
       const broker = await side.open();
-      const fleet = await runFleet(broker, clients, kind === 'lasting').finally(() => broker.close());
+      const door = { ...broker, urls: broker.urls.mqtt };
+      const fleet = await runFleet(door, clients, kind === 'lasting').finally(() => broker.close());
       results[i]!.runs.push(fleet);
       if (fleet.missing > 0) progress.warn(`${title} · ${side.name}: ${count(fleet.missing)} clients got no message`);
     }

@@ -4,6 +4,7 @@
 
 import { connect, type Socket } from 'node:net';
 import { generate } from 'mqtt-packet';
+import type { FlowClient } from './flow.ts';
 
 export type Qos = 0 | 1 | 2;
 
@@ -15,18 +16,15 @@ const input = Buffer.allocUnsafe(256 * 1024);
 const answers = Buffer.allocUnsafe(input.length + 4);
 const nothing = () => {};
 
-export class MqttClient {
+export class MqttClient implements FlowClient {
   /** The broker had a session for this client id. */
   isResumed = false;
-  /** A message has arrived; its body is bytes[start, end), and is valid only during the call. */
   onMessage: (bytes: Buffer, start: number, end: number) => void = nothing;
   /** The broker has taken a message: PUBACK or PUBREC. */
   onTaken: (packetId: number) => void = nothing;
   /** A packet identifier is free again: PUBACK or PUBCOMP. */
   onCompleted: () => void = nothing;
-  /** All packets of a chunk were handled. */
   onChunk: () => void = nothing;
-  /** The connection has ended, and not by `close`. */
   onLost: (error: Error) => void = nothing;
   readonly #socket: Socket;
   #rest: Buffer | null = null;
@@ -165,10 +163,6 @@ export class MqttClient {
 export async function removeSession(url: string, clientId: string): Promise<void> {
   await (await MqttClient.connect(url, clientId, false)).close();
 }
-
-let names = 0;
-/** Returns a name for topics and client ids that no earlier run has used. */
-export const uniqueName = (): string => `b${Date.now().toString(36)}${names++}`;
 
 const lanesMax = 200;
 

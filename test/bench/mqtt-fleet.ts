@@ -3,8 +3,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { generate } from 'mqtt-packet';
-import { forEachIndex, MqttClient, removeSession, uniqueName } from './mqtt-client.ts';
-import { packetIdMax } from './mqtt-flow.ts';
+import { idMax, uniqueName } from './flow.ts';
+import { forEachIndex, MqttClient, removeSession } from './mqtt-client.ts';
 import { residentMegabytes } from './process-usage.ts';
 
 export interface FleetBroker {
@@ -109,7 +109,7 @@ async function countMissing(url: string, topics: readonly string[], clients: rea
     };
   publisher.onCompleted = () => {
     if (sent === topics.length) return;
-    const flags = { qos: 1, messageId: (sent % packetIdMax) + 1, dup: false, retain: false } as const;
+    const flags = { qos: 1, messageId: (sent % idMax) + 1, dup: false, retain: false } as const;
     publisher.write(generate({ cmd: 'publish', topic: topics[sent++]!, payload: 'x', ...flags }));
   };
   for (let i = 0; i < window; i++) publisher.onCompleted();

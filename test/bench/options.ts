@@ -46,7 +46,7 @@ export interface Options {
   readonly disrupt: boolean;
 }
 
-export const usage = `warren bench: a load generator for any broker of AMQP 0-9-1, MQTT or Kafka's protocol
+export const usage = `warren bench: a load generator for any broker of AMQP 0-9-1, MQTT, STOMP or Kafka's protocol
 
   npm run bench -- --url amqp://127.0.0.1:5672 [--suite throughput,latency] [--against amqp://127.0.0.1:5681]
 
@@ -95,12 +95,14 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
                 death   the longest wait after the death of a leader
                 rates   short for tools,lean,steady: some minutes, where all take half an hour
               Both sides are started once and measured in turn; only idle and death start each side alone, for each run
-  doors       MQTT at --url and --against (mqtt://user:password@host:port); without --url it starts clusters of its own. Its --trials:
+  doors       MQTT and STOMP at --url and --against (mqtt://user:password@host:port, stomp://user:password@host:port/vhost); without
+              --url it starts clusters of its own. Its --trials, by default all that the URLs allow:
                 qos1     100 B to a lasting session for --seconds (default 3), window 1,000
                 qos2     the same with QoS 2, between lasting sessions
                 puback   qos1 with window 1, for the time to the PUBACK
                 qos0     QoS 0 to one subscriber
                 fanout   QoS 0 to --consumers subscribers (default 1,000)
+                stomp    1 KiB with receipts through a quorum queue, window and prefetch 1,000
                 clean    --n idle subscribers (default 10,000) at the first node: memory for each, and the time until all are subscribed at
                          the other nodes after its kill. A given broker needs --pid, and --disrupt for the kill of its first --pid
                 lasting  the same with lasting sessions
