@@ -36,14 +36,18 @@ const shownRequests = 3;
 export function useBench(more: Readonly<Record<string, string>> = {}): () => Bench {
   let bench: Bench | null = null;
   beforeAll(async () => {
-    const ports = await freePorts(6);
-    const [kafkaPorts, mqttPorts] = [ports.slice(0, 3), ports.slice(3)];
+    const ports = await freePorts(9);
+    const [kafkaPorts, mqttPorts, stompPorts] = [ports.slice(0, 3), ports.slice(3, 6), ports.slice(6)];
     const cluster = await LocalCluster.start({
       settings: { ...settings, ...more },
-      settingsOf: (node) => ({ 'kafka.port': String(kafkaPorts[node - 1]), 'mqtt.port': String(mqttPorts[node - 1]) }),
+      settingsOf: (node) => ({
+        'kafka.port': String(kafkaPorts[node - 1]),
+        'mqtt.port': String(mqttPorts[node - 1]),
+        'stomp.port': String(stompPorts[node - 1]),
+      }),
       launchOf: () => withProbe,
     });
-    bench = new Bench(cluster, kafkaPorts[0]!, mqttPorts);
+    bench = new Bench(cluster, kafkaPorts[0]!, mqttPorts, stompPorts);
     await bench.prepare();
   });
   afterAll(() => bench?.cluster.stop('SIGKILL'));
@@ -57,15 +61,17 @@ export class Bench {
   readonly kafkaPort: number;
   /** One for each node. */
   readonly mqttPorts: readonly number[];
+  readonly stompPorts: readonly number[];
   readonly #judge = new Judge();
   #awake: readonly LocalNode[];
   #last: (() => string)[] = [];
 
-  constructor(cluster: LocalCluster, kafkaPort: number, mqttPorts: readonly number[]) {
+  constructor(cluster: LocalCluster, kafkaPort: number, mqttPorts: readonly number[], stompPorts: readonly number[]) {
     this.cluster = cluster;
     this.node = cluster.nodes[0]!;
     this.kafkaPort = kafkaPort;
     this.mqttPorts = mqttPorts;
+    this.stompPorts = stompPorts;
     this.#awake = cluster.nodes;
   }
 
@@ -89,6 +95,22 @@ export class Bench {
     else if (faults.length === 0) return outcome.value;
     const requests = this.#last.map((text, age) => `${age === 0 ? 'request' : 'before it'}: ${text().slice(0, 2000)}`);
     throw new Error([`SEED=${testSeed}`, ...faults, ...requests].join('\n'));
+  }
+
+  /** As `judge`, for several connections at the same time. A failure of `send` names its connection. */
+  judgeTogether<Talk, T>(
+    talks: readonly Talk[],
+    describe: (talk: Talk) => string,
+    bytes: number,
+    send: (talk: Talk, at: number) => Promise<T>,
+  ): Promise<T[]> {
+    const sendOne = (one: Talk, at: number) =>
+      send(one, at).catch((error) => expect.fail(`${error}: ${describe(one)}`));
+    return this.judge(
+      () => talks.map(describe).join('\n'),
+      bytes,
+      () => Promise.all(talks.map(sendOne)),
+    );
   }
 
   /** Runs `work` while the two other nodes stand still. Requests may wait meanwhile, so send many at once. */

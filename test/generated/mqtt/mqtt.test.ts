@@ -1,6 +1,5 @@
 // Generated packets for every version of MQTT's door: with boundary values, in any order, damaged, with long lists, and many in one piece.
 
-import { connectAsync } from 'mqtt';
 import { type Packet as Answer, generate as encode } from 'mqtt-packet';
 import { beforeAll, expect, it } from 'vitest';
 import { rounds } from '../../support/rounds.ts';
@@ -10,6 +9,7 @@ import { Caller as AmqpCaller } from '../amqp/caller.ts';
 import { generate as generateAmqp } from '../amqp/requests.ts';
 import { guest, rightless, useBench } from '../bench.ts';
 import { Dice, show } from '../dice.ts';
+import { besideSubscribers, collectTopics, listenByMqtt } from '../subscribers.ts';
 import { Caller } from './caller.ts';
 import { acknowledgements, generate, type Level, type Name, names, type Packet, type Terms } from './packets.ts';
 
@@ -64,48 +64,11 @@ async function talk({ port, level, packets }: Talk, dice: Dice): Promise<readonl
 }
 
 const judge = <T>(talks: readonly Talk[], send: (talk: Talk, at: number) => Promise<T>): Promise<T[]> =>
-  bench().judge(
-    () => talks.map(describe).join('\n'),
-    bytesOf(talks.flatMap(({ packets }) => packets)).length,
-    () =>
-      Promise.all(talks.map((one, at) => send(one, at).catch((error) => expect.fail(`${error}: ${describe(one)}`)))),
-  );
+  bench().judgeTogether(talks, describe, bytesOf(talks.flatMap(({ packets }) => packets)).length, send);
 
-/** A subscriber of all topics, with a clean session. It acknowledges rightly. */
-async function listen(protocolVersion: 4 | 5, node: number) {
-  const client = await connectAsync({
-    host: '127.0.0.1',
-    port: bench().mqttPorts[node]!,
-    protocolVersion,
-    reconnectPeriod: 0,
-  });
-  const [heard, errors]: [string[], Error[]] = [[], []];
-  client.on('message', (topic, body) => heard.push(`${topic} ${body}`)).on('error', (error) => errors.push(error));
-  await client.subscribeAsync('#', { qos: 2 });
-  return { client, heard, errors };
-}
+const besideClients = (work: () => Promise<unknown>) => besideSubscribers(bench(), work);
 
-let proofs = 0;
-
-/** Runs `work` beside ordinary clients. They must be able to read all that they get, and to publish afterwards. */
-async function besideClients(work: () => Promise<unknown>): Promise<void> {
-  const listeners = [await listen(4, 0), await listen(5, 0), await listen(5, 1)];
-  await work();
-  const proof = `${++proofs}`;
-  await listeners[0]!.client.publishAsync('proof', proof, { qos: 2, retain: true });
-  for (const { client, heard, errors } of listeners) {
-    await expect.poll(() => errors[0] ?? heard.includes(`proof ${proof}`), { message: `SEED=${testSeed}` }).toBe(true);
-    await client.endAsync();
-  }
-}
-
-// Other doors read what arrives in these.
-beforeAll(async () => {
-  for (const type of ['quorum', 'stream'] as const) {
-    await bench().store(`all-${type}`, type, 'first');
-    await bench().insist('POST', `/api/bindings/%2F/e/amq.topic/q/all-${type}`, { routing_key: '#' });
-  }
-});
+beforeAll(() => collectTopics(bench()));
 
 it('no packet with boundary values or in an odd order harms a node', () =>
   besideClients(async () => {
@@ -198,10 +161,10 @@ it('no packet harms a node without a majority', async () => {
 });
 
 it('all that the packets have stored can be read through every door, also after a restart', async () => {
-  await besideClients(async () => {});
+  const proof = await besideClients(async () => {});
   await afterwards(bench());
-  const { client, heard, errors } = await listen(5, 0);
-  await expect.poll(() => errors[0] ?? heard.includes(`proof ${proofs}`)).toBe(true);
+  const { client, heard, errors } = await listenByMqtt(bench(), 5, 0);
+  await expect.poll(() => errors[0] ?? heard.includes(`proof ${proof}`)).toBe(true);
   await client.endAsync();
   await bench().expectNoInternalErrors();
 });
