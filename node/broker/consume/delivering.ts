@@ -38,6 +38,9 @@ interface Read {
 
 /** Limit for one turn of the event loop, however often deliveries resume in it: a socket's buffer takes small messages by the ten thousands. */
 const deliveriesPerTurnMax = 2_048;
+/** A turn ends earlier after this time, because a door may convert each header. The clock is read after so many bytes of properties. */
+const turnMillisecondsMax = 20;
+const clockedBytes = 16 * 1024;
 
 type DeliveryEvents = Pick<ChannelEvents, 'deliver' | 'canDeliver' | 'room' | 'takesForeign'>;
 
@@ -106,14 +109,14 @@ export class Delivering {
     if (this.#isPaused || this.#deliveries.length === 0) return;
     const { clock } = this.#broker;
     const began = clock.now();
-    this.#deliverWaiting();
+    this.#deliverWaiting(began + turnMillisecondsMax);
     this.worked += clock.now() - began;
   }
 
-  #deliverWaiting(): void {
+  #deliverWaiting(deadline: number): void {
     const deliveries = this.#deliveries;
     const events = this.#events;
-    for (let left = this.#perTurnMax; deliveries.length > 0 && events.canDeliver; left--) {
+    for (let left = this.#perTurnMax, bytes = 0; deliveries.length > 0 && events.canDeliver; left--) {
       if (left === 0) return this.#continueNextTurn();
       const consumer = deliveries.consumer;
       if (consumer.cancelling) {
@@ -127,8 +130,14 @@ export class Delivering {
       if (events.room === 0) return;
       const message = this.#message();
       if (message === undefined) return; // being read
-      if (message !== null) this.#deliver(consumer, message);
+      if (message !== null) {
+        bytes += message.bodyStart - message.propertiesStart;
+        this.#deliver(consumer, message);
+      }
       this.#removeFirst();
+      if (bytes < clockedBytes) continue;
+      if (this.#broker.clock.now() >= deadline) return this.#continueNextTurn();
+      bytes = 0;
     }
   }
 

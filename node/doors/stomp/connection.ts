@@ -44,6 +44,8 @@ interface Login {
 
 /** Publishes without a confirm, and their receipts, fill this many backlogs. */
 const backlogsUnconfirmed = 16;
+/** Frames and headers after which the socket is not read until the next turn: some milliseconds, and a turn can bring megabytes. */
+const linesPerTurnMax = 8_192;
 /** A smaller body is copied for the backlog, because it would keep its whole chunk in memory. */
 const copiedBytesMax = 16 * 1024;
 
@@ -76,6 +78,8 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
   #receipt: string | undefined;
   #tagBefore = 0;
   #settlements: HeldSettlement[] = [];
+  /** Frames and headers since the last rest. */
+  #lines = 0;
   #isPaused = false;
   #isProceeding = false;
   /** The DISCONNECT waits for the confirms. */
@@ -176,9 +180,13 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     this.#proceed();
     // A client that has not logged in must not fill the memory with one large frame.
     this.#backlog.pauseIfFull(this.stage === 'opening' ? this.heldBytes : 0);
+    if (this.#lines < linesPerTurnMax) return;
+    this.#lines = 0;
+    this.#host.rest(0);
   }
 
   #arrived(frame: Frame): void {
+    this.#lines += 1 + frame.headers.size;
     if (this.#backlog.isEmpty && !this.#mustWait(frame)) return this.#take(frame);
     if (frame.body.length < copiedBytesMax) frame.body = Buffer.from(frame.body);
     this.#backlog.add(frame);
@@ -235,8 +243,8 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     };
   }
 
-  rest(): void {
-    const goOn = this.ask<void>();
+  rest(then?: () => void): void {
+    const goOn = this.ask(then);
     this.after(0, () => goOn({ ok: true, value: undefined }));
   }
 

@@ -17,6 +17,9 @@ import { flagIn, invalid, required } from './headers.ts';
 import { type Client, inTurn } from './service.ts';
 import { frameText } from './writer.ts';
 
+/** So many bytes of headers take some milliseconds. */
+const browsedBytesPerTurnMax = 64 * 1024;
+
 export const ackModes = ['auto', 'client', 'client-individual'] as const;
 
 export interface Subscription {
@@ -204,19 +207,30 @@ export class Deliveries implements SubscriberEvents {
     this.#waitingBytes = 0;
   }
 
-  /** Sends messages that stay in their queue, and then the frame with which ActiveMQ ends them. */
-  browse(subscription: Subscription, destination: string, all: readonly Peeked[]): void {
-    const { service, writer, sessionId } = this.#client;
-    if (this.isStopped) return;
-    if (service.waitingBytes > service.options.subscribersBytesMax)
+  /** Sends messages that stay in their queue, and then the frame with which ActiveMQ ends them. `sentBytes`: those of earlier turns. */
+  browse(subscription: Subscription, destination: string, all: readonly Peeked[], sentBytes = 0): void {
+    const client = this.#client;
+    const { service, writer, sessionId } = client;
+    const { subscriberBytesMax, subscribersBytesMax } = service.options;
+    if (this.isStopped) return this.end(subscription);
+    if (all.length === 0 || sentBytes >= subscriberBytesMax) {
+      const lines = `${writer.line('destination', destination)}message-id:${sessionId}.${subscription.number}.0\nbrowser:end\n`;
+      writer.text(frameText(subscription.first.toString().slice(0, -1), lines));
+      return client.rest(() => this.end(subscription));
+    }
+    if (service.waitingBytes > subscribersBytesMax)
       throw new BrokerError(
         'resource-error',
         'too much waits for slow clients (stomp.subscribers.bytes.max): browse later',
       );
-    for (const { message, redelivered } of all) this.#write(subscription, message, redelivered, 0);
+    let [count, bytes] = [0, sentBytes];
+    for (let work = 0; count < all.length && work < browsedBytesPerTurnMax; count++) {
+      const { message, redelivered } = all[count]!;
+      bytes += this.#write(subscription, message, redelivered, 0);
+      work += message.bodyEnd - message.keyStart;
+    }
     this.#countWaiting();
-    const lines = `${writer.line('destination', destination)}message-id:${sessionId}.${subscription.number}.0\nbrowser:end\n`;
-    writer.text(frameText(subscription.first.toString().slice(0, -1), lines));
+    client.rest(() => this.browse(subscription, destination, all.slice(count), bytes));
   }
 
   #write(subscription: Subscription, message: StoredMessage, redelivered: boolean, counts: number): number {

@@ -1,8 +1,10 @@
 // The headers of the message that is being delivered. One object serves all connections of a process: the next subscriber mostly gets the same message,
 // and the next message mostly has the same destination and properties. PURE.
 //
-// State owned: a copy of the last message's key and properties, and its lines of headers in each form that was asked for.
+// State owned: a copy of the last message's key and properties, and its lines of headers in each form that was asked for. Those of the properties
+// also serve a message that differs only in its key, as those of a SEND to several destinations do.
 
+import { sameBytes } from '../../message/bytes.ts';
 import { readProperties } from '../../message/fields.ts';
 import { asAmqp } from '../../message/foreign.ts';
 import { withDeliveryCounts } from '../../message/properties.ts';
@@ -14,31 +16,35 @@ import { headersOf } from './properties.ts';
 import { headerLine } from './writer.ts';
 
 export class LastHeaders {
-  #stored = Buffer.alloc(0);
+  #key = Buffer.alloc(0);
+  #properties = Buffer.alloc(0);
   #counts = 0;
+  /** By version: the lines of the properties. */
+  #lines: (string | undefined)[] = [];
   #forms: (Buffer | undefined)[] = [];
 
   /** `counts`: as in `ChannelEvents.deliver`. `keepsSlashes`: as `Destination.hasSlashes`. */
   linesOf(message: StoredMessage, counts: number, version: Version, keepsSlashes: boolean): Buffer {
-    const { payload, keyStart, bodyStart } = message;
-    const stored = this.#stored;
-    if (counts !== this.#counts || stored.compare(payload, keyStart, bodyStart) !== 0) {
-      this.#stored = Buffer.from(payload.subarray(keyStart, bodyStart));
-      this.#counts = counts;
-      this.#forms = [];
+    const { payload, keyStart, propertiesStart, bodyStart } = message;
+    if (counts !== this.#counts || this.#properties.compare(payload, propertiesStart, bodyStart) !== 0) {
+      this.#properties = Buffer.from(payload.subarray(propertiesStart, bodyStart));
+      [this.#counts, this.#lines, this.#forms] = [counts, [], []];
     }
+    if (!sameBytes(payload, keyStart, propertiesStart, this.#key))
+      [this.#key, this.#forms] = [Buffer.from(payload.subarray(keyStart, propertiesStart)), []];
     const form = 2 * versions.indexOf(version) + Number(keepsSlashes);
-    return (this.#forms[form] ??= encode(message, counts, version, keepsSlashes));
+    return (this.#forms[form] ??= this.#encode(message, version, keepsSlashes));
   }
-}
 
-function encode(message: StoredMessage, counts: number, version: Version, keepsSlashes: boolean): Buffer {
-  const { exchange, routingKey } = readKey(message);
-  const properties = asAmqp(message.payload.subarray(message.propertiesStart, message.bodyStart));
-  let lines = headerLine('destination', destinationText(exchange, routingKey, keepsSlashes), version);
-  for (const [name, value] of headersOf(
-    readProperties(counts > 0 ? withDeliveryCounts(properties, counts) : properties),
-  ))
-    lines += headerLine(name, value, version);
-  return Buffer.from(lines);
+  #encode(message: StoredMessage, version: Version, keepsSlashes: boolean): Buffer {
+    const { exchange, routingKey } = readKey(message);
+    const destination = headerLine('destination', destinationText(exchange, routingKey, keepsSlashes), version);
+    return Buffer.from(destination + (this.#lines[versions.indexOf(version)] ??= this.#propertyLines(version)));
+  }
+
+  #propertyLines(version: Version): string {
+    const stored = asAmqp(this.#properties);
+    const properties = readProperties(this.#counts > 0 ? withDeliveryCounts(stored, this.#counts) : stored);
+    return [...headersOf(properties)].map(([name, value]) => headerLine(name, value, version)).join('');
+  }
 }

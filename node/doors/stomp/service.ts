@@ -36,8 +36,8 @@ export interface Client extends OverdueHost {
   readonly channel: BrokerChannel;
   /** Returns a reply for the broker. The present frame is done only after `then`, which may ask again, or throw. An error ends the connection. */
   ask<T>(then?: (value: T) => void): Reply<T>;
-  /** The next frame waits for the next turn of the event loop. */
-  rest(): void;
+  /** As `ask`, with the next turn of the event loop for a reply. */
+  rest(then?: () => void): void;
   /** Ends the connection with an ERROR. */
   fail(error: BrokerError): void;
 }

@@ -171,11 +171,7 @@ export class Subscriptions {
     const { kind, key } = destination!;
     if (other !== undefined || (kind !== 'queue' && kind !== 'existing'))
       throw invalid('destination', text, 'a browser looks at one queue');
-    const send = (all: readonly Peeked[]) => {
-      this.#deliveries.browse(subscription, text, all);
-      this.#deliveries.end(subscription);
-      client.rest();
-    };
+    const send = (all: readonly Peeked[]) => this.#deliveries.browse(subscription, text, all);
     const { browsedMax, subscriberBytesMax } = client.service.options;
     if (this.#deliveries.isStopped || (kind === 'queue' && !client.subscriber.hasQueue(key))) send([]);
     else client.channel.peekQueue(key, browsedMax, subscriberBytesMax, client.ask(send));

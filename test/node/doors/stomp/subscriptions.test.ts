@@ -1,6 +1,7 @@
 // Subscriptions, acknowledgements and transactions.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { FrameWriter } from '../../../../node/doors/stomp/writer.ts';
 import { type Received, StompWorld } from '../../../support/stomp-world.ts';
 
 const destination = '/queue/q';
@@ -235,6 +236,32 @@ describe('a subscription to a topic', () => {
       expect(world.brokers[1]!.tallies.broadcastsDropped).toBe(persistent ? 1 : 13);
     },
   );
+});
+
+describe('messages with thousands of headers', () => {
+  const wide = Object.fromEntries(Array.from({ length: 3_000 }, (_, at) => [`h${at}`, 'v']));
+  it.each([topic, { destination, browser: true }])('take several turns to reach %j', async (subscription) => {
+    const world = await StompWorld.start({ nodes: 1 });
+    const [script, { clock }] = [await world.connect(), world.cluster];
+    const [now, write] = [clock.now.bind(clock), FrameWriter.prototype.message];
+    // Each message takes 10 ms.
+    let [written, inTurn, most] = [0, 0, 0];
+    vi.spyOn(clock, 'now').mockImplementation(() => now() + 10 * written);
+    const spy = vi.spyOn(FrameWriter.prototype, 'message').mockImplementation(function (this: FrameWriter, ...given) {
+      written++;
+      most = Math.max(most, ++inTurn);
+      clock.soon(() => (inTurn = 0));
+      return write.apply(this, given);
+    });
+    onTestFinished(() => spy.mockRestore());
+    if (subscription === topic) await script.do('SUBSCRIBE', { id: 1, ...topic });
+    await script.do('BEGIN', { transaction: 't' });
+    for (let at = 0; at < 10; at++) script.send('SEND', { ...subscription, ...wide, transaction: 't' });
+    await script.do('COMMIT', { transaction: 't' });
+    if (subscription !== topic) await script.do('SUBSCRIBE', { id: 1, ...subscription });
+    await world.until(() => written === 10);
+    expect(most).toBe(2);
+  });
 });
 
 describe('a subscription to a queue', () => {
