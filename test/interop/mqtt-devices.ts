@@ -10,7 +10,7 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import process from 'node:process';
 import { root } from '../support/root.ts';
-import { type Command, cacheFolder, isMissing, source } from './programs.ts';
+import { type Command, cacheFolder, isMissing, python, source } from './programs.ts';
 
 export interface Device {
   readonly name: string;
@@ -28,7 +28,6 @@ function client(name: string, levels: readonly (4 | 5)[], check: Command | null,
   return levels.map((level) => ({ name: `${name}-${level}`, level, isAbsent, prepare }));
 }
 
-const python = (...args: string[]) => ({ command: join(cacheFolder, 'python', 'bin', 'python'), args });
 const node = (...args: string[]) => ({ command: process.execPath, args });
 const offline = { GOPROXY: 'off', GOFLAGS: '-mod=readonly' };
 const go = (...args: string[]) => ({ command: 'go', args: ['-C', source('go'), ...args], environment: offline });

@@ -1,44 +1,45 @@
 // Real clients of MQTT on three nodes of two processes, of which one is killed, and one is stopped.
 
 import { type ChildProcess, execFile } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { connectAsync, type IClientOptions, type MqttClient } from 'mqtt';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { openConnection } from '../../chaos/client.ts';
 import { freePorts } from '../../chaos/free-ports.ts';
-import { LocalCluster } from '../../chaos/local-cluster.ts';
+import type { LocalCluster } from '../../chaos/local-cluster.ts';
 import { killWholeNode, missingProcesses } from '../e2e/whole-nodes.ts';
-import { root } from '../support/root.ts';
 import { createSigner, cluster as resource, TokenProvider } from '../support/token-provider.ts';
 import { useBalancer } from './balancer.ts';
 import { type Device, devices } from './mqtt-devices.ts';
-import { cacheFolder, isMissing, type Program, source, startProgram } from './programs.ts';
+import {
+  cacheFolder,
+  isMissing,
+  manualExample,
+  type Program,
+  source,
+  startProgram,
+  untouchedNodes,
+} from './programs.ts';
+import { startSixProcesses } from './six-processes.ts';
 
 const run = promisify(execFile);
 const python = join(cacheFolder, 'python', 'bin', 'python');
-/** AMQP, HTTP and peers of three nodes. */
-const portsCount = 9;
 const provider = new TokenProvider(createSigner('one'));
 let cluster: LocalCluster;
 let ports: number[];
 
 beforeAll(async () => {
-  const free = await freePorts(2 * portsCount + 3);
-  ports = free.slice(-3);
+  ports = await freePorts(3);
   await provider.start();
   const settings = {
-    ...{ 'node.processes': '2', 'process.port.step': `${portsCount}`, shards: '4', 'shards.per.node': '0' },
-    ...{ 'auth.backends': 'internal,oauth2', 'oauth.resource.server.id': resource, 'oauth.issuer': provider.issuer },
+    'auth.backends': 'internal,oauth2',
+    'oauth.resource.server.id': resource,
+    'oauth.issuer': provider.issuer,
   };
   const settingsOf = (node: number) => ({ 'mqtt.port': `${ports[node - 1]}` });
-  cluster = await LocalCluster.start({ ports: free.slice(0, portsCount), settings, settingsOf });
-  await vi.waitFor(async () => expect(await missingProcesses(cluster.nodes[0]!, 6)).toEqual([]), {
-    timeout: 150_000,
-    interval: 200,
-  });
+  cluster = await startSixProcesses(settings, settingsOf);
 }, 240_000);
 afterAll(async () => {
   await cluster?.stop();
@@ -61,8 +62,10 @@ describe.skipIf(isMissing('mosquitto-clients', { command: 'sh', args: ['-c', 'co
   'Mosquitto',
   () => {
     test("runs the manual's commands", async () => {
-      const [, block] = /```sh\n([^`]+)```/.exec(readFileSync(join(root, 'node/docs/mqtt.md'), 'utf8'))!;
-      const script = block!.replace(/-p (188\d)/g, (_, port) => `-p ${ports[Number(port) - 1883]}`);
+      const script = manualExample('mqtt.md', 'sh').replace(
+        /-p (188\d)/g,
+        (_, port) => `-p ${ports[Number(port) - 1883]}`,
+      );
       const { stdout } = await run('sh', ['-ec', script], { timeout: 60_000 });
       expect(stdout).toBe('home/kitchen/temperature 21.5\norders/7 paid\n');
     });
@@ -166,9 +169,7 @@ describe('when the node of all clients is killed', () => {
       ...{ NAME: name, LEVEL: `${level}`, PORT: balancer().split(':')[1]!, MORTAL_PORT: `${ports[0]}` },
       ...{ FILTERS: `numbers ${level === 5 ? '$share/workers/jobs ' : ''}hello`, TOKENS: tokens.join(' ') },
     };
-    const asksNothing = () => Promise.reject(new Error('a device must not kill or start a node'));
-    const nodes = { kill: asksNothing, repair: asksNothing };
-    programs.set(name, startProgram({ ...prepare(), environment }, nodes, children));
+    programs.set(name, startProgram({ ...prepare(), environment }, untouchedNodes, children));
   }
 
   beforeAll(async () => {

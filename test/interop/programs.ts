@@ -9,7 +9,7 @@
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
@@ -31,6 +31,12 @@ export const cacheFolder = process.env.WARREN_TEST_CACHE ?? join(homedir(), '.ca
 /** Returns the file or folder of that name beside the tests with other clients. */
 export const source = (name: string): string => join(root, 'test/interop', name);
 
+/** Returns the first block of code in this language from a page of the manual. */
+export function manualExample(page: string, language: string): string {
+  const text = readFileSync(join(root, 'node/docs', page), 'utf8');
+  return new RegExp(`\`\`\`${language}\n([^]+?)\`\`\``).exec(text)![1]!;
+}
+
 /** The lines that every language's program of the whole sequence prints. */
 export const roundLines: readonly string[] = [
   'declared',
@@ -49,6 +55,9 @@ export interface Command {
   readonly args: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
 }
+
+/** The Python into which `.ci/toolchains` installs the clients. */
+export const python = (...args: string[]): Command => ({ command: join(cacheFolder, 'python', 'bin', 'python'), args });
 
 /** For `describe.skipIf`: whether this cannot run here, with a message. CI skips nothing. */
 export function isMissing(name: string, { command, args, environment }: Command): boolean {
@@ -159,6 +168,10 @@ function useForeignNodes(): Nodes {
     },
   };
 }
+
+const asksNothing = () => Promise.reject(new Error('this program must not kill or start a node'));
+/** The nodes of a program that leaves them to its test. */
+export const untouchedNodes = { kill: asksNothing, repair: asksNothing };
 
 export function startProgram(
   { command, args, environment }: Command,

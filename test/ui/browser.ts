@@ -3,11 +3,15 @@
 // State owned: the browser, and what its pages complained about. A violation of the content policy, an error in a script or a dialog of the browser
 // fails the test in which it comes.
 
-import { accessSync, constants } from 'node:fs';
+import { once } from 'node:events';
+import { accessSync, constants, readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { delimiter, join } from 'node:path';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, expect } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, onTestFinished } from 'vitest';
 import { isMissing } from '../interop/programs.ts';
+import { root } from '../support/root.ts';
 
 const names = ['chromium', 'chromium-browser', 'google-chrome'];
 
@@ -48,6 +52,17 @@ export const signIn = async (page: Page, user = 'guest', password = 'guest'): Pr
   await page.getByLabel('Password').fill(password);
   await page.getByRole('button', { name: 'Sign in' }).click();
 };
+
+/** Serves a page that loads this file of `node_modules`, until the test ends. Returns the port on 127.0.0.1. */
+export async function servePage(library: string): Promise<number> {
+  const script = readFileSync(join(root, 'node_modules', library));
+  const pages = createServer(({ url }, response) =>
+    response.end(url === '/library.js' ? script : '<!doctype html><script src="/library.js"></script>'),
+  );
+  await once(pages.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void pages.close());
+  return (pages.address() as AddressInfo).port;
+}
 
 export function useBrowser(): () => Visitors {
   let browser: Browser | null = null;

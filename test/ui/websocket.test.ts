@@ -1,26 +1,14 @@
 // mqtt.js in a real browser, with the cluster of `warren start`.
 
-import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { startWarren } from '../../node/library/index.ts';
-import { root } from '../support/root.ts';
-import { hasNoBrowser, useBrowser } from './browser.ts';
+import { hasNoBrowser, servePage, useBrowser } from './browser.ts';
 
 describe.skipIf(hasNoBrowser)('mqtt.js in a browser', () => {
   const visitors = useBrowser();
 
   it('gets its own message on a page of websocket.origins, and is not guest on another page', async () => {
-    const script = readFileSync(join(root, 'node_modules/mqtt/dist/mqtt.min.js'));
-    const pages = createServer(({ url }, response) =>
-      response.end(url === '/mqtt.js' ? script : '<!doctype html><script src="/mqtt.js"></script>'),
-    );
-    await once(pages.listen(0, '127.0.0.1'), 'listening');
-    onTestFinished(() => void pages.close());
-    const { port } = pages.address() as AddressInfo;
+    const port = await servePage('mqtt/dist/mqtt.min.js');
     const warren = await startWarren({ settings: { 'websocket.origins': `http://localhost:${port}` } });
     onTestFinished(warren.stop);
     const program = `(async () => {
