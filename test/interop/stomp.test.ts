@@ -186,6 +186,7 @@ describe('when the node of all clients is killed', () => {
   /** Starts a client, checks its round, and waits until it counts. */
   async function doRound({ name, version, run, round }: (typeof clients)[number]) {
     const { lines, wrote } = await run({ name, version, login, ports, webSocketUrls: webSocketUrls() });
+    onTestFailed(() => console.log(`${name}: ${lines.slice(-40).join(', ')}`));
     await wrote('receipt ');
     expect(lines.slice(0, round.length + 1), name).toEqual([...round, 'connected']);
     return { name, lines };

@@ -22,8 +22,10 @@ public class Relay {
   static final ExecutorSubscribableChannel fromBrowsers = new ExecutorSubscribableChannel();
   static final Semaphore answers = new Semaphore(0);
   static final CountDownLatch heartBeat = new CountDownLatch(1);
-  /** The state of the session that counts: CONNECT, CONNECTED, or null without a connection. */
-  static volatile StompCommand counter;
+  /** The session that counts, or null. Each connection needs a new one: the relay may still hold the last. */
+  static volatile String counter;
+  /** The last such session that has subscribed. */
+  static volatile String subscribed;
   static String topic;
 
   public static void main(String[] args) throws Exception {
@@ -66,11 +68,9 @@ public class Relay {
     topic = "/topic/count." + args[0];
     for (int count = 0; ; count++, Thread.sleep(100)) {
       if (!relay.isBrokerAvailable()) continue;
-      if (counter == null) {
-        counter = CONNECT;
-        connect("counter");
-      }
-      if (counter == CONNECTED) send("counter", SEND, "" + count, "destination", topic, "receipt", "" + count);
+      var session = counter;
+      if (session == null) connect(counter = "counter" + count);
+      else if (session.equals(subscribed)) send(session, SEND, "" + count, "destination", topic, "receipt", "" + count);
     }
   }
 
@@ -95,19 +95,19 @@ public class Relay {
 
   static void receive(Message<?> message) {
     var frame = StompHeaderAccessor.wrap(message);
+    var session = frame.getSessionId();
     if (frame.isHeartbeat()) heartBeat.countDown();
-    else if (!frame.getSessionId().equals("counter")) {
-      if (frame.getCommand() != ERROR) answers.release();
-    } else switch (frame.getCommand()) {
+    else if (session.startsWith("visitor") && frame.getCommand() != ERROR) answers.release();
+    else if (session.equals(counter)) switch (frame.getCommand()) {
       case CONNECTED -> {
         System.out.println("connected");
-        send("counter", SUBSCRIBE, "", "id", "count", "destination", topic, "durable", "true", "ack", "client");
-        counter = CONNECTED;
+        send(session, SUBSCRIBE, "", "id", "count", "destination", topic, "durable", "true", "ack", "client");
+        subscribed = session;
       }
       case RECEIPT -> System.out.println("receipt " + frame.getReceiptId());
       case MESSAGE -> {
         System.out.println("got " + new String((byte[]) message.getPayload(), UTF_8));
-        send("counter", ACK, "", "id", frame.getAck());
+        send(session, ACK, "", "id", frame.getAck());
       }
       // The relay itself tells a lost connection as an ERROR.
       default -> counter = null;
