@@ -113,6 +113,14 @@ test('a client with TLS logs in by its certificate', async () => {
     .toContainEqual(expect.objectContaining({ protocol: 'STOMP 1.2', user: 'CN=device', ssl: true }));
 });
 
+test('stompit tells its program why it is refused', async () => {
+  const connectHeaders = { ...login, passcode: 'wrong' };
+  const error = await new Promise((resolve) =>
+    stompit.connect({ host: 'localhost', port: ports[2]!, connectHeaders }, resolve),
+  );
+  expect(error).toMatchObject({ message: expect.stringContaining('the login was refused') });
+});
+
 describe('when the node of all clients is killed', () => {
   let reachable = [1];
   const balancer = useBalancer(() => reachable.map((node) => `stomp://127.0.0.1:${ports[node - 1]}`));

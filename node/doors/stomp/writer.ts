@@ -26,8 +26,10 @@ export const headerLine = (name: string, value: string, version: Version): strin
 
 const frameEnd = '\0\n';
 
+/** stompit throws at an ERROR of the type `text/plain` without a charset. */
 export function frameText(command: string, lines: string, body = ''): string {
-  const length = body === '' ? '' : `content-type:text/plain\ncontent-length:${Buffer.byteLength(body)}\n`;
+  const length =
+    body === '' ? '' : `content-type:text/plain;charset=utf-8\ncontent-length:${Buffer.byteLength(body)}\n`;
   return `${command}\n${lines}${length}\n${body}${frameEnd}`;
 }
 
