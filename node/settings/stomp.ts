@@ -51,6 +51,12 @@ export const stompSettings = {
     'on: a NACK without the header requeue returns the message to its queue; off: it becomes a dead letter, as in ActiveMQ',
   ),
   'stomp.subscriptions.max': integer(1_000, 1, 10_000, 'subscriptions and temporary queues of one connection'),
+  'stomp.overlap.max': integer(
+    32,
+    1,
+    1_000,
+    'subscriptions without a queue that one connection may have with wildcards, and as many to each topic; further ones get a queue',
+  ),
   'stomp.destinations.max': integer(16, 1, 64, 'destinations of one frame'),
   'stomp.browse.messages.max': integer(1_000, 1, 1_000, 'messages that a subscription with browser:true gets'),
   'stomp.headers.bytes.max': bytes(

@@ -50,6 +50,8 @@ const noArguments = {};
 const idleMilliseconds = 10_000;
 /** Copies, and kilobytes of copies, in one turn of the event loop: some milliseconds. Each socket gets one write for all of its copies. */
 const workPerTurnMax = 65_536;
+/** A turn ends earlier after this time, because a door may make several copies for one subscriber. */
+const turnMillisecondsMax = 100;
 /** Matching a routing key takes as long as this many copies. */
 const matchWork = 4;
 
@@ -108,6 +110,7 @@ export class Hub implements ChannelContext {
   /** From this lease on no subscription is too young for a message. */
   #allFrom = 0;
   #work = 0;
+  #turnEnd = 0;
   #isResting = false;
 
   constructor(broker: BrokerContext, vhost: string, forget: () => void) {
@@ -239,6 +242,7 @@ export class Hub implements ChannelContext {
   pump(): void {
     if (this.#isResting || this.#stage !== 'open') return;
     this.#work = 0;
+    this.#turnEnd = this.#broker.clock.now() + turnMillisecondsMax;
     this.#delivering.pump();
     autoSettle(this.#broker, this.#consumer!);
     if (this.#work < workPerTurnMax) return;
@@ -263,6 +267,7 @@ export class Hub implements ChannelContext {
       if (one[0].events.broadcast(message, one[1])) tally.delivered++;
       else tallies.broadcastsDropped++;
     }
+    if (matched.length > 0 && this.#broker.clock.now() >= this.#turnEnd) this.#work = workPerTurnMax;
   }
 
   #match(key: string, leaseOrdinal: number): readonly (readonly [Subscriber, string[]])[] {

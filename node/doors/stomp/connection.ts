@@ -230,14 +230,15 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     this.#step(() => this.#dispatch(frame));
   }
 
-  ask<T>(then?: (value: T) => void): Reply<T> {
+  ask<T>(then?: (value: T) => void, ifMissing?: () => void): Reply<T> {
     this.#steps++;
     return (outcome) => {
       // A frame that is answered at once can take milliseconds, and a chunk has many: other clients need their turns between them.
       if (this.#isProceeding) this.rest();
       this.#step(() => {
-        if (!outcome.ok) throw outcome.error;
-        then?.(outcome.value);
+        if (outcome.ok) then?.(outcome.value);
+        else if (outcome.error.code === 'not-found' && ifMissing !== undefined) ifMissing();
+        else throw outcome.error;
       });
       this.#proceed();
     };
@@ -403,9 +404,10 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     for (const { publication } of publishes)
       if (publication.mandatory && !this.subscriber.hasQueue(publication.routingKey))
         throw new BrokerError('not-found', `nothing was committed: no queue '${publication.routingKey}'`);
-    if (acknowledgements.some(({ subscription, tag }) => !subscription.unsettled!.has(tag))) {
-      const text =
-        'nothing was committed: a message to acknowledge was settled outside of the transaction, or has gone with its queue';
+    if (
+      acknowledgements.some(({ subscription, tag }) => !subscription.hasLostQueues && !subscription.unsettled!.has(tag))
+    ) {
+      const text = 'nothing was committed: a message to acknowledge was settled outside of the transaction';
       throw new BrokerError('precondition-failed', text);
     }
     const settlements: HeldSettlement[] = [];

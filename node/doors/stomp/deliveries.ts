@@ -20,6 +20,8 @@ import { frameText } from './writer.ts';
 /** So many bytes of headers take some milliseconds. */
 const browsedBytesPerTurnMax = 64 * 1024;
 
+const hasWildcard = (pattern: string): boolean => /[*#]/.test(pattern);
+
 export const ackModes = ['auto', 'client', 'client-individual'] as const;
 
 export interface Subscription {
@@ -38,6 +40,8 @@ export interface Subscription {
   overdue: Overdue | null;
   nextTag: number;
   hasEnded: boolean;
+  /** The subscription has ended, and its messages have gone with its queues. */
+  hasLostQueues: boolean;
 }
 
 export interface Acknowledgement {
@@ -53,6 +57,8 @@ export class Deliveries implements SubscriberEvents {
   readonly #byNumber = new Map<number, Subscription>();
   readonly #byConsumer = new Map<number, Subscription>();
   readonly #byPattern = new Map<string, Set<Subscription>>();
+  /** Patterns with a wildcard, of all subscriptions. */
+  #wildcards = 0;
   #lastNumber = 0;
   #waitingBytes = 0;
 
@@ -87,7 +93,13 @@ export class Deliveries implements SubscriberEvents {
     const first = Buffer.from(`MESSAGE\n${id === undefined ? '' : writer.line('subscription', id)}`);
     const subscription: Subscription = {
       ...{ number: ++this.#lastNumber, name, ack, keepsSlashes, first, consumers: [], patterns: [] },
-      ...{ unsettled: ack === 'auto' ? null : new DeliveryTags(), overdue: null, nextTag: 1, hasEnded: false },
+      ...{
+        unsettled: ack === 'auto' ? null : new DeliveryTags(),
+        overdue: null,
+        nextTag: 1,
+        hasEnded: false,
+        hasLostQueues: false,
+      },
     };
     this.#byNumber.set(subscription.number, subscription);
     return subscription;
@@ -110,8 +122,16 @@ export class Deliveries implements SubscriberEvents {
     subscription.overdue.watch(consumer.number, consumer.timeoutMilliseconds, false);
   }
 
+  /** One message is copied to all subscriptions that it matches within one turn. So those that can match together are bounded. */
+  mayBroadcast(patterns: readonly string[]): boolean {
+    const { overlapMax } = this.#client.service.options;
+    if (this.#wildcards + patterns.filter(hasWildcard).length > overlapMax) return false;
+    return patterns.every((pattern) => (this.#byPattern.get(pattern)?.size ?? 0) < overlapMax);
+  }
+
   addPattern(subscription: Subscription, pattern: string): void {
     subscription.patterns.push(pattern);
+    if (hasWildcard(pattern)) this.#wildcards++;
     this.#byPattern.set(pattern, (this.#byPattern.get(pattern) ?? new Set()).add(subscription));
   }
 
@@ -120,6 +140,7 @@ export class Deliveries implements SubscriberEvents {
     const client = this.#client;
     const { patterns, consumers } = subscription;
     subscription.hasEnded = true;
+    this.#wildcards -= patterns.filter(hasWildcard).length;
     for (const pattern of patterns) {
       const all = this.#byPattern.get(pattern);
       if (all?.delete(subscription) !== true || all.size > 0) continue;
@@ -130,7 +151,8 @@ export class Deliveries implements SubscriberEvents {
     inTurn(consumers, cancel, () => {
       then();
       const { unsettled } = subscription;
-      if (unsettled?.outstanding && consumers.some(({ queue }) => client.subscriber.hasQueue(queue))) return;
+      subscription.hasLostQueues = !consumers.some(({ queue }) => client.subscriber.hasQueue(queue));
+      if (unsettled?.outstanding && !subscription.hasLostQueues) return;
       // The broker keeps a consumer until all its messages are settled, also if they have gone with their queue.
       const runs: HeldSettlement[] = [];
       while (unsettled?.outstanding) this.take({ subscription, tag: unsettled.oldest, settlement: 'requeue' }, runs);

@@ -39,7 +39,7 @@ export function destinationsOf(text: string, most: number, bare: 'queue' | 'topi
 
 function destinationOf(text: string, bare: 'queue' | 'topic'): Destination {
   const known = prefixOf(text);
-  if (known === undefined && text.startsWith('/'))
+  if (known === undefined && text.trimStart().startsWith('/'))
     throw invalid('destination', text, `must begin with ${prefixes.map(([prefix]) => prefix).join(', ')}`);
   const [prefix, kind] = known ?? ['', bare];
   const rest = text.slice(prefix.length);

@@ -57,6 +57,7 @@ export function stompOptions(settings: Settings): StompOptions {
     assemblyBytesMax: settings['stomp.assembly.bytes.max'],
     backlogBytesMax: settings['stomp.backlog.bytes.max'],
     subscriptionsMax: settings['stomp.subscriptions.max'],
+    overlapMax: settings['stomp.overlap.max'],
     destinationsMax: settings['stomp.destinations.max'],
     prefetch: settings['stomp.prefetch'],
     requeues: settings['stomp.nack.requeue'] === 'on',

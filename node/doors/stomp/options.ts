@@ -16,6 +16,7 @@ export interface StompOptions extends ListenerOptions, NamelessOptions {
   readonly assemblyBytesMax: number;
   readonly backlogBytesMax: number;
   readonly subscriptionsMax: number;
+  readonly overlapMax: number;
   readonly destinationsMax: number;
   readonly prefetch: number;
   /** What a NACK without the header `requeue` does. */

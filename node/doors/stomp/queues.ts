@@ -28,7 +28,7 @@ export function declarationOf(name: string, durable: boolean, headers: Headers):
     if (value === undefined) throw invalid(header, text, `must be ${rule.allowed}`);
     table[header] = value;
   }
-  const exclusive = flagIn(headers, 'exclusive') ?? (!durable && !headers.has('x-queue-name'));
+  const exclusive = flagIn(headers, 'exclusive') ?? (!durable && !headers.get('x-queue-name'));
   const autoDelete = flagIn(headers, 'auto-delete') ?? !durable;
   return { name, durable, exclusive, autoDelete, arguments: table };
 }

@@ -34,8 +34,11 @@ export interface Client extends OverdueHost {
   readonly subscriber: BrokerSubscriber;
   /** Opened at its first use: a client that only listens needs none. */
   readonly channel: BrokerChannel;
-  /** Returns a reply for the broker. The present frame is done only after `then`, which may ask again, or throw. An error ends the connection. */
-  ask<T>(then?: (value: T) => void): Reply<T>;
+  /**
+   * Returns a reply for the broker. The present frame is done only after `then`, which may ask again, or throw. An error ends the connection, unless it
+   * is `not-found` and there is `ifMissing`.
+   */
+  ask<T>(then?: (value: T) => void, ifMissing?: () => void): Reply<T>;
   /** As `ask`, with the next turn of the event loop for a reply. */
   rest(then?: () => void): void;
   /** Ends the connection with an ERROR. */

@@ -39,6 +39,12 @@ interface Running {
 
 const noHeaders: Headers = new Map();
 
+/** Declarations of a queue that its last other subscriber takes with it each time. */
+const triesMax = 16;
+
+const again = (tries: number, declare: (tries: number) => void) =>
+  tries < triesMax ? () => declare(tries + 1) : undefined;
+
 const isDurable = (headers: Headers): boolean => flagIn(headers, 'durable') ?? flagIn(headers, 'persistent') ?? false;
 
 const bindingOf = (source: string, routingKey: string, name: string): Binding => ({
@@ -81,11 +87,10 @@ export class Subscriptions {
     const running: Running = { subscription, text: isShort(text) ? text : null, queue: null };
     this.#running.set(name, running);
     const attach = ({ kind, key }: Destination, next: () => void) => {
-      const consume = () => this.#consume(subscription, key, terms, next);
       if (kind === 'exchange') next();
       else if (kind === 'temporary') this.#attachTemporary(subscription, key, terms, next);
-      else if (kind === 'queue') this.#prepareQueue(key, headers, consume);
-      else consume();
+      else if (kind === 'queue') this.#attachQueue(subscription, key, headers, terms, next);
+      else this.#consume(subscription, key, terms, next);
     };
     const exchanges = destinations.filter(({ kind }) => kind === 'exchange');
     inTurn(destinations, attach, () => {
@@ -93,13 +98,25 @@ export class Subscriptions {
     });
   }
 
-  #prepareQueue(name: string, headers: Headers, then: () => void): void {
+  #attachQueue(
+    subscription: Subscription,
+    name: string,
+    headers: Headers,
+    terms: ConsumerTerms,
+    then: () => void,
+  ): void {
     const client = this.#client;
     const pattern = virtualTopicOf(name);
     const bind = () =>
       pattern === null ? then() : client.channel.bind(bindingOf(subscribersExchange, pattern, name), client.ask(then));
-    if (client.subscriber.hasQueue(name) && !hasTerms(headers)) bind();
-    else client.channel.declareQueue(namedDeclaration(name, headers), client.ask(bind));
+    const declare = (tries: number) =>
+      client.channel.declareQueue(
+        namedDeclaration(name, headers),
+        client.ask(() => consume(tries)),
+      );
+    const consume = (tries: number) => this.#consume(subscription, name, terms, bind, again(tries, declare));
+    if (client.subscriber.hasQueue(name) && !hasTerms(headers)) consume(0);
+    else declare(0);
   }
 
   /** All exchanges of a subscription share one queue, so a message that matches several comes once. */
@@ -112,14 +129,16 @@ export class Subscriptions {
       const refused = client.subscriber.readRefusal(pattern);
       if (refused !== null) throw refused;
     }
-    const named = namedSubscriptionQueue(client.clientId, headers);
+    const areTopics = patterns.length === all.length;
+    const named = areTopics ? namedSubscriptionQueue(client.clientId, headers) : null;
     const durable = named !== null || isDurable(headers);
     if (durable && named === null && !headers.has('id'))
       throw malformed(`a durable subscription needs the header 'id'`);
     const keys = all.map(({ key }) => key).join();
-    const given =
-      named ?? shortIn(headers, 'x-queue-name') ?? (durable ? durableQueueName(keys, subscription.name) : null);
-    if (patterns.length === all.length && subscription.ack === 'auto' && given === null && !hasArguments(headers)) {
+    const own = durable ? durableQueueName(keys, subscription.name) : null;
+    const given = named ?? (shortIn(headers, 'x-queue-name') || own);
+    const needsQueue = !areTopics || subscription.ack !== 'auto' || given !== null || hasArguments(headers);
+    if (!needsQueue && this.#deliveries.mayBroadcast(patterns)) {
       for (const pattern of patterns)
         client.subscriber.subscribe(
           pattern,
@@ -130,18 +149,26 @@ export class Subscriptions {
     const declaration = declarationOf(given ?? ownQueueName(client.service.newName()), durable, headers);
     const check = ({ exchange }: Destination, next: () => void) =>
       durable && exchange !== subscribersExchange ? client.channel.checkExchange(exchange, client.ask(next)) : next();
-    const declared = (queue: QueueState) => {
+    const declare = (tries: number) =>
+      client.channel.declareQueue(
+        declaration,
+        client.ask((queue) => consume(queue, tries)),
+      );
+    // The consumer comes before the bindings: it keeps the queue from being deleted, and its refusal changes nothing.
+    const consume = (queue: QueueState, tries: number) => {
       running.queue = queue.name;
-      if (named !== null) this.#unbindOthers(queue, patterns);
-      const bind = (destination: Destination, next: () => void) =>
-        client.channel.bind(bindingOf(destination.exchange, patternOf(destination), queue.name), client.ask(next));
-      inTurn(all, bind, () => this.#consume(subscription, queue.name, terms, () => {}));
+      const earlier = named === null ? [] : this.#otherTopics(queue, patterns);
+      const bind = () => {
+        for (const one of all) client.channel.bind(bindingOf(one.exchange, patternOf(one), queue.name), client.ask());
+        for (const binding of earlier) client.channel.unbind(binding, client.ask());
+      };
+      this.#consume(subscription, queue.name, terms, bind, again(tries, declare));
     };
-    inTurn(all, check, () => client.channel.declareQueue(declaration, client.ask(declared)));
+    inTurn(all, check, () => declare(0));
   }
 
-  /** A named subscription that comes back with other topics no longer gets the earlier ones. Nobody may be using it. */
-  #unbindOthers({ name, consumers }: QueueState, wanted: readonly string[]): void {
+  /** Returns the bindings that a named subscription loses if it comes back with other topics. Throws if somebody is using it with those. */
+  #otherTopics({ name, consumers }: QueueState, wanted: readonly string[]): Binding[] {
     const client = this.#client;
     const bound = client.subscriber.subscriptionsOf(name);
     client.subscriber.forget(name);
@@ -152,18 +179,26 @@ export class Subscriptions {
         'resource-locked',
         `the subscription in queue '${name}' is in use, with another destination`,
       );
-    for (const { pattern, arguments: given } of others)
-      client.channel.unbind({ ...bindingOf(subscribersExchange, pattern, name), arguments: given }, client.ask());
+    return others.map(({ pattern, arguments: given }) => ({
+      ...bindingOf(subscribersExchange, pattern, name),
+      arguments: given,
+    }));
   }
 
-  #consume(subscription: Subscription, queue: string, terms: ConsumerTerms, then: () => void): void {
+  #consume(
+    subscription: Subscription,
+    queue: string,
+    terms: ConsumerTerms,
+    then: () => void,
+    ifMissing?: () => void,
+  ): void {
     const client = this.#client;
     const request = { ...terms, queue, tag: subscription.name, noAck: subscription.ack === 'auto' };
     const attached = ({ consumer: number, timeoutMilliseconds }: Consuming) => {
       this.#deliveries.addConsumer(subscription, { ...request, number, timeoutMilliseconds });
       then();
     };
-    client.channel.consume(request, client.ask(attached));
+    client.channel.consume(request, client.ask(attached, ifMissing));
   }
 
   #browse(subscription: Subscription, text: string, [destination, other]: readonly Destination[]): void {

@@ -33,6 +33,8 @@ const CloseCode = { normal: 1000, unsupportedData: 1003, tooBig: 1009, tryAgainL
 const pieceBytes = 64 * 1024;
 /** Memory of a chunk in `ws` beside its bytes. */
 const chunkOverheadBytes = 256;
+/** Memory of a message that waits for the socket, beside its bytes. */
+const messageOverheadBytes = 512;
 /** Header and mask of a client's ping or pong. */
 const controlHeadBytes = 6;
 const nothing: Buffer = Buffer.alloc(0);
@@ -58,6 +60,8 @@ export class WebSocketConnection implements Connection, Sender {
   #unfinishedBytes = 0;
   /** Bytes of pings and pongs in the present chunk. */
   #controlBytes = 0;
+  /** Messages that the socket has not sent. */
+  #unsent = 0;
   #hasMessageInChunk = false;
   #hasSpoken = false;
   #isLoggedIn = false;
@@ -108,7 +112,8 @@ export class WebSocketConnection implements Connection, Sender {
   // ---- out
 
   get bufferedBytes(): number {
-    return this.#socket.writableLength;
+    const bytes = this.#socket.writableLength;
+    return bytes === 0 ? 0 : bytes + this.#unsent * messageOverheadBytes;
   }
   get progress(): number {
     return progressOf(this.#socket);
@@ -120,10 +125,15 @@ export class WebSocketConnection implements Connection, Sender {
   write(buffers: readonly Uint8Array[], sent?: () => void): boolean {
     if (!this.#isWritable) return false;
     const socket = this.#socket;
-    const ended = sent && ((error?: Error) => void (error || socket.destroyed || sent()));
-    socket.cork();
     const isText = this.#options.frames === 'text';
     const messages = isText ? splitAtMarks(buffers) : buffers.map((buffer) => [buffer]);
+    const count = messages.length;
+    const ended = (error?: Error) => {
+      this.#unsent -= count;
+      if (!error && !socket.destroyed) sent?.();
+    };
+    this.#unsent += count;
+    socket.cork();
     for (const pieces of messages) {
       // A browser closes its connection at a text that is not UTF-8. A piece may end within a character.
       const binary = !isText || !(pieces.every((piece) => isUtf8(piece)) || isUtf8(Buffer.concat(pieces)));

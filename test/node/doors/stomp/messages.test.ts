@@ -170,6 +170,7 @@ describe('a destination', () => {
 it.each([
   ['SEND', {}, "SEND needs the header 'destination'"],
   ['SEND', { destination: '/app/x' }, "the header 'destination' is '/app/x', but must begin with /queue/"],
+  ['SEND', { destination: ' /queue/q' }, 'must begin with /queue/'],
   ['SEND', { destination: '/queue/' }, 'must have a name'],
   ['SEND', { destination: `/queue/${'ü'.repeat(128)}` }, 'a name may have 255 bytes'],
   ['SEND', { destination: Array(17).fill('/topic/t').join() }, 'stomp.destinations.max'],

@@ -189,6 +189,47 @@ describe('a subscription to a topic', () => {
     expect(world.queues).toEqual([]);
   });
 
+  it('gets a queue if many of its connection can match one message', async () => {
+    const world = await StompWorld.start({ nodes: 1, stomp: { overlapMax: 2 } });
+    const script = await world.connect();
+    const counts = [];
+    for (const [id, key] of [...'tttu*#*'].entries()) {
+      await script.do('SUBSCRIBE', { id, destination: `/topic/${key}` });
+      counts.push(world.queues.length);
+    }
+    await script.do('UNSUBSCRIBE', { id: 4 });
+    await (await script.do('SUBSCRIBE', { id: 4, destination: '/topic/*' })).do('SEND', topic);
+    expect([counts, world.queues.length, (await script.taken()).length]).toEqual([[0, 0, 1, 1, 1, 1, 2], 2, 6]);
+  });
+
+  it('may end between its ACK and the COMMIT', async () => {
+    const world = await StompWorld.start({ nodes: 1 });
+    const script = await (await world.connect()).do('SUBSCRIBE', { id: 1, ...topic, ack: 'client' });
+    await (await script.do('SEND', topic)).do('BEGIN', { transaction: 't' });
+    await script.do('ACK', { ...idOf((await script.taken())[0]), transaction: 't' });
+    await script.do('UNSUBSCRIBE', { id: 1 });
+    expect(await script.ask('COMMIT', { transaction: 't' })).toBe('ok');
+  });
+
+  it.each([
+    { ...topic, 'x-queue-name': 'shared' },
+    { destination, 'auto-delete': true },
+  ])('or queue with %j begins while its last other subscriber leaves', async (terms) => {
+    const world = await StompWorld.start();
+    for (let delay = 0; delay < 8; delay++) {
+      const [leaving, coming] = [
+        await (await world.connect(1)).do('SUBSCRIBE', { id: 1, ...terms }),
+        await world.connect(2),
+      ];
+      coming.send('SUBSCRIBE', { id: 1, ...terms });
+      if (delay > 0) await world.run(delay);
+      leaving.close();
+      await coming.do('SEND', terms, `${delay}`);
+      expect(await coming.heard()).toEqual([`${delay}`]);
+      await coming.do('DISCONNECT');
+    }
+  });
+
   it('with x-queue-name is shared by workers, until the last one leaves', async () => {
     const world = await StompWorld.start({ nodes: 1 });
     const workers = [await world.connect(), await world.connect()];
@@ -238,15 +279,18 @@ describe('a subscription to a topic', () => {
   );
 });
 
-describe('messages with thousands of headers', () => {
-  const wide = Object.fromEntries(Array.from({ length: 3_000 }, (_, at) => [`h${at}`, 'v']));
-  it.each([topic, { destination, browser: true }])('take several turns to reach %j', async (subscription) => {
+describe('messages that take long to write', () => {
+  it.each([
+    [topic, 3_000, 10],
+    [{ destination, browser: true }, 3_000, 10],
+    [topic, 0, 60],
+  ])('take several turns to reach %j, with %i headers and %i ms each', async (subscription, length, milliseconds) => {
+    const wide = Object.fromEntries(Array.from({ length }, (_, at) => [`h${at}`, 'v']));
     const world = await StompWorld.start({ nodes: 1 });
     const [script, { clock }] = [await world.connect(), world.cluster];
     const [now, write] = [clock.now.bind(clock), FrameWriter.prototype.message];
-    // Each message takes 10 ms.
     let [written, inTurn, most] = [0, 0, 0];
-    vi.spyOn(clock, 'now').mockImplementation(() => now() + 10 * written);
+    vi.spyOn(clock, 'now').mockImplementation(() => now() + milliseconds * written);
     const spy = vi.spyOn(FrameWriter.prototype, 'message').mockImplementation(function (this: FrameWriter, ...given) {
       written++;
       most = Math.max(most, ++inTurn);
