@@ -167,7 +167,10 @@ export class Deliveries {
     }
     const last = service.last.read(message);
     let grant = this.#subscriptions.grantOfQueued(last.key, this.#isOwn, redelivered);
-    if (mark === LeaseMark.pinned) grant = { ...(grant ?? plainGrants[2]!), qos: 2 };
+    // The client has lowered its subscription before this lease could be sent again, and so be pinned.
+    const isLate = mark === 0 && redelivered && last.qos === 2 && this.#subscriptions.hadQos2(last.key);
+    if (isLate) this.#client.subscriber.pin(this.consumer, [ordinal], () => {});
+    if (isLate || mark === LeaseMark.pinned) grant = { ...(grant ?? plainGrants[2]!), qos: 2 };
     // The predecessor may never have sent the message, or the client may keep its identifier.
     if (mark === LeaseMark.answered || (redelivered && last.hasExpired && grant?.qos === 2 && last.qos === 2)) {
       this.#flight.addLease(ordinal);

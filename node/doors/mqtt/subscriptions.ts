@@ -49,6 +49,8 @@ export class Subscriptions {
   readonly #plain = [0, 0, 0];
   #noLocal = 0;
   #matcher: Matcher<Subscription> | null = null;
+  /** The subscriptions with QoS 2 from before the first of them lost that. */
+  #earlier: Matcher<Subscription> | null = null;
 
   constructor(newMatcher: () => Matcher<Subscription>) {
     this.#newMatcher = newMatcher;
@@ -70,6 +72,7 @@ export class Subscriptions {
   /** Undefined ends the subscription. */
   set(pattern: string, options: SubscriptionOptions | undefined): void {
     const before = this.#all.get(pattern);
+    if (before?.qos === 2 && options?.qos !== 2) this.#earlier ??= this.#matcherOf(({ qos }) => qos === 2);
     if (before !== undefined) {
       this.#matcher?.remove(before);
       this.#count(before, -1);
@@ -87,6 +90,19 @@ export class Subscriptions {
     this.#all.set(pattern, subscription);
     this.#matcher?.add(subscription);
     this.#count(subscription, 1);
+  }
+
+  #matcherOf(isWanted: (subscription: Subscription) => boolean): Matcher<Subscription> {
+    const matcher = this.#newMatcher();
+    for (const subscription of this.#all.values()) if (isWanted(subscription)) matcher.add(subscription);
+    return matcher;
+  }
+
+  /** True if this connection has lowered a subscription, and an earlier one may have sent such a message with QoS 2. */
+  hadQos2(key: string): boolean {
+    const found: Subscription[] = [];
+    this.#earlier?.match(key, () => noArguments, found);
+    return found.length > 0;
   }
 
   #count(options: SubscriptionOptions, change: number): void {
@@ -113,10 +129,7 @@ export class Subscriptions {
     const isSpecial = key.startsWith('$');
     const usual = isSpecial || redelivered || this.size === 0 ? -1 : this.#plain.indexOf(this.size);
     if (usual >= 0) return plainGrants[usual]!;
-    if (this.#matcher === null) {
-      this.#matcher = this.#newMatcher();
-      for (const subscription of this.#all.values()) this.#matcher.add(subscription);
-    }
+    this.#matcher ??= this.#matcherOf(() => true);
     const found: Subscription[] = [];
     this.#matcher.match(key, () => noArguments, found);
     if (found.length === 0 && !isSpecial && !isOwn) return plainGrants[redelivered ? 2 : 1]!;
