@@ -424,6 +424,8 @@ export interface BrokerChannel {
   settle(settlement: Settlement, consumer: number, first: number, count: number): void;
   /** Returns how fast a consumer works. Null: its queue was deleted. */
   figuresOf(consumer: number): ConsumerFigures | null;
+  /** Returns the lease ordinals of the consumer's messages that wait to be delivered again. */
+  redeliveriesOf(consumer: number): readonly number[];
   /** Limits the unsettled deliveries of the whole channel, existing consumers included; 0: no limit. */
   limit(unsettledMax: number): void;
   /** `canDeliver` is true again, or there is `room` again. */

@@ -694,6 +694,11 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     return { held: consumer.outstanding, ackRate: consumer.tally.ackRate };
   }
 
+  redeliveriesOf(number: number): readonly number[] {
+    const consumer = this.broker.consumers.get(number);
+    return consumer === undefined ? [] : this.#delivering.redeliveriesOf(consumer);
+  }
+
   limit(unsettledMax: number): void {
     this.#windows.limit = unsettledMax;
     if (unsettledMax > 0) this.#endReserves();

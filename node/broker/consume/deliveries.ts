@@ -79,6 +79,16 @@ export class Deliveries<Consumer extends Told> {
     return this.#numbers[this.#slot(place) * fields + 2]!;
   }
 
+  /** The lease ordinals of this consumer's redeliveries. */
+  redeliveriesOf(consumer: Consumer): number[] {
+    const ordinals: number[] = [];
+    for (let place = 0; place < this.#length; place++) {
+      const at = this.#slot(place) * fields;
+      if (this.consumerAt(place) === consumer && this.#numbers[at + 3]! % 2 === 1) ordinals.push(this.#numbers[at]!);
+    }
+    return ordinals;
+  }
+
   moveFirstToEnd(): void {
     this.passFirst(this);
   }

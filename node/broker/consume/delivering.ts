@@ -87,6 +87,10 @@ export class Delivering {
     if (!consumer.noAck) this.windowed++;
   }
 
+  redeliveriesOf(consumer: Consumer): number[] {
+    return this.#deliveries.redeliveriesOf(consumer);
+  }
+
   reserveReturned(): void {
     this.#early.clear();
   }

@@ -55,8 +55,10 @@ export class Deliveries {
     return this.#inFlight?.size ?? 0;
   }
 
+  /** Includes those of earlier connections that were not sent again yet. */
   get leasesWithQos2(): number[] {
-    return this.#inFlight?.withQos2 ?? [];
+    if (this.consumer === 0) return [];
+    return [...(this.#inFlight?.withQos2 ?? []), ...this.#client.channel.redeliveriesOf(this.consumer)];
   }
 
   get #flight(): InFlight {
@@ -167,9 +169,8 @@ export class Deliveries {
     }
     const last = service.last.read(message);
     let grant = this.#subscriptions.grantOfQueued(last.key, this.#isOwn, redelivered);
-    // The client has lowered its subscription before this lease could be sent again, and so be pinned.
-    const isLate = mark === 0 && redelivered && last.qos === 2 && this.#subscriptions.hadQos2(last.key);
-    if (isLate) this.#client.subscriber.pin(this.consumer, [ordinal], () => {});
+    // A lease that was pinned while it waited here has no mark.
+    const isLate = redelivered && this.#subscriptions.hadQos2(last.key);
     if (isLate || mark === LeaseMark.pinned) grant = { ...(grant ?? plainGrants[2]!), qos: 2 };
     // The predecessor may never have sent the message, or the client may keep its identifier.
     if (mark === LeaseMark.answered || (redelivered && last.hasExpired && grant?.qos === 2 && last.qos === 2)) {

@@ -275,6 +275,9 @@ export class FakeChannel implements BrokerChannel {
   changeTopic(): never {
     throw new Error('AMQP has no topics');
   }
+  redeliveriesOf(): number[] {
+    return [];
+  }
   figuresOf(): null {
     return null;
   }

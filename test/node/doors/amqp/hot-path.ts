@@ -26,6 +26,7 @@ const channelBackend: BrokerChannel = {
   deleteQueue: no,
   purgeQueue: no,
   changeTopic: no,
+  redeliveriesOf: () => [],
   figuresOf: no,
   redriveQueue: no,
   cancelRedrive: no,

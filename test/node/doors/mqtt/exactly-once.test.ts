@@ -170,26 +170,30 @@ describe('a subscriber with a lasting session', () => {
     ]);
   });
 
-  it('that lowers its QoS while it resumes gets all open messages again with QoS 2, also the next time', async () => {
-    const world = await MqttWorld.start({ nodes: 1 });
-    const first = await world.connect(1, lasting('c'));
-    await first.subscribe('t', 2);
-    first.acknowledges = false;
-    for (let id = 1; id <= 5; id++) first.publish('t', Buffer.alloc(100_000), once(id));
-    await world.until(() => first.messages.length === 5);
-    const second = Object.assign(world.socket(), { acknowledges: false });
-    second.stopReading();
-    second.send(
-      { cmd: 'connect', ...lasting('c') },
-      { cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: 't', qos: 1 }] },
-    );
-    await world.run(500);
-    second.readAgain();
-    await world.run(500);
-    const third = await world.connect(1, lasting('c'));
-    await world.run(500);
-    expect([second, third].map(({ messages }) => messages.map(({ qos }) => qos).join(''))).toEqual(['22222', '22222']);
-  });
+  it.each(['22222', '22'])(
+    'that lowers its QoS while it resumes gets all open messages with QoS 2, also after it has read %s',
+    async (read) => {
+      const world = await MqttWorld.start({ nodes: 1 });
+      const first = await world.connect(1, lasting('c'));
+      await first.subscribe('t', 2);
+      first.acknowledges = false;
+      for (let id = 1; id <= 5; id++) first.publish('t', Buffer.alloc(100_000), once(id));
+      await world.until(() => first.messages.length === 5);
+      const second = Object.assign(world.socket(), { acknowledges: false });
+      second.stopReading();
+      second.send(
+        { cmd: 'connect', ...lasting('c') },
+        { cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: 't', qos: 1 }] },
+      );
+      await world.run(500);
+      if (read.length === 5) second.readAgain();
+      await world.run(500);
+      const third = await world.connect(1, lasting('c'));
+      second.readAgain();
+      await world.run(500);
+      expect([second, third].map(({ messages }) => messages.map(({ qos }) => qos).join(''))).toEqual([read, '22222']);
+    },
+  );
 
   it('gets each message with the lower QoS of publish and subscription, and retained ones with QoS 1 at most', async () => {
     const world = await MqttWorld.start({ nodes: 1 });
