@@ -55,10 +55,11 @@ export const stompSettings = {
     32,
     1,
     1_000,
-    'subscriptions without a queue that one connection may have with wildcards, and as many to each topic; further ones get a queue',
+    'subscriptions without a queue that one connection may have to a topic, and as many with wildcards after the same words; further ones get a queue',
   ),
   'stomp.destinations.max': integer(16, 1, 64, 'destinations of one frame'),
   'stomp.browse.messages.max': integer(1_000, 1, 1_000, 'messages that a subscription with browser:true gets'),
+  'stomp.browsers.max': integer(4, 1, 1_000, 'such subscriptions that a process serves at a time; others wait'),
   'stomp.headers.bytes.max': bytes(
     64 * KiB,
     1 * KiB,

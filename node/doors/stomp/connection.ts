@@ -244,9 +244,9 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     };
   }
 
-  rest(then?: () => void): void {
+  rest(then?: () => void, milliseconds = 0): void {
     const goOn = this.ask(then);
-    this.after(0, () => goOn({ ok: true, value: undefined }));
+    this.after(milliseconds, () => goOn({ ok: true, value: undefined }));
   }
 
   #step(work: () => void): void {

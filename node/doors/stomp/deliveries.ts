@@ -20,7 +20,8 @@ import { frameText } from './writer.ts';
 /** So many bytes of headers take some milliseconds. */
 const browsedBytesPerTurnMax = 64 * 1024;
 
-const hasWildcard = (pattern: string): boolean => /[*#]/.test(pattern);
+/** Returns a pattern up to its first wildcard, or null. Two patterns can match one key only if one's stem begins the other's. */
+const stemOf = (pattern: string): string | null => /^[^*#]*(?=[*#])/.exec(pattern)?.[0] ?? null;
 
 export const ackModes = ['auto', 'client', 'client-individual'] as const;
 
@@ -57,8 +58,8 @@ export class Deliveries implements SubscriberEvents {
   readonly #byNumber = new Map<number, Subscription>();
   readonly #byConsumer = new Map<number, Subscription>();
   readonly #byPattern = new Map<string, Set<Subscription>>();
-  /** Patterns with a wildcard, of all subscriptions. */
-  #wildcards = 0;
+  /** The number of patterns with a wildcard, of all subscriptions, by their stem. */
+  readonly #stems = new Map<string, number>();
   #lastNumber = 0;
   #waitingBytes = 0;
 
@@ -125,13 +126,27 @@ export class Deliveries implements SubscriberEvents {
   /** One message is copied to all subscriptions that it matches within one turn. So those that can match together are bounded. */
   mayBroadcast(patterns: readonly string[]): boolean {
     const { overlapMax } = this.#client.service.options;
-    if (this.#wildcards + patterns.filter(hasWildcard).length > overlapMax) return false;
-    return patterns.every((pattern) => (this.#byPattern.get(pattern)?.size ?? 0) < overlapMax);
+    return patterns.every((pattern) => {
+      const stem = stemOf(pattern);
+      let count = stem === null ? (this.#byPattern.get(pattern)?.size ?? 0) : 0;
+      if (stem !== null)
+        for (const [other, subscriptions] of this.#stems)
+          if (other.startsWith(stem) || stem.startsWith(other)) count += subscriptions;
+      return count < overlapMax;
+    });
+  }
+
+  #countStem(pattern: string, change: number): void {
+    const stem = stemOf(pattern);
+    if (stem === null) return;
+    const count = (this.#stems.get(stem) ?? 0) + change;
+    if (count === 0) this.#stems.delete(stem);
+    else this.#stems.set(stem, count);
   }
 
   addPattern(subscription: Subscription, pattern: string): void {
     subscription.patterns.push(pattern);
-    if (hasWildcard(pattern)) this.#wildcards++;
+    this.#countStem(pattern, 1);
     this.#byPattern.set(pattern, (this.#byPattern.get(pattern) ?? new Set()).add(subscription));
   }
 
@@ -140,8 +155,8 @@ export class Deliveries implements SubscriberEvents {
     const client = this.#client;
     const { patterns, consumers } = subscription;
     subscription.hasEnded = true;
-    this.#wildcards -= patterns.filter(hasWildcard).length;
     for (const pattern of patterns) {
+      this.#countStem(pattern, -1);
       const all = this.#byPattern.get(pattern);
       if (all?.delete(subscription) !== true || all.size > 0) continue;
       this.#byPattern.delete(pattern);
@@ -234,8 +249,10 @@ export class Deliveries implements SubscriberEvents {
     const client = this.#client;
     const { service, writer, sessionId } = client;
     const { subscriberBytesMax, subscribersBytesMax } = service.options;
+    const isOver = this.isStopped || all.length === 0 || sentBytes >= subscriberBytesMax;
+    if (isOver) service.browsers.end(subscription);
     if (this.isStopped) return this.end(subscription);
-    if (all.length === 0 || sentBytes >= subscriberBytesMax) {
+    if (isOver) {
       const lines = `${writer.line('destination', destination)}message-id:${sessionId}.${subscription.number}.0\nbrowser:end\n`;
       writer.text(frameText(subscription.first.toString().slice(0, -1), lines));
       return client.rest(() => this.end(subscription));

@@ -61,6 +61,7 @@ export function stompOptions(settings: Settings): StompOptions {
     destinationsMax: settings['stomp.destinations.max'],
     prefetch: settings['stomp.prefetch'],
     requeues: settings['stomp.nack.requeue'] === 'on',
+    browsersMax: settings['stomp.browsers.max'],
     browsedMax: settings['stomp.browse.messages.max'],
     subscriberBytesMax: settings['stomp.subscriber.bytes.max'],
     subscribersBytesMax: settings['stomp.subscribers.bytes.max'],

@@ -21,6 +21,7 @@ export interface StompOptions extends ListenerOptions, NamelessOptions {
   readonly prefetch: number;
   /** What a NACK without the header `requeue` does. */
   readonly requeues: boolean;
+  readonly browsersMax: number;
   readonly browsedMax: number;
   readonly subscriberBytesMax: number;
   readonly subscribersBytesMax: number;

@@ -6,6 +6,7 @@ import type { BrokerSubscriber } from '../../broker/subscriptions/api.ts';
 import type { Assembly } from '../listener/assembly.ts';
 import type { BacklogService } from '../listener/backlog.ts';
 import type { OverdueHost } from '../listener/overdue.ts';
+import type { Browsers } from './browsers.ts';
 import type { LastHeaders } from './last-headers.ts';
 import type { StompOptions } from './options.ts';
 import type { FrameWriter } from './writer.ts';
@@ -13,6 +14,7 @@ import type { FrameWriter } from './writer.ts';
 export interface StompService extends BacklogService {
   readonly options: StompOptions;
   readonly assembly: Assembly;
+  readonly browsers: Browsers;
   readonly last: LastHeaders;
   /** Milliseconds since 1970. */
   wall(): number;
@@ -39,8 +41,8 @@ export interface Client extends OverdueHost {
    * is `not-found` and there is `ifMissing`.
    */
   ask<T>(then?: (value: T) => void, ifMissing?: () => void): Reply<T>;
-  /** As `ask`, with the next turn of the event loop for a reply. */
-  rest(then?: () => void): void;
+  /** As `ask`, with the next turn of the event loop for a reply, or the end of this time. */
+  rest(then?: () => void, milliseconds?: number): void;
   /** Ends the connection with an ERROR. */
   fail(error: BrokerError): void;
 }

@@ -42,6 +42,8 @@ const noHeaders: Headers = new Map();
 /** Declarations of a queue that its last other subscriber takes with it each time. */
 const triesMax = 16;
 
+const browserWaitMilliseconds = 50;
+
 const again = (tries: number, declare: (tries: number) => void) =>
   tries < triesMax ? () => declare(tries + 1) : undefined;
 
@@ -147,6 +149,10 @@ export class Subscriptions {
       return;
     }
     const declaration = declarationOf(given ?? ownQueueName(client.service.newName()), durable, headers);
+    if (!needsQueue && client.subscriber.deletionRefusal(declaration.name) !== null) {
+      const text = `so many subscriptions can match one message (stomp.overlap.max) that this one needs a queue, which the user may not declare`;
+      throw new BrokerError('access-refused', text);
+    }
     const check = ({ exchange }: Destination, next: () => void) =>
       durable && exchange !== subscribersExchange ? client.channel.checkExchange(exchange, client.ask(next)) : next();
     const declare = (tries: number) =>
@@ -155,34 +161,33 @@ export class Subscriptions {
         client.ask((queue) => consume(queue, tries)),
       );
     // The consumer comes before the bindings: it keeps the queue from being deleted, and its refusal changes nothing.
-    const consume = (queue: QueueState, tries: number) => {
-      running.queue = queue.name;
-      const earlier = named === null ? [] : this.#otherTopics(queue, patterns);
+    const consume = ({ name }: QueueState, tries: number) => {
+      running.queue = name;
       const bind = () => {
-        for (const one of all) client.channel.bind(bindingOf(one.exchange, patternOf(one), queue.name), client.ask());
-        for (const binding of earlier) client.channel.unbind(binding, client.ask());
+        if (named !== null) this.#unbindOthers(name, patterns);
+        for (const one of all) client.channel.bind(bindingOf(one.exchange, patternOf(one), name), client.ask());
       };
-      this.#consume(subscription, queue.name, terms, bind, again(tries, declare));
+      // A named subscription has one client at a time, as in ActiveMQ: a second one could change its topics.
+      this.#consume(
+        subscription,
+        name,
+        named === null ? terms : { ...terms, exclusive: true },
+        bind,
+        again(tries, declare),
+      );
     };
     inTurn(all, check, () => declare(0));
   }
 
-  /** Returns the bindings that a named subscription loses if it comes back with other topics. Throws if somebody is using it with those. */
-  #otherTopics({ name, consumers }: QueueState, wanted: readonly string[]): Binding[] {
+  /** A named subscription that comes back with other topics no longer gets the earlier ones. */
+  #unbindOthers(name: string, wanted: readonly string[]): void {
     const client = this.#client;
     const bound = client.subscriber.subscriptionsOf(name);
     client.subscriber.forget(name);
     if (!bound.ok) throw bound.error;
-    const others = bound.value.filter(({ pattern }) => !wanted.includes(pattern));
-    if (consumers > 0 && (others.length > 0 || bound.value.length < new Set(wanted).size))
-      throw new BrokerError(
-        'resource-locked',
-        `the subscription in queue '${name}' is in use, with another destination`,
-      );
-    return others.map(({ pattern, arguments: given }) => ({
-      ...bindingOf(subscribersExchange, pattern, name),
-      arguments: given,
-    }));
+    for (const { pattern, arguments: given } of bound.value)
+      if (!wanted.includes(pattern))
+        client.channel.unbind({ ...bindingOf(subscribersExchange, pattern, name), arguments: given }, client.ask());
   }
 
   #consume(
@@ -206,10 +211,18 @@ export class Subscriptions {
     const { kind, key } = destination!;
     if (other !== undefined || (kind !== 'queue' && kind !== 'existing'))
       throw invalid('destination', text, 'a browser looks at one queue');
+    const { service } = client;
+    const { browsedMax, subscriberBytesMax } = service.options;
+    if (this.#deliveries.isStopped || (kind === 'queue' && !client.subscriber.hasQueue(key)))
+      return this.#deliveries.browse(subscription, text, []);
+    if (!service.browsers.begin(subscription))
+      return client.rest(() => this.#browse(subscription, text, [destination!]), browserWaitMilliseconds);
     const send = (all: readonly Peeked[]) => this.#deliveries.browse(subscription, text, all);
-    const { browsedMax, subscriberBytesMax } = client.service.options;
-    if (this.#deliveries.isStopped || (kind === 'queue' && !client.subscriber.hasQueue(key))) send([]);
-    else client.channel.peekQueue(key, browsedMax, subscriberBytesMax, client.ask(send));
+    const reply = client.ask(send);
+    client.channel.peekQueue(key, browsedMax, subscriberBytesMax, (outcome) => {
+      if (!outcome.ok || this.#deliveries.isStopped) service.browsers.end(subscription);
+      reply(outcome);
+    });
   }
 
   consumes(name: string): boolean {

@@ -135,8 +135,8 @@ export class WebSocketConnection implements Connection, Sender {
     this.#unsent += count;
     socket.cork();
     for (const pieces of messages) {
-      // A browser closes its connection at a text that is not UTF-8. A piece may end within a character.
-      const binary = !isText || !(pieces.every((piece) => isUtf8(piece)) || isUtf8(Buffer.concat(pieces)));
+      // A browser closes its connection at a text that is not UTF-8.
+      const binary = !isText || !areUtf8(pieces);
       for (const [at, piece] of pieces.entries()) {
         const fin = at === pieces.length - 1;
         this.#webSocket.send(piece, { binary, fin }, fin && pieces === messages.at(-1) ? ended : undefined);
@@ -276,6 +276,25 @@ function splitAtMarks(buffers: readonly Uint8Array[]): Uint8Array[][] {
     if (buffer === endOfMessage) messages.push([]);
     else messages.at(-1)!.push(buffer);
   return messages.filter((pieces) => pieces.length > 0);
+}
+
+const continues = (byte: number | undefined): boolean => byte !== undefined && (byte & 0xc0) === 0x80;
+
+/** A piece may end within a character. Only such characters are copied, since each subscriber's socket asks this of a large body. */
+function areUtf8(pieces: readonly Uint8Array[]): boolean {
+  if (pieces.length === 1) return isUtf8(pieces[0]!);
+  let rest: Uint8Array = nothing;
+  for (const piece of pieces) {
+    let [start, end] = [0, piece.length];
+    while (start < 3 && continues(piece[start])) start++;
+    while (end > Math.max(start, piece.length - 3) && continues(piece[end - 1])) end--;
+    if (end > start) end--;
+    rest = Buffer.concat([rest, piece.subarray(0, start)]);
+    if (start === piece.length) continue;
+    if (!isUtf8(rest) || !isUtf8(piece.subarray(start, end))) return false;
+    rest = piece.subarray(end);
+  }
+  return isUtf8(rest);
 }
 
 const reasonOf = ({ code, message }: NodeJS.ErrnoException): string =>

@@ -202,6 +202,13 @@ describe('a subscription to a topic', () => {
     expect([counts, world.queues.length, (await script.taken()).length]).toEqual([[0, 0, 1, 1, 1, 1, 2], 2, 6]);
   });
 
+  it('gets no queue because of others whose first words differ', async () => {
+    const world = await StompWorld.start({ nodes: 1, stomp: { overlapMax: 2 } });
+    const script = await world.connect();
+    for (const id of [11, 12, 13, 1]) await script.do('SUBSCRIBE', { id, destination: `/topic/device.${id}.*` });
+    expect(world.queues).toEqual([]);
+  });
+
   it('may end between its ACK and the COMMIT', async () => {
     const world = await StompWorld.start({ nodes: 1 });
     const script = await (await world.connect()).do('SUBSCRIBE', { id: 1, ...topic, ack: 'client' });
@@ -250,7 +257,7 @@ describe('a subscription to a topic', () => {
     const rival = await world.connect(1, { 'client-id': 'c' });
     expect(
       await rival.ask('SUBSCRIBE', { id: 1, destination: '/topic/old', 'durable-subscription-name': 'n' }),
-    ).toContain('is in use');
+    ).toContain('in exclusive use');
     for (const name of ['old', 'new']) await script.do('SEND', { destination: `/topic/${name}` }, name);
     expect(await script.heard()).toEqual(['new']);
   });
@@ -340,6 +347,16 @@ describe('a subscription to a queue', () => {
     ]);
     await script.do('ACK', idOf(got[0]));
     expect(await world.ready('q')).toBe(2);
+  });
+
+  it('with browser:true waits while others are being served', async () => {
+    const world = await StompWorld.start({ nodes: 1, stomp: { browsersMax: 1 } });
+    const scripts = [await world.connect(), await world.connect()];
+    await scripts[0]!.do('SEND', { destination });
+    for (const script of scripts) script.send('SUBSCRIBE', { id: 1, destination, browser: true });
+    await world.run(20);
+    expect(scripts.map(({ messages }) => messages.length)).toEqual([2, 0]);
+    expect(await scripts[1]!.taken()).toHaveLength(2);
   });
 
   it('reads a stream from an offset', async () => {

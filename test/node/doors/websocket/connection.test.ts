@@ -120,3 +120,17 @@ it('text is cut into messages at its marks, and a message that is not UTF-8 is b
       ['63', false],
     ]);
 });
+
+it('text stays text wherever its pieces are cut, and a cut character at its end makes it binary', async () => {
+  const { client, connection } = await open({ frames: 'text' });
+  const [text, kinds] = [Buffer.from('aü€😀😀b€'), [] as boolean[]];
+  client.on('message', (_, isBinary) => kinds.push(isBinary));
+  const wanted: boolean[] = [];
+  for (const bytes of [text, text.subarray(0, -1), text.subarray(2)])
+    for (let first = 1; first < bytes.length; first++)
+      for (let second = first + 1; second < bytes.length; second++) {
+        connection.write([bytes.subarray(0, first), bytes.subarray(first, second), bytes.subarray(second)]);
+        wanted.push(bytes !== text);
+      }
+  await expect.poll(() => kinds).toEqual(wanted);
+});
