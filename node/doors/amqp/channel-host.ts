@@ -1,7 +1,6 @@
 // What a channel needs of its connection, and what its parts need of the channel. Types only.
 
 import type { BrokerError } from '../../base/errors.ts';
-import type { Counters } from '../../observe/statistics/connections.ts';
 import type { OverdueHost } from '../listener/overdue.ts';
 import type { MethodId } from './methods.ts';
 import type { TopologyHost } from './topology.ts';
@@ -10,7 +9,6 @@ import type { FrameWriter } from './writer.ts';
 /** What a channel needs of its connection. */
 export interface ChannelHost extends OverdueHost {
   readonly writer: FrameWriter;
-  readonly counters: Counters;
   readonly user: string;
   readonly messageBytesMax: number;
   readonly consumersPerChannelMax: number;

@@ -13,7 +13,6 @@ import { BrokerError } from '../../base/errors.ts';
 import type { BrokerApi, BrokerSession, Outcome, Principal, SessionEvents } from '../../broker/api.ts';
 import { readU32 } from '../../message/bytes.ts';
 import { tooDeep } from '../../message/table.ts';
-import type { Counters } from '../../observe/statistics/connections.ts';
 import type { Assembly, Sender } from '../listener/assembly.ts';
 import type { ClientLife, ConnectionFacts, Output, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
 import { Channel } from './channel.ts';
@@ -39,7 +38,6 @@ type Stage = 'header' | 'start' | 'authenticating' | 'tune' | 'open' | 'running'
 /** What all connections of a server share. */
 export interface AmqpService {
   readonly options: AmqpOptions;
-  readonly counters: Counters;
   readonly assembly: Assembly;
   /** Returns an unpredictable name of letters, digits, - and _. */
   makeName(): string;
@@ -145,9 +143,6 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
   }
   warn(details: object, message: string): void {
     this.#host.warn({ user: this.user, vhost: this.vhost, ...details }, message);
-  }
-  get counters(): Counters {
-    return this.#service.counters;
   }
   get channelCount(): number {
     return this.#channels.size;
@@ -422,7 +417,7 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
     // The broker has closed the connection: the user may not open another channel.
     if (this.#stage !== 'running') return;
     this.#channels.set(number, channel);
-    this.counters.channelsOpened++;
+    this.#host.channelOpened();
     channel.send({ kind: 'channel.open-ok', reserved1: Buffer.alloc(0) });
   }
 

@@ -19,9 +19,8 @@ export function createAmqpServer(
   const complete = withDefaults(options);
   const problem = checkAmqpOptions(complete);
   if (problem !== null) throw new Error(`AMQP options: ${problem}`);
-  const counters = new Counters();
   const makeName = () => node.random.bytes(16).toString('base64url');
   const assembly = new Assembly(complete.assemblyTotalBytesMax, 'amqp.assembly.total.bytes.max');
-  const service = { options: complete, counters, assembly, makeName };
-  return new Listener('amqp091', complete, node, counters, (host) => new AmqpConnection(service, host));
+  const service = { options: complete, assembly, makeName };
+  return new Listener('amqp091', complete, node, new Counters(), (host) => new AmqpConnection(service, host));
 }

@@ -12,6 +12,7 @@ import { type BrokerError, refusedLogin } from '../../base/errors.ts';
 import type { BrokerApi, LoginGuard } from '../../broker/api.ts';
 import { GuardedBroker } from '../../broker/guarded-broker.ts';
 import type { Counters } from '../../observe/statistics/connections.ts';
+import type { Flushes } from './flushes.ts';
 import type {
   ClientLife,
   ConnectionFacts,
@@ -34,6 +35,7 @@ export interface ClientSocketHost {
   readonly log: ListenerLog;
   readonly counters: Counters;
   readonly open: OpenProtocol;
+  readonly flushes: Flushes;
   ended(client: ClientSocket): void;
 }
 
@@ -249,6 +251,10 @@ export class ClientSocket implements SocketHost {
     this.#host.log.warn({ remoteAddress: this.remoteAddress, ...details }, message);
   }
 
+  channelOpened(): void {
+    this.#host.counters.channelsOpened++;
+  }
+
   rest(milliseconds: number): void {
     this.setPaused('rest', true);
     this.#host.clock.after(milliseconds, () => this.setPaused('rest', false));
@@ -264,7 +270,7 @@ export class ClientSocket implements SocketHost {
   wake(): void {
     if (this.#flushScheduled) return;
     this.#flushScheduled = true;
-    this.#host.clock.soon(() => this.attempt(() => this.#flush()));
+    this.#host.flushes.add(() => this.attempt(() => this.#flush()));
   }
 
   #flush(): void {

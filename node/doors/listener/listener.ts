@@ -8,6 +8,7 @@ import { StopError } from '../../base/errors.ts';
 import type { BrokerApi } from '../../broker/api.ts';
 import type { Counters, ListenerMeasures } from '../../observe/statistics/connections.ts';
 import { type Arrival, ClientSocket, type ClientSocketHost } from './client-socket.ts';
+import { Flushes } from './flushes.ts';
 import type { ListenerLog, ListenerOptions, OpenProtocol } from './protocol.ts';
 
 /** What a listener needs of its node. */
@@ -31,6 +32,7 @@ export class Listener implements ClientSocketHost {
   readonly log: ListenerLog;
   readonly counters: Counters;
   readonly open: OpenProtocol;
+  readonly flushes: Flushes;
   #listening: Listening[] = [];
   readonly #clients = new Set<ClientSocket>();
   #lastNumber = 0;
@@ -53,6 +55,7 @@ export class Listener implements ClientSocketHost {
     this.counters = counters;
     this.log = log;
     this.open = open;
+    this.flushes = new Flushes(clock);
   }
 
   get clients(): ReadonlySet<ClientSocket> {

@@ -96,7 +96,7 @@ export interface ProtocolConnection {
   readonly stage: string;
   /** The user's name, as the client claims it; verified once the connection runs. */
   readonly user: string;
-  /** Open channels. The protocol counts each in `Counters.channelsOpened`. */
+  /** Open channels. The protocol reports each by `SocketHost.channelOpened`. */
   readonly channelCount: number;
   /** Describes the connection. Null: the client has not logged in yet, or the connection is ending. */
   facts(): ConnectionFacts | null;
@@ -151,7 +151,8 @@ export interface SocketHost {
   requestFailed(error: unknown): void;
   /** Runs the protocol's code from a promise or another place that the socket and the broker do not see. An exception ends the connection. */
   attempt(task: () => void): void;
-  /** Asks for a `flush` at the end of the turn. */
+  channelOpened(): void;
+  /** Asks for a `flush` at the end of the turn, or in a later one if thousands of sockets do. */
   wake(): void;
   setPaused(reason: PauseReason, paused: boolean): void;
   /** Pauses reading the socket for this time. */

@@ -143,6 +143,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     if (this.#channel !== null) return this.#channel;
     const state = this.#state!;
     const { deliveries } = state;
+    this.#host.channelOpened();
     this.#channel = this.session.openChannel({
       takesForeign: true,
       acceptsEnd: true,

@@ -3,6 +3,7 @@
 import { expect, test, vi } from 'vitest';
 import { AnswerOutput } from '../../../../node/doors/kafka/output.ts';
 import { ClientSocket, type ClientSocketHost } from '../../../../node/doors/listener/client-socket.ts';
+import { Flushes } from '../../../../node/doors/listener/flushes.ts';
 import { Counters } from '../../../../node/observe/statistics/connections.ts';
 import { strictBulkhead } from '../../../support/bulkhead.ts';
 import { FakeClock, MemorySocket } from '../amqp/harness.ts';
@@ -14,6 +15,7 @@ test('a protocol that has stopped for its replies resumes if the socket drains b
     broker: {},
     bulkhead: strictBulkhead(),
     clock,
+    flushes: new Flushes(clock),
     counters: new Counters(),
     open: () => ({ output, life: 'running', flush() {}, drained }),
   };
