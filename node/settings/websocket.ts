@@ -2,15 +2,12 @@
 
 import { bytes, common, GiB, hosts, integer, KiB, list, MiB, type Table } from './spec.ts';
 
+const protocols = (value: string[], doc: string) =>
+  list(value, 8, /^(mqtt|stomp)$/, 'mqtt, stomp, both separated by a comma, or nothing', doc);
+
 export const webSocketSettings = {
   'websocket.http.protocols': common(
-    list(
-      [],
-      8,
-      /^(mqtt|stomp)$/,
-      'mqtt, stomp, both separated by a comma, or nothing',
-      'protocols that http.port and http.tls.port serve by WebSocket, at /ws and /mqtt',
-    ),
+    protocols([], 'protocols that http.port and http.tls.port serve by WebSocket, at /ws and /mqtt'),
   ),
   'websocket.host': hosts('addresses to listen on for websocket.port; default: those of amqp.host'),
   'websocket.port': common(integer(0, 0, 65535, 'further port for WebSocket alone, usually 15675; 0: none')),
@@ -21,8 +18,13 @@ export const webSocketSettings = {
     65535,
     'further port for WebSocket with TLS, usually 15676; unlike http.tls.port it asks for client certificates; 0: none',
   ),
-  'websocket.second.port': integer(0, 0, 65535, 'like websocket.port, for clients of STOMP that expect 15674; 0: none'),
-  'websocket.second.tls.port': integer(0, 0, 65535, 'like websocket.tls.port, for those that expect 15673; 0: none'),
+  'websocket.protocols': protocols(['mqtt', 'stomp'], 'protocols that websocket.port and websocket.tls.port serve'),
+  'websocket.stomp.host': hosts('addresses to listen on for websocket.stomp.port; default: those of amqp.host'),
+  'websocket.stomp.port': integer(0, 0, 65535, 'further port for STOMP by WebSocket alone, usually 15674; 0: none'),
+  'websocket.stomp.tls.host': hosts(
+    'addresses to listen on for websocket.stomp.tls.port; default: those of websocket.stomp.host',
+  ),
+  'websocket.stomp.tls.port': integer(0, 0, 65535, 'the same with TLS, usually 15673; 0: none'),
   'websocket.origins': common(
     list(
       [],

@@ -21,7 +21,7 @@ for (const name of ['authority', 'stranger']) createAuthority(folder, name);
 for (const name of ['node', 'device']) createCertificate(folder, name, { authority: 'authority' });
 const file = (name: string) => readFileSync(join(folder, name));
 const ca = file('authority.pem');
-const [https, own, ownTls, secondHttps, secondOwnTls] = await freePorts(5);
+const [https, own, ownTls, secondHttps, secondOwnTls, ofStomp] = await freePorts(6);
 const tls = {
   'tls.certificate.file': join(folder, 'node.pem'),
   'tls.key.file': join(folder, 'node.key'),
@@ -59,7 +59,7 @@ describe('a node', () => {
       ...{ 'websocket.http.protocols': 'mqtt', 'websocket.origins': 'https://App.example:443/' },
       ...{ 'websocket.local.users': 'kiosk', 'websocket.message.bytes.max': '2MiB', 'mqtt.certificate.login': 'on' },
       ...{ 'proxies.http': '127.0.0.1', 'http.idle.seconds': '1', 'http.request.seconds': '1' },
-      'http.connections.max': '6',
+      ...{ 'websocket.stomp.port': `${ofStomp}`, 'websocket.protocols': 'mqtt', 'http.connections.max': '6' },
     },
   });
   const http = () => cluster().nodes[0]!.http;
@@ -89,6 +89,24 @@ describe('a node', () => {
     await sleep(2_200);
     await clients[3]!.publishAsync('a/b', body, { qos: 1 });
     await expect.poll(() => received).toBe(clients.length);
+  });
+
+  it('serves at each port only its protocols, and takes a client without a subprotocol for one of STOMP', async () => {
+    const stomp = `ws://127.0.0.1:${ofStomp}/ws`;
+    expect([
+      await refusalAt(url(), 'v12.stomp'),
+      await refusalAt(`ws://127.0.0.1:${own}/ws`, 'v12.stomp'),
+      await refusalAt(stomp),
+    ]).toEqual(
+      ['websocket.http.protocols', 'websocket.protocols', 'only STOMP'].map((way) => expect.stringContaining(way)),
+    );
+    const socket = new WebSocket(stomp).on('open', () => socket.send('CONNECT\n\n\0DISCONNECT\nreceipt:r\n\n\0'));
+    const commands: string[] = [];
+    await once(
+      socket.on('message', (bytes) => commands.push(`${bytes}`.split('\n')[0]!)),
+      'close',
+    );
+    expect(commands).toEqual(['CONNECTED', 'RECEIPT']);
   });
 
   it('lists a client with its protocol, the address that a proxy told, and its certificate', async () => {

@@ -119,8 +119,14 @@ export function listenerRules(plugin: 'mqtt' | 'stomp'): Rules {
     const name = `${plugin}.listeners.${kind}`;
     return {
       [name]: word(`${own}.port`, { none: '0' }),
-      [`${name}.`]: (value, others) =>
-        others.value(name) === 'none' ? same : listener(value, `${own}.port`, `${own}.host`),
+      [`${name}.`]: (value, others) => {
+        if (others.value(name) === 'none') return same;
+        const [first, given] = [others.family(`${name}.`).find((one) => address.test(one)), value].map(
+          (one) => address.exec(one ?? '')?.[2],
+        );
+        if (given !== undefined && given !== first) return { unused: `${own}.port is that of the first listener` };
+        return listener(value, `${own}.port`, `${own}.host`);
+      },
     };
   };
   return { ...rulesOf('tcp', plugin), ...rulesOf('ssl', `${plugin}.tls`) };

@@ -1,8 +1,10 @@
-// Keys of rabbitmq.conf: the plugins for MQTT and STOMP over WebSocket. Each has its ports, and all ports serve both.
+// Keys of rabbitmq.conf: the plugins for MQTT and STOMP over WebSocket. As there, each has ports of its own.
 
 import { type Rule, type Rules, same, to, unused, usually } from './rule.ts';
 
 type Plugin = 'web_mqtt' | 'web_stomp';
+/** How the settings of a plugin's ports begin. */
+type Own = 'websocket' | 'websocket.stomp';
 
 /** The first of these with a certificate gives it to all ports. */
 const owners = ['ssl_options', 'management.ssl', 'management.listener.ssl_opts', 'web_mqtt.ssl', 'web_stomp.ssl'];
@@ -27,11 +29,18 @@ const clientsMust =
       : { error: 'holds for all protocols here: set tls.clients = required, and name the authorities in tls.ca.file' };
   };
 
-const rulesOf = (plugin: Plugin): Rules => ({
-  [`${plugin}.tcp.port`]: to(plugin === 'web_mqtt' ? 'websocket.port' : 'websocket.second.port'),
-  [`${plugin}.tcp.ip`]: to('websocket.host'),
-  [`${plugin}.ssl.port`]: to(plugin === 'web_mqtt' ? 'websocket.tls.port' : 'websocket.second.tls.port'),
-  [`${plugin}.ssl.ip`]: to('websocket.tls.host'),
+const port =
+  (key: `${Own}.port` | `${Own}.tls.port`): Rule =>
+  (value, others) => {
+    const isNarrowed = !key.includes('stomp') && others.given('websocket.protocols') === undefined;
+    return { sets: [[key, value], ...(isNarrowed ? [['websocket.protocols', 'mqtt'] as const] : [])] };
+  };
+
+const rulesOf = (plugin: Plugin, own: Own): Rules => ({
+  [`${plugin}.tcp.port`]: port(`${own}.port`),
+  [`${plugin}.tcp.ip`]: to(`${own}.host`),
+  [`${plugin}.ssl.port`]: port(`${own}.tls.port`),
+  [`${plugin}.ssl.ip`]: to(`${own}.tls.host`),
   [`${plugin}.ssl.certfile`]: certificate(plugin, 'tls.certificate.file', 'certfile'),
   [`${plugin}.ssl.keyfile`]: certificate(plugin, 'tls.key.file', 'keyfile'),
   [`${plugin}.ssl.password`]: certificate(plugin, 'tls.key.password', 'password'),
@@ -49,4 +58,7 @@ const rulesOf = (plugin: Plugin): Rules => ({
   [`${plugin}.`]: unused('"warren node --help all" lists the settings of WebSocket'),
 });
 
-export const webSocketRules: Rules = { ...rulesOf('web_mqtt'), ...rulesOf('web_stomp') };
+export const webSocketRules: Rules = {
+  ...rulesOf('web_mqtt', 'websocket'),
+  ...rulesOf('web_stomp', 'websocket.stomp'),
+};

@@ -140,6 +140,7 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
   get channel(): BrokerChannel {
     if (this.#channel !== null) return this.#channel;
     const deliveries = this.#deliveries;
+    this.#host.channelOpened();
     this.#channel = this.#session!.openChannel({
       acceptsEnd: true,
       confirmed: (first, last, ok) => {
@@ -484,7 +485,9 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
   #errorText(error: BrokerError, receipt?: string): string {
     // The reason of a refused login is for the log.
     const text =
-      error.code === 'login-refused' ? 'the login was refused: check the headers login and passcode' : error.detail;
+      error.code === 'login-refused'
+        ? "the login was refused: check the headers login and passcode, or the node's log"
+        : error.detail;
     const known = this.#reader.version === null ? `version:${versions.toReversed()}\n` : '';
     // Before CONNECTED a client knows no version, and so no escapes.
     const message = headerLine('message', text, this.sessionId === '' ? '1.0' : this.writer.version);

@@ -31,7 +31,7 @@ export interface Subscription {
   readonly name: string;
   readonly ack: (typeof ackModes)[number];
   readonly keepsSlashes: boolean;
-  /** How each of its frames begins. */
+  /** How each of its frames begins, up to the tag in its `message-id`. */
   readonly first: Buffer;
   readonly consumers: ConsumerFacts[];
   /** The patterns of its broadcasts. */
@@ -85,15 +85,17 @@ export class Deliveries implements SubscriberEvents {
 
   /** `id`: absent if the client has named none. */
   open(name: string, id: string | undefined, ack: Subscription['ack'], keepsSlashes: boolean): Subscription {
-    const { service, writer } = this.#client;
+    const { service, writer, sessionId } = this.#client;
     const { subscriptionsMax } = service.options;
     if (this.#byNumber.size >= subscriptionsMax) {
       const text = `a connection may have ${subscriptionsMax} subscriptions (stomp.subscriptions.max), with its temporary queues and ended ones that wait for an ACK`;
       throw new BrokerError('limit-reached', text);
     }
-    const first = Buffer.from(`MESSAGE\n${id === undefined ? '' : writer.line('subscription', id)}`);
+    const number = ++this.#lastNumber;
+    const line = id === undefined ? '' : writer.line('subscription', id);
+    const first = Buffer.from(`MESSAGE\n${line}message-id:${sessionId}.${number}.`);
     const subscription: Subscription = {
-      ...{ number: ++this.#lastNumber, name, ack, keepsSlashes, first, consumers: [], patterns: [] },
+      ...{ number, name, ack, keepsSlashes, first, consumers: [], patterns: [] },
       ...{
         unsettled: ack === 'auto' ? null : new DeliveryTags(),
         overdue: null,
@@ -247,14 +249,13 @@ export class Deliveries implements SubscriberEvents {
   /** Sends messages that stay in their queue, and then the frame with which ActiveMQ ends them. `sentBytes`: those of earlier turns. */
   browse(subscription: Subscription, destination: string, all: readonly Peeked[], sentBytes = 0): void {
     const client = this.#client;
-    const { service, writer, sessionId } = client;
+    const { service, writer } = client;
     const { subscriberBytesMax, subscribersBytesMax } = service.options;
     const isOver = this.isStopped || all.length === 0 || sentBytes >= subscriberBytesMax;
     if (isOver) service.browsers.end(subscription);
     if (this.isStopped) return this.end(subscription);
     if (isOver) {
-      const lines = `${writer.line('destination', destination)}message-id:${sessionId}.${subscription.number}.0\nbrowser:end\n`;
-      writer.text(frameText(subscription.first.toString().slice(0, -1), lines));
+      writer.text(frameText(`${subscription.first}0`, `${writer.line('destination', destination)}browser:end\n`));
       return client.rest(() => this.end(subscription));
     }
     if (service.waitingBytes > subscribersBytesMax)
@@ -274,10 +275,11 @@ export class Deliveries implements SubscriberEvents {
 
   #write(subscription: Subscription, message: StoredMessage, redelivered: boolean, counts: number): number {
     const { service, writer, sessionId } = this.#client;
-    const id = `${sessionId}.${subscription.number}.${subscription.nextTag++}`;
-    const ack = subscription.unsettled !== null && writer.version === '1.2' ? `ack:${id}\n` : '';
+    const tag = subscription.nextTag++;
+    const hasAck = subscription.unsettled !== null && writer.version === '1.2';
+    const own = hasAck ? `${tag}\nack:${sessionId}.${subscription.number}.${tag}` : `${tag}`;
     const lines = service.last.linesOf(message, counts, writer.version, subscription.keepsSlashes);
-    return writer.message(subscription.first, `message-id:${id}\n${ack}redelivered:${redelivered}\n`, lines, message);
+    return writer.message(subscription.first, own, redelivered, lines, message);
   }
 
   // ---- ACK and NACK

@@ -25,6 +25,14 @@ export const headerLine = (name: string, value: string, version: Version): strin
   `${escaped(name, escapedIn[version === '1.0' ? '1.1' : version])}:${escaped(value, escapedIn[version])}\n`;
 
 const frameEnd = '\0\n';
+const redeliveredTrue = Buffer.from('\nredelivered:true\ncontent-length:');
+const redeliveredFalse = Buffer.from('\nredelivered:false\ncontent-length:');
+
+/** For a few characters, which `Buffer.write` takes longer for. */
+function writeAscii(buffer: Buffer, start: number, text: string): number {
+  for (let i = 0; i < text.length; i++) buffer[start + i] = text.charCodeAt(i);
+  return start + text.length;
+}
 
 /** stompit throws at an ERROR of the type `text/plain` without a charset. */
 export function frameText(command: string, lines: string, body = ''): string {
@@ -55,19 +63,22 @@ export class FrameWriter {
     if (this.#isWebSocket) output.refer(endOfMessage);
   }
 
-  /** Writes a MESSAGE, and returns its bytes. `first`: the command and the subscription. `own`: further lines, in ASCII. `lines`: those of the message. */
-  message(first: Buffer, own: string, lines: Buffer, message: StoredMessage): number {
+  /** Writes a MESSAGE, and returns its bytes. `own`: ASCII that continues `first`, without its last line feed. `lines`: those of `LastHeaders`. */
+  message(first: Buffer, own: string, redelivered: boolean, lines: Buffer, message: StoredMessage): number {
     const { output } = this;
     const { payload, bodyStart, bodyEnd, before } = message;
     const bodyBytes = bodyBytesOf(message);
     const isCopied = bodyBytes < referencedBytesMin && before.length === 0;
-    const middle = `${own}content-length:${bodyBytes}\n`;
-    const headBytes = first.length + middle.length + lines.length + 1;
+    const flag = redelivered ? redeliveredTrue : redeliveredFalse;
+    const length = `${bodyBytes}`;
+    const headBytes = first.length + own.length + flag.length + length.length + lines.length + 2;
     const bytes = headBytes + bodyBytes + frameEnd.length;
     let at = output.reserve(isCopied ? bytes : headBytes);
     const { buffer } = output;
     at = copyBytes(buffer, at, first, 0, first.length);
-    at += buffer.write(middle, at, 'latin1');
+    at = writeAscii(buffer, at, own);
+    at = writeAscii(buffer, copyBytes(buffer, at, flag, 0, flag.length), length);
+    buffer[at++] = 0x0a;
     at = copyBytes(buffer, at, lines, 0, lines.length);
     buffer[at++] = 0x0a;
     if (isCopied) at = copyBytes(buffer, at, payload, bodyStart, bodyEnd);

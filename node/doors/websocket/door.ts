@@ -3,19 +3,20 @@
 import { readPort } from '../../settings/ports.ts';
 import type { RequestDoor } from '../door.ts';
 
-const served = { protocol: 'ws', purpose: 'WebSocket clients' };
+const served = [
+  ['websocket', { protocol: 'ws', purpose: 'WebSocket clients' }],
+  ['websocket.stomp', { protocol: 'ws/stomp', purpose: "STOMP's clients by WebSocket" }],
+] as const;
 
 export const webSocketDoor: RequestDoor = {
   kind: 'requests',
-  ports: (settings) => [
-    ...(['websocket.port', 'websocket.second.port'] as const).map((key) => ({
-      ...readPort(settings, key, 'websocket.host', 'amqp.host'),
-      ...{ ...served, hasTls: false },
-    })),
-    ...(['websocket.tls.port', 'websocket.second.tls.port'] as const).map((key) => ({
-      ...readPort(settings, key, 'websocket.tls.host', 'websocket.host', 'amqp.host'),
-      ...{ ...served, hasTls: true, asksCertificates: true },
-    })),
-  ],
+  ports: (settings) =>
+    served.flatMap(([own, names]) => [
+      { ...readPort(settings, `${own}.port`, `${own}.host`, 'amqp.host'), ...names, hasTls: false },
+      {
+        ...readPort(settings, `${own}.tls.port`, `${own}.tls.host`, `${own}.host`, 'amqp.host'),
+        ...{ ...names, hasTls: true, asksCertificates: true },
+      },
+    ]),
   open: async (settings, node) => (await import('./server.ts')).openWebSocket(settings, node),
 };

@@ -113,8 +113,11 @@ class Upgrades implements HttpUpgrades {
   }
 
   #refusalOf(socket: Socket, protocol: string, { name, listener }: WebSocketTarget): Refusal | null {
-    if (protocol === 'http' && !this.#settings['websocket.http.protocols'].includes(name))
-      return [404, 'not-found', `this port does not serve ${name} by WebSocket: add it to websocket.http.protocols`];
+    const key = protocol === 'http' ? 'websocket.http.protocols' : 'websocket.protocols';
+    if (protocol === 'ws/stomp') {
+      if (name !== 'stomp') return [404, 'not-found', 'this port serves only STOMP: use websocket.port'];
+    } else if (!this.#settings[key].includes(name))
+      return [404, 'not-found', `this port does not serve ${name} by WebSocket: add it to ${key}`];
     if (socket instanceof TLSSocket && !socket.authorized) {
       if (socket.getPeerX509Certificate() !== undefined)
         return [403, 'access-refused', `the client's certificate is refused: ${socket.authorizationError}`];

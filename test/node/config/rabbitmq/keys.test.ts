@@ -175,11 +175,12 @@ http.port = 15674
   });
 
   it('opens the ports of STOMP, and those of both plugins for WebSocket', () => {
-    const file = `stomp.listeners.tcp.1 = 127.0.0.1:61000\nstomp.default_vhost = a\nstomp.default_nack_requeue = false
-web_stomp.tcp.port = 15674\nweb_stomp.tcp.ip = 127.0.0.1\nweb_mqtt.tcp.port = 15675\nweb_mqtt.tcp.ip = 127.0.0.1`;
+    const file = `stomp.listeners.tcp.1 = 127.0.0.1:61000\nstomp.listeners.tcp.2 = ::1:61000\nstomp.listeners.tcp.3 = 61001\nstomp.default_vhost = a\nstomp.default_nack_requeue = false
+web_stomp.tcp.port = 15674\nweb_stomp.tcp.ip = 127.0.0.1\nweb_mqtt.tcp.port = 15675\nweb_mqtt.tcp.ip = 0.0.0.0`;
     expect(settingsOf(file)).toMatchObject({
-      ...{ 'stomp.port': 61_000, 'stomp.host': ['127.0.0.1'], 'stomp.vhost': 'a', 'stomp.nack.requeue': 'off' },
-      ...{ 'websocket.port': 15_675, 'websocket.second.port': 15_674, 'websocket.host': ['127.0.0.1'] },
+      ...{ 'stomp.port': 61_000, 'stomp.host': ['127.0.0.1', '::1'], 'stomp.vhost': 'a', 'stomp.nack.requeue': 'off' },
+      ...{ 'websocket.port': 15_675, 'websocket.host': ['0.0.0.0'], 'websocket.protocols': ['mqtt'] },
+      ...{ 'websocket.stomp.port': 15_674, 'websocket.stomp.host': ['127.0.0.1'] },
     });
   });
 

@@ -31,8 +31,8 @@ describe('CONNECT', () => {
     scripts.push(world.socket().send('SEND', { destination }));
     await world.run();
     expect(scripts.map(({ error, isClosed }) => [error?.headers.message, isClosed])).toEqual([
-      ['the login was refused: check the headers login and passcode', true],
-      ['the login was refused: check the headers login and passcode', true],
+      ["the login was refused: check the headers login and passcode, or the node's log", true],
+      ["the login was refused: check the headers login and passcode, or the node's log", true],
       ['the client began with SEND instead of CONNECT', true],
     ]);
     expect(world.queues).toEqual([]);
@@ -44,6 +44,7 @@ describe('CONNECT', () => {
     for (const host of ['team', '/', 'localhost', '10.0.0.1', '::1'])
       await (await world.connect(1, { host })).do('SEND', { destination });
     expect(await world.ready('q')).toBe(4);
+    expect(world.listeners[1]!.measures()).toMatchObject({ channels: 5, counters: { channelsOpened: 5 } });
     expect((await world.connect(1, { host: 'broker' })).error?.body).toMatch(/vhost broker.*stomp.vhost.aliases/);
   });
 });
