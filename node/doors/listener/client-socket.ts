@@ -105,6 +105,7 @@ export class ClientSocket implements SocketHost {
 
   readonly #paused = new Set<PauseReason>();
   #flushScheduled = false;
+  readonly #flushTask = () => this.attempt(() => this.#flush());
   /** Deliveries or methods may have had to wait since the last `drained`. */
   #wasFull = false;
   /** Reply bytes given to the socket since it last drained. */
@@ -268,9 +269,9 @@ export class ClientSocket implements SocketHost {
   }
 
   wake(): void {
-    if (this.#flushScheduled) return;
+    if (this.#flushScheduled) return this.#host.flushes.hurry(this.#flushTask);
     this.#flushScheduled = true;
-    this.#host.flushes.add(() => this.attempt(() => this.#flush()));
+    this.#host.flushes.add(this.#flushTask);
   }
 
   #flush(): void {

@@ -17,16 +17,16 @@ export class OutputBuffer implements Output {
   room = Number.POSITIVE_INFINITY;
   /** Where the last `reserve` has made room. */
   buffer: Buffer = empty;
-  readonly #onFirst: () => void;
+  readonly #wake: () => void;
   #full: Buffer[] = [];
   /** Written and not taken: buffer[#start, #end). */
   #start = 0;
   #end = 0;
   #nextBufferBytes = bufferBytesMin;
 
-  /** `onFirst` is called at the first write after a `take`. */
-  constructor(onFirst: () => void) {
-    this.#onFirst = onFirst;
+  /** `wake` is called at the first write after a `take`, and again when the room is used up. */
+  constructor(wake: () => void) {
+    this.#wake = wake;
   }
 
   get hasRoom(): boolean {
@@ -54,8 +54,7 @@ export class OutputBuffer implements Output {
 
   /** Reserves `length` contiguous bytes and counts them as written. Returns their offset in `buffer`, which may be a new one. */
   reserve(length: number): number {
-    if (this.bytes === 0) this.#onFirst();
-    this.bytes += length;
+    this.#count(length);
     const at = this.#end;
     if (at + length <= this.buffer.length) {
       this.#end = at + length;
@@ -71,11 +70,17 @@ export class OutputBuffer implements Output {
 
   /** Adds bytes without a copy. They must never change. */
   refer(piece: Buffer): void {
-    if (this.bytes === 0) this.#onFirst();
+    this.#count(piece.length);
     if (this.#end > this.#start) this.#full.push(this.buffer.subarray(this.#start, this.#end));
     this.#full.push(piece);
     this.#start = this.#end;
-    this.bytes += piece.length;
+  }
+
+  #count(length: number): void {
+    const before = this.bytes;
+    if (before === 0) this.#wake();
+    this.bytes = before + length;
+    if (this.bytes >= this.room && before < this.room) this.#wake();
   }
 }
 

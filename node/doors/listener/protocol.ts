@@ -152,7 +152,7 @@ export interface SocketHost {
   /** Runs the protocol's code from a promise or another place that the socket and the broker do not see. An exception ends the connection. */
   attempt(task: () => void): void;
   channelOpened(): void;
-  /** Asks for a `flush` at the end of the turn, or in a later one if thousands of sockets do. */
+  /** Asks for a `flush` at the end of the turn, or in a later one if thousands of sockets do. A second call ends that wait. */
   wake(): void;
   setPaused(reason: PauseReason, paused: boolean): void;
   /** Pauses reading the socket for this time. */

@@ -60,6 +60,8 @@ export class Deliveries implements SubscriberEvents {
   readonly #byPattern = new Map<string, Set<Subscription>>();
   /** The number of patterns with a wildcard, of all subscriptions, by their stem. */
   readonly #stems = new Map<string, number>();
+  /** The last browser whose messages have been read. */
+  #browser: Subscription | null = null;
   #lastNumber = 0;
   #waitingBytes = 0;
 
@@ -195,6 +197,7 @@ export class Deliveries implements SubscriberEvents {
   close(): void {
     this.isStopped = true;
     for (const { overdue } of this.#byNumber.values()) overdue?.close();
+    if (this.#browser !== null) this.#client.service.browsers.end(this.#browser);
     this.drained();
   }
 
@@ -251,6 +254,7 @@ export class Deliveries implements SubscriberEvents {
     const client = this.#client;
     const { service, writer } = client;
     const { subscriberBytesMax, subscribersBytesMax } = service.options;
+    this.#browser = subscription;
     const isOver = this.isStopped || all.length === 0 || sentBytes >= subscriberBytesMax;
     if (isOver) service.browsers.end(subscription);
     if (this.isStopped) return this.end(subscription);

@@ -209,6 +209,24 @@ describe('a subscription to a topic', () => {
     expect(world.queues).toEqual([]);
   });
 
+  it('is not taken for slow while its socket waits behind a thousand others', async () => {
+    const world = await StompWorld.start({
+      nodes: 1,
+      stomp: { socketBufferBytesMax: 16_384, subscriberBytesMax: 16_384 },
+    });
+    const scripts = Array.from({ length: 1_100 }, () => world.socket().send('CONNECT').send('SUBSCRIBE', topic));
+    await world.run(500);
+    // The sockets that wait for a later turn never get it.
+    const spy = vi.spyOn(world.cluster.clock, 'nextTurn').mockImplementation(() => {});
+    onTestFinished(() => spy.mockRestore());
+    const publisher = await world.connect();
+    for (let at = 0; at < 4; at++) {
+      publisher.send('SEND', topic, 'x'.repeat(12_000));
+      await world.run(10);
+    }
+    expect(new Set(scripts.map(({ messages, isClosed }) => isClosed || messages.length))).toEqual(new Set([4]));
+  });
+
   it('may end between its ACK and the COMMIT', async () => {
     const world = await StompWorld.start({ nodes: 1 });
     const script = await (await world.connect()).do('SUBSCRIBE', { id: 1, ...topic, ack: 'client' });
