@@ -97,16 +97,20 @@ export class Deliveries implements SubscriberEvents {
     const line = id === undefined ? '' : writer.line('subscription', id);
     const first = Buffer.from(`MESSAGE\n${line}message-id:${sessionId}.${number}.`);
     const subscription: Subscription = {
-      ...{ number, name, ack, keepsSlashes, first, consumers: [], patterns: [] },
-      ...{
-        unsettled: ack === 'auto' ? null : new DeliveryTags(),
-        overdue: null,
-        nextTag: 1,
-        hasEnded: false,
-        hasLostQueues: false,
-      },
+      number,
+      name,
+      ack,
+      keepsSlashes,
+      first,
+      consumers: [],
+      patterns: [],
+      unsettled: ack === 'auto' ? null : new DeliveryTags(),
+      overdue: null,
+      nextTag: 1,
+      hasEnded: false,
+      hasLostQueues: false,
     };
-    this.#byNumber.set(subscription.number, subscription);
+    this.#byNumber.set(number, subscription);
     return subscription;
   }
 
