@@ -43,6 +43,7 @@ const noHeaders: Headers = new Map();
 const triesMax = 16;
 
 const browserWaitMilliseconds = 50;
+const nameWaitMilliseconds = 250;
 
 const again = (tries: number, declare: (tries: number) => void) =>
   tries < triesMax ? () => declare(tries + 1) : undefined;
@@ -161,7 +162,11 @@ export class Subscriptions {
         client.ask((queue) => consume(queue, tries)),
       );
     // The consumer comes before the bindings: it keeps the queue from being deleted, and its refusal changes nothing.
-    const consume = ({ name }: QueueState, tries: number) => {
+    let patience = named === null ? 0 : client.service.options.lingerMilliseconds;
+    const consume = ({ name, consumers }: QueueState, tries: number): void => {
+      // The client may be back before its dead node has been given up.
+      if (consumers > 0 && (patience -= nameWaitMilliseconds) > 0)
+        return client.rest(() => declare(tries), nameWaitMilliseconds);
       running.queue = name;
       const bind = () => {
         if (named !== null) this.#unbindOthers(name, patterns);

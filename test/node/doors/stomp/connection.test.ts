@@ -207,6 +207,15 @@ describe('a publisher that a disk alarm stops', () => {
 });
 
 describe('the death of a node', () => {
+  it('lets a named subscription continue at another one at once', async () => {
+    const world = await StompWorld.start();
+    const named = { id: 1, destination: '/topic/t', 'activemq.subscriptionName': 'n' };
+    await (await world.connect(1, { 'client-id': 'c' })).do('SUBSCRIBE', named);
+    const script = await world.connect(2, { 'client-id': 'c' });
+    world.kill(1);
+    expect(await script.ask('SUBSCRIBE', named)).toBe('ok');
+  });
+
   it("fails no COMMIT to its subscriber's topic", async () => {
     const world = await StompWorld.start();
     await (await world.connect(1)).do('SUBSCRIBE', { id: 1, destination: '/topic/t', ack: 'client' });
