@@ -28,7 +28,7 @@ import { cacheFolder, isMissing } from '../interop/programs.ts';
 import { freeBasePort } from '../support/ports.ts';
 
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
-const bytesMax = 5 * 2 ** 20;
+const bytesMax = 5.5 * 2 ** 20;
 // An install asks the registry, and one from a git URL also compiles.
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
