@@ -162,11 +162,16 @@ export class Subscriptions {
         client.ask((queue) => consume(queue, tries)),
       );
     // The consumer comes before the bindings: it keeps the queue from being deleted, and its refusal changes nothing.
-    let patience = named === null ? 0 : client.service.options.lingerMilliseconds;
+    const patience = named === null ? 0 : client.service.options.lingerMilliseconds;
+    let waited = 0;
     const consume = ({ name, consumers }: QueueState, tries: number): void => {
+      // A client that has left must not change the topics of a later one.
+      if (waited > 0 && this.#deliveries.isStopped) return;
       // The client may be back before its dead node has been given up.
-      if (consumers > 0 && (patience -= nameWaitMilliseconds) > 0)
+      if (consumers > 0 && waited < patience) {
+        waited += nameWaitMilliseconds;
         return client.rest(() => declare(tries), nameWaitMilliseconds);
+      }
       running.queue = name;
       const bind = () => {
         if (named !== null) this.#unbindOthers(name, patterns);

@@ -265,6 +265,20 @@ describe('a subscription to a topic', () => {
     expect(world.queues).toEqual([]);
   });
 
+  it('with a name keeps its topic if a client that has waited for the name has left', async () => {
+    const world = await StompWorld.start({ nodes: 1 });
+    const named = { id: 1, ...topic, 'activemq.subscriptionName': 'n' };
+    const connect = () => world.connect(1, { 'client-id': 'c' });
+    const [holder, waiter] = [await (await connect()).do('SUBSCRIBE', named), await connect()];
+    waiter.send('SUBSCRIBE', { ...named, destination: '/topic/other' });
+    await world.run();
+    waiter.close();
+    await holder.do('DISCONNECT');
+    await world.run(1_000);
+    const script = await (await connect()).do('SEND', topic, 'kept');
+    expect(await (await script.do('SUBSCRIBE', named)).heard()).toEqual(['kept']);
+  });
+
   it('with a name changes its topic when it comes back with another one, and not while it is in use', async () => {
     const world = await StompWorld.start({ nodes: 1 });
     const script = await world.connect(1, { 'client-id': 'c' });
