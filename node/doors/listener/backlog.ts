@@ -26,7 +26,6 @@ const connectionBytes = 16 * 1024;
 
 /** `heldBytes`: the memory of a request. */
 export class Backlog<Request extends { readonly heldBytes: number }> {
-  isLeaving = false;
   readonly #service: BacklogService;
   readonly #host: SocketHost;
   readonly #requests: Request[] = [];
@@ -44,6 +43,9 @@ export class Backlog<Request extends { readonly heldBytes: number }> {
   }
   get last(): Request | undefined {
     return this.#requests.at(-1);
+  }
+  get isLeaving(): boolean {
+    return this.#leavingBytes > 0;
   }
   get isEmpty(): boolean {
     return this.#requests.length === 0;
@@ -76,7 +78,6 @@ export class Backlog<Request extends { readonly heldBytes: number }> {
     const bytes = this.#bytes + connectionBytes;
     if (this.#service.leavingBytes + bytes > assemblyBytesMax) return giveUp(`too many wait (${setting})`);
     this.#service.leavingBytes += this.#leavingBytes = bytes;
-    this.isLeaving = true;
     this.#linger = this.#host.after(lingerMilliseconds, () =>
       giveUp('they have waited too long (publish.deadline.milliseconds)'),
     );

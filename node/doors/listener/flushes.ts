@@ -33,7 +33,7 @@ export class Flushes {
 
   /** A flush that waits comes at the end of this turn. */
   hurry(flush: () => void): void {
-    if (this.#waiting.size > 0 && this.#waiting.delete(flush)) this.#clock.soon(flush);
+    if (this.#waiting.delete(flush)) this.#clock.soon(flush);
   }
 
   #continueNextTurn(): void {

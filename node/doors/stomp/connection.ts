@@ -31,7 +31,7 @@ import { Receipts } from './receipts.ts';
 import { noQueue, Sending } from './sending.ts';
 import type { Client, StompService } from './service.ts';
 import { Subscriptions } from './subscriptions.ts';
-import { Transactions } from './transactions.ts';
+import { type Transaction, Transactions } from './transactions.ts';
 import { FrameWriter, frameText, headerLine } from './writer.ts';
 
 type Stage = 'connect' | 'opening' | 'running' | 'closing' | 'closed';
@@ -353,9 +353,13 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
 
   // ---- messages
 
+  #transactionOf({ headers }: Frame): Transaction | null {
+    const name = headers.get('transaction');
+    return name === undefined ? null : this.#open.named(name);
+  }
+
   #send(frame: Frame): void {
-    const name = frame.headers.get('transaction');
-    const transaction = name === undefined ? null : this.#open.named(name);
+    const transaction = this.#transactionOf(frame);
     this.#sending ??= new Sending(this, this.#subscriptions);
     this.#sending.send(
       frame,
@@ -379,8 +383,7 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
   }
 
   #acknowledge(frame: Frame): void {
-    const name = frame.headers.get('transaction');
-    const transaction = name === undefined ? null : this.#open.named(name);
+    const transaction = this.#transactionOf(frame);
     const acknowledgement = this.#deliveries.read(frame);
     if (acknowledgement === null) return;
     if (transaction !== null) return this.#open.acknowledge(transaction, acknowledgement);

@@ -161,7 +161,6 @@ export class Subscriptions {
         declaration,
         client.ask((queue) => consume(queue, tries)),
       );
-    // The consumer comes before the bindings: it keeps the queue from being deleted, and its refusal changes nothing.
     const patience = named === null ? 0 : client.service.options.lingerMilliseconds;
     let waited = 0;
     const consume = ({ name, consumers }: QueueState, tries: number): void => {
@@ -173,6 +172,7 @@ export class Subscriptions {
         return client.rest(() => declare(tries), nameWaitMilliseconds);
       }
       running.queue = name;
+      // The consumer comes before the bindings: it keeps the queue from being deleted, and its refusal changes nothing.
       const bind = () => {
         if (named !== null) this.#unbindOthers(name, patterns);
         for (const one of all) client.channel.bind(bindingOf(one.exchange, patternOf(one), name), client.ask());
