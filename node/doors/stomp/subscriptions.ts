@@ -63,6 +63,8 @@ export class Subscriptions {
   readonly #running = new Map<string, Running>();
   /** By the name that the client uses. `isUnasked`: the subscription is the one that a SEND has made. */
   readonly #temporary = new Map<string, { readonly queue: string; readonly owner: Subscription; isUnasked: boolean }>();
+  /** A SUBSCRIBE has waited for its name. So later frames may be those of a client that has left, even if its socket is not seen to be closed. */
+  #hasWaited = false;
 
   constructor(client: Client, deliveries: Deliveries) {
     this.#client = client;
@@ -164,12 +166,12 @@ export class Subscriptions {
     const patience = named === null ? 0 : client.service.options.lingerMilliseconds;
     let waited = 0;
     const consume = ({ name, consumers }: QueueState, tries: number): void => {
-      // A client that has left must not change the topics of a later one.
-      if (waited > 0 && this.#deliveries.isStopped) return;
       // The client may be back before its dead node has been given up.
       if (consumers > 0 && waited < patience) {
         waited += nameWaitMilliseconds;
-        return client.rest(() => declare(tries), nameWaitMilliseconds);
+        this.#hasWaited = true;
+        // A client that has left must not take the name, or declare a queue that was deleted meanwhile.
+        return client.rest(() => this.#deliveries.isStopped || declare(tries), nameWaitMilliseconds);
       }
       running.queue = name;
       // The consumer comes before the bindings: it keeps the queue from being deleted, and its refusal changes nothing.
@@ -195,6 +197,10 @@ export class Subscriptions {
     const bound = client.subscriber.subscriptionsOf(name);
     client.subscriber.forget(name);
     if (!bound.ok) throw bound.error;
+    if (this.#hasWaited && bound.value.some(({ pattern }) => !wanted.includes(pattern))) {
+      const text = `the subscription in queue '${name}' has another topic, and this connection has waited for a name: connect again to change it`;
+      throw new BrokerError('resource-locked', text);
+    }
     for (const { pattern, arguments: given } of bound.value)
       if (!wanted.includes(pattern))
         client.channel.unbind({ ...bindingOf(subscribersExchange, pattern, name), arguments: given }, client.ask());

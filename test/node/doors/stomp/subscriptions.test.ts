@@ -2,7 +2,7 @@
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { FrameWriter } from '../../../../node/doors/stomp/writer.ts';
-import { type Received, StompWorld } from '../../../support/stomp-world.ts';
+import { frame, type Received, type Script, StompWorld } from '../../../support/stomp-world.ts';
 
 const destination = '/queue/q';
 const topic = { destination: '/topic/t' };
@@ -277,6 +277,32 @@ describe('a subscription to a topic', () => {
     await world.run(1_000);
     const script = await (await connect()).do('SEND', topic, 'kept');
     expect(await (await script.do('SUBSCRIBE', named)).heard()).toEqual(['kept']);
+  });
+
+  it.each([
+    [
+      'a second name',
+      (waiter: Script) =>
+        waiter.send('SUBSCRIBE', { id: 2, destination: '/topic/other', 'activemq.subscriptionName': 'b' }),
+    ],
+    [
+      'a full backlog',
+      (waiter: Script) =>
+        waiter.raw(frame('SEND', { destination }, 'x'.repeat(1_000)).repeat(100)).raw('\n'.repeat(70_000)),
+    ],
+  ])('with a name keeps its topic from a waiter that has left with %s', async (_, goOn) => {
+    const world = await StompWorld.start({ nodes: 1 });
+    const named = (id: string) => ({ id, ...topic, 'activemq.subscriptionName': id });
+    const connect = () => world.connect(1, { 'client-id': 'c' });
+    const [holder, waiter] = [await connect(), await connect()];
+    for (const id of 'ab') await holder.do('SUBSCRIBE', named(id));
+    goOn(waiter.send('SUBSCRIBE', { ...named('a'), destination: '/topic/other' }));
+    await world.run();
+    waiter.close();
+    await holder.do('DISCONNECT');
+    await world.run(1_000);
+    await (await connect()).do('SEND', topic);
+    expect([await world.ready('stomp-subscription-c.a'), await world.ready('stomp-subscription-c.b')]).toEqual([1, 1]);
   });
 
   it('with a name changes its topic when it comes back with another one, and not while it is in use', async () => {
