@@ -13,6 +13,7 @@ import type { BrokerApi, LoginGuard } from '../../broker/api.ts';
 import { GuardedBroker } from '../../broker/guarded-broker.ts';
 import type { Counters } from '../../observe/statistics/connections.ts';
 import type { Flushes } from './flushes.ts';
+import type { Handshakes } from './handshakes.ts';
 import type {
   ClientLife,
   ConnectionFacts,
@@ -36,6 +37,7 @@ export interface ClientSocketHost {
   readonly counters: Counters;
   readonly open: OpenProtocol;
   readonly flushes: Flushes;
+  readonly handshakes: Handshakes;
   ended(client: ClientSocket): void;
 }
 
@@ -104,6 +106,8 @@ export class ClientSocket implements SocketHost {
   #idleLooks = 0;
 
   readonly #paused = new Set<PauseReason>();
+  /** Events of the socket that wait for their turn among the handshakes. */
+  #deferred = 0;
   #flushScheduled = false;
   readonly #flushTask = () => this.attempt(() => this.#flush());
   /** Deliveries or methods may have had to wait since the last `drained`. */
@@ -134,7 +138,7 @@ export class ClientSocket implements SocketHost {
     this.restartHandshake();
     socket.onData = (chunk) => this.attempt(() => this.#received(chunk));
     socket.onDrain = () => this.attempt(() => this.#drained());
-    socket.onClose = (error) => this.#closed(error);
+    socket.onClose = (error) => (this.#deferred > 0 ? this.#defer(0, () => this.#closed(error)) : this.#closed(error));
   }
 
   get broker(): BrokerApi {
@@ -226,7 +230,22 @@ export class ClientSocket implements SocketHost {
     if (chunk.length === 0) return;
     this.#host.counters.receivedBytes += chunk.length;
     this.#receivedBytes += chunk.length;
-    this.#connection.push(chunk);
+    const connection = this.#connection;
+    // The last chunk of a handshake causes the work for all its bytes.
+    if (this.#deferred === 0 && (connection.life !== 'opening' || this.#host.handshakes.admit(this.#receivedBytes)))
+      return connection.push(chunk);
+    this.#defer(this.#receivedBytes, () => {
+      if (this.#socketOpen) this.attempt(() => connection.push(chunk));
+    });
+  }
+
+  #defer(bytes: number, event: () => void): void {
+    this.#deferred++;
+    this.setPaused('handshakes', true);
+    this.#host.handshakes.wait(bytes, () => {
+      event();
+      this.setPaused('handshakes', --this.#deferred > 0);
+    });
   }
 
   setPaused(reason: PauseReason, paused: boolean): void {

@@ -9,6 +9,7 @@ import type { BrokerApi } from '../../broker/api.ts';
 import type { Counters, ListenerMeasures } from '../../observe/statistics/connections.ts';
 import { type Arrival, ClientSocket, type ClientSocketHost } from './client-socket.ts';
 import { Flushes } from './flushes.ts';
+import { Handshakes } from './handshakes.ts';
 import type { ListenerLog, ListenerOptions, OpenProtocol } from './protocol.ts';
 
 /** What a listener needs of its node. */
@@ -33,6 +34,7 @@ export class Listener implements ClientSocketHost {
   readonly counters: Counters;
   readonly open: OpenProtocol;
   readonly flushes: Flushes;
+  readonly handshakes: Handshakes;
   #listening: Listening[] = [];
   readonly #clients = new Set<ClientSocket>();
   #lastNumber = 0;
@@ -56,6 +58,7 @@ export class Listener implements ClientSocketHost {
     this.log = log;
     this.open = open;
     this.flushes = new Flushes(clock);
+    this.handshakes = new Handshakes(clock);
   }
 
   get clients(): ReadonlySet<ClientSocket> {

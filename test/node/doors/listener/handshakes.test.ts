@@ -1,0 +1,28 @@
+// Many clients that send much before their logins.
+
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { frame, StompWorld } from '../../../support/stomp-world.ts';
+
+test('large handshakes take turns, small ones pass them, and the frames of a client that has left still count', async () => {
+  const world = await StompWorld.start({ nodes: 1 });
+  const { clock } = world.cluster;
+  const large = frame('CONNECT', { filler: 'x'.repeat(60_000) });
+  const scripts = Array.from({ length: 20 }, () => world.socket().raw(large.slice(0, -2)));
+  await world.run();
+  const spy = vi.spyOn(clock, 'nextTurn').mockImplementation((task) => void clock.after(100, task));
+  onTestFinished(() => spy.mockRestore());
+  const connected = () => scripts.filter(({ answers }) => answers.length > 0).length;
+  // The last bytes of a frame cause all its work.
+  for (const script of scripts) script.raw(large.slice(-2));
+  const [small, leaving] = [world.socket().send('CONNECT'), world.socket()];
+  leaving.socket.onData(Buffer.from(large.slice(0, -2)));
+  await world.run(10);
+  leaving.socket.onData(Buffer.from(large.slice(-2) + frame('SEND', { destination: 'q' })));
+  leaving.socket.onClose(null);
+  expect(connected()).toBeLessThanOrEqual(5);
+  expect(small.answers).toHaveLength(1);
+  spy.mockRestore();
+  await world.run(500);
+  expect([connected(), await world.ready('q'), world.listeners[1]!.clients.size]).toEqual([20, 1, 21]);
+  expect(await scripts.at(-1)!.ask('DISCONNECT')).toBe('ok');
+});
