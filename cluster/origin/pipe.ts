@@ -185,7 +185,10 @@ export class Pipe {
       this.#host.broadcastDropped();
       return false;
     }
-    this.publish(source, queues, message, null, 0);
+    // All topics share the queue, so an id or a group of one topic would hold back the messages of another.
+    const { extras } = message;
+    const copy = extras === null ? message : { ...message, extras: { ...extras, repeatKey: null, group: 0 } };
+    this.publish(source, queues, copy, null, 0);
     return this.isCongestedFor(source);
   }
 
