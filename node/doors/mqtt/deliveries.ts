@@ -145,8 +145,8 @@ export class Deliveries {
     const { subscriberBytesMax, subscribersBytesMax, socketBufferBytesMax } = service.options;
     const isShort = service.waitingBytes > subscribersBytesMax;
     if ((this.#broadcasts?.bytes ?? 0) < (isShort ? socketBufferBytesMax : subscriberBytesMax)) {
-      this.#broadcasts ??= new WaitingPackets();
-      service.waitingBytes += this.#broadcasts.add(flags, last.topic, properties, message, last.expiresAt);
+      this.#broadcasts ??= new WaitingPackets(service);
+      this.#broadcasts.add(flags, last.topic, properties, message, last.expiresAt);
       return true;
     }
     if (!needsId) return false;
@@ -259,8 +259,8 @@ export class Deliveries {
     const flags = this.#flagsOf(grant) | PublishFlag.retain;
     const properties = isHiddenFrom(pattern, last.key) ? null : this.#propertiesOf(message, flags, grant);
     if (properties === null) return;
-    this.#retained ??= new WaitingPackets();
-    service.waitingBytes += this.#retained.add(flags, last.topic, properties, message, last.expiresAt);
+    this.#retained ??= new WaitingPackets(service);
+    this.#retained.add(flags, last.topic, properties, message, last.expiresAt);
   }
 
   // ---- the socket
@@ -283,9 +283,9 @@ export class Deliveries {
     const now = service.wall();
     while (waiting.bytes > 0) {
       const { needsId } = waiting;
-      if (waiting.hasExpired(now)) service.waitingBytes -= waiting.send(null, 0, now);
+      if (waiting.hasExpired(now)) waiting.send(null, 0, now);
       else if (!output.hasRoom || (needsId && !this.#hasId)) return waiting;
-      else service.waitingBytes -= waiting.send(output, needsId ? this.#flight.add() : 0, now);
+      else waiting.send(output, needsId ? this.#flight.add() : 0, now);
     }
     return null;
   }
@@ -294,7 +294,8 @@ export class Deliveries {
   close(): void {
     const done = this.#onRead;
     this.#isClosed = true;
-    this.#client.service.waitingBytes -= (this.#broadcasts?.bytes ?? 0) + (this.#retained?.bytes ?? 0);
+    this.#broadcasts?.close();
+    this.#retained?.close();
     this.#broadcasts = this.#retained = this.#blocked = this.#onRead = null;
     done?.();
   }

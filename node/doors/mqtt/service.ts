@@ -6,11 +6,12 @@ import type { BrokerSubscriber } from '../../broker/subscriptions/api.ts';
 import type { Assembly } from '../listener/assembly.ts';
 import type { BacklogService } from '../listener/backlog.ts';
 import type { OutputBuffer } from '../listener/output-buffer.ts';
+import type { WaitingService } from '../listener/waiting-memory.ts';
 import type { LastMessage } from './last-message.ts';
 import type { MqttOptions } from './options.ts';
 import type { Terms } from './terms.ts';
 
-export interface MqttService extends BacklogService {
+export interface MqttService extends BacklogService, WaitingService {
   readonly options: MqttOptions;
   readonly assembly: Assembly;
   readonly last: LastMessage;
@@ -18,8 +19,6 @@ export interface MqttService extends BacklogService {
   wall(): number;
   /** Returns a client id that nobody can guess. */
   newClientId(): string;
-  /** Bytes of the messages that wait for all subscribers together. */
-  waitingBytes: number;
 }
 
 /** A connection that has logged in, as its parts see it. */

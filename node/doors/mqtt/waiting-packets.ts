@@ -6,6 +6,7 @@
 import { copyBytes } from '../../message/bytes.ts';
 import type { StoredMessage } from '../../message/types.ts';
 import { OutputBuffer, referencedBytesMin } from '../listener/output-buffer.ts';
+import { WaitingMemory, type WaitingService } from '../listener/waiting-memory.ts';
 import { nothing } from './fields.ts';
 import { secondsUntil } from './last-message.ts';
 import { PublishFlag } from './packets.ts';
@@ -13,6 +14,7 @@ import { writePublish, writeU16 } from './writing.ts';
 
 export class WaitingPackets {
   bytes = 0;
+  readonly #memory: WaitingMemory;
   readonly #added = new OutputBuffer(() => {});
   /** The earlier packets, from `#buffers[#next][#at]` on. */
   #buffers: Buffer[] = [];
@@ -24,15 +26,26 @@ export class WaitingPackets {
   /** By the number of the packet. `isTold`: its first property is the expiry. */
   #expiries: Map<number, { readonly time: number; readonly isTold: boolean }> | null = null;
 
-  /** Returns the bytes of the packet. `expiresAt`: as in `LastMessage`. */
-  add(flags: number, topic: Buffer, properties: Buffer, message: StoredMessage, expiresAt: number): number {
+  constructor(service: WaitingService) {
+    this.#memory = new WaitingMemory(service);
+  }
+
+  /** `expiresAt`: as in `LastMessage`. */
+  add(flags: number, topic: Buffer, properties: Buffer, message: StoredMessage, expiresAt: number): void {
     const before = this.#added.bytes;
     writePublish(this.#added, flags, topic, 0, properties, message);
     if (expiresAt < Number.POSITIVE_INFINITY)
       (this.#expiries ??= new Map()).set(this.#count, { time: expiresAt, isTold: properties.length > 0 });
     this.#count++;
-    this.bytes += this.#added.bytes - before;
-    return this.#added.bytes - before;
+    const bytes = this.#added.bytes - before;
+    this.bytes += bytes;
+    this.#memory.add(bytes, message);
+    this.#memory.keepLast(this.bytes);
+  }
+
+  /** The packets will not be sent. */
+  close(): void {
+    this.#memory.keepLast(0);
   }
 
   /** True if the first packet needs an identifier. There must be one. */
@@ -45,8 +58,8 @@ export class WaitingPackets {
     return (this.#expiries?.get(this.#left)?.time ?? Number.POSITIVE_INFINITY) <= now;
   }
 
-  /** Moves the first packet to the output; null drops it. Returns its bytes. */
-  send(output: OutputBuffer | null, packetId: number, now: number): number {
+  /** Moves the first packet to the output; null drops it. */
+  send(output: OutputBuffer | null, packetId: number, now: number): void {
     const head = this.#buffer;
     let at = this.#at + 1;
     let length = 0;
@@ -66,7 +79,7 @@ export class WaitingPackets {
     this.#left++;
     this.bytes -= bytes;
     this.#move(output, bytes);
-    return bytes;
+    this.#memory.keepLast(this.bytes);
   }
 
   #move(output: OutputBuffer | null, bytes: number): void {

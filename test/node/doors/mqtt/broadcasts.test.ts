@@ -193,4 +193,16 @@ describe('a slow subscriber', () => {
     expect([slow.isClosed, (await quick.heard()).length]).toEqual([true, 200]);
     expect(world.warnings.join()).toContain(setting);
   });
+
+  it('is not disconnected because others wait for the same large messages', async () => {
+    const world = await MqttWorld.start({ nodes: 1, mqtt: { subscribersBytesMax: 2_500_000 } });
+    const publisher = await world.connect();
+    const devices = [await world.connect(), await world.connect(), await world.connect()];
+    for (const device of devices) await device.subscribe('t');
+    for (const device of devices) device.stopReading();
+    for (const body of 'abc') publisher.publish('t', body.repeat(1e6));
+    await world.run();
+    for (const device of devices) device.readAgain();
+    for (const device of devices) expect((await device.heard()).length).toBe(3);
+  });
 });

@@ -78,7 +78,9 @@ describe('packets', () => {
 
   it('are written as the twin writes them, also after they have waited', () => {
     const property = fc.property(fc.array(fc.tuple(publishes, fc.boolean()), { maxLength: 8 }), (steps) => {
-      const [direct, late, waiting] = [new OutputBuffer(() => {}), new OutputBuffer(() => {}), new WaitingPackets()];
+      const service = { waitingBytes: 0, lastBody: null };
+      const [direct, late] = [new OutputBuffer(() => {}), new OutputBuffer(() => {})];
+      const waiting = new WaitingPackets(service);
       for (const [{ topic, payload, qos, retain }, sendsOne] of steps) {
         const before = payload.length > 20_000 ? [payload.subarray(0, 17_000)] : [];
         const message = {
@@ -94,6 +96,7 @@ describe('packets', () => {
         if (sendsOne) waiting.send(late, 258, 0);
       }
       while (waiting.bytes > 0) waiting.send(late, 258, 0);
+      expect(service).toEqual({ waitingBytes: 0, lastBody: null });
       const expected = Buffer.concat(steps.map(([packet]) => generate(packet)));
       for (const output of [direct, late]) expect(Buffer.concat(output.take()).equals(expected)).toBe(true);
     });
