@@ -60,6 +60,7 @@ export const stompSettings = {
   'stomp.destinations.max': integer(16, 1, 64, 'destinations of one frame'),
   'stomp.browse.messages.max': integer(1_000, 1, 1_000, 'messages that a subscription with browser:true gets'),
   'stomp.browsers.max': integer(4, 1, 1_000, 'such subscriptions that a process serves at a time; others wait'),
+  'stomp.headers.max': integer(1_000, 32, 10_000, 'headers of one frame from a client'),
   'stomp.headers.bytes.max': bytes(
     64 * KiB,
     1 * KiB,
@@ -101,6 +102,6 @@ export const stompSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'the same for all clients of a process together; beyond it stomp.write.buffer.bytes may wait for each',
+    'the same for all clients of a process together, with a large body once for all without TLS; beyond it stomp.write.buffer.bytes may wait for each',
   ),
 } as const satisfies Table;

@@ -51,6 +51,7 @@ const ofMessages = [
   set('a packet of an MQTT client', 'mqtt.packet.bytes.max'),
   set('the body of a STOMP frame', 'stomp.body.bytes.max'),
   set('the headers of a STOMP frame', 'stomp.headers.bytes.max'),
+  set('the number of headers of a STOMP frame', 'stomp.headers.max'),
   set('a WebSocket message from a client', 'websocket.message.bytes.max'),
   set('bytes of an MQTT topic', 'mqtt.topic.bytes.max'),
   set('retained messages of a virtual host', 'retained.messages.max'),

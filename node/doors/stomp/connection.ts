@@ -3,7 +3,7 @@
 //   connect → opening → running → closing → closed
 //
 // Frames are carried out one after the other. Later ones wait in the backlog while a frame asks the broker, but no frame waits for the confirm of a
-// SEND, except DISCONNECT. `closing`: the receipts of earlier frames are sent, then the ERROR, and then the broker's session ends.
+// SEND, except COMMIT and DISCONNECT. `closing`: the receipts of earlier frames are sent, then the ERROR, and then the broker's session ends.
 //
 // PURE. State owned: the stage, the backlog, the present frame, and the settlements that were not passed on yet.
 
@@ -196,7 +196,9 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
   #mustWait({ command }: Frame): boolean {
     if (this.#steps > 0 || !this.#isAlive) return true;
     if (this.#receipts.heldBytes > backlogsUnconfirmed * this.service.options.backlogBytesMax) return true;
-    if (command === 'SEND' || command === 'COMMIT') return this.#isPaused;
+    if (command === 'SEND') return this.#isPaused;
+    // Another shard may relay the messages of a transaction, which would then overtake an earlier SEND.
+    if (command === 'COMMIT') return this.#isPaused || this.#receipts.unconfirmed > 0;
     // A browser's messages are replies.
     return command === 'SUBSCRIBE' && this.#host.isStuffed && !this.#backlog.isLeaving;
   }
@@ -434,8 +436,12 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     if (this.stage === 'running') this.#channel?.deliveriesResumed();
     this.#proceed();
   }
+  /** An ACK may be in the backlog. */
   get isRead(): boolean {
-    return this.#host.isRead;
+    return this.#host.isRead && this.#backlog.isEmpty;
+  }
+  get hasTls(): boolean {
+    return this.#host.hasTls;
   }
   hold(isHeld: boolean): void {
     this.#host.setPaused('assembly', isHeld);

@@ -12,6 +12,7 @@ import { isTransient } from '../../message/properties.ts';
 import { DeliveryTags } from '../listener/delivery-tags.ts';
 import { Overdue } from '../listener/overdue.ts';
 import type { ConsumerFacts } from '../listener/protocol.ts';
+import { WaitingMemory } from '../listener/waiting-memory.ts';
 import { type Frame, quoted } from './frames.ts';
 import { flagIn, invalid, required } from './headers.ts';
 import { type Client, inTurn } from './service.ts';
@@ -63,7 +64,7 @@ export class Deliveries implements SubscriberEvents {
   /** The last browser whose messages have been read. */
   #browser: Subscription | null = null;
   #lastNumber = 0;
-  #waitingBytes = 0;
+  #waiting: WaitingMemory | null = null;
 
   constructor(client: Client) {
     this.#client = client;
@@ -222,17 +223,22 @@ export class Deliveries implements SubscriberEvents {
       patterns.length === 1 ? all.get(patterns[0]!) : new Set(patterns.flatMap((one) => [...(all.get(one) ?? [])]));
     for (const subscription of subscriptions ?? []) {
       if (this.isStopped || (!output.hasRoom && !this.#mayWait(message))) return false;
-      output.deliveryBytes += this.#write(subscription, message, false, 0);
-      this.#countWaiting();
+      output.deliveryBytes += this.#writeAtOnce(subscription, message, false);
     }
     return true;
   }
 
-  #countWaiting(): void {
-    const { service, writer } = this.#client;
-    const waitingBytes = Math.max(0, writer.output.bytes - writer.output.room);
-    service.waitingBytes += waitingBytes - this.#waitingBytes;
-    this.#waitingBytes = waitingBytes;
+  /** As `#write`, for a message that cannot wait in a queue. */
+  #writeAtOnce(subscription: Subscription, message: StoredMessage, redelivered: boolean): number {
+    const client = this.#client;
+    const { output } = client.writer;
+    const bytes = this.#write(subscription, message, redelivered, 0);
+    if (output.hasRoom) return bytes;
+    this.#waiting ??= new WaitingMemory(client.service);
+    // TLS makes a copy for each socket.
+    this.#waiting.add(bytes, client.hasTls ? null : message);
+    this.#waiting.keepLast(output.bytes - output.room);
+    return bytes;
   }
 
   /** A message that may not wait is dropped if its publisher has accepted that. Otherwise the client must learn that it misses messages. */
@@ -249,8 +255,7 @@ export class Deliveries implements SubscriberEvents {
 
   /** The socket has room again. */
   drained(): void {
-    this.#client.service.waitingBytes -= this.#waitingBytes;
-    this.#waitingBytes = 0;
+    this.#waiting?.keepLast(0);
   }
 
   /** Sends messages that stay in their queue, and then the frame with which ActiveMQ ends them. `sentBytes`: those of earlier turns. */
@@ -274,10 +279,9 @@ export class Deliveries implements SubscriberEvents {
     let [count, bytes] = [0, sentBytes];
     for (let work = 0; count < all.length && work < browsedBytesPerTurnMax; count++) {
       const { message, redelivered } = all[count]!;
-      bytes += this.#write(subscription, message, redelivered, 0);
+      bytes += this.#writeAtOnce(subscription, message, redelivered);
       work += message.bodyEnd - message.keyStart;
     }
-    this.#countWaiting();
     client.rest(() => this.browse(subscription, destination, all.slice(count), bytes));
   }
 

@@ -51,6 +51,7 @@ export function stompOptions(settings: Settings): StompOptions {
     certificateName: settings['stomp.certificate.login'] === 'on' ? certificateName : null,
     heartbeatMillisecondsMin: settings['stomp.heartbeat.milliseconds.min'],
     connectBytesMax: Math.max(settings['stomp.headers.bytes.max'], 2 * tokenBytesMax(settings)),
+    headersMax: settings['stomp.headers.max'],
     headersBytesMax: settings['stomp.headers.bytes.max'],
     bodyBytesMax: settings['stomp.body.bytes.max'],
     transactionsBytesMax: settings['stomp.transactions.bytes.max'],

@@ -112,7 +112,7 @@ export class FrameReader {
       this.#held.add(chunk.subarray(start), most);
       return end;
     }
-    const frame = readHead(this.#whole(chunk.subarray(start, end)), this.version);
+    const frame = readHead(this.#whole(chunk.subarray(start, end)), this.version, this.#options.headersMax);
     if (frame.problem !== null) return this.#refuse(frame, frame.problem);
     if (chunk[end] === NUL)
       return this.#refuse(frame, malformed(`${frame.command} has no empty line after its headers`));
@@ -181,10 +181,10 @@ const tooLarge = (what: string, most: number, setting: 'headers' | 'body'): Brok
   new BrokerError('content-too-large', `${what} over ${most} bytes (stomp.${setting}.bytes.max)`);
 
 /** Reads on after a bad header: the ERROR needs the header `receipt`. Each text is read by itself, so that it does not keep the others in memory. */
-function readHead(head: Buffer, version: Version | null): Frame {
+function readHead(head: Buffer, version: Version | null, headersMax: number): Frame {
   const frame = newFrame();
   const { headers } = frame;
-  for (let start = 0, next = 0; next < head.length; start = next) {
+  for (let start = 0, next = 0, count = 0; next < head.length; start = next) {
     let split = -1;
     for (; next < head.length && head[next] !== LF; next++) if (split < 0 && head[next] === colon) split = next;
     const end = head[next - 1] === CR ? next - 1 : next;
@@ -193,6 +193,12 @@ function readHead(head: Buffer, version: Version | null): Frame {
       const word = head.toString('utf8', 0, end);
       frame.command = commands.find((command) => command === word) ?? null;
       if (frame.command === null) frame.problem = malformed(`${quoted(word)} is no command of a STOMP client`);
+    } else if (end > start && ++count > headersMax) {
+      frame.problem ??= new BrokerError(
+        'content-too-large',
+        `a frame has over ${headersMax} headers (stomp.headers.max)`,
+      );
+      break;
     } else if (split > start) {
       const name = textOf(frame, head.toString('utf8', start, split), version);
       const value = textOf(frame, head.toString('utf8', split + 1, end), version, name);

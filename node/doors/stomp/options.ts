@@ -10,6 +10,7 @@ export interface StompOptions extends ListenerOptions, NamelessOptions {
   readonly heartbeatMillisecondsMin: number;
   /** The headers of CONNECT, which may hold a token. */
   readonly connectBytesMax: number;
+  readonly headersMax: number;
   readonly headersBytesMax: number;
   readonly bodyBytesMax: number;
   readonly transactionsBytesMax: number;

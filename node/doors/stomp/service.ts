@@ -6,12 +6,13 @@ import type { BrokerSubscriber } from '../../broker/subscriptions/api.ts';
 import type { Assembly } from '../listener/assembly.ts';
 import type { BacklogService } from '../listener/backlog.ts';
 import type { OverdueHost } from '../listener/overdue.ts';
+import type { WaitingService } from '../listener/waiting-memory.ts';
 import type { Browsers } from './browsers.ts';
 import type { LastHeaders } from './last-headers.ts';
 import type { StompOptions } from './options.ts';
 import type { FrameWriter } from './writer.ts';
 
-export interface StompService extends BacklogService {
+export interface StompService extends BacklogService, WaitingService {
   readonly options: StompOptions;
   readonly assembly: Assembly;
   readonly browsers: Browsers;
@@ -20,14 +21,13 @@ export interface StompService extends BacklogService {
   wall(): number;
   /** Returns a name that nobody can guess, in base64url. */
   newName(): string;
-  /** Bytes of the broadcasts that wait for all subscribers together. */
-  waitingBytes: number;
 }
 
 /** A connection that has logged in, as its parts see it. They throw a `BrokerError` for a frame that they refuse. */
 export interface Client extends OverdueHost {
   readonly service: StompService;
   readonly writer: FrameWriter;
+  readonly hasTls: boolean;
   readonly user: string;
   /** As CONNECTED tells it. */
   readonly sessionId: string;

@@ -35,6 +35,8 @@ interface Running {
   readonly text: string | null;
   /** The queue for its topics and exchanges. */
   queue: string | null;
+  /** The header `x-queue-name` has named that queue. */
+  isChosen: boolean;
 }
 
 const noHeaders: Headers = new Map();
@@ -89,7 +91,7 @@ export class Subscriptions {
       throw invalid(id === undefined ? 'destination' : 'id', name, 'a subscription has that already');
     const subscription = this.#deliveries.open(name, id, ack, keepsSlashes);
     if (flagIn(headers, 'browser')) return this.#browse(subscription, text, destinations);
-    const running: Running = { subscription, text: isShort(text) ? text : null, queue: null };
+    const running: Running = { subscription, text: isShort(text) ? text : null, queue: null, isChosen: false };
     this.#running.set(name, running);
     const attach = ({ kind, key }: Destination, next: () => void) => {
       if (kind === 'exchange') next();
@@ -135,8 +137,11 @@ export class Subscriptions {
       if (refused !== null) throw refused;
     }
     const areTopics = patterns.length === all.length;
-    const named = areTopics ? namedSubscriptionQueue(client.clientId, headers) : null;
+    const asked = namedSubscriptionQueue(client.clientId, headers);
+    const named = areTopics ? asked : null;
     const durable = named !== null || isDurable(headers);
+    if (asked !== null && !durable)
+      throw invalid('destination', headers.get('destination')!, 'only topics last by a name: add durable:true');
     if (durable && named === null && !headers.has('id'))
       throw malformed(`a durable subscription needs the header 'id'`);
     const keys = all.map(({ key }) => key).join();
@@ -174,6 +179,7 @@ export class Subscriptions {
         return client.rest(() => this.#deliveries.isStopped || declare(tries), nameWaitMilliseconds);
       }
       running.queue = name;
+      running.isChosen = name === headers.get('x-queue-name');
       // The consumer comes before the bindings: it keeps the queue from being deleted, and its refusal changes nothing.
       const bind = () => {
         if (named !== null) this.#unbindOthers(name, patterns);
@@ -259,7 +265,7 @@ export class Subscriptions {
     if (known !== undefined) return then(known);
     if (this.#running.has(name)) throw invalid('reply-to', name, 'a subscription to something else has that id');
     const subscription = this.#deliveries.open(name, name, 'auto', false);
-    this.#running.set(name, { subscription, text: name, queue: null });
+    this.#running.set(name, { subscription, text: name, queue: null, isChosen: false });
     this.#attachTemporary(subscription, name, consumerTerms(noHeaders, 0), () => {
       const made = this.#temporary.get(name)!;
       made.isUnasked = true;
@@ -297,7 +303,8 @@ export class Subscriptions {
     const running = this.#running.get(name) ?? (headers.has('id') ? undefined : this.#subscribedTo(name));
     if (running === undefined && named === null && isDurable(headers))
       throw invalid('id', name, 'this connection has no such subscription: SUBSCRIBE first, to delete a durable one');
-    const queue = named ?? (isDurable(headers) ? running!.queue : null);
+    const isKept = running?.isChosen === true && headers.get('x-queue-name') !== running.queue;
+    const queue = named ?? (isDurable(headers) && !isKept ? running!.queue : null);
     const deleteQueue = () => {
       if (queue !== null) client.channel.deleteQueue(queue, named !== null, false, client.ask());
     };

@@ -108,7 +108,7 @@ const prefixes = [
 /** Written as they are, so they may break their line or their frame. */
 const badTexts = ['\\', '\\t', 'a\\', '\\\\\\', '\r', 'a\nb', '\n', '\0', '\xff', '\xc3', '\xed\xa0\x80', 'a:b'];
 const escapes: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', ':': '\\c', '\\': '\\\\' };
-const headersMax = 7_000;
+const headersMax = 950;
 const destinationsMax = 16;
 
 export class Generator {
@@ -190,7 +190,7 @@ export class Generator {
     this.#addSome(sendHeaders, dice.pick([0, 0.05, 0.3]));
     if (dice.chance(0.15)) this.#add('reply-to', [...temporaries, '/queue/a', 'a'], prefixes);
     this.#joinTransaction();
-    if (this.#terms.isScaled) for (let at = 0; at < headersMax; at++) this.#headers.push([`h${at}`, 'v']);
+    if (this.#terms.isScaled) for (let at = 0; at < headersMax; at++) this.#headers.push([`h${at}`, 'v'.repeat(50)]);
   }
 
   #subscribe(id: string): void {

@@ -5,7 +5,13 @@ import { stompOptions } from '../../../../node/doors/stomp/door.ts';
 import { FrameReader, type Version } from '../../../../node/doors/stomp/frames.ts';
 import { defaultSettings } from '../../../../node/settings/index.ts';
 
-const options = { ...stompOptions(defaultSettings()), connectBytesMax: 300, headersBytesMax: 100, bodyBytesMax: 50 };
+const options = {
+  ...stompOptions(defaultSettings()),
+  connectBytesMax: 300,
+  headersBytesMax: 100,
+  headersMax: 4,
+  bodyBytesMax: 50,
+};
 
 /** Returns the frames, which must be the same for chunks of every size. */
 function read(text: string | Buffer, version: Version | null = '1.2') {
@@ -68,6 +74,7 @@ describe('a frame', () => {
     ['SEND\ncontent-length:51\n\n', 'over 50 bytes (stomp.body.bytes.max)'],
     [`SEND\n\n${'x'.repeat(51)}`, 'over 50 bytes (stomp.body.bytes.max)'],
     [`SEND\na:${'x'.repeat(100)}`, 'over 100 bytes (stomp.headers.bytes.max)'],
+    [`SEND\n${'a:\n'.repeat(5)}\n`, 'over 4 headers (stomp.headers.max)'],
     ['SEND\na:1\n\0', 'SEND has no empty line after its headers'],
     ['POST / HTTP/1.1\r\nHost: x\r\n\r\n', "'POST / HTTP/1.1' is no command"],
     [Buffer.from('SEND\na:\xfc\n\n\0', 'latin1'), "the header 'a' is not in UTF-8"],

@@ -71,6 +71,19 @@ describe('ACK', () => {
     await world.run(1_500);
     expect([script.error?.body, await world.ready('q')]).toEqual([expect.stringContaining('x-consumer-timeout'), 1]);
   });
+
+  it('is in time while it waits behind another frame', async () => {
+    const world = await StompWorld.start({ nodes: 1 });
+    const named = { id: 2, ...topic, 'activemq.subscriptionName': 'n' };
+    const connect = () => world.connect(1, { 'client-id': 'c' });
+    const [holder, script] = [await (await connect()).do('SUBSCRIBE', named), await connect()];
+    await script.do('SUBSCRIBE', { id: 1, destination, ack: 'client', 'x-consumer-timeout': 2_000 });
+    const [got] = await (await script.do('SEND', { destination })).taken();
+    script.send('SUBSCRIBE', named).send('ACK', idOf(got));
+    await world.run(3_000);
+    holder.close();
+    expect([await script.ask('DISCONNECT'), await world.ready('q')]).toEqual(['ok', 0]);
+  });
 });
 
 describe('NACK', () => {
@@ -125,6 +138,18 @@ describe('a transaction', () => {
     ]);
   });
 
+  it('does not overtake an earlier SEND with a message that another shard relays', async () => {
+    const world = await StompWorld.start();
+    const shardOf = (name: string) => world.cluster.node(1).cluster.metadata.queue('/', name)!.shard;
+    for (const node of [1, 2]) await world.other(node).declare(`q${node}`);
+    expect(shardOf('q1')).not.toBe(shardOf('q2'));
+    const [script, transaction] = [await world.connect(), 't'];
+    script.send('SEND', { destination: 'q2' }, 'a'.repeat(4e6)).send('BEGIN', { transaction });
+    script.send('SEND', { destination: '/queue/q1,/queue/q2', transaction }, 'b');
+    await (await script.do('COMMIT', { transaction })).do('SUBSCRIBE', { id: 1, destination: 'q2' });
+    expect((await script.heard()).map((body) => body[0])).toEqual(['a', 'b']);
+  });
+
   it('is bounded, and frees its memory at its end', async () => {
     const world = await StompWorld.start({ nodes: 1, stomp: { transactionsBytesMax: 20_000 } });
     const script = await world.connect();
@@ -158,6 +183,45 @@ describe('a subscription to a topic', () => {
     expect(world.queues).toEqual([]);
   });
 
+  it.each([{}, { transaction: 't' }])(
+    'misses no SEND with %j for the deduplication id of another topic',
+    async (more) => {
+      const world = await StompWorld.start({ nodes: 1 });
+      const script = await (await world.connect()).do('SUBSCRIBE', { id: 1, ...topic });
+      script.send('BEGIN', { transaction: 't' });
+      for (const key of 'st')
+        script.send('SEND', { destination: `/topic/${key}`, 'x-deduplication-id': 7, ...more }, key);
+      expect(await (await script.do('COMMIT', { transaction: 't' })).heard()).toEqual(['t']);
+    },
+  );
+
+  it('with a name is refused for another exchange, where the name would keep nothing', async () => {
+    const world = await StompWorld.start({ nodes: 1 });
+    const named = { id: 1, destination: '/exchange/amq.direct/k', 'activemq.subscriptionName': 'n' };
+    const subscribe = async (more = {}) =>
+      (await world.connect(1, { 'client-id': 'c' })).ask('SUBSCRIBE', { ...named, ...more });
+    expect([await subscribe(), await subscribe({ durable: true })]).toEqual([
+      expect.stringContaining('durable:true'),
+      'ok',
+    ]);
+  });
+
+  it.each([
+    ['one large body', ['t', 't', 't', 't'], [2, 2, 2, 2]],
+    ['a large body each', ['a', 'b', 'c', 'd'], [1, 1, 2, 2]],
+  ])('shares the memory for slow clients with others that wait for %s', async (_, keys, counts) => {
+    const world = await StompWorld.start({ nodes: 1, stomp: { subscribersBytesMax: 2_500_000 } });
+    const [publisher, scripts] = [await world.connect(), [] as Script[]];
+    for (const key of keys)
+      scripts.push(await (await world.connect()).do('SUBSCRIBE', { destination: `/topic/${key}` }));
+    for (const script of scripts) script.stopReading();
+    for (const body of ['x'.repeat(1e6), 'small'])
+      for (const key of new Set(keys)) await publisher.do('SEND', { destination: `/topic/${key}` }, body);
+    await world.run();
+    for (const script of scripts) script.readAgain();
+    expect(scripts.map(({ messages }) => messages.length)).toEqual(counts);
+  });
+
   it('is counted until it has ended, also if its messages were never acknowledged', async () => {
     const world = await StompWorld.start({ nodes: 1, stomp: { subscriptionsMax: 2 } });
     const script = await world.connect();
@@ -187,6 +251,18 @@ describe('a subscription to a topic', () => {
     expect([await script.heard(), world.queues]).toEqual([['missed'], [queue]]);
     await script.do('UNSUBSCRIBE', { id: 's', ...lasting });
     expect(world.queues).toEqual([]);
+  });
+
+  it('keeps the queue of x-queue-name unless UNSUBSCRIBE names it again, as in RabbitMQ', async () => {
+    const world = await StompWorld.start({ nodes: 1 });
+    const script = await (await world.connect()).do('SUBSCRIBE', {
+      id: 1,
+      ...topic,
+      durable: true,
+      'x-queue-name': 'mine',
+    });
+    await (await script.do('UNSUBSCRIBE', { id: 1, durable: true })).do('SEND', topic);
+    expect(await world.ready('mine')).toBe(1);
   });
 
   it('gets a queue if many of its connection can match one message', async () => {
@@ -351,7 +427,7 @@ describe('messages that take long to write', () => {
     [topic, 0, 60],
   ])('take several turns to reach %j, with %i headers and %i ms each', async (subscription, length, milliseconds) => {
     const wide = Object.fromEntries(Array.from({ length }, (_, at) => [`h${at}`, 'v']));
-    const world = await StompWorld.start({ nodes: 1 });
+    const world = await StompWorld.start({ nodes: 1, stomp: { headersMax: 4_000 } });
     const [script, { clock }] = [await world.connect(), world.cluster];
     const [now, write] = [clock.now.bind(clock), FrameWriter.prototype.message];
     let [written, inTurn, most] = [0, 0, 0];
