@@ -113,6 +113,7 @@ export {
   type OsNet,
   type PeerNet,
   type PeerTls,
+  paceWrites,
   progressOf,
   type ServerFront,
   type StartListening,

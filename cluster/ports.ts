@@ -105,6 +105,8 @@ export interface Connection {
    * `onClose`, or never.
    */
   write(buffers: readonly Uint8Array[], sent?: () => void): boolean;
+  /** From now on large writes share the turns of the event loop with those of other such connections. */
+  paceWrites?(): void;
   readonly bufferedBytes: number;
   /** Changes whenever the system takes written bytes, even if it is only a part of one buffer. */
   readonly progress: number;

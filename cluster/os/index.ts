@@ -20,6 +20,7 @@ export {
   startListening,
   type TlsIdentity,
 } from './net.ts';
+export { paceWrites } from './paced-writes.ts';
 export { createPeerNet, type PeerNet, type PeerTls } from './peers.ts';
 
 /** `net`: how nodes connect to each other; default: without TLS. */

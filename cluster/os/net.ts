@@ -7,6 +7,7 @@ import { createServer, createConnection as dial, type Server, type Socket } from
 import { createServer as createTlsServer, TLSSocket, type Server as TlsServer } from 'node:tls';
 import type { Address, CertifiedName, Connection, ListenAddress, Net, PeerProof } from '../ports.ts';
 import { namesOf } from './certificate.ts';
+import { paceWrites } from './paced-writes.ts';
 
 export interface NetOptions {
   /** A longer connection attempt fails with ETIMEDOUT. The kernel's own timeout is over two minutes. */
@@ -286,6 +287,10 @@ export class OsConnection implements Connection {
     if (socket.writableLength <= this.#highWaterBytes) return true;
     this.#wantsDrain = true;
     return false;
+  }
+
+  paceWrites(): void {
+    paceWrites(this.#socket);
   }
 
   pause(): void {

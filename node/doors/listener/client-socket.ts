@@ -301,6 +301,7 @@ export class ClientSocket implements SocketHost {
     if (this.#compartment.hasFailed) return;
     if (output.bytes > 0) {
       if (!output.hasRoom || this.isStuffed) this.#wasFull = true;
+      if (!output.hasRoom) this.#socket.paceWrites?.();
       const replyBytes = output.bytes - output.deliveryBytes;
       this.#hasSent = true;
       this.#host.counters.sentBytes += output.bytes;
