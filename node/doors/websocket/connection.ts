@@ -11,10 +11,19 @@
 import { isUtf8 } from 'node:buffer';
 import type { Socket } from 'node:net';
 import type { WebSocket } from 'ws';
-import { type CertifiedName, type Connection, netDefaults, progressOf, type Timer } from '../../../cluster/index.ts';
+import {
+  type CertifiedName,
+  type Connection,
+  netDefaults,
+  paceWrites,
+  progressOf,
+  type Timer,
+} from '../../../cluster/index.ts';
 import type { WebSocketProtocol } from '../door.ts';
 import type { Assembly, Sender } from '../listener/assembly.ts';
+import type { Handshakes } from '../listener/handshakes.ts';
 import { endOfMessage } from '../listener/protocol.ts';
+import { EarlyEvents } from './early-events.ts';
 
 export interface WebSocketOptions {
   readonly remoteAddress: string;
@@ -24,6 +33,7 @@ export interface WebSocketOptions {
   /** Memory for an unfinished message before `loggedIn`. */
   readonly loginBytesMax: number;
   readonly assembly: Assembly;
+  readonly handshakes: Handshakes;
   /** Reports why the node disconnects the client. */
   warn(reason: string): void;
 }
@@ -52,6 +62,7 @@ export class WebSocketConnection implements Connection, Sender {
   readonly #webSocket: WebSocket;
   readonly #socket: Socket;
   readonly #options: WebSocketOptions;
+  readonly #early: EarlyEvents;
   #messages: Buffer[] = [];
   #messagesBytes = 0;
   /** Bytes of the first message that the protocol has got. */
@@ -64,7 +75,6 @@ export class WebSocketConnection implements Connection, Sender {
   #unsent = 0;
   #hasMessageInChunk = false;
   #hasSpoken = false;
-  #isLoggedIn = false;
   #isPaused = false;
   #isHeld = false;
   #isScheduled = false;
@@ -81,6 +91,7 @@ export class WebSocketConnection implements Connection, Sender {
     this.#webSocket = webSocket;
     this.#socket = socket;
     this.#options = options;
+    this.#early = new EarlyEvents(socket, options.handshakes, () => this.#regulate());
     const countControl = ({ length }: Buffer) => (this.#controlBytes += controlHeadBytes + length);
     webSocket.on('ping', countControl).on('pong', countControl);
     webSocket.on('message', (message, isBinary) => this.#addMessage(message as Buffer, isBinary));
@@ -105,7 +116,7 @@ export class WebSocketConnection implements Connection, Sender {
 
   /** Allows large messages. */
   loggedIn(): void {
-    this.#isLoggedIn = true;
+    this.#early.isLoggedIn = true;
     this.#regulate();
   }
 
@@ -148,6 +159,10 @@ export class WebSocketConnection implements Connection, Sender {
     return false;
   }
 
+  paceWrites(): void {
+    paceWrites(this.#socket);
+  }
+
   // ---- in
 
   pause(): void {
@@ -181,7 +196,7 @@ export class WebSocketConnection implements Connection, Sender {
     this.#controlBytes = 0;
     this.#hasMessageInChunk = false;
     // A client that has sent a message may have sent its login: it only waits.
-    if (!this.#hasSpoken && !this.#isLoggedIn && this.#unfinishedBytes > this.#options.loginBytesMax)
+    if (!this.#hasSpoken && !this.#early.isLoggedIn && this.#unfinishedBytes > this.#options.loginBytesMax)
       this.#refuse(CloseCode.tooBig, 'the first message is too large (websocket.login.bytes.max)');
     // A client within a long message is not silent.
     if (isPart && !this.#isClosing && !this.#isTold) this.onData(nothing);
@@ -222,8 +237,8 @@ export class WebSocketConnection implements Connection, Sender {
     // A closing connection reads the client's answer, unless that is behind a large message.
     const mustPause = this.#isClosing
       ? isLarge
-      : this.#isPaused || this.#isHeld || hasMessages || (isLarge && !this.#isLoggedIn);
-    if (mustPause) this.#webSocket.pause();
+      : this.#isPaused || this.#isHeld || hasMessages || (isLarge && !this.#early.isLoggedIn);
+    if (mustPause || this.#early.waiting > 0) this.#webSocket.pause();
     else if (this.#webSocket.isPaused) this.#webSocket.resume();
     if (hasMessages && !this.#isPaused) this.#schedule();
   }

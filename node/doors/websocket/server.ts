@@ -103,7 +103,7 @@ class Upgrades implements HttpUpgrades {
       socket.setKeepAlive(true, 30_000);
       const connection = new WebSocketConnection(webSocket, socket, {
         ...{ remoteAddress, localAddress: formatAddress(socket.localAddress, socket.localPort) },
-        ...{ certificate: certifiedName(socket), frames, assembly: this.#assembly },
+        ...{ certificate: certifiedName(socket), frames, assembly: this.#assembly, handshakes: listener.handshakes },
         loginBytesMax: Math.max(this.#settings['websocket.login.bytes.max'], 2 * tokenBytesMax(this.#settings)),
         warn: (reason) => listener.log.warn({ remoteAddress, reason }, 'WebSocket client is disconnected'),
       });

@@ -1,11 +1,13 @@
 // A WebSocket as a `Connection`, over real sockets.
 
 import { once } from 'node:events';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
+import { createClock } from '../../../../cluster/os/clock.ts';
 import { Assembly } from '../../../../node/doors/listener/assembly.ts';
+import { Handshakes } from '../../../../node/doors/listener/handshakes.ts';
 import { endOfMessage } from '../../../../node/doors/listener/protocol.ts';
 import { WebSocketConnection, type WebSocketOptions } from '../../../../node/doors/websocket/connection.ts';
 
@@ -22,7 +24,12 @@ async function open(more: Partial<WebSocketOptions> = {}) {
   const [[webSocket, request]] = await Promise.all([once(server, 'connection'), once(client, 'open')]);
   const connection = new WebSocketConnection(webSocket, request.socket, {
     ...{ remoteAddress: '', localAddress: '', certificate: null, frames: 'binary', loginBytesMax: 16 * KiB },
-    ...{ assembly: new Assembly(2 ** 30, 'assembly'), warn: () => {}, ...more },
+    ...{
+      assembly: new Assembly(2 ** 30, 'assembly'),
+      handshakes: new Handshakes(createClock()),
+      warn: () => {},
+      ...more,
+    },
   });
   const seen = { chunks: [] as Buffer[], bytes: 0, drains: 0, closes: 0 };
   connection.onData = (chunk) => {
@@ -66,6 +73,34 @@ it('a large message behind the first one waits in the socket until the login', a
   expect(seen.bytes).toBe(1);
   connection.loggedIn();
   await expect.poll(() => seen.bytes).toBe(1 + 2048 * KiB);
+});
+
+it('pings before the login wait among the handshakes, and the message and the end behind them keep their order', async () => {
+  const turns: (() => void)[] = [];
+  const handshakes = new Handshakes({ ...createClock(), nextTurn: (task) => void turns.push(task) });
+  handshakes.admit(1024 * KiB);
+  const { client, seen } = await open({ handshakes });
+  let pongs = 0;
+  client.on('pong', () => pongs++);
+  // A small chunk would not wait.
+  const { _socket: socket } = client as unknown as { _socket: Socket };
+  socket.cork();
+  for (let at = 0; at < 100; at++) client.ping(Buffer.alloc(100));
+  client.send(Buffer.alloc(7));
+  socket.uncork();
+  await expect.poll(() => turns.length, { timeout: 10_000 }).toBe(1);
+  client.terminate();
+  await sleep(50);
+  expect([pongs, seen.bytes, seen.closes]).toEqual([0, 0, 0]);
+  await expect
+    .poll(
+      () => {
+        turns.shift()?.();
+        return [seen.bytes, seen.closes];
+      },
+      { timeout: 10_000 },
+    )
+    .toEqual([7, 1]);
 });
 
 it('beyond the memory for all connections large messages arrive one after another', async () => {
