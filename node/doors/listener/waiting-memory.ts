@@ -1,23 +1,25 @@
-// Counts the memory of the messages that wait for one slow subscriber. Outputs refer to a large body instead of copying it, so that body counts once,
-// until the last of its subscribers has sent it.
+// Counts the memory of the messages that wait for one slow subscriber. Outputs refer to a large body instead of copying it. So the whole buffer that
+// holds the body counts, and counts once, until the last of its subscribers has sent it.
 //
-// PURE. State owned: this subscriber's share of `WaitingService.waitingBytes`, and where its large bodies lie among its bytes.
+// PURE. State owned: this subscriber's share of `WaitingService`, and where its large bodies lie among its bytes.
 
 import { bodyBytesOf } from '../../message/stored.ts';
 import type { StoredMessage } from '../../message/types.ts';
 import { referencedBytesMin } from './output-buffer.ts';
 
-interface SharedBody extends Pick<StoredMessage, 'payload' | 'bodyStart'> {
-  readonly bytes: number;
-  holders: number;
-}
-
 /** What the connections of one protocol share. */
 export interface WaitingService {
   /** Memory of the messages that wait for all subscribers together. */
   waitingBytes: number;
-  /** The subscribers of a message get it one after the other. */
-  lastBody: SharedBody | null;
+  /** The number of references to each buffer with large bodies. */
+  readonly waitingBuffers: Map<ArrayBufferLike, number>;
+}
+
+/** The bytes [start, end) of all that was added. */
+interface Body {
+  readonly start: number;
+  readonly end: number;
+  readonly pieces: readonly Buffer[];
 }
 
 /** Memory of a reference to a body. */
@@ -26,8 +28,7 @@ const referenceBytes = 256;
 export class WaitingMemory {
   readonly #service: WaitingService;
   #addedBytes = 0;
-  /** `end`: the value of `#addedBytes` after that body. */
-  readonly #bodies: { readonly body: SharedBody; readonly end: number }[] = [];
+  readonly #bodies: Body[] = [];
   #bodiesBytes = 0;
   #ownBytes = 0;
 
@@ -35,38 +36,36 @@ export class WaitingMemory {
     this.#service = service;
   }
 
-  /** Notes a frame of so many bytes that ends with the message's body; null: the body is copied. Call `keepLast` afterwards. */
-  add(frameBytes: number, message: StoredMessage | null): void {
-    this.#addedBytes += frameBytes;
-    if (message === null || frameBytes < referencedBytesMin) return;
-    const { payload, bodyStart } = message;
+  /** Notes a frame of so many bytes that ends with the message's body. Call `keepLast` afterwards. */
+  add(frameBytes: number, message: StoredMessage): void {
+    const end = (this.#addedBytes += frameBytes);
     const bytes = bodyBytesOf(message);
     if (bytes < referencedBytesMin) return;
-    const service = this.#service;
-    if (service.lastBody?.payload !== payload || service.lastBody.bodyStart !== bodyStart)
-      service.lastBody = { payload, bodyStart, bytes, holders: 0 };
-    const body = service.lastBody;
-    if (body.holders++ === 0) service.waitingBytes += bytes;
-    this.#bodies.push({ body, end: this.#addedBytes });
-    this.#bodiesBytes += bytes;
+    const body = { start: end - bytes, end, pieces: [...message.before, message.payload] };
+    this.#bodies.push(body);
+    this.#count(body, 1);
   }
 
   /** Only the last so many bytes still wait; 0 frees all. */
   keepLast(bytes: number): void {
-    const service = this.#service;
     const bodies = this.#bodies;
     const sentBytes = this.#addedBytes - bytes;
-    while (bodies.length > 0 && bodies[0]!.end <= sentBytes) {
-      const { body } = bodies.shift()!;
-      this.#bodiesBytes -= body.bytes;
-      if (--body.holders > 0) continue;
-      service.waitingBytes -= body.bytes;
-      if (service.lastBody === body) service.lastBody = null;
-    }
-    const first = bodies[0];
-    const sentOfFirst = first === undefined ? 0 : Math.max(0, sentBytes - (first.end - first.body.bytes));
+    while (bodies.length > 0 && bodies[0]!.end <= sentBytes) this.#count(bodies.shift()!, -1);
+    const sentOfFirst = Math.max(0, sentBytes - (bodies[0]?.start ?? sentBytes));
     const ownBytes = bytes - (this.#bodiesBytes - sentOfFirst) + bodies.length * referenceBytes;
-    service.waitingBytes += ownBytes - this.#ownBytes;
+    this.#service.waitingBytes += ownBytes - this.#ownBytes;
     this.#ownBytes = ownBytes;
+  }
+
+  #count({ start, end, pieces }: Body, change: 1 | -1): void {
+    const service = this.#service;
+    this.#bodiesBytes += change * (end - start);
+    for (const { buffer } of pieces) {
+      const before = service.waitingBuffers.get(buffer) ?? 0;
+      const references = before + change;
+      if (references === 0) service.waitingBuffers.delete(buffer);
+      else service.waitingBuffers.set(buffer, references);
+      if (before === 0 || references === 0) service.waitingBytes += change * buffer.byteLength;
+    }
   }
 }

@@ -19,7 +19,7 @@ export function createMqttServer(options: MqttOptions, node: ListenerNode & { re
     wall,
     newClientId,
     waitingBytes: 0,
-    lastBody: null,
+    waitingBuffers: new Map(),
     leavingBytes: 0,
   };
   return new Listener('mqtt', options, node, new Counters(), (host) => new MqttConnection(service, host));

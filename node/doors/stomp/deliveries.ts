@@ -235,8 +235,7 @@ export class Deliveries implements SubscriberEvents {
     const bytes = this.#write(subscription, message, redelivered, 0);
     if (output.hasRoom) return bytes;
     this.#waiting ??= new WaitingMemory(client.service);
-    // TLS makes a copy for each socket.
-    this.#waiting.add(bytes, client.hasTls ? null : message);
+    this.#waiting.add(bytes, message);
     this.#waiting.keepLast(output.bytes - output.room);
     return bytes;
   }

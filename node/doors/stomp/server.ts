@@ -18,7 +18,7 @@ export function createStompServer(options: StompOptions, node: ListenerNode & { 
     wall: () => node.clock.wall(),
     newName: () => node.random.bytes(12).toString('base64url'),
     waitingBytes: 0,
-    lastBody: null,
+    waitingBuffers: new Map(),
     leavingBytes: 0,
   };
   return new Listener('stomp', options, node, new Counters(), (host) => new StompConnection(service, host));

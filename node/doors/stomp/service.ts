@@ -27,7 +27,6 @@ export interface StompService extends BacklogService, WaitingService {
 export interface Client extends OverdueHost {
   readonly service: StompService;
   readonly writer: FrameWriter;
-  readonly hasTls: boolean;
   readonly user: string;
   /** As CONNECTED tells it. */
   readonly sessionId: string;

@@ -78,7 +78,7 @@ describe('packets', () => {
 
   it('are written as the twin writes them, also after they have waited', () => {
     const property = fc.property(fc.array(fc.tuple(publishes, fc.boolean()), { maxLength: 8 }), (steps) => {
-      const service = { waitingBytes: 0, lastBody: null };
+      const service = { waitingBytes: 0, waitingBuffers: new Map() };
       const [direct, late] = [new OutputBuffer(() => {}), new OutputBuffer(() => {})];
       const waiting = new WaitingPackets(service);
       for (const [{ topic, payload, qos, retain }, sendsOne] of steps) {
@@ -96,7 +96,7 @@ describe('packets', () => {
         if (sendsOne) waiting.send(late, 258, 0);
       }
       while (waiting.bytes > 0) waiting.send(late, 258, 0);
-      expect(service).toEqual({ waitingBytes: 0, lastBody: null });
+      expect(service).toEqual({ waitingBytes: 0, waitingBuffers: new Map() });
       const expected = Buffer.concat(steps.map(([packet]) => generate(packet)));
       for (const output of [direct, late]) expect(Buffer.concat(output.take()).equals(expected)).toBe(true);
     });
