@@ -3,7 +3,7 @@
 // Many clients publish and close their socket without waiting for any answer. Such a connection is `leaving`: it still works off its backlog, within
 // a time, and within a memory that all leaving connections share. The listener's limit counts only connections with a socket.
 //
-// PURE. State owned: the requests, and this connection's share of `BacklogService.leavingBytes`.
+// PURE. State owned: the requests, the bytes behind them that wait for the login, and this connection's share of `BacklogService.leavingBytes`.
 
 import type { Timer } from '../../../cluster/index.ts';
 import type { SocketHost } from './protocol.ts';
@@ -23,12 +23,21 @@ export interface BacklogService {
 
 /** Memory of a connection without its requests. */
 const connectionBytes = 16 * 1024;
+/** Before the login so many bytes are parsed at a time. */
+const pieceBytes = 1024;
+
+/** Makes requests of bytes. */
+interface Reader {
+  push(chunk: Buffer): void;
+}
 
 /** `heldBytes`: the memory of a request. */
 export class Backlog<Request extends { readonly heldBytes: number }> {
   readonly #service: BacklogService;
   readonly #host: SocketHost;
   readonly #requests: Request[] = [];
+  /** Null after the login. */
+  #unparsed: Buffer[] | null = [];
   #bytes = 0;
   #leavingBytes = 0;
   #linger: Timer | null = null;
@@ -49,6 +58,35 @@ export class Backlog<Request extends { readonly heldBytes: number }> {
   }
   get isEmpty(): boolean {
     return this.#requests.length === 0;
+  }
+
+  /** The reader is still needed, even if the socket has closed. */
+  get hasUnparsed(): boolean {
+    return this.#unparsed !== null && this.#unparsed.length > 0;
+  }
+
+  /** Gives the reader a chunk. Before the login it gets only what fills the backlog: tiny requests take forty times their bytes in memory. */
+  parse(chunk: Buffer, reader: Reader): void {
+    let rest = chunk;
+    for (; this.#unparsed !== null && rest.length > 0; rest = rest.subarray(pieceBytes)) {
+      if (this.#bytes > this.#service.options.backlogBytesMax) {
+        this.#unparsed.push(rest);
+        this.#bytes += rest.length;
+        return;
+      }
+      reader.push(rest.subarray(0, pieceBytes));
+    }
+    if (rest.length > 0) reader.push(rest);
+  }
+
+  /** The client has logged in: gives the reader all that `parse` has kept back. */
+  parseRest(reader: Reader): void {
+    const chunks = this.#unparsed ?? [];
+    this.#unparsed = null;
+    for (const chunk of chunks) {
+      this.#bytes -= chunk.length;
+      reader.push(chunk);
+    }
   }
 
   add(request: Request): void {
@@ -88,5 +126,6 @@ export class Backlog<Request extends { readonly heldBytes: number }> {
     this.#linger?.cancel();
     this.#service.leavingBytes -= this.#leavingBytes;
     this.#requests.length = 0;
+    this.#unparsed = null;
   }
 }

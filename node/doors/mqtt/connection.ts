@@ -179,7 +179,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
 
   push(chunk: Buffer): void {
     if (this.#state !== null && this.isAlive) this.session.received();
-    this.#failIfMalformed(() => this.#reader.push(chunk));
+    this.#failIfMalformed(() => this.#backlog.parse(chunk, this.#reader));
     this.#countHeld();
     // A client that has not logged in must not fill the memory with one large packet.
     this.#backlog.pauseIfFull(this.stage === 'opening' ? this.heldBytes : 0);
@@ -366,8 +366,10 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     // From here on the client waits for this node, whose operations have their own deadlines.
     this.#host.pauseHandshake();
     this.#forgetLogin = this.#host.broker.login(user, password, this.#host.remoteAddress, (outcome) => {
-      if (outcome.ok) this.#open(outcome.value, connect);
-      else this.fail(outcome.error);
+      if (!outcome.ok) return this.fail(outcome.error);
+      this.#failIfMalformed(() => this.#backlog.parseRest(this.#reader));
+      this.#countHeld();
+      if (this.stage === 'opening') this.#open(outcome.value, connect);
     });
   }
 
@@ -519,7 +521,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   }
 
   #stopTraffic(): void {
-    this.#reader.stop();
+    if (!this.#backlog.hasUnparsed) this.#reader.stop();
     this.#countHeld();
     this.#state?.deliveries.close();
   }

@@ -176,7 +176,7 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
   push(chunk: Buffer): void {
     if (this.stage === 'running') this.#session!.received();
     this.#isProceeding = true;
-    this.#reader.push(chunk);
+    this.#backlog.parse(chunk, this.#reader);
     this.#isProceeding = false;
     this.#proceed();
     // A client that has not logged in must not fill the memory with one large frame.
@@ -322,6 +322,7 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
 
   #run(principal: Principal, { vhost, heartbeats }: Login): void {
     const { broker, remoteAddress } = this.#host;
+    this.#backlog.parseRest(this.#reader);
     this.user = principal.user;
     const info = {
       principal,
@@ -440,9 +441,6 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
   get isRead(): boolean {
     return this.#host.isRead && this.#backlog.isEmpty;
   }
-  get hasTls(): boolean {
-    return this.#host.hasTls;
-  }
   hold(isHeld: boolean): void {
     this.#host.setPaused('assembly', isHeld);
   }
@@ -515,7 +513,7 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
       return this.#endSession();
     }
     this.#deliveries.close();
-    this.#reader.stop();
+    if (!this.#backlog.hasUnparsed) this.#reader.stop();
     this.#backlog.leave('stomp.assembly.bytes.max', (why) =>
       this.lost(new BrokerError('resource-error', `the last frames of a client that has left are dropped: ${why}`)),
     );
