@@ -9,12 +9,14 @@ import { Socket } from 'node:net';
 
 type Done = (error?: Error | null) => void;
 interface Piece {
-  readonly chunk: Buffer;
+  readonly chunk: Buffer | string;
   readonly encoding: BufferEncoding;
 }
 
 /** As much as the broadcasts of one turn: with less, their subscribers would pass for slow ones. */
 const bytesPerTurnMax = 64 * 1024 * 1024;
+/** A byte with TLS takes as long as this many without. */
+const tlsWeight = 4;
 const sliceBytesMin = 128 * 1024;
 const { _write: write, _writev: writev } = Socket.prototype;
 
@@ -22,13 +24,12 @@ let writesInFlight = 0;
 let turnBytes = 0;
 const waiting: (() => void)[] = [];
 
-/** From now on only buffers may be written to the socket. */
 export function paceWrites(socket: Socket): void {
   socket._write = writeOne;
   socket._writev = writeAll;
 }
 
-function writeOne(this: Socket, chunk: Buffer, encoding: BufferEncoding, done: Done): void {
+function writeOne(this: Socket, chunk: Piece['chunk'], encoding: BufferEncoding, done: Done): void {
   if (chunk.length <= sliceBytesMin) write.call(this, chunk, encoding, done);
   else writeAll.call(this, [{ chunk, encoding }], done);
 }
@@ -36,31 +37,33 @@ function writeOne(this: Socket, chunk: Buffer, encoding: BufferEncoding, done: D
 function writeAll(this: Socket, pieces: Piece[], done: Done): void {
   if (pieces.reduce((sum, { chunk }) => sum + chunk.length, 0) <= sliceBytesMin)
     return writev!.call(this, pieces, done);
-  const left = pieces.toReversed();
+  const left = pieces
+    .map(({ chunk, encoding }) => (typeof chunk === 'string' ? Buffer.from(chunk, encoding) : chunk))
+    .reverse();
   const next: Done = (error) => {
     if (error || this.destroyed || left.length === 0) {
       writesInFlight--;
       done(error);
     } else if (turnBytes >= bytesPerTurnMax) waiting.push(next);
-    else writev!.call(this, takeSlice(left), next);
+    else writev!.call(this, takeSlice(left, 'encrypted' in this ? tlsWeight : 1), next);
   };
   writesInFlight++;
   next();
 }
 
 /** `left`: the last piece first. */
-function takeSlice(left: Piece[]): Piece[] {
+function takeSlice(left: Buffer[], weight: number): Piece[] {
   if (turnBytes === 0) setImmediate(beginTurn);
   const slice: Piece[] = [];
-  let room = Math.max(sliceBytesMin, Math.floor(bytesPerTurnMax / writesInFlight));
+  let room = Math.max(sliceBytesMin, Math.floor(bytesPerTurnMax / weight / writesInFlight));
   while (room > 0 && left.length > 0) {
-    const piece = left.pop()!;
-    const { chunk, encoding } = piece;
-    const bytes = Math.min(room, chunk.length);
-    slice.push(bytes === chunk.length ? piece : { chunk: chunk.subarray(0, bytes), encoding });
-    if (bytes < chunk.length) left.push({ chunk: chunk.subarray(bytes), encoding });
-    room -= bytes;
-    turnBytes += bytes;
+    const whole = left.pop()!;
+    const chunk = whole.length <= room ? whole : whole.subarray(0, room);
+    if (chunk !== whole) left.push(whole.subarray(room));
+    // Buffers have no encoding.
+    slice.push({ chunk, encoding: 'binary' });
+    room -= chunk.length;
+    turnBytes += chunk.length * weight;
   }
   return slice;
 }

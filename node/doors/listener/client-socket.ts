@@ -136,6 +136,7 @@ export class ClientSocket implements SocketHost {
     this.#connection = host.open(this);
     this.#connection.output.room = host.options.socketBufferBytesMax;
     this.restartHandshake();
+    socket.paceWrites?.();
     socket.onData = (chunk) => this.attempt(() => this.#received(chunk));
     socket.onDrain = () => this.attempt(() => this.#drained());
     socket.onClose = (error) => (this.#deferred > 0 ? this.#defer(0, () => this.#closed(error)) : this.#closed(error));
@@ -301,7 +302,6 @@ export class ClientSocket implements SocketHost {
     if (this.#compartment.hasFailed) return;
     if (output.bytes > 0) {
       if (!output.hasRoom || this.isStuffed) this.#wasFull = true;
-      if (!output.hasRoom) this.#socket.paceWrites?.();
       const replyBytes = output.bytes - output.deliveryBytes;
       this.#hasSent = true;
       this.#host.counters.sentBytes += output.bytes;

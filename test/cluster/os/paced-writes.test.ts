@@ -32,15 +32,19 @@ it('one turn encrypts only a part of a large message for many clients, and all o
     connection.paceWrites();
     expect(connection.write(pieces, () => sent++)).toBe(false);
   }
-  expect(pairs.reduce((sum, { socket }) => sum + socket.bytesWritten, 0)).toBeLessThan(72 * MiB);
+  expect(pairs.reduce((sum, { socket }) => sum + socket.bytesWritten, 0)).toBeLessThan(24 * MiB);
   pairs.pop()!.socket.destroy();
-  const checksums = pairs.map(async ({ client, connection }) => {
-    connection.write([pieces[0]!]);
+  // Answers of HTTP may still wait in a WebSocket's stream.
+  const text = 'ü'.repeat(MiB);
+  const checksums = pairs.map(async ({ client, socket, connection }) => {
+    socket.write(text);
     connection.close();
     let checksum = 0;
     for await (const chunk of client) checksum = crc32(chunk, checksum);
     return checksum;
   });
-  expect(new Set(await Promise.all(checksums))).toEqual(new Set([crc32(Buffer.concat([...pieces, pieces[0]!]))]));
+  expect(new Set(await Promise.all(checksums))).toEqual(
+    new Set([crc32(Buffer.concat([...pieces, Buffer.from(text)]))]),
+  );
   expect(sent).toBe(23);
 });

@@ -8,8 +8,8 @@ import { Counters } from '../../../../node/observe/statistics/connections.ts';
 import { strictBulkhead } from '../../../support/bulkhead.ts';
 import { FakeClock, MemorySocket } from '../amqp/harness.ts';
 
-test('a protocol that has stopped for its replies resumes if the socket drains before the next flush', () => {
-  const [clock, socket, output, drained] = [new FakeClock(), new MemorySocket(), new AnswerOutput(), vi.fn()];
+function open(socket = new MemorySocket()) {
+  const [clock, output, drained] = [new FakeClock(), new AnswerOutput(), vi.fn()];
   const host = {
     options: { socketBufferBytesMax: 1_000, handshakeMilliseconds: 1_000, sendTimeoutMilliseconds: 0 },
     broker: {},
@@ -20,6 +20,17 @@ test('a protocol that has stopped for its replies resumes if the socket drains b
     open: () => ({ output, life: 'running', flush() {}, drained }),
   };
   const client = new ClientSocket(socket, host as unknown as ClientSocketHost, { number: 1, hasTls: false });
+  return { client, clock, socket, output, drained };
+}
+
+test('writes are paced before any has filled the output', () => {
+  const paceWrites = vi.fn();
+  open(Object.assign(new MemorySocket(), { paceWrites }));
+  expect(paceWrites).toHaveBeenCalled();
+});
+
+test('a protocol that has stopped for its replies resumes if the socket drains before the next flush', () => {
+  const { client, clock, socket, output, drained } = open();
   const reply = () => {
     output.add([Buffer.alloc(600)], []);
     client.wake();

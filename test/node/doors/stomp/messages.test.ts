@@ -1,6 +1,6 @@
 // SEND and MESSAGE: destinations, and headers as other protocols see them.
 
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { readStored } from '../../../../node/message/stored.ts';
 import { foreign } from '../../../support/door-world.ts';
 import { StompWorld } from '../../../support/stomp-world.ts';
@@ -99,14 +99,6 @@ describe('a body', () => {
     for (const body of bodies) await script.do('SEND', { destination, 'content-length': body.length }, body);
     await world.until(() => script.messages.length === bodies.length);
     expect((await script.heard()).map((body, at) => body === bodies[at])).toEqual([true, true, true, true]);
-  });
-
-  it('that fills its socket is written in turns with those of other clients', async () => {
-    const { world, script } = await subscribed();
-    script.socket.paceWrites = vi.fn();
-    await script.do('SEND', { destination }, 'x'.repeat(200_000));
-    await world.run();
-    expect(script.socket.paceWrites).toHaveBeenCalled();
   });
 });
 

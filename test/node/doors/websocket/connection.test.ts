@@ -1,7 +1,7 @@
 // A WebSocket as a `Connection`, over real sockets.
 
 import { once } from 'node:events';
-import type { AddressInfo, Socket } from 'node:net';
+import type { AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
@@ -82,16 +82,17 @@ it('pings before the login wait among the handshakes, and the message and the en
   const { client, seen } = await open({ handshakes });
   let pongs = 0;
   client.on('pong', () => pongs++);
-  // A small chunk would not wait.
-  const { _socket: socket } = client as unknown as { _socket: Socket };
-  socket.cork();
-  for (let at = 0; at < 100; at++) client.ping(Buffer.alloc(100));
+  // Each ping is a small chunk, as with TLS.
+  for (let at = 0; at < 40; at++) {
+    client.ping(Buffer.alloc(100));
+    await sleep(1);
+  }
   client.send(Buffer.alloc(7));
-  socket.uncork();
   await expect.poll(() => turns.length, { timeout: 10_000 }).toBe(1);
-  client.terminate();
+  client.close();
   await sleep(50);
-  expect([pongs, seen.bytes, seen.closes]).toEqual([0, 0, 0]);
+  expect(pongs).toBeLessThan(20);
+  expect([seen.bytes, seen.closes]).toEqual([0, 0]);
   await expect
     .poll(
       () => {
