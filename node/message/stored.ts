@@ -21,6 +21,24 @@ export function bodyOf({ payload, bodyStart, bodyEnd, before }: StoredMessage): 
   return before.length === 0 ? last : Buffer.concat([...before, last]);
 }
 
+/** Doors send bodies of at least this size without a copy. */
+export const referencedBytesMin = 16 * 1024;
+
+/** Returns a copy of a message whose body, if a door refers to it, would keep much more memory than its own. Otherwise returns the message. */
+export function detach(message: StoredMessage): StoredMessage {
+  const { payload, keyStart, propertiesStart, bodyStart, bodyEnd, before } = message;
+  const bytes = bodyEnd - keyStart;
+  if (bodyEnd - bodyStart < referencedBytesMin || payload.buffer.byteLength <= 2 * bytes) return message;
+  return {
+    payload: Buffer.from(payload.subarray(keyStart, bodyEnd)),
+    keyStart: 0,
+    propertiesStart: propertiesStart - keyStart,
+    bodyStart: bodyStart - keyStart,
+    bodyEnd: bytes,
+    before,
+  };
+}
+
 export function readKey({
   payload,
   keyStart,

@@ -79,6 +79,6 @@ export const mqttSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'the same for all clients of a process together, with a large body once for all; beyond it mqtt.write.buffer.bytes may wait for each',
+    'the same for all clients of a process together, with a large body once for all; beyond it, or three quarters of it for QoS 0, mqtt.write.buffer.bytes may wait for each',
   ),
 } as const satisfies Table;

@@ -102,6 +102,6 @@ export const stompSettings = {
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'the same for all clients of a process together, with a large body once for all; beyond it stomp.write.buffer.bytes may wait for each',
+    'the same for all clients of a process together, with a large body once for all; beyond it, or three quarters of it for persistent:false, stomp.write.buffer.bytes may wait for each',
   ),
 } as const satisfies Table;

@@ -19,6 +19,7 @@ import {
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { isTransient } from '../../message/properties.ts';
+import { detach } from '../../message/stored.ts';
 import type { Reply, StoredMessage } from '../api.ts';
 import { autoSettle, newConsumer } from '../consume/consumer.ts';
 import { Delivering } from '../consume/delivering.ts';
@@ -262,9 +263,11 @@ export class Hub implements ChannelContext {
     if (lined > options.broadcastBacklogMax && isTransient(message)) return void tallies.broadcastsDropped++;
     const matched = this.#match(routingKeyOf(message), leaseOrdinal);
     this.#work += matched.length * (1 + ((message.bodyEnd - message.keyStart) >>> 10));
+    // A slow subscriber must not keep the messages of other topics in memory.
+    const own = matched.length > 0 ? detach(message) : message;
     for (let i = 0; i < matched.length; i++) {
       const one = matched[i]!;
-      if (one[0].events.broadcast(message, one[1])) tally.delivered++;
+      if (one[0].events.broadcast(own, one[1])) tally.delivered++;
       else tallies.broadcastsDropped++;
     }
     if (matched.length > 0 && this.#broker.clock.now() >= this.#turnEnd) this.#work = workPerTurnMax;

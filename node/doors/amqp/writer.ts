@@ -6,7 +6,8 @@
 
 import type { StoredMessage } from '../../broker/api.ts';
 import { copyBytes, writeU32, writeU64 } from '../../message/bytes.ts';
-import { OutputBuffer, referencedBytesMin } from '../listener/output-buffer.ts';
+import { referencedBytesMin } from '../../message/stored.ts';
+import { OutputBuffer } from '../listener/output-buffer.ts';
 import {
   basicClass,
   contentHeaderFixedBytes,

@@ -8,8 +8,6 @@ import type { Output } from './protocol.ts';
 const empty: Buffer = Buffer.alloc(0);
 const bufferBytesMin = 512;
 const bufferBytesMax = 64 * 1024;
-/** Bodies of at least this size are worth a `refer` instead of a copy. */
-export const referencedBytesMin = 16 * 1024;
 
 export class OutputBuffer implements Output {
   bytes = 0;

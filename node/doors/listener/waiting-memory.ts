@@ -3,9 +3,8 @@
 //
 // PURE. State owned: this subscriber's share of `WaitingService`, and where its large bodies lie among its bytes.
 
-import { bodyBytesOf } from '../../message/stored.ts';
+import { bodyBytesOf, referencedBytesMin } from '../../message/stored.ts';
 import type { StoredMessage } from '../../message/types.ts';
-import { referencedBytesMin } from './output-buffer.ts';
 
 /** What the connections of one protocol share. */
 export interface WaitingService {
@@ -24,6 +23,13 @@ interface Body {
 
 /** Memory of a reference to a body. */
 const referenceBytes = 256;
+
+/** The part of the memory that messages may fill which can be dropped. Their stopped subscribers stay connected, and must leave room for others. */
+const droppableShare = 0.75;
+
+/** True if only a little more may wait for each subscriber. `bytesMax`: for all together. */
+export const isCrowded = ({ waitingBytes }: WaitingService, bytesMax: number, isDroppable: boolean): boolean =>
+  waitingBytes > (isDroppable ? droppableShare * bytesMax : bytesMax);
 
 export class WaitingMemory {
   readonly #service: WaitingService;

@@ -12,6 +12,7 @@ import { BrokerError } from '../../base/errors.ts';
 import type { StoredMessage } from '../../broker/api.ts';
 import { LeaseMark } from '../../broker/names.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
+import { isCrowded } from '../listener/waiting-memory.ts';
 import { nothing } from './fields.ts';
 import { InFlight, idOfLease } from './in-flight.ts';
 import { PacketType, PublishFlag } from './packets.ts';
@@ -143,7 +144,7 @@ export class Deliveries {
       return true;
     }
     const { subscriberBytesMax, subscribersBytesMax, socketBufferBytesMax } = service.options;
-    const isShort = service.waitingBytes > subscribersBytesMax;
+    const isShort = isCrowded(service, subscribersBytesMax, !needsId);
     if ((this.#broadcasts?.bytes ?? 0) < (isShort ? socketBufferBytesMax : subscriberBytesMax)) {
       this.#broadcasts ??= new WaitingPackets(service);
       this.#broadcasts.add(flags, last.topic, properties, message, last.expiresAt);

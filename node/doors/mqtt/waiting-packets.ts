@@ -4,8 +4,9 @@
 // State owned: the packets, one after the other; the times of those that expire. Invariant: the bytes before a packet's payload are in one buffer.
 
 import { copyBytes } from '../../message/bytes.ts';
+import { referencedBytesMin } from '../../message/stored.ts';
 import type { StoredMessage } from '../../message/types.ts';
-import { OutputBuffer, referencedBytesMin } from '../listener/output-buffer.ts';
+import { OutputBuffer } from '../listener/output-buffer.ts';
 import { WaitingMemory, type WaitingService } from '../listener/waiting-memory.ts';
 import { nothing } from './fields.ts';
 import { secondsUntil } from './last-message.ts';

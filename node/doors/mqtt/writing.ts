@@ -3,9 +3,9 @@
 import type { BrokerError } from '../../base/errors.ts';
 import { copyBytes } from '../../message/bytes.ts';
 import { forbiddenCharacters } from '../../message/mqtt-topics.ts';
-import { bodyBytesOf } from '../../message/stored.ts';
+import { bodyBytesOf, referencedBytesMin } from '../../message/stored.ts';
 import type { StoredMessage } from '../../message/types.ts';
-import { type OutputBuffer, referencedBytesMin } from '../listener/output-buffer.ts';
+import type { OutputBuffer } from '../listener/output-buffer.ts';
 import { encodeProperties, nothing, type Properties, variableBytes, writeVariable } from './fields.ts';
 import { PacketType, PublishFlag } from './packets.ts';
 import { Reason, returnCodeOf } from './reasons.ts';

@@ -12,7 +12,7 @@ import { isTransient } from '../../message/properties.ts';
 import { DeliveryTags } from '../listener/delivery-tags.ts';
 import { Overdue } from '../listener/overdue.ts';
 import type { ConsumerFacts } from '../listener/protocol.ts';
-import { WaitingMemory } from '../listener/waiting-memory.ts';
+import { isCrowded, WaitingMemory } from '../listener/waiting-memory.ts';
 import { type Frame, quoted } from './frames.ts';
 import { flagIn, invalid, required } from './headers.ts';
 import { type Client, inTurn } from './service.ts';
@@ -244,10 +244,11 @@ export class Deliveries implements SubscriberEvents {
   #mayWait(message: StoredMessage): boolean {
     const { service, writer } = this.#client;
     const { subscriberBytesMax, subscribersBytesMax, socketBufferBytesMax } = service.options;
-    const isCrowded = service.waitingBytes > subscribersBytesMax;
-    if (writer.output.bytes - writer.output.room < (isCrowded ? socketBufferBytesMax : subscriberBytesMax)) return true;
-    if (isTransient(message)) return false;
-    const text = `the client reads its topics too slowly (stomp.${isCrowded ? 'subscribers' : 'subscriber'}.bytes.max): subscribe with ack:client, and messages wait in a queue`;
+    const isDroppable = isTransient(message);
+    const isShort = isCrowded(service, subscribersBytesMax, isDroppable);
+    if (writer.output.bytes - writer.output.room < (isShort ? socketBufferBytesMax : subscriberBytesMax)) return true;
+    if (isDroppable) return false;
+    const text = `the client reads its topics too slowly (stomp.${isShort ? 'subscribers' : 'subscriber'}.bytes.max): subscribe with ack:client, and messages wait in a queue`;
     this.#client.fail(new BrokerError('resource-error', text));
     return false;
   }

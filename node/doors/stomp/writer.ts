@@ -4,9 +4,9 @@
 // second one.
 
 import { copyBytes } from '../../message/bytes.ts';
-import { bodyBytesOf } from '../../message/stored.ts';
+import { bodyBytesOf, referencedBytesMin } from '../../message/stored.ts';
 import type { StoredMessage } from '../../message/types.ts';
-import { OutputBuffer, referencedBytesMin } from '../listener/output-buffer.ts';
+import { OutputBuffer } from '../listener/output-buffer.ts';
 import { endOfMessage, type SocketHost } from '../listener/protocol.ts';
 import type { Version } from './frames.ts';
 

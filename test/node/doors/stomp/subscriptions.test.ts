@@ -222,6 +222,25 @@ describe('a subscription to a topic', () => {
     expect(scripts.map(({ messages }) => messages.length)).toEqual(counts);
   });
 
+  it.each([
+    ['messages that may be dropped', { persistent: false }, 200_000, 0],
+    ['small parts of large entries', {}, 17_000, 200_000],
+  ])('gets a burst while a stopped client waits for %s', async (_, headers, bytes, otherBytes) => {
+    const world = await StompWorld.start({ nodes: 1, stomp: { subscribersBytesMax: 4_000_000 } });
+    const [stopped, script] = [await world.connect(), await world.connect()];
+    (await stopped.do('SUBSCRIBE', { destination: '/topic/s' })).stopReading();
+    for (let at = 0; at < 40; at++) {
+      const other = frame('SEND', topic, 'x'.repeat(otherBytes));
+      script.raw(frame('SEND', { destination: '/topic/s', ...headers }, 'x'.repeat(bytes)) + other);
+      await world.run(10);
+    }
+    (await script.do('SUBSCRIBE', topic)).stopReading();
+    script.raw(frame('SEND', topic, 'x'.repeat(10_000)).repeat(50));
+    await world.run();
+    script.readAgain();
+    expect([script.messages.length, world.warnings]).toEqual([50, []]);
+  });
+
   it('is counted until it has ended, also if its messages were never acknowledged', async () => {
     const world = await StompWorld.start({ nodes: 1, stomp: { subscriptionsMax: 2 } });
     const script = await world.connect();
