@@ -6,6 +6,9 @@
 import type { Socket } from 'node:net';
 import type { Handshakes } from '../listener/handshakes.ts';
 
+/** A byte of pings, with their pongs, takes as long as this many of another handshake. */
+const pingWeight = 8;
+
 export class EarlyEvents {
   isLoggedIn = false;
   /** The socket must be paused while events wait. */
@@ -19,7 +22,7 @@ export class EarlyEvents {
     socket.emit = (event: string, ...given: unknown[]) => {
       if (event !== 'data' && event !== 'end' && event !== 'close') return emit(event, ...given);
       // At the close `ws` parses all that a paused socket has buffered.
-      bytes += event === 'data' ? (given[0] as Buffer).length : socket.readableLength;
+      bytes += pingWeight * (event === 'data' ? (given[0] as Buffer).length : socket.readableLength);
       if (this.waiting === 0 && (this.isLoggedIn || handshakes.admit(bytes))) return emit(event, ...given);
       this.waiting++;
       changed();
