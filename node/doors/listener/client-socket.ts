@@ -139,7 +139,7 @@ export class ClientSocket implements SocketHost {
     socket.paceWrites?.();
     socket.onData = (chunk) => this.attempt(() => this.#received(chunk));
     socket.onDrain = () => this.attempt(() => this.#drained());
-    socket.onClose = (error) => (this.#deferred > 0 ? this.#defer(0, () => this.#closed(error)) : this.#closed(error));
+    socket.onClose = (error) => (this.#deferred > 0 ? this.#defer(() => this.#closed(error)) : this.#closed(error));
   }
 
   get broker(): BrokerApi {
@@ -235,15 +235,15 @@ export class ClientSocket implements SocketHost {
     // The last chunk of a handshake causes the work for all its bytes.
     if (this.#deferred === 0 && (connection.life !== 'opening' || this.#host.handshakes.admit(this.#receivedBytes)))
       return connection.push(chunk);
-    this.#defer(this.#receivedBytes, () => {
+    this.#defer(() => {
       if (this.#socketOpen) this.attempt(() => connection.push(chunk));
     });
   }
 
-  #defer(bytes: number, event: () => void): void {
+  #defer(event: () => void): void {
     this.#deferred++;
     this.setPaused('handshakes', true);
-    this.#host.handshakes.wait(bytes, () => {
+    this.#host.handshakes.wait(this.#receivedBytes, () => {
       event();
       this.setPaused('handshakes', --this.#deferred > 0);
     });

@@ -1,7 +1,7 @@
 // Spreads the large handshakes of a listener over turns of the event loop. Each can take milliseconds to parse, and a thousand sockets can complete
 // theirs at one moment: clients without a login would keep the node from its peers.
 //
-// State owned: the bytes since the last rest, and the work that waits, in the order of its arrival.
+// State owned: the bytes since the last rest, and the work that waits. The fewest bytes go first, so a login with a token passes a flood.
 
 import type { Clock } from '../../../cluster/index.ts';
 
@@ -27,9 +27,11 @@ export class Handshakes {
     return true;
   }
 
-  /** `work` must not throw. */
+  /** `work` must not throw. The work of one socket keeps its order if its `bytes` never fall. */
   wait(bytes: number, work: () => void): void {
-    if (this.#waiting.push({ bytes, work }) === 1) this.#clock.nextTurn(() => this.#resume());
+    const waiting = this.#waiting;
+    waiting.splice(waiting.findLastIndex((other) => other.bytes <= bytes) + 1, 0, { bytes, work });
+    if (waiting.length === 1) this.#clock.nextTurn(() => this.#resume());
   }
 
   #resume(): void {

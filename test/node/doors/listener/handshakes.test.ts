@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { frame, StompWorld } from '../../../support/stomp-world.ts';
 
-test('large handshakes take turns, small ones pass them, and the frames of a client that has left still count', async () => {
+test('large handshakes take turns, smaller ones pass them, and the frames of a client that has left still count', async () => {
   const world = await StompWorld.start({ nodes: 1 });
   const { clock } = world.cluster;
   const large = frame('CONNECT', { filler: 'x'.repeat(60_000) });
@@ -21,8 +21,11 @@ test('large handshakes take turns, small ones pass them, and the frames of a cli
   leaving.socket.onClose(null);
   expect(connected()).toBeLessThanOrEqual(5);
   expect(small.answers).toHaveLength(1);
+  const withToken = world.socket().send('CONNECT', { filler: 'x'.repeat(4_000) });
+  await world.run(100);
+  expect([withToken.answers.length, connected() < 20]).toEqual([1, true]);
   spy.mockRestore();
   await world.run(500);
-  expect([connected(), await world.ready('q'), world.listeners[1]!.clients.size]).toEqual([20, 1, 21]);
+  expect([connected(), await world.ready('q'), world.listeners[1]!.clients.size]).toEqual([20, 1, 22]);
   expect(await scripts.at(-1)!.ask('DISCONNECT')).toBe('ok');
 });
