@@ -235,6 +235,8 @@ export class ClientSocket implements SocketHost {
     // The last chunk of a handshake causes the work for all its bytes.
     if (this.#deferred === 0 && (connection.life !== 'opening' || this.#host.handshakes.admit(this.#receivedBytes)))
       return connection.push(chunk);
+    // Such a socket is not paused, so its chunks would pile up. Its timeout ends the connection.
+    if (connection.life === 'closing' || connection.life === 'closed') return;
     this.#defer(() => {
       if (this.#socketOpen) this.attempt(() => connection.push(chunk));
     });
