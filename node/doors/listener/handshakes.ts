@@ -1,7 +1,10 @@
 // Spreads the large handshakes of a listener over turns of the event loop. Each can take milliseconds to parse, and a thousand sockets can complete
 // theirs at one moment: clients without a login would keep the node from its peers.
 //
-// State owned: the bytes since the last rest, and the work that waits. The fewest bytes go first, so a login with a token passes a flood.
+// The order is that of fair queuing: work waits until each other socket has had as many bytes. So a login passes larger work, and smaller work
+// does not starve it.
+//
+// State owned: the bytes since the last rest, the work that waits, and the virtual time.
 
 import type { Clock } from '../../../cluster/index.ts';
 
@@ -13,7 +16,12 @@ const bytesPerTurnMax = 256 * 1024;
 export class Handshakes {
   readonly #clock: Clock;
   #bytes = 0;
-  readonly #waiting: { readonly bytes: number; readonly work: () => void }[] = [];
+  /** The bytes that each waiting socket would have had with equal shares. */
+  #virtualTime = 0;
+  /** The greatest length of `#waiting` since it was empty. */
+  #shares = 0;
+  /** Sorted by `finish`. */
+  readonly #waiting: { readonly finish: number; readonly bytes: number; readonly work: () => void }[] = [];
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -30,7 +38,15 @@ export class Handshakes {
   /** `work` must not throw. The work of one socket keeps its order if its `bytes` never fall. */
   wait(bytes: number, work: () => void): void {
     const waiting = this.#waiting;
-    waiting.splice(waiting.findLastIndex((other) => other.bytes <= bytes) + 1, 0, { bytes, work });
+    const finish = this.#virtualTime + bytes;
+    let place = 0;
+    for (let end = waiting.length; place < end; ) {
+      const middle = (place + end) >>> 1;
+      if (waiting[middle]!.finish <= finish) place = middle + 1;
+      else end = middle;
+    }
+    waiting.splice(place, 0, { finish, bytes, work });
+    this.#shares = waiting.length === 1 ? 1 : Math.max(this.#shares, waiting.length);
     if (waiting.length === 1) this.#clock.nextTurn(() => this.#resume());
   }
 
@@ -40,6 +56,7 @@ export class Handshakes {
     for (this.#bytes = 0; count < waiting.length && this.#bytes < bytesPerTurnMax; count++)
       this.#bytes += waiting[count]!.bytes;
     const due = waiting.splice(0, count);
+    this.#virtualTime += this.#bytes / this.#shares;
     if (waiting.length > 0) this.#clock.nextTurn(() => this.#resume());
     for (const { work } of due) work();
   }

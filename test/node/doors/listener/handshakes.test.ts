@@ -1,6 +1,8 @@
 // Many clients that send much before their logins.
 
 import { expect, onTestFinished, test, vi } from 'vitest';
+import type { Clock } from '../../../../cluster/index.ts';
+import { Handshakes } from '../../../../node/doors/listener/handshakes.ts';
 import { frame, StompWorld } from '../../../support/stomp-world.ts';
 
 test('large handshakes take turns, smaller ones pass them, and the frames of a client that has left still count', async () => {
@@ -29,3 +31,18 @@ test('large handshakes take turns, smaller ones pass them, and the frames of a c
   expect([connected(), await world.ready('q'), world.listeners[1]!.clients.size]).toEqual([20, 1, 22]);
   expect(await scripts.at(-1)!.ask('DISCONNECT')).toBe('ok');
 });
+
+test.each([[[2_500]], [[500_000]], [[2_500, 500_000]]])(
+  'a handshake gets its turn among endless ones of %j bytes',
+  (sizes) => {
+    const turns: (() => void)[] = [];
+    const handshakes = new Handshakes({ nextTurn: (task) => void turns.push(task) } as Clock);
+    const repeat = (bytes: number) => handshakes.wait(bytes, () => repeat(bytes));
+    for (let at = 0; at < 500; at++) for (const bytes of sizes) repeat(bytes);
+    turns.shift()!();
+    const login = vi.fn();
+    handshakes.wait(16_000, login);
+    for (let turn = 0; turn < 70; turn++) turns.shift()!();
+    expect(login).toHaveBeenCalledTimes(1);
+  },
+);
