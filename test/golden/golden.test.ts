@@ -16,6 +16,7 @@ import { openDataFolder, storeFolder } from '../../node/server/data-folder.ts';
 import { machineOf } from '../support/machines.ts';
 import { type Lease, MemoryCluster, type MemoryNode, statusOf } from '../support/memory-cluster.ts';
 import { consume, declareQueue, Publisher } from '../support/messages.ts';
+import { MqttWorld } from '../support/mqtt-world.ts';
 import { goldenBytes, goldenConfig, goldenVersions, readGolden } from './folders.ts';
 import {
   bindings,
@@ -51,6 +52,7 @@ import {
   workCount,
   workSince,
 } from './scene.ts';
+import { checkSessions, checkSessionsLater, mqtt, places, sessionsSince } from './sessions.ts';
 
 const bytesMax = 300 * 1024;
 /** An incarnation that is higher than any in the folders. */
@@ -109,11 +111,15 @@ async function run(cluster: MemoryCluster, work: () => Promise<void>): Promise<v
 async function opened(version: number): Promise<MemoryCluster> {
   const cluster = new MemoryCluster(nodes, 7, goldenLimits);
   await cluster.start();
+  await reopen(cluster, version);
+  return cluster;
+}
+
+async function reopen(cluster: MemoryCluster, version: number): Promise<void> {
   for (const row of cluster.nodes) cluster.kill(row.node);
   for (const row of cluster.nodes) await load(cluster, version, row);
   for (const row of cluster.nodes) row.incarnation = laterIncarnation;
   await restartAt(cluster, openedAfter);
-  return cluster;
 }
 
 /** Ends all nodes and starts them again, with clocks that are ahead by this many milliseconds. */
@@ -346,3 +352,24 @@ describe.each(goldenVersions())('the golden data folders of version %i', (versio
     expect(halted(cluster)).toEqual([]);
   });
 });
+
+it.each(goldenVersions().filter((version) => version >= sessionsSince))(
+  'the golden data folders of version %i continue their sessions of MQTT',
+  async (version) => {
+    const world = await MqttWorld.start({ nodes, seed: 7, limits: goldenLimits, mqtt });
+    const openDoors = async () => {
+      for (const node of [1, 2]) {
+        world.kill(node);
+        await world.restart(node);
+      }
+      await world.run(20_000);
+    };
+    await reopen(world.cluster, version);
+    await openDoors();
+    for (const place of places) await checkSessions(world, place);
+    await restartAt(world.cluster, openedLater);
+    await openDoors();
+    for (const place of places) await checkSessionsLater(world, place);
+    expect(halted(world.cluster)).toEqual([]);
+  },
+);

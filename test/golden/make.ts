@@ -21,8 +21,9 @@ import {
 } from '../../cluster/index.ts';
 import type { MetadataCommand, QueueRecord } from '../../cluster/machine/metadata-types.ts';
 import { openDataFolder, storeFolder } from '../../node/server/data-folder.ts';
-import { MemoryCluster, type MemoryNode, statusOf } from '../support/memory-cluster.ts';
+import { type MemoryNode, statusOf } from '../support/memory-cluster.ts';
 import { consume, declareQueue, Publisher } from '../support/messages.ts';
+import { MqttWorld } from '../support/mqtt-world.ts';
 import { newMessage } from '../support/new-message.ts';
 import { goldenBytes, goldenConfig, listFiles, writeGolden } from './folders.ts';
 import {
@@ -65,17 +66,20 @@ import {
   workCount,
   workQueues,
 } from './scene.ts';
+import { mqtt, writeSessions } from './sessions.ts';
 
 const patience = 20_000;
+const world = await MqttWorld.start({ nodes, limits: goldenLimits, mqtt });
 
 class Scene {
-  readonly cluster = new MemoryCluster(nodes, 1, goldenLimits);
+  readonly cluster = world.cluster;
   readonly publisher = new Publisher();
   readonly queues = new Map<string, QueueRecord>();
   #published = 0;
 
   async play(): Promise<void> {
-    await this.cluster.start();
+    // The steps read what nodes 1 and 2 deliver. Clients of MQTT use node 3.
+    for (const { cluster, feed } of this.cluster.nodes.slice(0, 2)) cluster.setFeed(feed);
     await this.#declare();
     await this.#publish('plain', 1, plainCount);
     await this.#publish('leased', 1, leasedCount);
@@ -83,6 +87,7 @@ class Scene {
     await this.#publishLarge();
     await this.#refuse();
     await this.#leaveSparse();
+    await writeSessions(world, 3, 'snapshot');
     await this.#heed();
     await this.#invite();
     await this.#work();
@@ -92,6 +97,7 @@ class Scene {
     await this.#copy('amq.direct', joinQueues, 2);
     await this.#hold();
     await this.#tune();
+    await writeSessions(world, 3, 'log');
     // Some entries come after the last snapshots.
     await this.cluster.clock.run(1_000);
   }
@@ -165,7 +171,7 @@ class Scene {
     for (const { leaseOrdinal } of leases())
       if (leaseOrdinal % sparseLeft > 0) pipe.settle(SettleOperation.accept, 0, 2, leaseOrdinal, 1);
     await this.#until(() => this.#status('sparse')?.unsettled === sparseCount / sparseLeft, 'the sparse queue');
-    await cluster.restart(3);
+    await world.restart(3);
     await this.#until(() => this.#hasKept(3), 'a snapshot with live entries');
   }
 
@@ -370,7 +376,8 @@ class Scene {
       const name = `filler ${shard}`;
       const queue = await declareQueue(this.cluster, shard, name, {}, { near: [shard] });
       this.queues.set(name, queue);
-      await this.#publish(name, 1, goldenLimits.snapshotEveryEntries!);
+      // With this many, the entries of the later steps stay behind the last snapshot.
+      await this.#publish(name, 1, goldenLimits.snapshotEveryEntries! + (shard === 1 ? 40 : 0));
       this.cluster
         .node(shard)
         .cluster.pipe(queue.shard)
