@@ -29,6 +29,14 @@ export {
 } from './machine/commands.ts';
 export { type Extras, noExtras, repeatKeyBytes } from './machine/extras.ts';
 export { isVolatileGroup } from './machine/groups.ts';
+export {
+  answersToldMax,
+  type LearnedHash,
+  type ListCommand,
+  ListEnd,
+  ListNote,
+  type ListOperation,
+} from './machine/lists/command.ts';
 export type { NewLease, QueueStatus } from './machine/machine.ts';
 export { Memo } from './machine/memo.ts';
 export type { MessageView } from './machine/message-view.ts';
@@ -80,9 +88,11 @@ export type {
   RoutingType,
 } from './machine/metadata-types.ts';
 export { broadcastExchange, broadcastPrefix, isOwnQueue, retainedQueue } from './machine/own-queues.ts';
+export type { Fingerprint } from './machine/queue/elements.ts';
 export type { LastValue, LastValuePage, LastValueSearch } from './machine/queue/last-values.ts';
 export { perSecondMax as redrivePerSecondMax, type RedriveStatus } from './machine/queue/redrive.ts';
 export { answeredBit, pinnedBit } from './machine/queue/standing.ts';
+export { idleArgument } from './machine/queue/terms.ts';
 export type { WaitingPage } from './machine/queue/waiting-pages.ts';
 export { createMatcher, isHeadersBinding, type Matcher, type RoutingEntry } from './machine/routing.ts';
 export type { SessionCommand } from './machine/shard/sessions.ts';

@@ -14,8 +14,10 @@ import {
   settleRecordBytes,
   TransferFlag,
   transferBytes,
+  valueBytes,
 } from './commands.ts';
 import { type Extras, extraBytes, extraFlagsOf, writeExtras } from './extras.ts';
+import type { Fingerprint } from './queue/elements.ts';
 
 /** A message that is about to be stored. */
 export interface NewMessage {
@@ -72,6 +74,8 @@ const unusedPart = 8;
 const carvedBytesMax = 8 * 1024;
 const sealedSlabBytes = 64 * 1024;
 const startBytesUsual = 64 * 1024;
+/** A publish must name a queue. */
+const noQueue = [0];
 const noBytes: Buffer = Buffer.alloc(0);
 const noView = dataViewOf(noBytes);
 
@@ -161,6 +165,21 @@ export class BatchBuilder {
     const publishAt = at + transferBytes;
     this.#view.setUint32(publishAt, CommandKind.publish, true);
     this.#putPublish(publishAt, queues, row, bodyBytes);
+    return this.#count - 1;
+  }
+
+  /** Adds a value for a client of lists. The message has no extras. */
+  addValue(client: number, [, hashLow, hashHigh]: Fingerprint, message: NewMessage): number {
+    const { key, properties, bodyBytes } = message;
+    const at = this.#begin(
+      CommandKind.value,
+      valueBytes + publishLayout.queues + 4 + key.length + properties.length + bodyBytes,
+    );
+    this.#view.setUint32(at + 4, client, true);
+    this.#view.setUint32(at + 8, hashLow, true);
+    this.#view.setUint32(at + 12, hashHigh, true);
+    this.#view.setUint32(at + valueBytes, CommandKind.publish, true);
+    this.#putPublish(at + valueBytes, noQueue, message, bodyBytes);
     return this.#count - 1;
   }
 
@@ -307,6 +326,10 @@ export class BatchBuilder {
   /** `json`: a `SessionCommand`. */
   addSession(json: string): number {
     return this.#json(CommandKind.session, 8, json);
+  }
+  /** `json`: a `ListCommand`. */
+  addList(json: string): number {
+    return this.#json(CommandKind.list, 8, json);
   }
   addMetadata(json: string): number {
     return this.#json(CommandKind.metadata, 8, json);

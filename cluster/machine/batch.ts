@@ -14,10 +14,12 @@ import { dataViewOf, readU32, readU64 } from './bytes.ts';
 import {
   CommandKind,
   commandBytes,
+  holdsMessage,
   largeMessageBytes,
   PublishFlag,
   publishLayout,
   settleRecordBytes,
+  valueBytes,
 } from './commands.ts';
 import { encodeRemains, pieceOfBatch, pieceOfRemains, remainsCount, remainsOffset, remainsVersion } from './remains.ts';
 
@@ -79,7 +81,8 @@ const commandsLookedAt = 16;
 export function hasSmallMessage(payload: Buffer): boolean {
   const count = Math.min(commandCountOf(payload), commandsLookedAt);
   for (let ordinal = 0; ordinal < count; ordinal++) {
-    const at = commandOffset(payload, ordinal);
+    const start = commandOffset(payload, ordinal);
+    const at = payload[start] === CommandKind.value ? start + valueBytes : start;
     if (payload[at] !== CommandKind.publish || (payload[at + publishLayout.flags]! & PublishFlag.parts) !== 0) continue;
     if (readU32(payload, at + publishLayout.bodyBytes) < largeMessageBytes) return true;
   }
@@ -122,7 +125,7 @@ export function hasMessages(payload: Buffer): boolean {
   const { commandCount } = readBatchHeader(payload);
   for (let ordinal = 0; ordinal < commandCount; ordinal++) {
     const kind = payload[commandOffset(payload, ordinal)];
-    if (kind === CommandKind.publish || kind === CommandKind.part || kind === CommandKind.transfer) return true;
+    if (holdsMessage(kind) || kind === CommandKind.part) return true;
   }
   return false;
 }

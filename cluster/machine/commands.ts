@@ -55,6 +55,10 @@ export const CommandKind = {
   pick: 24,
   /** Changes a session of publish and subscribe (`SessionCommand` as JSON). Since machine version 22. */
   session: 25,
+  /** A value for the next `list` command of a client: the client, the hash of the body, and a whole publish. Since machine version 23. */
+  value: 26,
+  /** Transactions on lists (`ListCommand` as JSON). Since machine version 23. */
+  list: 27,
 } as const;
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 
@@ -200,10 +204,14 @@ export const publishLayout = {
   queues: 20,
 } as const;
 
-/** Offset of the publish, for a publish or a transfer at `at`. */
+/** Offset of the publish, for a publish, a transfer or a value at `at`. */
 export function publishOffset(payload: Buffer, at: number): number {
-  return payload[at] === CommandKind.transfer ? at + transferBytes : at;
+  const kind = payload[at];
+  return kind === CommandKind.transfer ? at + transferBytes : kind === CommandKind.value ? at + valueBytes : at;
 }
+
+export const holdsMessage = (kind: number | undefined): boolean =>
+  kind === CommandKind.publish || kind === CommandKind.transfer || kind === CommandKind.value;
 
 /** Whether the body of the publish or transfer at `at` began in parts. Small commands of other clients can stand between those. */
 export const hasParts = (payload: Buffer, at: number): boolean =>
@@ -211,6 +219,8 @@ export const hasParts = (payload: Buffer, at: number): boolean =>
 
 /** Bytes of a transfer before its publish. */
 export const transferBytes = 24;
+/** Bytes of a value before its publish. */
+export const valueBytes = 16;
 
 /** Bytes of a settlement, in a batch's settle section and in a `commit`. */
 export const settleRecordBytes = 24;
@@ -245,6 +255,8 @@ const fixedBytes: Record<CommandKind, number> = {
   23: 8,
   24: 24,
   25: 8,
+  26: valueBytes,
+  27: 8,
 };
 /** Bytes of a receiver's lease time, which follows its tag. */
 const leaseBytes = 4;
@@ -257,10 +269,12 @@ export function commandBytes(view: DataView, offset: number, end: number): numbe
   const fixed = fixedBytes[kind];
   if (fixed === undefined || offset + fixed > end) return -1;
   switch (kind) {
+    case CommandKind.value:
     case CommandKind.transfer: {
       const at = offset + fixed;
       if (at + publishLayout.queues > end || view.getUint8(at) !== CommandKind.publish) return -1;
-      if (view.getUint32(offset + 12, true) >= 0x20_0000 || view.getUint32(offset + 20, true) >= 0x20_0000) return -1;
+      const highWords = view.getUint32(offset + 12, true) | view.getUint32(offset + 20, true);
+      if (kind === CommandKind.transfer && highWords >>> 0 >= 0x20_0000) return -1;
       const bytes = publishBytes(view, at);
       return bytes < 0 ? -1 : fixed + bytes;
     }
@@ -278,6 +292,7 @@ export function commandBytes(view: DataView, offset: number, end: number): numbe
       return fixed + view.getUint32(offset + 4, true);
     case CommandKind.compaction:
     case CommandKind.consumerGroup:
+    case CommandKind.list:
     case CommandKind.metadata:
     case CommandKind.redrive:
     case CommandKind.route:

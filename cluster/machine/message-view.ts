@@ -17,7 +17,7 @@ export interface MessageView {
 }
 const whole: readonly Buffer[] = [];
 
-/** A view of the message (entry payload, ordinal). The command must be a publish or a transfer. */
+/** A view of the message (entry payload, ordinal). The command must hold one. */
 export function viewMessage(payload: Buffer, ordinal: number): MessageView {
   return viewPublish(payload, publishOffset(payload, commandOffset(payload, ordinal)));
 }

@@ -37,7 +37,7 @@ import { GroupRows } from './metadata/group-rows.ts';
 import { type MemberOutcome, queuesKind, streamsKind } from './metadata/group-table.ts';
 import { textHash } from './metadata/hash.ts';
 import { MemberTable, membersMax } from './metadata/members.ts';
-import { NodeTable } from './metadata/nodes.ts';
+import { NodeTable, nodeText } from './metadata/nodes.ts';
 import { parseMetadataCommand } from './metadata/parse.ts';
 import { MemberRefusal, Refusal } from './metadata/refusals.ts';
 import { Routes } from './metadata/routes.ts';
@@ -72,8 +72,6 @@ import { PipeTable } from './pipes.ts';
 import { restoreAtOnce, restoreInSteps } from './restoring.ts';
 import { type MetadataRules, machineVersionMax, metadataVersions, rulesOf } from './versions.ts';
 import { Watchers } from './watchers.ts';
-
-export { type Difference, exchangeDifference, queueDifference } from './metadata/arguments.ts';
 
 export interface MetadataOptions {
   /** Number of shards; the same on all replicas. */
@@ -189,6 +187,7 @@ export class MetadataMachine implements Machine, MetadataView {
     this.#tenants.policies.delaysRetries = this.#rules.delaysRetries === true;
     this.#members.groups.allowsTwoReplicas = this.#rules.allowsTwoReplicas === true;
     this.#topology.configuresBases = this.#rules.configuresBases === true;
+    this.#topology.heedsShards = this.#rules.heedsShards === true;
     this.#members.membersMax = this.#rules.membersMax ?? membersMax;
     this.#members.hasProcesses = this.#rules.hasProcesses === true;
   }
@@ -671,6 +670,9 @@ export class MetadataMachine implements Machine, MetadataView {
     return known;
   }
 
+  isLeaving(name: string): boolean {
+    return this.#topology.vhosts.isLeaving(name);
+  }
   vhostExists(vhost: string): boolean {
     return this.#topology.vhost(vhost) !== undefined;
   }
@@ -895,6 +897,3 @@ const noPlaces: Places = { vhosts: [], exchanges: [] };
 
 const outcomeOf = (outcome: MemberOutcome): Outcome =>
   outcome.refusal === null ? { code: ResultCode.ok, value: outcome.value } : refusedFor(outcome.refusal);
-
-const nodeText = (record: NodeRecord): string =>
-  `n${JSON.stringify([record.node, record.name, record.uuid, record.incarnation, record.fencedTo, record.machineVersion])}`;

@@ -23,6 +23,7 @@ import {
   twelfthStoreBounds,
   twentyFirstStoreBounds,
   twentySecondStoreBounds,
+  twentyThirdStoreBounds,
 } from './queue/bounds.ts';
 import type { StreamBounds } from './streams/bounds.ts';
 
@@ -52,6 +53,8 @@ export interface MetadataRules {
   readonly awaitsSweep?: boolean;
   /** Policies add to the arguments of `configureQueue` for every queue. Absent: only for streams. */
   readonly configuresBases?: boolean;
+  /** A declaration can name the shard of its queue. */
+  readonly heedsShards?: boolean;
 }
 
 /** The rules of each version, from version 1 on. */
@@ -85,6 +88,7 @@ export const shardVersions: readonly StoreBounds[] = [
   eighteenthStoreBounds,
   twentyFirstStoreBounds,
   twentySecondStoreBounds,
+  twentyThirdStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -99,6 +103,7 @@ const tenthMetadataRules: MetadataRules = { ...ninthMetadataRules, groupKinds: [
 const eleventhMetadataRules: MetadataRules = { ...tenthMetadataRules, hasProcesses: true };
 const fourteenthMetadataRules: MetadataRules = { ...eleventhMetadataRules, hasTopics: true };
 const eighteenthMetadataRules: MetadataRules = { ...fourteenthMetadataRules, awaitsSweep: true };
+const twentySecondMetadataRules: MetadataRules = { ...eighteenthMetadataRules, configuresBases: true };
 export const metadataVersions: readonly MetadataRules[] = [
   metadataRules,
   metadataRules,
@@ -121,7 +126,8 @@ export const metadataVersions: readonly MetadataRules[] = [
   eighteenthMetadataRules,
   eighteenthMetadataRules,
   eighteenthMetadataRules,
-  { ...eighteenthMetadataRules, configuresBases: true },
+  twentySecondMetadataRules,
+  { ...twentySecondMetadataRules, heedsShards: true },
 ];
 export const machineVersions: MachineVersions = { shard: shardVersions, metadata: metadataVersions };
 
@@ -190,6 +196,8 @@ export const since = {
   subscriptions: 21,
   /** `CommandKind.session`, `Extras.will` and `.receipt`, last values that expire, and properties in the format of another protocol. */
   sessions: 22,
+  /** `CommandKind.value` and `.list`, `idleArgument`, and `shard` of `declareQueue`. */
+  lists: 23,
 } as const;
 export type Novelty = keyof typeof since;
 

@@ -44,6 +44,7 @@ import {
   settleRecordBytes,
 } from '../machine/commands.ts';
 import { isVolatileGroup } from '../machine/groups.ts';
+import type { Fingerprint } from '../machine/queue/elements.ts';
 import type { SessionCommand } from '../machine/shard/sessions.ts';
 import type { GroupCommand } from '../machine/streams/consumer-groups.ts';
 import type { BatchReply } from '../peers/wire.ts';
@@ -158,11 +159,8 @@ export class Pipe {
     let parts: Buffer[][] | null = null;
     const lane = this.#laneOf(source, message.bodyBytes > partBytesMax);
     if (message.bodyBytes > partBytesMax) {
-      // All parts but the last are sent first, each in a batch of its own.
       parts = splitBody(message.body, message.bodyBytes);
-      const body = parts.pop()!;
-      stored = { ...message, flags: message.flags | PublishFlag.parts, body, bodyBytes: bytesOf(body) };
-      this.#addParts(parts);
+      stored = this.#sendFirstParts(message, parts);
     }
     const open = this.#batchForCommand(lane);
     const { builder } = open;
@@ -288,6 +286,13 @@ export class Pipe {
     this.#largeSources.set(source, lane.sealed + lane.open.length - 1);
   }
 
+  /** Takes the last of the parts, and returns the message with that for its body. The others are sent first, each in a batch of its own. */
+  #sendFirstParts(message: NewMessage, parts: Buffer[][]): NewMessage {
+    const body = parts.pop()!;
+    this.#addParts(parts);
+    return { ...message, flags: message.flags | PublishFlag.parts, body, bodyBytes: bytesOf(body) };
+  }
+
   #addParts(parts: readonly (readonly Buffer[])[]): void {
     const lane = this.#largeLane;
     for (let i = 0; i < parts.length; i++) {
@@ -326,6 +331,21 @@ export class Pipe {
   session(source: Source, command: SessionCommand, reply: CommandReply): void {
     const json = JSON.stringify(command);
     this.#command(this.#laneOf(source), source, (builder) => builder.addSession(json), reply);
+  }
+  /** As `publish`, for the next `list` command of the client. */
+  value(source: Source, client: number, fingerprint: Fingerprint, message: NewMessage): void {
+    const isLarge = message.bodyBytes > partBytesMax;
+    const last = isLarge ? this.#sendFirstParts(message, splitBody(message.body, message.bodyBytes)) : message;
+    this.#command(
+      this.#laneOf(source, isLarge),
+      source,
+      (builder) => builder.addValue(client, fingerprint, last),
+      null,
+    );
+  }
+  /** `json`: a `ListCommand`. */
+  list(source: Source, json: string, reply: CommandReply): void {
+    this.#command(this.#laneOf(source), source, (builder) => builder.addList(json), reply);
   }
   remove(source: Source, queue: number, flags: number, reply: CommandReply): void {
     this.#command(this.#laneOf(source), source, (builder) => builder.addRemove(queue, flags), reply);

@@ -6,7 +6,7 @@
 import { LogError } from '../log/index.ts';
 import type { Log } from '../log/types.ts';
 import { findCommand } from '../machine/batch.ts';
-import { CommandKind, PublishFlag, readPart } from '../machine/commands.ts';
+import { CommandKind, holdsMessage, PublishFlag, readPart } from '../machine/commands.ts';
 import type { Machine } from '../machine/machine.ts';
 import { type MessageView, viewMessage } from '../machine/message-view.ts';
 import type { LargeOptions } from '../options.ts';
@@ -146,5 +146,5 @@ export class Messages {
 function viewIfMessage(payload: Buffer, ordinal: number): MessageView | null {
   const at = findCommand(payload, ordinal);
   const kind = at < 0 ? undefined : payload[at];
-  return kind === CommandKind.publish || kind === CommandKind.transfer ? viewMessage(payload, ordinal) : null;
+  return holdsMessage(kind) ? viewMessage(payload, ordinal) : null;
 }

@@ -72,3 +72,7 @@ export class NodeTable {
     return { ok: true, fenceTo: incarnation, before, after };
   }
 }
+
+/** For the state hash. */
+export const nodeText = (record: NodeRecord): string =>
+  `n${JSON.stringify([record.node, record.name, record.uuid, record.incarnation, record.fencedTo, record.machineVersion])}`;

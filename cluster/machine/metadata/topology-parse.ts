@@ -69,6 +69,7 @@ function parseDeclareQueue(value: Fields, hasTenants: boolean): TopologyCommand 
     arguments: table,
     home,
     near,
+    ...(isCount(value.shard) && { shard: value.shard }),
     ...(policies === undefined ? {} : { policies }),
   };
 }

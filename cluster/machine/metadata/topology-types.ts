@@ -50,6 +50,8 @@ export type TopologyCommand =
       readonly home: PipeId;
       /** Shards that the declaring node leads: preferred as long as the queues stay evenly spread. */
       readonly near?: readonly number[];
+      /** The shard for a durable queue, if that takes new queues. Since machine version 23. */
+      readonly shard?: number;
       /** The policies that the node matched to the queue. Absent: the virtual host has no policies. `cluster/` adds this field, its callers do not. */
       readonly policies?: PolicyMatch;
     }

@@ -122,6 +122,7 @@ export class Topology {
   #openStreams: readonly number[] | null = null;
   /** As in `MetadataRules`. */
   configuresBases = false;
+  heedsShards = false;
   /** Homes that have queues, by the number of their volatile group. */
   readonly #homes = new Map<number, Home>();
   /** Volatile groups in `#homes` that have ended, ascending. */
@@ -274,12 +275,13 @@ export class Topology {
     const isStream = home === null && isStreamRecord(command);
     const open = isStream && this.#openStreams !== null ? this.#openStreams : this.#openShards;
     if (open.length === 0) return { code: ResultCode.refused, uid: Refusal.noStreamGroup, created: null };
+    const named = this.heedsShards ? open.find((shard) => shard === command.shard) : undefined;
     const uid = ++this.#lastUid;
     const created = this.#putQueue(vhost, {
       uid,
       vhost: vhost.record.name,
       name: command.name,
-      shard: home === null ? this.#place(open, uid, command.near ?? []) : volatileGroupOf(home),
+      shard: home === null ? (named ?? this.#place(open, uid, command.near ?? [])) : volatileGroupOf(home),
       home,
       durable: command.durable,
       autoDelete: command.autoDelete,

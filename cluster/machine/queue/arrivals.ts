@@ -79,6 +79,7 @@ export class Arrivals {
       queue.bytes += bytes;
       if (expires) this.#expire(queue, index, ordinal, expiration);
       queue.push(index, ordinal, bytes, this.#rankOf(queue, priority), group);
+      if (this.#host.lists.isAwaited(queue)) this.#host.markDirty(queue);
       if (keepsLimits && queue.isTooLong) this.#drops.trim(queue, dropsPerPublishMax);
       if (queue.stamps !== null || queue.expirations !== null) this.#host.expiry.updateDue(queue);
     }

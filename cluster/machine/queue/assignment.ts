@@ -3,13 +3,17 @@
 // State owned: the queues to serve, and how many messages the present entry may still assign.
 
 import { blankLease, type PipeSink } from '../machine.ts';
-import { Delays } from './delays.ts';
+import { hasLists } from './bounds.ts';
+import { Delays, dueTime } from './delays.ts';
 import type { Drops } from './drops.ts';
 import { Fifo } from './fifo.ts';
 import type { QueueHost } from './host.ts';
 import { type Consumer, ConsumerMode, type Front, type Queue } from './queue.ts';
 import { reviewPause } from './reserves.ts';
 import { acquiredCountOf, deliveryCountMax, redeliveredBit, sessionBits, standingOf } from './standing.ts';
+
+/** A rule of machine version 23. */
+const twinMilliseconds = 1_000;
 
 export class Assignment {
   readonly #host: QueueHost;
@@ -127,6 +131,7 @@ export class Assignment {
       this.#host.touch(queue);
       reviewPause(this.#host, queue);
       if (this.#host.bounds.keepsLimits && queue.isTooLong && !this.#drops.shorten(queue)) return false;
+      if (this.#host.lists.isAwaited(queue) && !this.#host.lists.serve(queue)) return false;
       let consumer: Consumer | null = null;
       while (queue.ready > 0 && this.#host.expiry.isFresh(queue)) {
         consumer = queue.ready > 0 ? (queue.nextServed() ?? queue.nextReserving()) : null;
@@ -156,6 +161,18 @@ export class Assignment {
     }
     if (front === queue.groups) front.lend(consumer);
     else queue.shift(front);
+    if (consumer.receiver > 0 && hasLists(this.#host.bounds) && queue.timed?.find(index, ordinal)) {
+      // Moves between lists have brought two copies of a message together. A lease for a time is named by its message, so the second must wait.
+      (queue.delays ??= new Delays()).pushOther(
+        dueTime(this.#host.now, twinMilliseconds),
+        index,
+        ordinal,
+        bytes,
+        history,
+        standing,
+      );
+      return 0;
+    }
     return this.lease(queue, consumer, index, ordinal, bytes, history, this.#host.bounds.keepsRanks ? standing : 0);
   }
 }

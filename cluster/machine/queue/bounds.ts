@@ -64,6 +64,8 @@ export interface StoreBounds {
   readonly keepsLastValues?: boolean;
   /** The commands of `shard/sessions.ts` count, and last values expire. Absent: these commands are refused. */
   readonly hasSessions?: boolean;
+  /** An entry begins no long operation on lists after this much work (`lists/obstacles.ts`). Absent: the commands of lists are refused. */
+  readonly listWorkPerEntry?: number;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -111,3 +113,6 @@ export const twentyFirstStoreBounds: StoreBounds = {
   keepsLastValues: true,
 };
 export const twentySecondStoreBounds: StoreBounds = { ...twentyFirstStoreBounds, hasSessions: true };
+export const twentyThirdStoreBounds: StoreBounds = { ...twentySecondStoreBounds, listWorkPerEntry: 2 * 1024 * 1024 };
+
+export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

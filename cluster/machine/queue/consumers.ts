@@ -212,6 +212,7 @@ export class Consumers {
     const suspended = owner !== undefined && this.suspicions.has(node, owner.incarnation);
     if (owner === undefined || owner.suspended === suspended) return;
     owner.suspended = suspended;
+    if (!suspended) this.#host.lists.resume(node);
     for (const consumer of [...owner.consumers.values()].sort((a, b) => a.number - b.number)) {
       this.#host.touch(consumer.queue);
       if (consumer.waiting) this.#park(consumer);

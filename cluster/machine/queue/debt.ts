@@ -6,6 +6,7 @@
 import type { ByteReader, Steps } from '../bytes.ts';
 import type { Sections } from '../images.ts';
 import type { LiveCounts } from '../messages/live.ts';
+import type { Elements } from './elements.ts';
 import { type ChunkPool, Fifo } from './fifo.ts';
 import { Leases, writeDropped } from './leases.ts';
 import type { PurgedRows } from './message-groups.ts';
@@ -20,7 +21,7 @@ interface References {
 export class Debt {
   readonly #pool: ChunkPool;
   /** Structures whose messages are to be released; none is empty. */
-  readonly #sources: (Fifo | Leases | Returned | Schedule | PurgedRows)[] = [];
+  readonly #sources: (Fifo | Leases | Returned | Schedule | PurgedRows | Elements)[] = [];
   /** Number of messages. */
   length = 0;
 
@@ -50,6 +51,12 @@ export class Debt {
     if (rows.length === 0) return;
     this.length += rows.length;
     this.#sources.push(rows);
+  }
+
+  /** Takes ownership of `elements`. */
+  addElements(elements: Elements): void {
+    this.length += elements.length;
+    if (elements.length > 0) this.#sources.push(elements);
   }
 
   /** Takes ownership of `leases`. */
@@ -107,7 +114,11 @@ export class Debt {
   }
 }
 
-function drop(source: Fifo | Returned | Schedule | PurgedRows, countMax: number, references: References): number {
+function drop(
+  source: Fifo | Returned | Schedule | PurgedRows | Elements,
+  countMax: number,
+  references: References,
+): number {
   const count = Math.min(countMax, source.length);
   for (let left = count; left > 0; left--) {
     references.release(source.index, source.ordinal);

@@ -1,5 +1,5 @@
 // Decides what is due: messages older than their queue (`x-message-ttl`) or their publisher allows, and queues unused for longer than they may be
-// (`x-expires`). PURE.
+// (`x-expires`, and empty lists). PURE.
 //
 // State owned: the time, which is the highest stamp of an entry so far; the queues, by the stamp at which they must be checked.
 //
@@ -12,7 +12,7 @@
 //     then, a queue whose first message has expired assigns none.
 
 import type { LetterReason } from '../messages/letters.ts';
-import type { StoreBounds } from './bounds.ts';
+import { hasLists, type StoreBounds } from './bounds.ts';
 import { Delays } from './delays.ts';
 import { DueQueues } from './due.ts';
 import { Expirations } from './expirations.ts';
@@ -46,6 +46,8 @@ export interface ExpiryHost {
   readonly drops: { dropFirst(queue: Queue, reason: LetterReason, front?: Front): void };
   continueRedrive(queue: Queue, redrive: Redrive): void;
   takeRetainedDue(queue: Queue): void;
+  readonly lists: { isAwaited(queue: Queue): boolean };
+  isVacant(queue: Queue): boolean;
   sealForRemoval(queue: Queue): void;
   fold(value: number): void;
 }
@@ -167,6 +169,12 @@ export class Expiry {
     if (queue.consumers === 0) this.updateDue(queue);
   }
 
+  /** The time for which the queue may be empty begins anew. It ends with a whole second, so that many queues share an entry. */
+  noteChange(queue: Queue): void {
+    const { idle } = queue.terms;
+    queue.idleAt = idle < 0 || !hasLists(this.#store.bounds) ? 0 : Math.ceil((this.now + idle) / 1000) * 1000;
+  }
+
   /** The queue is new, or its arguments have changed. Messages whose arrival is not known count from now on. */
   begin(queue: Queue): void {
     const { messageTtl } = queue.terms;
@@ -175,6 +183,7 @@ export class Expiry {
       queue.stamps = new Stamps();
       queue.stamps.add(0, this.now, messageTtl);
     }
+    this.noteChange(queue);
     queue.lastUsed = this.now;
     this.#queues.set(queue, this.#next(queue));
   }
@@ -206,7 +215,14 @@ export class Expiry {
     const store = this.#store;
     store.touch(queue);
     const { expires } = queue.terms;
-    if (expires >= 0 && queue.consumers === 0 && queue.lastUsed + expires <= this.now) {
+    const isAwaited = store.lists.isAwaited(queue);
+    if (isAwaited) queue.lastUsed = this.now;
+    const isOver = queue.idleAt > 0 && queue.idleAt <= this.now;
+    if (isOver) this.noteChange(queue);
+    if (
+      (isOver && store.isVacant(queue)) ||
+      (expires >= 0 && queue.consumers === 0 && queue.lastUsed + expires <= this.now)
+    ) {
       store.fold(queue.uid);
       store.sealForRemoval(queue);
       return;
@@ -220,7 +236,8 @@ export class Expiry {
       store.takeRetainedDue(queue);
     this.#queues.set(queue, hasMore ? 0 : this.#next(queue));
     // Expired messages may have prevented the assignment of those after them.
-    if (queue.ready > 0 && (queue.nextWaiting() ?? queue.nextReserving()) !== null) store.markDirty(queue);
+    if (queue.ready > 0 && (isAwaited || (queue.nextWaiting() ?? queue.nextReserving()) !== null))
+      store.markDirty(queue);
   }
 
   /** Delayed messages whose time has come are ready from now on. False if there are more than this entry may return to the queue. */
@@ -248,6 +265,7 @@ export class Expiry {
     if (queue.sealed) return never;
     const { expires, repeatWindow } = queue.terms;
     let work = queue.ready > 0 ? this.firstDue(queue) : never;
+    if (queue.idleAt > 0) work = Math.min(work, queue.idleAt);
     if (queue.repeats !== null) work = Math.min(work, queue.repeats.lastUntil(repeatWindow));
     if (queue.delays !== null) work = Math.min(work, queue.delays.next);
     if (queue.lastValues !== null || queue.wills !== null) work = Math.min(work, retainedDue(queue));

@@ -28,9 +28,11 @@ function take({ expiry }: QueueStore, queue: Queue, { index, ordinal }: Place): 
   if (bytes >= 0) return { bytes, history: 0, standing: usual };
   const found =
     queue.findUngroupedReturned(index, ordinal, true) ??
+    queue.list?.pick(index, ordinal) ??
     queue.ranks?.removeNew(index, ordinal) ??
     queue.groups?.pick(index, ordinal) ??
     null;
+  if (queue.list?.length === 0) queue.list = null;
   if (queue.ranks?.length === 0) queue.ranks = null;
   if (found !== null) return found;
   const row = queue.delays?.removeDue(index, ordinal) ?? null;

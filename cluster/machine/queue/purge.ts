@@ -19,6 +19,8 @@ export function purge(queue: Queue, debt: Debt): number {
   ranks?.dropAbove(queue.terms.rankUsual, debt);
   if (returned !== null) debt.addReturned(returned);
   queue.returned = null;
+  if (queue.list !== null) debt.addElements(queue.list);
+  queue.list = null;
   debt.addFifo(fifo);
   for (const { index, ordinal, bytes } of lastValues?.rows() ?? []) fifo.push(index, ordinal, bytes);
   debt.addFifo(fifo);

@@ -4,13 +4,14 @@
 //   - A consumer is in its queue's waiting list exactly while it is active, has credit and is not suspended.
 //   - Between two commands, no queue has both a ready message and a waiting consumer, except while assignment is held back: see `leaving`, and the
 //     work that is left for later entries.
-//   - `unsettled` is the sum of its consumers' unsettled leases and of those in `timed` and `leaving`; `bytes` covers ready and unsettled messages.
+//   - `unsettled` is the sum of its consumers' unsettled leases, of those in `timed` and `leaving`, and of its popped elements; `bytes` covers ready and unsettled messages.
 //   - A sealed queue is empty and has no consumers; it waits for its deletion from the metadata.
 
 import type { Sections } from '../images.ts';
 import type { PipeSink } from '../machine.ts';
 import { Policy } from '../messages/letters.ts';
 import { Delays } from './delays.ts';
+import type { Elements } from './elements.ts';
 import type { Expirations } from './expirations.ts';
 import { type ChunkPool, Fifo, type WaitingMessage } from './fifo.ts';
 import type { LastValues } from './last-values.ts';
@@ -131,7 +132,7 @@ export class Consumer {
 }
 
 /** Ready messages without a group. Each of these tells about its first message, and can remove it. */
-export type UngroupedFront = Fifo | Ranks | Returned | Delays;
+export type UngroupedFront = Fifo | Ranks | Returned | Delays | Elements;
 /** A structure with ready messages. The present message of `MessageGroups` need not be its first one. */
 export type Front = UngroupedFront | MessageGroups<Consumer>;
 
@@ -184,11 +185,15 @@ export class Queue {
   redrive: Redrive | null = null;
   /** The stamp at which a consumer or a `get` last used the queue. Updated only if the queue expires. */
   lastUsed = 0;
+  /** The stamp at which the queue is deleted if it is empty and unused; 0: never. */
+  idleAt = 0;
   /** The stamp at which the queue must be checked; Infinity: never. */
   due = Number.POSITIVE_INFINITY;
   /** The queue's place among the queues with a due time. */
   duePlace = -1;
   readonly fifo: Fifo;
+  /** The messages that an operation on lists has pushed or seen (`lists/ends.ts`); null if there are none. */
+  list: Elements | null = null;
   /** Messages of other priorities than the usual one, which `fifo` and `returned` hold; null if there are none. */
   ranks: Ranks | null = null;
   /** Returned messages of the usual priority. Created when the first one returns. */
@@ -299,15 +304,15 @@ export class Queue {
 
   /** Number of ready messages without a group. */
   get ungrouped(): number {
-    const { fifo, ranks, returned, delays } = this;
-    const usual = fifo.length + (delays === null ? 0 : delays.length);
+    const { fifo, ranks, returned, delays, list } = this;
+    const usual = fifo.length + (list === null ? 0 : list.length) + (delays === null ? 0 : delays.length);
     return usual + (returned === null ? 0 : returned.length) + (ranks === null ? 0 : ranks.length);
   }
 
   /** True if all ready messages are in `fifo`, which is the usual case. */
   get isPlain(): boolean {
     const { returned } = this;
-    const isFirst = this.groups === null && this.ranks === null && this.delays === null;
+    const isFirst = this.groups === null && this.ranks === null && this.delays === null && this.list === null;
     return isFirst && (returned === null || returned.length === 0);
   }
 
@@ -321,12 +326,13 @@ export class Queue {
 
   /** The structure with the first ready message that has no group. It may be empty. */
   get ungroupedFront(): UngroupedFront {
-    const { fifo, ranks, returned } = this;
+    const { fifo, ranks, returned, list } = this;
     const delays = this.delays === null || this.delays.length === 0 ? null : this.delays;
     const hasReturned = returned !== null && returned.length > 0;
-    const hasUsual = hasReturned || fifo.length > 0 || delays !== null;
+    const hasUsual = hasReturned || fifo.length > 0 || delays !== null || list !== null;
     if (ranks !== null && (!hasUsual || ranks.highest > this.terms.rankUsual)) return ranks;
     if (hasReturned) return returned;
+    if (list !== null) return list;
     return delays !== null && (fifo.length === 0 || delays.entry <= fifo.index) ? delays : fifo;
   }
 
@@ -365,6 +371,7 @@ export class Queue {
     const { fifo, ranks, returned, delays, terms } = this;
     if (ranks !== null) yield* ranks.places(terms.rankUsual, true);
     if (returned !== null) yield* returned.places();
+    if (this.list !== null) yield* this.list.places();
     yield* delays === null ? fifo.places() : delays.merge(fifo.places());
     if (ranks !== null) yield* ranks.places(terms.rankUsual, false);
   }
@@ -373,6 +380,7 @@ export class Queue {
   shift(front: Front): void {
     front.shift();
     if (front === this.ranks && front.length === 0) this.ranks = null;
+    if (front === this.list && front.length === 0) this.list = null;
     if (front === this.delays && front.isEmpty) this.delays = null;
   }
 
@@ -412,7 +420,10 @@ export class Queue {
   get readyBytes(): number {
     const { fifo, ranks, returned, delays, groups } = this;
     const usual =
-      fifo.totalBytes + (delays === null ? 0 : delays.totalBytes) + (groups === null ? 0 : groups.totalBytes);
+      fifo.totalBytes +
+      (this.list?.totalBytes ?? 0) +
+      (delays === null ? 0 : delays.totalBytes) +
+      (groups === null ? 0 : groups.totalBytes);
     return usual + (returned === null ? 0 : returned.totalBytes) + (ranks === null ? 0 : ranks.totalBytes);
   }
 

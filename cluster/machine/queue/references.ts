@@ -35,6 +35,7 @@ export class StoreReferences implements References, QueueCapture {
     const sections = new Sections(this.#arena);
     store.debt.captureReferences(sections);
     store.messages.captureReferences(sections);
+    store.lists.clients.captureReferences(sections);
     sections.close();
     this.#current = sections;
   }
@@ -61,6 +62,7 @@ export class StoreReferences implements References, QueueCapture {
   capture(queue: Queue): QueueImage {
     const sections = new Sections(this.#arena);
     queue.fifo.captureRows(sections);
+    queue.list?.captureRows(sections);
     queue.ranks?.captureRows(sections);
     queue.returned?.captureRows(sections, writePurged);
     queue.delays?.captureReferences(sections);

@@ -4,12 +4,12 @@
 // beginning of the snapshot.
 //
 //   what the machine gives (`before`) | suspicions | number of queues
-//   queues by uid: uid, arguments | flags, name, times, expirations | fifo, ranks | returned | leaving | from machine version 7 on: `features.ts`
+//   queues by uid: uid, arguments | flags, name, times, expirations | list | fifo, ranks | returned | leaving | from machine version 7 on: `features.ts`
 //     | consumers by (node, number), with leases | waiting order | from machine version 8 on: order of the reserves with room
 //     before machine version 5: no standings, ranks are fifos only, and what came back is all in `returned`
 //   pending removals, ascending | queues with work left | debt | letters, outbox, inbox, parts | time | held letters (from machine version 5 on)
 //     | from machine version 7 on: tickets, the term, the last receiver | from machine version 8 on: postponed messages
-//     | from machine version 22 on: awaited messages
+//     | from machine version 22 on: awaited messages | from machine version 23 on: the clients of lists
 //
 // A queue is captured (its small values are written, its large structures become images) when its turn comes, or before its first change, whichever
 // is earlier. Everything else is captured at the beginning.
@@ -18,7 +18,8 @@ import { type ByteReader, ByteWriter, type Steps } from '../bytes.ts';
 import { ConsumeFlag } from '../commands.ts';
 import { Sections, writtenAtOnceMax } from '../images.ts';
 import type { SnapshotPieces } from '../machine.ts';
-import type { StoreBounds } from './bounds.ts';
+import { hasLists, type StoreBounds } from './bounds.ts';
+import { Elements } from './elements.ts';
 import { Expirations } from './expirations.ts';
 import { areFeaturesSmall, captureFeatures, rejoinGroups, restoreFeatures } from './features.ts';
 import { Leases, writeOlderReturning, writeReturning } from './leases.ts';
@@ -27,7 +28,16 @@ import { Returned } from './returned.ts';
 import { Stamps } from './stamps.ts';
 import type { QueueStore } from './store.ts';
 
-const QueueFlag = { autoDelete: 1, sealed: 2, due: 4, stamps: 8, expirations: 16, ranks: 32, paused: 64 } as const;
+const QueueFlag = {
+  autoDelete: 1,
+  sealed: 2,
+  due: 4,
+  stamps: 8,
+  expirations: 16,
+  ranks: 32,
+  paused: 64,
+  list: 128,
+} as const;
 const ConsumerRole = { exclusive: 1, single: 2 } as const;
 /** A piece may exceed the requested size, mostly by at most this much: as much as is written in one step. */
 const pieceSlackBytes = 16 * 1024;
@@ -141,6 +151,7 @@ export class StoreSnapshot implements SnapshotPieces {
     }
     if (postpones) store.messages.postponed.capture(sections);
     if (store.bounds.hasSessions) store.messages.awaited.capture(sections);
+    if (hasLists(store.bounds)) store.lists.clients.capture(sections);
     sections.close();
     return sections;
   }
@@ -174,6 +185,7 @@ export function* restoreStore(reader: ByteReader, store: QueueStore): Steps {
   receivers.restore(reader);
   if (bounds.postpones) yield* messages.restorePostponed(reader);
   if (bounds.hasSessions) yield* messages.awaited.restore(reader);
+  if (hasLists(bounds)) yield* store.lists.clients.restore(reader, store);
 }
 
 function* restoreNumbers(reader: ByteReader): Steps<number[]> {
@@ -198,9 +210,11 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
   const { keepsRanks, hasWorkFeatures } = bounds;
   const { bytes } = sections;
   const isDue = queue.due < Number.POSITIVE_INFINITY;
+  const isList = queue.list !== null || queue.idleAt > 0;
   bytes.u8(
     (queue.autoDelete ? QueueFlag.autoDelete : 0) |
       (queue.sealed ? QueueFlag.sealed : 0) |
+      (isList ? QueueFlag.list : 0) |
       (isDue ? QueueFlag.due : 0) |
       (queue.stamps !== null ? QueueFlag.stamps : 0) |
       (queue.expirations !== null ? QueueFlag.expirations : 0) |
@@ -214,6 +228,7 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
   if (queue.reservesPausedUntil > 0) bytes.u64(queue.reservesPausedUntil);
   queue.stamps?.serialise(bytes);
   queue.expirations?.capture(sections);
+  if (isList) captureList(sections, queue);
   captureReady(sections, queue, keepsRanks);
   captureLeaving(sections, queue.leaving ?? [], keepsRanks);
   if (hasWorkFeatures) captureFeatures(sections, queue, bounds);
@@ -240,6 +255,11 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
     bytes.u32(line.length);
     for (const consumer of line) bytes.u32(places.get(consumer)!);
   }
+}
+
+function captureList(sections: Sections, { idleAt, list }: Queue): void {
+  sections.bytes.u64(idleAt);
+  (list ?? new Elements()).capture(sections);
 }
 
 const hasRanks = ({ ranks }: Queue, keepsRanks: boolean): boolean => ranks !== null && (keepsRanks || ranks.hasFifos);
@@ -302,6 +322,7 @@ function* restoreQueue(reader: ByteReader, store: QueueStore, texts: string[]): 
     queue.expirations = new Expirations();
     yield* queue.expirations.restore(reader);
   }
+  if ((flags & QueueFlag.list) !== 0) yield* restoreList(reader, store, queue);
   yield* restoreReady(reader, store, queue, (flags & QueueFlag.ranks) !== 0);
   queue.bytes = queue.readyBytes;
   yield* restoreLeaving(reader, store, queue);
@@ -316,6 +337,13 @@ function* restoreQueue(reader: ByteReader, store: QueueStore, texts: string[]): 
   for (let count = yield* reader.count(4); count > 0; count--) queue.wait(consumers[reader.u32()]!);
   if (!store.bounds.fillsReserves) return;
   for (let count = yield* reader.count(4); count > 0; count--) queue.reserve(consumers[reader.u32()]!);
+}
+
+function* restoreList(reader: ByteReader, store: QueueStore, queue: Queue): Steps {
+  const list = new Elements();
+  queue.idleAt = reader.u64();
+  yield* list.restore(reader, store.messages.live);
+  if (list.length > 0) queue.list = list;
 }
 
 function* restoreReady(reader: ByteReader, store: QueueStore, queue: Queue, isRanked: boolean): Steps {

@@ -9,6 +9,7 @@
 // Invariants: those of `queue.ts`; a queue refers to a message (`messages.retain`) from its enqueueing until it is settled, purged or dropped. The
 // messages dropped by one command are released in bounded steps (`workOff`). Until then they are debt: no longer visible, but still counted as live.
 
+import { Lists } from '../lists/lists.ts';
 import type { AppliedEntry } from '../machine.ts';
 import type { Policy } from '../messages/letters.ts';
 import { type MessageHost, MessageStore } from '../messages/store.ts';
@@ -49,6 +50,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
   readonly arrivals = new Arrivals(this, this.drops, this.assignment);
   readonly settlements = new Settlements(this, this.drops);
   readonly consumers = new Consumers(this, this.assignment, this.settlements);
+  readonly lists: Lists = new Lists(this);
   readonly debt: Debt;
   /** Queues that were sealed but not deleted by the metadata: the leader must request their deletion. */
   readonly pendingRemovals = new Set<number>();
@@ -111,6 +113,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     const queue = new Queue(identity, argumentsJson, this.#pool, this.epoch);
     this.queues.set(queue.uid, queue);
     this.totals.begin(queue);
+    this.lists.names.add(queue);
     return queue;
   }
 
@@ -139,6 +142,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     this.touch(queue);
     if (!queue.sealed) this.seal(queue);
     this.queues.delete(queue.uid);
+    this.lists.names.delete(queue);
     this.pendingRemovals.delete(queue.uid);
   }
 
@@ -211,7 +215,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
   /** Messages that the last entry returned, assigned and dropped in steps. */
   get work(): number {
     const { settlements, assignment, drops, expiry } = this;
-    return settlements.work + assignment.work + drops.work + this.#workedOff + expiry.work;
+    return settlements.work + assignment.work + drops.work + this.#workedOff + expiry.work + this.lists.work;
   }
 
   /** An entry begins: resets the limits per entry, and does the work that is due by its stamp. */
@@ -228,6 +232,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     this.settlements.begin();
     this.assignment.begin();
     this.drops.begin();
+    this.lists.begin();
   }
 
   /** The part of a limit that this entry may use: less if it follows the previous one closely. */
@@ -253,6 +258,18 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     continueRedrive(this, queue, redrive);
   }
 
+  /** True if no message is in the queue or can come back to it, and nobody waits for one. */
+  isVacant(queue: Queue): boolean {
+    const { uid, ready, unsettled, consumers, delays, repeats, policy } = queue;
+    const underway = this.messages.letters.departingFrom(uid) + (policy?.kept ?? 0);
+    return (
+      ready + unsettled + consumers + underway === 0 &&
+      delays === null &&
+      repeats === null &&
+      !this.lists.isAwaited(queue)
+    );
+  }
+
   takeRetainedDue(queue: Queue): void {
     takeRetainedDue(this, queue);
   }
@@ -263,6 +280,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     for (const queue of keepers.sort((a, b) => a.uid - b.uid)) orphanWills(this, queue, node);
     this.messages.parts.drop(node);
     this.messages.tickets.end(node);
+    for (const client of this.lists.clients.of(node)) this.lists.end(client);
     this.consumers.endOwner(node);
     this.endIncarnations(node, incarnation);
   }

@@ -20,6 +20,8 @@ export interface QueueTerms {
   readonly messageTtl: number;
   /** Milliseconds after which an unused queue is deleted; -1: never. */
   readonly expires: number;
+  /** Milliseconds after which an empty and unused queue is deleted; -1: never. Counts from machine version 23 on. */
+  readonly idle: number;
   /** Maximum of ready messages; -1: unlimited. */
   readonly lengthMax: number;
   /** Maximum bytes of the bodies of ready messages; -1: unlimited. */
@@ -47,6 +49,9 @@ export interface QueueTerms {
 }
 export type Overflow = 'drop-head' | 'reject-publish' | 'reject-publish-dlx';
 
+/** The argument of `QueueTerms.idle`. */
+export const idleArgument = 'x-redis-idle';
+
 /** Five minutes, as in Amazon SQS. */
 export const repeatWindowUsual = 300_000;
 
@@ -56,6 +61,7 @@ const noTerms: QueueTerms = {
   keepsLetters: false,
   messageTtl: -1,
   expires: -1,
+  idle: -1,
   lengthMax: -1,
   bytesMax: -1,
   overflow: 'drop-head',
@@ -70,7 +76,7 @@ const noTerms: QueueTerms = {
   hasGroups: false,
 };
 const understood =
-  /"x-(queue-type|dead-letter-exchange|message-ttl|expires|max-(length|length-bytes|priority)|delivery-limit|single-active-consumer|deduplication-window|delayed-retry-type|message-groups)"/;
+  /"x-(queue-type|dead-letter-exchange|message-ttl|expires|max-(length|length-bytes|priority)|delivery-limit|single-active-consumer|deduplication-window|delayed-retry-type|message-groups|redis-idle)"/;
 
 /** A queue's arguments, as JSON made by `keptArguments`, and their meaning. */
 export interface ParsedArguments {
@@ -111,6 +117,7 @@ function termsOf(argumentsJson: string): QueueTerms {
     keepsLetters: all.get('x-dead-letter-strategy') === 'at-least-once' && overflow === 'reject-publish',
     messageTtl: count('x-message-ttl', 0, timeMax),
     expires: count('x-expires', 1, timeMax),
+    idle: count(idleArgument, 1, timeMax),
     lengthMax,
     bytesMax,
     overflow: overflow === 'reject-publish' || overflow === 'reject-publish-dlx' ? overflow : 'drop-head',

@@ -1,5 +1,6 @@
 // Checks invariants that hold across several objects of a shard's queues. PURE.
 
+import { poppedFrom } from '../lists/answers.ts';
 import { ConsumerMode } from './queue.ts';
 import type { QueueStore } from './store.ts';
 
@@ -8,6 +9,11 @@ export function validateQueues(store: QueueStore): void {
   const { messages, totals, queues, expiry } = store;
   messages.kept.held.validate();
   totals.validate();
+  const popped = new Map<number, number>();
+  for (const { answers } of store.lists.clients.all())
+    answers.rows.each(true, 0, answers.rows.length, (row) =>
+      popped.set(poppedFrom(row), (popped.get(poppedFrom(row)) ?? 0) + 1),
+    );
   for (const queue of queues.values()) {
     let [unsettled, active, prioritised, reserved] = [0, 0, 0, 0];
     for (const consumer of queue.attached) {
@@ -24,6 +30,8 @@ export function validateQueues(store: QueueStore): void {
     }
     for (const leases of queue.leaving ?? []) unsettled += leases.unsettled;
     unsettled += queue.timed?.length ?? 0;
+    if (!queue.sealed) unsettled += popped.get(queue.uid) ?? 0;
+    if (queue.list?.length === 0) throw new Error(`queue ${queue.uid} has an empty list`);
     queue.timed?.validate();
     if (unsettled !== queue.unsettled) throw new Error(`queue ${queue.uid} miscounts its leases`);
     if (prioritised !== queue.prioritised || reserved !== queue.reserved)
@@ -35,6 +43,9 @@ export function validateQueues(store: QueueStore): void {
     const isHeld = queue.dirty || queue.leaving !== null || queue.due <= expiry.now;
     if (ready > 0 && isFresh && !isHeld && (queue.nextServed() ?? queue.nextReserving()) !== null)
       throw new Error(`queue ${queue.uid} does not assign a ready message`);
+    const waiters = store.lists.names.find(queue) === queue ? [...(store.lists.clients.waiters.of(queue) ?? [])] : [];
+    if (ready > 0 && isFresh && !isHeld && waiters.some(({ owner }) => !owner.suspended))
+      throw new Error(`queue ${queue.uid} does not serve a client that waits for its list`);
     expiry.validate(queue);
     queue.groups?.validate();
     if (queue.sealed && (queue.ready > 0 || queue.delays !== null || queue.attached.length > 0))

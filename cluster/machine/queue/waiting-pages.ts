@@ -32,6 +32,8 @@ export function waitingPage(queue: Queue, after: Place, count: number): WaitingP
   };
   for (const list of [fifo, returned, groups, ...(ranks?.lists() ?? [])])
     for (const message of list?.places(after.index) ?? []) if (!add(message)) break;
+  const mayBelong = (lowest: number, highest: number) => highest >= after.index && lowest <= (last?.index ?? lowest);
+  for (const message of queue.list?.places(mayBelong) ?? []) add(message);
   delays?.scanDue(after.index, ({ index, ordinal }) => {
     add({ index, ordinal, wasOut: false });
     return last?.index ?? Number.POSITIVE_INFINITY;

@@ -9,6 +9,7 @@ import {
   GetFlag,
   PartFlag,
   PurgeFlag,
+  publishLayout,
   ReceivedFlag,
   RemoveFlag,
   ResultCode,
@@ -23,7 +24,10 @@ import {
   readQueueCommand,
   readReceived,
   SettleOperation,
+  valueBytes,
 } from '../commands.ts';
+import { parseListCommand } from '../lists/command.ts';
+import { hasLists } from '../queue/bounds.ts';
 import { pickMessage } from '../queue/picking.ts';
 import { type Consumer, ConsumerMode, type Queue } from '../queue/queue.ts';
 import { parseRedrive } from '../queue/redrive.ts';
@@ -56,6 +60,10 @@ export function applyNodeCommand(command: NodeCommand): ResultCode {
       return redrive(command);
     case CommandKind.session:
       return applySessionCommand(command);
+    case CommandKind.value:
+      return value(command);
+    case CommandKind.list:
+      return list(command);
     case CommandKind.part:
       return part(command);
     case CommandKind.publish:
@@ -124,6 +132,8 @@ function received({ store, payload, at }: NodeCommand): ResultCode {
 /** An unknown consumer is gone already, so this counts as a plain ok. */
 function cancel(command: NodeCommand): ResultCode {
   const { flags, consumer: number } = readCancel(command.payload, command.at);
+  const client = command.store.lists.clients.find(command.header.id, number);
+  if (client !== undefined) command.store.lists.end(client);
   const consumer = consumerOf(command, number);
   if (consumer === undefined) return ResultCode.ok;
   if ((flags & CancelFlag.returnLeases) !== 0) command.store.consumers.withdraw(consumer);
@@ -232,4 +242,30 @@ function part({ store, header, index, payload, ordinal, at }: NodeCommand): Resu
   store.messages.parts.add(header.id, (flags & PartFlag.first) !== 0, index, ordinal, bytes.length);
   store.fold(bytes.length);
   return ResultCode.ok;
+}
+
+/** Keeps a value for the next `list` command of its client, which notices if one is missing. */
+function value(command: NodeCommand): ResultCode {
+  return hasLists(command.store.bounds) ? publish(command, command.at + valueBytes, keepValue) : ResultCode.refused;
+}
+
+function keepValue(
+  { store, header, index, ordinal, view, at, sink }: NodeCommand,
+  publishAt: number,
+  bytesBefore: number,
+): ResultCode {
+  const owner = store.consumers.owner(header.id, header.incarnation, sink);
+  const { values } = store.lists.clients.open(owner, view.getUint32(at + 4, true));
+  const bytes = bytesBefore + view.getUint32(publishAt + publishLayout.bodyBytes, true);
+  const [hashLow, hashHigh] = [view.getUint32(at + 8, true), view.getUint32(at + 12, true)];
+  store.messages.retain(index, ordinal);
+  store.fold(hashLow);
+  values.add({ index, ordinal, bytes, history: 0, standing: 0, hashLow, hashHigh });
+  return ResultCode.ok;
+}
+
+function list({ store, header, payload, at, sink }: NodeCommand): ResultCode {
+  const given = hasLists(store.bounds) ? parseListCommand(readJson(payload, at)) : null;
+  if (given === null) return ResultCode.refused;
+  return store.lists.apply(store.consumers.owner(header.id, header.incarnation, sink), given);
 }

@@ -164,6 +164,7 @@ export class ShardMachine implements Machine {
         this.#store.assignment.tellLease(sink, number, leaseOrdinal, index, ordinal, history, standing);
       }
     }
+    for (const { number, answers } of this.#store.lists.clients.of(pipe.node)) answers.tellFrom(nextLease(number));
     this.#store.receivers.resume(owner, nextLease, ({ number }, taken, { index, ordinal, history, standing }) =>
       this.#store.assignment.tellLease(sink, number, taken, index, ordinal, history, standing),
     );
@@ -385,7 +386,8 @@ export class ShardMachine implements Machine {
 
   /** True if the node has consumers here. */
   concerns(node: number): boolean {
-    const { consumers, messages } = this.#store;
+    const { consumers, messages, lists } = this.#store;
+    if (lists.clients.hasAny(node)) return true;
     return (consumers.owners.get(node)?.consumers.size ?? 0) > 0 || messages.tickets.of(node).next().done !== true;
   }
 
@@ -496,10 +498,15 @@ export class ShardMachine implements Machine {
     for (let at = header.settleOffset; at < end; at += settleRecordBytes) {
       const number = view.getUint32(at + 4, true);
       if (consumer === undefined || consumer.number !== number || consumer.gone) consumer = owner.consumers.get(number);
-      if (consumer === undefined) continue;
       const operation = view.getUint8(at) as SettleOperation;
       const flags = view.getUint8(at + 1);
       const first = view.getUint32(at + 8, true) + view.getUint32(at + 12, true) * 0x1_0000_0000;
+      if (consumer === undefined) {
+        const client = this.#store.lists.clients.find(header.id, number);
+        const end = first + view.getUint32(at + 16, true);
+        if (client !== undefined) this.#store.lists.settle(client, end, operation === SettleOperation.accept);
+        continue;
+      }
       if ((flags & settleRest) !== 0 && operation === SettleOperation.release && this.#store.bounds.fillsReserves) {
         this.#store.consumers.returnRest(consumer, first);
         continue;

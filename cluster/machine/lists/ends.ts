@@ -1,0 +1,102 @@
+// A queue as a list with a left and a right end. PURE, without state.
+//
+//   the order of delivery:   higher priorities | returned messages | `Queue.list` | the fifo, due messages | lower priorities
+//
+// Publishes and returns never enter `Queue.list`, so other queues pay nothing for lists. Before an operation, `gather` moves all ready messages there.
+//
+// Invariant: `Queue.list` is null or has elements. So a list that was empty has forgotten which end was its front.
+
+import { Delays } from '../queue/delays.ts';
+import { type Element, Elements } from '../queue/elements.ts';
+import { Expirations } from '../queue/expirations.ts';
+import { Fifo } from '../queue/fifo.ts';
+import type { Queue, UngroupedFront } from '../queue/queue.ts';
+import { ownLifeBit, standingOf } from '../queue/standing.ts';
+import type { QueueStore } from '../queue/store.ts';
+import { ListEnd } from './command.ts';
+
+/** False for queues whose order or whose consumer a pop would not respect. */
+export const isFit = ({ terms, isGrouped, exclusive }: Queue): boolean =>
+  !terms.hasGroups && !isGrouped && !terms.singleActive && terms.priorityMax === 0 && exclusive === null;
+
+/** Until a push or a pop has decided, the front is shown on the left. */
+export const isFront = ({ frontEnd }: Elements, end: ListEnd): boolean => (frontEnd || ListEnd.left) === end;
+
+export const isGathered = ({ ready, list }: Queue): boolean => ready === (list?.length ?? 0);
+
+/** Call it before a list changes. */
+export function change(store: QueueStore, queue: Queue): void {
+  store.touch(queue);
+  store.markDirty(queue);
+  store.mix(queue.uid, 0x2545f491, queue.ready);
+  store.lists.clients.disturb(queue);
+  store.expiry.noteChange(queue);
+}
+
+/** Moves all ready messages before the list into it, and `countMax` of those behind it. Returns how many it has moved. */
+export function gather(store: QueueStore, queue: Queue, countMax: number): number {
+  change(store, queue);
+  const list = queue.list ?? new Elements();
+  const { length } = list;
+  const before = new Elements();
+  queue.list = null;
+  while (queue.ready > 0 && (queue.returned?.length || (queue.ranks?.highest ?? 0) > queue.terms.rankUsual))
+    before.add(takeFirst(store, queue, queue.ungroupedFront));
+  while (before.length > 0) list.add(before.take(false), true);
+  for (let left = countMax; left > 0 && queue.ready > 0; left--)
+    list.add(takeFirst(store, queue, queue.ungroupedFront));
+  if (list.length > 0) queue.list = list;
+  return list.length - length;
+}
+
+function takeFirst({ expiry }: QueueStore, queue: Queue, front: UngroupedFront): Element {
+  const { index, ordinal, bytes } = front;
+  const element = {
+    index,
+    ordinal,
+    bytes,
+    history: 0,
+    standing: standingOf(queue.terms.rankUsual),
+    hashLow: 0,
+    hashHigh: 0,
+  };
+  if (front instanceof Delays) element.standing = expiry.noteDue(queue, index, ordinal, front.time, element.standing);
+  else if (!(front instanceof Fifo)) [element.history, element.standing] = [front.history, front.standing];
+  queue.shift(front);
+  return element;
+}
+
+/** Adds an element that is new to the queue. Its time to live begins now. */
+export function pushNew(store: QueueStore, queue: Queue, element: Element, end: ListEnd): void {
+  const { index, ordinal, bytes } = element;
+  element.history = 0;
+  element.standing = standingOf(queue.terms.rankUsual);
+  if (queue.stamps !== null && index === store.entry) store.expiry.noteArrival(queue, index);
+  else if (queue.stamps !== null) {
+    element.standing |= ownLifeBit;
+    (queue.expirations ??= new Expirations()).set(index, ordinal, store.now + Math.max(1, queue.terms.messageTtl));
+  }
+  queue.bytes += bytes;
+  put(queue, element, end, end === ListEnd.left ? ListEnd.right : ListEnd.left);
+}
+
+/** `frontEnd`: for a list that has none yet. */
+export function put(queue: Queue, element: Element, end: ListEnd, frontEnd: ListEnd): void {
+  const list = (queue.list ??= new Elements());
+  list.frontEnd ||= frontEnd;
+  list.add(element, list.frontEnd === end);
+}
+
+/** There must be an element. The queue still counts its bytes, and knows when it expires. */
+export function take(queue: Queue, end: ListEnd): Element {
+  const list = queue.list!;
+  list.frontEnd ||= end;
+  if (list.length === 1) queue.list = null;
+  return list.take(list.frontEnd === end);
+}
+
+/** An element has left the queue for good. */
+export function forget({ drops }: QueueStore, queue: Queue, { index, ordinal, bytes }: Element): void {
+  queue.bytes -= bytes;
+  drops.forgetExpiration(queue, index, ordinal);
+}

@@ -1,0 +1,73 @@
+// Finds queues, and the clients that wait for them or watch them, by virtual host and name. A client can name a queue that does not exist yet. PURE.
+//
+// No part of a snapshot: all of it follows from the queues and the clients.
+
+import type { Queue } from '../queue/queue.ts';
+
+export interface Key {
+  readonly vhost: string;
+  readonly name: string;
+}
+
+class ByKey<T> {
+  readonly #vhosts = new Map<string, Map<string, T>>();
+
+  get({ vhost, name }: Key): T | undefined {
+    return this.#vhosts.size === 0 ? undefined : this.#vhosts.get(vhost)?.get(name);
+  }
+
+  set({ vhost, name }: Key, value: T): void {
+    this.#vhosts.set(vhost, (this.#vhosts.get(vhost) ?? new Map<string, T>()).set(name, value));
+  }
+
+  delete({ vhost, name }: Key): void {
+    const names = this.#vhosts.get(vhost);
+    if (names?.delete(name) && names.size === 0) this.#vhosts.delete(vhost);
+  }
+}
+
+/** For each key, members in the order of their adding. */
+export class Members<T> {
+  readonly #sets = new ByKey<Set<T>>();
+
+  /** Undefined: there are none. */
+  of(key: Key): ReadonlySet<T> | undefined {
+    return this.#sets.get(key);
+  }
+
+  add(key: Key, member: T): void {
+    this.#sets.set(key, (this.#sets.get(key) ?? new Set<T>()).add(member));
+  }
+
+  delete(key: Key, member: T): void {
+    const set = this.#sets.get(key);
+    if (set?.delete(member) && set.size === 0) this.#sets.delete(key);
+  }
+}
+
+export class QueueNames {
+  readonly #newest = new ByKey<Queue>();
+  /** Queues of a deleted virtual host go in steps, so a newer queue can have the key of one. */
+  readonly #hidden = new Members<Queue>();
+
+  /** Undefined also for a queue that is being deleted. */
+  find(key: Key): Queue | undefined {
+    const queue = this.#newest.get(key);
+    return queue?.sealed ? undefined : queue;
+  }
+
+  add(queue: Queue): void {
+    const other = this.#newest.get(queue);
+    if (other !== undefined) this.#hidden.add(queue, other.uid < queue.uid ? other : queue);
+    if (other === undefined || other.uid < queue.uid) this.#newest.set(queue, queue);
+  }
+
+  delete(queue: Queue): void {
+    if (this.#newest.get(queue) !== queue) return this.#hidden.delete(queue, queue);
+    this.#newest.delete(queue);
+    for (const other of [...(this.#hidden.of(queue) ?? [])]) {
+      this.#hidden.delete(other, other);
+      this.add(other);
+    }
+  }
+}

@@ -1,0 +1,299 @@
+// Messages in an order of their own, with two ends; any of them can leave. Stored in chunks of typed arrays: 28 bytes per message, and no object. PURE.
+//
+//   row: index low, index high << 16 | ordinal, bytes, history, standing, hash low, hash high
+//
+// Positions count from the front, from 0 on. Invariants: no chunk is empty; a chunk that an image holds (`shared`) is copied before a word changes;
+// no result depends on how the rows are spread over chunks.
+
+import type { ByteReader, Steps } from '../bytes.ts';
+import { ChunkImage, type Rows, type Sections, type WriteRows, writtenAtOnceMax } from '../images.ts';
+import type { LiveCounts } from '../messages/live.ts';
+import type { WaitingMessage } from './fifo.ts';
+import { redeliveredBit } from './standing.ts';
+
+export interface Element {
+  /** 0: the row is no message (`lists/answers.ts`). */
+  index: number;
+  ordinal: number;
+  bytes: number;
+  history: number;
+  standing: number;
+  /** 0: the hash of the body is not known. */
+  hashLow: number;
+  hashHigh: number;
+}
+
+/** What tells a body from others. */
+export type Fingerprint = readonly [bytes: number, hashLow: number, hashHigh: number];
+
+const width = 7;
+const rowsMin = 2;
+const rowsMax = 1_024;
+
+interface Chunk extends Rows {
+  words: Uint32Array;
+  /** The rows are in the words [start, end). */
+  start: number;
+  end: number;
+  shared: boolean;
+  /** No row has an index outside of these. */
+  lowest: number;
+  highest: number;
+}
+
+export class Elements {
+  length = 0;
+  /** Sum of the messages' bytes. */
+  totalBytes = 0;
+  /** Number of rows without a hash. */
+  unhashed = 0;
+  /** Which end of a list is the front (`ListEnd`); 0: no push or pop has decided that. */
+  frontEnd = 0;
+  #chunks: Chunk[] = [];
+
+  // The first message. There must be one.
+  get index(): number {
+    const { words, start } = this.#chunks[0]!;
+    return indexAt(words, start);
+  }
+  get ordinal(): number {
+    return this.#firstWord(1) & 0xffff;
+  }
+  get bytes(): number {
+    return this.#firstWord(2);
+  }
+  get history(): number {
+    return this.#firstWord(3);
+  }
+  get standing(): number {
+    return this.#firstWord(4);
+  }
+  shift(): void {
+    this.take(true);
+  }
+
+  add(element: Element, atFront = false): void {
+    let chunk = this.#chunks[atFront ? 0 : this.#chunks.length - 1];
+    if (chunk === undefined || (atFront ? chunk.start === 0 : chunk.end === chunk.words.length))
+      chunk = this.#grow(atFront);
+    const words = writable(chunk);
+    const w = atFront ? (chunk.start -= width) : (chunk.end += width) - width;
+    const { index } = element;
+    words[w] = index;
+    words[w + 1] = (Math.floor(index / 0x1_0000_0000) << 16) | element.ordinal;
+    words[w + 2] = element.bytes;
+    words[w + 3] = element.history;
+    words[w + 4] = element.standing;
+    words[w + 5] = element.hashLow;
+    words[w + 6] = element.hashHigh;
+    if (index < chunk.lowest) chunk.lowest = index;
+    if (index > chunk.highest) chunk.highest = index;
+    this.#count(words, w, 1);
+  }
+
+  /** There must be a message. */
+  take(atFront: boolean): Element {
+    const chunks = this.#chunks;
+    const chunk = chunks[atFront ? 0 : chunks.length - 1]!;
+    const w = atFront ? (chunk.start += width) - width : (chunk.end -= width);
+    if (chunk.start === chunk.end) {
+      if (atFront) chunks.shift();
+      else chunks.pop();
+    }
+    this.#count(chunk.words, w, -1);
+    return elementAt(chunk.words, w);
+  }
+
+  /** Removes so many messages at an end, and returns them in their order. Whole chunks are not copied. */
+  cut(atFront: boolean, count: number): Elements {
+    const [part, chunks] = [new Elements(), this.#chunks];
+    let whole = 0;
+    for (; whole < chunks.length; whole++) {
+      const { words, start, end } = chunks[atFront ? whole : chunks.length - 1 - whole]!;
+      if (part.length + (end - start) / width > count) break;
+      for (let w = start; w < end; w += width) part.#count(words, w, 1);
+    }
+    part.#chunks = chunks.splice(atFront ? 0 : chunks.length - whole, whole);
+    this.length -= part.length;
+    this.totalBytes -= part.totalBytes;
+    this.unhashed -= part.unhashed;
+    while (part.length < count) part.add(this.take(atFront), !atFront);
+    return part;
+  }
+
+  /** Visits `count` messages after the first `skip` ones, as seen from an end. */
+  each(fromFront: boolean, skip: number, count: number, visit: (element: Element) => void): void {
+    const chunks = this.#chunks;
+    for (let c = 0, before = skip, left = count; c < chunks.length && left > 0; c++) {
+      const { words, start, end } = chunks[fromFront ? c : chunks.length - 1 - c]!;
+      const rows = (end - start) / width;
+      for (let row = before; row < rows && left > 0; row++, left--)
+        visit(elementAt(words, fromFront ? start + row * width : end - (row + 1) * width));
+      before = Math.max(0, before - rows);
+    }
+  }
+
+  /** Tells `found` how far from an end each such body is, until it returns false. Looks at `rowsMax` rows at most, and returns at how many. */
+  search(fromFront: boolean, value: Fingerprint, rowsMax: number, found: (distance: number) => boolean): number {
+    const [bytes, low, high] = value;
+    const chunks = this.#chunks;
+    const step = fromFront ? width : -width;
+    let seen = 0;
+    for (let c = 0; c < chunks.length && seen < rowsMax; c++) {
+      const { words, start, end } = chunks[fromFront ? c : chunks.length - 1 - c]!;
+      const until = Math.min(rowsMax, seen + (end - start) / width);
+      for (let w = fromFront ? start : end - width; seen < until; w += step, seen++)
+        if (words[w + 5] === low && words[w + 6] === high && words[w + 2] === bytes && !found(seen)) return seen + 1;
+    }
+    return seen;
+  }
+
+  /** Removes the messages at these positions, which ascend. */
+  remove(positions: readonly number[], removed: (element: Element) => void): void {
+    let [position, next, hasEmpty] = [0, 0, false];
+    for (const chunk of this.#chunks) {
+      if (next === positions.length) break;
+      const { start, end } = chunk;
+      const first = position;
+      position += (end - start) / width;
+      if (positions[next]! >= position) continue;
+      const words = writable(chunk);
+      const wordOf = (at: number) => Math.min(end, start + ((positions[at] ?? position) - first) * width);
+      chunk.end = wordOf(next);
+      for (let w = chunk.end; w < end; ) {
+        this.#count(words, w, -1);
+        removed(elementAt(words, w));
+        const until = wordOf(++next);
+        words.copyWithin(chunk.end, w + width, until);
+        chunk.end += until - w - width;
+        w = until;
+      }
+      const left = chunk.end - start;
+      if (left === 0) hasEmpty = true;
+      else if (4 * left < words.length)
+        Object.assign(chunk, { words: words.slice(start, chunk.end), start: 0, end: left });
+    }
+    if (hasEmpty) this.#chunks = this.#chunks.filter(({ start, end }) => start < end);
+  }
+
+  /** Removes the first message with this place in the log; null if there is none. */
+  pick(index: number, ordinal: number): Element | null {
+    let position = 0;
+    for (const { words, start, end, lowest, highest } of this.#chunks) {
+      for (let w = start; w < end && lowest <= index && index <= highest; w += width) {
+        if (indexAt(words, w) !== index || (words[w + 1]! & 0xffff) !== ordinal) continue;
+        const element = elementAt(words, w);
+        this.remove([position + (w - start) / width], () => {});
+        return element;
+      }
+      position += (end - start) / width;
+    }
+    return null;
+  }
+
+  /** Visits the messages of these sizes that have no hash, until `visit` returns false. A hash that it gives the element is stored. */
+  eachUnhashed(sizes: ReadonlySet<number>, visit: (element: Element) => boolean): void {
+    for (const chunk of this.#chunks)
+      for (let w = chunk.start; w < chunk.end; w += width) {
+        if (chunk.words[w + 5] !== 0 || !sizes.has(chunk.words[w + 2]!)) continue;
+        const element = elementAt(chunk.words, w);
+        if (!visit(element)) return;
+        if (element.hashLow === 0) continue;
+        writable(chunk).set([element.hashLow, element.hashHigh], w + 5);
+        this.unhashed--;
+      }
+  }
+
+  /** The messages in order. Nothing may change during the iteration. Chunks for which `isWanted` is false, given the bounds of their indices, are left out. */
+  *places(isWanted = (_lowest: number, _highest: number) => true): Generator<WaitingMessage> {
+    for (const { words, start, end, lowest, highest } of this.#chunks) {
+      if (!isWanted(lowest, highest)) continue;
+      for (let w = start; w < end; w += width)
+        yield {
+          index: indexAt(words, w),
+          ordinal: words[w + 1]! & 0xffff,
+          wasOut: (words[w + 3]! & redeliveredBit) !== 0,
+        };
+    }
+  }
+
+  capture(sections: Sections): void {
+    sections.bytes.u8(this.frontEnd);
+    sections.bytes.u32(this.length);
+    this.captureRows(sections, writeWords);
+  }
+
+  /** By default only the references to messages. */
+  captureRows(sections: Sections, writeRows = writeReferences): void {
+    const image = this.length > writtenAtOnceMax ? new ChunkImage(writeRows, width) : null;
+    for (const chunk of this.#chunks) {
+      if (image === null) writeRows(sections.bytes, chunk, chunk.start, chunk.end);
+      else {
+        chunk.shared = true;
+        image.add({ ...chunk }, chunk.start, chunk.end);
+      }
+    }
+    if (image !== null) sections.add(image);
+  }
+
+  /** Restores into an empty object, and counts each message as live. */
+  *restore(reader: ByteReader, live: LiveCounts, visit?: (element: Element) => void): Steps {
+    this.frontEnd = reader.u8();
+    const words = new Uint32Array(width);
+    for (let count = reader.u32(); count > 0; count--) {
+      if (reader.isTired) yield;
+      for (let w = 0; w < width; w++) words[w] = reader.u32();
+      const element = elementAt(words, 0);
+      this.add(element);
+      if (element.index > 0) live.add(element.index);
+      visit?.(element);
+    }
+  }
+
+  #firstWord(w: number): number {
+    const { words, start } = this.#chunks[0]!;
+    return words[start + w]!;
+  }
+
+  #count(words: Uint32Array, w: number, sign: 1 | -1): void {
+    this.length += sign;
+    this.totalBytes += sign * words[w + 2]!;
+    if (words[w + 5] === 0) this.unhashed += sign;
+  }
+
+  #grow(atFront: boolean): Chunk {
+    const words = new Uint32Array(width * Math.min(rowsMax, Math.max(rowsMin, 4 * this.length)));
+    const start = atFront ? words.length : 0;
+    const chunk = { words, base: 0, start, end: start, shared: false, lowest: Number.POSITIVE_INFINITY, highest: 0 };
+    if (atFront) this.#chunks.unshift(chunk);
+    else this.#chunks.push(chunk);
+    return chunk;
+  }
+}
+
+function writable(chunk: Chunk): Uint32Array {
+  if (chunk.shared) chunk.words = chunk.words.slice();
+  chunk.shared = false;
+  return chunk.words;
+}
+
+const indexAt = (words: Uint32Array, w: number): number => words[w]! + (words[w + 1]! >>> 16) * 0x1_0000_0000;
+
+const elementAt = (words: Uint32Array, w: number): Element => ({
+  index: indexAt(words, w),
+  ordinal: words[w + 1]! & 0xffff,
+  bytes: words[w + 2]!,
+  history: words[w + 3]!,
+  standing: words[w + 4]!,
+  hashLow: words[w + 5]!,
+  hashHigh: words[w + 6]!,
+});
+
+const writeWords: WriteRows = (writer, { words }, from, to) => {
+  for (let w = from; w < to; w++) writer.u32(words[w]!);
+};
+
+const writeReferences: WriteRows = (writer, { words }, from, to) => {
+  for (let w = from; w < to; w += width)
+    if (indexAt(words, w) > 0) writer.reference(indexAt(words, w), words[w + 1]! & 0xffff, words[w + 2]!);
+};
