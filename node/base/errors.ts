@@ -24,6 +24,9 @@ const table = {
   'invalid-partitions': [406, 'PRECONDITION_FAILED', 'channel', 400],
   'invalid-setting': [406, 'PRECONDITION_FAILED', 'channel', 400],
   'limit-reached': [406, 'PRECONDITION_FAILED', 'channel', 400],
+  /** A key names a queue that is no list; the lists of one request are in several shards. */
+  'wrong-type': [406, 'PRECONDITION_FAILED', 'channel', 400],
+  'cross-shard': [406, 'PRECONDITION_FAILED', 'channel', 400],
   /** Another consumer has the message, or may get it. */
   'lease-lost': [406, 'PRECONDITION_FAILED', 'message', 409],
   'frame-error': [501, 'FRAME_ERROR', 'connection', 400],

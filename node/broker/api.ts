@@ -14,6 +14,7 @@ import type { BrokerError } from '../base/errors.ts';
 import type { Outcome, Reply } from '../base/outcome.ts';
 import type { Publication, PublishRequest, StoredMessage, Traits } from '../message/types.ts';
 import type { GroupStore } from './consumer-groups/api.ts';
+import type { BrokerLists, ListEvents } from './lists/api.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
 import type { BrokerSubscriber, SubscriberEvents } from './subscriptions/api.ts';
 import type { BrokerTopics, TopicChange, TopicChanged } from './topics/api.ts';
@@ -122,6 +123,8 @@ export interface BrokerSession {
   openChannel(events: ChannelEvents): BrokerChannel;
   /** Once a session. Fails until the upgrade to this release is finished. */
   openSubscriber(events: SubscriberEvents): Outcome<BrokerSubscriber>;
+  /** Once a session. */
+  openLists(events: ListEvents): BrokerLists;
   /**
    * Leases messages for a time, and not to this session: replies with the first ready ones, at most `count`, or with none after the wait. Returns a
    * function that gives up, for a client that hung up: then no reply follows, and its messages return as if never delivered.

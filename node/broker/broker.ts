@@ -33,6 +33,7 @@ import { Receivers } from './consume/receivers.ts';
 import { Reserves } from './consume/reserves.ts';
 import { ClusterGroupStore } from './consumer-groups/store.ts';
 import type { BrokerContext, BrokerOptions, ChannelContext, Consumer, Reading } from './context.ts';
+import { Links } from './lists/links.ts';
 import { PublishRates } from './publish/rates.ts';
 import { Tickets } from './publish/tickets.ts';
 import { ClientSession } from './session.ts';
@@ -68,6 +69,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly tickets: Tickets;
   readonly receivers = new Receivers(this);
   readonly broadcasts = new Broadcasts(this);
+  readonly links = new Links(this);
   readonly claims = new Claims(this);
   readonly reserves: Reserves;
   readonly tallies = new Tallies();
@@ -244,8 +246,8 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   lease(shard: number, lease: NewLease): void {
     const { consumer: number, leaseOrdinal } = lease;
     const consumer = this.consumers.get(number);
-    // A number that belongs to no receiver either is that of a cancelled consumer: the cancel, later in the same pipe, returns the lease.
-    if (consumer === undefined) return this.receivers.leased(lease);
+    // A number that belongs to no list's client and no receiver either is that of a cancelled consumer: the cancel, later in the same pipe, returns the lease.
+    if (consumer === undefined) return this.links.leased(lease) ? undefined : this.receivers.leased(lease);
     // The lease has returned to its queue meanwhile (`returnRest`).
     if (leaseOrdinal < consumer.nextLease) return;
     consumer.nextLease = leaseOrdinal + 1;
@@ -270,13 +272,19 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
 
   nextLease(_shard: number, number: number): number {
     // The consumer is unknown, so it is being cancelled: it needs no missed leases.
-    return this.consumers.get(number)?.nextLease ?? this.receivers.nextLease(number) ?? Number.MAX_SAFE_INTEGER;
+    return (
+      this.consumers.get(number)?.nextLease ??
+      this.links.nextLease(number) ??
+      this.receivers.nextLease(number) ??
+      Number.MAX_SAFE_INTEGER
+    );
   }
 
   *consumersOf(shard: number): Generator<{ readonly consumer: number; readonly nextLease: number }> {
     for (const { number, shard: of, nextLease } of this.consumers.values())
       if (of === shard) yield { consumer: number, nextLease };
     yield* this.receivers.of(shard);
+    yield* this.links.of(shard);
   }
 
   reconciled(shard: number, hasConsumer: (consumer: number) => boolean): void {
@@ -290,6 +298,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   turnEnded(): void {
     if (this.cluster.metadata.access.version !== this.#accessVersion) this.#endWithoutAccess();
     this.receivers.turnEnded();
+    this.links.turnEnded();
     if (this.#dirty.size === 0) return;
     const channels = [...this.#dirty];
     this.#dirty.clear();
@@ -341,6 +350,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.consumers.clear();
     this.broadcasts.clear();
     this.receivers.clear();
+    this.links.clear();
     this.reserves.clear();
     this.tickets.clear();
     for (const session of [...this.#sessions]) {

@@ -28,6 +28,7 @@ import type {
 import type { ConnectionCounts } from './connection-counts.ts';
 import type { Deliveries } from './consume/deliveries.ts';
 import type { Gate, Held } from './gate.ts';
+import type { Links } from './lists/links.ts';
 import type { PublishRates } from './publish/rates.ts';
 import type { Tickets } from './publish/tickets.ts';
 import type { Rights } from './rights.ts';
@@ -78,6 +79,20 @@ export interface BrokerOptions extends SettingsUserOptions {
   readonly retainedMax: number;
   /** Longest wait of a session for the end of another one with its name. */
   readonly takeoverMilliseconds: number;
+  readonly lists: ListOptions;
+}
+
+export interface ListOptions {
+  /** A queue that a push has made goes after it was empty for this time. */
+  readonly idleMilliseconds: number;
+  /** Elements in the answers of one transaction. */
+  readonly elementsMax: number;
+  /** Lists that one session watches. */
+  readonly keysMax: number;
+  /** Sessions of this process that wait for an element. */
+  readonly waitingMax: number;
+  /** Room in an entry for transactions, without their values. */
+  readonly commandBytesMax: number;
 }
 
 /** Leases messages for a time, for clients without a connection. `receivers.ts` implements it. */
@@ -131,6 +146,7 @@ export interface BrokerContext {
   readonly receivers: LeaseReceivers;
   readonly reserves: WorkerReserves;
   readonly tickets: Tickets;
+  readonly links: Links;
   readonly tallies: Tallies;
   readonly counts: ConnectionCounts;
   readonly rates: PublishRates;
@@ -162,6 +178,8 @@ export interface SessionContext {
   readonly isOpen: boolean;
   /** Set by the first exclusive queue. */
   ownsQueues: boolean;
+  /** Shuts the gate unless this node's metadata is fresh now. */
+  received(): void;
   /** Holds an operation that needs the metadata, while the gate is shut. */
   hold(operation: Held): void;
   /** Runs work on what clients have sent or stored, outside of a call of the door: an exception ends this session, and not the process. */

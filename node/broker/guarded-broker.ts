@@ -24,6 +24,7 @@ import type {
   Settlement,
   StoredMessage,
 } from './api.ts';
+import type { ListEvents } from './lists/api.ts';
 import type { BrokerSubscriber, SubscriberEvents } from './subscriptions/api.ts';
 import type { BrokerTopics } from './topics/api.ts';
 
@@ -33,7 +34,7 @@ export class GuardedBroker {
   readonly api: BrokerApi;
   readonly #broker: BrokerApi;
   readonly #compartment: Compartment;
-  readonly #sessions: BrokerSession[] = [];
+  #sessions: BrokerSession[] = [];
 
   /** `loginGuard`: applies to every login of the compartment. */
   constructor(broker: BrokerApi, compartment: Compartment, loginGuard: LoginGuard | null = null) {
@@ -70,11 +71,12 @@ export class GuardedBroker {
     const session = this.#guard(inner, {
       openChannel: (told) => this.#guardChannel(inner.openChannel(new GuardedEvents(told, compartment))),
       openSubscriber: (told) => this.#openSubscriber(inner, told),
+      openLists: (told) => this.#guard(inner.openLists(guardListEvents(told, compartment))),
       get topics() {
         return guardTopics();
       },
     });
-    this.#sessions.push(session);
+    this.#sessions = [...this.#sessions.filter(({ isOpen }) => isOpen), session];
     return { ok: true, value: session };
   }
 
@@ -135,6 +137,14 @@ const guardReply =
   (reply: Method, compartment: Compartment): Method =>
   (...values) =>
     compartment.run(() => reply(...values));
+
+const guardListEvents = (events: ListEvents, compartment: Compartment): ListEvents => ({
+  answered: (answer, items, list) => compartment.run(() => events.answered(answer, items, list)),
+  item: (item) => compartment.run(() => events.item(item)),
+  get canTake() {
+    return !compartment.hasFailed && events.canTake;
+  },
+});
 
 /** Returns the broker for a door whose requests share sessions. Each session is a compartment, which ends like a session of a node that stops. */
 export function guardSessions(broker: BrokerApi, bulkhead: Bulkhead, part: string): BrokerApi {

@@ -37,6 +37,8 @@ import { ClientChannel } from './channel.ts';
 import { extendLease, receive, renewLease, settleLease } from './consume/timed-leases.ts';
 import type { BrokerContext, ChannelContext, SessionContext } from './context.ts';
 import { Gate, type Held } from './gate.ts';
+import type { BrokerLists, ListEvents } from './lists/api.ts';
+import { SessionLists } from './lists/session-lists.ts';
 import type { RateShare } from './publish/rates.ts';
 import { type OnRefusal, Rights } from './rights.ts';
 import { readRecords } from './streams/reading.ts';
@@ -71,6 +73,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   readonly #congested = new Set<Pipe>();
   /** Pipes that were too full for this connection's copies of broadcasts. */
   #congestedByCopies: Set<Pipe> | null = null;
+  #lists: SessionLists | null = null;
   #subscriber: SessionSubscriber | null = null;
   /** The group whose disk alarm keeps the gate shut, and the bytes of the messages that wait there. */
   #stopped: { readonly group: number; readonly bytes: number } | null = null;
@@ -169,6 +172,10 @@ export class ClientSession implements BrokerSession, SessionContext {
     return { ok: true, value: this.#subscriber };
   }
 
+  openLists(events: ListEvents): BrokerLists {
+    return (this.#lists = new SessionLists(this, events));
+  }
+
   get isOpen(): boolean {
     return !this.#closed;
   }
@@ -206,6 +213,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   /** The user's permissions have changed: ends consumers and requests that may no longer get messages. */
   followPermission(): void {
     this.#subscriber?.followPermission();
+    this.#lists?.review();
     for (const channel of this.#channels) channel.followPermission();
     for (const open of [...this.#receives]) {
       const refused = this.rights.refusal('receive messages', 'queue', open.queue);
@@ -403,6 +411,7 @@ export class ClientSession implements BrokerSession, SessionContext {
       channel.abandon();
       this.channelClosed(channel);
     }
+    this.#lists?.close(() => {});
     this.broker.sessionClosed(this, false);
     this.#subscriber?.ended();
   }
@@ -422,6 +431,8 @@ export class ClientSession implements BrokerSession, SessionContext {
     };
     if (this.#subscriber !== null) pending++;
     this.#subscriber?.close(oneIsDone);
+    if (this.#lists !== null) pending++;
+    this.#lists?.close(oneIsDone);
     for (const channel of [...this.#channels]) {
       pending++;
       channel.close(oneIsDone);

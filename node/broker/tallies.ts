@@ -166,6 +166,11 @@ export class Tallies {
     }
   }
 
+  /** Elements have left a list. */
+  popped(traffic: Traffic, queue: number, count: number): void {
+    this.#add(traffic, this.#queue(queue), getNoAck, count);
+  }
+
   /** A request has got records of a stream. */
   read(traffic: Traffic, queue: number, records: number): void {
     this.#add(traffic, this.#queue(queue), deliverNoAck, records);

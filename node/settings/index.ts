@@ -16,6 +16,7 @@ import { processSettings } from './processes.ts';
 import { proxySettings } from './proxies.ts';
 import { publishingSettings } from './publishing.ts';
 import { questionSettings } from './questions.ts';
+import { redisSettings } from './redis.ts';
 import { replicationSettings } from './replication.ts';
 import { type Parsed, parseBy, type Table, textBy, type Values } from './spec.ts';
 import { statisticsSettings } from './statistics.ts';
@@ -36,6 +37,7 @@ export const owners = [
   { title: "Kafka's clients", table: kafkaSettings },
   { title: 'MQTT clients', table: mqttSettings },
   { title: 'STOMP clients', table: stompSettings },
+  { title: 'Redis clients', table: redisSettings },
   { title: 'WebSocket', table: webSocketSettings },
   { title: 'TLS', table: tlsSettings },
   { title: 'Logins by OAuth 2', table: oauthSettings },

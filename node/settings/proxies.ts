@@ -12,7 +12,7 @@ export const proxySettings = {
     64,
     networkPattern,
     networkAllowed,
-    'load balancers that begin each connection of AMQP, Kafka, MQTT and STOMP with the PROXY protocol, version 1 or 2. Connections from there without it are closed',
+    'load balancers that begin each connection of AMQP, Kafka, MQTT, STOMP and Redis with the PROXY protocol, version 1 or 2. Connections from there without it are closed',
   ),
   'proxies.http': list(
     [],

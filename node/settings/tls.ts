@@ -20,7 +20,7 @@ export const tlsSettings = {
   'tls.ca.file': common(
     path(
       '',
-      'file with authorities that sign certificates of AMQP, Kafka, MQTT and STOMP clients; without it clients show none',
+      'file with authorities that sign certificates of AMQP, Kafka, MQTT, STOMP and Redis clients; without it clients show none',
     ),
   ),
   'tls.crl.file': path(
@@ -31,7 +31,7 @@ export const tlsSettings = {
     choice(
       'optional',
       ['optional', 'required'],
-      'whether AMQP, Kafka, MQTT and STOMP clients that use TLS must show a certificate that an authority of tls.ca.file has signed',
+      'whether AMQP, Kafka, MQTT, STOMP and Redis clients that use TLS must show a certificate that an authority of tls.ca.file has signed',
     ),
   ),
   'tls.login.name': choice(

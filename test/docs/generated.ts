@@ -36,7 +36,7 @@ export const generated: Readonly<Record<string, () => string>> = {
 
 /** What docker-compose.yml decides for each container. */
 const ofContainer =
-  /^(node|peer)\.|^data\.folder$|^cluster\.(nodes|join|replaces|secret\.file)$|^default\.password\.file$|^(amqp|http|mqtt|stomp)\.(host|port)$|^kafka\.(host|(outside\.)?port|.*address)$/;
+  /^(node|peer)\.|^data\.folder$|^cluster\.(nodes|join|replaces|secret\.file)$|^default\.password\.file$|^(amqp|http|mqtt|stomp|redis)\.(host|port)$|^kafka\.(host|(outside\.)?port|.*address)$/;
 
 /** Docker Compose takes the value of a variable that has none from its own environment, or from the file `.env`. */
 function composeVariables(): string {

@@ -37,6 +37,7 @@ import { withDeath } from '../../node/message/deaths.ts';
 import { createRecordFormat } from '../../node/message/kafka-batch/keyed.ts';
 import { readHeaders } from '../../node/message/properties.ts';
 import { defaultSettings } from '../../node/settings/index.ts';
+import { listOptions } from '../../node/settings/redis.ts';
 import { History } from '../history.ts';
 import { testLimits } from '../support/batches.ts';
 import { strictBulkhead } from '../support/bulkhead.ts';
@@ -469,6 +470,7 @@ export class World implements FaultTarget, ClientWorld {
       broadcastBacklogMax: 100_000,
       broadcastMilliseconds: 500 * stretch,
       retainedMax: 100_000,
+      lists: listOptions(defaultSettings()),
       takeoverMilliseconds: 2_000 * stretch,
     });
     broker.answerOthers();

@@ -25,6 +25,7 @@ type ZoneName =
   | 'kafka'
   | 'mqtt'
   | 'stomp'
+  | 'redis'
   | 'queue arguments'
   | 'websocket'
   | 'bulkhead'
@@ -71,6 +72,7 @@ const inNode: readonly ZoneName[] = [
   'kafka',
   'mqtt',
   'stomp',
+  'redis',
   'queue arguments',
   'websocket',
   'http',
@@ -190,7 +192,18 @@ const zones: readonly Zone[] = [
   {
     name: 'door',
     files: /^node\/doors\/[a-z0-9-]+\/door\.ts$/,
-    imports: ['amqp server', 'kafka', 'mqtt', 'stomp', 'websocket', 'http', 'listener', 'process', 'cluster/index'],
+    imports: [
+      'amqp server',
+      'kafka',
+      'mqtt',
+      'stomp',
+      'redis',
+      'websocket',
+      'http',
+      'listener',
+      'process',
+      'cluster/index',
+    ],
     types: ['amqp', 'operations'],
     modules: 'none',
     globals: 'ports',
@@ -225,6 +238,14 @@ const zones: readonly Zone[] = [
     imports: ['mqtt', 'api', 'listener', 'message', 'errors'],
     types: ['cluster/index'],
     modules: 'none',
+    globals: 'pure',
+  },
+  {
+    name: 'redis',
+    files: /^node\/doors\/redis\//,
+    imports: ['redis', 'api', 'listener', 'message', 'errors'],
+    types: ['cluster/index'],
+    modules: 'computing',
     globals: 'pure',
   },
   {

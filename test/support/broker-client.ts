@@ -13,6 +13,8 @@ import type {
 } from '../../node/broker/api.ts';
 import { Broker, type BrokerOptions } from '../../node/broker/broker.ts';
 import type { ClientSession } from '../../node/broker/session.ts';
+import { defaultSettings } from '../../node/settings/index.ts';
+import { listOptions } from '../../node/settings/redis.ts';
 import { testLimits } from './batches.ts';
 import type { MemoryCluster, MemoryNode } from './memory-cluster.ts';
 
@@ -60,6 +62,7 @@ export const createBroker = (
       broadcastBacklogMax: 100_000,
       broadcastMilliseconds: 500,
       retainedMax: 100_000,
+      lists: listOptions(defaultSettings()),
       takeoverMilliseconds: 2_000,
       ...more,
     },

@@ -45,6 +45,7 @@ import {
   plain,
   tooLarge,
 } from './arguments.ts';
+import { type Declaration, isPassing, keepQueue, placementOf, withoutIdle, withTypeOf } from './list-queues.ts';
 import { notesArgument, parseJson, redriveRefusal } from './redrive-policy.ts';
 import { whenDeletable } from './stream-deletion.ts';
 import { streamRefusal } from './stream-refusals.ts';
@@ -179,7 +180,7 @@ function answerState(
 function answerDeclared(
   session: SessionContext,
   queue: QueueRecord,
-  wanted: QueueDeclaration,
+  wanted: Declaration,
   reply: Reply<QueueState>,
 ): void {
   const again = (answer: Reply<QueueState>) => declareQueue(session, wanted, answer);
@@ -190,14 +191,17 @@ function answerDeclared(
       else fail(answer, locked(queue));
     });
   const problem = differentQueue(queue, wanted);
-  if (problem === null) answerState(session, queue, reply, again);
-  else fail(reply, problem);
+  if (problem !== null) fail(reply, problem);
+  else if (wanted.listShard === undefined && isPassing(session, queue))
+    keepQueue(session, queue, (isKnown) => (isKnown ? again(reply) : fail(reply, unavailable(queue))));
+  else answerState(session, queue, reply, again);
 }
 
 /** Returns the difference between a declaration and the existing queue, or null. */
 export function differentQueue(queue: QueueRecord, wanted: QueueDeclaration): BrokerError | null {
   if (wanted.exclusive !== (queue.exclusive !== null)) return locked(queue);
-  const difference = queueDifference(queue, wanted) ?? differenceHere(queue.arguments, wanted.arguments);
+  const table = withTypeOf(queue, wanted.arguments);
+  const difference = queueDifference(queue, { ...wanted, arguments: table }) ?? differenceHere(queue.arguments, table);
   return difference === null ? null : inequivalent(difference, `queue '${queue.name}' in vhost '${queue.vhost}'`);
 }
 
@@ -234,7 +238,7 @@ const refusedDeclaration = (what: string, reason: number): BrokerError =>
   new BrokerError('precondition-failed', `${what} was refused${reason === 0 ? '' : `: ${refusalText(reason)}`}`);
 
 /** The virtual host may set the default type of durable queues. */
-function withDefaultType({ broker, vhost }: SessionContext, wanted: QueueDeclaration): QueueDeclaration {
+function withDefaultType({ broker, vhost }: SessionContext, wanted: Declaration): Declaration {
   const type = broker.cluster.metadata.vhost(vhost)?.defaultQueueType ?? null;
   const { durable, exclusive, autoDelete, arguments: declared } = wanted;
   if (type === null || !durable || exclusive || autoDelete || Object.hasOwn(declared, 'x-queue-type')) return wanted;
@@ -256,7 +260,7 @@ function forwardingRefusal(
         rights.refusal('declare an exchange with an alternate exchange', 'target', target));
 }
 
-export function declareQueue(session: SessionContext, asked: QueueDeclaration, reply: Reply<QueueState>): void {
+export function declareQueue(session: SessionContext, asked: Declaration, reply: Reply<QueueState>): void {
   const { cluster, random } = session.broker;
   // An exclusive queue is deleted with its connection, so `durable` makes no difference.
   const durable = asked.durable && !asked.exclusive;
@@ -292,7 +296,8 @@ export function declareQueue(session: SessionContext, asked: QueueDeclaration, r
       durable,
       autoDelete,
       exclusive,
-      arguments: plain(wanted.arguments),
+      arguments: plain(wanted.listShard === undefined ? withoutIdle(wanted.arguments) : wanted.arguments),
+      ...placementOf(session, wanted),
       home,
       near: cluster.ledShards(),
     },
@@ -563,6 +568,12 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
   const type = kind === 'bind' ? routingTypeIn(session, source) : null;
   const invalid = missing ?? invalidBinding(binding, type, session.broker.options);
   if (invalid !== null) return fail(reply, invalid);
+  const queue =
+    kind === 'bind' && destination.kind === 'queue' ? cluster.metadata.queue(vhost, destination.name) : undefined;
+  if (queue !== undefined && isPassing(session, queue))
+    return keepQueue(session, queue, (isKnown) =>
+      isKnown ? bindKept(session, binding, reply) : fail(reply, unavailable(queue)),
+    );
   const wanted = { vhost, source, destination, routingKey, arguments: plain(args) };
   // The binding is already in the wanted state.
   if (cluster.metadata.isBound(wanted) === (kind === 'bind')) return succeed(reply);
@@ -576,6 +587,13 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
       fail(reply, invalidMatch(args) ?? refusedDeclaration(text, result.value));
     } else succeed(reply);
   });
+}
+
+/** The queue's shard may have sealed it just before it was to stay. */
+function bindKept(session: SessionContext, binding: Binding, reply: Reply<void>): void {
+  checkQueue(session, binding.destination.name, (outcome) =>
+    outcome.ok ? bind(session, binding, reply) : reply(outcome),
+  );
 }
 
 function bindingRefusal(session: SessionContext, binding: Binding): BrokerError | null {

@@ -14,6 +14,8 @@ import type {
 } from '../../../node/broker/api.ts';
 import { Broker } from '../../../node/broker/broker.ts';
 import { Gate } from '../../../node/broker/gate.ts';
+import { defaultSettings } from '../../../node/settings/index.ts';
+import { listOptions } from '../../../node/settings/redis.ts';
 import { testLimits } from '../../support/batches.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
 
@@ -41,6 +43,7 @@ const options = {
   broadcastBacklogMax: 100_000,
   broadcastMilliseconds: 500,
   retainedMax: 100_000,
+  lists: listOptions(defaultSettings()),
   takeoverMilliseconds: 2_000,
 };
 

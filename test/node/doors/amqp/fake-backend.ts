@@ -160,6 +160,7 @@ export class FakeConnection implements BrokerSession {
   readonly isOpen = true;
   readonly topics = {} as never;
   readonly openSubscriber = {} as never;
+  readonly openLists = {} as never;
 
   constructor(backend: FakeBackend, info: SessionInfo, events: SessionEvents) {
     this.backend = backend;

@@ -80,6 +80,7 @@ const backend: BrokerApi = {
       isOpen: true,
       topics: {} as never,
       openSubscriber: no,
+      openLists: no,
       receive: no,
       readRecords: no,
       settleLease: no,

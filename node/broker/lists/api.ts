@@ -1,0 +1,70 @@
+// Durable queues as lists with a left and a right end, for Redis's clients. Types only.
+//
+// A session's transactions are carried out in order, each whole or not at all. Each request gets one `answered`, in the same order, once a majority
+// has stored its effect. The lists of a transaction must be in one shard, as those are that pushes make in a virtual host.
+
+import type { BrokerError } from '../../base/errors.ts';
+import type { StoredMessage } from '../../message/types.ts';
+
+export type End = 'left' | 'right';
+
+/** `keys`: one name of a queue, unless more are told. Positions count from the left, and negative ones from the right. Values must never change. */
+export type ListRequest = { readonly keys: readonly string[] } & (
+  | /** Answers the new length. */ {
+      readonly kind: 'push' | 'pushIfThere';
+      readonly end: End;
+      readonly values: readonly Buffer[];
+    }
+  /** Takes from the first list that has elements. Answers with them, or null. They return if the session ends before they were sent (`takeWhenSent`). */
+  | { readonly kind: 'pop'; readonly end: End; readonly count: number }
+  /** From the first list to the second. Answers with the element, or null. */
+  | { readonly kind: 'move'; readonly end: End; readonly to: End }
+  /** `range` answers with the elements. */
+  | { readonly kind: 'range' | 'trim'; readonly first: number; readonly last: number }
+  /** Answers how many it has removed. A `count` of 0: all. */
+  | { readonly kind: 'remove'; readonly end: End; readonly count: number; readonly value: Buffer }
+  /** Answers with the positions of matches after the first `skip`, among `lengthMax` elements. 0 sets no limit. */
+  | {
+      readonly kind: 'find';
+      readonly end: End;
+      readonly count: number;
+      readonly value: Buffer;
+      readonly skip: number;
+      readonly lengthMax: number;
+    }
+  /** Answers the earlier length. */
+  | { readonly kind: 'length' | 'delete' | 'watch' }
+  /** Without keys; ends all watches. `unwatch` stands alone. `check` begins its transaction, whose requests all answer null if a watched list has changed. */
+  | { readonly kind: 'unwatch' | 'check' }
+);
+
+export interface ListTransaction {
+  readonly requests: readonly ListRequest[];
+  /** How long a single pop or move waits for an element; may be infinite. Absent: it does not. */
+  readonly waitMilliseconds?: number | undefined;
+  /** Requests for different shards may be carried out one after the other. */
+  readonly isDivisible?: boolean | undefined;
+}
+
+export interface ListEvents {
+  /** `items`: so many calls of `item` follow. `list`: for a pop, the place of its list among the keys. The error `unavailable` leaves the effect unknown. */
+  answered(answer: number | null | BrokerError, items: number, list: number): void;
+  /** An element, or a position. */
+  item(item: StoredMessage | number): void;
+  /** False while the socket's buffer is full; the door then calls `resume`. */
+  readonly canTake: boolean;
+}
+
+export interface BrokerLists {
+  /** Answers may come before this returns. */
+  run(transactions: readonly ListTransaction[]): void;
+  /** Returns why the user may not make this request, or why one of its keys names no list; else null. */
+  refusal(request: ListRequest): BrokerError | null;
+  /** Up to `count` queues that the user may see and that can be lists, also empty ones. A search begins with the cursor 0, and ends when `next` is 0. */
+  names(cursor: number, count: number): { readonly names: readonly string[]; readonly next: number };
+  resume(): void;
+  /** Returns what to call once all items so far were sent; undefined: none of them was popped. Make these calls in order. */
+  takeWhenSent(): (() => void) | undefined;
+  /** The client has gone. Its further requests do not wait, and popped elements return. */
+  leave(): void;
+}

@@ -1,0 +1,125 @@
+// What the keys of a session's requests name: whether the user may use them, in which shard their queues are, and how new ones are made. No state.
+
+import { idleArgument, isInForce, isStream, notYetInForce, type QueueRecord } from '../../../cluster/index.ts';
+import type { QueueOperation } from '../../access/operations.ts';
+import { BrokerError } from '../../base/errors.ts';
+import type { Reply } from '../api.ts';
+import { noted } from '../auditing.ts';
+import type { SessionContext } from '../context.ts';
+import { databaseShard, listArgument } from '../topology/list-queues.ts';
+import { declareQueue } from '../topology/topology.ts';
+import { alarmed } from '../unavailable.ts';
+import type { BrokerLists, ListRequest } from './api.ts';
+
+const operations: { readonly [Kind in ListRequest['kind']]?: QueueOperation } = {
+  pop: 'receive messages',
+  range: 'look at waiting messages',
+  find: 'look at waiting messages',
+  trim: 'delete waiting messages',
+  remove: 'delete waiting messages',
+  delete: 'delete waiting messages',
+};
+
+export function refusalOf(session: SessionContext, { kind, keys }: ListRequest): BrokerError | null {
+  const { rights } = session;
+  const reserved = keys.find((key) => key.startsWith('amq.'));
+  if (reserved !== undefined)
+    return new BrokerError('syntax-error', `the key '${reserved}' begins with 'amq.', which is reserved`);
+  if (kind === 'push' || kind === 'pushIfThere') return rights.refusal('publish messages', 'exchange', '');
+  if (kind === 'move')
+    return (
+      rights.refusal('move messages to other queues', 'queue', keys[0]!) ??
+      rights.refusal('move messages to other queues', 'target', '')
+    );
+  for (const key of keys) {
+    const refused = rights.refusal(operations[kind] ?? 'ask for one queue', 'queue', key);
+    if (refused !== null) return refused;
+  }
+  return null;
+}
+
+export const noList = (name: string, why: string): BrokerError =>
+  new BrokerError('wrong-type', `Operation against a key holding the wrong kind of value: '${name}' is ${why}`);
+
+/** Why a queue cannot be a list, as far as the metadata knows; or null. */
+function unfitness({ broker }: SessionContext, { shard, home }: QueueRecord): string | null {
+  if (home !== null) return 'a queue that is not durable';
+  return isStream(broker.cluster.metadata, shard) ? 'a stream' : null;
+}
+
+/** Where a transaction is carried out. `missing`: the lists that must be made there first. */
+export interface Location {
+  readonly shard: number;
+  readonly missing: readonly string[];
+}
+
+/** Where a session watches lists, and one of these. */
+export type Anchor = Pick<QueueRecord, 'shard' | 'name'>;
+
+export function locate(
+  session: SessionContext,
+  requests: readonly ListRequest[],
+  watched: Anchor | null,
+): Location | BrokerError {
+  const { cluster } = session.broker;
+  const { metadata } = cluster;
+  if (!isInForce('lists', metadata.machineVersion))
+    return new BrokerError('unavailable', notYetInForce('lists', 'a list', metadata));
+  // A shard finds lists by their names.
+  if (metadata.isLeaving(session.vhost))
+    return new BrokerError('unavailable', `an earlier vhost '${session.vhost}' is still being deleted`);
+  const first = requests[0]?.kind;
+  let anchor = first === 'check' || first === 'watch' ? watched : null;
+  const missing: string[] = [];
+  for (const request of requests) {
+    const { kind, keys } = request;
+    const refused =
+      refusalOf(session, request) ?? ('values' in request && cluster.alarm !== null ? alarmed(cluster.alarm) : null);
+    if (refused !== null) return refused;
+    for (const key of keys) {
+      const queue = metadata.queue(session.vhost, key);
+      if (queue === undefined) {
+        if (kind === 'push' || (kind === 'move' && key === keys[1])) missing.push(key);
+        continue;
+      }
+      const why = unfitness(session, queue);
+      if (why !== null) return noList(key, why);
+      anchor ??= queue;
+      if (anchor.shard !== queue.shard) return apart(anchor.name, key);
+    }
+  }
+  return { shard: anchor?.shard ?? databaseShard(session), missing };
+}
+
+const apart = (one: string, other: string): BrokerError =>
+  new BrokerError(
+    'cross-shard',
+    `the queues '${one}' and '${other}' are in different shards: let pushes make both, or declare both with the argument ${listArgument}`,
+  );
+
+export function makeList(session: SessionContext, name: string, shard: number, reply: Reply<unknown>): void {
+  const { cluster, options, tallies } = session.broker;
+  const makesStreams = cluster.metadata.vhost(session.vhost)?.defaultQueueType === 'stream';
+  const table = {
+    [listArgument]: true,
+    [idleArgument]: options.lists.idleMilliseconds,
+    ...(makesStreams && { 'x-queue-type': 'classic' }),
+  };
+  const declaration = { name, durable: true, exclusive: false, autoDelete: false, arguments: table, listShard: shard };
+  tallies.queuesDeclared++;
+  declareQueue(session, declaration, noted(session, 'declareQueue', name, reply));
+}
+
+/** The cursor is a uid. The names are ordered by their shards. */
+export function namesOf(session: SessionContext, cursor: number, count: number): ReturnType<BrokerLists['names']> {
+  const later: QueueRecord[] = [];
+  for (const queue of session.broker.cluster.metadata.queues())
+    if (queue.uid > cursor && queue.vhost === session.vhost) later.push(queue);
+  const page = later.sort((a, b) => a.uid - b.uid).slice(0, count);
+  const isShown = (queue: QueueRecord) =>
+    !queue.name.startsWith('amq.') &&
+    unfitness(session, queue) === null &&
+    session.rights.has('any', 'queue', queue.name);
+  const shown = page.filter(isShown).sort((a, b) => a.shard - b.shard);
+  return { names: shown.map(({ name }) => name), next: later.length > count ? page.at(-1)!.uid : 0 };
+}

@@ -1,0 +1,198 @@
+// One command to the lists of a shard: sends its values and transactions, and passes on their answers.
+//
+//   values, over several turns if they are many → the command → applied → answers, as fast as the socket takes them → `ended`
+//
+// State owned: how far the answers have come. Invariant: no answer is passed on before the whole command is known as applied.
+
+import {
+  type CommandReply,
+  type LearnedHash,
+  type ListCommand,
+  ListNote,
+  type NewMessage,
+  ResultCode,
+} from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+import { bodyBytesOf } from '../../message/stored.ts';
+import type { SessionContext } from '../context.ts';
+import type { ListEvents, ListRequest, ListTransaction } from './api.ts';
+import { fingerprintOf, fingerprintOfStored, messagesOf } from './encoding.ts';
+import { noList } from './keys.ts';
+import type { Link } from './link.ts';
+
+/** Why the further transactions of a round were not carried out. */
+export type Stop =
+  | { readonly kind: 'again' | 'woken' | 'unknown' }
+  | { readonly kind: 'unhashed'; readonly hashes: LearnedHash[] };
+
+export interface RoundOwner {
+  readonly session: SessionContext;
+  readonly events: ListEvents;
+  answer(request: ListRequest, answer: number | null | BrokerError, items: number, list: number): void;
+  /** So many transactions are answered. `stop` null: these were all. */
+  ended(done: number, stop: Stop | null): void;
+}
+
+/** Values or answers of one turn, each counted with `itemBytes` beside its own. */
+const bytesPerTurnMax = 4 * 1024 * 1024;
+const itemBytes = 1024;
+
+export class Round {
+  readonly link: Link;
+  readonly transactions: readonly ListTransaction[];
+  readonly command: ListCommand;
+  readonly #owner: RoundOwner;
+  #stage: 'values' | 'sent' | 'applied' | 'ended' = 'values';
+  #isInterrupted = false;
+  #isResting = false;
+  /** The next request to answer, by its transaction and its place there. */
+  #done = 0;
+  #at = 0;
+  /** Items that follow the last note. */
+  #items = 0;
+  /** From the note `popped` to its last item: the place of its list; else -1. */
+  #list = -1;
+  #stop: Stop | null = null;
+  /** The end of the wait was not applied in time. */
+  #isLost = false;
+
+  constructor(owner: RoundOwner, link: Link, transactions: readonly ListTransaction[], command: ListCommand) {
+    this.#owner = owner;
+    this.link = link;
+    this.transactions = transactions;
+    this.command = command;
+  }
+
+  /** `json`: of the command. */
+  send(json: string, values: Iterator<NewMessage, undefined> = messagesOf(this.transactions)): void {
+    const { session } = this.#owner;
+    if (this.link.isClosed) return;
+    const { pipe, number } = this.link;
+    for (let bytes = 0, next = values.next(); !next.done; next = values.next()) {
+      pipe.value(session, number, fingerprintOf(next.value.body[0]!), next.value);
+      bytes += itemBytes + next.value.bodyBytes;
+      if (bytes >= bytesPerTurnMax)
+        return session.broker.clock.nextTurn(() => session.attempt(() => this.send(json, values)));
+    }
+    this.#stage = 'sent';
+    pipe.list(session, json, (result) => {
+      if (result?.code !== ResultCode.ok) return this.#end({ kind: 'unknown' });
+      this.#stage = 'applied';
+      session.broker.links.markDirty(this.link);
+    });
+    if (this.#isInterrupted) this.#sendInterruption();
+  }
+
+  /** Ends the wait of the last transaction. */
+  interrupt(): void {
+    if (this.#isInterrupted || !this.command.waits || this.link.isClosed) return;
+    this.#isInterrupted = true;
+    if (this.#stage !== 'values') this.#sendInterruption();
+  }
+
+  #sendInterruption(): void {
+    const reply: CommandReply = (result) => {
+      this.#isLost = result === null;
+      if (this.#isLost) this.link.goOn();
+    };
+    const command: ListCommand = { ...this.command, keys: [], transactions: [], hashes: [], waits: false };
+    this.link.pipe.list(this.#owner.session, JSON.stringify(command), reply);
+  }
+
+  /** Passes on the answers that have arrived. */
+  pump(): void {
+    const { link } = this;
+    if (this.#stage !== 'applied' || this.#isResting) return;
+    for (let bytes = 0; !link.isClosed && link.hasAnswer && this.#owner.events.canTake; bytes += itemBytes) {
+      if (bytes >= bytesPerTurnMax) return this.#rest();
+      const taken = this.#items > 0 ? this.#takeItem() : this.#takeNote();
+      if (taken < 0) break;
+      bytes += taken;
+      if (this.#items === 0 && (this.#stop !== null || this.#done === this.transactions.length))
+        return this.#end(this.#stop);
+    }
+    link.settle();
+    const isWaiting = this.#done === this.transactions.length - 1 && this.#items === 0 && !link.hasAnswer;
+    if (this.#isLost && isWaiting) this.#end({ kind: 'unknown' });
+  }
+
+  #rest(): void {
+    this.#isResting = true;
+    this.link.settle();
+    this.#owner.session.broker.clock.nextTurn(() => {
+      this.#isResting = false;
+      this.link.goOn();
+    });
+  }
+
+  #end(stop: Stop | null): void {
+    if (this.#stage === 'ended' || this.link.isClosed) return;
+    this.#stage = 'ended';
+    this.link.settle();
+    this.#owner.ended(this.#done, stop);
+  }
+
+  /** Returns the item's bytes; -1 while it is being read. */
+  #takeItem(): number {
+    const { link } = this;
+    const { entry, ordinal, value } = link;
+    const message = entry === 0 ? null : link.message();
+    // An element is gone only if the shard has given up this node, whose sessions then end.
+    if (message === undefined || (message === null && entry > 0)) return -1;
+    link.shift(this.#list >= 0);
+    if (--this.#items === 0) this.#list = -1;
+    if (this.#stop?.kind === 'unhashed') {
+      const [, hashLow, hashHigh] = fingerprintOfStored(message!);
+      this.#stop.hashes.push([entry, ordinal, hashLow, hashHigh]);
+    } else this.#owner.events.item(message ?? value);
+    return message === null ? 0 : bodyBytesOf(message);
+  }
+
+  #takeNote(): 0 {
+    const { note, value } = this.link;
+    const { keys, elementsMax } = this.command;
+    this.link.shift();
+    if (note === ListNote.number) this.#answer(value);
+    else if (note === ListNote.popped) this.#list = value;
+    else if (note === ListNote.elements || note === ListNote.positions) this.#answer((this.#items = value));
+    else if (note === ListNote.empty) this.#answer(null);
+    else if (note === ListNote.full) this.#answer(full(this.transactions[this.#done]!.requests[this.#at]!));
+    else if (note === ListNote.tooLong) this.#answer(tooLong(elementsMax));
+    else if (note === ListNote.aborted) this.#answerAll(null);
+    else if (note === ListNote.unfit) this.#answerAll(noList(keys[value]!, unfit));
+    else if (note === ListNote.tooMuch) this.#answerAll(new BrokerError('content-too-large', tooMuch));
+    else if (note === ListNote.woken) this.#stop = { kind: 'woken' };
+    else if (note === ListNote.unhashed) [this.#stop, this.#items] = [{ kind: 'unhashed', hashes: [] }, value];
+    else this.#stop = { kind: 'again' };
+    return 0;
+  }
+
+  #answer(answer: number | null | BrokerError): void {
+    const { requests } = this.transactions[this.#done]!;
+    const [request, list] = [requests[this.#at]!, Math.max(0, this.#list)];
+    if (++this.#at === requests.length) [this.#done, this.#at] = [this.#done + 1, 0];
+    if (this.#items === 0) this.#list = -1;
+    this.#owner.answer(request, answer, this.#items, list);
+  }
+
+  #answerAll(answer: null | BrokerError): void {
+    do this.#answer(answer);
+    while (this.#at > 0);
+  }
+}
+
+const unfit = 'a queue with ordered groups, declared priorities, a single active consumer or an exclusive one';
+const tooMuch =
+  'nothing was done, because it would take too long: search long lists less often in one transaction, or consume a million returned or urgent messages by AMQP first';
+
+const full = ({ keys }: ListRequest): BrokerError =>
+  new BrokerError(
+    'limit-reached',
+    `the list '${keys.at(-1)}' is full (max-length or max-length-bytes), and took nothing`,
+  );
+
+const tooLong = (elementsMax: number): BrokerError =>
+  new BrokerError(
+    'content-too-large',
+    `the answer would have more than ${elementsMax} elements (redis.reply.elements.max), or other clients have not read their long answers: ask for fewer`,
+  );

@@ -1,0 +1,328 @@
+// The lists of one session: sends its transactions to their shards in rounds (`round.ts`), makes missing lists, and ends waits.
+//
+// One round is under way at a time, with as many transactions as wait for one shard. So a shard can stop anywhere in it, and none overtakes another.
+//
+// State owned: the transactions without an answer, the session's links, the lists that it watches, and the timer of its wait.
+
+import type { LearnedHash, Timer } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+import type { Reply } from '../api.ts';
+import type { SessionContext } from '../context.ts';
+import { whenFresh } from '../fresh.ts';
+import { shardUnavailable } from '../unavailable.ts';
+import type { BrokerLists, ListEvents, ListRequest, ListTransaction } from './api.ts';
+import { ListCounts } from './counts.ts';
+import { encode } from './encoding.ts';
+import { type Anchor, type Location, locate, makeList, namesOf, refusalOf } from './keys.ts';
+import type { Link } from './link.ts';
+import type { Waiter } from './links.ts';
+import { Round, type RoundOwner, type Stop } from './round.ts';
+
+/** Lists that one session makes at a time. */
+const madeAtOnceMax = 64;
+/** About the time of a commit. */
+const retryMilliseconds = 5;
+/** Timers cannot be longer than some 24 days. */
+const timerMillisecondsMax = 86_400_000;
+
+interface Watches extends Anchor {
+  readonly keys: Set<string>;
+  /** The shard may have forgotten them. */
+  isLost: boolean;
+}
+
+export class SessionLists implements BrokerLists, RoundOwner, Waiter {
+  readonly session: SessionContext;
+  readonly events: ListEvents;
+  hasLeft = false;
+  readonly #counts: ListCounts;
+  readonly #links = new Map<number, Link>();
+  #waiting: ListTransaction[] = [];
+  #round: Round | null = null;
+  /** A round, or what the next one needs, is under way. */
+  #isBusy = false;
+  #isProceeding = false;
+  /** Transactions of the next round. Few after a stop, because their values may have to be sent again. */
+  #roundMax = Number.POSITIVE_INFINITY;
+  #hashes: readonly LearnedHash[] = [];
+  #watches: Watches | null = null;
+  /** The transaction whose time to wait runs, or is over. */
+  #wait: { readonly transaction: ListTransaction; timer: Timer | null } | null = null;
+
+  constructor(session: SessionContext, events: ListEvents) {
+    this.session = session;
+    this.events = events;
+    this.#counts = new ListCounts(session);
+  }
+
+  run(transactions: readonly ListTransaction[]): void {
+    for (const transaction of transactions) {
+      this.#waiting.push(transaction);
+      for (const request of transaction.requests) {
+        if (!('values' in request)) continue;
+        const bytes = request.values.reduce((sum, { length }) => sum + length, 0);
+        this.session.traffic.published(request.values.length, bytes, true);
+        this.session.spend(request.values.length, bytes);
+      }
+    }
+    this.#proceed();
+  }
+
+  refusal(request: ListRequest): BrokerError | null {
+    return refusalOf(this.session, request);
+  }
+
+  names(cursor: number, count: number): ReturnType<BrokerLists['names']> {
+    return namesOf(this.session, cursor, count);
+  }
+
+  resume(): void {
+    this.#round?.pump();
+  }
+
+  takeWhenSent(): (() => void) | undefined {
+    const links = [...this.#links.values()].filter((link) => link.beginWrite());
+    if (links.length === 0) return undefined;
+    return () => {
+      if (!this.hasLeft) for (const link of links) link.sent();
+    };
+  }
+
+  leave(): void {
+    this.hasLeft = true;
+    this.#round?.interrupt();
+    this.resume();
+  }
+
+  /** Ends a wait that the user's rights, or the places of its queues, no longer allow. */
+  review(): void {
+    const round = this.#round;
+    if (round === null || !round.command.waits) return;
+    const location = locate(this.session, round.transactions.at(-1)!.requests, null);
+    if (location instanceof BrokerError || location.shard !== round.link.shard) round.interrupt();
+  }
+
+  /** `done` is called when the unsent elements have returned, or that is unknown. */
+  close(done: () => void): void {
+    const { links } = this.session.broker;
+    let left = this.#links.size + 1;
+    const oneIsDone = () => void (--left === 0 && done());
+    this.#wait?.timer?.cancel();
+    links.endWait(this);
+    for (const link of this.#links.values()) links.close(link, this.session, oneIsDone);
+    oneIsDone();
+  }
+
+  // -- the next round ---------------------------------------------------------------------------------------------------------------
+
+  #proceed(): void {
+    if (this.#isProceeding) return;
+    this.#isProceeding = true;
+    while (!this.#isBusy && this.#waiting.length > 0 && this.session.isOpen) {
+      this.session.received();
+      if (this.session.gate.isShut) this.#awaitMetadata();
+      else this.#begin(this.#waiting[0]!);
+    }
+    this.#isProceeding = false;
+  }
+
+  /** Nothing is sent until the returned function is called. If that gets an error, so many transactions fail. */
+  #pause(failing = 1): (error?: BrokerError | null) => void {
+    this.#isBusy = true;
+    return (error) => {
+      if (error) this.#fail(failing, error);
+      this.#isBusy = false;
+      this.#proceed();
+    };
+  }
+
+  #awaitMetadata(): void {
+    const goOn = this.#pause(Number.POSITIVE_INFINITY);
+    whenFresh(this.session, (outcome) => goOn(outcome.ok ? null : outcome.error), goOn);
+  }
+
+  #begin(first: ListTransaction): void {
+    const { requests, isDivisible } = first;
+    if (requests[0]!.kind === 'unwatch') return this.#fail(1, null);
+    const location = this.#watchRefusal(requests) ?? locate(this.session, requests, this.#watches);
+    if (!(location instanceof BrokerError)) {
+      if (requests[0]!.kind === 'check' && this.#areWatchesLost()) this.#fail(1, null);
+      else if (location.missing.length > 0) this.#makeLists(location);
+      else if (this.session.broker.cluster.pipe(location.shard).isStalled)
+        this.#fail(1, shardUnavailable(location.shard));
+      else this.#send(location.shard, this.#nextTransactions(location.shard));
+    } else if (location.code === 'cross-shard' && isDivisible === true)
+      this.#waiting = [...requests.map((request) => ({ requests: [request] })), ...this.#waiting.slice(1)];
+    else this.#fail(1, location);
+  }
+
+  /** The first transaction, and those that can follow it in a round. One that begins or ends watches is the first and the last. */
+  #nextTransactions(shard: number): ListTransaction[] {
+    const waiting = this.#waiting;
+    const isOfWatches = ({ requests: [request] }: ListTransaction) =>
+      request!.kind === 'watch' || request!.kind === 'unwatch' || (this.#watches !== null && request!.kind === 'check');
+    let count = 1;
+    for (; count < Math.min(waiting.length, this.#roundMax); count++) {
+      const [last, next] = [waiting[count - 1]!, waiting[count]!];
+      if (last.waitMilliseconds !== undefined || isOfWatches(last) || isOfWatches(next)) break;
+      const location = locate(this.session, next.requests, null);
+      if (location instanceof BrokerError || location.shard !== shard || location.missing.length > 0) break;
+    }
+    return waiting.slice(0, count);
+  }
+
+  /** Makes lists for the first transaction, and for those behind it that do not wait. */
+  #makeLists({ shard, missing }: Location): void {
+    const names = new Set(missing);
+    for (const { requests, waitMilliseconds } of this.#waiting.slice(0, madeAtOnceMax)) {
+      const location = locate(this.session, requests, null);
+      if (waitMilliseconds !== undefined || location instanceof BrokerError || location.shard !== shard) break;
+      for (const name of location.missing) names.add(name);
+    }
+    const goOn = this.#pause();
+    let left = Math.min(names.size, madeAtOnceMax);
+    let error: BrokerError | null = null;
+    for (const name of [...names].slice(0, left)) {
+      const made: Reply<unknown> = (outcome) => {
+        const isThere = this.session.broker.cluster.metadata.queue(this.session.vhost, name) !== undefined;
+        if (!outcome.ok && !isThere && missing.includes(name)) error = outcome.error;
+        if (--left === 0) goOn(error);
+      };
+      if (missing.includes(name) || this.session.rights.has('configure', 'queue', name))
+        makeList(this.session, name, shard, made);
+      else made({ ok: true, value: null });
+    }
+  }
+
+  #send(shard: number, transactions: readonly ListTransaction[]): void {
+    const { broker, vhost } = this.session;
+    const { elementsMax, commandBytesMax, waitingMax } = broker.options.lists;
+    const link = this.#links.get(shard) ?? broker.links.open(shard, () => this.session.attempt(() => this.resume()));
+    this.#links.set(shard, link);
+    const last = transactions.at(-1)!;
+    const waits = last.waitMilliseconds !== undefined && !this.#isOver(last) && broker.links.waiting < waitingMax;
+    const watches = this.#watches?.shard === shard;
+    const command = {
+      client: link.number,
+      vhost,
+      elementsMax,
+      waits,
+      watches,
+      hashes: this.#hashes,
+      ...encode(transactions),
+    };
+    const json = JSON.stringify(command);
+    if (Buffer.byteLength(json) > commandBytesMax) {
+      if (transactions.length > 1) return this.#send(shard, transactions.slice(0, transactions.length >> 1));
+      const text = `nothing was done: without their values, the keys and commands take more than ${commandBytesMax} bytes. Send fewer at a time`;
+      return this.#fail(1, new BrokerError('content-too-large', text));
+    }
+    if (this.hasLeft) link.returnUnsent();
+    link.settle(true);
+    this.#isBusy = true;
+    this.#round = new Round(this, link, transactions, command);
+    if (waits) broker.links.beginWait(this);
+    if (waits && this.#wait?.transaction !== last) this.#startTimer(last, last.waitMilliseconds!);
+    this.#round.send(json);
+  }
+
+  #startTimer(transaction: ListTransaction, milliseconds: number): void {
+    const timer = this.session.broker.clock.after(Math.min(milliseconds, timerMillisecondsMax), () => {
+      if (milliseconds > timerMillisecondsMax)
+        return this.#startTimer(transaction, milliseconds - timerMillisecondsMax);
+      this.#wait = { transaction, timer: null };
+      this.#round?.interrupt();
+    });
+    this.#wait = { transaction, timer };
+  }
+
+  #isOver(transaction: ListTransaction): boolean {
+    return this.hasLeft || (this.#wait?.transaction === transaction && this.#wait.timer === null);
+  }
+
+  // -- answers ----------------------------------------------------------------------------------------------------------------------
+
+  answer(request: ListRequest, given: number | null | BrokerError, items: number, list: number): void {
+    const { kind, keys } = request;
+    const { traffic, isOpen } = this.session;
+    if (!isOpen) return;
+    const answer = given ?? this.#waitRefusal(request);
+    if ('values' in request) traffic[typeof answer === 'number' ? 'confirmed' : 'refused'] += request.values.length;
+    if (typeof answer === 'number' && answer > 0) {
+      if (kind === 'pop' || kind === 'move') this.#counts.popped(keys[list]!, answer);
+      if (kind === 'move' || 'values' in request)
+        this.#counts.pushed(keys.at(-1)!, 'values' in request ? request.values.length : 1);
+    }
+    if (kind === 'watch' && typeof answer === 'number') {
+      this.#watches ??= { shard: this.#round!.link.shard, name: keys[0]!, keys: new Set(), isLost: false };
+      this.#watches.keys.add(keys[0]!);
+    } else if (keys.length === 0) this.#watches = null;
+    this.events.answered(answer, items, list);
+  }
+
+  /** The error for a request that has found nothing, and was not allowed to wait. */
+  #waitRefusal(request: ListRequest): BrokerError | null {
+    const last = this.#round?.transactions.at(-1);
+    if (last?.requests[0] !== request || last.waitMilliseconds === undefined || this.#isOver(last)) return null;
+    const text = `${this.session.broker.options.lists.waitingMax} clients of this process wait already (redis.waiting.max)`;
+    return new BrokerError('too-many-requests', text);
+  }
+
+  ended(done: number, stop: Stop | null): void {
+    const { broker } = this.session;
+    const { link, transactions } = this.#round!;
+    this.#round = null;
+    broker.links.endWait(this);
+    this.#remove(done);
+    this.#roundMax = stop === null || stop.kind === 'woken' ? 2 * this.#roundMax : Math.max(1, done);
+    this.#hashes = stop?.kind === 'unhashed' ? stop.hashes : done > 0 ? [] : this.#hashes;
+    const goOn = this.#pause(stop?.kind === 'unknown' ? transactions.length - done : 1);
+    if (stop?.kind === 'unknown') {
+      this.#closeLink(link);
+      return goOn(shardUnavailable(link.shard));
+    }
+    if (stop?.kind === 'woken' && this.#isOver(this.#waiting[0]!)) this.#fail(1, null);
+    if (stop?.kind === 'again') broker.clock.after(retryMilliseconds, () => this.session.attempt(goOn));
+    else goOn();
+  }
+
+  /** Answers the first transactions without their shard. */
+  #fail(count: number, answer: BrokerError | null): void {
+    this.#hashes = [];
+    for (const { requests } of this.#remove(count)) for (const request of requests) this.answer(request, answer, 0, 0);
+  }
+
+  #remove(count: number): ListTransaction[] {
+    const removed = this.#waiting.splice(0, count);
+    if (this.#wait !== null && removed.includes(this.#wait.transaction)) {
+      this.#wait.timer?.cancel();
+      this.#wait = null;
+    }
+    return removed;
+  }
+
+  #closeLink(link: Link): void {
+    this.#links.delete(link.shard);
+    this.session.broker.links.close(link, this.session, null);
+    if (this.#watches?.shard === link.shard) this.#watches.isLost = true;
+  }
+
+  // -- watches ----------------------------------------------------------------------------------------------------------------------
+
+  #watchRefusal(requests: readonly ListRequest[]): BrokerError | null {
+    if (requests[0]!.kind !== 'watch') return null;
+    const { keysMax } = this.session.broker.options.lists;
+    const watched = this.#watches?.keys;
+    const added = requests.filter(({ keys }) => !watched?.has(keys[0]!));
+    if ((watched?.size ?? 0) + added.length <= keysMax) return null;
+    return new BrokerError('too-many-requests', `a connection may watch ${keysMax} keys (redis.keys.max)`);
+  }
+
+  /** Also true if a watched name has got a queue in another shard. */
+  #areWatchesLost(): boolean {
+    if (this.#watches === null) return false;
+    const { shard, keys, isLost } = this.#watches;
+    const { broker, vhost } = this.session;
+    return isLost || [...keys].some((key) => (broker.cluster.metadata.queue(vhost, key)?.shard ?? shard) !== shard);
+  }
+}
