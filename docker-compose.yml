@@ -32,7 +32,7 @@ x-environment: &environment
   WARREN_DEFAULT_USER: ${WARREN_DEFAULT_USER:-guest}
   WARREN_DEFAULT_PASSWORD: ${WARREN_DEFAULT_PASSWORD:-guest}
   # "guest" too may come from outside its container, since the ports are published to nobody but this machine. While its password is
-  # "guest", so may clients of Kafka, MQTT and STOMP without a login.
+  # "guest", so may clients of Kafka, MQTT, STOMP and Redis without a login.
   WARREN_LOOPBACK_USERS: ""
   WARREN_MQTT_PORT: "1883"
   WARREN_STOMP_PORT: "61613"

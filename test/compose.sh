@@ -184,7 +184,7 @@ say "built in $((SECONDS - at)) s: $(($(bytes "$NODE_IMAGE") / 1000000)) MB, of 
 # ---- what the tests say
 
 # Free ports of this machine: AMQP and HTTP of each node, Toxiproxy and what it publishes, Prometheus, Grafana.
-names=(NODE{1,2,3}_{AMQP,HTTP,KAFKA,MQTT,STOMP}_PORT TOXIPROXY_PORT CLIENT{1,2,3}_PORT PROMETHEUS_PORT GRAFANA_PORT)
+names=(NODE{1,2,3}_{AMQP,HTTP,KAFKA,MQTT,STOMP,REDIS}_PORT TOXIPROXY_PORT CLIENT{1,2,3}_PORT PROMETHEUS_PORT GRAFANA_PORT)
 mapfile -t ports < <(node -e '
   const servers = process.argv.slice(1).map(() => require("node:net").createServer().listen(0, "127.0.0.1"));
   setTimeout(() => { for (const server of servers) { console.log(server.address().port); server.close(); } }, 100);' "${names[@]}")

@@ -34,7 +34,8 @@ Runs a whole cluster on this machine until Ctrl-C and restarts nodes that die.
   --ephemeral    keeps the data in a temporary folder, removed at the end
   --port PORT    AMQP port of the first node; default 5672. Node i takes PORT+i-1 for AMQP, PORT+${httpPortOffset}+i-1 for HTTP and
                  PORT+${peerPortOffset}+i-1 for its peers. The default ports of other protocols, such as 9092 for Kafka, move along with PORT.
-                 MQTT begins at 1883 and STOMP at 61613; with another PORT at PORT+16000 and PORT+13000.
+                 MQTT begins at 1883, STOMP at 61613 and Redis at 6379; with another PORT at PORT+16000,
+                 PORT+13000 and PORT+7000.
                  0 takes free ports: those of the data folder's last run, if they are free.
   --json         prints one line of JSON with the addresses when the cluster is ready, and all other lines to standard error
 

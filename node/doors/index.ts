@@ -7,6 +7,7 @@ import { httpDoor } from './http/door.ts';
 import type { HttpSources } from './http/sources.ts';
 import { kafkaDoor } from './kafka/door.ts';
 import { mqttDoor } from './mqtt/door.ts';
+import { redisDoor } from './redis/door.ts';
 import { sqsDoor } from './sqs/door.ts';
 import { stompDoor } from './stomp/door.ts';
 import { webSocketDoor } from './websocket/door.ts';
@@ -16,6 +17,7 @@ export const doors: readonly Door<HttpSources>[] = [
   kafkaDoor,
   mqttDoor,
   stompDoor,
+  redisDoor,
   httpDoor,
   sqsDoor,
   webSocketDoor,

@@ -39,7 +39,7 @@ export interface NodeAddresses {
   readonly name: string;
   /** The node's own folder. Its file `pid` has the id of the node's present process. */
   readonly dataFolder: string;
-  /** HOST:PORT of each open port, by its scheme: `amqp`, `http`, `kafka`, `mqtt`, `stomp`, `amqps`. */
+  /** HOST:PORT of each open port, by its scheme: `amqp`, `http`, `kafka`, `mqtt`, `stomp`, `redis`, `amqps`. */
   readonly addresses: Readonly<Record<string, string>>;
 }
 

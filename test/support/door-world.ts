@@ -55,7 +55,7 @@ export class DoorWorld {
   protected async begin(): Promise<this> {
     await this.cluster.start();
     const isRaised = () =>
-      this.cluster.nodes.every(({ cluster }) => isInForce('sessions', cluster.metadata.machineVersion));
+      this.cluster.nodes.every(({ cluster }) => isInForce('lists', cluster.metadata.machineVersion));
     if (this.#terms.versions === undefined) await this.until(isRaised);
     for (const { node } of this.cluster.nodes) await this.#serve(node);
     return this;
@@ -146,6 +146,7 @@ export abstract class MemoryClient {
   readonly #sent: (Buffer | null)[] = [];
   /** What the client has not read yet; null: it reads at once. */
   #unread: Buffer[] | null = null;
+  readonly #whenRead: (() => void)[] = [];
   #isPaused = false;
 
   constructor(world: DoorWorld, node: number) {
@@ -154,13 +155,15 @@ export abstract class MemoryClient {
     const socket = {
       ...{ bufferedBytes: 0, progress: 0, remoteAddress: '127.0.0.1:1', localAddress: '127.0.0.1:1883' },
       ...{ onData: (_: Buffer) => {}, onDrain() {}, onClose(_: Error | null) {} },
-      write: (buffers: readonly Uint8Array[]) => {
+      write: (buffers: readonly Uint8Array[], sent?: () => void) => {
         const bytes = Buffer.concat(buffers);
         if (this.#unread === null) {
+          if (!this.isClosed && sent !== undefined) world.cluster.clock.soon(sent);
           if (!this.isClosed) this.receive(bytes);
           return true;
         }
         this.#unread.push(bytes);
+        if (sent !== undefined) this.#whenRead.push(sent);
         socket.bufferedBytes += bytes.length;
         return false;
       },
@@ -220,6 +223,7 @@ export abstract class MemoryClient {
     this.#unread = null;
     Object.assign(this.socket, { bufferedBytes: 0, progress: this.socket.progress + 1 });
     for (const bytes of unread) this.receive(bytes);
+    for (const sent of this.#whenRead.splice(0)) sent();
     this.socket.onDrain();
   }
 }

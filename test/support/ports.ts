@@ -9,7 +9,8 @@ const lastBase = 5600;
 const kafkaPortOffset = 9092 - usualPort;
 export const mqttPortOffset = 16_000;
 export const stompPortOffset = 13_000;
-const offsets = [0, kafkaPortOffset, mqttPortOffset, stompPortOffset, httpPortOffset, peerPortOffset];
+export const redisPortOffset = 7_000;
+const offsets = [0, kafkaPortOffset, redisPortOffset, mqttPortOffset, stompPortOffset, httpPortOffset, peerPortOffset];
 
 /** Returns a base port for a launcher with up to ten nodes. All of their ports are free, and no other test gets them while this process runs. */
 export async function freeBasePort(): Promise<number> {

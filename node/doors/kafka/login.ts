@@ -9,6 +9,7 @@
 
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerApi, Principal, Reply, ScramDigest } from '../../broker/api.ts';
+import { splitName } from '../listener/credentials.ts';
 
 const usualVhost = '/';
 /** The user of clients that do not log in. */
@@ -74,14 +75,6 @@ const malformed = (mechanism: string) =>
 const nothing = Buffer.alloc(0);
 const noMore = () => {};
 
-/** Returns the user and the virtual host that a client means by its name. A user's own name may have a colon. */
-function readName(name: string, broker: BrokerApi): { readonly user: string; readonly vhost: string } {
-  const colon = name.lastIndexOf(':');
-  return colon <= 0 || broker.hasUser(name)
-    ? { user: name, vhost: usualVhost }
-    : { user: name.slice(colon + 1), vhost: name.slice(0, colon) };
-}
-
 class Plain implements Exchange {
   user = '';
   readonly #context: LoginContext;
@@ -98,7 +91,7 @@ class Plain implements Exchange {
       return noMore;
     }
     const { broker, remoteAddress } = this.#context;
-    const { user, vhost } = readName(name, broker);
+    const { user, vhost } = splitName(name, usualVhost, broker);
     return broker.login(user, password, remoteAddress, (outcome) =>
       reply(outcome.ok ? { ok: true, value: { token: nothing, login: { principal: outcome.value, vhost } } } : outcome),
     );
@@ -161,7 +154,7 @@ class Scram implements Exchange {
     if (bare === '') return reply(malformed('SCRAM'));
     const full = name.replaceAll('=2C', ',').replaceAll('=3D', '=');
     const { broker, unique } = this.#context;
-    const { user, vhost } = readName(full, broker);
+    const { user, vhost } = splitName(full, usualVhost, broker);
     this.user = user;
     this.#vhost = vhost;
     const { salt, rounds } = broker.scramChallenge(this.user, this.#digest);

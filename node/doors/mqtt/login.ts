@@ -3,7 +3,7 @@
 import type { CertifiedName } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerApi } from '../../broker/api.ts';
-import { type Credentials, namelessLogin } from '../listener/nameless.ts';
+import { type Credentials, namelessLogin } from '../listener/credentials.ts';
 import type { MqttOptions } from './options.ts';
 import { MqttError, protocolError, Reason } from './reasons.ts';
 import type { Connect } from './requests.ts';

@@ -1,6 +1,6 @@
 // The settings of the MQTT door, in the units that its code uses.
 
-import type { NamelessOptions } from '../listener/nameless.ts';
+import type { NamelessOptions } from '../listener/credentials.ts';
 import type { ListenerOptions } from '../listener/protocol.ts';
 
 /** `settings/mqtt.ts` says what each means. */

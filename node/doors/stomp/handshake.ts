@@ -2,7 +2,7 @@
 
 import type { CertifiedName } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
-import { type Credentials, namelessLogin } from '../listener/nameless.ts';
+import { type Credentials, namelessLogin } from '../listener/credentials.ts';
 import { type Headers, type Version, versions } from './frames.ts';
 import { invalid } from './headers.ts';
 import type { StompOptions } from './options.ts';

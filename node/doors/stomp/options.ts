@@ -1,6 +1,6 @@
 // The settings of the STOMP door, in the units that its code uses.
 
-import type { NamelessOptions } from '../listener/nameless.ts';
+import type { NamelessOptions } from '../listener/credentials.ts';
 import type { ListenerOptions } from '../listener/protocol.ts';
 
 /** `settings/stomp.ts` says what each means. */

@@ -1,4 +1,4 @@
-// Finds the user of a client that has sent neither a name nor a password. PURE, without state.
+// Finds the user of a client that has sent no name, or one with a virtual host in it. PURE, without state.
 
 import type { CertifiedName } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
@@ -28,4 +28,16 @@ export function namelessLogin(
   if (certificate !== null && certificateName !== null)
     return { user: certificate[certificateName], password: null, mechanism: 'EXTERNAL' };
   return allowsAnonymous ? guest : new BrokerError('login-refused', `the client sent no user name (${setting})`);
+}
+
+/** Reads VHOST:USER. A user's own name may have a colon. */
+export function splitName(
+  name: string,
+  usualVhost: string,
+  broker: { hasUser(name: string): boolean },
+): { readonly user: string; readonly vhost: string } {
+  const colon = name.lastIndexOf(':');
+  return colon <= 0 || broker.hasUser(name)
+    ? { user: name, vhost: usualVhost }
+    : { user: name.slice(colon + 1), vhost: name.slice(0, colon) };
 }

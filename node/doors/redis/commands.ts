@@ -1,0 +1,142 @@
+// Makes calls of the commands of one connection, and gathers those between MULTI and EXEC. PURE.
+//
+// State owned: the open transaction, and whether the client watches keys.
+
+import type { ListTransaction } from '../../broker/lists/api.ts';
+import { connectionCommands } from './connection-commands.ts';
+import { errorText, Refusal, wrongArity } from './errors.ts';
+import { keyCommands, requestsOf } from './key-commands.ts';
+import { asOk, listCommands } from './list-commands.ts';
+import type { Call, Client, Command, Done } from './service.ts';
+import { textOf, type Words } from './words.ts';
+
+const table = new Map<string, Command>(Object.entries({ ...connectionCommands, ...keyCommands, ...listCommands }));
+const ownArities = new Map(Object.entries({ MULTI: 1, EXEC: 1, DISCARD: 1, WATCH: -2, UNWATCH: 1 }));
+
+export const commandNames: readonly string[] = [...table.keys(), ...ownArities.keys()];
+export const needsLogin = (name: string): boolean => table.get(name)?.needsNoLogin !== true;
+
+export const refused = (text: string): Call => ({ requests: [], reply: (writer) => writer.error(text) });
+const ok: Call = { requests: [], reply: asOk };
+const queued: Call = { requests: [], reply: (writer) => writer.status('QUEUED') };
+
+/** Takes what commands have become, in order. */
+export interface CallSink {
+  /** The requests of `transaction` are those of this call and the ones that it covers. */
+  add(call: Call, transaction?: ListTransaction | null): void;
+  runAlone(run: (done: Done) => void): void;
+}
+
+export class Commands {
+  /** Memory of the open transaction. */
+  heldBytes = 0;
+  readonly #client: Client & CallSink;
+  /** Null: no transaction is open. `failed`: one of its commands was refused. */
+  #queued: Call[] | 'failed' | null = null;
+  /** `lost`: in an earlier session. */
+  #watches: 'none' | 'some' | 'lost' = 'none';
+
+  constructor(client: Client & CallSink) {
+    this.#client = client;
+  }
+
+  sessionChanged(): void {
+    if (this.#watches === 'some') this.#watches = 'lost';
+  }
+
+  reset(): void {
+    [this.#queued, this.#watches, this.heldBytes] = [null, 'none', 0];
+  }
+
+  /** `name`: the first word in capitals. `bytes`: the command's memory. */
+  take(name: string, all: Words, bytes: number): void {
+    const command = table.get(name);
+    const arity = command?.arity ?? ownArities.get(name);
+    if (Array.isArray(this.#queued)) this.heldBytes += bytes;
+    if (all.length === 0) return;
+    if (arity === undefined)
+      return this.#refuse(
+        `ERR unknown command '${textOf(all[0])}': Warren keeps lists, no other data; see its manual, Redis`,
+      );
+    if (arity < 0 ? all.length < -arity : all.length !== arity) return this.#refuse(wrongArity(name).message);
+    const words = all.slice(1);
+    if (command === undefined) this.#takeOwn(name, words);
+    else if ('call' in command) this.#add(attempt(() => command.call(words, this.#client)));
+    else if (this.#queued !== null && name !== 'QUIT' && name !== 'RESET')
+      this.#refuse(`ERR ${name} is not allowed inside a transaction`);
+    else this.#client.runAlone((done) => command.alone(words, this.#client, done));
+  }
+
+  #refuse(text: string): void {
+    if (this.#queued !== null) [this.#queued, this.heldBytes] = ['failed', 0];
+    this.#client.add(refused(text));
+  }
+
+  #add(call: Call): void {
+    if (this.#queued === null) return this.#client.add(call);
+    if (this.#queued === 'failed') return this.#client.add(queued);
+    const { transactionBytesMax, transactionCommandsMax } = this.#client.service.options;
+    if (this.#queued.length === transactionCommandsMax)
+      return this.#refuse(
+        `ERR a transaction has ${transactionCommandsMax} commands at most (redis.transaction.commands.max)`,
+      );
+    if (this.heldBytes > transactionBytesMax)
+      return this.#refuse(`ERR a transaction has ${transactionBytesMax} bytes at most (redis.transaction.bytes.max)`);
+    for (const request of call.requests) {
+      const error = this.#client.login.lists!.refusal(request);
+      if (error !== null) return this.#refuse(errorText(error));
+    }
+    this.#queued.push(call.waitMilliseconds === undefined ? call : { ...call, waitMilliseconds: undefined });
+    this.#client.add(queued);
+  }
+
+  #takeOwn(name: string, words: Words): void {
+    const client = this.#client;
+    if (this.#queued !== null) {
+      if (name === 'EXEC') this.#execute(this.#queued);
+      else if (name === 'DISCARD') this.#end(ok);
+      else if (name === 'UNWATCH') this.#add(ok);
+      else
+        client.add(
+          refused(name === 'MULTI' ? 'ERR MULTI calls can not be nested' : 'ERR WATCH inside MULTI is not allowed'),
+        );
+    } else if (name === 'MULTI') {
+      this.#queued = [];
+      client.add(ok);
+    } else if (name === 'WATCH') {
+      if (this.#watches === 'none') this.#watches = 'some';
+      client.add(attempt(() => ({ requests: requestsOf('watch', words), reply: asOk })));
+    } else if (name === 'UNWATCH') this.#end(ok);
+    else client.add(refused(`ERR ${name} without MULTI`));
+  }
+
+  /** Ends the transaction and the watches, with this reply. */
+  #end(call: Call): void {
+    this.#client.add(this.#watches === 'none' ? call : { ...call, requests: [{ kind: 'unwatch', keys: [] }] });
+    this.reset();
+  }
+
+  #execute(calls: readonly Call[] | 'failed'): void {
+    if (calls === 'failed') return this.#end(refused('EXECABORT Transaction discarded because of previous errors.'));
+    if (this.#watches === 'lost') return this.#end({ requests: [], reply: (writer) => writer.array(null) });
+    const covers = calls.length;
+    const check: Call = {
+      requests: [{ kind: 'check', keys: [] }],
+      covers,
+      reply: (writer, answer) => writer.array(answer === null ? null : covers),
+    };
+    this.#client.add(check, { requests: [check, ...calls].flatMap(({ requests }) => requests) });
+    for (const call of calls) this.#client.add(call, null);
+    this.reset();
+  }
+}
+
+/** Bad arguments are told in the place of their command's reply, also within a transaction. */
+function attempt(make: () => Call): Call {
+  try {
+    return make();
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    return refused(error.message);
+  }
+}

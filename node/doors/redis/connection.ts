@@ -1,0 +1,387 @@
+// One Redis connection: when its commands are read, and every way to end.
+//
+//   read a batch of commands → the broker answers them → all replies are written → read the next batch
+//
+// `closing`: no further command is read. The batch gets its replies, unless it waits for an element; then the broker's session ends.
+//
+// PURE. State owned: the life, the size of the batch, a command that runs alone, and the writes with popped elements that have not ended.
+//
+// Invariant: a session ends only after its popped elements were sent, or with its socket. Otherwise they would return, and arrive all the same.
+
+import type { Timer } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+import type { ListTransaction } from '../../broker/lists/api.ts';
+import type { Sender } from '../listener/assembly.ts';
+import { Backlog } from '../listener/backlog.ts';
+import { OutputBuffer } from '../listener/output-buffer.ts';
+import type { ClientLife, ConnectionFacts, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
+import { type CallSink, Commands, needsLogin, refused } from './commands.ts';
+import { errorText, Refusal } from './errors.ts';
+import { Login, type LoginOwner, protocolName } from './login.ts';
+import { CommandReader } from './reader.ts';
+import { Replies, type RepliesOwner } from './replies.ts';
+import type { Call, Client, Done, RedisService } from './service.ts';
+import { optionOf, type Words } from './words.ts';
+import { ReplyWriter } from './writer.ts';
+
+/** A connection ends after so many commands without a login. */
+const namelessCommandsMax = 64;
+/** A command that runs alone takes as long as this many others. */
+const aloneWeight = 64;
+
+export class RedisConnection implements ProtocolConnection, Client, CallSink, LoginOwner, RepliesOwner, Sender {
+  readonly service: RedisService;
+  readonly host: SocketHost;
+  readonly id: number;
+  readonly about = { name: '', library: '', version: '' };
+  readonly output: OutputBuffer;
+  readonly writer: ReplyWriter;
+  readonly login: Login;
+  readonly channelCount = 0;
+  readonly wasAnswered = false;
+  life: ClientLife = 'opening';
+  heldBytes = 0;
+  #reader = new CommandReader();
+  readonly #replies = new Replies(this);
+  readonly #commands = new Commands(this);
+  /** Set once the socket has closed while commands were left. */
+  #leaving: Backlog<Sender> | null = null;
+  /** Of the batch, not given to the broker yet. */
+  #transactions: ListTransaction[] = [];
+  #batchBytes = 0;
+  /** Commands and their memory since the connection last waited. */
+  #turnCommands = 0;
+  #turnBytes = 0;
+  #namelessCommands = 0;
+  /** `running`: also while the connection leaves a turn to others. */
+  #alone: ((done: Done) => void) | 'running' | null = null;
+  #unsentWrites = 0;
+  #isPaused = false;
+  #isProceeding = false;
+  #isEnding = false;
+
+  constructor(service: RedisService, host: SocketHost) {
+    this.service = service;
+    this.host = host;
+    this.id = ++service.lastId;
+    this.output = Object.assign(new OutputBuffer(() => host.wake()), { takeWhenSent: () => this.#takeWhenSent() });
+    this.writer = new ReplyWriter(this.output);
+    this.login = new Login(this, service.options, this.#replies);
+  }
+
+  get stage(): string {
+    return this.life;
+  }
+  get user(): string {
+    return this.login.user;
+  }
+  get #isAlive(): boolean {
+    return this.life === 'opening' || this.life === 'running';
+  }
+
+  facts(): ConnectionFacts | null {
+    const { user, vhost, identity } = this.login;
+    const { name, library, version } = this.about;
+    if (this.life !== 'running' || identity === null) return null;
+    const clientProperties = { ...(name && { connection_name: name }), ...(library && { product: library, version }) };
+    return { protocol: protocolName, user, vhost, mechanism: identity.mechanism, clientProperties, channels: () => [] };
+  }
+
+  // ---- commands
+
+  push(chunk: Buffer): void {
+    if (!this.#isAlive) return;
+    this.#reader.push(chunk);
+    this.#proceed();
+  }
+
+  #proceed(): void {
+    if (this.#isProceeding) return;
+    this.#isProceeding = true;
+    while (this.#isAlive && this.#replies.isEmpty && this.#step()) this.#submit();
+    this.#isProceeding = false;
+    if (this.#isAlive) this.#limitReading();
+    const isDone = this.#replies.isEmpty && this.#alone === null && this.#reader.unreadBytes === 0;
+    if (this.#leaving !== null && isDone) this.#abort();
+    if (this.life === 'closing' && (this.#replies.isEmpty || this.#replies.isWaiting) && !this.#hasUnsent)
+      this.#endSession();
+  }
+
+  /** Begins a command that runs alone, or reads a batch. False if there is nothing to do now. */
+  #step(): boolean {
+    const { pipelineCommandsMax, backlogBytesMax } = this.service.options;
+    const alone = this.#alone;
+    this.#batchBytes = 0;
+    if (alone !== null) return alone !== 'running' && !this.#hasUnsent && this.#begin(alone);
+    if (this.#isPaused || !this.canTake || this.#reader.unreadBytes === 0) return false;
+    const hasTurn = () => this.#turnCommands < pipelineCommandsMax && this.#turnBytes < backlogBytesMax;
+    if (!hasTurn()) {
+      this.#turnCommands = this.#turnBytes = 0;
+      return this.#begin((done) => this.after(0, () => done(null)));
+    }
+    while (hasTurn() && this.#alone === null && this.#isAlive && this.#read()) this.#turnCommands++;
+    return true;
+  }
+
+  #begin(run: (done: Done) => void): true {
+    const done: Done = (error) => {
+      if (error !== null) this.writer.error(error);
+      if (this.#alone === 'running') this.#alone = null;
+      this.#submit();
+      this.#proceed();
+    };
+    this.#alone = 'running';
+    try {
+      run(done);
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+      done(error.message);
+    }
+    return true;
+  }
+
+  /** False if no whole command has arrived. */
+  #read(): boolean {
+    const { commandBytesMax, loginBytesMax } = this.service.options;
+    const isIn = this.login.lists !== null;
+    let words: ReturnType<CommandReader['next']> = null;
+    try {
+      words = this.#reader.next(isIn ? commandBytesMax : loginBytesMax);
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+      this.#refuse(error.message);
+    }
+    if (words === null) return false;
+    if (words !== 'large') this.#arrived(words, this.#reader.commandBytes);
+    else if (isIn)
+      this.#refuse(`ERR Protocol error: a command has ${commandBytesMax} bytes at most (redis.command.bytes.max)`);
+    else this.runAlone((done) => this.login.ensure((error) => (error === null ? done(null) : this.#refuse(error))));
+    return true;
+  }
+
+  #arrived(words: Words, bytes: number): void {
+    const name = optionOf(words[0]);
+    const isIn = this.login.lists !== null;
+    this.#turnBytes += bytes;
+    if (name === 'POST' || name === 'HOST:') return this.#close('it has sent HTTP, as a web page can');
+    if (!isIn && ++this.#namelessCommands > namelessCommandsMax) return this.#close('it goes on without a login');
+    if (isIn || words.length === 0 || !needsLogin(name)) return this.#take(name, words, bytes);
+    this.runAlone((done) =>
+      this.login.ensure((error) => {
+        if (error === null) this.#take(name, words, bytes);
+        done(error);
+      }),
+    );
+  }
+
+  #take(name: string, words: Words, bytes: number): void {
+    const { heldBytes } = this.#commands;
+    this.#commands.take(name, words, bytes);
+    this.#batchBytes += bytes + heldBytes - this.#commands.heldBytes;
+  }
+
+  add(call: Call, transaction: ListTransaction | null = call): void {
+    if (transaction !== null && transaction.requests.length > 0) this.#transactions.push(transaction);
+    this.#replies.add(call);
+  }
+
+  runAlone(run: (done: Done) => void): void {
+    this.#alone = run;
+    this.#turnCommands += aloneWeight;
+  }
+
+  ask(calls: readonly Call[]): void {
+    for (const call of calls) this.add(call);
+    this.#submit();
+  }
+
+  #submit(): void {
+    const transactions = this.#transactions;
+    if (transactions.length === 0) return;
+    this.#transactions = [];
+    this.login.lists?.run(transactions);
+    if (!this.#replies.isEmpty) this.#turnCommands = this.#turnBytes = 0;
+  }
+
+  /** Reads on while the client may wait for that: before it reads its replies, and to be noticed when it hangs up. */
+  #limitReading(): void {
+    const { backlogBytesMax, pipelineBytesMax, loginBytesMax } = this.service.options;
+    const { unreadBytes, heldBytes } = this.#reader;
+    const usual = this.login.lists === null ? loginBytesMax : backlogBytesMax;
+    const isStuck = this.#replies.isWaiting || !this.canTake;
+    this.host.setPaused('backlog', unreadBytes > (isStuck && this.login.lists !== null ? pipelineBytesMax : usual));
+    this.#setHeld(heldBytes + this.#batchBytes + this.#commands.heldBytes);
+  }
+
+  #setHeld(bytes: number): void {
+    const change = bytes - this.heldBytes;
+    this.heldBytes = bytes;
+    if (change !== 0) this.service.assembly.changed(this, change);
+  }
+
+  reset(): void {
+    this.login.reset();
+    this.#commands.reset();
+    [this.writer.version, this.about.name, this.#isPaused] = [2, '', false];
+  }
+
+  // ---- replies
+
+  get canTake(): boolean {
+    if (this.#leaving !== null) this.output.take();
+    return this.#leaving !== null || this.output.hasRoom;
+  }
+
+  replied({ waitMilliseconds }: Call): void {
+    // Redis would still wait, and drop the further commands.
+    if (this.#leaving !== null && waitMilliseconds !== undefined) this.#abort();
+    else if (this.#replies.isEmpty || this.#replies.isWaiting) this.#proceed();
+  }
+
+  get #hasUnsent(): boolean {
+    return this.#leaving === null && (this.#unsentWrites > 0 || this.#replies.hasPopped);
+  }
+
+  #takeWhenSent(): (() => void) | undefined {
+    if (!this.#replies.hasPopped) return undefined;
+    const sent = this.login.lists?.takeWhenSent();
+    this.#replies.hasPopped = false;
+    this.#unsentWrites++;
+    return () =>
+      this.host.attempt(() => {
+        this.#unsentWrites--;
+        sent?.();
+        if (this.#alone !== null || !this.#isAlive) this.#proceed();
+      });
+  }
+
+  // ---- from the listener and the broker
+
+  loginChanged(error: BrokerError | null): void {
+    if (error !== null && this.life === 'opening') this.host.lifeChanged('opening', error);
+    else if (error !== null) this.host.warn({ user: this.user, reason: error.detail }, 'login refused');
+    else {
+      [this.#namelessCommands, this.#isPaused] = [0, false];
+      this.#commands.sessionChanged();
+      if (this.#leaving !== null) this.login.lists!.leave();
+      if (this.life === 'opening') this.#setLife('running');
+    }
+  }
+
+  /** A client that needs no login may be silent for as long as it likes. */
+  handshakeTimedOut(): boolean {
+    if (this.#alone !== null) return false;
+    this.host.restartHandshake();
+    return this.#begin((done) =>
+      this.login.ensure((error) => (error === null ? done(null) : this.#close('it has not logged in'))),
+    );
+  }
+
+  flush(): void {
+    if (this.#isAlive && !this.output.hasRoom) this.#limitReading();
+  }
+  heartbeat(): void {}
+  drained(): void {
+    this.login.lists?.resume();
+    this.#proceed();
+  }
+  /** A client whose commands wait is not slow to send. */
+  get isRead(): boolean {
+    return this.host.isRead && (this.#replies.isEmpty || this.#replies.isWaiting);
+  }
+  hold(isHeld: boolean): void {
+    this.host.setPaused('assembly', isHeld);
+  }
+  after(milliseconds: number, task: () => void): Timer {
+    return this.host.after(milliseconds, task);
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+  }
+  resume(): void {
+    this.#isPaused = false;
+    this.#proceed();
+  }
+  /** During an alarm pushes are refused, and pops make room. */
+  blocked(): void {
+    this.resume();
+  }
+  unblocked(): void {}
+
+  // ---- the end
+
+  quit(): void {
+    this.#close(null);
+  }
+
+  shutdown(error: BrokerError): void {
+    if (this.login.session?.isOpen) this.#close(null, error);
+    else this.#abort(error);
+  }
+
+  fail(error: BrokerError): void {
+    this.#refuse(errorText(error));
+  }
+
+  /** The last reply. */
+  #refuse(text: string): void {
+    if (this.#isAlive) this.add(refused(text));
+    this.#close(text);
+  }
+
+  /** A reply may be half written, and would take these bytes for its own. */
+  lastWords(): null {
+    return null;
+  }
+
+  lost(error: BrokerError | null): void {
+    if (this.#leaving !== null && error === null) return;
+    const hasMore = this.#reader.unreadBytes > 0 || this.#alone !== null;
+    if (error !== null || !this.#isAlive || this.#replies.isWaiting || !(hasMore || this.#replies.hasChanges))
+      return this.#abort();
+    this.#leaving = new Backlog(this.service, this.host);
+    this.#leaving.add(this);
+    this.#leaving.leave('redis.assembly.bytes.max', (why) =>
+      this.#abort(new BrokerError('resource-error', `the last commands of a client that has left are dropped: ${why}`)),
+    );
+    this.login.lists?.leave();
+    this.#proceed();
+  }
+
+  /** The last replies take too long. */
+  answerClose(): void {
+    this.#abort();
+    this.#setLife('closed');
+  }
+
+  #abort(error: BrokerError | null = null): void {
+    this.#close(null, error);
+    this.#endSession();
+  }
+
+  /** `fault`: of the client, for the log. */
+  #close(fault: string | null, error: BrokerError | null = null): void {
+    if (!this.#isAlive) return;
+    if (fault !== null) this.host.warn({ user: this.user, reason: fault }, 'Redis client is disconnected');
+    this.#setLife('closing', error);
+    this.login.giveUp();
+    this.#reader = new CommandReader();
+    this.#commands.reset();
+    this.#setHeld(0);
+    this.#proceed();
+  }
+
+  #endSession(): void {
+    if (this.#isEnding) return;
+    this.#isEnding = true;
+    this.#leaving?.close();
+    this.login.end(() => this.#setLife('closed'));
+  }
+
+  #setLife(life: ClientLife, error: BrokerError | null = null): void {
+    if (this.life === life) return;
+    this.life = life;
+    this.host.lifeChanged(life, error);
+  }
+}

@@ -1,0 +1,65 @@
+// Redis in the list of doors.
+
+import type { Settings } from '../../settings/index.ts';
+import { tokenBytesMax } from '../../settings/oauth.ts';
+import { readPort } from '../../settings/ports.ts';
+import type { ConnectionDoor } from '../door.ts';
+import type { RedisOptions } from './service.ts';
+
+export const redisDoor: ConnectionDoor = {
+  kind: 'connections',
+  name: 'Redis',
+  rights: {
+    'publish messages': ['LPUSH', 'RPUSH', 'LPUSHX', 'RPUSHX'],
+    'receive messages': ['LPOP', 'RPOP', 'LMPOP', 'BLPOP', 'BRPOP', 'BLMPOP'],
+    'look at waiting messages': ['LRANGE', 'LINDEX', 'LPOS'],
+    'delete waiting messages': ['LREM', 'LTRIM', 'DEL', 'UNLINK'],
+    'move messages to other queues': ['LMOVE', 'BLMOVE', 'RPOPLPUSH', 'BRPOPLPUSH'],
+    'declare and delete queues': ['a push or a move to a list without a queue'],
+    'ask for one queue': ['LLEN', 'EXISTS', 'TYPE', 'WATCH', 'KEYS', 'SCAN', 'DBSIZE'],
+    'connect, and use channels': [
+      ...['HELLO', 'AUTH', 'SELECT', 'RESET', 'QUIT', 'PING', 'ECHO', 'TIME', 'INFO', 'CONFIG', 'COMMAND', 'CLIENT'],
+      ...['MULTI', 'EXEC', 'DISCARD', 'UNWATCH'],
+    ],
+  },
+  ports: (settings) => [
+    {
+      ...readPort(settings, 'redis.port', 'redis.host', 'amqp.host'),
+      ...{ protocol: 'redis', hasTls: false, purpose: "Redis's clients", launched: { usual: 6_379, offset: 7_000 } },
+    },
+    {
+      ...readPort(settings, 'redis.tls.port', 'redis.tls.host', 'redis.host', 'amqp.host'),
+      protocol: 'redis',
+      hasTls: true,
+    },
+  ],
+  async open(settings, node) {
+    const { createRedisServer } = await import('./server.ts');
+    return createRedisServer(redisOptions(settings), node);
+  },
+};
+
+export function redisOptions(settings: Settings): RedisOptions {
+  const certificateName = settings['tls.login.name'] === 'common-name' ? 'commonName' : 'subject';
+  return {
+    connectionsMax: settings['redis.connections.max'],
+    handshakeMilliseconds: settings['amqp.handshake.milliseconds'],
+    closeMilliseconds: settings['amqp.close.milliseconds'],
+    sendTimeoutMilliseconds: settings['amqp.send.timeout.milliseconds'],
+    socketBufferBytesMax: settings['redis.write.buffer.bytes'],
+    vhost: settings['redis.vhost'] || settings['default.vhost'],
+    defaultUser: settings['default.user'],
+    allowsAnonymous: settings['redis.anonymous'] === 'on',
+    certificateName: settings['redis.certificate.login'] === 'on' ? certificateName : null,
+    loginBytesMax: 16 * 1024 + tokenBytesMax(settings),
+    commandBytesMax: settings['redis.command.bytes.max'],
+    keysMax: settings['redis.keys.max'],
+    transactionCommandsMax: settings['redis.transaction.commands.max'],
+    transactionBytesMax: settings['redis.transaction.bytes.max'],
+    pipelineCommandsMax: settings['redis.pipeline.commands.max'],
+    pipelineBytesMax: settings['redis.pipeline.bytes.max'],
+    assemblyBytesMax: settings['redis.assembly.bytes.max'],
+    backlogBytesMax: settings['redis.backlog.bytes.max'],
+    lingerMilliseconds: settings['publish.deadline.milliseconds'],
+  };
+}

@@ -1,0 +1,26 @@
+// Errors as Redis's clients know them: by their first word. PURE.
+
+import type { BrokerError, ErrorCode } from '../../base/errors.ts';
+
+/** A command is refused. The message begins with its word. */
+export class Refusal extends Error {}
+
+export const syntaxError = (): Refusal => new Refusal('ERR syntax error');
+export const wrongArity = (name: string): Refusal =>
+  new Refusal(`ERR wrong number of arguments for '${name.toLowerCase()}' command`);
+
+const words: { readonly [Code in ErrorCode]?: string } = {
+  'access-refused': 'NOPERM',
+  'wrong-type': 'WRONGTYPE',
+  'cross-shard': 'CROSSSLOT',
+  'limit-reached': 'OOM',
+  'resource-error': 'OOM',
+  'connection-forced': 'LOADING',
+  unavailable: 'LOADING',
+};
+
+/** The reason of a refused login is for the log. */
+export const errorText = ({ code, detail }: BrokerError): string =>
+  code === 'login-refused'
+    ? 'WRONGPASS invalid username-password pair or user is disabled.'
+    : `${words[code] ?? 'ERR'} ${detail}`;

@@ -1,0 +1,137 @@
+// The user of a connection, and its database. Each change of either opens another session of the broker. PURE.
+//
+// State owned: the user, the session, and a login that is being checked. Invariant: a client whose password was refused never goes on as guest.
+
+import { BrokerError } from '../../base/errors.ts';
+import type { BrokerSession, Principal, SessionEvents } from '../../broker/api.ts';
+import type { BrokerLists, ListEvents } from '../../broker/lists/api.ts';
+import { type Credentials, namelessLogin, splitName } from '../listener/credentials.ts';
+import type { SocketHost } from '../listener/protocol.ts';
+import { errorText } from './errors.ts';
+import type { ClientLogin, Done, RedisOptions } from './service.ts';
+
+export const protocolName = 'Redis';
+const noLogin = 'NOAUTH Authentication required.';
+
+interface Identity {
+  readonly principal: Principal;
+  /** Database 0. */
+  readonly home: string;
+  readonly mechanism: string;
+}
+
+export interface LoginOwner extends SessionEvents {
+  readonly host: SocketHost;
+  readonly life: string;
+  /** `error`: the login was refused. Else there is a new session. */
+  loginChanged(error: BrokerError | null): void;
+}
+
+export class Login implements ClientLogin {
+  user = '';
+  database = 0;
+  vhost = '';
+  identity: Identity | null = null;
+  session: BrokerSession | null = null;
+  lists: BrokerLists | null = null;
+  readonly #owner: LoginOwner;
+  readonly #options: RedisOptions;
+  readonly #events: ListEvents;
+  #needsName = false;
+  #giveUp: (() => void) | null = null;
+
+  constructor(owner: LoginOwner, options: RedisOptions, events: ListEvents) {
+    this.#owner = owner;
+    this.#options = options;
+    this.#events = events;
+  }
+
+  byPassword(name: string, password: string, done: Done): void {
+    const { broker } = this.#owner.host;
+    const { user, vhost } = splitName(name, this.#options.vhost, broker);
+    const isDefault = (user === 'default' || user === '') && !broker.hasUser(user);
+    this.#needsName = true;
+    this.#check(
+      { user: isDefault ? this.#options.defaultUser : user, password, mechanism: 'PLAIN' },
+      vhost,
+      (error) => {
+        if (error !== null && this.identity?.mechanism === 'ANONYMOUS') this.end();
+        done(error && errorText(error));
+      },
+    );
+  }
+
+  ensure(done: Done): void {
+    if (this.lists !== null) return done(null);
+    const credentials = namelessLogin(this.#owner.host.certificate, this.#options, 'redis.anonymous');
+    if (this.#needsName || credentials instanceof BrokerError) return done(noLogin);
+    this.#check(credentials, this.#options.vhost, (error) => {
+      this.#needsName = error?.code === 'login-refused';
+      done(this.#needsName ? noLogin : error && errorText(error));
+    });
+  }
+
+  #check({ user, password, mechanism }: Credentials, home: string, done: (error: BrokerError | null) => void): void {
+    const { host, life } = this.#owner;
+    if (life === 'opening') host.pauseHandshake();
+    if (this.identity === null) this.user = user;
+    this.#giveUp = host.broker.login(user, password, host.remoteAddress, (outcome) => {
+      if (life === 'opening') host.resumeHandshake();
+      if (!outcome.ok) this.#owner.loginChanged(outcome.error);
+      done(outcome.ok ? this.#become({ principal: outcome.value, home, mechanism }) : outcome.error);
+    });
+  }
+
+  #become(identity: Identity): BrokerError | null {
+    const { principal, home } = identity;
+    const earlier = this.identity;
+    const isSame = earlier?.principal.user === principal.user && earlier.home === home;
+    if (!isSame || (earlier.principal.grant === undefined) !== (principal.grant === undefined))
+      return this.#open(identity, this.database);
+    const refused = principal.grant === undefined ? null : this.session!.renew(principal);
+    if (refused === null) this.identity = identity;
+    else this.end();
+    return refused;
+  }
+
+  select(database: number): string | null {
+    const error = database === this.database ? null : this.#open(this.identity!, database);
+    if (error?.code !== 'not-allowed' || database === 0) return error && errorText(error);
+    return `ERR DB index is out of range: ${error.detail}. Database ${database} is the virtual host '${database}', which "warren vhosts add ${database}" makes`;
+  }
+
+  #open(identity: Identity, database: number): BrokerError | null {
+    const { principal, home } = identity;
+    const { broker, remoteAddress } = this.#owner.host;
+    const vhost = database === 0 ? home : `${database}`;
+    const opened = broker.openSession(
+      { principal, vhost, protocol: protocolName, remoteAddress, clientProperties: {} },
+      this.#owner,
+    );
+    if (!opened.ok) return opened.error;
+    this.session?.close();
+    [this.identity, this.user, this.vhost, this.database] = [identity, principal.user, vhost, database];
+    this.session = opened.value;
+    this.lists = opened.value.openLists(this.#events);
+    this.#owner.loginChanged(null);
+    return null;
+  }
+
+  /** As a new connection. */
+  reset(): void {
+    this.end();
+    [this.database, this.#needsName] = [0, false];
+  }
+
+  /** Gives up a login that is being checked. */
+  giveUp(): void {
+    this.#giveUp?.();
+  }
+
+  end(done: () => void = () => {}): void {
+    const { session } = this;
+    this.identity = this.session = this.lists = null;
+    if (session === null) done();
+    else session.close(done);
+  }
+}

@@ -1,0 +1,87 @@
+// What all Redis connections of a process share, and what commands are made of. Types only.
+
+import type { BrokerError } from '../../base/errors.ts';
+import type { BrokerLists, ListTransaction } from '../../broker/lists/api.ts';
+import type { Assembly } from '../listener/assembly.ts';
+import type { BacklogService } from '../listener/backlog.ts';
+import type { NamelessOptions } from '../listener/credentials.ts';
+import type { ListenerOptions, SocketHost } from '../listener/protocol.ts';
+import type { Words } from './words.ts';
+import type { ReplyWriter } from './writer.ts';
+
+/** `settings/redis.ts` says what each means. */
+export interface RedisOptions extends ListenerOptions, NamelessOptions {
+  readonly vhost: string;
+  /** Stands for Redis's user `default`, unless there is one of that name. */
+  readonly defaultUser: string;
+  /** A command before the login, which may hold a token. */
+  readonly loginBytesMax: number;
+  readonly commandBytesMax: number;
+  readonly keysMax: number;
+  readonly transactionCommandsMax: number;
+  readonly transactionBytesMax: number;
+  readonly pipelineCommandsMax: number;
+  readonly pipelineBytesMax: number;
+  readonly assemblyBytesMax: number;
+  /** Commands that are read ahead of a client that reads its replies; as many are carried out at a time. */
+  readonly backlogBytesMax: number;
+  /** Longest time that a connection whose socket has closed works on its last commands. */
+  readonly lingerMilliseconds: number;
+}
+
+export interface RedisService extends BacklogService {
+  readonly options: RedisOptions;
+  readonly assembly: Assembly;
+  lastId: number;
+  /** Milliseconds since 1970. */
+  wall(): number;
+}
+
+/** A command whose arguments were read. */
+export interface Call extends ListTransaction {
+  /**
+   * Writes the reply when its turn has come, up to the items of its request. `answer`: that of the last request. With several requests it is the number
+   * of those that have answered more than 0. Without requests it may throw a `Refusal`.
+   */
+  reply(writer: ReplyWriter, answer: number | null, list: number): void;
+  /** Absent: the error is the reply. */
+  readonly fail?: (error: BrokerError) => void;
+  /** So many of the next calls write nothing, if this one gets no number. */
+  readonly covers?: number;
+}
+
+/** A connection, as its commands see it. */
+export interface Client {
+  readonly service: RedisService;
+  readonly host: SocketHost;
+  readonly writer: ReplyWriter;
+  readonly id: number;
+  /** What the client has told of itself. */
+  readonly about: { name: string; library: string; version: string };
+  readonly login: ClientLogin;
+  /** Asks lists for a command that runs alone. */
+  ask(calls: readonly Call[]): void;
+  reset(): void;
+  quit(): void;
+}
+
+/** Gets the text of an error, or null. */
+export type Done = (error: string | null) => void;
+
+export interface ClientLogin {
+  readonly user: string;
+  readonly database: number;
+  /** Null before the login. */
+  readonly lists: BrokerLists | null;
+  byPassword(name: string, password: string, done: Done): void;
+  /** Logs in without a name, unless the client has logged in. */
+  ensure(done: Done): void;
+  select(database: number): string | null;
+}
+
+/** `arity`: the number of words with the name, or if negative their minimum. A command throws a `Refusal` for bad arguments. */
+export type Command = { readonly arity: number; readonly needsNoLogin?: true } & (
+  | { call(words: Words, client: Client): Call }
+  /** Runs after all earlier replies, before all later commands, and in no transaction. It writes its reply, unless it gives `done` an error. */
+  | { alone(words: Words, client: Client, done: Done): void }
+);

@@ -1,0 +1,81 @@
+// Writes replies in RESP2 or RESP3. PURE.
+//
+// All bytes count as deliveries, so the socket is still read while they wait: many clients read no reply before they have sent their whole pipeline.
+
+import { bodyBytesOf, detach, referencedBytesMin } from '../../message/stored.ts';
+import type { StoredMessage } from '../../message/types.ts';
+import type { OutputBuffer } from '../listener/output-buffer.ts';
+
+/** A text or bytes are a bulk string. */
+export type Value = string | Buffer | number | null | readonly Value[] | Map<string, Value>;
+
+export class ReplyWriter {
+  version: 2 | 3 = 2;
+  readonly #output: OutputBuffer;
+
+  constructor(output: OutputBuffer) {
+    this.#output = output;
+  }
+
+  status(text: string): void {
+    this.#ascii(`+${text}\r\n`);
+  }
+
+  error(text: string): void {
+    this.#bytes(Buffer.from(`-${text.replace(/[\r\n]/g, ' ')}\r\n`));
+  }
+
+  /** So many values must follow. */
+  array(count: number | null): void {
+    this.#ascii(count === null && this.version === 3 ? '_\r\n' : `*${count ?? -1}\r\n`);
+  }
+
+  value(value: Value): void {
+    if (typeof value === 'number') this.#ascii(`:${value}\r\n`);
+    else if (value === null) this.#ascii(this.version === 3 ? '_\r\n' : '$-1\r\n');
+    else if (typeof value === 'string') this.#bulk('$', Buffer.from(value));
+    else if (Buffer.isBuffer(value)) this.#bulk('$', value);
+    else if (value instanceof Map) {
+      this.#ascii(this.version === 3 ? `%${value.size}\r\n` : `*${2 * value.size}\r\n`);
+      for (const pair of value) for (const part of pair) this.value(part);
+    } else {
+      this.array(value.length);
+      for (const item of value) this.value(item);
+    }
+  }
+
+  /** Lines for people. */
+  verbatim(text: string): void {
+    if (this.version === 3) this.#bulk('=', Buffer.from(`txt:${text}`));
+    else this.value(text);
+  }
+
+  body(message: StoredMessage): void {
+    const { before, payload, bodyStart, bodyEnd } = detach(message);
+    this.#ascii(`$${bodyBytesOf(message)}\r\n`);
+    for (const piece of before) this.#bytes(piece);
+    this.#bytes(payload.subarray(bodyStart, bodyEnd));
+    this.#ascii('\r\n');
+  }
+
+  #bulk(mark: string, bytes: Buffer): void {
+    this.#ascii(`${mark}${bytes.length}\r\n`);
+    this.#bytes(bytes);
+    this.#ascii('\r\n');
+  }
+
+  #bytes(bytes: Buffer): void {
+    const output = this.#output;
+    output.deliveryBytes += bytes.length;
+    if (bytes.length >= referencedBytesMin) return output.refer(bytes);
+    const at = output.reserve(bytes.length);
+    output.buffer.set(bytes, at);
+  }
+
+  #ascii(text: string): void {
+    const output = this.#output;
+    const at = output.reserve(text.length);
+    for (let i = 0; i < text.length; i++) output.buffer[at + i] = text.charCodeAt(i);
+    output.deliveryBytes += text.length;
+  }
+}

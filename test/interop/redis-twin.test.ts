@@ -1,0 +1,112 @@
+// Random commands get the same bytes from Warren as from redis-server. The manual lists where they differ.
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { connect } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { fc } from '../support/fast-check.ts';
+import { RedisWorld } from '../support/redis-world.ts';
+import { encodeCommand, replyReader } from '../support/resp.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'warren-twin-'));
+const path = join(folder, 'socket');
+let server: ChildProcess;
+
+beforeAll(async () => {
+  server = spawn('redis-server', ['--port', '0', '--unixsocket', path, '--save', '', '--hz', '500', '--dir', folder]);
+  await new Promise((resolve, reject) => {
+    server.on('error', reject).stdout!.on('data', (text) => /ready to accept/i.test(text) && resolve(null));
+  });
+});
+afterAll(() => {
+  server.kill('SIGKILL');
+  rmSync(folder, { recursive: true });
+});
+
+/** The replies to these bytes, from an empty database. */
+async function askRedis(bytes: Buffer): Promise<string[]> {
+  const replies: string[] = [];
+  const socket = connect(path).on(
+    'data',
+    replyReader((_, raw) => replies.push(raw)),
+  );
+  socket.write(Buffer.concat([encodeCommand('FLUSHALL'), bytes, encodeCommand('QUIT')]));
+  await once(socket, 'close');
+  return replies.slice(1);
+}
+
+async function askWarren(world: RedisWorld, bytes: Buffer, node = 1): Promise<string[]> {
+  const client = world.connect(node).write(bytes, encodeCommand('QUIT'));
+  await world.until(() => client.isClosed, 600_000);
+  return client.raw;
+}
+
+const of = (words: string) => fc.constantFrom(...words.split(' '));
+const mostly = (usual: string, odd: string) => fc.oneof({ arbitrary: of(usual), weight: 12 }, of(odd));
+const key = of('a a b b c ü');
+const value = of('x x y z  xx \r\n');
+const index = of('0 0 1 2 3 7 -1 -1 -2 -3 -9 9223372036854775807 -9223372036854775807');
+const number = fc.oneof({ arbitrary: index, weight: 12 }, of('x 1.5  +1 01 -0 9223372036854775808'));
+const end = mostly('LEFT right', 'up');
+const timeout = mostly('0.002 2e-3', '-1 x ');
+const some = <T>(item: fc.Arbitrary<T>, minLength: number, maxLength: number) =>
+  fc.array(item, { minLength, maxLength });
+const keys = some(key, 1, 3);
+const counted = fc
+  .tuple(keys, end, some(fc.tuple(mostly('COUNT', 'x'), number), 0, 1))
+  .map((words) => [`${words[0].length}`, words]);
+const shapes: [weight: number, names: string, ...fc.Arbitrary<unknown>[]][] = [
+  [16, 'LPUSH RPUSH lpush LPUSHX RPUSHX', key, some(value, 1, 6)],
+  [4, 'LPOP RPOP', key, some(number, 0, 1)],
+  [2, 'BLPOP BRPOP', keys, timeout],
+  [1, 'LMPOP', counted],
+  [1, 'BLMPOP', timeout, counted],
+  [3, 'LMOVE', key, key, end, end],
+  [1, 'BLMOVE', key, key, end, end, timeout],
+  [1, 'RPOPLPUSH', key, key],
+  [1, 'BRPOPLPUSH', key, key, timeout],
+  [2, 'LLEN TYPE', key],
+  [6, 'LRANGE LRANGE LTRIM', key, number, number],
+  [2, 'LINDEX', key, index],
+  [3, 'LREM', key, number, value],
+  [4, 'LPOS', key, value, some(fc.tuple(mostly('RANK count MAXLEN', 'x'), number), 0, 3)],
+  [3, 'DEL UNLINK EXISTS EXISTS WATCH WATCH', keys],
+  [8, 'MULTI MULTI MULTI EXEC EXEC EXEC EXEC DISCARD UNWATCH PING'],
+  [1, 'ECHO PING LPOP LLEN LPUSH LMPOP', some(key, 0, 3)],
+];
+const command = fc
+  .oneof(...shapes.map(([weight, names, ...words]) => ({ weight, arbitrary: fc.tuple(of(names), ...words) })))
+  .map((words) => words.flat(5) as string[]);
+
+test.each([2, 3])(
+  'random commands get the replies of redis-server in RESP%i',
+  { timeout: 300_000 },
+  async (version) => {
+    const commands = [
+      ['HELLO', `${version}`],
+      ...fc.sample(command, { seed: version, numRuns: 5_000, unbiased: true }),
+    ];
+    const bytes = Buffer.concat(commands.map(encodeCommand));
+    const [theirs, ours] = [await askRedis(bytes), await askWarren(await RedisWorld.start(), bytes, version)];
+    expect(theirs).toHaveLength(commands.length + 1);
+    for (let at = 1; at < theirs.length; at++)
+      expect(ours[at], JSON.stringify(commands.slice(Math.max(0, at - 8), at + 1))).toBe(theirs[at]);
+  },
+);
+
+test('inline commands, broken frames and patterns get the replies of redis-server', async () => {
+  const world = await RedisWorld.start({ nodes: 1 });
+  const patterns = String.raw`* h?llo h*o h*x [g-i]* [i-g]* [^h]* h[ae]llo \hello hell[o *l*l* hello\ hello* ?hello []* h[\e]llo`;
+  const texts = [
+    '\r\n\nping\n  ECHO\t a \r\n*0\r\n*-1\r\n',
+    ...String.raw`"a b\x41\n\"\q"|'it\'s\n'|a"b c"|""|"open|"a"b|'a`.split('|').map((word) => `ECHO ${word}\r\n`),
+    ...['*x\r\n', '*1\r\n:1\r\n', '*1\r\n$-1\r\n', '*1\r\n$x\r\n', '*99999999999\r\n'].map((text) => `PING\r\n${text}`),
+    'HELLO 4\nHELLO x\nHELLO 3 x\nSELECT x\nSELECT -1\nSELECT 0\nCLIENT GETNAME\nCLIENT SETNAME "a b"\nCLIENT SETNAME a\nCLIENT GETNAME\nRESET\nCLIENT GETNAME\n',
+    `DBSIZE\nLPUSH hello 1\nDBSIZE\nSCAN 0\nSCAN x\nSCAN 0 COUNT 0\nSCAN 0 TYPE set\n${patterns.replace(/(\S+) ?/g, 'KEYS $1\n')}`,
+  ];
+  for (const text of texts)
+    expect(await askWarren(world, Buffer.from(text)), text).toEqual(await askRedis(Buffer.from(text)));
+});
