@@ -1,6 +1,6 @@
 # Three nodes in three containers, each queue on all of them. AMQP on this machine's ports 5672 to 5674 as guest, guest; HTTP on 15672 to 15674;
 # Kafka's clients on 9092 to 9094, and in containers of this file at node1:9092; MQTT on 1883 to 1885, STOMP on 61613 to 61615, and both by
-# WebSocket at /ws of the HTTP ports.
+# WebSocket at /ws of the HTTP ports; Redis's clients on 16379 to 16381.
 #
 #   docker compose up                                   the three nodes; --build after a change of the sources
 #   docker compose --profile monitoring up              also Prometheus on 9090, and Grafana on 3000 with its dashboards
@@ -36,6 +36,7 @@ x-environment: &environment
   WARREN_LOOPBACK_USERS: ""
   WARREN_MQTT_PORT: "1883"
   WARREN_STOMP_PORT: "61613"
+  WARREN_REDIS_PORT: "6379"
   WARREN_WEBSOCKET_HTTP_PROTOCOLS: ${WARREN_WEBSOCKET_HTTP_PROTOCOLS-mqtt,stomp}
   # Any web page in a browser of this machine can reach the ports: only those of WARREN_WEBSOCKET_ORIGINS may be "guest".
   WARREN_WEBSOCKET_LOCAL_USERS: ${WARREN_WEBSOCKET_LOCAL_USERS-guest}
@@ -56,6 +57,7 @@ services:
       - "127.0.0.1:${NODE1_HTTP_PORT:-15672}:15672"
       - "127.0.0.1:${NODE1_MQTT_PORT:-1883}:1883"
       - "127.0.0.1:${NODE1_STOMP_PORT:-61613}:61613"
+      - "127.0.0.1:${NODE1_REDIS_PORT:-16379}:6379"
       # Clients on this machine come by a port of their own, and are told addresses that they can reach.
       - "127.0.0.1:${NODE1_KAFKA_PORT:-9092}:9192"
   node2:
@@ -72,6 +74,7 @@ services:
       - "127.0.0.1:${NODE2_HTTP_PORT:-15673}:15672"
       - "127.0.0.1:${NODE2_MQTT_PORT:-1884}:1883"
       - "127.0.0.1:${NODE2_STOMP_PORT:-61614}:61613"
+      - "127.0.0.1:${NODE2_REDIS_PORT:-16380}:6379"
       - "127.0.0.1:${NODE2_KAFKA_PORT:-9093}:9192"
   node3:
     <<: *node
@@ -87,6 +90,7 @@ services:
       - "127.0.0.1:${NODE3_HTTP_PORT:-15674}:15672"
       - "127.0.0.1:${NODE3_MQTT_PORT:-1885}:1883"
       - "127.0.0.1:${NODE3_STOMP_PORT:-61615}:61613"
+      - "127.0.0.1:${NODE3_REDIS_PORT:-16381}:6379"
       - "127.0.0.1:${NODE3_KAFKA_PORT:-9094}:9192"
 
   # Proxies client-1 to client-3, and link-1-2 (what node 1 sends to node 2) to link-3-2.

@@ -171,6 +171,10 @@ describe('the settings of the nodes', () => {
     expect(portsOf('kafka.outside.port', outside, 6000)).toEqual([9192, 9193, 9194]);
   });
 
+  it('have ports for Redis from 6379 on', () => {
+    expect(portsOf('redis.port', {})).toEqual([6_379, 6_380, 6_381]);
+  });
+
   it('have ports for STOMP from 61613 on', () => {
     expect(portsOf('stomp.port', {})).toEqual([61_613, 61_614, 61_615]);
   });
@@ -206,7 +210,7 @@ describe('a launcher', () => {
     for (const [at, name] of ['n1', 'n2', 'n3'].entries()) {
       expect(lines[first + at]).toMatch(
         new RegExp(
-          `^${name}  pid \\d+  amqp 127.0.0.1:${port + at}  http 127.0.0.1:${port + 10000 + at}  kafka 127.0.0.1:${port + 3420 + at}  mqtt 127.0.0.1:${port + 16_000 + at}  stomp 127.0.0.1:${port + 13_000 + at}  peers 127.0.0.1:${port + 20000 + at}  data ${join(root, name)}$`,
+          `^${name}  pid \\d+  amqp 127.0.0.1:${port + at}  http 127.0.0.1:${port + 10000 + at}  kafka 127.0.0.1:${port + 3420 + at}  mqtt 127.0.0.1:${port + 16_000 + at}  stomp 127.0.0.1:${port + 13_000 + at}  redis 127.0.0.1:${port + 7_000 + at}  peers 127.0.0.1:${port + 20000 + at}  data ${join(root, name)}$`,
         ),
       );
     }
