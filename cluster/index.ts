@@ -45,6 +45,7 @@ export { changedKeys } from './machine/metadata/access.ts';
 export type { Difference } from './machine/metadata/arguments.ts';
 export { comparedQueueArguments, exchangeDifference, queueDifference } from './machine/metadata/arguments.ts';
 export { effectiveArguments, mergeDefinitions, retryKeys } from './machine/metadata/effective.ts';
+export { letterVhostOf } from './machine/metadata/graph.ts';
 export { nodeOfProcess, nodesOf, processName } from './machine/metadata/processes.ts';
 export { Refusal, refusalText } from './machine/metadata/refusals.ts';
 export { routingTypeOf } from './machine/metadata/routing-types.ts';

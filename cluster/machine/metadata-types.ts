@@ -40,8 +40,6 @@ export interface MetadataView extends TenantsView {
   readonly topics: TopicsView;
   vhostExists(vhost: string): boolean;
   vhosts(): Iterable<string>;
-  /** True if a deleted virtual host of this name still has contents. */
-  isLeaving(vhost: string): boolean;
   queue(vhost: string, name: string): QueueRecord | undefined;
   queueByUid(uid: number): QueueRecord | undefined;
   /** True if the last applied entry created this queue. */

@@ -670,9 +670,6 @@ export class MetadataMachine implements Machine, MetadataView {
     return known;
   }
 
-  isLeaving(name: string): boolean {
-    return this.#topology.vhosts.isLeaving(name);
-  }
   vhostExists(vhost: string): boolean {
     return this.#topology.vhost(vhost) !== undefined;
   }

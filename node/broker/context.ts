@@ -85,6 +85,8 @@ export interface BrokerOptions extends SettingsUserOptions {
 export interface ListOptions {
   /** A queue that a push has made goes after it was empty for this time. */
   readonly idleMilliseconds: number;
+  /** Longest time that a transaction is put off, for lists that are not ready. */
+  readonly deadlineMilliseconds: number;
   /** Elements in the answers of one transaction. */
   readonly elementsMax: number;
   /** Lists that one session watches. */

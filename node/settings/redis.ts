@@ -77,6 +77,7 @@ type Needed =
   | 'redis.list.idle.milliseconds'
   | 'redis.reply.elements.max'
   | 'redis.keys.max'
+  | 'publish.deadline.milliseconds'
   | 'redis.waiting.max'
   | 'peer.frame.bytes.max'
   | 'publish.batch.bytes.max';
@@ -84,6 +85,7 @@ type Needed =
 export const listOptions = (settings: Readonly<Record<Needed, number>>) => ({
   idleMilliseconds: settings['redis.list.idle.milliseconds'],
   elementsMax: settings['redis.reply.elements.max'],
+  deadlineMilliseconds: settings['publish.deadline.milliseconds'],
   keysMax: settings['redis.keys.max'],
   waitingMax: settings['redis.waiting.max'],
   // The command can follow a nearly full batch, and their entry must fit into a frame.

@@ -5,9 +5,10 @@
 
 import type { ByteReader, Steps } from '../bytes.ts';
 import type { Sections } from '../images.ts';
+import type { MessageStore } from '../messages/store.ts';
+import type { Consumers } from '../queue/consumers.ts';
 import { Elements } from '../queue/elements.ts';
-import type { Owner } from '../queue/queue.ts';
-import type { QueueStore } from '../queue/store.ts';
+import type { Owner, Queue } from '../queue/queue.ts';
 import { Answers, poppedFrom } from './answers.ts';
 import type { ListOperation } from './command.ts';
 import { type Key, Members } from './keys.ts';
@@ -39,6 +40,12 @@ export interface Client {
 
 /** The lists from which a waiting client takes. */
 export const sourcesOf = ({ operation, keys }: Wait): readonly Key[] => (operation[0] === 'move' ? [keys[0]!] : keys);
+
+interface RestoredStore {
+  readonly consumers: Consumers;
+  readonly messages: MessageStore;
+  openQueue(uid: number): Queue | undefined;
+}
 
 export class Clients {
   readonly waiters = new Members<Client>();
@@ -138,7 +145,7 @@ export class Clients {
   }
 
   /** Restores into an empty object, after the queues. */
-  *restore(reader: ByteReader, store: QueueStore): Steps {
+  *restore(reader: ByteReader, store: RestoredStore): Steps {
     const waits: (readonly [Client, Wait])[] = [];
     this.#lastTurn = reader.u64();
     for (let count = reader.u32(); count > 0; count--) {

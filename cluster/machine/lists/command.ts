@@ -41,6 +41,7 @@ export type LearnedHash = readonly [index: number, ordinal: number, hashLow: num
 export interface ListCommand {
   /** A number among the node's consumers. A `cancel` ends the client. */
   readonly client: number;
+  /** As shards name it (`letterVhostOf`). */
   readonly vhost: string;
   /** Names of queues. */
   readonly keys: readonly string[];

@@ -12,8 +12,8 @@ import { Expirations } from '../queue/expirations.ts';
 import { Fifo } from '../queue/fifo.ts';
 import type { Queue, UngroupedFront } from '../queue/queue.ts';
 import { ownLifeBit, standingOf } from '../queue/standing.ts';
-import type { QueueStore } from '../queue/store.ts';
 import { ListEnd } from './command.ts';
+import type { ListHost } from './host.ts';
 
 /** False for queues whose order or whose consumer a pop would not respect. */
 export const isFit = ({ terms, isGrouped, exclusive }: Queue): boolean =>
@@ -25,7 +25,7 @@ export const isFront = ({ frontEnd }: Elements, end: ListEnd): boolean => (front
 export const isGathered = ({ ready, list }: Queue): boolean => ready === (list?.length ?? 0);
 
 /** Call it before a list changes. */
-export function change(store: QueueStore, queue: Queue): void {
+export function change(store: ListHost, queue: Queue): void {
   store.touch(queue);
   store.markDirty(queue);
   store.mix(queue.uid, 0x2545f491, queue.ready);
@@ -34,7 +34,7 @@ export function change(store: QueueStore, queue: Queue): void {
 }
 
 /** Moves all ready messages before the list into it, and `countMax` of those behind it. Returns how many it has moved. */
-export function gather(store: QueueStore, queue: Queue, countMax: number): number {
+export function gather(store: ListHost, queue: Queue, countMax: number): number {
   change(store, queue);
   const list = queue.list ?? new Elements();
   const { length } = list;
@@ -49,7 +49,7 @@ export function gather(store: QueueStore, queue: Queue, countMax: number): numbe
   return list.length - length;
 }
 
-function takeFirst({ expiry }: QueueStore, queue: Queue, front: UngroupedFront): Element {
+function takeFirst({ expiry }: ListHost, queue: Queue, front: UngroupedFront): Element {
   const { index, ordinal, bytes } = front;
   const element = {
     index,
@@ -67,7 +67,7 @@ function takeFirst({ expiry }: QueueStore, queue: Queue, front: UngroupedFront):
 }
 
 /** Adds an element that is new to the queue. Its time to live begins now. */
-export function pushNew(store: QueueStore, queue: Queue, element: Element, end: ListEnd): void {
+export function pushNew(store: ListHost, queue: Queue, element: Element, end: ListEnd): void {
   const { index, ordinal, bytes } = element;
   element.history = 0;
   element.standing = standingOf(queue.terms.rankUsual);
@@ -96,7 +96,7 @@ export function take(queue: Queue, end: ListEnd): Element {
 }
 
 /** An element has left the queue for good. */
-export function forget({ drops }: QueueStore, queue: Queue, { index, ordinal, bytes }: Element): void {
+export function forget({ drops }: ListHost, queue: Queue, { index, ordinal, bytes }: Element): void {
   queue.bytes -= bytes;
   drops.forgetExpiration(queue, index, ordinal);
 }

@@ -46,28 +46,20 @@ export class Members<T> {
 }
 
 export class QueueNames {
-  readonly #newest = new ByKey<Queue>();
-  /** Queues of a deleted virtual host go in steps, so a newer queue can have the key of one. */
-  readonly #hidden = new Members<Queue>();
+  readonly #queues = new ByKey<Queue>();
 
   /** Undefined also for a queue that is being deleted. */
   find(key: Key): Queue | undefined {
-    const queue = this.#newest.get(key);
+    const queue = this.#queues.get(key);
     return queue?.sealed ? undefined : queue;
   }
 
+  /** The metadata has deleted an earlier queue with this key. */
   add(queue: Queue): void {
-    const other = this.#newest.get(queue);
-    if (other !== undefined) this.#hidden.add(queue, other.uid < queue.uid ? other : queue);
-    if (other === undefined || other.uid < queue.uid) this.#newest.set(queue, queue);
+    this.#queues.set(queue, queue);
   }
 
   delete(queue: Queue): void {
-    if (this.#newest.get(queue) !== queue) return this.#hidden.delete(queue, queue);
-    this.#newest.delete(queue);
-    for (const other of [...(this.#hidden.of(queue) ?? [])]) {
-      this.#hidden.delete(other, other);
-      this.add(other);
-    }
+    this.#queues.delete(queue);
   }
 }

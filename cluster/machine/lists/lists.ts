@@ -10,11 +10,11 @@ import { ResultCode } from '../commands.ts';
 import { Elements } from '../queue/elements.ts';
 import type { Owner, Queue } from '../queue/queue.ts';
 import { redeliveredBit } from '../queue/standing.ts';
-import type { QueueStore } from '../queue/store.ts';
 import { poppedAt, poppedFrom } from './answers.ts';
 import { type Client, Clients, sourcesOf } from './clients.ts';
 import { type ListCommand, ListNote, type ListOperation } from './command.ts';
 import { change, forget, put } from './ends.ts';
+import type { ListHost } from './host.ts';
 import { type Key, QueueNames } from './keys.ts';
 import { obstacleTo } from './obstacles.ts';
 import { carryOut, copy, elementWork, type Run } from './operations.ts';
@@ -26,9 +26,9 @@ export class Lists {
   readonly clients = new Clients();
   readonly names = new QueueNames();
   #spent = 0;
-  readonly #store: QueueStore;
+  readonly #store: ListHost;
 
-  constructor(store: QueueStore) {
+  constructor(store: ListHost) {
     this.#store = store;
   }
 

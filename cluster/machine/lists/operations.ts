@@ -2,15 +2,15 @@
 
 import type { Element, Fingerprint } from '../queue/elements.ts';
 import type { Queue } from '../queue/queue.ts';
-import type { QueueStore } from '../queue/store.ts';
 import type { Client } from './clients.ts';
 import { ListEnd, ListNote, type ListOperation } from './command.ts';
 import { change, forget, isFront, pushNew, put, take } from './ends.ts';
+import type { ListHost } from './host.ts';
 import type { Key } from './keys.ts';
 
 /** A command, or a wait, while it is carried out. */
 export interface Run {
-  readonly store: QueueStore;
+  readonly store: ListHost;
   readonly client: Client;
   readonly keys: readonly Key[];
   /** The queues of `keys`. */
@@ -156,7 +156,7 @@ function range(run: Run, queue: Queue | undefined, [skip, count]: Span): void {
   queue?.list?.each(isFront(queue.list, ListEnd.left), skip, count, (element) => copy(run, element));
 }
 
-function trim(store: QueueStore, queue: Queue, [skip, count]: Span): void {
+function trim(store: ListHost, queue: Queue, [skip, count]: Span): void {
   change(store, queue);
   const list = queue.list!;
   const isLeftFront = isFront(list, ListEnd.left);
@@ -173,7 +173,7 @@ function trim(store: QueueStore, queue: Queue, [skip, count]: Span): void {
 export type Search = Extract<ListOperation, { 0: 'remove' | 'find' }>;
 
 /** Returns how far from the end of the search its matches are, `countMax` at most. */
-function search(store: QueueStore, queue: Queue | undefined, operation: Search, countMax: number): number[] {
+function search(store: ListHost, queue: Queue | undefined, operation: Search, countMax: number): number[] {
   const [, , from, count, bytes, hashLow, hashHigh, skip = 0, lengthMax = 0] = operation;
   const list = queue?.list;
   const distances: number[] = [];

@@ -51,9 +51,6 @@ export class VhostTable {
     const vhost = this.#all.get(uid);
     return vhost?.isLeaving === true ? undefined : vhost;
   }
-  isLeaving(name: string): boolean {
-    return this.#leaving.length > 0 && this.#leaving.some((uid) => this.#all.get(uid)!.record.name === name);
-  }
   /** Virtual hosts that clients see. */
   values(): Iterable<Vhost> {
     return this.#byName.values();

@@ -42,7 +42,7 @@ export interface ListTransaction {
   readonly requests: readonly ListRequest[];
   /** How long a single pop or move waits for an element; may be infinite. Absent: it does not. */
   readonly waitMilliseconds?: number | undefined;
-  /** Requests for different shards may be carried out one after the other. */
+  /** Requests for different shards may be carried out and answered shard by shard. */
   readonly isDivisible?: boolean | undefined;
 }
 

@@ -9,7 +9,7 @@ import type { SessionContext } from '../context.ts';
 import { databaseShard, listArgument } from '../topology/list-queues.ts';
 import { declareQueue } from '../topology/topology.ts';
 import { alarmed } from '../unavailable.ts';
-import type { BrokerLists, ListRequest } from './api.ts';
+import type { BrokerLists, ListRequest, ListTransaction } from './api.ts';
 
 const operations: { readonly [Kind in ListRequest['kind']]?: QueueOperation } = {
   pop: 'receive messages',
@@ -65,12 +65,10 @@ export function locate(
   const { metadata } = cluster;
   if (!isInForce('lists', metadata.machineVersion))
     return new BrokerError('unavailable', notYetInForce('lists', 'a list', metadata));
-  // A shard finds lists by their names.
-  if (metadata.isLeaving(session.vhost))
-    return new BrokerError('unavailable', `an earlier vhost '${session.vhost}' is still being deleted`);
   const first = requests[0]?.kind;
   let anchor = first === 'check' || first === 'watch' ? watched : null;
   const missing: string[] = [];
+  let stranger: string | null = null;
   for (const request of requests) {
     const { kind, keys } = request;
     const refused =
@@ -85,10 +83,21 @@ export function locate(
       const why = unfitness(session, queue);
       if (why !== null) return noList(key, why);
       anchor ??= queue;
-      if (anchor.shard !== queue.shard) return apart(anchor.name, key);
+      if (anchor.shard !== queue.shard) stranger ??= key;
     }
   }
+  if (stranger !== null) return apart(anchor!.name, stranger);
   return { shard: anchor?.shard ?? databaseShard(session), missing };
+}
+
+/** A transaction for each shard. */
+export function divide({ broker, vhost }: SessionContext, requests: readonly ListRequest[]): ListTransaction[] {
+  const parts = new Map<number | undefined, { requests: ListRequest[] }>();
+  for (const request of requests) {
+    const shard = broker.cluster.metadata.queue(vhost, request.keys[0]!)?.shard;
+    (parts.get(shard) ?? parts.set(shard, { requests: [] }).get(shard)!).requests.push(request);
+  }
+  return [...parts.values()];
 }
 
 const apart = (one: string, other: string): BrokerError =>

@@ -4,16 +4,17 @@
 //
 // State owned: the transactions without an answer, the session's links, the lists that it watches, and the timer of its wait.
 
-import type { LearnedHash, Timer } from '../../../cluster/index.ts';
+import { type LearnedHash, letterVhostOf, type Timer } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Reply } from '../api.ts';
 import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
+import { databaseShard } from '../topology/list-queues.ts';
 import { shardUnavailable } from '../unavailable.ts';
 import type { BrokerLists, ListEvents, ListRequest, ListTransaction } from './api.ts';
 import { ListCounts } from './counts.ts';
 import { encode } from './encoding.ts';
-import { type Anchor, type Location, locate, makeList, namesOf, refusalOf } from './keys.ts';
+import { type Anchor, divide, type Location, locate, makeList, namesOf, refusalOf } from './keys.ts';
 import type { Link } from './link.ts';
 import type { Waiter } from './links.ts';
 import { Round, type RoundOwner, type Stop } from './round.ts';
@@ -27,7 +28,7 @@ const timerMillisecondsMax = 86_400_000;
 
 interface Watches extends Anchor {
   readonly keys: Set<string>;
-  /** The shard may have forgotten them. */
+  /** One has failed, or the shard may have forgotten them. */
   isLost: boolean;
 }
 
@@ -45,6 +46,8 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   /** Transactions of the next round. Few after a stop, because their values may have to be sent again. */
   #roundMax = Number.POSITIVE_INFINITY;
   #hashes: readonly LearnedHash[] = [];
+  /** When the first transaction fails, if it keeps being put off. */
+  #retriesEnd: number | null = null;
   #watches: Watches | null = null;
   /** The transaction whose time to wait runs, or is over. */
   #wait: { readonly transaction: ListTransaction; timer: Timer | null } | null = null;
@@ -152,7 +155,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
         this.#fail(1, shardUnavailable(location.shard));
       else this.#send(location.shard, this.#nextTransactions(location.shard));
     } else if (location.code === 'cross-shard' && isDivisible === true)
-      this.#waiting = [...requests.map((request) => ({ requests: [request] })), ...this.#waiting.slice(1)];
+      this.#waiting.splice(0, 1, ...divide(this.session, requests));
     else this.#fail(1, location);
   }
 
@@ -186,7 +189,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       const made: Reply<unknown> = (outcome) => {
         const isThere = this.session.broker.cluster.metadata.queue(this.session.vhost, name) !== undefined;
         if (!outcome.ok && !isThere && missing.includes(name)) error = outcome.error;
-        if (--left === 0) goOn(error);
+        if (--left === 0) goOn(error ?? this.#lateness());
       };
       if (missing.includes(name) || this.session.rights.has('configure', 'queue', name))
         makeList(this.session, name, shard, made);
@@ -195,7 +198,8 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   }
 
   #send(shard: number, transactions: readonly ListTransaction[]): void {
-    const { broker, vhost } = this.session;
+    const { broker, vhostUid } = this.session;
+    const vhost = letterVhostOf(vhostUid);
     const { elementsMax, commandBytesMax, waitingMax } = broker.options.lists;
     const link = this.#links.get(shard) ?? broker.links.open(shard, () => this.session.attempt(() => this.resume()));
     this.#links.set(shard, link);
@@ -253,9 +257,12 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       if (kind === 'move' || 'values' in request)
         this.#counts.pushed(keys.at(-1)!, 'values' in request ? request.values.length : 1);
     }
-    if (kind === 'watch' && typeof answer === 'number') {
-      this.#watches ??= { shard: this.#round!.link.shard, name: keys[0]!, keys: new Set(), isLost: false };
-      this.#watches.keys.add(keys[0]!);
+    if (kind === 'watch') {
+      const shard = this.#round?.link.shard ?? databaseShard(this.session);
+      this.#watches ??= { shard, name: keys[0]!, keys: new Set(), isLost: false };
+      // A client that has not waited for this answer relies on the watch.
+      if (typeof answer === 'number') this.#watches.keys.add(keys[0]!);
+      else this.#watches.isLost = true;
     } else if (keys.length === 0) this.#watches = null;
     this.events.answered(answer, items, list);
   }
@@ -274,6 +281,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     this.#round = null;
     broker.links.endWait(this);
     this.#remove(done);
+    if (done > 0 || stop?.kind !== 'again') this.#retriesEnd = null;
     this.#roundMax = stop === null || stop.kind === 'woken' ? 2 * this.#roundMax : Math.max(1, done);
     this.#hashes = stop?.kind === 'unhashed' ? stop.hashes : done > 0 ? [] : this.#hashes;
     const goOn = this.#pause(stop?.kind === 'unknown' ? transactions.length - done : 1);
@@ -282,13 +290,28 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       return goOn(shardUnavailable(link.shard));
     }
     if (stop?.kind === 'woken' && this.#isOver(this.#waiting[0]!)) this.#fail(1, null);
-    if (stop?.kind === 'again') broker.clock.after(retryMilliseconds, () => this.session.attempt(goOn));
+    if (stop?.kind === 'again') this.#retry(goOn);
     else goOn();
+  }
+
+  #retry(goOn: (error?: BrokerError) => void): void {
+    const error = this.#lateness();
+    if (error === null) this.session.broker.clock.after(retryMilliseconds, () => this.session.attempt(goOn));
+    else goOn(error);
+  }
+
+  /** The first transaction is put off. Returns an error once that has gone on for too long. */
+  #lateness(): BrokerError | null {
+    const { clock, options } = this.session.broker;
+    this.#retriesEnd ??= clock.now() + options.lists.deadlineMilliseconds;
+    if (clock.now() < this.#retriesEnd) return null;
+    return new BrokerError('unavailable', 'lists are busy, or being made or deleted; nothing was done, try again');
   }
 
   /** Answers the first transactions without their shard. */
   #fail(count: number, answer: BrokerError | null): void {
     this.#hashes = [];
+    this.#retriesEnd = null;
     for (const { requests } of this.#remove(count)) for (const request of requests) this.answer(request, answer, 0, 0);
   }
 

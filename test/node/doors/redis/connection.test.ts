@@ -1,0 +1,174 @@
+// Logins, rights, databases, framing and the end of a Redis connection.
+
+import { describe, expect, it } from 'vitest';
+import { metadataVersions, shardVersions } from '../../../../cluster/machine/versions.ts';
+import { commandNames } from '../../../../node/doors/redis/commands.ts';
+import { redisDoor } from '../../../../node/doors/redis/door.ts';
+import { CommandReader } from '../../../../node/doors/redis/reader.ts';
+import { RedisWorld } from '../../../support/redis-world.ts';
+import { encodeCommand } from '../../../support/resp.ts';
+
+const error = (word: string) => expect.stringMatching(`^-${word}`);
+
+async function limited(configure: string, write: string, read: string) {
+  const world = await RedisWorld.start({ nodes: 1 });
+  const allow = (patterns: object) =>
+    world.change({ kind: 'setPermission', user: 'u', vhost: '/', configure, write, read, ...patterns });
+  await world.change({ kind: 'setUser', name: 'u', tags: [] });
+  await allow({});
+  await world.connect().all('LPUSH secret x', 'LPUSH own x');
+  const client = world.connect();
+  expect(await client.ask('AUTH u u')).toBe('+OK');
+  return { world, client, allow };
+}
+
+describe('a login', () => {
+  it('is needed after a wrong password, and where guests are not allowed', async () => {
+    const open = await RedisWorld.start({ nodes: 1 });
+    expect(await open.connect().all('PING', 'AUTH u wrong', 'LPUSH k x', 'AUTH guest', 'LLEN k')).toEqual([
+      '+PONG',
+      error('WRONGPASS'),
+      error('NOAUTH'),
+      '+OK',
+      0,
+    ]);
+    const world = await RedisWorld.start({ nodes: 1, settings: { 'redis.anonymous': 'off' } });
+    const replies = await world.connect().all('HELLO 3', 'MULTI', 'HELLO 3 AUTH default guest', 'RESET', 'PING');
+    expect(replies).toEqual([
+      error('NOAUTH'),
+      error('NOAUTH'),
+      expect.arrayContaining(['proto', 3]),
+      '+RESET',
+      error('NOAUTH'),
+    ]);
+    const [silent, large, many] = [
+      world.connect(),
+      world.connect().write(Buffer.from('*2\r\n$999999\r\n')),
+      world.connect().send(...Array(99).fill('PING')),
+    ];
+    await world.run();
+    expect([silent.isClosed, large.isClosed, many.isClosed]).toEqual([false, true, true]);
+    await world.until(() => silent.isClosed);
+  });
+
+  it('is not needed by a guest who is silent for long, or begins with a large push', async () => {
+    const world = await RedisWorld.start({ nodes: 1 });
+    const silent = world.connect();
+    expect(await world.connect().ask(['LPUSH', 'k', 'x'.repeat(200_000)])).toBe(1);
+    await world.run(60_000);
+    expect(await silent.ask('LLEN k')).toBe(1);
+  });
+
+  it('names a virtual host, as a database does', async () => {
+    const { world, client, allow } = await limited('.*', '.*', '.*');
+    expect(await client.ask('SELECT 1')).toMatch('warren vhosts add 1');
+    await world.change({ kind: 'setVhost', name: '1' });
+    expect(await client.ask('SELECT 1')).toMatch("refused for user 'u'");
+    await allow({ vhost: '1' });
+    expect(await client.all('SELECT 1', 'LPUSH own a b c', 'SELECT 0', 'LLEN own', 'AUTH 1:u u', 'LLEN own')).toEqual([
+      '+OK',
+      3,
+      '+OK',
+      1,
+      '+OK',
+      3,
+    ]);
+    await world.change({ kind: 'deleteUser', uid: world.cluster.node(1).cluster.metadata.access.user('u')!.uid });
+    await world.until(() => client.isClosed);
+  });
+});
+
+describe('rights', () => {
+  it('are listed for each command', () => {
+    const listed = Object.values(redisDoor.rights).flat();
+    expect(listed.filter((name) => !name.includes(' ')).sort()).toEqual([...commandNames].sort());
+  });
+
+  it('are checked for each key', async () => {
+    const { world, client } = await limited('^own', '^amq.default$', '^own');
+    const commands =
+      `LPOP secret,BRPOP own secret 0,LMPOP 2 own secret LEFT,RPOPLPUSH secret own,LRANGE secret 0 1,LINDEX secret 0,LPOS secret x,
+      LREM secret 0 x,LTRIM secret 1 0,DEL own secret,LLEN secret,EXISTS secret,TYPE secret,WATCH secret,LPUSH new x,RPOPLPUSH own new`.split(
+        /,\s*/,
+      );
+    expect(await client.all(...commands)).toEqual(commands.map(() => error('NOPERM')));
+    expect(await client.all('MULTI', 'LPOP own', 'LPOP secret', 'EXEC', 'KEYS *')).toEqual([
+      '+OK',
+      '+QUEUED',
+      error('NOPERM'),
+      error('EXECABORT'),
+      ['own'],
+    ]);
+    expect(await world.status('secret')).toMatchObject({ ready: 1 });
+  });
+
+  it('let a reader wait, until they are withdrawn', async () => {
+    const { world, client, allow } = await limited('', '', '^own');
+    expect(await client.all('LPUSH own x', 'RPOPLPUSH own own')).toEqual([error('NOPERM'), error('NOPERM')]);
+    client.send('BRPOP own2 0');
+    await world.run();
+    expect(client.replies).toEqual([]);
+    await allow({ read: '' });
+    expect(await client.take()).toEqual([error('NOPERM')]);
+  });
+});
+
+describe('bytes', () => {
+  it('give the same commands wherever they are cut', () => {
+    const bytes = Buffer.concat([encodeCommand(['A', '', 'x\r\ny']), Buffer.from('\r\nb "c d"\n'), encodeCommand('E')]);
+    for (let size = 1; size <= bytes.length; size++) {
+      const [reader, commands] = [new CommandReader(), [] as string[]];
+      for (let at = 0; at < bytes.length; at += size) {
+        reader.push(bytes.subarray(at, at + size));
+        for (let words = reader.next(1_000); words !== null; words = reader.next(1_000)) commands.push(`${words}`);
+      }
+      expect([commands, reader.heldBytes]).toEqual([['A,,x\r\ny', '', 'b,c d', 'E'], 0]);
+    }
+  });
+
+  it.each([
+    ['POST / HTTP/1.1\r\n', []],
+    ['GET / HTTP/1.1\r\nHost: a\r\n', [error("ERR unknown command 'GET': Warren keeps")]],
+    ['*3\r\n$5\r\nLPUSH\r\n$1\r\nk\r\n$1\r\nü\r\n', [error('ERR Protocol error')]],
+    ['*2\r\n$99999999\r\n', [error('ERR .*redis.command.bytes.max')]],
+  ])('%j end the connection, after the replies before them', async (text, replies) => {
+    const world = await RedisWorld.start({ nodes: 1 });
+    const client = world.connect().send('LPUSH k x').write(Buffer.from(text)).send('DEL k');
+    expect(await client.take(9)).toEqual([1, ...replies]);
+    expect(await world.status('k')).toMatchObject({ ready: 1 });
+  });
+
+  it.each(['', 'amq.x', 'x'.repeat(256), Buffer.from([0xff])])('%j are no key', async (key) => {
+    const world = await RedisWorld.start({ nodes: 1 });
+    expect(await world.connect().all(['LPUSH', key, 'x'], 'DBSIZE')).toEqual([error('ERR .*key'), 0]);
+  });
+});
+
+describe('the end', () => {
+  it('of a client that has not waited leaves its pushes, and undoes its pops', async () => {
+    const world = await RedisWorld.start();
+    world
+      .connect()
+      .send('RPUSH k a b', 'LPOP k', ...Array(2_000).fill('RPUSH k x'), 'MULTI', 'DEL k')
+      .close();
+    await world.run(1_000);
+    expect(await world.connect().all('LLEN k', 'LPOP k')).toEqual([2_002, 'a']);
+  });
+
+  it('of a node answers the commands that it has begun', async () => {
+    const world = await RedisWorld.start();
+    const [client, waiting] = [world.connect(), world.connect().send('BRPOP j 0')];
+    await client.ask('RPUSH k a');
+    client.socket.onData(Buffer.from('RPUSH k b\nLPOP k\n'));
+    void world.listeners[1]!.close();
+    expect(await world.status('k')).toMatchObject({ ready: 1, unsettled: 0 });
+    expect([client.replies, client.isClosed, waiting.isClosed]).toEqual([[2, 'a'], true, true]);
+  });
+});
+
+it('answers LOADING until all nodes know lists', async () => {
+  const world = await RedisWorld.start({
+    versions: { shard: shardVersions.slice(0, 22), metadata: metadataVersions.slice(0, 22) },
+  });
+  expect(await world.connect().ask('LPUSH k x')).toMatch(/^-LOADING .*every node runs this release/);
+});

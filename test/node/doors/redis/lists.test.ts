@@ -1,0 +1,172 @@
+// Lists with several clients and nodes. `interop/redis-twin.test.ts` has the replies to one client.
+
+import { describe, expect, it } from 'vitest';
+import { RedisWorld } from '../../../support/redis-world.ts';
+
+const numbers = (count: number) => Array.from({ length: count }, (_, at) => `${at}`);
+
+describe('waiting clients', () => {
+  it('are served in the order of their coming, after the push, and make no queue', async () => {
+    const world = await RedisWorld.start();
+    const waiting = [];
+    for (const node of [2, 3, 1]) {
+      waiting.push(world.connect(node).send('BLPOP other k 0', 'PING'));
+      expect(await world.status('k')).toBeUndefined();
+    }
+    expect(await world.connect().all('LPUSH k a b c d', 'LRANGE k 0 -1')).toEqual([4, ['a']]);
+    for (const [at, client] of waiting.entries()) expect(await client.take(2)).toEqual([['k', 'dcb'[at]], '+PONG']);
+  });
+
+  it('see nothing of a transaction before its end, and take by the order of their keys', async () => {
+    const world = await RedisWorld.start();
+    const waiting = world.connect(2).send('BLMPOP 0 3 a b c LEFT COUNT 5');
+    await world.run();
+    await world.connect().all('MULTI', 'RPUSH a gone', 'RPUSH c 3', 'RPUSH b 1 2', 'DEL a', 'EXEC');
+    expect(await waiting.take()).toEqual([['b', ['1', '2']]]);
+  });
+
+  it('wake each other by moves, also after their empty targets have gone', async () => {
+    const world = await RedisWorld.start({ settings: { 'redis.list.idle.milliseconds': 1_000 } });
+    const clients = ['BLMOVE a b LEFT LEFT 0', 'BRPOPLPUSH b c 0'].map((command, at) =>
+      world.connect(at + 1).send(command),
+    );
+    await world.run(4_000);
+    expect([await world.status('b'), await world.status('c')]).toMatchObject([{ ready: 0 }, undefined]);
+    await world.connect(3).ask('LPUSH a x');
+    for (const client of clients) expect(await client.take()).toEqual(['x']);
+    expect(await clients[0]!.all('EXISTS a b', 'LRANGE c 0 -1')).toEqual([0, ['x']]);
+  });
+
+  it('wait for their time, and for no more than their limit', async () => {
+    const world = await RedisWorld.start({ nodes: 1, settings: { 'redis.waiting.max': 1 } });
+    const first = world.connect().send('BRPOP k 1.5');
+    await world.run(1_400);
+    expect(await world.connect().all('BRPOP j 0', 'LPUSH j x', 'BRPOP j 0')).toEqual([
+      expect.stringContaining('redis.waiting.max'),
+      1,
+      ['j', 'x'],
+    ]);
+    expect(first.replies).toEqual([]);
+    await world.run(200);
+    expect(first.replies).toEqual([null]);
+  });
+
+  it('take nothing after they have hung up', async () => {
+    const world = await RedisWorld.start();
+    const gone = world.connect(2).send('BLMOVE k j LEFT LEFT 0', 'DEL k');
+    await world.run();
+    gone.close();
+    await world.run();
+    await world.connect().ask('LPUSH k x');
+    expect(await world.status('k')).toMatchObject({ ready: 1, unsettled: 0 });
+  });
+});
+
+describe('popped elements', () => {
+  it.each(['hangs up', 'loses its node'])(
+    'return to their places if their client reads nothing and %s',
+    async (how) => {
+      const world = await RedisWorld.start();
+      const [client, other] = [world.connect(2), world.connect()];
+      await client.all('RPUSH k a b c d e f', 'LPOP k');
+      client.stopReading();
+      client.send('LPOP k 2', 'RPOP k', 'RPOP k');
+      expect(await world.status('k')).toMatchObject({ ready: 1, unsettled: 4 });
+      if (how === 'hangs up') client.close();
+      else world.kill(2);
+      await world.run(how === 'hangs up' ? 100 : 30_000);
+      expect(await other.all('LRANGE k 0 -1', 'LREM k 0 e')).toEqual([[...'bcdef'], 1]);
+    },
+  );
+
+  it.each(['QUIT', 'RESET', 'SELECT 1'])('stay popped if %s follows', async (command) => {
+    const world = await RedisWorld.start();
+    await world.change({ kind: 'setVhost', name: '1' });
+    const client = world.connect();
+    client.stopReading();
+    client.send('RPUSH k a b', 'LPOP k', command);
+    await world.run(300);
+    client.readAgain();
+    expect(await client.take(3)).toEqual([2, 'a', expect.stringMatching(/^\+/)]);
+    expect(await world.status('k')).toMatchObject({ ready: 1, unsettled: 0 });
+  });
+});
+
+describe('large requests', () => {
+  it.each([1, 2, 3, 4])('work through node %i of four, one of which has no replica', async (node) => {
+    const world = await RedisWorld.start({ nodes: 4 });
+    const client = world.connect(node);
+    const [many, tail] = [numbers(10_000), 'x'.repeat(600_000)];
+    expect(await client.ask('MULTI', ['RPUSH', 'k', ...many], ['RPUSH', 'j', `a${tail}`, `b${tail}`], 'EXEC')).toEqual([
+      10_000, 2,
+    ]);
+    expect(await client.all('LRANGE k 0 -1', 'RPOP k 20000', ['LREM', 'j', 0, `b${tail}`], 'LPOP j')).toEqual([
+      many,
+      many.toReversed(),
+      1,
+      `a${tail}`,
+    ]);
+    expect(await world.connect().ask('DBSIZE')).toBe(0);
+  });
+
+  it('are refused with the name of their limit', async () => {
+    const settings = {
+      'redis.reply.elements.max': 3,
+      'redis.keys.max': 2,
+      'redis.transaction.commands.max': 2,
+      'redis.transaction.bytes.max': 4_000,
+    };
+    const client = (await RedisWorld.start({ nodes: 1, settings })).connect();
+    await client.ask('RPUSH k a a a a');
+    for (const command of ['LRANGE k 0 -1', 'LPOP k 4', 'LPOS k a COUNT 0'])
+      expect(await client.ask(command)).toMatch('redis.reply.elements.max');
+    for (const command of ['BLPOP a b k 0', 'WATCH a b k']) expect(await client.ask(command)).toMatch('redis.keys.max');
+    expect(await client.ask('MULTI', 'LPOP k', 'EXEC')).toBeNull();
+    expect(await client.ask('MULTI', 'LPOP k', 'LPOP k', 'LPOP k')).toMatch('redis.transaction.commands.max');
+    expect(await client.ask('EXEC')).toMatch(/^-EXECABORT/);
+    expect(await client.ask('MULTI', ['LPUSH', 'k', 'x'.repeat(4_000)])).toMatch('redis.transaction.bytes.max');
+    expect(await client.ask('EXEC', 'LLEN k')).toBe(4);
+  });
+
+  it('share entries with others, or are refused if they cannot', async () => {
+    const client = (await RedisWorld.start({ nodes: 1 })).connect();
+    await client.ask(['RPUSH', 'k', ...numbers(50_000)]);
+    const searches = (count: number) => Array(count).fill('LPOS k 49999');
+    expect(await client.all(...searches(100), 'RPUSH k x')).toEqual([...Array(100).fill(49_999), 50_001]);
+    expect(await client.ask('MULTI', 'RPUSH k y', ...searches(1_400), 'EXEC')).toMatch('would take too long');
+    expect(await client.ask('LLEN k')).toBe(50_001);
+  });
+
+  it('find all keys in steps', async () => {
+    const client = (await RedisWorld.start({ nodes: 1 })).connect();
+    await client.all(...numbers(1_100).map((key) => `LPUSH ${key} x`), 'LPOP 1099');
+    const [cursor, first] = (await client.ask('SCAN 0')) as [string, string[]];
+    expect(first).toEqual(numbers(1_000));
+    expect(await client.all(`SCAN ${cursor} MATCH 109[7-9]`, 'DBSIZE')).toEqual([['0', ['1097', '1098']], 1_099]);
+  });
+});
+
+describe('a watch', () => {
+  it.each([
+    [['LPUSH new x', 'LPOP new'], null],
+    [['RPOPLPUSH k k'], null],
+    [['LRANGE k 0 -1', 'LREM k 0 none', 'LPOP new', 'DEL new'], [2]],
+  ])('after %j of another client gives %j', async (commands, reply) => {
+    const world = await RedisWorld.start();
+    const client = world.connect();
+    await client.all('LPUSH k a', 'WATCH k new');
+    await world.connect(2).all(...commands);
+    expect(await client.ask('MULTI', 'LPUSH k b', 'EXEC')).toEqual(reply);
+  });
+});
+
+it('answers LOADING without a majority, and loses no element by a pop whose fate was unknown', async () => {
+  const world = await RedisWorld.start();
+  const client = world.connect();
+  await client.ask('RPUSH k a b');
+  for (const node of [2, 3]) world.kill(node);
+  expect(await client.all('LPOP k', 'LLEN k')).toEqual(Array(2).fill(expect.stringMatching(/^-LOADING .*majority/)));
+  await world.restart(2);
+  await world.run(5_000);
+  expect(await world.connect(2).ask('LRANGE k 0 -1')).toEqual(['a', 'b']);
+});

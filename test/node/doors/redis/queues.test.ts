@@ -1,0 +1,133 @@
+// Lists as queues of other protocols.
+
+import { describe, expect, it } from 'vitest';
+import { RedisWorld } from '../../../support/redis-world.ts';
+
+const beside = { 'x-redis-list': true };
+
+async function begin(terms: Parameters<typeof RedisWorld.start>[0] = {}) {
+  const world = await RedisWorld.start(terms);
+  const other = world.other();
+  const publish = async (queue: string, ...bodies: string[]) => {
+    for (const body of bodies) other.publish(queue, body);
+    await world.run();
+  };
+  return { world, other, publish, client: world.connect(terms.nodes ?? 2) };
+}
+
+describe('a shared list', () => {
+  it.each(['LPUSH', 'RPUSH'])('gives a consumer what %s has added, first in, first out', async (push) => {
+    const { world, other, publish, client } = await begin();
+    await client.ask(`${push} k a b`);
+    await publish('k', 'c');
+    expect(await client.ask(`${push} k d`)).toBe(4);
+    await other.consume('k');
+    await client.ask(`${push} k e`);
+    await world.run();
+    expect(other.bodies).toEqual([...'abcde']);
+    other.close();
+    await world.run();
+    expect(await client.ask(`${push === 'LPUSH' ? 'RPOP' : 'LPOP'} k 9`)).toEqual([...'abcde']);
+  });
+
+  it('wakes a client that has waited before the queue was declared, in any shard', async () => {
+    const { world, other, publish, client } = await begin({ nodes: 1 });
+    for (const name of 'abc') {
+      client.send(`BRPOP ${name} 0`);
+      await world.run();
+      await other.declare(name);
+      await publish(name, '1', '2', '3');
+      expect(await client.take()).toEqual([[name, '1']]);
+      expect(await client.all(`BRPOPLPUSH ${name} ${name}-working 0`, `LREM ${name}-working 1 2`)).toEqual(['2', 1]);
+    }
+    expect(await client.ask('BRPOP a b c 0')).toMatch(/^-CROSSSLOT .*x-redis-list/);
+    expect(await client.all('DBSIZE', 'EXISTS a b c d', 'DEL a b c d', 'DBSIZE')).toEqual([3, 3, 3, 0]);
+  });
+
+  it('finds published bodies, also many and large ones', async () => {
+    const { other, publish, client } = await begin();
+    const large = 'x'.repeat(300_000);
+    await other.declare('k', { arguments: beside });
+    await publish('k', ...Array.from({ length: 9_000 }, (_, at) => `${1_000 + at}`), `a${large}`, `b${large}`);
+    expect(await client.all('LPOS k 9999', ['LPOS', 'k', `b${large}`])).toEqual([8_999, 9_001]);
+    await publish('k', 'last');
+    expect(await client.ask('LPOP k', 'MULTI', 'RPOPLPUSH k j', 'LREM j 0 last', 'EXEC')).toEqual(['last', 1]);
+  });
+
+  it.each(['publish', 'get', 'both'])('ends a watch by %s', async (change) => {
+    const { other, publish, client } = await begin();
+    await client.all('LPUSH k a b', 'WATCH k');
+    if (change !== 'get') await publish('k', 'c');
+    if (change !== 'publish') await other.get('k');
+    expect(await client.ask('MULTI', 'EXEC')).toBeNull();
+  });
+
+  it.each([
+    { durable: false },
+    { exclusive: true },
+    ...[{ 'x-message-groups': true }, { 'x-max-priority': 3 }, { 'x-single-active-consumer': true }].map((table) => ({
+      arguments: table,
+    })),
+  ])('is refused for a queue with %j', async (more) => {
+    const { other, client } = await begin();
+    await other.declare('k', more);
+    const wrong = expect.stringMatching(/^-WRONGTYPE .*'k'/);
+    expect(await client.all('LPUSH k a', 'BRPOP k 0', 'RPUSH j b', 'LPOP j')).toEqual([wrong, wrong, 1, 'b']);
+  });
+});
+
+describe('the limits of a queue', () => {
+  it('refuse a whole push, and leave a moved element where it is', async () => {
+    const { other, client } = await begin();
+    await other.declare('k', { arguments: { ...beside, 'x-max-length': 2, 'x-overflow': 'reject-publish' } });
+    const full = expect.stringMatching(/^-OOM .*'k'/);
+    expect(
+      await client.all('RPUSH k a b c', 'RPUSH k d e', 'RPUSH j f', 'RPOPLPUSH j k', 'RPOPLPUSH k k', 'LPOP j'),
+    ).toEqual([full, 2, 1, full, 'e', 'f']);
+  });
+
+  it('drop the oldest as dead letters, and count the time to live from a move', async () => {
+    const { world, other, client } = await begin();
+    const dying = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'dead' };
+    await other.declare('dead');
+    await other.declare('k', { arguments: { ...beside, ...dying, 'x-max-length': 2, 'x-message-ttl': 1_000 } });
+    expect(await client.all('LPUSH j old', 'LPUSH k a b c', 'BRPOP dead 0')).toEqual([1, 2, ['dead', 'a']]);
+    await world.run(3_000);
+    await client.ask('RPOPLPUSH j k');
+    await world.run(800);
+    expect(await client.all('RPOP dead 9', 'LLEN k', 'BRPOP dead 1')).toEqual([['b', 'c'], 1, ['dead', 'old']]);
+  });
+});
+
+describe('the queue of an empty list', () => {
+  const settings = { 'redis.list.idle.milliseconds': 1_000 };
+
+  it('goes, unless another protocol has declared or bound it', async () => {
+    const { world, other, client } = await begin({ settings });
+    await client.all(
+      ...['plain', 'declared', 'bound', 'full'].map((key) => `LPUSH ${key} x`),
+      'DEL plain declared bound',
+    );
+    await other.declare('declared', { arguments: { 'x-queue-type': 'quorum' } });
+    await other.declare('imported', { arguments: { ...beside, 'x-redis-idle': 1_000 } });
+    const destination = { kind: 'queue', name: 'bound' } as const;
+    await other.ask((reply) =>
+      other.channel.bind({ source: 'amq.direct', destination, routingKey: '', arguments: {} }, reply),
+    );
+    await world.run(5_000);
+    const names = Array.from(world.cluster.node(1).cluster.metadata.queues(), ({ name }) => name);
+    expect(names.sort()).toEqual(['bound', 'declared', 'full', 'imported']);
+  });
+
+  it('loses no push that comes while it is deleted', async () => {
+    const { world, other, client } = await begin();
+    for (let delay = 0; delay < 8; delay++) {
+      await client.all('RPUSH k x', 'LPOP k');
+      other.channel.deleteQueue('k', false, true, () => {});
+      await world.run(delay);
+      expect(await client.all('RPUSH k a', 'RPUSH j b', 'RPUSH k c')).toEqual([1, delay + 1, 2]);
+      await world.run();
+      expect(await client.ask('LPOP k 9')).toEqual(['a', 'c']);
+    }
+  });
+});
