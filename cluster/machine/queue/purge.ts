@@ -50,5 +50,5 @@ function pickExpirations(queue: Queue, expirations: Expirations): void {
   for (const row of queue.timed?.messages() ?? []) pick(row);
   left.sort((a, b) => a.index - b.index || a.ordinal - b.ordinal);
   queue.expirations = left.length === 0 ? null : new Expirations();
-  for (const { index, ordinal, due } of left) queue.expirations!.add(index, ordinal, due);
+  for (const { index, ordinal, due } of left) queue.expirations!.set(index, ordinal, due);
 }

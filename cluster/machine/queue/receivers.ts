@@ -16,6 +16,7 @@
 
 import type { ByteReader, ByteWriter } from '../bytes.ts';
 import { ResultCode, SettleOperation } from '../commands.ts';
+import { hasLists, type StoreBounds } from './bounds.ts';
 import { DueQueues } from './due.ts';
 import { Leases } from './leases.ts';
 import type { Consumer, Owner, Queue } from './queue.ts';
@@ -30,9 +31,11 @@ const never = Number.POSITIVE_INFINITY;
 export interface ReceiversHost {
   /** The time of the present entry. */
   readonly now: number;
+  readonly bounds: StoreBounds;
   readonly queues: ReadonlyMap<number, Queue>;
   /** The queue is about to change. */
   touch(queue: Queue): void;
+  markDirty(queue: Queue): void;
   fold(value: number): void;
   readonly settlements: {
     /** Counts messages that are about to return. False if the present entry may not return as many. */
@@ -208,6 +211,8 @@ export class Receivers {
       return others > 0 ? ResultCode.lost : ResultCode.gone;
     }
     if (!isAny) return ResultCode.lost;
+    // The next message may expire sooner.
+    if (hasLists(this.#host.bounds)) this.#host.markDirty(queue);
     queue.unsettled++;
     this.#host.fold(index);
     const { bytes, history, standing } = found;

@@ -45,11 +45,12 @@ export class Returned {
   /** Sum of the messages' bytes. */
   totalBytes = 0;
 
-  push(index: number, ordinal: number, bytes: number, history: number, standing: number): void {
+  /** A message goes before other copies of itself, unless it `isLast` of all. */
+  push(index: number, ordinal: number, bytes: number, history: number, standing: number, isLast = false): void {
     const low = index >>> 0;
     const high = ((Math.floor(index / 0x1_0000_0000) << 16) | ordinal) >>> 0;
     const chunks = this.#chunks;
-    const at = this.#chunkFor(low, high);
+    const at = isLast ? chunks.length : this.#chunkFor(low, high);
     let chunk = chunks[at];
     let w: number;
     if (chunk === undefined || !precedes(chunk.words, chunk.start, low, high)) {
@@ -175,7 +176,7 @@ export class Returned {
       if (reader.isTired) yield;
       reader.reference();
       const history = reader.u32();
-      this.push(reader.index, reader.ordinal, reader.bytes, history, keepsStandings ? reader.u32() : 0);
+      this.push(reader.index, reader.ordinal, reader.bytes, history, keepsStandings ? reader.u32() : 0, true);
       live.add(reader.index);
     }
   }

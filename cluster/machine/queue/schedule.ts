@@ -249,6 +249,12 @@ export class Schedule {
 
   /** Restores into an empty object. Calls `visit` for each row. */
   *restore(reader: ByteReader, visit: (row: ScheduledRow) => void): Steps {
+    // A row goes before equal ones, so the copies of a message are added backwards.
+    const copies: ScheduledRow[] = [];
+    const addCopies = () => {
+      for (let row = copies.pop(); row !== undefined; row = copies.pop())
+        this.push(row.time, row.index, row.ordinal, row.value, row.history, row.standing);
+    };
     for (let count = reader.u32(); count > 0; count--) {
       if (reader.isTired) yield;
       const time = reader.u64();
@@ -256,9 +262,12 @@ export class Schedule {
       const { index, ordinal, bytes: value } = reader;
       const hasHistory = this.#rowWords >= wordsWithHistory;
       const [history, standing] = hasHistory ? [reader.u32(), reader.u32()] : [0, 0];
-      this.push(time, index, ordinal, value, history, standing);
-      visit({ time, index, ordinal, value, history, standing });
+      const row = { time, index, ordinal, value, history, standing };
+      if (copies[0]?.index !== index || copies[0].ordinal !== ordinal) addCopies();
+      copies.push(row);
+      visit(row);
     }
+    addCopies();
   }
 
   #rowAt({ words, base }: Chunk, at: number): ScheduledRow {
