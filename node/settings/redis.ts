@@ -39,7 +39,12 @@ export const redisSettings = {
     128 * MiB,
     'largest command; each argument counts 128 bytes more than its own',
   ),
-  'redis.transaction.commands.max': integer(65_536, 1, 100_000, 'commands between MULTI and EXEC'),
+  'redis.transaction.commands.max': integer(
+    65_536,
+    1,
+    100_000,
+    'commands between MULTI and EXEC, each counted once for each key; also the keys of DEL or EXISTS',
+  ),
   'redis.transaction.bytes.max': bytes(64 * MiB, 16 * KiB, 256 * MiB, 'their size together'),
   'redis.pipeline.commands.max': integer(
     1_024,

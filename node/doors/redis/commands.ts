@@ -33,6 +33,8 @@ export class Commands {
   readonly #client: Client & CallSink;
   /** Null: no transaction is open. `failed`: one of its commands was refused. */
   #queued: Call[] | 'failed' | null = null;
+  /** Commands of the open transaction, each counted once for each key. */
+  #weight = 0;
   /** `lost`: in an earlier session. */
   #watches: 'none' | 'some' | 'lost' = 'none';
 
@@ -76,9 +78,10 @@ export class Commands {
     if (this.#queued === null) return this.#client.add(call);
     if (this.#queued === 'failed') return this.#client.add(queued);
     const { transactionBytesMax, transactionCommandsMax } = this.#client.service.options;
-    if (this.#queued.length === transactionCommandsMax)
+    this.#weight += call.requests.reduce((sum, { keys }) => sum + keys.length, 0) || 1;
+    if (this.#weight > transactionCommandsMax)
       return this.#refuse(
-        `ERR a transaction has ${transactionCommandsMax} commands at most (redis.transaction.commands.max)`,
+        `ERR a transaction has ${transactionCommandsMax} commands or keys at most (redis.transaction.commands.max)`,
       );
     if (this.heldBytes > transactionBytesMax)
       return this.#refuse(`ERR a transaction has ${transactionBytesMax} bytes at most (redis.transaction.bytes.max)`);
@@ -101,11 +104,11 @@ export class Commands {
           refused(name === 'MULTI' ? 'ERR MULTI calls can not be nested' : 'ERR WATCH inside MULTI is not allowed'),
         );
     } else if (name === 'MULTI') {
-      this.#queued = [];
+      [this.#queued, this.#weight] = [[], 0];
       client.add(ok);
     } else if (name === 'WATCH') {
       if (this.#watches === 'none') this.#watches = 'some';
-      client.add(attempt(() => ({ requests: requestsOf('watch', words), reply: asOk })));
+      client.add(attempt(() => ({ requests: requestsOf('watch', words, client), reply: asOk })));
     } else if (name === 'UNWATCH') this.#end(ok);
     else client.add(refused(`ERR ${name} without MULTI`));
   }

@@ -153,7 +153,7 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
     }
     if (words === null) return false;
     if (words !== 'large') this.#arrived(words, this.#reader.commandBytes);
-    else if (isIn)
+    else if (isIn || this.#reader.commandBytes > commandBytesMax)
       this.#refuse(`ERR Protocol error: a command has ${commandBytesMax} bytes at most (redis.command.bytes.max)`);
     else this.runAlone((done) => this.login.ensure((error) => (error === null ? done(null) : this.#refuse(error))));
     return true;

@@ -1,7 +1,7 @@
 // The commands on keys. A key exists while its queue has a ready message. PURE, without state.
 
 import type { ListRequest } from '../../broker/lists/api.ts';
-import { errorText, syntaxError } from './errors.ts';
+import { errorText, Refusal, syntaxError } from './errors.ts';
 import { compileGlob } from './glob.ts';
 import type { Call, Client, Command, Done } from './service.ts';
 import { integerOf, keyOf, optionOf, readOptions, type Words } from './words.ts';
@@ -10,13 +10,17 @@ import type { Value } from './writer.ts';
 /** Queues that one step of a search looks at. */
 const pageKeys = 1_000;
 
-export const requestsOf = (kind: 'length' | 'delete' | 'watch', keys: Words): ListRequest[] =>
-  keys.map((key) => ({ kind, keys: [keyOf(key)] }));
+export function requestsOf(kind: 'length' | 'delete' | 'watch', keys: Words, { service }: Client): ListRequest[] {
+  const { transactionCommandsMax: keysMax } = service.options;
+  if (keys.length > keysMax)
+    throw new Refusal(`ERR a command may name ${keysMax} keys (redis.transaction.commands.max)`);
+  return keys.map((key) => ({ kind, keys: [keyOf(key)] }));
+}
 
 const counting = (kind: 'length' | 'delete'): Command => ({
   arity: -2,
-  call: (keys) => ({
-    requests: requestsOf(kind, keys),
+  call: (keys, client) => ({
+    requests: requestsOf(kind, keys, client),
     isDivisible: true,
     reply: (writer, count) => writer.value(Math.min(count!, keys.length)),
   }),
@@ -70,8 +74,8 @@ export const keyCommands: Readonly<Record<string, Command>> = {
   EXISTS: counting('length'),
   TYPE: {
     arity: 2,
-    call: (keys) => ({
-      requests: requestsOf('length', keys),
+    call: (keys, client) => ({
+      requests: requestsOf('length', keys, client),
       reply: (writer, length) => writer.status(length ? 'list' : 'none'),
     }),
   },

@@ -120,9 +120,10 @@ describe('large requests', () => {
     await client.ask('RPUSH k a a a a');
     for (const command of ['LRANGE k 0 -1', 'LPOP k 4', 'LPOS k a COUNT 0'])
       expect(await client.ask(command)).toMatch('redis.reply.elements.max');
-    for (const command of ['BLPOP a b k 0', 'WATCH a b k']) expect(await client.ask(command)).toMatch('redis.keys.max');
+    expect(await client.ask('WATCH a b', 'DEL a b k')).toMatch('redis.transaction.commands.max');
+    for (const command of ['BLPOP a b k 0', 'WATCH k']) expect(await client.ask(command)).toMatch('redis.keys.max');
     expect(await client.ask('MULTI', 'LPOP k', 'EXEC')).toBeNull();
-    expect(await client.ask('MULTI', 'LPOP k', 'LPOP k', 'LPOP k')).toMatch('redis.transaction.commands.max');
+    expect(await client.ask('MULTI', 'LPOP k', 'DEL j k')).toMatch('redis.transaction.commands.max');
     expect(await client.ask('EXEC')).toMatch(/^-EXECABORT/);
     expect(await client.ask('MULTI', ['LPUSH', 'k', 'x'.repeat(4_000)])).toMatch('redis.transaction.bytes.max');
     expect(await client.ask('EXEC', 'LLEN k')).toBe(4);
