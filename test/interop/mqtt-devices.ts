@@ -6,11 +6,10 @@
 //
 // The words in capitals are variables of the environment. LEVEL is 4 for MQTT 3.1.1, or 5.
 
-import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import process from 'node:process';
 import { root } from '../support/root.ts';
-import { type Command, cacheFolder, isMissing, python, source } from './programs.ts';
+import { buildGo, type Command, cacheFolder, go, isMissing, python, source } from './programs.ts';
 
 export interface Device {
   readonly name: string;
@@ -29,23 +28,18 @@ function client(name: string, levels: readonly (4 | 5)[], check: Command | null,
 }
 
 const node = (...args: string[]) => ({ command: process.execPath, args });
-const offline = { GOPROXY: 'off', GOFLAGS: '-mod=readonly' };
-const go = (...args: string[]) => ({ command: 'go', args: ['-C', source('go'), ...args], environment: offline });
 const hivemq = ['-cp', join(cacheFolder, 'hivemq', '*')];
 const nestjs = join(cacheFolder, 'nestjs');
-
-function buildGo(): Command {
-  const program = join(cacheFolder, 'go-mqtt');
-  execFileSync('go', go('build', '-o', program, './mqtt').args, { env: { ...process.env, ...offline } });
-  return { command: program, args: [] };
-}
 
 export const devices: readonly Device[] = [
   client('mqtt.js', [4, 5], null, () => node(join(root, 'dist/test/interop/mqtt-echo.js'))),
   client('paho-mqtt', [4, 5], python('-c', 'import paho.mqtt'), () => python(source('python/paho_echo.py'))),
   client('aiomqtt', [5], python('-c', 'import aiomqtt'), () => python(source('python/aiomqtt_echo.py'))),
   // Go's client resends a PUBLISH after its PUBREL, and passes on a repeated PUBLISH.
-  client('paho.mqtt.golang', [4], go('mod', 'download'), buildGo).map((device) => ({ ...device, mayRepeat: true })),
+  client('paho.mqtt.golang', [4], go('mod', 'download'), () => buildGo('mqtt')).map((device) => ({
+    ...device,
+    mayRepeat: true,
+  })),
   client('hivemq', [5], { command: 'javap', args: [...hivemq, 'com.hivemq.client.mqtt.MqttClient'] }, () => ({
     command: 'java',
     args: ['-XX:TieredStopAtLevel=1', ...hivemq, source('hivemq/Echo.java')],

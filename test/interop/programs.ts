@@ -7,7 +7,7 @@
 // State owned: the running programs, and the nodes that they asked to be killed; both are restored after each run. RabbitMQ's nodes belong to the
 // user: there a proxy in front of the node is killed instead.
 
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
@@ -58,6 +58,16 @@ export interface Command {
 
 /** The Python into which `.ci/toolchains` installs the clients. */
 export const python = (...args: string[]): Command => ({ command: join(cacheFolder, 'python', 'bin', 'python'), args });
+
+const offline = { GOPROXY: 'off', GOFLAGS: '-mod=readonly' };
+export const go = (...args: string[]) => ({ command: 'go', args: ['-C', source('go'), ...args], environment: offline });
+
+/** Builds the program in this folder of `go/`. */
+export function buildGo(name: string): Command {
+  const program = join(cacheFolder, `go-${name}`);
+  execFileSync('go', go('build', '-o', program, `./${name}`).args, { env: { ...process.env, ...offline } });
+  return { command: program, args: [] };
+}
 
 /** For `describe.skipIf`: whether this cannot run here, with a message. CI skips nothing. */
 export function isMissing(name: string, { command, args, environment }: Command): boolean {

@@ -10,13 +10,16 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { fc } from '../support/fast-check.ts';
 import { RedisWorld } from '../support/redis-world.ts';
 import { encodeCommand, replyReader } from '../support/resp.ts';
+import { cacheFolder, isMissing } from './programs.ts';
 
+const program = join(cacheFolder, 'redis-server');
+const twinTest = test.skipIf(isMissing('redis-server', { command: program, args: ['--version'] }));
 const folder = mkdtempSync(join(tmpdir(), 'warren-twin-'));
 const path = join(folder, 'socket');
 let server: ChildProcess;
 
 beforeAll(async () => {
-  server = spawn('redis-server', ['--port', '0', '--unixsocket', path, '--save', '', '--hz', '500', '--dir', folder]);
+  server = spawn(program, ['--port', '0', '--unixsocket', path, '--save', '', '--hz', '500', '--dir', folder]);
   await new Promise((resolve, reject) => {
     server.on('error', reject).stdout!.on('data', (text) => /ready to accept/i.test(text) && resolve(null));
   });
@@ -81,7 +84,7 @@ const command = fc
   .oneof(...shapes.map(([weight, names, ...words]) => ({ weight, arbitrary: fc.tuple(of(names), ...words) })))
   .map((words) => words.flat(5) as string[]);
 
-test.each([2, 3])(
+twinTest.each([2, 3])(
   'random commands get the replies of redis-server in RESP%i',
   { timeout: 300_000 },
   async (version) => {
@@ -97,7 +100,7 @@ test.each([2, 3])(
   },
 );
 
-test('inline commands, broken frames and patterns get the replies of redis-server', async () => {
+twinTest('inline commands, broken frames and patterns get the replies of redis-server', async () => {
   const world = await RedisWorld.start({ nodes: 1 });
   const patterns = String.raw`* h?llo h*o h*x [g-i]* [i-g]* [^h]* h[ae]llo \hello hell[o *l*l* hello\ hello* ?hello []* h[\e]llo`;
   const texts = [
