@@ -36,18 +36,24 @@ const shownRequests = 3;
 export function useBench(more: Readonly<Record<string, string>> = {}): () => Bench {
   let bench: Bench | null = null;
   beforeAll(async () => {
-    const ports = await freePorts(9);
-    const [kafkaPorts, mqttPorts, stompPorts] = [ports.slice(0, 3), ports.slice(3, 6), ports.slice(6)];
+    const ports = await freePorts(12);
+    const [kafkaPorts, mqttPorts, stompPorts, redisPorts] = [
+      ports.slice(0, 3),
+      ports.slice(3, 6),
+      ports.slice(6, 9),
+      ports.slice(9),
+    ];
     const cluster = await LocalCluster.start({
       settings: { ...settings, ...more },
       settingsOf: (node) => ({
         'kafka.port': String(kafkaPorts[node - 1]),
         'mqtt.port': String(mqttPorts[node - 1]),
         'stomp.port': String(stompPorts[node - 1]),
+        'redis.port': String(redisPorts[node - 1]),
       }),
       launchOf: () => withProbe,
     });
-    bench = new Bench(cluster, kafkaPorts[0]!, mqttPorts, stompPorts);
+    bench = new Bench(cluster, kafkaPorts[0]!, mqttPorts, stompPorts, redisPorts);
     await bench.prepare();
   });
   afterAll(() => bench?.cluster.stop('SIGKILL'));
@@ -62,16 +68,24 @@ export class Bench {
   /** One for each node. */
   readonly mqttPorts: readonly number[];
   readonly stompPorts: readonly number[];
+  readonly redisPorts: readonly number[];
   readonly #judge = new Judge();
   #awake: readonly LocalNode[];
   #last: (() => string)[] = [];
 
-  constructor(cluster: LocalCluster, kafkaPort: number, mqttPorts: readonly number[], stompPorts: readonly number[]) {
+  constructor(
+    cluster: LocalCluster,
+    kafkaPort: number,
+    mqttPorts: readonly number[],
+    stompPorts: readonly number[],
+    redisPorts: readonly number[],
+  ) {
     this.cluster = cluster;
     this.node = cluster.nodes[0]!;
     this.kafkaPort = kafkaPort;
     this.mqttPorts = mqttPorts;
     this.stompPorts = stompPorts;
+    this.redisPorts = redisPorts;
     this.#awake = cluster.nodes;
   }
 
@@ -149,6 +163,27 @@ export class Bench {
       );
       expect(count?.[1], `SEED=${testSeed}\n${this.cluster.internalErrors().join('\n')}`).toBe('0');
     }
+  }
+
+  /** Waits until no connection holds anything. A door's `leftovers.test.ts` also reads the counters that no node shows. */
+  async expectNothingLeft(): Promise<void> {
+    const leftovers = async () => {
+      const lines: string[] = [];
+      for (const node of this.cluster.nodes) {
+        const { text } = await this.ask('GET', '/metrics', undefined, node);
+        const gauges = text.match(/^warren_(connections|consumers|unapplied_bytes) .*/gm)!;
+        expect(gauges).toHaveLength(3);
+        lines.push(...gauges.filter((line) => !line.endsWith(' 0')));
+      }
+      const queues: { name: string; exclusive: boolean; consumers: number }[] = JSON.parse(
+        await this.insist('GET', '/api/queues'),
+      );
+      return [
+        ...lines,
+        ...queues.filter(({ exclusive, consumers }) => exclusive || consumers > 0).map(({ name }) => name),
+      ];
+    };
+    await expect.poll(leftovers, { message: `SEED=${testSeed}` }).toEqual([]);
   }
 
   /** Asks by HTTP as `guest`. */

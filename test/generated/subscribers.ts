@@ -5,8 +5,9 @@ import { expect, onTestFinished } from 'vitest';
 import { type Version, versions } from '../../node/doors/stomp/frames.ts';
 import { testSeed } from '../support/seed.ts';
 import type { Bench } from './bench.ts';
-import { byTcp, Caller } from './stomp/caller.ts';
+import { Caller } from './stomp/caller.ts';
 import { collecting } from './stomp/frames.ts';
+import { byTcp } from './wires.ts';
 
 /** Binds a queue and a stream to all topics. Other doors read what arrives in them. */
 export async function collectTopics(bench: Bench): Promise<void> {

@@ -3,40 +3,8 @@
 // State owned: an unfinished answer, the messages that were not acknowledged, and the receipts that are due.
 
 import { isUtf8 } from 'node:buffer';
-import { connect } from 'node:net';
-
+import type { OpenWire, Wire } from '../wires.ts';
 import { anyMessage, type Frame } from './frames.ts';
-
-/** A socket, and its time. */
-export interface Wire {
-  write(bytes: Buffer): void;
-  stopReading(): void;
-  /** Closes the socket after what was written. */
-  close(): void;
-  /** Returns the function that cancels the task. */
-  after(milliseconds: number, task: () => void): () => void;
-}
-
-export type OpenWire = (receive: (bytes: Buffer) => void, ended: () => void) => Wire;
-
-export const byTcp =
-  (port: number): OpenWire =>
-  (receive, ended) => {
-    const socket = connect({ port, host: '127.0.0.1', noDelay: true });
-    socket
-      .on('data', receive)
-      .on('close', ended)
-      .on('error', () => {});
-    return {
-      write: (bytes) => void socket.write(bytes),
-      stopReading: () => void socket.pause(),
-      close: () => void socket.write('', () => socket.destroy()),
-      after(milliseconds, task) {
-        const timer = setTimeout(task, milliseconds);
-        return () => clearTimeout(timer);
-      },
-    };
-  };
 
 /** The node answers this frame in its turn, and it changes nothing. No generated frame has its id. */
 const marker = Buffer.from('UNSUBSCRIBE\nid:marker\nreceipt:marker\n\n\0');

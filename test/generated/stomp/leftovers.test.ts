@@ -5,13 +5,12 @@ import { broadcastPrefix } from '../../../cluster/index.ts';
 import { Assembly } from '../../../node/doors/listener/assembly.ts';
 import type { StompConnection } from '../../../node/doors/stomp/connection.ts';
 import type { StompOptions } from '../../../node/doors/stomp/options.ts';
-import { MemoryClient } from '../../support/door-world.ts';
 import { statusOf } from '../../support/memory-cluster.ts';
 import { rounds } from '../../support/rounds.ts';
 import { testSeed } from '../../support/seed.ts';
 import { StompWorld } from '../../support/stomp-world.ts';
 import { Dice } from '../dice.ts';
-import type { OpenWire } from './caller.ts';
+import { inMemory } from '../wires.ts';
 import { collecting } from './frames.ts';
 import { createTalk, depths, describeTalk, talk } from './talks.ts';
 
@@ -22,32 +21,6 @@ const tight: Partial<StompOptions> = {
   ...{ socketBufferBytesMax: 1_000, subscriberBytesMax: 100_000, subscribersBytesMax: 50_000, backlogBytesMax: 1_024 },
   ...{ assemblyBytesMax: 100_000, transactionsBytesMax: 400_000, subscriptionsMax: 6, prefetch: 2, requeues: false },
 };
-
-function inMemory(world: StompWorld, node: number): OpenWire {
-  return (receive, ended) => {
-    const client = new (class extends MemoryClient {
-      protected receive = receive;
-    })(world, node);
-    const { close } = client.socket;
-    client.socket.close = () => {
-      close();
-      ended();
-    };
-    world.attach(client);
-    return {
-      // The node gets at most 64 KiB at a time, as from a real socket.
-      write(bytes) {
-        for (let at = 0; at < bytes.length; at += 40_000) client.write(bytes.subarray(at, at + 40_000));
-      },
-      stopReading: () => client.stopReading(),
-      close: () => client.close(),
-      after(milliseconds, task) {
-        const timer = world.cluster.clock.after(milliseconds, task);
-        return () => timer.cancel();
-      },
-    };
-  };
-}
 
 /** Returns a function that names what connections still hold. A node's queue of broadcasts outlasts its subscribers by seconds, so it is optional. */
 function watchLeftovers(world: StompWorld): (withBroadcasts: boolean) => string[] {

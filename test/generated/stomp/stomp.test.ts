@@ -9,7 +9,8 @@ import { guest, rightless, useBench } from '../bench.ts';
 import { Dice } from '../dice.ts';
 import { readEverything } from '../reading.ts';
 import { besideSubscribers, collectTopics } from '../subscribers.ts';
-import { byTcp, Caller } from './caller.ts';
+import { byTcp } from '../wires.ts';
+import { Caller } from './caller.ts';
 import { commands, Generator } from './frames.ts';
 import { createTalk, describeTalk, framesOf, type Talk, talk } from './talks.ts';
 
@@ -37,27 +38,6 @@ const judge = <T>(talks: readonly Talk[], send: (talk: Talk, at: number) => Prom
 
 const talkAll = async (talks: readonly Talk[]) => (await judge(talks, (one) => talk(one, wireTo(one.node)))).flat();
 
-/** `leftovers.test.ts` also reads the counters that no node shows. */
-async function expectNothingLeft(): Promise<void> {
-  const leftovers = async () => {
-    const lines: string[] = [];
-    for (const node of bench().cluster.nodes) {
-      const { text } = await bench().ask('GET', '/metrics', undefined, node);
-      const gauges = text.match(/^warren_(connections|consumers|unapplied_bytes) .*/gm)!;
-      expect(gauges).toHaveLength(3);
-      lines.push(...gauges.filter((line) => !line.endsWith(' 0')));
-    }
-    const queues: { name: string; exclusive: boolean; consumers: number }[] = JSON.parse(
-      await bench().insist('GET', '/api/queues'),
-    );
-    return [
-      ...lines,
-      ...queues.filter(({ exclusive, consumers }) => exclusive || consumers > 0).map(({ name }) => name),
-    ];
-  };
-  await expect.poll(leftovers, { message: `SEED=${testSeed}` }).toEqual([]);
-}
-
 beforeAll(() => collectTopics(bench()));
 
 it('no frame with boundary values, in an odd order or damaged harms a node', async () => {
@@ -70,7 +50,7 @@ it('no frame with boundary values, in an odd order or damaged harms a node', asy
   });
   expect([...new Set(seen)]).toEqual(expect.arrayContaining(['MESSAGE', 'RECEIPT', 'ERROR', 'SEND', 'SUBSCRIBE']));
   expect(seen.filter((command) => command === 'CONNECTED').length).toBeGreaterThan((oddRounds * together) / 4);
-  await expectNothingLeft();
+  await bench().expectNothingLeft();
 });
 
 it('no list of the greatest length and no flood of one command harms a node', async () => {
@@ -92,7 +72,7 @@ it('no list of the greatest length and no flood of one command harms a node', as
     }
   });
   expect(seen).toContain('CONNECTED');
-  await expectNothingLeft();
+  await bench().expectNothingLeft();
 });
 
 it.runIf(isSoak)('no frame harms a node without a majority', async () => {
@@ -109,7 +89,7 @@ it.runIf(isSoak)('no frame harms a node without a majority', async () => {
       callers[at]!.sendAndLeave(framesOf(one).slice(early(one, at).length), at % 2 === 0 ? 2_500 : 0),
     );
   });
-  await expectNothingLeft();
+  await bench().expectNothingLeft();
 });
 
 it('all that the frames have stored can be read through every door, in the soak also after a restart', async () => {

@@ -2,7 +2,8 @@
 
 import { versions } from '../../../node/doors/stomp/frames.ts';
 import type { Dice } from '../dice.ts';
-import { Caller, type OpenWire } from './caller.ts';
+import type { OpenWire } from '../wires.ts';
+import { Caller } from './caller.ts';
 import { commands, describeFrame, type Frame, Generator, type Terms } from './frames.ts';
 
 export interface Talk {
