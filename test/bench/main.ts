@@ -16,6 +16,7 @@ import { type Options, parseOptions, usage } from './options.ts';
 import { measureProcesses, processesText } from './processes.ts';
 import { productAt, unnamedProduct } from './products.ts';
 import { measureQueues, queuesText } from './queues.ts';
+import { measureRedis, redisText } from './redis.ts';
 import { measureReplays, replaysText } from './replay.ts';
 import { measureReplies, repliesText } from './replies.ts';
 import { count, environment, environmentText, milliseconds, ProgressLine, tableText } from './report.ts';
@@ -162,6 +163,10 @@ async function special(suite: string, options: Options, progress: ProgressLine):
     case 'doors': {
       const doors = await measureDoors(options, progress);
       return { suite, result: doors, text: doorsText(doors) };
+    }
+    case 'redis': {
+      const lines = await measureRedis(options, progress);
+      return { suite, result: lines, text: redisText(lines) };
     }
     case 'checksums': {
       const rates = measureChecksums(progress);

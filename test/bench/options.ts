@@ -106,6 +106,11 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
                 clean    --n idle subscribers (default 10,000) at the first node: memory for each, and the time until all are subscribed at
                          the other nodes after its kill. A given broker needs --pid, and --disrupt for the kill of its first --pid
                 lasting  the same with lasting sessions
+  redis       lists at each --url and --against (redis://user:password@host:port) in turns, with 1 KiB; without --url it starts three
+              nodes and measures at each. Needs redis-benchmark. Its --trials:
+                pipeline  --n LPUSH (default 100,000), then as many RPOP: --window in a pipeline (100), --publishers connections (1)
+                single    --n LPUSH (default 2,000), one at a time: the median time
+                wake      --n times (default 500) from LPUSH to the reply of a waiting BRPOP: the median time
   checksums   no broker: CRC-32 and CRC-32C beside their plain functions
   security    starts clusters of its own: what TLS between nodes, the audit log and logins by token cost, as processor time of the nodes
   snapshot    no broker: what taking, sending and installing a snapshot of --n ready messages (default 10 million) costs the event loop
@@ -123,17 +128,17 @@ Options
                    any broker of a cluster that speaks Kafka's protocol without a login, and of a second cluster
   --product TEXT  --against-product TEXT
                    product and version of these for the tables, because that protocol does not tell them; --against-product also
-                   for the other server of requests. Both also for doors. Brokers of AMQP are asked.
+                   for the other server of requests. Both also for doors and redis. Brokers of AMQP are asked.
                    Warren's version is that of this package
   --size BYTES  --n MESSAGES  --window N  --prefetch N  --publishers N  --consumers N  --queues N
                    instead of what the suite says
   --queue-type T   x-queue-type of the queues: quorum (default), stream, classic, or '' for none
   --runs N         measured runs of each line, the median is shown (default 3), after a warm-up until they no
                    longer get faster. A line with ! tells of a warm-up that ended before that
-  --warm-up N      seconds after which lean, steady, kafka, replay and doors begin no further round of a warm-up (default 180; doors 30);
+  --warm-up N      seconds after which lean, steady, kafka, replay, doors and redis begin no further round of a warm-up (default 180; the last two 30);
                    0: no warm-up
   --trials T       which of the stalls, comma separated: nothing, purge, consume, large, expire, remove; or which parts of processes:
-                   messages, consumers, deaths, idle; or of lean: small, large, fetch; or of kafka or doors (default: all)
+                   messages, consumers, deaths, idle; or of lean: small, large, fetch; or of kafka, doors or redis (default: all)
   --seconds N      how long a stall is watched (default 20);  --rate N: messages a second meanwhile (default 2000); also for steady
   --pid PID        a process of the broker at --url or --kafka, for memory, and for the processor time of a message; repeatable
   --against-pid PID  the same of the broker at --against or --against-kafka

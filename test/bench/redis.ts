@@ -1,0 +1,181 @@
+// The suite `redis`: lists at any servers of Redis's protocol, in turns. Without --url the first sides are the nodes of a cluster that the suite starts.
+
+import { execFile } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { freePorts } from '../../chaos/free-ports.ts';
+import { LocalCluster } from '../../chaos/local-cluster.ts';
+import { connectRedis, type RedisSocket } from '../support/resp-socket.ts';
+import { chosenTrials, type Options } from './options.ts';
+import { unnamedProduct, warrenProduct } from './products.ts';
+import { bytes, count, median, milliseconds, type ProgressLine, tableText } from './report.ts';
+import { warmUp } from './warm-up.ts';
+
+/** The suite touches no other key. */
+const key = `bench-${randomUUID()}`;
+/** After this time a BRPOP counts as waiting. */
+const settleMilliseconds = 10;
+
+interface Side {
+  readonly name: string;
+  readonly url: string;
+}
+
+interface Trial {
+  readonly titles: readonly string[];
+  readonly unit: 'a second' | 'ms';
+  /** Returns a figure for each title. */
+  run(url: string, socket: RedisSocket): Promise<number[]>;
+}
+
+export interface RedisLine {
+  readonly title: string;
+  readonly unit: Trial['unit'];
+  readonly sides: readonly { readonly name: string; readonly runs: number[] }[];
+}
+
+export async function measureRedis(options: Options, progress: ProgressLine): Promise<RedisLine[]> {
+  const trials = trialsOf(options);
+  const names = chosenTrials(options.trials, Object.keys(trials));
+  const others = givenSides(options.against, options.againstProduct);
+  const ports = await freePorts(3);
+  const settingsOf = (node: number) => ({ 'redis.port': `${ports[node - 1]}` });
+  const cluster = options.hasOwnUrls ? null : await LocalCluster.start({ settingsOf });
+  try {
+    // One of the nodes leads the list, and is faster than the others.
+    const own = ports.map((port, at) => ({
+      name: `${warrenProduct}, node ${at + 1} of 3`,
+      url: `redis://127.0.0.1:${port}`,
+    }));
+    const sides = [...(cluster === null ? givenSides(options.urls, options.product) : own), ...others];
+    for (const { url } of sides) await awaitLists(url);
+    const lines: RedisLine[] = [];
+    for (const name of names) lines.push(...(await measure(trials[name]!, sides, options, progress)));
+    return lines;
+  } finally {
+    await cluster?.stop('SIGKILL');
+  }
+}
+
+export function redisText(lines: readonly RedisLine[]): string {
+  const rows = lines.flatMap(({ title, unit, sides }) =>
+    sides.map(({ name, runs }, at) => [
+      ...[at === 0 ? `${title}, ${unit}` : '', name],
+      ...[median(runs), Math.min(...runs), Math.max(...runs)].map(unit === 'ms' ? milliseconds : count),
+      at === 0 ? '' : `${(median(sides[0]!.runs) / median(runs)).toFixed(2)}x`,
+    ]),
+  );
+  return tableText(['work', 'server', 'median', 'least', 'most', 'first / this'], rows);
+}
+
+function givenSides(urls: readonly string[], product: string | null): Side[] {
+  if (!urls.every((url) => url.startsWith('redis://') && URL.canParse(url)))
+    throw new Error('the suite redis needs --url and --against as redis://user:password@host:port');
+  return urls.map((url) => ({ name: `${product ?? unnamedProduct} at ${new URL(url).host}`, url }));
+}
+
+/** A new cluster answers LOADING until its newest machine version is in force. */
+async function awaitLists(url: string): Promise<void> {
+  const socket = await connectRedis(url);
+  const ask = (attempts: number): Promise<unknown> =>
+    socket
+      .ask(['LLEN', key])
+      .catch((error) => (attempts === 0 ? Promise.reject(error) : sleep(200, attempts - 1).then(ask)));
+  await ask(25).finally(socket.close);
+}
+
+function trialsOf({ size, messages, window, publishers }: Options): Record<string, Trial> {
+  const push = ['LPUSH', key, 'x'.repeat(size ?? 1_024)];
+  const [sized, depth] = [bytes(push[2]!.length), window ?? 100];
+  const load = ['-n', `${messages ?? 100_000}`, '-P', `${depth}`, '-c', `${publishers ?? 1}`];
+  return {
+    pipeline: {
+      titles: ['LPUSH', 'RPOP'].map((name) => `${name}, ${sized}, ${count(depth)} in a pipeline`),
+      unit: 'a second',
+      run: async (url) => [
+        await benchmark(url, 'rps', [...load, ...push]),
+        await benchmark(url, 'rps', [...load, 'RPOP', key]),
+      ],
+    },
+    single: {
+      titles: [`LPUSH, ${sized}, one at a time`],
+      unit: 'ms',
+      run: async (url) => [await benchmark(url, 'p50_latency_ms', ['-n', `${messages ?? 2_000}`, '-c', '1', ...push])],
+    },
+    wake: {
+      titles: [`from LPUSH to a waiting BRPOP, ${sized}`],
+      unit: 'ms',
+      run: async (url, socket) => [await wake(url, () => socket.ask(push), messages ?? 500)],
+    },
+  };
+}
+
+async function measure(
+  { titles, unit, run }: Trial,
+  sides: readonly Side[],
+  options: Options,
+  progress: ProgressLine,
+): Promise<RedisLine[]> {
+  const runAt = async (url: string) => {
+    const socket = await connectRedis(url);
+    return run(url, socket).finally(() => socket.ask(['DEL', key]).finally(socket.close));
+  };
+  for (const { name, url } of sides) {
+    const cost = () => runAt(url).then(([figure]) => (unit === 'ms' ? figure! : 1 / figure!));
+    await warmUp(`${titles[0]} · ${name}`, progress, cost, options.warmUpSeconds ?? undefined);
+  }
+  const lines = titles.map((title) => ({
+    title,
+    unit,
+    sides: sides.map(({ name }) => ({ name, runs: [] as number[] })),
+  }));
+  for (let turn = 1; turn <= options.runs; turn++)
+    for (const [side, { name, url }] of sides.entries()) {
+      progress.show(`${titles[0]} · ${name} · run ${turn}/${options.runs}`);
+      for (const [line, figure] of (await runAt(url)).entries()) lines[line]!.sides[side]!.runs.push(figure);
+    }
+  return lines;
+}
+
+/** Returns one column of redis-benchmark's result. That program fails at the first reply that is an error. */
+async function benchmark(url: string, column: string, args: readonly string[]): Promise<number> {
+  const server = new URL('/', url);
+  if (server.password !== '') server.username ||= 'default';
+  const { stdout } = await promisify(execFile)('redis-benchmark', ['-u', server.href, '--csv', ...args]).catch(
+    ({ code, stderr }) => {
+      throw new Error(
+        `redis-benchmark ${code === 'ENOENT' ? 'is missing; Debian has it in redis-tools' : `has failed: ${stderr}`}`,
+      );
+    },
+  );
+  const [header, row] = stdout
+    .replaceAll('"', '')
+    .split('\n')
+    .map((line) => line.split(','));
+  const figure = Number(row?.[header!.indexOf(column)]);
+  if (!(figure > 0)) throw new Error(`redis-benchmark has told no ${column}; --n may be too small`);
+  return figure;
+}
+
+/** Returns the median, in milliseconds. */
+async function wake(url: string, push: () => Promise<unknown>, times: number): Promise<number> {
+  const worker = await connectRedis(url);
+  const timedPush = async () => {
+    await sleep(settleMilliseconds);
+    const sent = performance.now();
+    await push();
+    return sent;
+  };
+  const timedPop = () => worker.ask(['BRPOP', key, 0]).then(() => performance.now());
+  const waits: number[] = [];
+  try {
+    while (waits.length < times) {
+      const [arrived, sent] = await Promise.all([timedPop(), timedPush()]);
+      waits.push(arrived - sent);
+    }
+  } finally {
+    worker.close();
+  }
+  return median(waits);
+}
