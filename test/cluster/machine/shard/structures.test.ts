@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, type Steps } from '../../../../cluster/machine/bytes.ts';
 import { type Image, Sections } from '../../../../cluster/machine/images.ts';
 import { LiveCounts } from '../../../../cluster/machine/messages/live.ts';
+import { type Element, Elements } from '../../../../cluster/machine/queue/elements.ts';
 import { Expirations } from '../../../../cluster/machine/queue/expirations.ts';
 import { ChunkPool, Fifo } from '../../../../cluster/machine/queue/fifo.ts';
 import { Leases } from '../../../../cluster/machine/queue/leases.ts';
@@ -602,4 +603,117 @@ describe('a schedule', () => {
     reader.reference();
     expect([reader.index, reader.ordinal, reader.bytes]).toEqual([large, 3, 77]);
   });
+});
+
+describe('the elements of a list', () => {
+  const random = randomFrom(23);
+  const sideOf = (rows: Element[], fromFront: boolean) => (fromFront ? rows : rows.toReversed());
+  const newRow = (): Element => ({
+    ...{ index: 1 + random(2) * large + random(3_000), ordinal: random(2) * 0xffff, bytes: random(3) },
+    ...{ history: random(2 ** 32), standing: random(2 ** 32), hashLow: random(3), hashHigh: random(2) },
+  });
+
+  function rowsOf(elements: Elements, fromFront = true, skip = 0, count = elements.length): Element[] {
+    const rows: Element[] = [];
+    elements.each(fromFront, skip, count, (row) => rows.push(row));
+    return rows;
+  }
+
+  /** `expect` alone would take most of the time. */
+  function same(actual: unknown, expected: unknown): void {
+    if (JSON.stringify(actual) !== JSON.stringify(expected)) expect(actual).toEqual(expected);
+  }
+
+  function check(elements: Elements, rows: Element[]): void {
+    same(rowsOf(elements), rows);
+    const [bytes, unhashed] = [rows.reduce((sum, row) => sum + row.bytes, 0), rows.filter((row) => row.hashLow === 0)];
+    expect([elements.length, elements.totalBytes, elements.unhashed]).toEqual([rows.length, bytes, unhashed.length]);
+  }
+
+  /** Makes the same change to both. */
+  function change(elements: Elements, rows: Element[]): void {
+    const [dice, atFront] = [rows.length === 0 ? 0 : random(8), random(2) === 0];
+    const count = Math.min(rows.length, random(random(2) === 0 ? 5 : 2_500));
+    if (dice < 3)
+      for (const row of Array.from({ length: rows.length < 3_000 ? 1 + 2 * count + random(200) : 2 }, newRow)) {
+        elements.add(row, atFront);
+        rows[atFront ? 'unshift' : 'push'](row);
+      }
+    else if (dice === 3)
+      for (let left = count; left > 0; left--) same(elements.take(atFront), atFront ? rows.shift() : rows.pop());
+    else if (dice === 4) check(elements.cut(atFront, count), rows.splice(atFront ? 0 : rows.length - count, count));
+    else if (dice === 5) {
+      const [first, share] = [random(rows.length), [1, 9, 10][random(3)]!];
+      const positions = [...rows.keys()].slice(first, first + count).filter(() => random(10) < share);
+      const removed: Element[] = [];
+      elements.remove(positions, (row) => removed.push(row));
+      same(
+        removed.reverse(),
+        positions.reverse().flatMap((at) => rows.splice(at, 1)),
+      );
+    } else if (dice === 6) {
+      const { index, ordinal } = rows[random(2 * rows.length)] ?? newRow();
+      const at = rows.findIndex((row) => row.index === index && row.ordinal === ordinal);
+      same(elements.pick(index, ordinal), at < 0 ? null : rows.splice(at, 1)[0]);
+    } else {
+      const wanted = rows.filter((row) => row.hashLow === 0 && row.bytes === 1).slice(0, count);
+      elements.eachUnhashed(new Set([1]), (row) => {
+        const twin = wanted.shift();
+        if (twin === undefined) return false;
+        same(row, twin);
+        twin.hashLow = row.hashLow = random(3);
+        if (row.hashLow > 0) twin.hashHigh = row.hashHigh = random(2);
+        return true;
+      });
+      expect(wanted).toEqual([]);
+    }
+  }
+
+  function look(elements: Elements, rows: Element[]): void {
+    const [fromFront, skip, count] = [random(2) === 0, random(rows.length + 2), random(rows.length + 2)];
+    const side = sideOf(rows, fromFront);
+    same(rowsOf(elements, fromFront, skip, count), side.slice(skip, skip + count));
+    const [found, foundMax] = [[] as number[], 1 + random(200)];
+    const seen = elements.search(fromFront, [1, 2, 1], count, (distance) => found.push(distance) < foundMax);
+    const matches = side
+      .slice(0, count)
+      .flatMap((row, at) => (row.bytes === 1 && row.hashLow === 2 && row.hashHigh === 1 ? at : []));
+    same([found, seen - 1], [matches.slice(0, foundMax), matches[foundMax - 1] ?? Math.min(count, rows.length) - 1]);
+    same(
+      Array.from(elements.places(), ({ index }) => index),
+      rows.map(({ index }) => index),
+    );
+  }
+
+  it('behave like an array over several chunks, and their images do not change', () => {
+    const [elements, rows] = [new Elements(), [] as Element[]];
+    let [lengthMax, before, pending] = [0, [] as Element[], image(elements)];
+    for (let step = 0; step < 150; step++) {
+      change(elements, rows);
+      lengthMax = Math.max(lengthMax, rows.length);
+      if (random(4) > 0) continue;
+      check(elements, rows);
+      look(elements, rows);
+      expect(finish(pending.image).equals(pending.expected)).toBe(true);
+      const [restored, live] = [new Elements(), new LiveCounts()];
+      atOnce(restored.restore(new ByteReader(pending.expected), live));
+      check(restored, before);
+      expect(live.sum(1, 3_000) + live.sum(large, large + 3_000)).toBe(before.length);
+      [before, pending] = [rowsOf(elements), image(elements)];
+    }
+    expect(lengthMax).toBeGreaterThan(4_096);
+  });
+});
+
+it('copies of one message keep their order through a snapshot, among returned and among scheduled ones', () => {
+  const [returned, schedule] = [new Returned(), new Schedule(true)];
+  for (const history of [1, 2, 3]) {
+    returned.push(5, 0, 10, history, 0);
+    schedule.push(100, 5, 0, 10, history);
+  }
+  const [otherReturned, otherSchedule] = [new Returned(), new Schedule(true)];
+  atOnce(otherReturned.restore(new ByteReader(image(returned).expected), new LiveCounts()));
+  atOnce(otherSchedule.restore(new ByteReader(image(schedule).expected), () => {}));
+  expect(image(otherReturned).expected).toEqual(image(returned).expected);
+  expect([...otherSchedule.rows()]).toEqual([...schedule.rows()]);
 });

@@ -108,6 +108,15 @@ export type FurtherCommand =
       readonly bytes: number;
       readonly valuesMax: number;
     }
+  /** A `value` command. Both halves of its hash are `hash`. */
+  | {
+      readonly kind: 'element';
+      readonly client: number;
+      readonly bytes: number;
+      readonly hash: number;
+      readonly parts?: boolean;
+    }
+  | { readonly kind: 'list'; readonly json: string }
   | { readonly kind: 'session'; readonly command: SessionCommand }
   /** A publish with these extras, whose routing key is `k`. */
   | { readonly kind: 'extras'; readonly queue: number; readonly extras: Partial<Extras>; readonly expiration?: number }
@@ -168,6 +177,18 @@ function addFurther(builder: BatchBuilder, command: FurtherCommand): void {
       builder.addPublish([command.queue], newMessage(Buffer.alloc(command.bytes), { key, extras }));
       return;
     }
+    case 'element': {
+      const { client, bytes, hash, parts } = command;
+      builder.addValue(
+        client,
+        [bytes, hash, hash],
+        newMessage(Buffer.alloc(bytes), { flags: parts ? PublishFlag.parts : 0 }),
+      );
+      return;
+    }
+    case 'list':
+      builder.addList(command.json);
+      return;
     case 'session':
       builder.addSession(JSON.stringify(command.command));
       return;
