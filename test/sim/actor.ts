@@ -15,6 +15,13 @@ import type { Trace } from './trace.ts';
 export const amqpPort = 5672;
 export const hostOf = (node: number): string => `n${node}`;
 
+/** A write with popped elements of lists that has left a node. It need not have reached its client. */
+export interface SentPop {
+  readonly text: string;
+  /** The incarnation that wrote it has died or was fenced. */
+  hasSenderEnded(): boolean;
+}
+
 /** What clients need of the world. */
 export interface ClientWorld {
   readonly clock: Clock;
@@ -24,6 +31,7 @@ export interface ClientWorld {
   readonly random: Random;
   /** Nodes keep messages ready for quick consumers with a prefetch limit, and return those that the consumer has not seen. */
   readonly hasReserves: boolean;
+  readonly sentPops: readonly SentPop[];
   /** Number of nodes that accept connections. */
   nodesToTry(): readonly number[];
   clientNet(name: string): Net;

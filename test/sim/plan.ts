@@ -18,6 +18,7 @@ import { delaying } from './workloads/delaying.ts';
 import { grouping } from './workloads/grouping.ts';
 import { interrupting } from './workloads/interrupting.ts';
 import { leasing } from './workloads/leasing.ts';
+import { lists } from './workloads/lists.ts';
 import { moving, redriving } from './workloads/redriving.ts';
 import { refusedDeadLetters } from './workloads/refused-dead-letters.ts';
 import { repeating } from './workloads/repeating.ts';
@@ -95,6 +96,8 @@ const streamingSeeds = 4;
 const topicsSeeds = 8;
 /** One seed in this many has clients of MQTT, unless it begins before an upgrade. */
 const subscribingSeeds = 8;
+/** The same for clients of Redis. */
+const listsSeeds = 8;
 const rareWorkloads = [transactions, repeating, redriving];
 
 export function planOf(options: SeedOptions): Plan {
@@ -136,6 +139,8 @@ export function planOf(options: SeedOptions): Plan {
   if (hasTopics) chosen.push(topics);
   else if (createMemoryRandom(Math.imul(options.seed, 0x97d6_4303)).integer(subscribingSeeds) === 0)
     chosen.push(subscribing);
+  if (!hasTopics && createMemoryRandom(Math.imul(options.seed, 0xa550_3f89)).integer(listsSeeds) === 0)
+    chosen.push(lists);
   return {
     upgradeMilliseconds: hasTopics ? forTopics.integer(Math.floor(busyMilliseconds / 2)) : null,
     streams: options.streams === true,

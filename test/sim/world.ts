@@ -1,4 +1,4 @@
-// The simulated world: machines with a disk, a clock and a place in the network, and on each the production cluster, broker, and doors of AMQP and MQTT,
+// The simulated world: machines with a disk, a clock and a place in the network, and on each the production cluster, broker, and doors of AMQP, MQTT and Redis,
 // connected as in `node/server/parts.ts`; places for clients; and their history.
 //
 // State owned: the simulated time (and a slower clock for everything but the nodes: `stretch`), the network, and per machine its disk, its clocks and
@@ -33,6 +33,8 @@ import { Broker } from '../../node/broker/broker.ts';
 import { createAmqpServer } from '../../node/doors/amqp/server.ts';
 import { mqttOptions } from '../../node/doors/mqtt/door.ts';
 import { createMqttServer } from '../../node/doors/mqtt/server.ts';
+import { redisOptions } from '../../node/doors/redis/door.ts';
+import { createRedisServer } from '../../node/doors/redis/server.ts';
 import { withDeath } from '../../node/message/deaths.ts';
 import { createRecordFormat } from '../../node/message/kafka-batch/keyed.ts';
 import { readHeaders } from '../../node/message/properties.ts';
@@ -46,7 +48,7 @@ import { createMemoryDisk, type MemoryDisk } from '../support/memory-disk.ts';
 import { createMemoryNetwork } from '../support/memory-net.ts';
 import { createMemoryRandom } from '../support/memory-random.ts';
 import { createNodeClock, type NodeClock } from '../support/node-clock.ts';
-import { amqpPort, type ClientWorld, hostOf } from './actor.ts';
+import { amqpPort, type ClientWorld, hostOf, type SentPop } from './actor.ts';
 import { mqttPort } from './device.ts';
 import type { FaultTarget, NodeState } from './faults/target.ts';
 import { Invariants } from './invariants.ts';
@@ -54,10 +56,12 @@ import type { Machine, NodeProcess } from './machine.ts';
 import { Marks, markLog } from './marks.ts';
 import { Membership } from './membership.ts';
 import { slowed, stretch, stretched } from './pace.ts';
+import { redisPort } from './redis-client.ts';
 import type { Trace } from './trace.ts';
 
 const recordFormat = createRecordFormat(testLimits);
 const mqtt = stretched(mqttOptions(defaultSettings()));
+const redis = stretched(redisOptions(defaultSettings()));
 
 export interface WorldOptions {
   readonly seed: number;
@@ -117,6 +121,7 @@ export class World implements FaultTarget, ClientWorld {
       .some(({ path }) => path === `${segmentsFolder}/${group}-${range}.range`),
   );
   readonly membership: Membership;
+  readonly sentPops: SentPop[] = [];
   readonly #options: WorldOptions;
   readonly #limits: { -readonly [Name in keyof ClusterLimits]: ClusterLimits[Name] };
   readonly #machines = new Map<number, Machine>();
@@ -470,7 +475,7 @@ export class World implements FaultTarget, ClientWorld {
       broadcastBacklogMax: 100_000,
       broadcastMilliseconds: 500 * stretch,
       retainedMax: 100_000,
-      lists: listOptions(defaultSettings()),
+      lists: { ...listOptions(defaultSettings()), idleMilliseconds: 1_000 },
       takeoverMilliseconds: 2_000 * stretch,
     });
     broker.answerOthers();
@@ -483,6 +488,7 @@ export class World implements FaultTarget, ClientWorld {
     await Promise.all([
       process.amqp.listen({ host, port: amqpPort }, ports.net),
       createMqttServer(mqtt, { ...ports, broker, bulkhead, log }).listen({ host, port: mqttPort }, ports.net),
+      createRedisServer(redis, { ...ports, broker, bulkhead, log }).listen({ host, port: redisPort }, ports.net),
     ]);
     process.isServing = true;
     this.trace.line(hostOf(machine.node), 'serves clients');
@@ -557,17 +563,18 @@ export class World implements FaultTarget, ClientWorld {
     return {
       clock: machine.clock.begin(),
       disk: machine.disk.mount(),
-      net: this.#traced(hostOf(machine.node), this.network.endpoint(hostOf(machine.node), hostOf(machine.node))),
+      net: this.#traced(machine, this.network.endpoint(hostOf(machine.node), hostOf(machine.node))),
       random: this.#nodeRandom,
     };
   }
 
   /** Adds the frames of a node to the trace: their size, and every byte where two runs are compared. */
-  #traced(from: string, net: Net): Net {
+  #traced(machine: Machine, net: Net): Net {
+    const from = hostOf(machine.node);
     const { trace } = this;
     const follow = (connection: Connection): Connection => {
       const write = connection.write.bind(connection);
-      connection.write = (buffers) => {
+      connection.write = (buffers, sent) => {
         let checksum = 0;
         let bytes = 0;
         for (const buffer of buffers) {
@@ -577,7 +584,7 @@ export class World implements FaultTarget, ClientWorld {
         trace.number(bytes);
         if (trace.withBytes) trace.number(checksum);
         if (trace.withFrames) trace.comment(from, `→ ${connection.remoteAddress} ${bytes} bytes`);
-        return write(buffers);
+        return write(buffers, sent && this.#notingPop(machine, buffers, sent));
       };
       return connection;
     };
@@ -585,6 +592,16 @@ export class World implements FaultTarget, ClientWorld {
       listen: (address, onConnection) => net.listen(address, (connection) => onConnection(follow(connection))),
       connect: (address, done) =>
         net.connect(address, (error, connection) => done(error, connection === null ? null : follow(connection))),
+    };
+  }
+
+  /** Of the simulated doors only that of Redis asks when a write is sent, and only for popped elements. */
+  #notingPop(machine: Machine, buffers: readonly Uint8Array[], sent: () => void): () => void {
+    const text = Buffer.concat(buffers).toString();
+    const incarnation = machine.process?.cluster?.incarnation;
+    return () => {
+      this.sentPops.push({ text, hasSenderEnded: () => machine.process?.cluster?.incarnation !== incarnation });
+      sent();
     };
   }
 

@@ -178,8 +178,9 @@ export function createMemoryNetwork(clock: Clock, random: Random, options: Memor
       return this.#writtenBytes - this.peer.#arrivingBytes;
     }
 
-    write(buffers: readonly Uint8Array[]): boolean {
+    write(buffers: readonly Uint8Array[], sent?: () => void): boolean {
       if (this.#closed) return false;
+      if (sent !== undefined) clock.soon(() => this.process.alive && sent());
       const bytes = Buffer.concat(buffers);
       this.#writtenBytes += bytes.length;
       for (let start = 0; start < bytes.length; ) {

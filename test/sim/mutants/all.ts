@@ -2,6 +2,7 @@
 
 import type { Mutant, NoMutant } from '../museum/mutant.ts';
 import { clusterMutants, clusterNoMutants } from './cluster.ts';
+import { listMutants } from './lists.ts';
 import { logMutants } from './log.ts';
 import { membershipMutants, membershipNoMutants } from './membership.ts';
 import { raftMutants, raftNoMutants } from './raft.ts';
@@ -18,6 +19,7 @@ export const mutants: readonly Mutant[] = [
   ...streamMutants,
   ...topicMutants,
   ...subscriptionMutants,
+  ...listMutants,
 ].map((mutant) => {
   const seed = seeds[mutant.name];
   return seed === undefined ? mutant : { ...mutant, seed };
