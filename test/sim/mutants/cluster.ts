@@ -203,8 +203,8 @@ const metadata: readonly Row[] = [
     pitfall: 'A3',
     mistake: 'a fenced node keeps its leased messages',
     file: 'cluster/machine/queue/store.ts',
-    find: 'this.messages.tickets.end(node); this.consumers.endOwner(node);',
-    replace: 'this.messages.tickets.end(node);',
+    find: 'this.consumers.endOwner(node);',
+    replace: '',
     faults: ['kill', 'crash', 'pause', 'partition', 'power-loss', 'rolling-restart'],
   },
   {
