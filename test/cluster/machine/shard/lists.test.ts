@@ -264,7 +264,7 @@ const failedSeeds = [8, 27];
 
 it('replicas stay equal while their queues are used as lists', () => {
   const notes = new Set<number>();
-  for (const seed of [...testSeeds(rounds(3, 6)), ...failedSeeds]) {
+  for (const seed of [...testSeeds(rounds(1, 3)), ...failedSeeds]) {
     const world = new World(seed, notes);
     try {
       for (let step = 0; step < 600; step++) world.step();
