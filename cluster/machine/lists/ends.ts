@@ -4,7 +4,10 @@
 //
 // Publishes and returns never enter `Queue.list`, so other queues pay nothing for lists. Before an operation, `gather` moves all ready messages there.
 //
-// Invariant: `Queue.list` is null or has elements. So a list that was empty has forgotten which end was its front.
+// Which end is the front: a push to an empty list goes to the back. If publishes have filled the list, a first pop takes from the front, and any other
+// first operation keeps the front that the queue last had.
+//
+// Invariants: `Queue.list` is null or has elements. Its front never changes once a client has seen or used an end.
 
 import { Delays } from '../queue/delays.ts';
 import { type Element, Elements } from '../queue/elements.ts';
@@ -19,8 +22,11 @@ import type { ListHost } from './host.ts';
 export const isFit = ({ terms, isGrouped, exclusive }: Queue): boolean =>
   !terms.hasGroups && !isGrouped && !terms.singleActive && terms.priorityMax === 0 && exclusive === null;
 
-/** Until a push or a pop has decided, the front is shown on the left. */
-export const isFront = ({ frontEnd }: Elements, end: ListEnd): boolean => (frontEnd || ListEnd.left) === end;
+/** Decides the front if that is open. The list must have elements. */
+export const isFront = (queue: Queue, end: ListEnd): boolean =>
+  decideFront(queue, queue.frontEnd || ListEnd.left) === end;
+
+const decideFront = (queue: Queue, frontEnd: number): number => (queue.frontEnd = queue.list!.frontEnd ||= frontEnd);
 
 export const isGathered = ({ ready, list }: Queue): boolean => ready === (list?.length ?? 0);
 
@@ -42,6 +48,8 @@ export function gather(store: ListHost, queue: Queue, countMax: number): number 
   queue.list = null;
   while (queue.ready > 0 && (queue.returned?.length || (queue.ranks?.highest ?? 0) > queue.terms.rankUsual))
     before.add(takeFirst(store, queue, queue.ungroupedFront));
+  // Returned messages may have been seen in this list.
+  if (before.length > 0) list.frontEnd ||= queue.frontEnd;
   while (before.length > 0) list.add(before.take(false), true);
   for (let left = countMax; left > 0 && queue.ready > 0; left--)
     list.add(takeFirst(store, queue, queue.ungroupedFront));
@@ -80,17 +88,16 @@ export function pushNew(store: ListHost, queue: Queue, element: Element, end: Li
   put(queue, element, end, end === ListEnd.left ? ListEnd.right : ListEnd.left);
 }
 
-/** `frontEnd`: for a list that has none yet. */
+/** `frontEnd`: for an empty list. */
 export function put(queue: Queue, element: Element, end: ListEnd, frontEnd: ListEnd): void {
-  const list = (queue.list ??= new Elements());
-  list.frontEnd ||= frontEnd;
-  list.add(element, list.frontEnd === end);
+  const earlier = queue.ready > 0 ? queue.frontEnd : 0;
+  (queue.list ??= new Elements()).add(element, decideFront(queue, earlier || frontEnd) === end);
 }
 
 /** There must be an element. The queue still counts its bytes, and knows when it expires. */
 export function take(queue: Queue, end: ListEnd): Element {
   const list = queue.list!;
-  list.frontEnd ||= end;
+  decideFront(queue, end);
   if (list.length === 1) queue.list = null;
   return list.take(list.frontEnd === end);
 }

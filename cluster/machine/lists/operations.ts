@@ -153,13 +153,13 @@ function move(run: Run, source: Queue, target: Queue, from: ListEnd, to: ListEnd
 function range(run: Run, queue: Queue | undefined, [skip, count]: Span): void {
   if (!reserve(run, count)) return;
   run.client.answers.note(ListNote.elements, count);
-  queue?.list?.each(isFront(queue.list, ListEnd.left), skip, count, (element) => copy(run, element));
+  queue?.list?.each(isFront(queue, ListEnd.left), skip, count, (element) => copy(run, element));
 }
 
 function trim(store: ListHost, queue: Queue, [skip, count]: Span): void {
   change(store, queue);
   const list = queue.list!;
-  const isLeftFront = isFront(list, ListEnd.left);
+  const isLeftFront = isFront(queue, ListEnd.left);
   const parts = [list.cut(isLeftFront, skip), list.cut(!isLeftFront, list.length - count)];
   if (count === 0) queue.list = null;
   for (const part of parts) {
@@ -182,7 +182,7 @@ function search(store: ListHost, queue: Queue | undefined, operation: Search, co
   const wanted = Math.min(count || countMax, countMax);
   let skipped = 0;
   const found = (distance: number) => skipped++ < skip || distances.push(distance) < wanted;
-  store.lists.spend(list.search(isFront(list, from), value, lengthMax || list.length, found));
+  store.lists.spend(list.search(isFront(queue!, from), value, lengthMax || list.length, found));
   return distances;
 }
 
@@ -193,7 +193,7 @@ function remove({ store, client }: Run, queue: Queue, operation: Search): void {
   if (distances.length === 0) return;
   change(store, queue);
   store.lists.spend(distances.length * elementWork);
-  const positions = isFront(list, operation[2]) ? distances : distances.map((far) => list.length - 1 - far).reverse();
+  const positions = isFront(queue, operation[2]) ? distances : distances.map((far) => list.length - 1 - far).reverse();
   list.remove(positions, (element) => {
     forget(store, queue, element);
     store.messages.release(element.index, element.ordinal);

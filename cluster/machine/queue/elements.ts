@@ -47,7 +47,7 @@ export class Elements {
   totalBytes = 0;
   /** Number of rows without a hash. */
   unhashed = 0;
-  /** Which end of a list is the front (`ListEnd`); 0: no push or pop has decided that. */
+  /** Which end of a list is the front (`ListEnd`); 0: no operation has decided that. */
   frontEnd = 0;
   #chunks: Chunk[] = [];
 

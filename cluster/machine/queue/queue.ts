@@ -194,6 +194,8 @@ export class Queue {
   readonly fifo: Fifo;
   /** The messages that an operation on lists has pushed or seen (`lists/ends.ts`); null if there are none. */
   list: Elements | null = null;
+  /** `Elements.frontEnd` of the last list that had one. */
+  frontEnd = 0;
   /** Messages of other priorities than the usual one, which `fifo` and `returned` hold; null if there are none. */
   ranks: Ranks | null = null;
   /** Returned messages of the usual priority. Created when the first one returns. */

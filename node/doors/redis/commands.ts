@@ -35,7 +35,7 @@ export class Commands {
   #queued: Call[] | 'failed' | null = null;
   /** Commands of the open transaction, each counted once for each key. */
   #weight = 0;
-  /** `lost`: in an earlier session. */
+  /** `lost`: in an earlier session, or a WATCH was refused. */
   #watches: 'none' | 'some' | 'lost' = 'none';
 
   constructor(client: Client & CallSink) {
@@ -107,8 +107,9 @@ export class Commands {
       [this.#queued, this.#weight] = [[], 0];
       client.add(ok);
     } else if (name === 'WATCH') {
-      if (this.#watches === 'none') this.#watches = 'some';
-      client.add(attempt(() => ({ requests: requestsOf('watch', words, client), reply: asOk })));
+      const call = attempt(() => ({ requests: requestsOf('watch', words, client), reply: asOk }));
+      if (this.#watches !== 'lost') this.#watches = call.requests.length > 0 ? 'some' : 'lost';
+      client.add(call);
     } else if (name === 'UNWATCH') this.#end(ok);
     else client.add(refused(`ERR ${name} without MULTI`));
   }

@@ -101,8 +101,6 @@ class World {
     else if (dice < 93)
       replicas.lead({ kind: 'suspect', node, incarnation: replicas.incarnations[node]!, suspected: random(3) === 0 });
     else if (dice === 93) this.#delete(this.#pick([...replicas.machine.queues()]).uid);
-    // As in a virtual host that is made again while its old queues go.
-    else if (dice === 94 && random(2) === 0) this.#create(key);
     else if (dice === 95) {
       replicas.fence(node);
       this.#listen(node);

@@ -141,6 +141,7 @@ describe('bytes', () => {
   it.each(['', 'amq.x', 'x'.repeat(256), Buffer.from([0xff])])('%j are no key', async (key) => {
     const world = await RedisWorld.start({ nodes: 1 });
     expect(await world.connect().all(['LPUSH', key, 'x'], 'DBSIZE')).toEqual([error('ERR .*key'), 0]);
+    expect(await world.connect().ask(['WATCH', 'k', key], 'MULTI', 'EXEC')).toBeNull();
   });
 });
 

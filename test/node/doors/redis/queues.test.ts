@@ -30,6 +30,26 @@ describe('a shared list', () => {
     expect(await client.ask(`${push === 'LPUSH' ? 'RPOP' : 'LPOP'} k 9`)).toEqual([...'abcde']);
   });
 
+  it('does not turn round when a consumer returns all of it', async () => {
+    const { world, other, client } = await begin();
+    await client.ask('LPUSH k a b c');
+    await other.consume('k');
+    other.close();
+    await world.run();
+    expect(await client.ask('LPOP k 3')).toEqual([...'cba']);
+  });
+
+  it.each(['LRANGE k 0 0', 'LPOS k a', 'LTRIM k 0 -1'])('does not turn round after %s', async (read) => {
+    const { other, publish, client } = await begin();
+    await other.declare('k');
+    await publish('k', 'a', 'b');
+    expect(await client.ask(read, 'LPUSH k x', 'RPOP k 3')).toEqual([...'bax']);
+    await publish('k', 'a', 'b');
+    expect(await client.ask('RPOP k 2')).toEqual([...'ab']);
+    await publish('k', 'a', 'b');
+    expect(await client.ask(read, 'RPUSH k x', 'RPOP k 3')).toEqual([...'xab']);
+  });
+
   it('wakes a client that has waited before the queue was declared, in any shard', async () => {
     const { world, other, publish, client } = await begin({ nodes: 1 });
     for (const name of 'abc') {
