@@ -11,10 +11,9 @@
 
 import { Delays } from '../queue/delays.ts';
 import { type Element, Elements } from '../queue/elements.ts';
-import { Expirations } from '../queue/expirations.ts';
 import { Fifo } from '../queue/fifo.ts';
 import type { Queue, UngroupedFront } from '../queue/queue.ts';
-import { ownLifeBit, standingOf } from '../queue/standing.ts';
+import { standingOf } from '../queue/standing.ts';
 import { ListEnd } from './command.ts';
 import type { ListHost } from './host.ts';
 
@@ -80,10 +79,8 @@ export function pushNew(store: ListHost, queue: Queue, element: Element, end: Li
   element.history = 0;
   element.standing = standingOf(queue.terms.rankUsual);
   if (queue.stamps !== null && index === store.entry) store.expiry.noteArrival(queue, index);
-  else if (queue.stamps !== null) {
-    element.standing |= ownLifeBit;
-    (queue.expirations ??= new Expirations()).set(index, ordinal, store.now + Math.max(1, queue.terms.messageTtl));
-  }
+  else if (queue.stamps !== null)
+    element.standing = store.expiry.noteLateArrival(queue, index, ordinal, element.standing);
   queue.bytes += bytes;
   put(queue, element, end, end === ListEnd.left ? ListEnd.right : ListEnd.left);
 }

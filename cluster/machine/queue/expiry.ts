@@ -26,6 +26,8 @@ import { Stamps } from './stamps.ts';
 import { hasOwnLife, ownLifeBit } from './standing.ts';
 
 const never = Number.POSITIVE_INFINITY;
+/** Beyond any expiration. Added to a time of arrival among the expirations, so that it follows changes of the queue's time to live. */
+const arrivalMark = 2 ** 52;
 /** A will or a last value takes as long as this many messages. */
 const retainedWork = 16;
 
@@ -126,6 +128,8 @@ export class Expiry {
   /** When the first message of `front` expires. */
   #dueOf({ stamps, expirations, terms }: Queue, front: UngroupedFront): number {
     const byPublisher = expirations === null ? never : expirations.due(front.index, front.ordinal);
+    if (byPublisher >= arrivalMark && byPublisher < never)
+      return stamps === null ? never : byPublisher - arrivalMark + Math.max(1, terms.messageTtl);
     if (front instanceof Delays)
       return Math.max(
         front.readySince + 1,
@@ -154,6 +158,12 @@ export class Expiry {
   /** A message arrived with the present entry, whether it was assigned at once or not. */
   noteArrival(queue: Queue, index: number): void {
     queue.stamps!.add(index, this.now, queue.terms.messageTtl);
+  }
+
+  /** A message of an earlier entry has entered a queue with a time to live. Returns its standing. */
+  noteLateArrival(queue: Queue, index: number, ordinal: number, standing: number): number {
+    (queue.expirations ??= new Expirations()).set(index, ordinal, arrivalMark + this.now);
+    return standing | ownLifeBit;
   }
 
   /** Updates the queue's due time after a change that may make it earlier. */

@@ -23,6 +23,8 @@ import { Round, type RoundOwner, type Stop } from './round.ts';
 const madeAtOnceMax = 64;
 /** About the time of a commit. */
 const retryMilliseconds = 5;
+/** A rate limit may have changed after this time. */
+const restMillisecondsMax = 1_000;
 /** Timers cannot be longer than some 24 days. */
 const timerMillisecondsMax = 86_400_000;
 
@@ -59,15 +61,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   }
 
   run(transactions: readonly ListTransaction[]): void {
-    for (const transaction of transactions) {
-      this.#waiting.push(transaction);
-      for (const request of transaction.requests) {
-        if (!('values' in request)) continue;
-        const bytes = request.values.reduce((sum, { length }) => sum + length, 0);
-        this.session.traffic.published(request.values.length, bytes, true);
-        this.session.spend(request.values.length, bytes);
-      }
-    }
+    this.#waiting = this.#waiting.concat(transactions);
     this.#proceed();
   }
 
@@ -144,12 +138,23 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     whenFresh(this.session, (outcome) => goOn(outcome.ok ? null : outcome.error), goOn);
   }
 
+  #isThrottled({ requests }: ListTransaction): boolean {
+    return requests.some((request) => 'values' in request) && this.session.waitMilliseconds > 0;
+  }
+
+  #awaitRate(): void {
+    const { session } = this;
+    const goOn = this.#pause();
+    session.broker.clock.after(Math.min(session.waitMilliseconds, restMillisecondsMax), () => session.attempt(goOn));
+  }
+
   #begin(first: ListTransaction): void {
     const { requests, isDivisible } = first;
     if (requests[0]!.kind === 'unwatch') return this.#fail(1, null);
     const location = this.#watchRefusal(requests) ?? locate(this.session, requests, this.#watches);
     if (!(location instanceof BrokerError)) {
       if (requests[0]!.kind === 'check' && this.#areWatchesLost()) this.#fail(1, null);
+      else if (this.#isThrottled(first)) this.#awaitRate();
       else if (location.missing.length > 0) this.#makeLists(location);
       else if (this.session.broker.cluster.pipe(location.shard).isStalled)
         this.#fail(1, shardUnavailable(location.shard));
@@ -167,7 +172,8 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     let count = 1;
     for (; count < Math.min(waiting.length, this.#roundMax); count++) {
       const [last, next] = [waiting[count - 1]!, waiting[count]!];
-      if (last.waitMilliseconds !== undefined || isOfWatches(last) || isOfWatches(next)) break;
+      if (last.waitMilliseconds !== undefined || isOfWatches(last) || isOfWatches(next) || this.#isThrottled(next))
+        break;
       const location = locate(this.session, next.requests, null);
       if (location instanceof BrokerError || location.shard !== shard || location.missing.length > 0) break;
     }
@@ -248,15 +254,9 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
 
   answer(request: ListRequest, given: number | null | BrokerError, items: number, list: number): void {
     const { kind, keys } = request;
-    const { traffic, isOpen } = this.session;
-    if (!isOpen) return;
+    if (!this.session.isOpen) return;
     const answer = given ?? this.#waitRefusal(request);
-    if ('values' in request) traffic[typeof answer === 'number' ? 'confirmed' : 'refused'] += request.values.length;
-    if (typeof answer === 'number' && answer > 0) {
-      if (kind === 'pop' || kind === 'move') this.#counts.popped(keys[list]!, answer);
-      if (kind === 'move' || 'values' in request)
-        this.#counts.pushed(keys.at(-1)!, 'values' in request ? request.values.length : 1);
-    }
+    this.#counts.answered(request, answer, list);
     if (kind === 'watch') {
       const shard = this.#round?.link.shard ?? databaseShard(this.session);
       this.#watches ??= { shard, name: keys[0]!, keys: new Set(), isLost: false };

@@ -56,7 +56,6 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
   /** `running`: also while the connection leaves a turn to others. */
   #alone: ((done: Done) => void) | 'running' | null = null;
   #unsentWrites = 0;
-  #isPaused = false;
   #isProceeding = false;
   #isEnding = false;
 
@@ -113,7 +112,7 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
     const alone = this.#alone;
     this.#batchBytes = 0;
     if (alone !== null) return alone !== 'running' && !this.#hasUnsent && this.#begin(alone);
-    if (this.#isPaused || !this.canTake || this.#reader.unreadBytes === 0) return false;
+    if (!this.canTake || this.#reader.unreadBytes === 0) return false;
     const hasTurn = () => this.#turnCommands < pipelineCommandsMax && this.#turnBytes < backlogBytesMax;
     if (!hasTurn()) {
       this.#turnCommands = this.#turnBytes = 0;
@@ -222,7 +221,7 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
   reset(): void {
     this.login.reset();
     this.#commands.reset();
-    [this.writer.version, this.about.name, this.#isPaused] = [2, '', false];
+    [this.writer.version, this.about.name] = [2, ''];
   }
 
   // ---- replies
@@ -261,7 +260,7 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
     if (error !== null && this.life === 'opening') this.host.lifeChanged('opening', error);
     else if (error !== null) this.host.warn({ user: this.user, reason: error.detail }, 'login refused');
     else {
-      [this.#namelessCommands, this.#isPaused] = [0, false];
+      this.#namelessCommands = 0;
       this.#commands.sessionChanged();
       if (this.#leaving !== null) this.login.lists!.leave();
       if (this.life === 'opening') this.#setLife('running');
@@ -296,17 +295,10 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
     return this.host.after(milliseconds, task);
   }
 
-  pause(): void {
-    this.#isPaused = true;
-  }
-  resume(): void {
-    this.#isPaused = false;
-    this.#proceed();
-  }
-  /** During an alarm pushes are refused, and pops make room. */
-  blocked(): void {
-    this.resume();
-  }
+  /** The broker holds back pushes itself, and refuses them during an alarm. Pops go on. */
+  pause(): void {}
+  resume(): void {}
+  blocked(): void {}
   unblocked(): void {}
 
   // ---- the end

@@ -173,3 +173,13 @@ it('answers LOADING until all nodes know lists', async () => {
   });
   expect(await world.connect().ask('LPUSH k x')).toMatch(/^-LOADING .*every node runs this release/);
 });
+
+it('keeps a rate limit for clients that connect for each push, and lets pops pass', async () => {
+  const world = await RedisWorld.start({ nodes: 1 });
+  await world.change({ kind: 'setVhostLimit', vhost: '/', name: 'max-messages-per-second', value: 10 });
+  await world.connect().ask(['RPUSH', 'k', ...Array(40).fill('x')]);
+  const late = world.connect().send('LPOP k', 'RPUSH k y');
+  await world.run(1_000);
+  expect(late.replies).toEqual(['x']);
+  expect(await late.take(2)).toEqual(['x', 40]);
+});

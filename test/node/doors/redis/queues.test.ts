@@ -106,6 +106,22 @@ describe('the limits of a queue', () => {
     ).toEqual([full, 2, 1, full, 'e', 'f']);
   });
 
+  it.each([{}, { 'x-message-ttl': 5_000 }])('follow a change to %j also for moved elements', async (table) => {
+    const { world, other, client } = await begin({ nodes: 1 });
+    await other.declare('k', { arguments: { ...beside, 'x-message-ttl': 1_000 } });
+    await client.ask('LPUSH j x');
+    await client.ask('RPOPLPUSH j k');
+    const { cluster } = world.cluster.node(1);
+    cluster.changeMetadata(
+      { kind: 'configureQueue', uid: cluster.metadata.queue('/', 'k')!.uid, arguments: table },
+      () => {},
+    );
+    await world.run(3_000);
+    expect(await client.ask('LLEN k')).toBe(1);
+    await world.run(3_000);
+    expect(await client.ask('LLEN k')).toBe('x-message-ttl' in table ? 0 : 1);
+  });
+
   it('drop the oldest as dead letters, and count the time to live from a move', async () => {
     const { world, other, client } = await begin();
     const dying = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'dead' };
