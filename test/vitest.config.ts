@@ -1,5 +1,5 @@
 // Which tests run when. `npm test` runs the projects whose names begin with "quick", and the style test: about five minutes on two cores, including
-// real nodes and a `kill -9`. `npm run test:all` adds the simulator and the "full" ones: all rounds of tests with seeds, clients in ten languages, chaos,
+// real nodes and a `kill -9`. `npm run test:all` adds the simulator and the "full" ones: slow files, clients in ten languages, chaos,
 // containers, the installed package. CI runs these; "long" and "random" are for longer searches.
 // A new test file is quick unless it, or its folder, is listed below "full".
 
@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 import { compiledFiles, compiledImports } from './compiled-imports.ts';
 import { root } from './support/root.ts';
-import { filesWith, seededFiles } from './support/test-files.ts';
+import { filesWith, seededFiles, shortenedFiles } from './support/test-files.ts';
 
 /** Single slow files, with what they repeat. Each has quick neighbours that test the same rules with fewer cases. */
 const thorough = [
@@ -27,9 +27,6 @@ const thorough = [
   'test/cluster/hardships.test.ts',
   'test/cluster/follower-faults.test.ts',
 ];
-
-/** Files that do fewer rounds in "quick", and run again in "full" with all of them. Generated requests do all only in "random". */
-const shortened = filesWith(/\/support\/rounds\.ts'/).filter((path) => !path.startsWith('test/generated/'));
 
 /** Files that measure their own process: its memory, processor time, open files, timers, event loop. Each gets a process. */
 const measuring = [
@@ -89,7 +86,7 @@ export default defineConfig({
       project('quick processes', quickProcesses, alone),
       // The whole cluster with a few dozen seeds: minutes of one core. The limit allows for CI, where it gets only spare processor time.
       project('simulator', ['test/sim/sim.test.ts'], { testTimeout: 1_800_000 }),
-      project('full', [...thorough, ...shortened], { testTimeout: 90_000, env: { TEST_ROUNDS: 'all' } }),
+      project('full', thorough, { testTimeout: 90_000 }),
       // Clients of all languages, chaos, nodes that die, the installed package: most of the time they wait, so files run beside each other.
       project('full clusters', ['test/{interop,chaos,e2e,generated,package}/**/*.test.ts'], {
         ...processes,
@@ -101,7 +98,11 @@ export default defineConfig({
       project('full ui', ['test/ui/**/*.test.ts'], alone),
       // The files with random input once more, for other seeds: `SEED=N npm run test:random`.
       project('random', [...seededFiles], { ...processes, testTimeout: 300_000, env: { TEST_ROUNDS: 'all' } }),
-      project('long', ['test/long/**/*.test.ts'], { ...alone, testTimeout: 1_800_000 }),
+      project('long', ['test/long/**/*.test.ts', ...shortenedFiles], {
+        ...alone,
+        testTimeout: 1_800_000,
+        env: { TEST_ROUNDS: 'all' },
+      }),
     ],
   },
 });

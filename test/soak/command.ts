@@ -26,8 +26,8 @@ export interface CommandOptions {
   readonly project?: string;
 }
 
-/** The slowest ordinary command takes about two minutes on two cores. */
-export const hangMilliseconds = 900_000;
+/** The slowest ordinary command takes about ten minutes on two cores. */
+export const hangMilliseconds = 1_800_000;
 /** Time between SIGTERM and SIGKILL. */
 const endMilliseconds = 5_000;
 

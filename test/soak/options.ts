@@ -16,7 +16,7 @@ const jobsMax = 256;
 
 export const usage = `warren soak: searches for bugs with fresh seeds, and checks that the simulator finds every planted bug
 
-  npm run soak                               half an hour, on all processors
+  npm run soak                               90 minutes, on all processors
   npm run soak -- --minutes 480              a night
   npm run soak -- --only museum              the planted bugs alone; ends when all were tried
 
@@ -25,21 +25,22 @@ Suites
   sim      whole clusters in the simulator
   tests    the test files with random input, among them those of fast-check
   chaos    scenarios against real processes, with loads of AMQP, Kafka and MQTT
+  long     the rounds and cases that CI leaves out, each test file once
 
 Options
-  --minutes M    starts no further command after M minutes (default 30); most commands take less than a minute. Ctrl-C stops them at once
+  --minutes M    starts no further command after M minutes (default 90); most commands take less than a minute. Ctrl-C stops them at once
   --only LIST    suites, separated by commas (default all)
   --jobs N       commands at a time (default: the number of processors)
 
-Exit status: 0 clean; 1 a failure (the output says how to repeat it); 2 inconclusive: Ctrl-C, or too little time for a suite
-or for all planted bugs; 64 invalid options.`;
+Exit status: 0 clean; 1 a failure (the output says how to repeat it); 2 inconclusive: Ctrl-C, or too little time for a suite,
+for all planted bugs or for all long tests; 64 invalid options.`;
 
 /** Returns null for --help. Throws an error with one sentence for invalid options. */
 export function parseOptions(args: readonly string[], suites: readonly Suite[]): Options | null {
   const { values } = parseArgs({
     args: [...args],
     options: {
-      minutes: { type: 'string', default: '30' },
+      minutes: { type: 'string', default: '90' },
       only: { type: 'string', multiple: true },
       jobs: { type: 'string', default: String(Math.min(availableParallelism(), jobsMax)) },
       help: { type: 'boolean', short: 'h', default: false },

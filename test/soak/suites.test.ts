@@ -45,6 +45,13 @@ describe('the suites', () => {
     expect(seededFiles).toEqual(expect.arrayContaining(filesWith(/^ +(await )?fc\.assert\(/m)));
   });
 
+  it('run every test file once of which CI runs a part', () => {
+    const commands = trialsOf('long', 1_000).map(({ command }) => command);
+    const files = filesWith(/support\/rounds\.ts/);
+    expect(files).toContain('test/cluster/log/crash.test.ts');
+    expect(commands.sort()).toEqual(files.map((file) => `npm run test:long -- ${file}`).sort());
+  });
+
   it('run every scenario of chaos before any runs again, with every protocol', () => {
     const options = trialsOf('chaos', scenarios.length).map(({ flags }) => {
       const parsed = parseChaosFlags(flags);
@@ -60,9 +67,9 @@ describe('the suites', () => {
 describe('the command line', () => {
   const namesOf = (...args: string[]) => parseOptions(args, suites())!.suites.map(({ name }) => name);
 
-  it('runs all suites for half an hour, unless told otherwise', () => {
-    expect(parseOptions([], suites())!.minutes).toBe(30);
-    expect(namesOf()).toEqual(['museum', 'sim', 'tests', 'chaos']);
+  it('runs all suites for 90 minutes, unless told otherwise', () => {
+    expect(parseOptions([], suites())!.minutes).toBe(90);
+    expect(namesOf()).toEqual(['museum', 'sim', 'tests', 'chaos', 'long']);
     expect(namesOf('--only', 'chaos,sim', '--only', 'sim')).toEqual(['sim', 'chaos']);
     expect(parseOptions(['--minutes', '0.5', '--jobs', '3'], suites())).toMatchObject({ minutes: 0.5, jobs: 3 });
     expect(parseOptions(['--help'], suites())).toBeNull();
@@ -73,7 +80,7 @@ describe('the command line', () => {
     [['--minutes', '1h'], 'not "1h"'],
     [['--minutes', '99999'], 'up to 10080'],
     [['--jobs', '1.5'], '--jobs must be a whole number'],
-    [['--only', 'sim,fuzz'], '--only must name some of museum, sim, tests, chaos, not "fuzz"'],
+    [['--only', 'sim,fuzz'], '--only must name some of museum, sim, tests, chaos, long, not "fuzz"'],
     [['--hours', '1'], '--hours'],
   ])('refuses %j', (args, text) => {
     expect(() => parseOptions(args, suites())).toThrow(text);

@@ -7,7 +7,7 @@ import { features } from '../../chaos/workload.ts';
 import type { Draw } from '../cluster/raft-ts/random.ts';
 import { profiles } from '../sim/faults.ts';
 import { mutants } from '../sim/mutants/all.ts';
-import { seededFiles } from '../support/test-files.ts';
+import { seededFiles, shortenedFiles } from '../support/test-files.ts';
 
 /** One command, which takes seconds or a few minutes. */
 export interface Trial {
@@ -35,11 +35,12 @@ const mutantsPerTrial = 5;
 
 export function createSuites(draw: Draw): Suite[] {
   return [
-    // The largest share, so that half an hour of two cores is enough for all planted bugs.
+    // The suites that have an end get the largest shares, so that they reach it.
     { name: 'museum', unit: 'planted bugs', share: 6, total: mutants.length, trials: museumTrials(draw) },
     { name: 'sim', unit: 'seeds', share: 2, total: null, trials: simulatorTrials(draw) },
     { name: 'tests', unit: 'test files', share: 1, total: null, trials: testTrials(draw) },
     { name: 'chaos', unit: 'scenarios', share: 1, total: null, trials: chaosTrials(draw) },
+    { name: 'long', unit: 'test files', share: 6, total: shortenedFiles.length, trials: longTrials(draw) },
   ];
 }
 
@@ -63,6 +64,11 @@ function* simulatorTrials(draw: Draw): Generator<Trial, void> {
 function* testTrials(draw: Draw): Generator<Trial, void> {
   for (const file of inTurns(seededFiles, draw))
     yield { command: `SEED=${draw(seedBound)} npm run test:random -- ${file}`, count: 1 };
+}
+
+/** What CI leaves out, with the fixed seeds. */
+function* longTrials(draw: Draw): Generator<Trial, void> {
+  for (const file of shuffled(shortenedFiles, draw)) yield { command: `npm run test:long -- ${file}`, count: 1 };
 }
 
 function* chaosTrials(draw: Draw): Generator<Trial, void> {

@@ -1,7 +1,8 @@
-// How much tests with random seeds do, and tests that stop a process at every step: a part of it in `npm test`, all of it in `npm run test:all`.
-// `test/vitest.config.ts` finds the files that import this, runs them in both, and sets TEST_ROUNDS.
+// How much a test does: a part in `npm test`, `npm run test:all` and CI; all of it in `npm run test:long`, `npm run test:random` and the soak.
+// `test-files.ts` finds the files that import this, and `test/vitest.config.ts` sets TEST_ROUNDS.
 
-const isThorough = process.env.TEST_ROUNDS === 'all';
+/** For `runIf`: a case that is too long for CI, which must keep another one of its kind. */
+export const isLong = process.env.TEST_ROUNDS === 'all';
 
 /** Returns how many rounds to run. */
-export const rounds = (quick: number, full: number): number => (isThorough ? full : quick);
+export const rounds = (usual: number, long: number): number => (isLong ? long : usual);

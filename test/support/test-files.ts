@@ -15,3 +15,6 @@ export const filesWith = (pattern: RegExp): string[] =>
 
 /** The test files whose input follows from `SEED`. */
 export const seededFiles: readonly string[] = filesWith(/^import .* from '[./]+support\/(seed|fast-check)\.ts';$/m);
+
+/** The test files that have more rounds or cases than CI runs. */
+export const shortenedFiles: readonly string[] = filesWith(/^import .* from '[./]+support\/rounds\.ts';$/m);
