@@ -2,7 +2,8 @@
 # docker-compose.yml on a real Docker engine: builds the image, starts the nodes, publishes through each published port, kills, restarts and
 # stops containers, takes all down and up again, and finds every message; then the same cluster under chaos. Before that, the pods of node/kubernetes.
 #
-#   test/compose.sh            needs `npm ci` and `npx tsc -b` before it; some three minutes
+#   test/compose.sh            needs `npm ci` and `npx tsc -b` before it; some five minutes
+#   test/compose.sh --short    with one scenario of chaos instead of three
 #
 # An engine that answers is used. Else, for root, the installed `dockerd` is started in a folder of its own, without any rule or bridge for the
 # machine; what it has not is made from this machine's own files, since images cannot be pulled everywhere: Node.js, npm and a shell as the
@@ -323,8 +324,10 @@ if ! has "$toxiproxy"; then
 fi
 if $have_toxiproxy; then
   up 'docker compose --env-file chaos/compose.env up' with_chaos
+  scenarios=(--scenario partition-leader,kill-one,pause --duration 90)
+  [ "${1:-}" != --short ] || scenarios=(--scenario partition-leader --duration 30)
   say 'npm run chaos:'
-  timeout --foreground 400 node dist/chaos/main.js --target compose --scenario partition-leader,kill-one,pause --duration 90 --seed 7 --plain \
+  timeout --foreground 400 node dist/chaos/main.js --target compose "${scenarios[@]}" --seed 7 --plain \
     --out "$work/chaos" || fail "chaos, exit code $?"
 else
   [ -z "${CI:-}" ] || fail "there is neither $toxiproxy nor a toxiproxy-server, which .ci/toolchains installs"

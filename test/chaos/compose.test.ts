@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
+import { isLong } from '../support/rounds.ts';
 
 const script = fileURLToPath(new URL('../compose.sh', import.meta.url));
 const secondsMax = 1200;
@@ -14,7 +15,10 @@ it(
   'the docker compose cluster starts, stops and survives',
   async (context) => {
     if (!process.env.CI) context.skip('only in CI; test/compose.sh runs it anywhere');
-    const child = spawn(script, { stdio: ['ignore', 'pipe', 'inherit'], signal: context.signal });
+    const child = spawn(script, isLong ? [] : ['--short'], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+      signal: context.signal,
+    });
     const closed = once(child, 'close');
     let skipped = '';
     const lines: string[] = [];

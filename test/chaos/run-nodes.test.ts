@@ -1,6 +1,7 @@
 // Whole runs with faults of nodes and disks, against real processes, with a clean result. `npm run soak` runs every scenario.
 
 import { describe, test } from 'vitest';
+import { isLong } from '../support/rounds.ts';
 import { expectCleanRun, scenarioMilliseconds } from './clean-run.ts';
 
 test(
@@ -9,11 +10,11 @@ test(
   scenarioMilliseconds,
 );
 
-// Full scenarios take minutes longer, so only CI runs them.
-describe.skipIf(!process.env.CI)('at length', () => {
+// Full scenarios take minutes longer, so only CI and the soak run them.
+describe.runIf(process.env.CI || isLong)('at length', () => {
   test('failing-disk', () => expectCleanRun('failing-disk'), scenarioMilliseconds);
 
-  test(
+  test.runIf(isLong)(
     'dead letters, expiring messages and a stream that readers at every node replay, while all nodes die',
     () => expectCleanRun('kill-all', { features: ['dlx', 'ttl', 'streams'] }),
     scenarioMilliseconds,

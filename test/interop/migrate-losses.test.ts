@@ -10,6 +10,7 @@ import { describe, test } from 'vitest';
 import { directions } from '../../chaos/toxiproxy/toxics.ts';
 import { useCluster } from '../e2e/support.ts';
 import { createMemoryRandom } from '../support/memory-random.ts';
+import { isLong } from '../support/rounds.ts';
 import { testSeed } from '../support/seed.ts';
 import { until } from './brokers.ts';
 import { numbers, quorum, shortTimeout, useMigration } from './migrate-hosts.ts';
@@ -75,18 +76,22 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       context.expect([queue, await countThere(queue), await textsHere(queue)]).toEqual([queue, 0, numbers(50)]);
   });
 
-  test.concurrent('gives up no queue before its turn, however long those before it take', {
-    timeout: 300_000,
-  }, async (context) => {
-    const { fill, migrate, textsHere } = await prepare('late', context);
-    // Each of these is asked for a message for ten seconds, so they fill three rounds.
-    const slow = quorum({ 'x-single-active-consumer': true, 'x-expires': 3_600_000 });
-    for (const queue of numbers(37)) await fill(queue, slow, []);
-    await fill('work', {}, ['a']);
-    const errors = context.expect.not.stringContaining('Warning');
-    context.expect(await migrate('--timeout', '60').ended).toMatchObject({ code: 0, errors });
-    context.expect(await textsHere('work')).toEqual(['a']);
-  });
+  test.runIf(isLong).concurrent(
+    'gives up no queue before its turn, however long those before it take',
+    {
+      timeout: 300_000,
+    },
+    async (context) => {
+      const { fill, migrate, textsHere } = await prepare('late', context);
+      // Each of these is asked for a message for ten seconds, so they fill three rounds.
+      const slow = quorum({ 'x-single-active-consumer': true, 'x-expires': 3_600_000 });
+      for (const queue of numbers(37)) await fill(queue, slow, []);
+      await fill('work', {}, ['a']);
+      const errors = context.expect.not.stringContaining('Warning');
+      context.expect(await migrate('--timeout', '60').ended).toMatchObject({ code: 0, errors });
+      context.expect(await textsHere('work')).toEqual(['a']);
+    },
+  );
 
   test.concurrent('reads nothing from its target, also if that has the address of the other broker', async (context) => {
     const { fill, http, urlHere, countThere, textsHere } = await prepare('circle', context);

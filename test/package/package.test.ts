@@ -26,6 +26,7 @@ import { runRollingKill } from '../../chaos/rolling-kill.ts';
 import { expectClean } from '../e2e/support.ts';
 import { cacheFolder, isMissing } from '../interop/programs.ts';
 import { freeBasePort } from '../support/ports.ts';
+import { isLong } from '../support/rounds.ts';
 
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
 const bytesMax = 5.5 * 2 ** 20;
@@ -169,7 +170,8 @@ describe.each(versions)('the packed tarball on Node.js $name', (version) => {
     await started(folder, version, publishAndConsume);
   });
 
-  it('loses no confirmed message when nodes get kill -9', async () => {
+  // `e2e/kill.test.ts` does this on the own version.
+  it.runIf(isLong || version === versions.at(-1))('loses no confirmed message when nodes get kill -9', async () => {
     const script = join(folder, 'node_modules/warren/dist/node/main.js');
     const cluster = await LocalCluster.start({ program: { node: version.node, script } });
     try {

@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { failedSimulatorFlags } from '../soak/failed-seeds.ts';
+import { rounds } from '../support/rounds.ts';
 import { createFaults, type FaultTarget, profiles } from './faults.ts';
 import { parseOptions, replayOf } from './options.ts';
 import { describePlan, planOf, type SeedOptions } from './plan.ts';
@@ -28,8 +29,8 @@ function taskOf(flags: readonly string[]): SeedTask {
 }
 
 const tasks: readonly SeedTask[] = [
-  ...profiles.flatMap((profile, place) => series(100 * place + 1, 6, { profile })),
-  ...series(1001, 2, { profile: 'all', streams: true, encrypted: true }),
+  ...profiles.flatMap((profile, place) => series(100 * place + 1, rounds(1, 6), { profile })),
+  ...series(1001, rounds(1, 2), { profile: 'all', streams: true, encrypted: true }),
   ...failedSimulatorFlags.map(taskOf),
   // Thirty nodes take as long as ten other seeds.
   { seed: 146, profile: 'all', nodes: null, twice: false },

@@ -1,6 +1,7 @@
-// Runs the commands of `failed-seeds.txt`. Those of the simulator are left to `sim/sim.test.ts`, whose process has its code compiled already.
+// Runs the commands of `failed-seeds.txt`, in the soak. Those of the simulator are left to `sim/sim.test.ts`, whose process has its code compiled already.
 
 import { expect, it } from 'vitest';
+import { isLong } from '../support/rounds.ts';
 import { hangMilliseconds, lastLinesOf, runCommand } from './command.ts';
 import { failedCommands, otherFailedCommands } from './failed-seeds.ts';
 
@@ -9,7 +10,7 @@ it('each command of the list has one fixed seed', () => {
   expect(failedCommands.filter((command) => !/^SEED=\d+ | --(seed|first) \d+/.test(command))).toEqual([]);
 });
 
-it.each(otherFailedCommands)(
+it.runIf(isLong).each(otherFailedCommands)(
   'a seed that failed once passes: %s',
   { timeout: hangMilliseconds + 60_000 },
   async (command) => {
