@@ -53,6 +53,9 @@ const judgingTimes = [
 /** Tests with nine or more processes under load. Beside them a node of another test takes ten times as long to start. */
 const crowding = ['test/e2e/{all-cores,growth}.test.ts'];
 
+/** A client in Java ends before the optimizing compiler has paid off. */
+const shortJava = { JAVA_TOOL_OPTIONS: '-XX:TieredStopAtLevel=1' };
+
 /** Tests that start processes. A wait for a state ends as soon as that is there, so its limit only has to outlast a busy machine. */
 const processes = { testTimeout: 180_000, hookTimeout: 60_000, expect: { poll: { timeout: 30_000 } } };
 /** One file at a time, after all others. */
@@ -90,6 +93,7 @@ export default defineConfig({
       // Clients of all languages, chaos, nodes that die, the installed package: most of the time they wait, so files run beside each other.
       project('full clusters', ['test/{interop,chaos,e2e,generated,package}/**/*.test.ts'], {
         ...processes,
+        env: shortJava,
         exclude: [...quickProcesses, ...judgingTimes, ...crowding],
       }),
       project('full times', judgingTimes, alone),

@@ -36,6 +36,10 @@ export function buildReleased(folder: string, commit = releasedCommit): string {
   for (const name of readdirSync(join(root, 'node_modules')))
     if (name !== 'raft-ts') symlinkSync(realpathSync(join(root, 'node_modules', name)), join(modules, name));
   symlinkSync(join(folder, 'cluster', 'raft-ts'), join(modules, 'raft-ts'));
-  execFileSync(process.execPath, [join(modules, 'typescript', 'bin', 'tsc'), '-b'], { cwd: folder, stdio: 'inherit' });
+  // The types of a release were checked when it was made.
+  execFileSync(process.execPath, [join(modules, 'typescript', 'bin', 'tsc'), '-b', '--noCheck'], {
+    cwd: folder,
+    stdio: 'inherit',
+  });
   return join(folder, 'dist', 'node', 'main.js');
 }

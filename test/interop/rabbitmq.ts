@@ -39,8 +39,9 @@ export function useRabbit(): () => string {
       HOME: folder,
       // Another RabbitMQ may have its own Erlang beside it.
       PATH: `${dirname(server)}${delimiter}${process.env.PATH}`,
-      // The lists of the management API follow the queues quickly, so that tests wait less.
-      RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: '-rabbit collect_statistics_interval 500 -rabbit quorum_tick_interval 500',
+      // The lists of the management API follow the queues quickly, so that tests wait less. Idle schedulers of Erlang sleep instead of spinning.
+      RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS:
+        '+sbwt none +sbwtdcpu none +sbwtdio none -rabbit collect_statistics_interval 500 -rabbit quorum_tick_interval 500',
       ERL_EPMD_PORT: `${names}`,
       ERL_EPMD_ADDRESS: '127.0.0.1',
       RABBITMQ_NODENAME: `warren-test-${process.pid}@localhost`,
