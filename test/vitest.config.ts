@@ -50,8 +50,11 @@ const judgingTimes = [
   'test/interop/connections-api.test.ts',
 ];
 
-/** Tests with nine or more processes under load. Beside them a node of another test takes ten times as long to start. */
-const crowding = ['test/e2e/{all-cores,growth}.test.ts'];
+/** Tests with nine or more processes, or as many restarts, under load. Beside them a node of another test takes ten times as long to start. */
+const crowding = ['test/e2e/{all-cores,growth,secure-cluster,upgrade-hold}.test.ts'];
+
+/** The longest file. It judges times, and mostly waits: CI runs it first, with only the simulator beside it. */
+const containers = ['test/chaos/compose.test.ts'];
 
 /** A client in Java ends before the optimizing compiler has paid off. */
 const shortJava = { JAVA_TOOL_OPTIONS: '-XX:TieredStopAtLevel=1' };
@@ -94,8 +97,9 @@ export default defineConfig({
       project('full clusters', ['test/{interop,chaos,e2e,generated,package}/**/*.test.ts'], {
         ...processes,
         env: shortJava,
-        exclude: [...quickProcesses, ...judgingTimes, ...crowding],
+        exclude: [...quickProcesses, ...judgingTimes, ...crowding, ...containers],
       }),
+      project('containers', containers, processes),
       project('full times', judgingTimes, alone),
       project('full crowds', crowding, alone),
       // A real browser.
