@@ -253,7 +253,9 @@ export class LocalNode {
     const { flags, environment, program = this.#program }: Launch = this.#launchOf?.(this) ?? plainLaunch;
     // Only one node of a machine gets Kafka's usual port. Earlier releases do not know the setting.
     const usual = program.script === programPath() ? { 'kafka.port': '0' } : {};
-    const child = spawn(program.node, [...nodeFlags, ...flags, program.script, 'node'], {
+    // Tests have a bundle that starts faster (`test/bundle.ts`).
+    const script = program.script === programPath() ? (process.env.TEST_BUNDLE ?? program.script) : program.script;
+    const child = spawn(program.node, [...nodeFlags, ...flags, script, 'node'], {
       env: { ...environmentOf({ ...usual, ...this.#settings }), ...environment },
       stdio: ['ignore', output, output, 'ipc'],
     });

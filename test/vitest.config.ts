@@ -74,6 +74,7 @@ export default defineConfig({
     root,
     // By default a machine with two cores would use one.
     maxWorkers: '100%',
+    globalSetup: fileURLToPath(new URL('bundle.ts', import.meta.url)),
     reporters: [fileURLToPath(new URL('progress.ts', import.meta.url))],
     projects: [
       project('style', ['test/style.test.ts', 'test/docs/**/*.test.ts']),
