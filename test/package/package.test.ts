@@ -256,7 +256,7 @@ describe('the package', () => {
     run(folder, own, ['node', '--input-type=module', '-e', program]);
   });
 
-  it('is the same from a git URL', async () => {
+  it.runIf(isLong)('is the same from a git URL', async () => {
     const repository = join(work, 'warren.git');
     run(checkout, own, ['git', 'clone', '--quiet', '--bare', '.', repository]);
     const folder = install('git', own, `git+file://${repository}`);

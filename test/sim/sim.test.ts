@@ -1,12 +1,13 @@
 // Runs the simulator over a few dozen seeds and every seed that ever failed, the same ones for every commit and on every machine: no invariant is
-// broken, and two runs of a seed are equal. A failure prints the command that repeats it. `npm run soak` tries fresh seeds.
+// broken, and two runs of a seed are equal. A failure prints the command that repeats it. CI runs those that add a profile, a workload, a kind of fault
+// or a shape of a cluster; `npm run soak` runs all, more of them twice, and tries fresh seeds.
 
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { failedSimulatorFlags } from '../soak/failed-seeds.ts';
-import { rounds } from '../support/rounds.ts';
+import { isLong } from '../support/rounds.ts';
 import { createFaults, type FaultTarget, profiles } from './faults.ts';
 import { parseOptions, replayOf } from './options.ts';
 import { describePlan, planOf, type SeedOptions } from './plan.ts';
@@ -28,13 +29,35 @@ function taskOf(flags: readonly string[]): SeedTask {
   return { ...options, seed: options.seed! };
 }
 
-const tasks: readonly SeedTask[] = [
-  ...profiles.flatMap((profile, place) => series(100 * place + 1, rounds(1, 6), { profile })),
-  ...series(1001, rounds(1, 2), { profile: 'all', streams: true, encrypted: true }),
+const allTasks: readonly SeedTask[] = [
+  ...profiles.flatMap((profile, place) => series(100 * place + 1, 6, { profile })),
+  ...series(1001, 2, { profile: 'all', streams: true, encrypted: true }),
   ...failedSimulatorFlags.map(taskOf),
   // Thirty nodes take as long as ten other seeds.
   { seed: 146, profile: 'all', nodes: null, twice: false },
 ];
+
+const choicesOf = (task: SeedOptions) => {
+  const { workloads, nodes, zones } = planOf(task);
+  // The kinds are chosen before the world changes.
+  const { kinds } = createFaults({ ...task, target: {} as FaultTarget, report: () => {} });
+  return [...workloads.map(({ name }) => name), ...kinds, `${nodes} nodes`, `${zones} zones`];
+};
+
+/** Returns the tasks that bring something that none before them has. */
+function withoutRepeats(candidates: readonly SeedTask[]): SeedTask[] {
+  const met = new Set<string>();
+  return candidates.filter((task) => {
+    const before = met.size;
+    for (const choice of [...choicesOf(task), `profile ${task.profile}`, task.encrypted ? 'encrypted' : 'plain'])
+      met.add(choice);
+    return met.size > before;
+  });
+}
+
+const tasks = isLong
+  ? allTasks
+  : withoutRepeats(allTasks).map((task) => ({ ...task, twice: task.twice && task.profile === 'all' }));
 
 describe('the whole cluster', () => {
   it.each(tasks.map((task) => [replayOf(planOf(task), task.twice), task] as const))(
@@ -48,12 +71,6 @@ describe('the whole cluster', () => {
   );
 
   it('meets every workload, kind of fault and shape of a cluster in these seeds; else add a seed', () => {
-    const choicesOf = (task: SeedOptions) => {
-      const { workloads, nodes, zones } = planOf(task);
-      // The kinds are chosen before the world changes.
-      const { kinds } = createFaults({ ...task, target: {} as FaultTarget, report: () => {} });
-      return [...workloads.map(({ name }) => name), ...kinds, `${nodes} nodes`, `${zones} zones`];
-    };
     const met = new Set(tasks.flatMap(choicesOf));
     const possible = new Set(series(1, 2_000, { profile: 'all' }).flatMap(choicesOf));
     expect([...possible].filter((choice) => !met.has(choice))).toEqual([]);
