@@ -1,6 +1,6 @@
 // Which tests run when. `npm test` runs the projects whose names begin with "quick", and the style test: about five minutes on two cores, including
-// real nodes and a `kill -9`. `npm run test:all` adds the simulator and the "full" ones: slow files, clients in ten languages, chaos,
-// containers, the installed package. CI runs these; "long" and "random" are for longer searches.
+// real nodes and a `kill -9`. `npm run test:all` adds the simulator, the containers and the "full" ones: slow files, clients in ten languages, chaos,
+// the installed package. CI runs these; "long" and "random" are for longer searches.
 // A new test file is quick unless it, or its folder, is listed below "full".
 
 import { fileURLToPath } from 'node:url';
@@ -26,6 +26,22 @@ const thorough = [
   'test/cluster/five-nodes.test.ts',
   'test/cluster/hardships.test.ts',
   'test/cluster/follower-faults.test.ts',
+  // Hashes of passwords, to compare the times of refusals.
+  'test/node/access/accounts.test.ts',
+];
+
+/** Files like those of "quick" that take more than about seven seconds. */
+const slow = [
+  'test/cluster/three-nodes.test.ts',
+  'test/cluster/{checksums/sums,leading/version-raiser,remote-reads/liveness}.test.ts',
+  'test/cluster/machine/{metadata/topics,shard/model,shard/picks}.test.ts',
+  'test/cluster/streams/{linking,segments,time-search}.test.ts',
+  'test/golden/golden.test.ts',
+  'test/node/broker/{publish/wide-relays,streams/disk-alarm}.test.ts',
+  'test/node/{cli/commands/cluster,client/http-client}.test.ts',
+  'test/node/doors/{amqp/send-timeout,amqp/tls,kafka/requests/reused-memory,mqtt/faults}.test.ts',
+  'test/node/doors/http/{api/sent-back,definitions/definitions}.test.ts',
+  'test/soak/command.test.ts',
 ];
 
 /** Files that measure their own process: its memory, processor time, open files, timers, event loop. Each gets a process. */
@@ -36,17 +52,16 @@ const measuring = [
   ),
 ];
 
-/** Tests with real nodes: a cluster that loses nodes, commands, and one client. */
+/** Tests with real nodes: a cluster that loses nodes, the first program, and one client. */
 const quickProcesses = [
   'test/e2e/kill.test.ts',
   'test/e2e/first-program.test.ts',
-  'test/e2e/command-line.test.ts',
   'test/interop/amqplib-messages.test.ts',
 ];
 
 /** Tests with real nodes that judge how long something takes. */
 const judgingTimes = [
-  'test/e2e/{bad-input,failover,log,management-load,node-death,node-process,pause,upgrade}.test.ts',
+  'test/e2e/{bad-input,command-line,failover,log,management-load,node-death,node-process,pause,upgrade}.test.ts',
   'test/interop/connections-api.test.ts',
 ];
 
@@ -82,18 +97,19 @@ export default defineConfig({
         'quick',
         [
           'test/{history,history-delays,history-features}.test.ts',
-          'test/{golden,cluster,node,support}/**/*.test.ts',
-          'test/soak/{command,soak,suites}.test.ts',
+          'test/{cluster,node,support}/**/*.test.ts',
+          'test/soak/{soak,suites}.test.ts',
           'test/sim/{faults,invariants,membership}.test.ts',
         ],
         // The files of a worker share its modules, which saves a third of the time: what a test replaces in them, it restores.
-        { testTimeout: 90_000, exclude: [...thorough, ...measuring], isolate: false },
+        { testTimeout: 90_000, exclude: [...thorough, ...slow, ...measuring], isolate: false },
       ),
       project('quick measures', measuring, { testTimeout: 90_000, exclude: thorough }),
       project('quick processes', quickProcesses, alone),
       // The whole cluster with a few dozen seeds: minutes of one core. The limit allows for CI, where it gets only spare processor time.
       project('simulator', ['test/sim/sim.test.ts'], { testTimeout: 1_800_000 }),
       project('full', thorough, { testTimeout: 90_000 }),
+      project('full slow', slow, { testTimeout: 90_000, exclude: measuring, isolate: false }),
       // Clients of all languages, chaos, nodes that die, the installed package: most of the time they wait, so files run beside each other.
       project('full clusters', ['test/{interop,chaos,e2e,generated,package}/**/*.test.ts'], {
         ...processes,
