@@ -91,6 +91,8 @@ export interface ListOptions {
   readonly elementsMax: number;
   /** Lists that one session watches. */
   readonly keysMax: number;
+  /** Lists that all sessions of this process watch or wait for. */
+  readonly watchedMax: number;
   /** Sessions of this process that wait for an element. */
   readonly waitingMax: number;
   /** Room in an entry for transactions, without their values. */

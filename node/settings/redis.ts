@@ -32,6 +32,12 @@ export const redisSettings = {
     'the queue that a push has made is deleted after it was empty and unused for this time',
   ),
   'redis.keys.max': integer(1_024, 2, 4_096, 'keys of one pop, and keys that a connection watches'),
+  'redis.watched.keys.max': integer(
+    65_536,
+    16,
+    1_000_000,
+    'keys that all clients of a process watch or wait for; beyond it each may have eight',
+  ),
   'redis.reply.elements.max': integer(1_000_000, 1, 2_000_000, 'elements in the reply to one command or transaction'),
   'redis.command.bytes.max': bytes(
     32 * MiB,
@@ -82,6 +88,7 @@ type Needed =
   | 'redis.list.idle.milliseconds'
   | 'redis.reply.elements.max'
   | 'redis.keys.max'
+  | 'redis.watched.keys.max'
   | 'publish.deadline.milliseconds'
   | 'redis.waiting.max'
   | 'peer.frame.bytes.max'
@@ -92,6 +99,7 @@ export const listOptions = (settings: Readonly<Record<Needed, number>>) => ({
   elementsMax: settings['redis.reply.elements.max'],
   deadlineMilliseconds: settings['publish.deadline.milliseconds'],
   keysMax: settings['redis.keys.max'],
+  watchedMax: settings['redis.watched.keys.max'],
   waitingMax: settings['redis.waiting.max'],
   // The command can follow a nearly full batch, and their entry must fit into a frame.
   commandBytesMax: Math.min(2 * MiB, settings['peer.frame.bytes.max'] - 2 * settings['publish.batch.bytes.max']),

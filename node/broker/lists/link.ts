@@ -9,6 +9,8 @@
 import {
   answersToldMax,
   type Cluster,
+  type CommandReply,
+  type ListCommand,
   type ListNote,
   type MessageView,
   type MessageViews,
@@ -51,6 +53,12 @@ export class Link {
 
   get pipe(): Pipe {
     return this.#cluster.pipe(this.shard);
+  }
+
+  /** Sends a command without transactions, which ends a wait. `watches`: as in `ListCommand`. */
+  interrupt(source: object, watches: boolean, reply: CommandReply): void {
+    const nothing = { vhost: '', keys: [], transactions: [], elementsMax: 0, waits: false, hashes: [] };
+    this.pipe.list(source, JSON.stringify({ ...nothing, client: this.number, watches } satisfies ListCommand), reply);
   }
 
   leased({ leaseOrdinal, entryIndex, ordinal, deliveryCount }: NewLease): void {

@@ -19,6 +19,8 @@ export interface Waiter {
 const reviewMilliseconds = 200;
 
 export class Links {
+  /** Keys that all sessions watch or wait for. Each takes memory on every replica. */
+  watchedKeys = 0;
   readonly #owner: Owner;
   readonly #links = new Map<number, Link>();
   readonly #dirty = new Set<Link>();

@@ -4,14 +4,7 @@
 //
 // State owned: how far the answers have come. Invariant: no answer is passed on before the whole command is known as applied.
 
-import {
-  type CommandReply,
-  type LearnedHash,
-  type ListCommand,
-  ListNote,
-  type NewMessage,
-  ResultCode,
-} from '../../../cluster/index.ts';
+import { type LearnedHash, type ListCommand, ListNote, type NewMessage, ResultCode } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
 import type { SessionContext } from '../context.ts';
@@ -91,12 +84,10 @@ export class Round {
   }
 
   #sendInterruption(): void {
-    const reply: CommandReply = (result) => {
+    this.link.interrupt(this.#owner.session, true, (result) => {
       this.#isLost = result === null;
       if (this.#isLost) this.link.goOn();
-    };
-    const command: ListCommand = { ...this.command, keys: [], transactions: [], hashes: [], waits: false };
-    this.link.pipe.list(this.#owner.session, JSON.stringify(command), reply);
+    });
   }
 
   /** Passes on the answers that have arrived. */

@@ -21,6 +21,8 @@ import { Round, type RoundOwner, type Stop } from './round.ts';
 
 /** Lists that one session makes at a time. */
 const madeAtOnceMax = 64;
+/** Keys that a session may watch or wait for, however many the others have. */
+const ownKeysMax = 8;
 /** About the time of a commit. */
 const retryMilliseconds = 5;
 /** A rate limit may have changed after this time. */
@@ -51,6 +53,8 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   /** When the first transaction fails, if it keeps being put off. */
   #retriesEnd: number | null = null;
   #watches: Watches | null = null;
+  /** This session's part of `Links.watchedKeys`. */
+  #watchedKeys = 0;
   /** The transaction whose time to wait runs, or is over. */
   #wait: { readonly transaction: ListTransaction; timer: Timer | null } | null = null;
 
@@ -106,6 +110,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     const oneIsDone = () => void (--left === 0 && done());
     this.#wait?.timer?.cancel();
     links.endWait(this);
+    this.#countKeys();
     for (const link of this.#links.values()) links.close(link, this.session, oneIsDone);
     oneIsDone();
   }
@@ -151,7 +156,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   #begin(first: ListTransaction): void {
     const { requests, isDivisible } = first;
     if (requests[0]!.kind === 'unwatch') return this.#fail(1, null);
-    const location = this.#watchRefusal(requests) ?? locate(this.session, requests, this.#watches);
+    const location = this.#keysRefusal(first) ?? locate(this.session, requests, this.#watches);
     if (!(location instanceof BrokerError)) {
       if (requests[0]!.kind === 'check' && this.#areWatchesLost()) this.#fail(1, null);
       else if (this.#isThrottled(first)) this.#awaitRate();
@@ -174,7 +179,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       const [last, next] = [waiting[count - 1]!, waiting[count]!];
       if (last.waitMilliseconds !== undefined || isOfWatches(last) || isOfWatches(next) || this.#isThrottled(next))
         break;
-      const location = locate(this.session, next.requests, null);
+      const location = this.#keysRefusal(next) ?? locate(this.session, next.requests, null);
       if (location instanceof BrokerError || location.shard !== shard || location.missing.length > 0) break;
     }
     return waiting.slice(0, count);
@@ -231,6 +236,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     link.settle(true);
     this.#isBusy = true;
     this.#round = new Round(this, link, transactions, command);
+    this.#countKeys();
     if (waits) broker.links.beginWait(this);
     if (waits && this.#wait?.transaction !== last) this.#startTimer(last, last.waitMilliseconds!);
     this.#round.send(json);
@@ -263,7 +269,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       // A client that has not waited for this answer relies on the watch.
       if (typeof answer === 'number') this.#watches.keys.add(keys[0]!);
       else this.#watches.isLost = true;
-    } else if (keys.length === 0) this.#watches = null;
+    } else if (keys.length === 0 && this.#watches !== null) this.#endWatches(this.#watches);
     this.events.answered(answer, items, list);
   }
 
@@ -280,6 +286,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     const { link, transactions } = this.#round!;
     this.#round = null;
     broker.links.endWait(this);
+    this.#countKeys();
     this.#remove(done);
     if (done > 0 || stop?.kind !== 'again') this.#retriesEnd = null;
     this.#roundMax = stop === null || stop.kind === 'woken' ? 2 * this.#roundMax : Math.max(1, done);
@@ -332,13 +339,36 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
 
   // -- watches ----------------------------------------------------------------------------------------------------------------------
 
-  #watchRefusal(requests: readonly ListRequest[]): BrokerError | null {
-    if (requests[0]!.kind !== 'watch') return null;
-    const { keysMax } = this.session.broker.options.lists;
-    const watched = this.#watches?.keys;
-    const added = requests.filter(({ keys }) => !watched?.has(keys[0]!));
-    if ((watched?.size ?? 0) + added.length <= keysMax) return null;
-    return new BrokerError('too-many-requests', `a connection may watch ${keysMax} keys (redis.keys.max)`);
+  #keysRefusal(transaction: ListTransaction): BrokerError | null {
+    const added = this.#keysAddedBy(transaction);
+    if (added === 0) return null;
+    const { options, links } = this.session.broker;
+    const { keysMax, watchedMax } = options.lists;
+    if (transaction.requests[0]!.kind === 'watch' && this.#watchedKeys + added > keysMax)
+      return new BrokerError('too-many-requests', `a connection may watch ${keysMax} keys (redis.keys.max)`);
+    if (this.#watchedKeys + added <= ownKeysMax || links.watchedKeys + added <= watchedMax) return null;
+    const text = `the clients of this process may watch or wait for ${watchedMax} keys (redis.watched.keys.max)`;
+    return new BrokerError('too-many-requests', text);
+  }
+
+  #keysAddedBy({ requests, waitMilliseconds }: ListTransaction): number {
+    if (waitMilliseconds !== undefined) return requests[0]!.keys.length;
+    return requests[0]!.kind === 'watch' ? requests.filter(({ keys }) => !this.#watches?.keys.has(keys[0]!)).length : 0;
+  }
+
+  #countKeys(): void {
+    const last = this.#round?.transactions.at(-1);
+    const count = this.session.isOpen ? (this.#watches?.keys.size ?? 0) + (last ? this.#keysAddedBy(last) : 0) : 0;
+    this.session.broker.links.watchedKeys += count - this.#watchedKeys;
+    this.#watchedKeys = count;
+  }
+
+  /** A shard ends the watches itself at a `check`, and at the next command. Many keys must not wait for that. */
+  #endWatches({ shard, keys }: Watches): void {
+    if (this.#round === null && keys.size > ownKeysMax)
+      this.#links.get(shard)?.interrupt(this.session, false, () => {});
+    this.#watches = null;
+    this.#countKeys();
   }
 
   /** Also true if a watched name has got a queue in another shard. */

@@ -129,6 +129,31 @@ describe('large requests', () => {
     expect(await client.ask('EXEC', 'LLEN k')).toBe(4);
   });
 
+  it('share a limit for the keys that they watch or wait for, which spares small ones', async () => {
+    const world = await RedisWorld.start({ nodes: 1, settings: { 'redis.watched.keys.max': 30 } });
+    const [first, second] = [world.connect(), world.connect()];
+    const [watch, wait] = [
+      ['WATCH', ...numbers(20)],
+      ['BLPOP', ...numbers(20), 0],
+    ];
+    const refused = expect.stringContaining('redis.watched.keys.max');
+    for (const command of [watch, wait]) {
+      first.send('UNWATCH', command);
+      await world.run();
+      expect(await second.all(watch, wait, 'WATCH a b', 'UNWATCH')).toEqual([refused, refused, '+OK', '+OK']);
+    }
+    first.close();
+    await world.run();
+    expect(await second.all(watch, 'UNWATCH', watch, 'MULTI', 'EXEC', watch)).toEqual([
+      '+OK',
+      '+OK',
+      '+OK',
+      '+OK',
+      [],
+      '+OK',
+    ]);
+  });
+
   it('share entries with others, or are refused if they cannot', async () => {
     const client = (await RedisWorld.start({ nodes: 1 })).connect();
     await client.ask(['RPUSH', 'k', ...numbers(50_000)]);
