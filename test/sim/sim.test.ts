@@ -49,7 +49,13 @@ function withoutRepeats(candidates: readonly SeedTask[]): SeedTask[] {
   const met = new Set<string>();
   return candidates.filter((task) => {
     const before = met.size;
-    for (const choice of [...choicesOf(task), `profile ${task.profile}`, task.encrypted ? 'encrypted' : 'plain'])
+    const { kinds } = createFaults({ ...task, target: {} as FaultTarget, report: () => {} });
+    // A workload proves little without faults, or on one node.
+    const choices =
+      kinds.length > 0 && planOf(task).nodes >= 3
+        ? choicesOf(task).flatMap((choice) => [choice, `${choice} in earnest`])
+        : choicesOf(task);
+    for (const choice of [...choices, `profile ${task.profile}`, task.encrypted ? 'encrypted' : 'plain'])
       met.add(choice);
     return met.size > before;
   });
