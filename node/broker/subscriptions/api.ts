@@ -67,6 +67,8 @@ export interface BrokerSubscriber {
   /** Returns an empty set of patterns that match as those of `amq.topic` do. */
   newMatcher<T extends RoutingEntry>(): Matcher<T>;
   hasQueue(queue: string): boolean;
+  /** True for a list of Redis that goes when it is empty, if the user may prevent that by a declaration. */
+  isPassing(queue: string): boolean;
   /** Milliseconds after which the queue is deleted if it is unused, by its arguments and policies; Infinity: never. */
   expiryOf(queue: string): number;
   /** Replaces the queue's `x-expires`. Every node knows that when it replies. `lengthens`: of all such calls for a queue the longest time stays. */

@@ -19,6 +19,7 @@ import type { Outcome, PublishRequest, Reply } from '../api.ts';
 import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { receiptExtras } from '../publish/extras.ts';
+import { isPassing } from '../topology/list-queues.ts';
 import { queueFor, unavailable } from '../topology/topology.ts';
 import { metadataUnavailable, sessionLost } from '../unavailable.ts';
 import type { BrokerSubscriber, LastingSubscription, RetainedPage, SubscriberEvents, Will } from './api.ts';
@@ -99,6 +100,12 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
 
   newMatcher<T extends RoutingEntry>(): Matcher<T> {
     return createMatcher('topic');
+  }
+
+  isPassing(name: string): boolean {
+    const { broker, vhost, rights } = this.#session;
+    const queue = broker.cluster.metadata.queue(vhost, name);
+    return queue !== undefined && isPassing(this.#session, queue) && rights.has('configure', 'queue', name);
   }
 
   hasQueue(queue: string): boolean {

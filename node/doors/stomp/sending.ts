@@ -91,14 +91,16 @@ export class Sending {
     return judge;
   }
 
-  /** A queue that exists is used as it is, unless the frame says how it must be. */
+  /** A queue that exists is used as it is, unless the frame says how it must be, or it must be made to stay. */
   #declare(targets: readonly Target[], from: number, headers: Headers, then: (left: readonly Target[]) => void): void {
     const client = this.#client;
     for (let at = from; at < targets.length; at++) {
       const target = targets[at]!;
       if (target.kind !== 'queue') continue;
       const { routingKey: name } = target.publication;
-      const mustCompare = !target.isCompared && hasTerms(headers) && !this.#subscriptions.consumes(name);
+      const mustCompare =
+        !target.isCompared &&
+        (hasTerms(headers) ? !this.#subscriptions.consumes(name) : client.subscriber.isPassing(name));
       target.isCompared = true;
       if (!mustCompare && client.subscriber.hasQueue(name)) continue;
       const next = client.ask(() => this.#declare(targets, at + 1, headers, then));
