@@ -67,12 +67,12 @@ export const ListNote = {
   positions: 4,
   /** No list has an element to pop or move. */
   empty: 5,
-  /** The queue refuses further messages. */
+
+  // For a whole transaction. The next one follows.
+  /** A queue refuses further messages. With several operations the number is its place among the command's keys. */
   full: 6,
   /** The answer would have too many elements. */
   tooLong: 7,
-
-  // For a whole transaction. The next one follows.
   aborted: 8,
   /** The queue with this place among the command's keys is of a kind that is no list. */
   unfit: 9,

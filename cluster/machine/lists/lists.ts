@@ -77,7 +77,7 @@ export class Lists {
     for (let at = 0; at < transactions.length; at++) {
       const operations = transactions[at]!;
       if (client.answers.rows.length > answersAheadMax) return client.answers.note(ListNote.again);
-      run.room = elementsMax;
+      run.isChecked = operations.length > 1;
       const obstacle = obstacleTo(run, operations, at === 0 ? hashes : []);
       if (obstacle !== null) {
         const [note, number, elements = []] = obstacle;
@@ -95,8 +95,15 @@ export class Lists {
     }
   }
 
-  #runOf(client: Client, keys: readonly Key[], room: number): Run {
-    return { store: this.#store, client, keys, queues: keys.map((key) => this.names.find(key)), room };
+  #runOf(client: Client, keys: readonly Key[], elementsMax: number): Run {
+    return {
+      store: this.#store,
+      client,
+      keys,
+      queues: keys.map((key) => this.names.find(key)),
+      elementsMax,
+      isChecked: false,
+    };
   }
 
   #interrupt(client: Client): void {

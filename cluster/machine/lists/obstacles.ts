@@ -7,7 +7,7 @@ import type { Queue } from '../queue/queue.ts';
 import { mustPurgeWait } from '../queue/reserves.ts';
 import { type LearnedHash, ListNote, type ListOperation, unhashedMax } from './command.ts';
 import { gather, isFit, isGathered } from './ends.ts';
-import { elementWork, type Run, spanOf } from './operations.ts';
+import { elementWork, isTooLong, type Run, spanOf } from './operations.ts';
 
 /** A note for the whole transaction, and the elements that follow it. */
 export type Obstacle = readonly [note: ListNote, number?: number, elements?: readonly Element[]];
@@ -39,7 +39,11 @@ export function obstacleTo(
     }
   }
   if (operations[0]?.[0] === 'check' && isDisturbed(run)) return [ListNote.aborted];
-  return excessOf(run, operations) ?? (searches ? learn(run, operations, hashes) : null);
+  return (
+    (run.isChecked ? fullnessOf(run, operations) : null) ??
+    excessOf(run, operations) ??
+    (searches ? learn(run, operations, hashes) : null)
+  );
 }
 
 function prepare({ store, queues }: Run, kind: ListOperation[0], key: number): Obstacle | null {
@@ -69,23 +73,53 @@ function isDisturbed({ store, client }: Run): boolean {
   );
 }
 
-/** Judges by the most work that the operations can be. */
-function excessOf({ store, queues, room }: Run, operations: readonly ListOperation[]): Obstacle | null {
-  let [added, elements, sum, largest] = [0, 0, 0, 0];
+/** Finds a queue that would refuse what the operations may add. What they remove does not count. */
+function fullnessOf({ client, queues }: Run, operations: readonly ListOperation[]): Obstacle | null {
+  const sums = new Map<number, { messages: number; bytes: number }>();
+  let values = 0;
+  for (const [kind, keys, , number = 0] of operations) {
+    const pushed = kind === 'push' || kind === 'pushIfThere' ? number : 0;
+    const key = keys.at(-1)!;
+    values += pushed;
+    if ((pushed === 0 && (kind !== 'move' || keys[0] === key)) || !queues[key]?.terms.isLimited) continue;
+    const sum = sums.get(key) ?? { messages: 0, bytes: 0 };
+    sums.set(key, sum);
+    sum.messages += pushed || 1;
+    client.values.each(true, values - pushed, pushed, ({ bytes }) => void (sum.bytes += bytes));
+    if (queues[key].refuses(sum.bytes, sum.messages)) return [ListNote.full, key];
+  }
+  return null;
+}
+
+/** Judges by the most work that the operations can be, and by their longest answers. */
+function excessOf(run: Run, operations: readonly ListOperation[]): Obstacle | null {
+  /** By key: what the operations so far may have added. */
+  const added: number[] = [];
+  let [elements, sum, largest] = [0, 0, 0];
   for (const operation of operations) {
-    if (operation[0] === 'push' || operation[0] === 'pushIfThere') added += operation[3];
-    else if (operation[0] === 'move') added++;
-    else if (operation[0] === 'pop') elements += operation[3];
-    else if (operation[0] === 'range' || operation[0] === 'remove' || operation[0] === 'find') {
-      const length = (queues[operation[1][0]!]?.ready ?? 0) + added;
-      if (operation[0] === 'range') elements += spanOf(length, operation[2], operation[3])[1];
-      const work = operation[0] === 'range' ? Math.floor(length / skippedAtOnce) : length;
-      sum += work;
-      largest = Math.max(largest, work);
+    const [kind, keys, , number = 0] = operation;
+    if (kind === 'push' || kind === 'pushIfThere' || kind === 'move') {
+      if (run.isChecked) added[keys.at(-1)!] = (added[keys.at(-1)!] ?? 0) + (kind === 'move' ? 1 : number);
+      continue;
     }
+    let length = 0;
+    for (const key of keys) length = Math.max(length, (run.queues[key]?.ready ?? 0) + (added[key] ?? 0));
+    const work =
+      kind === 'remove' || kind === 'find' ? length : kind === 'range' ? Math.floor(length / skippedAtOnce) : 0;
+    elements += longestAnswer(operation, length);
+    sum += work;
+    largest = Math.max(largest, work);
   }
   if (sum - largest > transactionWorkMax) return [ListNote.tooMuch];
-  return store.lists.workLeft <= 0 && sum + elementWork * Math.min(room, elements) > lightWorkMax ? again : null;
+  if (run.isChecked && isTooLong(run, elements)) return [ListNote.tooLong];
+  return run.store.lists.workLeft <= 0 && sum + elementWork * elements > lightWorkMax ? again : null;
+}
+
+/** For a list of at most this length. */
+function longestAnswer([kind, , first = 0, second = 0]: ListOperation, length: number): number {
+  if (kind === 'pop' || kind === 'find') return Math.min(length, second || length);
+  if (kind !== 'range') return 0;
+  return first < 0 && second >= 0 ? Math.min(length, -first, second + 1) : spanOf(length, first, second)[1];
 }
 
 /** Stores the hashes, and finds the elements whose hashes the searches still need. */

@@ -15,8 +15,9 @@ export interface Run {
   readonly keys: readonly Key[];
   /** The queues of `keys`. */
   readonly queues: readonly (Queue | undefined)[];
-  /** Elements that the answers of the present transaction may still have. */
-  room: number;
+  readonly elementsMax: number;
+  /** The present transaction has several operations, and its limits were checked for all of them. None may be refused now. */
+  isChecked: boolean;
 }
 
 /** To copy or move an element takes as long as to look at so many in a search. */
@@ -79,20 +80,17 @@ export function spanOf(length: number, first: number, last: number): Span {
   return [skip, Math.max(0, Math.min(length, (last < 0 ? length + last : last) + 1) - skip)];
 }
 
+export function isTooLong({ store, client, elementsMax }: Run, count: number): boolean {
+  const isCrowded = store.lists.clients.total.rows + count > answersTotalMax;
+  return count > elementsMax || (isCrowded && count > 1 && client.answers.rows.length + count > answersOwn);
+}
+
 /** Counts elements of an answer. If there is no room for them it answers that, and returns false. */
 function reserve(run: Run, count: number): boolean {
-  const { store, client } = run;
-  const isCrowded =
-    store.lists.clients.total.rows + count > answersTotalMax &&
-    count > 1 &&
-    client.answers.rows.length + count > answersOwn;
-  if (count > run.room || isCrowded) {
-    client.answers.note(ListNote.tooLong);
-    return false;
-  }
-  run.room -= count;
-  store.lists.spend(count * elementWork);
-  return true;
+  const hasRoom = run.isChecked || !isTooLong(run, count);
+  if (hasRoom) run.store.lists.spend(count * elementWork);
+  else run.client.answers.note(ListNote.tooLong);
+  return hasRoom;
 }
 
 export function copy({ store, client }: Run, element: Element): void {
@@ -100,11 +98,11 @@ export function copy({ store, client }: Run, element: Element): void {
   client.answers.copy(element);
 }
 
-function push({ store, client }: Run, queue: Queue, end: ListEnd, count: number): void {
+function push({ store, client, isChecked }: Run, queue: Queue, end: ListEnd, count: number): void {
   const { values, answers } = client;
   let total = 0;
   if (queue.terms.isLimited) values.each(true, 0, count, ({ bytes }) => void (total += bytes));
-  if (queue.refuses(total, count)) {
+  if (!isChecked && queue.refuses(total, count)) {
     store.touch(queue);
     for (let left = count; left > 0; left--) {
       const { index, ordinal, bytes } = values.take(true);
@@ -138,7 +136,7 @@ function move(run: Run, source: Queue, target: Queue, from: ListEnd, to: ListEnd
   const list = source.list!;
   let isRefused = false;
   list.each((list.frontEnd || from) === from, 0, 1, ({ bytes }) => void (isRefused = target.refuses(bytes)));
-  if (isRefused && source !== target) return client.answers.note(ListNote.full);
+  if (isRefused && !run.isChecked && source !== target) return client.answers.note(ListNote.full);
   change(store, source);
   change(store, target);
   const element = take(source, from);
@@ -202,7 +200,7 @@ function remove({ store, client }: Run, queue: Queue, operation: Search): void {
 }
 
 function find(run: Run, queue: Queue | undefined, operation: Search): void {
-  const distances = search(run.store, queue, operation, run.room + 1);
+  const distances = search(run.store, queue, operation, run.elementsMax + 1);
   if (!reserve(run, distances.length)) return;
   const { answers } = run.client;
   answers.note(ListNote.positions, distances.length);

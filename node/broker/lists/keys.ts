@@ -103,7 +103,7 @@ export function divide({ broker, vhost }: SessionContext, requests: readonly Lis
 const apart = (one: string, other: string): BrokerError =>
   new BrokerError(
     'cross-shard',
-    `the queues '${one}' and '${other}' are in different shards: let pushes make both, or declare both with the argument ${listArgument}`,
+    `the queues '${one}' and '${other}' are in different shards: see the manual, Redis. Other protocols must declare their lists with the argument ${listArgument}`,
   );
 
 export function makeList(session: SessionContext, name: string, shard: number, reply: Reply<unknown>): void {

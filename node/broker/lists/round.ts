@@ -142,13 +142,15 @@ export class Round {
   #takeNote(): 0 {
     const { note, value } = this.link;
     const { keys, elementsMax } = this.command;
+    const { requests } = this.transactions[this.#done]!;
     this.link.shift();
     if (note === ListNote.number) this.#answer(value);
     else if (note === ListNote.popped) this.#list = value;
     else if (note === ListNote.elements || note === ListNote.positions) this.#answer((this.#items = value));
     else if (note === ListNote.empty) this.#answer(null);
-    else if (note === ListNote.full) this.#answer(full(this.transactions[this.#done]!.requests[this.#at]!));
-    else if (note === ListNote.tooLong) this.#answer(tooLong(elementsMax));
+    else if (note === ListNote.full)
+      this.#answerAll(full(requests.length > 1 ? keys[value]! : requests[0]!.keys.at(-1)!));
+    else if (note === ListNote.tooLong) this.#answerAll(tooLong(elementsMax));
     else if (note === ListNote.aborted) this.#answerAll(null);
     else if (note === ListNote.unfit) this.#answerAll(noList(keys[value]!, unfit));
     else if (note === ListNote.tooMuch) this.#answerAll(new BrokerError('content-too-large', tooMuch));
@@ -176,11 +178,8 @@ const unfit = 'a queue with ordered groups, declared priorities, a single active
 const tooMuch =
   'nothing was done, because it would take too long: search long lists less often in one transaction, or consume a million returned or urgent messages by AMQP first';
 
-const full = ({ keys }: ListRequest): BrokerError =>
-  new BrokerError(
-    'limit-reached',
-    `the list '${keys.at(-1)}' is full (max-length or max-length-bytes), and took nothing`,
-  );
+const full = (key: string): BrokerError =>
+  new BrokerError('limit-reached', `the list '${key}' is full (max-length or max-length-bytes): nothing was done`);
 
 const tooLong = (elementsMax: number): BrokerError =>
   new BrokerError(

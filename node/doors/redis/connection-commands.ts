@@ -68,7 +68,7 @@ function setInfo([what, value]: Words, { about, writer }: Client): void {
 }
 
 function describe(_: Words, { id, host, about, login, writer }: Client): void {
-  const who = `id=${id} addr=${host.remoteAddress} laddr=${host.localAddress} name=${about.name} flags=N db=${login.database}`;
+  const who = `id=${id} addr=${host.remoteAddress} laddr=${host.localAddress} name=${about.name} flags=N db=${login.database} sub=0 psub=0 multi=-1`;
   writer.verbatim(
     `${who} user=${login.user} resp=${writer.version} lib-name=${about.library} lib-ver=${about.version}\n`,
   );

@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { RedisWorld } from '../../../support/redis-world.ts';
+import { StompWorld } from '../../../support/stomp-world.ts';
 
 const beside = { 'x-redis-list': true };
 
@@ -106,6 +107,24 @@ describe('the limits of a queue', () => {
     ).toEqual([full, 2, 1, full, 'e', 'f']);
   });
 
+  it.each([{ 'x-max-length': 2 }, { 'x-max-length-bytes': 2 }])(
+    'refuse a whole transaction by %j, as that of replies does',
+    async (limit) => {
+      const { other, client } = await begin({ nodes: 1, settings: { 'redis.reply.elements.max': 3 } });
+      await other.declare('k', { arguments: { ...beside, ...limit, 'x-overflow': 'reject-publish' } });
+      await client.ask('RPUSH j a b c d');
+      expect(await client.ask('MULTI', 'DEL j', 'RPUSH k a', 'RPUSH k b c', 'EXEC')).toMatch(/^-OOM .*'k'/);
+      for (const read of ['LRANGE j 0 -1', 'LPOP j 9'])
+        expect(await client.ask('MULTI', read, 'DEL j', 'EXEC')).toMatch('redis.reply.elements.max');
+      expect(await client.ask('MULTI', 'RPUSH j long', 'RPUSH k a', 'RPUSH k b', 'LPOP k 9', 'EXEC')).toEqual([
+        5,
+        1,
+        2,
+        ['a', 'b'],
+      ]);
+    },
+  );
+
   it.each([{}, { 'x-message-ttl': 5_000 }])('follow a change to %j also for moved elements', async (table) => {
     const { world, other, client } = await begin({ nodes: 1 });
     await other.declare('k', { arguments: { ...beside, 'x-message-ttl': 1_000 } });
@@ -153,6 +172,18 @@ describe('the queue of an empty list', () => {
     await world.run(5_000);
     const names = Array.from(world.cluster.node(1).cluster.metadata.queues(), ({ name }) => name);
     expect(names.sort()).toEqual(['bound', 'declared', 'full', 'imported']);
+  });
+
+  it('stays after a SEND of STOMP', async () => {
+    const world = await StompWorld.start({ nodes: 1 });
+    const lists = world.other().connection.openLists({ answered() {}, item() {}, canTake: true });
+    lists.run([{ requests: [{ kind: 'move', keys: ['none', 'k'], end: 'left', to: 'left' }] }]);
+    await world.run();
+    const { metadata } = world.cluster.node(1).cluster;
+    const terms = () => metadata.effectiveArguments(metadata.queue('/', 'k')!.uid);
+    expect(terms()).toHaveProperty('x-redis-idle');
+    await (await world.connect()).do('SEND', { destination: '/queue/k' });
+    expect(terms()).not.toHaveProperty('x-redis-idle');
   });
 
   it('loses no push that comes while it is deleted', async () => {
