@@ -196,7 +196,7 @@ export const since = {
   subscriptions: 21,
   /** `CommandKind.session`, `Extras.will` and `.receipt`, last values that expire, and properties in the format of another protocol. */
   sessions: 22,
-  /** `CommandKind.value` and `.list`, `idleArgument`, and `shard` of `declareQueue`. */
+  /** `CommandKind.value` and `.list`, `idleArgument`, `RemoveFlag.ifIdle`, and `shard` of `declareQueue`. */
   lists: 23,
 } as const;
 export type Novelty = keyof typeof since;

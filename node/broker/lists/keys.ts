@@ -1,12 +1,20 @@
 // What the keys of a session's requests name: whether the user may use them, in which shard their queues are, and how new ones are made. No state.
 
-import { idleArgument, isInForce, isStream, notYetInForce, type QueueRecord } from '../../../cluster/index.ts';
+import {
+  idleArgument,
+  isInForce,
+  isStream,
+  notYetInForce,
+  type QueueRecord,
+  RemoveFlag,
+  ResultCode,
+} from '../../../cluster/index.ts';
 import type { QueueOperation } from '../../access/operations.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Reply } from '../api.ts';
 import { noted } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
-import { databaseShard, listArgument } from '../topology/list-queues.ts';
+import { databaseShard, isPassing, listArgument } from '../topology/list-queues.ts';
 import { declareQueue } from '../topology/topology.ts';
 import { alarmed } from '../unavailable.ts';
 import type { BrokerLists, ListRequest, ListTransaction } from './api.ts';
@@ -105,6 +113,18 @@ const apart = (one: string, other: string): BrokerError =>
     'cross-shard',
     `the queues '${one}' and '${other}' are in different shards: see the manual, Redis. Other protocols must declare their lists with the argument ${listArgument}`,
   );
+
+/** Deletes the queue of an empty list early, so that it can be made in another shard. `done` gets false if it stays. */
+export function dropIfIdle(session: SessionContext, name: string, done: (isGoing: boolean) => void): void {
+  const { cluster } = session.broker;
+  const queue = cluster.metadata.queue(session.vhost, name)!;
+  if (!isPassing(session, queue) || !session.rights.has('configure', 'queue', name)) return done(false);
+  cluster
+    .pipe(queue.shard)
+    .remove(session, queue.uid, RemoveFlag.ifIdle, (result) =>
+      done(result !== null && result.code !== ResultCode.inUse),
+    );
+}
 
 export function makeList(session: SessionContext, name: string, shard: number, reply: Reply<unknown>): void {
   const { cluster, options, tallies } = session.broker;

@@ -14,7 +14,7 @@ import { shardUnavailable } from '../unavailable.ts';
 import type { BrokerLists, ListEvents, ListRequest, ListTransaction } from './api.ts';
 import { ListCounts } from './counts.ts';
 import { encode } from './encoding.ts';
-import { type Anchor, divide, type Location, locate, makeList, namesOf, refusalOf } from './keys.ts';
+import { type Anchor, divide, dropIfIdle, type Location, locate, makeList, namesOf, refusalOf } from './keys.ts';
 import type { Link } from './link.ts';
 import type { Waiter } from './links.ts';
 import { Round, type RoundOwner, type Stop } from './round.ts';
@@ -166,7 +166,10 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       else this.#send(location.shard, this.#nextTransactions(location.shard));
     } else if (location.code === 'cross-shard' && isDivisible === true)
       this.#waiting.splice(0, 1, ...divide(this.session, requests));
-    else this.#fail(1, location);
+    else if (location.code === 'cross-shard' && requests[0]!.kind === 'move') {
+      const goOn = this.#pause();
+      dropIfIdle(this.session, requests[0]!.keys[1]!, (isGoing) => (isGoing ? this.#retry(goOn) : goOn(location)));
+    } else this.#fail(1, location);
   }
 
   /** The first transaction, and those that can follow it in a round. One that begins or ends watches is the first and the last. */

@@ -65,6 +65,21 @@ describe('a shared list', () => {
     expect(await client.all('DBSIZE', 'EXISTS a b c d', 'DEL a b c d', 'DBSIZE')).toEqual([3, 3, 3, 0]);
   });
 
+  it('takes an empty target along to the shard in which its source is declared', async () => {
+    const { world, other, publish, client } = await begin({ nodes: 1 });
+    for (const name of 'abc') {
+      client.send(`BRPOPLPUSH ${name} ${name}-working 0`);
+      await world.run();
+      await other.declare(name);
+      await publish(name, '1');
+      expect(await client.take()).toEqual(['1']);
+    }
+    expect(await client.all('RPOPLPUSH a b-working', 'RPOPLPUSH a c-working')).toContainEqual(
+      expect.stringMatching(/^-CROSSSLOT/),
+    );
+    expect(await client.ask('EXISTS a-working b-working c-working')).toBe(3);
+  });
+
   it('finds published bodies, also many and large ones', async () => {
     const { other, publish, client } = await begin();
     const large = 'x'.repeat(300_000);
