@@ -78,7 +78,7 @@ const shapes: [weight: number, names: string, ...fc.Arbitrary<unknown>[]][] = [
   [4, 'LPOS', key, value, some(fc.tuple(mostly('RANK count MAXLEN', 'x'), number), 0, 3)],
   [3, 'DEL UNLINK EXISTS EXISTS WATCH WATCH', keys],
   [8, 'MULTI MULTI MULTI EXEC EXEC EXEC EXEC DISCARD UNWATCH PING'],
-  [1, 'ECHO PING LPOP LLEN LPUSH LMPOP', some(key, 0, 3)],
+  [1, 'EXEC ECHO PING LPOP LLEN LPUSH LMPOP', some(key, 0, 3)],
 ];
 const command = fc
   .oneof(...shapes.map(([weight, names, ...words]) => ({ weight, arbitrary: fc.tuple(of(names), ...words) })))

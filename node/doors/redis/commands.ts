@@ -60,6 +60,8 @@ export class Commands {
       return this.#refuse(
         `ERR unknown command '${textOf(all[0])}': Warren keeps lists, no other data; see its manual, Redis`,
       );
+    if (name === 'EXEC' && all.length > 1)
+      return this.#end(refused(wrongArity(name).message.replace('ERR', 'EXECABORT Transaction discarded because of:')));
     if (arity < 0 ? all.length < -arity : all.length !== arity) return this.#refuse(wrongArity(name).message);
     const words = all.slice(1);
     if (command === undefined) this.#takeOwn(name, words);

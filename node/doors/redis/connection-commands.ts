@@ -9,6 +9,8 @@ import type { Value } from './writer.ts';
 /** The release whose behaviour counts. Frameworks compare it. */
 const version = '7.2.4';
 const nameBytesMax = 255;
+/** Clients fail to read CLIENT INFO without these. */
+const unknownFigures = 'age=0 idle=0 qbuf=0 qbuf-free=0 argv-mem=0 obl=0 oll=0 omem=0 tot-mem=0';
 const patternsMax = 16;
 
 const sections = {
@@ -70,7 +72,7 @@ function setInfo([what, value]: Words, { about, writer }: Client): void {
 function describe(_: Words, { id, host, about, login, writer }: Client): void {
   const who = `id=${id} addr=${host.remoteAddress} laddr=${host.localAddress} name=${about.name} flags=N db=${login.database} sub=0 psub=0 multi=-1`;
   writer.verbatim(
-    `${who} user=${login.user} resp=${writer.version} lib-name=${about.library} lib-ver=${about.version}\n`,
+    `${who} ${unknownFigures} user=${login.user} resp=${writer.version} lib-name=${about.library} lib-ver=${about.version}\n`,
   );
 }
 

@@ -176,6 +176,7 @@ describe('a watch', () => {
   it.each([
     [['LPUSH new x', 'LPOP new'], null],
     [['RPOPLPUSH k k'], null],
+    [['LTRIM k 0 -1'], null],
     [['LRANGE k 0 -1', 'LREM k 0 none', 'LPOP new', 'DEL new'], [2]],
   ])('after %j of another client gives %j', async (commands, reply) => {
     const world = await RedisWorld.start();
