@@ -37,6 +37,15 @@ export function diagnose({ queue, growth, publishRate, outRate, prefetch }: Fact
   const consumers: Known<number> = queue.consumers;
   if (isDown(queue)) return unavailable(queue);
   const grows = isGrowing(growth) ? `Grows by ${rate(growth)} messages a second` : null;
+  // Clients that pop or get messages are no consumers.
+  if (consumers === 0 && outRate) {
+    const taken = `take ${rate(outRate)} messages a second`;
+    return {
+      headline: grows === null ? `Clients ${taken}` : `${grows}: clients ${taken}`,
+      blocked: grows === null ? null : 'ready',
+      advice: null,
+    };
+  }
   if (consumers === 0) {
     if (grows !== null) return { headline: `${grows}: it has no consumer`, blocked: 'ready', advice: startConsumer };
     if (ready > 0)

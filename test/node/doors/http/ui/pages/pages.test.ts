@@ -62,6 +62,7 @@ describe('the cause', () => {
     ],
     ['Grows by 12 messages a second: its consumers acknowledge nothing', slow, { growth: 12, outRate: 0 }, 'held'],
     ['Grows by 12 messages a second: it has no consumer', { ...slow, consumers: 0 }, { growth: 12 }, 'ready'],
+    ['Clients take 96 messages a second', { messages_ready: 1, consumers: 0 }, { growth: 0, outRate: 96 }, null],
     ['1 message waits: there is no consumer', { messages_ready: 1, consumers: 0 }, { growth: 0 }, 'ready'],
     [
       'Shrinks by 10 messages a second: empty in about 1 min 40 s',
