@@ -143,15 +143,16 @@ export class Expirations {
     return chunk;
   }
 
-  /** Gives the chunk at this place a free row, and words that no image holds. A full one is split. */
+  /** Gives the chunk at this place a free row, and words that no image holds. A nearly full one grows or is split, so that copies stay rare. */
   #makeRoom(at: number): void {
     const chunk = this.#chunks[at]!;
     const { rows, words, end, shared } = chunk;
     if (!shared && end < words.length) return;
     const capacity = words.length / wordsPerRow;
-    if (rows < capacity) this.#chunks[at] = copyOf(chunk, 0, rows, capacity);
+    const half = rows >>> 1;
+    if (4 * rows <= 3 * capacity) this.#chunks[at] = copyOf(chunk, 0, rows, capacity);
     else if (capacity < rowsPerChunk) this.#chunks[at] = copyOf(chunk, 0, rows, 2 * capacity);
-    else this.#chunks.splice(at, 1, copyOf(chunk, 0, rows / 2, capacity), copyOf(chunk, rows / 2, rows, capacity));
+    else this.#chunks.splice(at, 1, copyOf(chunk, 0, half, capacity), copyOf(chunk, half, rows, capacity));
   }
 
   /** Merges this chunk and the next one, which must exist, if both are sparse. */

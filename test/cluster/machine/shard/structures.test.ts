@@ -1,6 +1,6 @@
 // The typed-array structures of the shard machine, compared with plain arrays, at the sizes at which they grow and shrink.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { ByteReader, ByteWriter, type Steps } from '../../../../cluster/machine/bytes.ts';
 import { type Image, Sections } from '../../../../cluster/machine/images.ts';
 import { LiveCounts } from '../../../../cluster/machine/messages/live.ts';
@@ -421,6 +421,16 @@ describe('live counts', () => {
 });
 
 describe('expirations', () => {
+  it('copy a full chunk rarely when an old message leaves and comes again', () => {
+    const expirations = new Expirations();
+    for (let index = 1; index <= 4_096; index++) expirations.add(index, 0, 1);
+    const copies = vi.spyOn(Uint32Array.prototype, 'set');
+    for (let due = 2; due <= 20; due++) expirations.set(1, 0, due);
+    const { length } = copies.mock.calls;
+    copies.mockRestore();
+    expect([length <= 4_096, expirations.due(1, 0), expirations.length]).toEqual([true, 20, 4_096]);
+  });
+
   it('behave like a map, with removals at the front, behind a row that stays, and anywhere, and unchanged images', () => {
     const random = randomFrom(11);
     const expirations = new Expirations();
