@@ -49,7 +49,7 @@ export const redisSettings = {
     65_536,
     1,
     100_000,
-    'commands between MULTI and EXEC, each counted once for each key; also the keys of DEL or EXISTS',
+    'commands between MULTI and EXEC, each counted once for each key, and INFO, CONFIG, COMMAND and CLIENT 256 times; also the keys of DEL or EXISTS',
   ),
   'redis.transaction.bytes.max': bytes(64 * MiB, 16 * KiB, 256 * MiB, 'their size together'),
   'redis.pipeline.commands.max': integer(

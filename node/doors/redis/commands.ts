@@ -14,6 +14,7 @@ const table = new Map<string, Command>(Object.entries({ ...connectionCommands, .
 const ownArities = new Map(Object.entries({ MULTI: 1, EXEC: 1, DISCARD: 1, WATCH: -2, UNWATCH: 1 }));
 
 export const commandNames: readonly string[] = [...table.keys(), ...ownArities.keys()];
+export const weightOf = (name: string): number => table.get(name)?.weight ?? 1;
 export const needsLogin = (name: string): boolean => table.get(name)?.needsNoLogin !== true;
 
 export const refused = (text: string): Call => ({ requests: [], reply: (writer) => writer.error(text) });
@@ -65,7 +66,11 @@ export class Commands {
     if (arity < 0 ? all.length < -arity : all.length !== arity) return this.#refuse(wrongArity(name).message);
     const words = all.slice(1);
     if (command === undefined) this.#takeOwn(name, words);
-    else if ('call' in command) this.#add(attempt(() => command.call(words, this.#client)));
+    else if ('call' in command)
+      this.#add(
+        attempt(() => command.call(words, this.#client)),
+        command.weight,
+      );
     else if (this.#queued !== null && name !== 'QUIT' && name !== 'RESET')
       this.#refuse(`ERR ${name} is not allowed inside a transaction`);
     else this.#client.runAlone((done) => command.alone(words, this.#client, done));
@@ -76,11 +81,11 @@ export class Commands {
     this.#client.add(refused(text));
   }
 
-  #add(call: Call): void {
+  #add(call: Call, weight = 1): void {
     if (this.#queued === null) return this.#client.add(call);
     if (this.#queued === 'failed') return this.#client.add(queued);
     const { transactionBytesMax, transactionCommandsMax } = this.#client.service.options;
-    this.#weight += call.requests.reduce((sum, { keys }) => sum + keys.length, 0) || 1;
+    this.#weight += call.requests.reduce((sum, { keys }) => sum + keys.length, 0) || weight;
     if (this.#weight > transactionCommandsMax)
       return this.#refuse(
         `ERR a transaction has ${transactionCommandsMax} commands or keys at most (redis.transaction.commands.max)`,

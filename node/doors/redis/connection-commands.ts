@@ -12,6 +12,7 @@ const nameBytesMax = 255;
 /** Clients fail to read CLIENT INFO without these. */
 const unknownFigures = 'age=0 idle=0 qbuf=0 qbuf-free=0 argv-mem=0 obl=0 oll=0 omem=0 tot-mem=0';
 const patternsMax = 16;
+const longWeight = 256;
 
 const sections = {
   Server: { redis_version: version, redis_mode: 'standalone', server_name: 'warren' },
@@ -32,23 +33,28 @@ const parameters = {
 type Run = (words: Words, client: Client) => void;
 
 /** A command that runs when the turn of its reply has come. */
-const local = (arity: number, run: Run): Command => ({
+const local = (arity: number, run: Run, weight = 1): Command => ({
+  weight,
   arity,
   call: (words, client) => ({ requests: [], reply: () => run(words, client) }),
 });
 
 /** Each subcommand with the least and the most arguments. */
 const withSubcommands = (name: string, table: Readonly<Record<string, readonly [number, number, Run]>>): Command =>
-  local(-2, ([first, ...words], client) => {
-    const option = optionOf(first);
-    if (!Object.hasOwn(table, option))
-      throw new Refusal(
-        `ERR unknown subcommand '${textOf(first)}'. Of ${name} Warren has ${Object.keys(table).join(', ')}`,
-      );
-    const [min, max, run] = table[option]!;
-    if (words.length < min || words.length > max) throw wrongArity(`${name}|${option}`);
-    run(words, client);
-  });
+  local(
+    -2,
+    ([first, ...words], client) => {
+      const option = optionOf(first);
+      if (!Object.hasOwn(table, option))
+        throw new Refusal(
+          `ERR unknown subcommand '${textOf(first)}'. Of ${name} Warren has ${Object.keys(table).join(', ')}`,
+        );
+      const [min, max, run] = table[option]!;
+      if (words.length < min || words.length > max) throw wrongArity(`${name}|${option}`);
+      run(words, client);
+    },
+    longWeight,
+  );
 
 function nameOf(word: Buffer | undefined, what = 'Client names'): string {
   if (word!.length > nameBytesMax) throw new Refusal(`ERR ${what} cannot have more than ${nameBytesMax} bytes.`);
@@ -172,7 +178,7 @@ export const connectionCommands: Readonly<Record<string, Command>> = {
   PING: local(-1, ping),
   ECHO: local(2, ([text], { writer }) => writer.value(text!)),
   TIME: local(1, time),
-  INFO: local(-1, info),
+  INFO: local(-1, info, longWeight),
   CONFIG: withSubcommands('CONFIG', { GET: [1, patternsMax, getParameters] }),
   COMMAND: withSubcommands('COMMAND', {
     DOCS: [0, Number.POSITIVE_INFINITY, (_, { writer }) => writer.value(new Map())],

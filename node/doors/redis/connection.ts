@@ -15,7 +15,7 @@ import type { Sender } from '../listener/assembly.ts';
 import { Backlog } from '../listener/backlog.ts';
 import { OutputBuffer } from '../listener/output-buffer.ts';
 import type { ClientLife, ConnectionFacts, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
-import { type CallSink, Commands, needsLogin, refused } from './commands.ts';
+import { type CallSink, Commands, needsLogin, refused, weightOf } from './commands.ts';
 import { errorText, Refusal } from './errors.ts';
 import { Login, type LoginOwner, protocolName } from './login.ts';
 import { CommandReader } from './reader.ts';
@@ -118,7 +118,7 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
       this.#turnCommands = this.#turnBytes = 0;
       return this.#begin((done) => this.after(0, () => done(null)));
     }
-    while (hasTurn() && this.#alone === null && this.#isAlive && this.#read()) this.#turnCommands++;
+    while (hasTurn() && this.#alone === null && this.#isAlive) if (!this.#read()) break;
     return true;
   }
 
@@ -162,6 +162,7 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
     const name = optionOf(words[0]);
     const isIn = this.login.lists !== null;
     this.#turnBytes += bytes;
+    this.#turnCommands += weightOf(name);
     if (name === 'POST' || name === 'HOST:') return this.#close('it has sent HTTP, as a web page can');
     if (!isIn && ++this.#namelessCommands > namelessCommandsMax) return this.#close('it goes on without a login');
     if (isIn || words.length === 0 || !needsLogin(name)) return this.#take(name, words, bytes);

@@ -27,6 +27,8 @@ export class CommandReader {
   #line = empty;
   #lineStart = 0;
   #lineEnd = 0;
+  /** The line is an inline command that was too large. */
+  #isLineKept = false;
   #words: Buffer[] = [];
   #wordsBytes = 0;
   /** Arguments that are still to come. */
@@ -35,7 +37,7 @@ export class CommandReader {
   #length = -1;
 
   get unreadBytes(): number {
-    return this.#chunksBytes + this.#chunk.length - this.#at;
+    return this.#chunksBytes + this.#chunk.length - this.#at + (this.#isLineKept ? this.#lineEnd - this.#lineStart : 0);
   }
   get heldBytes(): number {
     return this.unreadBytes + this.#unfinished.bytes + this.#wordsBytes;
@@ -52,8 +54,8 @@ export class CommandReader {
    */
   next(bytesMax: number): Buffer[] | 'large' | null {
     if (this.#missing === 0) {
-      if (!this.#readLine()) return null;
-      if (this.#line[this.#lineStart] !== star) return this.#inline();
+      if (!this.#isLineKept && !this.#readLine()) return null;
+      if (this.#line[this.#lineStart] !== star) return this.#inline(bytesMax);
       const count = this.#number();
       if (!(count <= 0x7fff_ffff)) throw broken('invalid multibulk length');
       this.#missing = Math.max(0, count);
@@ -68,10 +70,12 @@ export class CommandReader {
     return words;
   }
 
-  #inline(): Buffer[] {
-    const words = splitInline(this.#line.toString('latin1', this.#lineStart, this.#lineEnd));
-    this.commandBytes = objectBytes * (words.length + 1) + this.#lineEnd - this.#lineStart;
-    return words;
+  #inline(bytesMax: number): Buffer[] | 'large' {
+    const line = this.#line.subarray(this.#lineStart, this.#lineEnd);
+    this.commandBytes = 2 * objectBytes + line.length;
+    for (let at = 0; at < line.length; at++) if (line[at]! <= 0x20) this.commandBytes += objectBytes;
+    this.#isLineKept = this.commandBytes > bytesMax;
+    return this.#isLineKept ? 'large' : splitInline(line.toString('latin1'));
   }
 
   #readLength(): boolean {

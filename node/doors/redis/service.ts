@@ -80,7 +80,12 @@ export interface ClientLogin {
 }
 
 /** `arity`: the number of words with the name, or if negative their minimum. A command throws a `Refusal` for bad arguments. */
-export type Command = { readonly arity: number; readonly needsNoLogin?: true } & (
+export type Command = {
+  readonly arity: number;
+  readonly needsNoLogin?: true;
+  /** The reply takes as much time or memory as those of so many usual commands. */
+  readonly weight?: number;
+} & (
   | { call(words: Words, client: Client): Call }
   /** Runs after all earlier replies, before all later commands, and in no transaction. It writes its reply, unless it gives `done` an error. */
   | { alone(words: Words, client: Client, done: Done): void }

@@ -183,3 +183,21 @@ it('keeps a rate limit for clients that connect for each push, and lets pops pas
   expect(late.replies).toEqual(['x']);
   expect(await late.take(2)).toEqual(['x', 40]);
 });
+
+it.each(['CLIENT INFO', 'INFO', 'CONFIG GET *'])(
+  'takes few %s in a transaction, whose replies are made at once',
+  async (command) => {
+    const world = await RedisWorld.start({ nodes: 1 });
+    expect(await world.connect().ask('MULTI', ...Array(1_100).fill(command), 'EXEC')).toMatch(/^-EXECABORT/);
+  },
+);
+
+it('splits a long inline command only after the login', async () => {
+  const line = Buffer.from(`RPUSH k${' x'.repeat(5_000)}\n`);
+  const world = await RedisWorld.start({ nodes: 1 });
+  expect(await world.connect().write(line).take()).toEqual([5_000]);
+  expect(await world.connect().send('AUTH wrong').write(line).send('PING').take(3)).toEqual([
+    error('WRONGPASS'),
+    error('NOAUTH'),
+  ]);
+});
