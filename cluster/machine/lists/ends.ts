@@ -5,9 +5,9 @@
 // Publishes and returns never enter `Queue.list`, so other queues pay nothing for lists. Before an operation, `gather` moves all ready messages there.
 //
 // Which end is the front: a push to an empty list goes to the back. If publishes have filled the list, a first pop takes from the front, and any other
-// first operation keeps the front that the queue last had.
+// first operation keeps the usual front.
 //
-// Invariants: `Queue.list` is null or has elements. Its front never changes once a client has seen or used an end.
+// Invariants: `Queue.list` is null or has elements. Once a client has seen or used an end, the front stays until the queue is empty.
 
 import { Delays } from '../queue/delays.ts';
 import { type Element, Elements } from '../queue/elements.ts';
@@ -17,15 +17,20 @@ import { standingOf } from '../queue/standing.ts';
 import { ListEnd } from './command.ts';
 import type { ListHost } from './host.ts';
 
-/** False for queues whose order or whose consumer a pop would not respect. */
+/** False for queues whose order or whose consumer a pop would not respect, or in which no element can wait. */
 export const isFit = ({ terms, isGrouped, exclusive }: Queue): boolean =>
-  !terms.hasGroups && !isGrouped && !terms.singleActive && terms.priorityMax === 0 && exclusive === null;
+  !terms.hasGroups &&
+  !isGrouped &&
+  !terms.singleActive &&
+  terms.priorityMax === 0 &&
+  terms.messageTtl !== 0 &&
+  exclusive === null;
 
-/** Decides the front if that is open. The list must have elements. */
+/** Decides the front if that is open. */
 export const isFront = (queue: Queue, end: ListEnd): boolean =>
-  decideFront(queue, queue.frontEnd || ListEnd.left) === end;
+  (queue.frontEnd ||= queue.usualFrontEnd || ListEnd.left) === end;
 
-const decideFront = (queue: Queue, frontEnd: number): number => (queue.frontEnd = queue.list!.frontEnd ||= frontEnd);
+const decideFront = (queue: Queue, frontEnd: number): number => (queue.frontEnd ||= queue.usualFrontEnd = frontEnd);
 
 export const isGathered = ({ ready, list }: Queue): boolean => ready === (list?.length ?? 0);
 
@@ -47,8 +52,6 @@ export function gather(store: ListHost, queue: Queue, countMax: number): number 
   queue.list = null;
   while (queue.ready > 0 && (queue.returned?.length || (queue.ranks?.highest ?? 0) > queue.terms.rankUsual))
     before.add(takeFirst(store, queue, queue.ungroupedFront));
-  // Returned messages may have been seen in this list.
-  if (before.length > 0) list.frontEnd ||= queue.frontEnd;
   while (before.length > 0) list.add(before.take(false), true);
   for (let left = countMax; left > 0 && queue.ready > 0; left--)
     list.add(takeFirst(store, queue, queue.ungroupedFront));
@@ -82,21 +85,27 @@ export function pushNew(store: ListHost, queue: Queue, element: Element, end: Li
   else if (queue.stamps !== null)
     element.standing = store.expiry.noteLateArrival(queue, index, ordinal, element.standing);
   queue.bytes += bytes;
-  put(queue, element, end, end === ListEnd.left ? ListEnd.right : ListEnd.left);
+  if (queue.ready === 0) queue.frontEnd = queue.usualFrontEnd = 0;
+  decideFront(queue, queue.usualFrontEnd || (end === ListEnd.left ? ListEnd.right : ListEnd.left));
+  put(queue, element, end);
 }
 
-/** `frontEnd`: for an empty list. */
-export function put(queue: Queue, element: Element, end: ListEnd, frontEnd: ListEnd): void {
-  const earlier = queue.ready > 0 ? queue.frontEnd : 0;
-  (queue.list ??= new Elements()).add(element, decideFront(queue, earlier || frontEnd) === end);
+export function put(queue: Queue, element: Element, end: ListEnd): void {
+  (queue.list ??= new Elements()).add(element, isFront(queue, end));
 }
 
 /** There must be an element. The queue still counts its bytes, and knows when it expires. */
 export function take(queue: Queue, end: ListEnd): Element {
   const list = queue.list!;
-  decideFront(queue, end);
   if (list.length === 1) queue.list = null;
-  return list.take(list.frontEnd === end);
+  return list.take(decideFront(queue, end) === end);
+}
+
+/** The size of what `take` would return; 0 if there is nothing. */
+export function bytesAt(queue: Queue | undefined, end: number): number {
+  let size = 0;
+  queue?.list?.each((queue.frontEnd || end) === end, 0, 1, ({ bytes }) => void (size = bytes));
+  return size;
 }
 
 /** An element has left the queue for good. */

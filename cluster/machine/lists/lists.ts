@@ -162,12 +162,7 @@ export class Lists {
       if (isAccepted) forget(store, queue, row);
       else {
         change(store, queue);
-        put(
-          queue,
-          { ...row, history: row.history | redeliveredBit, hashLow: 0, hashHigh: 0 },
-          poppedAt(row),
-          poppedAt(row),
-        );
+        put(queue, { ...row, history: row.history | redeliveredBit, hashLow: 0, hashHigh: 0 }, poppedAt(row));
       }
     }
   }

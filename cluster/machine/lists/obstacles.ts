@@ -6,7 +6,7 @@ import type { Element } from '../queue/elements.ts';
 import type { Queue } from '../queue/queue.ts';
 import { mustPurgeWait } from '../queue/reserves.ts';
 import { type LearnedHash, ListNote, type ListOperation, unhashedMax } from './command.ts';
-import { gather, isFit, isGathered } from './ends.ts';
+import { bytesAt, gather, isFit, isGathered } from './ends.ts';
 import { elementWork, isTooLong, type Run, spanOf } from './operations.ts';
 
 /** A note for the whole transaction, and the elements that follow it. */
@@ -73,11 +73,11 @@ function isDisturbed({ store, client }: Run): boolean {
   );
 }
 
-/** Finds a queue that would refuse what the operations may add. What they remove does not count. */
+/** Finds a queue that would refuse what the operations may add. What they remove does not count, and a move counts like the first from its end. */
 function fullnessOf({ client, queues }: Run, operations: readonly ListOperation[]): Obstacle | null {
   const sums = new Map<number, { messages: number; bytes: number }>();
   let values = 0;
-  for (const [kind, keys, , number = 0] of operations) {
+  for (const [kind, keys, end = 0, number = 0] of operations) {
     const pushed = kind === 'push' || kind === 'pushIfThere' ? number : 0;
     const key = keys.at(-1)!;
     values += pushed;
@@ -85,6 +85,7 @@ function fullnessOf({ client, queues }: Run, operations: readonly ListOperation[
     const sum = sums.get(key) ?? { messages: 0, bytes: 0 };
     sums.set(key, sum);
     sum.messages += pushed || 1;
+    if (kind === 'move') sum.bytes += bytesAt(queues[keys[0]!], end);
     client.values.each(true, values - pushed, pushed, ({ bytes }) => void (sum.bytes += bytes));
     if (queues[key].refuses(sum.bytes, sum.messages)) return [ListNote.full, key];
   }

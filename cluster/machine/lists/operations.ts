@@ -4,7 +4,7 @@ import type { Element, Fingerprint } from '../queue/elements.ts';
 import type { Queue } from '../queue/queue.ts';
 import type { Client } from './clients.ts';
 import { ListEnd, ListNote, type ListOperation } from './command.ts';
-import { change, forget, isFront, pushNew, put, take } from './ends.ts';
+import { bytesAt, change, forget, isFront, pushNew, put, take } from './ends.ts';
 import type { ListHost } from './host.ts';
 import type { Key } from './keys.ts';
 
@@ -113,8 +113,13 @@ function push({ store, client, isChecked }: Run, queue: Queue, end: ListEnd, cou
   }
   change(store, queue);
   for (let left = count; left > 0; left--) pushNew(store, queue, values.take(true), end);
-  store.drops.trim(queue, count);
+  shorten(store, queue, count);
   answers.note(ListNote.number, queue.ready);
+}
+
+/** If somebody waits, the queue drops its excess only after it has served them. */
+function shorten({ lists, drops }: ListHost, queue: Queue, added: number): void {
+  if (queue.isTooLong && queue.nextWaiting() === null && !lists.isAwaited(queue)) drops.trim(queue, added);
 }
 
 function pop(run: Run, keys: readonly number[], end: ListEnd, countMax: number): void {
@@ -133,19 +138,17 @@ function pop(run: Run, keys: readonly number[], end: ListEnd, countMax: number):
 
 function move(run: Run, source: Queue, target: Queue, from: ListEnd, to: ListEnd): void {
   const { store, client } = run;
-  const list = source.list!;
-  let isRefused = false;
-  list.each((list.frontEnd || from) === from, 0, 1, ({ bytes }) => void (isRefused = target.refuses(bytes)));
-  if (isRefused && !run.isChecked && source !== target) return client.answers.note(ListNote.full);
+  if (!run.isChecked && source !== target && target.refuses(bytesAt(source, from)))
+    return client.answers.note(ListNote.full);
   change(store, source);
   change(store, target);
   const element = take(source, from);
   client.answers.note(ListNote.elements, 1);
   copy(run, element);
-  if (source === target) return put(source, element, to, list.frontEnd as ListEnd);
+  if (source === target) return put(source, element, to);
   forget(store, source, element);
   pushNew(store, target, element, to);
-  store.drops.trim(target, 1);
+  shorten(store, target, 1);
 }
 
 function range(run: Run, queue: Queue | undefined, [skip, count]: Span): void {

@@ -78,9 +78,10 @@ export class Arrivals {
     } else {
       queue.bytes += bytes;
       if (expires) this.#expire(queue, index, ordinal, expiration);
+      if (queue.frontEnd !== 0 && queue.ready === 0) queue.frontEnd = 0;
       queue.push(index, ordinal, bytes, this.#rankOf(queue, priority), group);
       if (this.#host.lists.isAwaited(queue)) this.#host.markDirty(queue);
-      if (keepsLimits && queue.isTooLong) this.#drops.trim(queue, dropsPerPublishMax);
+      else if (keepsLimits && queue.isTooLong) this.#drops.trim(queue, dropsPerPublishMax);
       if (queue.stamps !== null || queue.expirations !== null) this.#host.expiry.updateDue(queue);
     }
     return true;

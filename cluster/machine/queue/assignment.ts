@@ -130,8 +130,11 @@ export class Assignment {
     if (!queue.sealed && queue.leaving === null) {
       this.#host.touch(queue);
       reviewPause(this.#host, queue);
-      if (this.#host.bounds.keepsLimits && queue.isTooLong && !this.#drops.shorten(queue)) return false;
-      if (this.#host.lists.isAwaited(queue) && !this.#host.lists.serve(queue)) return false;
+      // A publish goes to a waiting consumer before any limit counts. With lists that happens here.
+      const isAwaited = this.#host.lists.isAwaited(queue);
+      const shortensLast = isAwaited || queue.list !== null;
+      if (!shortensLast && !this.#shorten(queue)) return false;
+      if (isAwaited && !this.#host.lists.serve(queue)) return false;
       let consumer: Consumer | null = null;
       while (queue.ready > 0 && this.#host.expiry.isFresh(queue)) {
         consumer = queue.ready > 0 ? (queue.nextServed() ?? queue.nextReserving()) : null;
@@ -140,11 +143,17 @@ export class Assignment {
         this.leaseHead(queue, consumer);
         consumer = null;
       }
+      const isDone = consumer === null && (!shortensLast || this.#shorten(queue));
       this.#host.expiry.updateDue(queue);
-      if (consumer !== null) return false;
+      if (!isDone) return false;
     }
     queue.dirty = false;
     return true;
+  }
+
+  /** False if the queue is still too long. */
+  #shorten(queue: Queue): boolean {
+    return !this.#host.bounds.keepsLimits || !queue.isTooLong || this.#drops.shorten(queue);
   }
 
   /** Leases the first message of a queue that has other messages than those in its fifo. */

@@ -47,8 +47,6 @@ export class Elements {
   totalBytes = 0;
   /** Number of rows without a hash. */
   unhashed = 0;
-  /** Which end of a list is the front (`ListEnd`); 0: no operation has decided that. */
-  frontEnd = 0;
   #chunks: Chunk[] = [];
 
   // The first message. There must be one.
@@ -218,7 +216,6 @@ export class Elements {
   }
 
   capture(sections: Sections): void {
-    sections.bytes.u8(this.frontEnd);
     sections.bytes.u32(this.length);
     this.captureRows(sections, writeWords);
   }
@@ -238,7 +235,6 @@ export class Elements {
 
   /** Restores into an empty object, and counts each message as live. */
   *restore(reader: ByteReader, live: LiveCounts, visit?: (element: Element) => void): Steps {
-    this.frontEnd = reader.u8();
     const words = new Uint32Array(width);
     for (let count = reader.u32(); count > 0; count--) {
       if (reader.isTired) yield;

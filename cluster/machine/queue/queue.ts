@@ -194,8 +194,10 @@ export class Queue {
   readonly fifo: Fifo;
   /** The messages that an operation on lists has pushed or seen (`lists/ends.ts`); null if there are none. */
   list: Elements | null = null;
-  /** `Elements.frontEnd` of the last list that had one. */
+  /** Which `ListEnd` is the front; 0: that is open, since a publish found the queue empty. */
   frontEnd = 0;
+  /** The last front that a push or a pop has decided; 0: none. */
+  usualFrontEnd = 0;
   /** Messages of other priorities than the usual one, which `fifo` and `returned` hold; null if there are none. */
   ranks: Ranks | null = null;
   /** Returned messages of the usual priority. Created when the first one returns. */

@@ -210,7 +210,7 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
   const { keepsRanks, hasWorkFeatures } = bounds;
   const { bytes } = sections;
   const isDue = queue.due < Number.POSITIVE_INFINITY;
-  const isList = queue.list !== null || queue.idleAt > 0 || queue.frontEnd > 0;
+  const isList = queue.list !== null || queue.idleAt > 0 || queue.frontEnd + queue.usualFrontEnd > 0;
   bytes.u8(
     (queue.autoDelete ? QueueFlag.autoDelete : 0) |
       (queue.sealed ? QueueFlag.sealed : 0) |
@@ -257,9 +257,10 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
   }
 }
 
-function captureList(sections: Sections, { idleAt, frontEnd, list }: Queue): void {
+function captureList(sections: Sections, { idleAt, frontEnd, usualFrontEnd, list }: Queue): void {
   sections.bytes.u64(idleAt);
   sections.bytes.u8(frontEnd);
+  sections.bytes.u8(usualFrontEnd);
   (list ?? new Elements()).capture(sections);
 }
 
@@ -344,6 +345,7 @@ function* restoreList(reader: ByteReader, store: QueueStore, queue: Queue): Step
   const list = new Elements();
   queue.idleAt = reader.u64();
   queue.frontEnd = reader.u8();
+  queue.usualFrontEnd = reader.u8();
   yield* list.restore(reader, store.messages.live);
   if (list.length > 0) queue.list = list;
 }

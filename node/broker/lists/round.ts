@@ -174,7 +174,8 @@ export class Round {
   }
 }
 
-const unfit = 'a queue with ordered groups, declared priorities, a single active consumer or an exclusive one';
+const unfit =
+  'a queue with ordered groups, declared priorities, a time to live of 0, a single active consumer or an exclusive one';
 const tooMuch =
   'nothing was done, because it would take too long: search long lists less often in one transaction, or consume a million returned or urgent messages by AMQP first';
 

@@ -51,6 +51,19 @@ describe('a shared list', () => {
     expect(await client.ask(read, 'RPUSH k x', 'RPOP k 3')).toEqual([...'xab']);
   });
 
+  it('keeps its ends while it has messages, and not a guess beyond that', async () => {
+    const { other, publish, client } = await begin({ nodes: 1 });
+    await client.ask('RPUSH k a');
+    await publish('k', 'b', 'c');
+    await other.get('k');
+    expect(await client.ask('RPOP k')).toBe('c');
+    await other.declare('j');
+    await publish('j', 'a');
+    await client.ask('LRANGE j 0 0', 'RPOP j');
+    await publish('j', 'b', 'c');
+    expect(await client.ask('LPUSH j d', 'RPOP j 3')).toEqual([...'bcd']);
+  });
+
   it('wakes a client that has waited before the queue was declared, in any shard', async () => {
     const { world, other, publish, client } = await begin({ nodes: 1 });
     for (const name of 'abc') {
@@ -101,7 +114,12 @@ describe('a shared list', () => {
   it.each([
     { durable: false },
     { exclusive: true },
-    ...[{ 'x-message-groups': true }, { 'x-max-priority': 3 }, { 'x-single-active-consumer': true }].map((table) => ({
+    ...[
+      { 'x-message-groups': true },
+      { 'x-max-priority': 3 },
+      { 'x-message-ttl': 0 },
+      { 'x-single-active-consumer': true },
+    ].map((table) => ({
       arguments: table,
     })),
   ])('is refused for a queue with %j', async (more) => {
@@ -128,6 +146,7 @@ describe('the limits of a queue', () => {
       const { other, client } = await begin({ nodes: 1, settings: { 'redis.reply.elements.max': 3 } });
       await other.declare('k', { arguments: { ...beside, ...limit, 'x-overflow': 'reject-publish' } });
       await client.ask('RPUSH j a b c d');
+      expect(await client.ask('MULTI', ...Array(3).fill('RPOPLPUSH j k'), 'EXEC')).toMatch(/^-OOM/);
       expect(await client.ask('MULTI', 'DEL j', 'RPUSH k a', 'RPUSH k b c', 'EXEC')).toMatch(/^-OOM .*'k'/);
       for (const read of ['LRANGE j 0 -1', 'LPOP j 9'])
         expect(await client.ask('MULTI', read, 'DEL j', 'EXEC')).toMatch('redis.reply.elements.max');
@@ -154,6 +173,20 @@ describe('the limits of a queue', () => {
     expect(await client.ask('LLEN k')).toBe(1);
     await world.run(3_000);
     expect(await client.ask('LLEN k')).toBe('x-message-ttl' in table ? 0 : 1);
+  });
+
+  it('drop nothing that a waiting client can take', async () => {
+    const { world, other, publish, client } = await begin({ nodes: 1 });
+    await other.declare('k', { arguments: { 'x-max-length': 1 } });
+    for (const add of [() => client.ask('RPUSH k a b c d'), () => publish('k', ...'abcd')]) {
+      const waiting = world.connect().send('BLMPOP 0 1 k LEFT COUNT 2');
+      await world.run();
+      await add();
+      expect([await waiting.take(), await client.ask('LPOP k 9')]).toEqual([[['k', ['a', 'b']]], ['d']]);
+    }
+    await other.consume('k');
+    await client.ask('RPUSH k a b c', 'LLEN k');
+    expect(other.bodies).toEqual([...'abc']);
   });
 
   it('drop the oldest as dead letters, and count the time to live from a move', async () => {
