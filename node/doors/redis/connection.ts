@@ -26,6 +26,8 @@ import { ReplyWriter } from './writer.ts';
 
 /** A connection ends after so many commands without a login. */
 const namelessCommandsMax = 64;
+/** What a socket gives at a time. */
+const readBytesMax = 64 * 1024;
 /** A command that runs alone takes as long as this many others. */
 const aloneWeight = 64;
 
@@ -91,7 +93,11 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
   push(chunk: Buffer): void {
     if (!this.#isAlive) return;
     this.#reader.push(chunk);
-    this.#proceed();
+    // The rest of the pipeline is likely to follow in this turn, and would have to wait for a batch of its own.
+    const isCut = chunk.length === readBytesMax && this.login.lists !== null;
+    if (!isCut || this.#reader.unreadBytes > this.service.options.backlogBytesMax) return this.#proceed();
+    this.#limitReading();
+    this.after(0, () => this.#proceed());
   }
 
   #proceed(): void {
