@@ -73,7 +73,7 @@ export class Elements {
   add(element: Element, atFront = false): void {
     let chunk = this.#chunks[atFront ? 0 : this.#chunks.length - 1];
     if (chunk === undefined || (atFront ? chunk.start === 0 : chunk.end === chunk.words.length))
-      chunk = this.#grow(atFront);
+      chunk = this.#grow(atFront, chunk);
     const words = writable(chunk);
     const w = atFront ? (chunk.start -= width) : (chunk.end += width) - width;
     const { index } = element;
@@ -257,8 +257,17 @@ export class Elements {
     if (words[w + 5] === 0) this.unhashed += sign;
   }
 
-  #grow(atFront: boolean): Chunk {
-    const words = new Uint32Array(width * Math.min(rowsMax, Math.max(rowsMin, 4 * this.length)));
+  /** The chunk at this end has no room. A new one begins small, because its first row may leave at once. */
+  #grow(atFront: boolean, last: Chunk | undefined): Chunk {
+    const used = last === undefined ? 0 : last.end - last.start;
+    if (last !== undefined && 2 * used <= rowsMax * width) {
+      const words = new Uint32Array(Math.min(rowsMax * width, 4 * used));
+      const free = words.length - used;
+      const start = this.#chunks.length === 1 ? width * Math.floor(free / width / 2) : atFront ? free : 0;
+      words.set(last.words.subarray(last.start, last.end), start);
+      return Object.assign(last, { words, start, end: start + used, shared: false });
+    }
+    const words = new Uint32Array(width * rowsMin);
     const start = atFront ? words.length : 0;
     const chunk = { words, base: 0, start, end: start, shared: false, lowest: Number.POSITIVE_INFINITY, highest: 0 };
     if (atFront) this.#chunks.unshift(chunk);

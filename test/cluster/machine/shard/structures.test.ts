@@ -616,6 +616,20 @@ describe('a schedule', () => {
 });
 
 describe('the elements of a list', () => {
+  it('take little memory when single ones are added to a long list and cut off', () => {
+    const [list, element] = [
+      new Elements(),
+      { index: 1, ordinal: 0, bytes: 0, history: 0, standing: 0, hashLow: 1, hashHigh: 0 },
+    ];
+    for (let left = 5_000; left > 0; left--) list.add(element);
+    const before = process.memoryUsage().arrayBuffers;
+    const parts = Array.from({ length: 10_000 }, () => {
+      list.add(element, true);
+      return list.cut(true, 1);
+    });
+    expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(1_000 * parts.length);
+  });
+
   const random = randomFrom(23);
   const sideOf = (rows: Element[], fromFront: boolean) => (fromFront ? rows : rows.toReversed());
   const newRow = (): Element => ({
