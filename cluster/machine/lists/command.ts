@@ -6,7 +6,7 @@
 // A transaction is carried out whole, with nothing between its operations. Each operation is answered by one note, and by what that announces. A
 // transaction that is not carried out has one note for all. A client sends its next command once it has all answers.
 
-import { isCount, isObject } from '../metadata/checks.ts';
+import { isCount, isListOf, parseObject } from '../metadata/checks.ts';
 import type { Fingerprint } from '../queue/elements.ts';
 
 export const ListEnd = { left: 1, right: 2 } as const;
@@ -115,19 +115,12 @@ const shapes = new Map<unknown, readonly [keys: number, tests: readonly ((value:
   ['check', [0, []]],
 ]);
 
-const isListOf = (value: unknown, isItem: (item: unknown) => boolean): value is readonly unknown[] =>
-  Array.isArray(value) && value.every(isItem);
 const isName = (value: unknown): boolean => typeof value === 'string' && value.length <= 255;
 
 /** Null if the text is no `list` command that this machine knows. */
 export function parseListCommand(json: string): ListCommand | null {
-  let value: unknown;
-  try {
-    value = JSON.parse(json);
-  } catch {
-    return null;
-  }
-  if (!isObject(value)) return null;
+  const value = parseObject(json);
+  if (value === null) return null;
   const { client, vhost, keys, transactions, elementsMax, waits, watches, hashes } = value;
   if (typeof watches !== 'boolean') return null;
   if (!isWord(client) || !isName(vhost) || !isListOf(keys, isName) || !isCount(elementsMax)) return null;

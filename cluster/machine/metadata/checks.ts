@@ -87,3 +87,16 @@ export function isName(value: unknown): value is string {
 export function isFullName(value: unknown): value is string {
   return isName(value) && value !== '';
 }
+
+export const isListOf = (value: unknown, isItem: (item: unknown) => boolean): value is readonly unknown[] =>
+  Array.isArray(value) && value.every(isItem);
+
+/** Null if the text is no object in JSON. */
+export function parseObject(json: string): Fields | null {
+  try {
+    const value: unknown = JSON.parse(json);
+    return isObject(value) ? value : null;
+  } catch {
+    return null;
+  }
+}

@@ -9,6 +9,7 @@ import { CommandKind, readJson, readRow, readSuspect, SuspectFlag } from '../com
 import { isEndedVolatileGroup, isVolatileGroup, nodeOfVolatileGroup } from '../groups.ts';
 import type { Destination } from '../messages/outbox.ts';
 import type { LetterRoutes } from '../messages/store.ts';
+import { isListOf } from '../metadata/checks.ts';
 import type { ShardChange } from '../metadata-types.ts';
 import type { PipeTable } from '../pipes.ts';
 import type { QueueStore } from '../queue/store.ts';
@@ -115,9 +116,6 @@ function isDestination(value: unknown): value is Destination {
   const uids: unknown = value[1];
   return isListOf(uids, (uid) => isCount(uid, 0xffff_ffff)) && uids.length > 0 && uids.length <= uidsMax;
 }
-
-const isListOf = (value: unknown, isItem: (item: unknown) => boolean): value is readonly unknown[] =>
-  Array.isArray(value) && value.every(isItem);
 
 const isCount = (value: unknown, max: number): value is number =>
   Number.isSafeInteger(value) && (value as number) >= 0 && (value as number) <= max;

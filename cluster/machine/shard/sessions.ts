@@ -12,7 +12,7 @@
 import { lifetimeOf, publishLayout, ResultCode, readJson } from '../commands.ts';
 import type { Extras } from '../extras.ts';
 import { routingKeyOf, viewPublish } from '../message-view.ts';
-import { isCount, isObject } from '../metadata/checks.ts';
+import { isCount, parseObject } from '../metadata/checks.ts';
 import { dueTime } from '../queue/delays.ts';
 import type { Consumer, Queue } from '../queue/queue.ts';
 import { dropWill, publishWill, setWill, willName } from '../queue/retaining.ts';
@@ -143,13 +143,8 @@ export function keepWill(command: NodeCommand, at: number, bytes: number, extras
 }
 
 function parse(json: string): SessionCommand | null {
-  let value: unknown;
-  try {
-    value = JSON.parse(json);
-  } catch {
-    return null;
-  }
-  if (!isObject(value)) return null;
+  const value = parseObject(json);
+  if (value === null) return null;
   const { kind, consumer, numbers, queue, name, since, resumes, connection, delay } = value;
   const ofConsumer = consumerKinds.find((known) => known === kind);
   if (ofConsumer !== undefined)
