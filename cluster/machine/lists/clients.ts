@@ -49,6 +49,8 @@ interface RestoredStore {
 
 export class Clients {
   readonly waiters = new Members<Client>();
+  /** Clients that wait to move an element, by its target. */
+  readonly movers = new Members<Client>();
   /** Of all clients' answers. */
   readonly total = { rows: 0 };
   readonly #watchers = new Members<Client>();
@@ -93,10 +95,12 @@ export class Clients {
   beginWait(client: Client, wait: Omit<Wait, 'turn'>, turn = ++this.#lastTurn): void {
     client.wait = { ...wait, turn };
     for (const key of sourcesOf(client.wait)) this.waiters.add(key, client);
+    if (wait.operation[0] === 'move') this.movers.add(wait.keys[1]!, client);
   }
 
   endWait(client: Client): void {
     if (client.wait !== null) for (const key of sourcesOf(client.wait)) this.waiters.delete(key, client);
+    if (client.wait?.operation[0] === 'move') this.movers.delete(client.wait.keys[1]!, client);
     client.wait = null;
   }
 

@@ -54,6 +54,13 @@ export class Lists {
     return this.clients.waiters.of(queue) !== undefined;
   }
 
+  /** True if a client waits to move an element there. `hasSource`: from a queue that exists in this shard. */
+  isTarget(queue: Queue, hasSource: boolean): boolean {
+    for (const { wait } of this.clients.movers.of(queue) ?? [])
+      if (!hasSource || this.names.find(wait!.keys[0]!)) return true;
+    return false;
+  }
+
   /** `refused`: the command has other numbers of values than have arrived. */
   apply(owner: Owner, command: ListCommand): ResultCode {
     const client = this.clients.open(owner, command.client);

@@ -48,7 +48,7 @@ export interface ExpiryHost {
   readonly drops: { dropFirst(queue: Queue, reason: LetterReason, front?: Front): void };
   continueRedrive(queue: Queue, redrive: Redrive): void;
   takeRetainedDue(queue: Queue): void;
-  readonly lists: { isAwaited(queue: Queue): boolean };
+  readonly lists: { isAwaited(queue: Queue): boolean; isTarget(queue: Queue, hasSource: boolean): boolean };
   isVacant(queue: Queue): boolean;
   sealForRemoval(queue: Queue): void;
   fold(value: number): void;
@@ -230,7 +230,7 @@ export class Expiry {
     const isOver = queue.idleAt > 0 && queue.idleAt <= this.now;
     if (isOver) this.noteChange(queue);
     if (
-      (isOver && store.isVacant(queue)) ||
+      (isOver && store.isVacant(queue) && !store.lists.isTarget(queue, false)) ||
       (expires >= 0 && queue.consumers === 0 && queue.lastUsed + expires <= this.now)
     ) {
       store.fold(queue.uid);
@@ -252,6 +252,7 @@ export class Expiry {
 
   /** Delayed messages whose time has come are ready from now on. False if there are more than this entry may return to the queue. */
   #makeReady(queue: Queue, delays: Delays): boolean {
+    if (queue.ready === 0) queue.frontEnd = 0;
     delays.advance(this.#store.entry, this.now);
     let row: ScheduledRow | null = null;
     while (this.#budget > 0 && (row = delays.takeOther(this.now)) !== null) {

@@ -1,7 +1,8 @@
 // Durable queues as lists with a left and a right end, for Redis's clients. Types only.
 //
 // A session's transactions are carried out in order, each whole or not at all. Each request gets one `answered`, in the same order, once a majority
-// has stored its effect. The lists of a transaction must be in one shard, as those are that pushes make in a virtual host.
+// has stored its effect. The lists of a transaction must be in one shard, as those are that pushes make in a virtual host. Only a
+// single pop can name lists of several shards: it tries them in turn.
 
 import type { BrokerError } from '../../base/errors.ts';
 import type { StoredMessage } from '../../message/types.ts';

@@ -25,6 +25,7 @@ const madeAtOnceMax = 64;
 const ownKeysMax = 8;
 /** About the time of a commit. */
 const retryMilliseconds = 5;
+const pollMilliseconds = 100;
 /** A rate limit may have changed after this time. */
 const restMillisecondsMax = 1_000;
 /** Timers cannot be longer than some 24 days. */
@@ -52,6 +53,9 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   #hashes: readonly LearnedHash[] = [];
   /** When the first transaction fails, if it keeps being put off. */
   #retriesEnd: number | null = null;
+  /** For a pop from several shards: its keys that had nothing, and the pop from the next one. */
+  #tried = 0;
+  #trial: { readonly request: ListRequest; isEmpty: boolean } | null = null;
   #watches: Watches | null = null;
   /** This session's part of `Links.watchedKeys`. */
   #watchedKeys = 0;
@@ -147,10 +151,10 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     return requests.some((request) => 'values' in request) && this.session.waitMilliseconds > 0;
   }
 
-  #awaitRate(): void {
+  #rest(milliseconds: number): void {
     const { session } = this;
     const goOn = this.#pause();
-    session.broker.clock.after(Math.min(session.waitMilliseconds, restMillisecondsMax), () => session.attempt(goOn));
+    session.broker.clock.after(milliseconds, () => session.attempt(goOn));
   }
 
   #begin(first: ListTransaction): void {
@@ -159,17 +163,37 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     const location = this.#keysRefusal(first) ?? locate(this.session, requests, this.#watches);
     if (!(location instanceof BrokerError)) {
       if (requests[0]!.kind === 'check' && this.#areWatchesLost()) this.#fail(1, null);
-      else if (this.#isThrottled(first)) this.#awaitRate();
+      else if (this.#isThrottled(first)) this.#rest(Math.min(this.session.waitMilliseconds, restMillisecondsMax));
       else if (location.missing.length > 0) this.#makeLists(location);
       else if (this.session.broker.cluster.pipe(location.shard).isStalled)
         this.#fail(1, shardUnavailable(location.shard));
       else this.#send(location.shard, this.#nextTransactions(location.shard));
     } else if (location.code === 'cross-shard' && isDivisible === true)
       this.#waiting.splice(0, 1, ...divide(this.session, requests));
+    else if (location.code === 'cross-shard' && requests[0]!.kind === 'pop') this.#tryNextList(first);
     else if (location.code === 'cross-shard' && requests[0]!.kind === 'move') {
       const goOn = this.#pause();
       dropIfIdle(this.session, requests[0]!.keys[1]!, (isGoing) => (isGoing ? this.#retry(goOn) : goOn(location)));
     } else this.#fail(1, location);
+  }
+
+  /** A pop from lists of several shards tries one list at a time, and all again after a pause. */
+  #tryNextList(pop: ListTransaction): void {
+    const { broker, vhost } = this.session;
+    const {
+      requests: [request],
+      waitMilliseconds,
+    } = pop;
+    if (waitMilliseconds !== undefined && this.#wait?.transaction !== pop) this.#startTimer(pop, waitMilliseconds);
+    for (; this.#tried < request!.keys.length; this.#tried++) {
+      const queue = broker.cluster.metadata.queue(vhost, request!.keys[this.#tried]!);
+      if (queue === undefined) continue;
+      this.#trial = { request: { ...request!, keys: [queue.name] }, isEmpty: false };
+      return this.#send(queue.shard, [{ requests: [this.#trial.request] }]);
+    }
+    this.#tried = 0;
+    if (waitMilliseconds === undefined || this.#isOver(pop)) this.#fail(1, null);
+    else this.#rest(pollMilliseconds);
   }
 
   /** The first transaction, and those that can follow it in a round. One that begins or ends watches is the first and the last. */
@@ -264,6 +288,8 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   answer(request: ListRequest, given: number | null | BrokerError, items: number, list: number): void {
     const { kind, keys } = request;
     if (!this.session.isOpen) return;
+    const trial = this.#trial?.request === request ? this.#trial : null;
+    if (trial !== null && given === null) return void (trial.isEmpty = true);
     const answer = given ?? this.#waitRefusal(request);
     this.#counts.answered(request, answer, list);
     if (kind === 'watch') {
@@ -273,7 +299,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       if (typeof answer === 'number') this.#watches.keys.add(keys[0]!);
       else this.#watches.isLost = true;
     } else if (keys.length === 0 && this.#watches !== null) this.#endWatches(this.#watches);
-    this.events.answered(answer, items, list);
+    this.events.answered(answer, items, trial === null ? list : this.#tried);
   }
 
   /** The error for a request that has found nothing, and was not allowed to wait. */
@@ -290,7 +316,9 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     this.#round = null;
     broker.links.endWait(this);
     this.#countKeys();
-    this.#remove(done);
+    if (this.#trial?.isEmpty) this.#tried++;
+    else this.#remove(done);
+    this.#trial = null;
     if (done > 0 || stop?.kind !== 'again') this.#retriesEnd = null;
     this.#roundMax = stop === null || stop.kind === 'woken' ? 2 * this.#roundMax : Math.max(1, done);
     this.#hashes = stop?.kind === 'unhashed' ? stop.hashes : done > 0 ? [] : this.#hashes;
@@ -327,6 +355,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
 
   #remove(count: number): ListTransaction[] {
     const removed = this.#waiting.splice(0, count);
+    if (count > 0) this.#tried = 0;
     if (this.#wait !== null && removed.includes(this.#wait.transaction)) {
       this.#wait.timer?.cancel();
       this.#wait = null;

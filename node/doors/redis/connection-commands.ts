@@ -71,14 +71,14 @@ function setName([name]: Words, { about, writer }: Client): void {
 function setInfo([what, value]: Words, { about, writer }: Client): void {
   const option = optionOf(what);
   if (option !== 'LIB-NAME' && option !== 'LIB-VER') throw new Refusal(`ERR Unrecognized option '${textOf(what)}'`);
-  about[option === 'LIB-NAME' ? 'library' : 'version'] = nameOf(value, textOf(what));
+  about[option === 'LIB-NAME' ? 'product' : 'version'] = nameOf(value, textOf(what));
   writer.status('OK');
 }
 
 function describe(_: Words, { id, host, about, login, writer }: Client): void {
   const who = `id=${id} addr=${host.remoteAddress} laddr=${host.localAddress} name=${about.name} flags=N db=${login.database} sub=0 psub=0 multi=-1`;
   writer.verbatim(
-    `${who} ${unknownFigures} user=${login.user} resp=${writer.version} lib-name=${about.library} lib-ver=${about.version}\n`,
+    `${who} ${unknownFigures} user=${login.user} resp=${writer.version} lib-name=${about.product} lib-ver=${about.version}\n`,
   );
 }
 

@@ -35,7 +35,7 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
   readonly service: RedisService;
   readonly host: SocketHost;
   readonly id: number;
-  readonly about = { name: '', library: '', version: '' };
+  readonly about = { name: '', product: '', version: '' };
   readonly output: OutputBuffer;
   readonly writer: ReplyWriter;
   readonly login: Login;
@@ -82,9 +82,9 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
 
   facts(): ConnectionFacts | null {
     const { user, vhost, identity } = this.login;
-    const { name, library, version } = this.about;
+    const { name, product, version } = this.about;
     if (this.life !== 'running' || identity === null) return null;
-    const clientProperties = { ...(name && { connection_name: name }), ...(library && { product: library, version }) };
+    const clientProperties = { ...(name && { connection_name: name }), ...(product && { product, version }) };
     return { protocol: protocolName, user, vhost, mechanism: identity.mechanism, clientProperties, channels: () => [] };
   }
 

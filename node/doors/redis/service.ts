@@ -57,7 +57,7 @@ export interface Client {
   readonly writer: ReplyWriter;
   readonly id: number;
   /** What the client has told of itself. */
-  readonly about: { name: string; library: string; version: string };
+  readonly about: { name: string; product: string; version: string };
   readonly login: ClientLogin;
   /** Asks lists for a command that runs alone. */
   ask(calls: readonly Call[]): void;

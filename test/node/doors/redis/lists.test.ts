@@ -25,13 +25,15 @@ describe('waiting clients', () => {
     expect(await waiting.take()).toEqual([['b', ['1', '2']]]);
   });
 
-  it('wake each other by moves, also after their empty targets have gone', async () => {
+  it('wake each other by moves, and keep their empty targets, or make them again', async () => {
     const world = await RedisWorld.start({ settings: { 'redis.list.idle.milliseconds': 1_000 } });
     const clients = ['BLMOVE a b LEFT LEFT 0', 'BRPOPLPUSH b c 0'].map((command, at) =>
       world.connect(at + 1).send(command),
     );
     await world.run(4_000);
-    expect([await world.status('b'), await world.status('c')]).toMatchObject([{ ready: 0 }, undefined]);
+    expect([await world.status('b'), await world.status('c')]).toMatchObject([{ ready: 0 }, { ready: 0 }]);
+    const other = world.other();
+    await other.ask((reply) => other.channel.deleteQueue('c', false, false, reply));
     await world.connect(3).ask('LPUSH a x');
     for (const client of clients) expect(await client.take()).toEqual(['x']);
     expect(await clients[0]!.all('EXISTS a b', 'LRANGE c 0 -1')).toEqual([0, ['x']]);

@@ -1,6 +1,7 @@
 // Lists as queues of other protocols.
 
 import { describe, expect, it } from 'vitest';
+import { foreign } from '../../../support/door-world.ts';
 import { RedisWorld } from '../../../support/redis-world.ts';
 import { StompWorld } from '../../../support/stomp-world.ts';
 
@@ -74,8 +75,39 @@ describe('a shared list', () => {
       expect(await client.take()).toEqual([[name, '1']]);
       expect(await client.all(`BRPOPLPUSH ${name} ${name}-working 0`, `LREM ${name}-working 1 2`)).toEqual(['2', 1]);
     }
-    expect(await client.ask('BRPOP a b c 0')).toMatch(/^-CROSSSLOT .*x-redis-list/);
+    expect(await client.ask('MULTI', 'BRPOP a b c 0', 'EXEC')).toMatch(/^-CROSSSLOT .*x-redis-list/);
     expect(await client.all('DBSIZE', 'EXISTS a b c d', 'DEL a b c d', 'DBSIZE')).toEqual([3, 3, 3, 0]);
+  });
+
+  it('is popped among those of other shards, by the order of the keys', async () => {
+    const { world, other, publish, client } = await begin({ nodes: 1 });
+    for (const name of 'abc') await other.declare(name);
+    const pop = 'BRPOP none a b c';
+    expect(
+      await client.all('LPUSH c 1', 'LPUSH b 2', `${pop} 0`, `${pop} 0`, `${pop} 0.3`, 'LMPOP 3 a b c LEFT'),
+    ).toEqual([1, 1, ['b', '2'], ['c', '1'], null, null]);
+    client.send(`${pop} 0`, 'LLEN b');
+    await world.run(500);
+    await publish('b', '3', '4');
+    expect(await client.take(2)).toEqual([['b', '3'], 1]);
+  });
+
+  it('keeps the target of a waiting move in its shard', async () => {
+    const { world, other, client } = await begin({ nodes: 1 });
+    for (const name of 'ab') await other.declare(name);
+    world.connect().send('BRPOPLPUSH a working 0');
+    await world.run();
+    expect(await client.ask('BRPOPLPUSH b working 1')).toMatch(/^-CROSSSLOT/);
+  });
+
+  it('forgets the guess of a read before delayed messages come', async () => {
+    const { world, other, publish, client } = await begin({ nodes: 1 });
+    await other.declare('k');
+    await publish('k', 'a');
+    await client.ask('LINDEX k 0', 'RPOP k');
+    for (const body of 'bc') other.channel.publish(foreign('k', body, { headers: { 'x-delay': 50 } }, ''), 0);
+    await world.run(500);
+    expect(await client.ask('RPOP k 2')).toEqual(['b', 'c']);
   });
 
   it('takes an empty target along to the shard in which its source is declared', async () => {
