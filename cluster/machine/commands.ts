@@ -127,7 +127,7 @@ export const CancelFlag = { returnLeases: 1 } as const;
 export const PurgeFlag = { received: 1 } as const;
 /** `first`: where the reader begins, unless it has a place. Since machine version 12. */
 export const PlaceFlag = { first: 1 } as const;
-/** `ifIdle`: only a list that would go by itself if its time were over. Since machine version 23. */
+/** `ifIdle`: only a list that has had no push or pop, and would go by itself if its time were over. Since machine version 23. */
 export const RemoveFlag = { ifUnused: 1, ifEmpty: 2, ifIdle: 4 } as const;
 
 /** The result of a command. Results other than a plain `ok` are stored in the machine until the origin acknowledges them. */

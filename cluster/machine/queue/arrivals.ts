@@ -64,6 +64,7 @@ export class Arrivals {
       this.#host.expiry.updateDue(queue);
       return true;
     }
+    if (queue.frontEnd !== 0 && queue.ready === 0) queue.frontEnd = 0;
     const isGoneAtOnce = queue.terms.messageTtl === 0 || (expires && expiration === 0);
     const consumer = queue.nextForNew(group) ?? (isGoneAtOnce ? null : this.#reserveFor(queue, priority, group));
     if (consumer !== null) {
@@ -78,7 +79,6 @@ export class Arrivals {
     } else {
       queue.bytes += bytes;
       if (expires) this.#expire(queue, index, ordinal, expiration);
-      if (queue.frontEnd !== 0 && queue.ready === 0) queue.frontEnd = 0;
       queue.push(index, ordinal, bytes, this.#rankOf(queue, priority), group);
       if (this.#host.lists.isAwaited(queue)) this.#host.markDirty(queue);
       else if (keepsLimits && queue.isTooLong) this.#drops.trim(queue, dropsPerPublishMax);

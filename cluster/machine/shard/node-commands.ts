@@ -232,7 +232,13 @@ function remove(command: NodeCommand): ResultCode {
   if ((flags & RemoveFlag.ifEmpty) !== 0 && (waiting > 0 || queue.leaving !== null)) return ResultCode.notEmpty;
   if (((flags & RemoveFlag.ifUnused) !== 0 && queue.consumers > 0) || queue.wills !== null) return ResultCode.inUse;
   const mustBeIdle = (flags & RemoveFlag.ifIdle) !== 0 && hasLists(command.store.bounds);
-  if (mustBeIdle && (queue.idleAt === 0 || !command.store.isVacant(queue) || command.store.lists.isTarget(queue, true)))
+  if (
+    mustBeIdle &&
+    (queue.idleAt === 0 ||
+      queue.usualFrontEnd > 0 ||
+      !command.store.isVacant(queue) ||
+      command.store.lists.isTarget(queue, true))
+  )
     return ResultCode.inUse;
   command.store.sealForRemoval(queue);
   command.value = waiting;

@@ -114,7 +114,7 @@ const apart = (one: string, other: string): BrokerError =>
     `the queues '${one}' and '${other}' are in different shards: see the manual, Redis. Other protocols must declare their lists with the argument ${listArgument}`,
   );
 
-/** Deletes the queue of an empty list early, so that it can be made in another shard. `done` gets false if it stays. */
+/** Deletes the queue of an unused list early, so that it can be made in another shard. `done` gets false if it stays. */
 export function dropIfIdle(session: SessionContext, name: string, done: (isGoing: boolean) => void): void {
   const { cluster } = session.broker;
   const queue = cluster.metadata.queue(session.vhost, name)!;

@@ -21,7 +21,7 @@ import { Round, type RoundOwner, type Stop } from './round.ts';
 
 /** Lists that one session makes at a time. */
 const madeAtOnceMax = 64;
-/** Keys that a session may watch or wait for, however many the others have. */
+/** Keys that a session may watch or wait for, however many the others have; also those of a pop from several shards. */
 const ownKeysMax = 8;
 /** About the time of a commit. */
 const retryMilliseconds = 5;
@@ -170,14 +170,15 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       else this.#send(location.shard, this.#nextTransactions(location.shard));
     } else if (location.code === 'cross-shard' && isDivisible === true)
       this.#waiting.splice(0, 1, ...divide(this.session, requests));
-    else if (location.code === 'cross-shard' && requests[0]!.kind === 'pop') this.#tryNextList(first);
+    else if (location.code === 'cross-shard' && requests[0]!.kind === 'pop' && requests[0]!.keys.length <= ownKeysMax)
+      this.#tryNextList(first);
     else if (location.code === 'cross-shard' && requests[0]!.kind === 'move') {
       const goOn = this.#pause();
       dropIfIdle(this.session, requests[0]!.keys[1]!, (isGoing) => (isGoing ? this.#retry(goOn) : goOn(location)));
     } else this.#fail(1, location);
   }
 
-  /** A pop from lists of several shards tries one list at a time, and all again after a pause. */
+  /** A pop from lists of several shards tries one list at a time, and all again once one has an element. */
   #tryNextList(pop: ListTransaction): void {
     const { broker, vhost } = this.session;
     const {
@@ -193,7 +194,27 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     }
     this.#tried = 0;
     if (waitMilliseconds === undefined || this.#isOver(pop)) this.#fail(1, null);
-    else this.#rest(pollMilliseconds);
+    else if (broker.links.waiting >= broker.options.lists.waitingMax) this.#fail(1, this.#tooManyWait());
+    else this.#poll(pop, this.#pause());
+  }
+
+  /** Looks at the queues of a pop from time to time, which takes no entry. */
+  #poll(pop: ListTransaction, goOn: () => void): void {
+    const { session } = this;
+    const { clock, cluster, links } = session.broker;
+    const look = ([key, ...others]: readonly string[], isFilled = false): void => {
+      if (!session.isOpen) return;
+      if (isFilled || this.#isOver(pop)) {
+        links.endWait(this);
+        return goOn();
+      }
+      if (key === undefined) return this.#poll(pop, goOn);
+      const queue = cluster.metadata.queue(session.vhost, key);
+      if (queue === undefined) look(others);
+      else cluster.queueStatus(queue.shard, queue.uid, (status) => look(others, status?.ready !== 0));
+    };
+    links.beginWait(this);
+    clock.after(pollMilliseconds, () => session.attempt(() => look(pop.requests[0]!.keys)));
   }
 
   /** The first transaction, and those that can follow it in a round. One that begins or ends watches is the first and the last. */
@@ -306,6 +327,10 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   #waitRefusal(request: ListRequest): BrokerError | null {
     const last = this.#round?.transactions.at(-1);
     if (last?.requests[0] !== request || last.waitMilliseconds === undefined || this.#isOver(last)) return null;
+    return this.#tooManyWait();
+  }
+
+  #tooManyWait(): BrokerError {
     const text = `${this.session.broker.options.lists.waitingMax} clients of this process wait already (redis.waiting.max)`;
     return new BrokerError('too-many-requests', text);
   }

@@ -92,6 +92,42 @@ describe('a shared list', () => {
     expect(await client.take(2)).toEqual([['b', '3'], 1]);
   });
 
+  it('is awaited across shards without entries, and within the limits', async () => {
+    const { world, other, client } = await begin({ nodes: 1, settings: { 'redis.waiting.max': 1 } });
+    for (const name of 'abc') await other.declare(name);
+    expect(await client.ask('BRPOP a b c a b c a b c 1')).toMatch(/^-CROSSSLOT/);
+    client.send('BRPOP a b c 2');
+    await world.run(300);
+    const { cluster } = world.cluster.node(1);
+    const batches = () => [1, 2, 3].map((shard) => cluster.pipe(shard).appliedSequence);
+    const before = batches();
+    await world.run(500);
+    expect(batches()).toEqual(before);
+    expect(await world.connect().ask('BRPOP a b c 1')).toMatch('redis.waiting.max');
+    expect(await client.take()).toEqual([null]);
+    expect(await world.connect().ask('BRPOP a b c 0.1')).toBeNull();
+  });
+
+  it('stays in its shard once it has had an element', async () => {
+    const { other, client } = await begin({ nodes: 1 });
+    await client.ask('LPUSH high x', 'LPUSH low x', 'RPOP low');
+    await other.declare('far');
+    expect(await client.ask('RPOPLPUSH far low')).toMatch(/^-CROSSSLOT/);
+    expect(await client.ask('RPOPLPUSH high low')).toBe('x');
+  });
+
+  it('forgets the guess of a read before a consumer gets messages', async () => {
+    const { world, other, publish, client } = await begin({ nodes: 1 });
+    await other.declare('k');
+    await publish('k', 'a');
+    await client.ask('LINDEX k 0', 'RPOP k');
+    await other.consume('k');
+    await publish('k', 'b', 'c');
+    other.close();
+    await world.run();
+    expect(await client.ask('RPOP k 2')).toEqual(['b', 'c']);
+  });
+
   it('keeps the target of a waiting move in its shard', async () => {
     const { world, other, client } = await begin({ nodes: 1 });
     for (const name of 'ab') await other.declare(name);
