@@ -143,7 +143,7 @@ function checker(): (command: Command, raw: string | undefined) => string {
     const { name, words } = command;
     const error = /^-[A-Z]+(?= )/.exec(raw)?.[0];
     const count = queued;
-    if (['EXEC', 'DISCARD', 'RESET'].includes(name) && words.length === 0) queued = null;
+    if (name === 'EXEC' || (['DISCARD', 'RESET'].includes(name) && words.length === 0)) queued = null;
     if (error !== undefined) return error;
     const isWhole = name !== 'EXEC' || [`*${count}`, '*-1', '_'].includes(raw.split('\r', 1)[0]!);
     if (!(queued === null ? fits(command, raw) && isWhole : raw === '+QUEUED\r\n'))
