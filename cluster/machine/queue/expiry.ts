@@ -100,7 +100,22 @@ export class Expiry {
       this.#budget--;
       this.#store.drops.dropFirst(queue, 'expired', this.#firstExpired(queue));
     }
+    if (queue.stamps !== null && queue.ungrouped > 0) this.#renewLostLife(queue, queue.ungroupedFront);
     return true;
+  }
+
+  /** Moves between lists can bring two copies of a message together. They share one expiration, which goes with the first of them. */
+  #hasLostLife(front: UngroupedFront, expiration: number): boolean {
+    if (front instanceof Fifo || front instanceof Delays) return false;
+    return expiration === never && hasOwnLife(front.standing) && hasLists(this.#store.bounds);
+  }
+
+  /** The time to live of such a copy begins anew at the front. */
+  #renewLostLife(queue: Queue, front: UngroupedFront): void {
+    if (front instanceof Fifo || !this.#hasLostLife(front, queue.expirations?.due(front.index, front.ordinal) ?? never))
+      return;
+    this.#store.touch(queue);
+    this.noteLateArrival(queue, front.index, front.ordinal, 0);
   }
 
   /** When the first ready message expires, or with groups: the first one of any of them; Infinity: never. There must be one. */
@@ -135,6 +150,7 @@ export class Expiry {
         front.readySince + 1,
         Math.min(byPublisher, stamps === null ? never : front.time + terms.messageTtl),
       );
+    if (stamps !== null && this.#hasLostLife(front, byPublisher)) return this.now + Math.max(1, terms.messageTtl);
     if (stamps === null || (!(front instanceof Fifo) && hasOwnLife(front.standing))) return byPublisher;
     return Math.min(byPublisher, stamps.due(front.index, terms.messageTtl));
   }

@@ -1,5 +1,6 @@
 // Empties a queue, at a cost that does not depend on how many messages are ready: their containers become debt. PURE.
 
+import { hasLists, type StoreBounds } from './bounds.ts';
 import type { Debt } from './debt.ts';
 import { Expirations } from './expirations.ts';
 import type { Queue } from './queue.ts';
@@ -11,7 +12,7 @@ import type { LeasedRow } from './timed-leases.ts';
 const pickedMax = 4096;
 
 /** Drops the ready and the delayed messages, and the last values. Unsettled ones stay. Returns the number of dropped messages. */
-export function purge(queue: Queue, debt: Debt): number {
+export function purge(queue: Queue, debt: Debt, bounds: StoreBounds): number {
   const { fifo, ranks, returned, delays, groups, lastValues } = queue;
   const count = queue.ready + (delays?.waiting ?? 0) + (lastValues?.size ?? 0);
   queue.bytes -= queue.readyBytes;
@@ -33,14 +34,16 @@ export function purge(queue: Queue, debt: Debt): number {
     queue.groups = queue.sealed ? null : groups.withoutReady();
     debt.addPurged(groups.purged);
   }
-  if (queue.expirations !== null) pickExpirations(queue, queue.expirations);
+  if (queue.expirations !== null) pickExpirations(queue, queue.expirations, bounds);
   return count;
 }
 
 /** Keeps only the expirations of unsettled messages. */
-function pickExpirations(queue: Queue, expirations: Expirations): void {
+function pickExpirations(queue: Queue, expirations: Expirations, bounds: StoreBounds): void {
   if (queue.unsettled === 0) queue.expirations = null;
   if (queue.unsettled === 0 || queue.unsettled > pickedMax || queue.leaving !== null) return;
+  // A transaction can purge a list thousands of times. So the picking waits until it frees as much as it looks at.
+  if (hasLists(bounds) && expirations.length <= 2 * (queue.unsettled + queue.attached.length)) return;
   const left: { readonly index: number; readonly ordinal: number; readonly due: number }[] = [];
   const pick = ({ index, ordinal }: Pick<LeasedRow, 'index' | 'ordinal'>) => {
     const due = expirations.due(index, ordinal);

@@ -189,7 +189,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
   /** Drops all ready messages, including returned ones, and the delayed ones. Returns their number. */
   purge(queue: Queue): number {
     this.touch(queue);
-    return purge(queue, this.debt);
+    return purge(queue, this.debt, this.bounds);
   }
 
   /** Drops the messages that are leased for a time. Returns their number. */

@@ -1,6 +1,7 @@
 // Lists as queues of other protocols.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Expirations } from '../../../../cluster/machine/queue/expirations.ts';
 import { foreign } from '../../../support/door-world.ts';
 import { RedisWorld } from '../../../support/redis-world.ts';
 import { StompWorld } from '../../../support/stomp-world.ts';
@@ -241,6 +242,35 @@ describe('the limits of a queue', () => {
     expect(await client.ask('LLEN k')).toBe(1);
     await world.run(3_000);
     expect(await client.ask('LLEN k')).toBe('x-message-ttl' in table ? 0 : 1);
+  });
+
+  it('end the life of both copies of a message that moves have brought together', async () => {
+    const { world, other, client } = await begin({ nodes: 1 });
+    for (const name of 'ab') {
+      await other.declare(name, { arguments: beside });
+      const destination = { kind: 'queue', name } as const;
+      await other.ask((reply) =>
+        other.channel.bind({ source: 'amq.fanout', destination, routingKey: '', arguments: {} }, reply),
+      );
+    }
+    await other.declare('k', { arguments: { ...beside, 'x-message-ttl': 1_000 } });
+    other.channel.publish(foreign('', 'twin', {}, 'amq.fanout'), 0);
+    await world.run();
+    expect(await client.ask('RPOPLPUSH a k', 'RPOPLPUSH b k', 'LPUSH k x')).toBe(3);
+    await world.run(2_500);
+    expect(await world.status('k')).toMatchObject({ ready: 0 });
+  });
+
+  it('do not make DEL go through the times of all held messages', async () => {
+    const { world, other, client } = await begin({ nodes: 1 });
+    await other.declare('k');
+    await other.consume('k', { prefetch: 200 });
+    for (let left = 200; left > 0; left--) other.channel.publish(foreign('k', 'x', { expiration: '3600000' }, ''), 0);
+    await world.run();
+    const lookups = vi.spyOn(Expirations.prototype, 'due');
+    onTestFinished(() => lookups.mockRestore());
+    expect(await client.ask('MULTI', ...Array(100).fill(['LPUSH k x', 'DEL k']).flat(), 'EXEC')).toHaveLength(200);
+    expect(lookups.mock.calls.length).toBeLessThan(1_000);
   });
 
   it('drop nothing that a waiting client can take', async () => {
