@@ -4,7 +4,7 @@
 
 import type { Element } from '../queue/elements.ts';
 import type { Queue } from '../queue/queue.ts';
-import { mustPurgeWait } from '../queue/reserves.ts';
+import { mustPurgeWait, mustReadWait } from '../queue/reserves.ts';
 import { type LearnedHash, ListNote, type ListOperation, unhashedMax } from './command.ts';
 import { bytesAt, gather, isFit, isGathered } from './ends.ts';
 import { elementWork, isTooLong, type Run, spanOf } from './operations.ts';
@@ -53,8 +53,10 @@ function prepare({ store, queues }: Run, kind: ListOperation[0], key: number): O
   store.touch(queue);
   if (kind === 'pop' || kind === 'move') store.expiry.noteUse(queue);
   if (!store.expiry.isFresh(queue) || queue.leaving !== null) return again;
-  if (kind === 'delete') return mustPurgeWait(store, queue) ? again : null;
-  if (kind === 'length' || isGathered(queue)) return null;
+  if (kind === 'length') return null;
+  const mustWait = kind === 'delete' || kind === 'trim' || kind === 'remove' ? mustPurgeWait : mustReadWait;
+  if (kind !== 'push' && mustWait(store, queue)) return again;
+  if (kind === 'delete' || isGathered(queue)) return null;
   if ((queue.returned?.length ?? 0) + (queue.ranks?.length ?? 0) > gatheredAtOnceMax) return [ListNote.tooMuch];
   const { lists } = store;
   if (lists.workLeft <= 0) return again;

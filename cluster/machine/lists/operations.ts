@@ -65,7 +65,7 @@ export function carryOut(run: Run, operation: ListOperation): void {
       store.lists.clients.unwatch(client);
       break;
     case 'length':
-      break;
+      return client.answers.note(ListNote.number, length + (queue?.reserved ?? 0));
     default:
       operation satisfies never;
   }
@@ -114,7 +114,7 @@ function push({ store, client, isChecked }: Run, queue: Queue, end: ListEnd, cou
   change(store, queue);
   for (let left = count; left > 0; left--) pushNew(store, queue, values.take(true), end);
   shorten(store, queue, count);
-  answers.note(ListNote.number, queue.ready);
+  answers.note(ListNote.number, queue.ready + queue.reserved);
 }
 
 /** If somebody waits, the queue drops its excess only after it has served them. */
@@ -181,9 +181,8 @@ function search(store: ListHost, queue: Queue | undefined, operation: Search, co
   if (list === undefined || list === null) return distances;
   const value: Fingerprint = [bytes, hashLow, hashHigh];
   const wanted = Math.min(count || countMax, countMax);
-  let skipped = 0;
-  const found = (distance: number) => skipped++ < skip || distances.push(distance) < wanted;
-  store.lists.spend(list.search(isFront(queue!, from), value, lengthMax || list.length, found));
+  const found = (distance: number) => distances.push(distance) < wanted;
+  store.lists.spend(list.search(isFront(queue!, from), value, skip, lengthMax || list.length, found));
   return distances;
 }
 

@@ -98,7 +98,7 @@ export class Arrivals {
   #reserveFor(queue: Queue, priority: number, group: number): Consumer | null {
     if (!queue.hasReserves || queue.ready > 0 || group > 0 || this.#rankOf(queue, priority) !== queue.terms.rankUsual)
       return null;
-    return queue.nextReserving();
+    return this.#host.lists.isAwaited(queue) ? null : queue.nextReserving();
   }
 
   /** The message's priority in this queue. */

@@ -131,17 +131,24 @@ export class Elements {
     }
   }
 
-  /** Tells `found` how far from an end each such body is, until it returns false. Looks at `rowsMax` rows at most, and returns at how many. */
-  search(fromFront: boolean, value: Fingerprint, rowsMax: number, found: (distance: number) => boolean): number {
+  /** Tells `found` how far from an end each such body after the first `skip` is, until it returns false. Looks at `rowsMax` rows at most, and returns at how many. */
+  search(
+    fromFront: boolean,
+    value: Fingerprint,
+    skip: number,
+    rowsMax: number,
+    found: (distance: number) => boolean,
+  ): number {
     const [bytes, low, high] = value;
     const chunks = this.#chunks;
     const step = fromFront ? width : -width;
-    let seen = 0;
+    let [seen, matches] = [0, 0];
     for (let c = 0; c < chunks.length && seen < rowsMax; c++) {
       const { words, start, end } = chunks[fromFront ? c : chunks.length - 1 - c]!;
       const until = Math.min(rowsMax, seen + (end - start) / width);
       for (let w = fromFront ? start : end - width; seen < until; w += step, seen++)
-        if (words[w + 5] === low && words[w + 6] === high && words[w + 2] === bytes && !found(seen)) return seen + 1;
+        if (words[w + 5] === low && words[w + 6] === high && words[w + 2] === bytes && ++matches > skip && !found(seen))
+          return seen + 1;
     }
     return seen;
   }

@@ -697,11 +697,12 @@ describe('the elements of a list', () => {
     const [fromFront, skip, count] = [random(2) === 0, random(rows.length + 2), random(rows.length + 2)];
     const side = sideOf(rows, fromFront);
     same(rowsOf(elements, fromFront, skip, count), side.slice(skip, skip + count));
-    const [found, foundMax] = [[] as number[], 1 + random(200)];
-    const seen = elements.search(fromFront, [1, 2, 1], count, (distance) => found.push(distance) < foundMax);
+    const [found, foundMax, skipped] = [[] as number[], 1 + random(200), random(3)];
+    const seen = elements.search(fromFront, [1, 2, 1], skipped, count, (distance) => found.push(distance) < foundMax);
     const matches = side
       .slice(0, count)
-      .flatMap((row, at) => (row.bytes === 1 && row.hashLow === 2 && row.hashHigh === 1 ? at : []));
+      .flatMap((row, at) => (row.bytes === 1 && row.hashLow === 2 && row.hashHigh === 1 ? at : []))
+      .slice(skipped);
     same([found, seen - 1], [matches.slice(0, foundMax), matches[foundMax - 1] ?? Math.min(count, rows.length) - 1]);
     same(
       Array.from(elements.places(), ({ index }) => index),

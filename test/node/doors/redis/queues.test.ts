@@ -162,6 +162,25 @@ describe('a shared list', () => {
     expect(await client.ask('EXISTS a-working b-working c-working')).toBe(3);
   });
 
+  it.each([
+    ['LLEN k', (length: unknown) => length, 0],
+    ['LPUSH k x', (length: unknown) => length, 1],
+    ['LRANGE k 0 -1', (all: unknown) => (all as unknown[]).length, 0],
+    ['LREM k 0 job', (removed: unknown) => removed, 0],
+  ])('has for %s what a quick consumer was leased ahead', async (command, count, added) => {
+    const { world, other, client } = await begin();
+    await client.ask(['LPUSH', 'k', ...Array(300).fill('job')]);
+    await other.consume('k', { prefetch: 1 });
+    for (let at = 0; at < 150; at++) {
+      await world.until(() => other.delivered.length > at);
+      const { consumer, leaseOrdinal } = other.delivered[at]!;
+      other.channel.settle('accept', consumer, leaseOrdinal, 1);
+    }
+    await world.cluster.clock.run(5);
+    const reply = await client.ask(command);
+    expect(count(reply)).toBe(300 + added - other.delivered.length);
+  });
+
   it('finds published bodies, also many and large ones', async () => {
     const { other, publish, client } = await begin();
     const large = 'x'.repeat(300_000);
