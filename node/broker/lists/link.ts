@@ -137,6 +137,10 @@ export class Link {
     return hasPopped;
   }
 
+  get hasUnsent(): boolean {
+    return this.#unsent.length > 0;
+  }
+
   sent(): void {
     this.#unsent.shift();
     this.settle();

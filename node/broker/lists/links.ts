@@ -4,6 +4,7 @@
 
 import { CancelFlag, type Clock, type Cluster, type NewLease } from '../../../cluster/index.ts';
 import { Link } from './link.ts';
+import { Polls } from './polls.ts';
 
 interface Owner {
   readonly cluster: Cluster;
@@ -21,6 +22,7 @@ const reviewMilliseconds = 200;
 export class Links {
   /** Keys that all sessions watch or wait for. Each takes memory on every replica. */
   watchedKeys = 0;
+  readonly polls: Polls;
   readonly #owner: Owner;
   readonly #links = new Map<number, Link>();
   readonly #dirty = new Set<Link>();
@@ -29,6 +31,7 @@ export class Links {
 
   constructor(owner: Owner) {
     this.#owner = owner;
+    this.polls = new Polls(owner);
   }
 
   open(shard: number, goOn: () => void): Link {
@@ -50,6 +53,7 @@ export class Links {
     for (const link of this.#links.values()) link.isClosed = true;
     this.#links.clear();
     this.#waiters.clear();
+    this.polls.clear();
   }
 
   /** False if the lease is no answer of lists. */

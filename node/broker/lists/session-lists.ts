@@ -17,6 +17,7 @@ import { encode } from './encoding.ts';
 import { type Anchor, divide, dropIfIdle, type Location, locate, makeList, namesOf, refusalOf } from './keys.ts';
 import type { Link } from './link.ts';
 import type { Waiter } from './links.ts';
+import type { Poller } from './polls.ts';
 import { Round, type RoundOwner, type Stop } from './round.ts';
 
 /** Lists that one session makes at a time. */
@@ -25,7 +26,6 @@ const madeAtOnceMax = 64;
 const ownKeysMax = 8;
 /** About the time of a commit. */
 const retryMilliseconds = 5;
-const pollMilliseconds = 100;
 /** A rate limit may have changed after this time. */
 const restMillisecondsMax = 1_000;
 /** Timers cannot be longer than some 24 days. */
@@ -43,6 +43,8 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   hasLeft = false;
   readonly #counts: ListCounts;
   readonly #links = new Map<number, Link>();
+  /** Links whose state in the shard is unknown. Each closes once its popped elements are sent: they would return, and arrive all the same. */
+  readonly #retired = new Set<Link>();
   #waiting: ListTransaction[] = [];
   #round: Round | null = null;
   /** A round, or what the next one needs, is under way. */
@@ -56,6 +58,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   /** For a pop from several shards: its keys that had nothing, and the pop from the next one. */
   #tried = 0;
   #trial: { readonly request: ListRequest; isEmpty: boolean } | null = null;
+  #poller: Poller | null = null;
   #watches: Watches | null = null;
   /** This session's part of `Links.watchedKeys`. */
   #watchedKeys = 0;
@@ -86,21 +89,24 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   }
 
   takeWhenSent(): (() => void) | undefined {
-    const links = [...this.#links.values()].filter((link) => link.beginWrite());
+    const links = this.#openLinks().filter((link) => link.beginWrite());
     if (links.length === 0) return undefined;
     return () => {
-      if (!this.hasLeft) for (const link of links) link.sent();
+      if (this.hasLeft) return;
+      for (const link of links) link.sent();
+      this.#closeRetired();
     };
   }
 
   leave(): void {
     this.hasLeft = true;
-    this.#round?.interrupt();
+    this.#interrupt();
     this.resume();
   }
 
   /** Ends a wait that the user's rights, or the places of its queues, no longer allow. */
   review(): void {
+    if (this.#poller !== null && this.refusal(this.#waiting[0]!.requests[0]!) !== null) return this.#interrupt();
     const round = this.#round;
     if (round === null || !round.command.waits) return;
     const location = locate(this.session, round.transactions.at(-1)!.requests, null);
@@ -110,12 +116,14 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   /** `done` is called when the unsent elements have returned, or that is unknown. */
   close(done: () => void): void {
     const { links } = this.session.broker;
-    let left = this.#links.size + 1;
+    const open = this.#openLinks();
+    let left = open.length + 1;
     const oneIsDone = () => void (--left === 0 && done());
     this.#wait?.timer?.cancel();
     links.endWait(this);
+    if (this.#poller !== null) links.polls.delete(this.#poller);
     this.#countKeys();
-    for (const link of this.#links.values()) links.close(link, this.session, oneIsDone);
+    for (const link of open) links.close(link, this.session, oneIsDone);
     oneIsDone();
   }
 
@@ -195,26 +203,28 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     this.#tried = 0;
     if (waitMilliseconds === undefined || this.#isOver(pop)) this.#fail(1, null);
     else if (broker.links.waiting >= broker.options.lists.waitingMax) this.#fail(1, this.#tooManyWait());
-    else this.#poll(pop, this.#pause());
+    else this.#beginPoll(request!);
   }
 
-  /** Looks at the queues of a pop from time to time, which takes no entry. */
-  #poll(pop: ListTransaction, goOn: () => void): void {
+  #beginPoll({ keys }: ListRequest): void {
     const { session } = this;
-    const { clock, cluster, links } = session.broker;
-    const look = ([key, ...others]: readonly string[], isFilled = false): void => {
-      if (!session.isOpen) return;
-      if (isFilled || this.#isOver(pop)) {
-        links.endWait(this);
-        return goOn();
-      }
-      if (key === undefined) return this.#poll(pop, goOn);
-      const queue = cluster.metadata.queue(session.vhost, key);
-      if (queue === undefined) look(others);
-      else cluster.queueStatus(queue.shard, queue.uid, (status) => look(others, status?.ready !== 0));
+    const { links } = session.broker;
+    const goOn = this.#pause();
+    const wake = () => {
+      links.endWait(this);
+      this.#poller = null;
+      session.attempt(goOn);
     };
     links.beginWait(this);
-    clock.after(pollMilliseconds, () => session.attempt(() => look(pop.requests[0]!.keys)));
+    links.polls.add((this.#poller = { vhost: session.vhost, keys, wake }));
+  }
+
+  /** Ends the wait of the present pop or move. */
+  #interrupt(): void {
+    this.#round?.interrupt();
+    if (this.#poller === null) return;
+    this.session.broker.links.polls.delete(this.#poller);
+    this.#poller.wake();
   }
 
   /** The first transaction, and those that can follow it in a round. One that begins or ends watches is the first and the last. */
@@ -295,7 +305,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       if (milliseconds > timerMillisecondsMax)
         return this.#startTimer(transaction, milliseconds - timerMillisecondsMax);
       this.#wait = { transaction, timer: null };
-      this.#round?.interrupt();
+      this.#interrupt();
     });
     this.#wait = { transaction, timer };
   }
@@ -349,7 +359,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     this.#hashes = stop?.kind === 'unhashed' ? stop.hashes : done > 0 ? [] : this.#hashes;
     const goOn = this.#pause(stop?.kind === 'unknown' ? transactions.length - done : 1);
     if (stop?.kind === 'unknown') {
-      this.#closeLink(link);
+      this.#retire(link);
       return goOn(shardUnavailable(link.shard));
     }
     if (stop?.kind === 'woken' && this.#isOver(this.#waiting[0]!)) this.#fail(1, null);
@@ -388,10 +398,21 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     return removed;
   }
 
-  #closeLink(link: Link): void {
+  #openLinks(): Link[] {
+    return [...this.#links.values(), ...this.#retired];
+  }
+
+  #retire(link: Link): void {
     this.#links.delete(link.shard);
-    this.session.broker.links.close(link, this.session, null);
+    this.#retired.add(link);
     if (this.#watches?.shard === link.shard) this.#watches.isLost = true;
+    if (link.hasUnsent) link.interrupt(this.session, false, () => {});
+    this.#closeRetired();
+  }
+
+  #closeRetired(): void {
+    for (const link of this.#retired)
+      if (!link.hasUnsent && this.#retired.delete(link)) this.session.broker.links.close(link, this.session, null);
   }
 
   // -- watches ----------------------------------------------------------------------------------------------------------------------

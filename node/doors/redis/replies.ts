@@ -3,11 +3,13 @@
 // State owned: the calls, and how far the first one is answered. Invariant: the first call waits for the broker, unless replies are being written.
 
 import { BrokerError } from '../../base/errors.ts';
-import type { ListEvents } from '../../broker/lists/api.ts';
+import type { ListEvents, ListRequest } from '../../broker/lists/api.ts';
 import type { StoredMessage } from '../../message/types.ts';
 import { errorText, Refusal } from './errors.ts';
 import type { Call } from './service.ts';
 import type { ReplyWriter } from './writer.ts';
+
+const lasting = new Set<ListRequest['kind']>(['push', 'pushIfThere', 'move', 'trim', 'remove', 'delete']);
 
 export interface RepliesOwner {
   readonly writer: ReplyWriter;
@@ -49,8 +51,7 @@ export class Replies implements ListEvents {
   get hasChanges(): boolean {
     for (const { requests, waitMilliseconds } of this.#calls.slice(this.#first)) {
       if (waitMilliseconds !== undefined) return false;
-      if (requests.some(({ kind }) => kind !== 'pop' && kind !== 'range' && kind !== 'find' && kind !== 'check'))
-        return true;
+      if (requests.some(({ kind }) => lasting.has(kind))) return true;
     }
     return false;
   }

@@ -81,6 +81,39 @@ describe('popped elements', () => {
     },
   );
 
+  it.each([
+    ['reads them', ['b', 'c']],
+    ['hangs up', ['a', 'b', 'c']],
+  ])('wait out a command whose fate is unknown, until their client %s', async (how, left) => {
+    const world = await RedisWorld.start();
+    const client = world.connect();
+    await client.ask('RPUSH k a b c');
+    client.stopReading();
+    client.send('LPOP k');
+    await world.run();
+    for (const node of [2, 3]) world.cluster.pause(node);
+    client.send('LLEN k');
+    await world.run(17_000);
+    for (const node of [2, 3]) world.cluster.resume(node);
+    await world.run(4_000);
+    if (how === 'hangs up') client.close();
+    else {
+      client.readAgain();
+      expect(await client.take(2)).toEqual(['a', expect.stringMatching(/^-LOADING/)]);
+    }
+    expect(await world.status('k')).toMatchObject({ unsettled: 0 });
+    expect(await world.connect().ask('LRANGE k 0 -1')).toEqual(left);
+  });
+
+  it('return at once if only reads follow before their client hangs up', async () => {
+    const world = await RedisWorld.start({ nodes: 1 });
+    const client = world.connect();
+    await client.ask(['RPUSH', 'k', ...numbers(9_000)]);
+    client.send('LPOP k 9000', 'LLEN k').close();
+    await world.run(500);
+    expect(await world.status('k')).toMatchObject({ ready: 9_000 });
+  });
+
   it.each(['QUIT', 'RESET', 'SELECT 1'])('stay popped if %s follows', async (command) => {
     const world = await RedisWorld.start();
     await world.change({ kind: 'setVhost', name: '1' });

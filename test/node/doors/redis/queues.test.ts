@@ -109,6 +109,49 @@ describe('a shared list', () => {
     expect(await world.connect().ask('BRPOP a b c 0.1')).toBeNull();
   });
 
+  it('wakes one of the clients that wait across shards for each element, in their order', async () => {
+    const { world, other, publish } = await begin({ nodes: 1 });
+    for (const name of 'abc') await other.declare(name);
+    const workers = [];
+    while (workers.length < 20) {
+      workers.push(world.connect().send('BRPOP a b c 0'));
+      await world.run(20);
+    }
+    const { cluster } = world.cluster.node(1);
+    const looks = vi.spyOn(cluster, 'queueStatus');
+    const commands = [1, 2, 3].map((shard) => vi.spyOn(cluster.pipe(shard), 'list'));
+    await publish('c', 'x', 'y');
+    await world.run(900);
+    expect(workers.map(({ replies }) => replies.length)).toEqual([1, 1, ...Array(18).fill(0)]);
+    expect(commands.flatMap(({ mock }) => mock.calls)).toHaveLength(2 * 3);
+    expect(looks.mock.calls.length).toBeLessThanOrEqual(11 * 3);
+  });
+
+  it('is in use while a client waits for it across shards', async () => {
+    const { world, other, publish, client } = await begin({ nodes: 1 });
+    for (const name of 'ab') await other.declare(name, { arguments: { 'x-expires': 1_000 } });
+    client.send('BRPOP a b 0');
+    await world.run(5_000);
+    await publish('b', 'x');
+    expect(await client.take()).toEqual([['b', 'x']]);
+  });
+
+  it('ends a wait across shards when its client hangs up or loses a right', async () => {
+    const { world, other, client } = await begin({ nodes: 1 });
+    const allow = (read: string) =>
+      world.change({ kind: 'setPermission', user: 'ann', vhost: '/', configure: '', write: '', read });
+    await world.change({ kind: 'setUser', name: 'ann', tags: [] });
+    await allow('.*');
+    for (const name of 'ab') await other.declare(name);
+    const leaving = world.connect().send('BRPOP a b 0');
+    client.send('AUTH ann ann', 'BRPOP a b 0');
+    await world.run(500);
+    leaving.close();
+    await allow('a');
+    expect(await client.take(2)).toEqual(['+OK', expect.stringMatching(/^-NOPERM/)]);
+    expect(world.brokers[1]!.links.waiting).toBe(0);
+  });
+
   it('stays in its shard once it has had an element', async () => {
     const { other, client } = await begin({ nodes: 1 });
     await client.ask('LPUSH high x', 'LPUSH low x', 'RPOP low');

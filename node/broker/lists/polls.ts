@@ -1,0 +1,102 @@
+// The sessions of this process that wait for lists of several shards. No shard can serve such a wait, so the process looks at the queues from time to
+// time, which takes no entry. It wakes one session for each ready message, in the order of their coming.
+//
+// State owned: the sessions by their keys, and one timer for all.
+
+import type { Clock, Cluster } from '../../../cluster/index.ts';
+
+export interface Poller {
+  readonly vhost: string;
+  readonly keys: readonly string[];
+  /** The wait has ended: the session tries its lists again. */
+  wake(): void;
+}
+
+interface PolledKey {
+  readonly vhost: string;
+  readonly name: string;
+  readonly pollers: Set<Poller>;
+  /** When a session last tried to pop from it. */
+  triedAt: number;
+  isAsking: boolean;
+}
+
+const pollMilliseconds = 100;
+/** Further keys wait for the next poll. */
+const keysPerPollMax = 1_024;
+/** Only a pop counts as the use of a queue with `x-expires`. So many are tried within that time. */
+const triesPerExpiry = 4;
+
+const idOf = (vhost: string, name: string): string => `${vhost.length} ${vhost}${name}`;
+
+export class Polls {
+  readonly #owner: { readonly cluster: Cluster; readonly clock: Clock };
+  /** In the order of their next poll. */
+  readonly #keys = new Map<string, PolledKey>();
+  #hasTimer = false;
+
+  constructor(owner: { readonly cluster: Cluster; readonly clock: Clock }) {
+    this.#owner = owner;
+  }
+
+  /** The session has just found all of its lists empty. */
+  add(poller: Poller): void {
+    const { vhost } = poller;
+    const triedAt = this.#owner.clock.now();
+    for (const name of poller.keys) {
+      const id = idOf(vhost, name);
+      const key = this.#keys.get(id) ?? { vhost, name, pollers: new Set<Poller>(), triedAt, isAsking: false };
+      key.pollers.add(poller);
+      key.triedAt = triedAt;
+      this.#keys.set(id, key);
+    }
+    if (!this.#hasTimer) this.#pollLater();
+  }
+
+  delete(poller: Poller): void {
+    for (const name of poller.keys) {
+      const id = idOf(poller.vhost, name);
+      const pollers = this.#keys.get(id)?.pollers;
+      if (pollers?.delete(poller) && pollers.size === 0) this.#keys.delete(id);
+    }
+  }
+
+  clear(): void {
+    for (const { pollers } of this.#keys.values()) pollers.clear();
+    this.#keys.clear();
+  }
+
+  #pollLater(): void {
+    this.#hasTimer = this.#keys.size > 0;
+    if (!this.#hasTimer) return;
+    this.#owner.clock.after(pollMilliseconds, () => {
+      let left = Math.min(this.#keys.size, keysPerPollMax);
+      for (const [id, key] of this.#keys) {
+        if (left-- === 0) break;
+        this.#keys.delete(id);
+        this.#keys.set(id, key);
+        if (!key.isAsking) this.#poll(key);
+      }
+      this.#pollLater();
+    });
+  }
+
+  #poll(key: PolledKey): void {
+    const { cluster, clock } = this.#owner;
+    const queue = cluster.metadata.queue(key.vhost, key.name);
+    if (queue === undefined) return;
+    const expires = cluster.metadata.effectiveArguments(queue.uid)?.['x-expires'];
+    const mustUse = typeof expires === 'number' && clock.now() >= key.triedAt + expires / triesPerExpiry;
+    key.isAsking = true;
+    cluster.queueStatus(queue.shard, queue.uid, (status) => {
+      key.isAsking = false;
+      // Without a status one session finds out what is wrong.
+      let left = Math.min(key.pollers.size, Math.max(status?.ready ?? 1, mustUse ? 1 : 0));
+      for (const poller of key.pollers) {
+        if (left-- === 0) break;
+        this.delete(poller);
+        poller.wake();
+      }
+    });
+  }
+}
