@@ -118,7 +118,7 @@ const apart = (one: string, other: string): BrokerError =>
 export function dropIfIdle(session: SessionContext, name: string, done: (isGoing: boolean) => void): void {
   const { cluster } = session.broker;
   const queue = cluster.metadata.queue(session.vhost, name)!;
-  if (!isPassing(session, queue) || !session.rights.has('configure', 'queue', name)) return done(false);
+  if (!isPassing(cluster.metadata, queue) || !session.rights.has('configure', 'queue', name)) return done(false);
   cluster
     .pipe(queue.shard)
     .remove(session, queue.uid, RemoveFlag.ifIdle, (result) =>

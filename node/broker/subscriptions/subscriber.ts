@@ -105,7 +105,7 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
   isPassing(name: string): boolean {
     const { broker, vhost, rights } = this.#session;
     const queue = broker.cluster.metadata.queue(vhost, name);
-    return queue !== undefined && isPassing(this.#session, queue) && rights.has('configure', 'queue', name);
+    return queue !== undefined && isPassing(broker.cluster.metadata, queue) && rights.has('configure', 'queue', name);
   }
 
   hasQueue(queue: string): boolean {

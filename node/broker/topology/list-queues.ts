@@ -3,7 +3,15 @@
 // A queue that a push has made goes when it has been empty for a while. A client of another protocol that declares or binds it relies on it, so
 // from then on it stays.
 
-import { type Arguments, idleArgument, isInForce, type QueueRecord } from '../../../cluster/index.ts';
+import {
+  type Arguments,
+  idleArgument,
+  isInForce,
+  type MetadataView,
+  notYetInForce,
+  type QueueRecord,
+} from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { QueueDeclaration } from '../api.ts';
 import type { SessionContext } from '../context.ts';
 
@@ -19,8 +27,16 @@ export const databaseShard = ({ broker, vhostUid }: SessionContext): number =>
 
 /** The shard that a new queue must be in, as a part of its declaration. */
 export function placementOf(session: SessionContext, { listShard, arguments: table }: Declaration): { shard?: number } {
-  const isPlaced = table[listArgument] === true && isInForce('lists', session.broker.cluster.metadata.machineVersion);
-  return isPlaced ? { shard: listShard ?? databaseShard(session) } : {};
+  return table[listArgument] === true ? { shard: listShard ?? databaseShard(session) } : {};
+}
+
+/** The error for a queue that cannot be put beside the lists yet, and would stay apart from them for good; or null. */
+export function earlyList(metadata: MetadataView, { name, arguments: table }: Declaration): BrokerError | null {
+  if (table[listArgument] !== true || isInForce('lists', metadata.machineVersion)) return null;
+  return new BrokerError(
+    'precondition-failed',
+    notYetInForce('lists', `'${listArgument}' for queue '${name}'`, metadata),
+  );
 }
 
 export function withoutIdle(table: Arguments): Arguments {
@@ -36,8 +52,15 @@ export function withTypeOf({ arguments: existing }: QueueRecord, wanted: Argumen
   return type === undefined ? others : { ...others, 'x-queue-type': type };
 }
 
-export const isPassing = ({ broker }: SessionContext, { uid, arguments: declared }: QueueRecord): boolean =>
-  declared[idleArgument] !== undefined && broker.cluster.metadata.effectiveArguments(uid)?.[idleArgument] !== undefined;
+/** True if the queue goes when it is empty. */
+export const isPassing = (metadata: MetadataView, { uid, arguments: declared }: QueueRecord): boolean =>
+  declared[idleArgument] !== undefined && metadata.effectiveArguments(uid)?.[idleArgument] !== undefined;
+
+/** The record of a queue that stays still has the idle time of its declaration. This one has not. */
+export const withTrueIdle = (metadata: MetadataView, queue: QueueRecord): QueueRecord =>
+  queue.arguments[idleArgument] === undefined || isPassing(metadata, queue)
+    ? queue
+    : { ...queue, arguments: withoutIdle(queue.arguments) };
 
 /** Makes the queue stay. `done` is called once its shard knows that, or has deleted it before; with false if that is unknown. */
 export function keepQueue(

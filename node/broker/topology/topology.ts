@@ -45,7 +45,15 @@ import {
   plain,
   tooLarge,
 } from './arguments.ts';
-import { type Declaration, isPassing, keepQueue, placementOf, withoutIdle, withTypeOf } from './list-queues.ts';
+import {
+  type Declaration,
+  earlyList,
+  isPassing,
+  keepQueue,
+  placementOf,
+  withoutIdle,
+  withTypeOf,
+} from './list-queues.ts';
 import { notesArgument, parseJson, redriveRefusal } from './redrive-policy.ts';
 import { whenDeletable } from './stream-deletion.ts';
 import { streamRefusal } from './stream-refusals.ts';
@@ -192,7 +200,7 @@ function answerDeclared(
     });
   const problem = differentQueue(queue, wanted);
   if (problem !== null) fail(reply, problem);
-  else if (wanted.listShard === undefined && isPassing(session, queue))
+  else if (wanted.listShard === undefined && isPassing(session.broker.cluster.metadata, queue))
     keepQueue(session, queue, (isKnown) => (isKnown ? again(reply) : fail(reply, unavailable(queue))));
   else answerState(session, queue, reply, again);
 }
@@ -276,6 +284,7 @@ export function declareQueue(session: SessionContext, asked: Declaration, reply:
     return fail(reply, new BrokerError('access-refused', `queue name '${name}' contains reserved prefix 'amq.*'`));
   const invalid =
     invalidQueue(vhost, name, wanted, session.broker.options, cluster.metadata) ??
+    earlyList(cluster.metadata, wanted) ??
     forwardingRefusal(session, 'queue', name, wanted.arguments['x-dead-letter-exchange']) ??
     redriveRefusal(
       cluster.metadata,
@@ -570,7 +579,7 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
   if (invalid !== null) return fail(reply, invalid);
   const queue =
     kind === 'bind' && destination.kind === 'queue' ? cluster.metadata.queue(vhost, destination.name) : undefined;
-  if (queue !== undefined && isPassing(session, queue))
+  if (queue !== undefined && isPassing(cluster.metadata, queue))
     return keepQueue(session, queue, (isKnown) =>
       isKnown ? bindKept(session, binding, reply) : fail(reply, unavailable(queue)),
     );

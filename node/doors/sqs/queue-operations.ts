@@ -1,6 +1,6 @@
 // The operations of SQS on queues: create, find, change, empty and delete them. Stateless.
 
-import { idleArgument } from '../../../cluster/index.ts';
+import { isPassing } from '../../broker/topology/list-queues.ts';
 import { notesArgument, type QueueName, unknownAccountRefusal } from '../../broker/topology/redrive-policy.ts';
 import { asText, isObject } from '../http-kit/values.ts';
 import type { Caller, Operation, SqsContext } from './context.ts';
@@ -51,7 +51,7 @@ export const queueOperations: { readonly [name: string]: Operation } = {
           `A queue already exists with the same name and a different value for attribute ${differing}`,
         );
       // A list of Redis stays from now on.
-      if (context.admin.metadata.effectiveArguments(existing.uid)?.[idleArgument] !== undefined)
+      if (isPassing(context.admin.metadata, existing))
         await context.admin.as(caller, vhost, (client) =>
           client.ask((channel, reply) => channel.declareQueue({ ...existing, exclusive: false }, reply)),
         );

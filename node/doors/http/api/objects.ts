@@ -16,6 +16,7 @@ import {
   type RedriveStatus,
 } from '../../../../cluster/index.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
+import { withTrueIdle } from '../../../broker/topology/list-queues.ts';
 import { type QueueArgument, queueArguments } from '../../../broker/topology/queue-arguments.ts';
 import type { Binding, Exchange, Queue, Redrive, Retention } from '../../../http-answers/index.ts';
 import type { ClusterStatistics } from '../../../observe/statistics/cluster-statistics.ts';
@@ -120,7 +121,7 @@ function describeDeclared({ metadata }: Administration, queue: QueueRecord) {
   const inForce = isStream(metadata, queue.shard) ? ofStreams(definition) : definition;
   return {
     ...queueDefinition(queue),
-    arguments: shownArguments(queue),
+    arguments: shownArguments(withTrueIdle(metadata, queue)),
     vhost: queue.vhost,
     exclusive: queue.exclusive !== null,
     type: (terms['x-queue-type'] as string | undefined) ?? 'classic',

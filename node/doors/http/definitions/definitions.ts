@@ -13,6 +13,7 @@ import {
 import { collect, flatMapInTurns, type Turns } from '../../../base/turns.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
+import { isPassing, withTrueIdle } from '../../../broker/topology/list-queues.ts';
 import type { Definitions } from '../../../http-answers/index.ts';
 import type { BodyLimits } from '../../http-kit/body.ts';
 import { described, Rows } from '../../http-kit/lists.ts';
@@ -92,14 +93,16 @@ export async function exportDefinitions(
   const topics = await collect(all, needsDefinition, turns);
   const ofStreams = new Map<number, TopicState>();
   for (const topic of topics) for (const { uid } of topic.partitions) ofStreams.set(uid, topic);
-  const defineQueue = (queue: QueueRecord) => queueDefinition(withSettings(queue, ofStreams.get(queue.uid)));
+  const defineQueue = (queue: QueueRecord) =>
+    queueDefinition(withSettings(withTrueIdle(metadata, queue), ofStreams.get(queue.uid)));
   // A topic needs its exchange, even if that is not durable.
   const ofTopics = new Set(all.flatMap((one) => (one.isPartitioned ? keyOf(one.vhost, one.name) : [])));
   // Sections are read in different turns, and a binding needs both its ends in the file.
   const ends = { queue: new Set<string>(), exchange: new Set<string>() };
   const takesQueue = (queue: QueueRecord) => {
-    if (isExported(queue)) ends.queue.add(keyOf(queue.vhost, queue.name));
-    return isExported(queue);
+    if (!isExported(metadata, queue)) return false;
+    ends.queue.add(keyOf(queue.vhost, queue.name));
+    return true;
   };
   const takesExchange = ({ vhost: of, name, durable, predeclared }: ExchangeRecord) => {
     if (!durable && !ofTopics.has(keyOf(of, name))) return false;
@@ -150,8 +153,9 @@ async function latest<T>(records: Iterable<T>, keyOfRecord: (record: T) => strin
   return [...found.values()];
 }
 
-/** Each cluster makes its own streams for consumer groups, and takes no others. */
-const isExported = (queue: QueueRecord): boolean => queue.home === null && !isHidden(queue);
+/** Each cluster makes its own streams for consumer groups, and takes no others. A list that goes when it is empty is no definition either. */
+const isExported = (metadata: MetadataView, queue: QueueRecord): boolean =>
+  queue.home === null && !isHidden(queue) && !isPassing(metadata, queue);
 
 /** Yields parameters, also the limits of virtual hosts and the operator policies, which are parameters in RabbitMQ. */
 function* parametersIn(metadata: MetadataView, vhost: string | undefined): Generator<Parameter> {

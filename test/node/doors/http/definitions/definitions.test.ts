@@ -311,3 +311,18 @@ describe('a backup', () => {
     expect((await ask('GET', 'definitions/copy')).body).toEqual(exported);
   });
 });
+
+it('an export has only those lists of Redis that stay, and these have no idle time', async () => {
+  const lists = { 'x-redis-list': true, 'x-redis-idle': 60_000 };
+  const { cluster } = world.cluster.node(1);
+  const home = { node: cluster.node, incarnation: cluster.incarnation };
+  for (const name of ['passing', 'kept']) {
+    const queue = { vhost: '/', name, durable: true, autoDelete: false, exclusive: null, arguments: lists, home };
+    await new Promise((resolve) => cluster.changeMetadata({ kind: 'declareQueue', ...queue }, resolve));
+  }
+  await ask('PUT', 'queues/%2F/kept', { durable: true });
+  expect(await found('queues', 'passing')).toBeUndefined();
+  expect((await found('queues', 'kept')).arguments).toEqual({ 'x-redis-list': true });
+  expect((await ask('GET', 'queues/%2F/kept')).body.arguments).toEqual({ 'x-redis-list': true });
+  expect((await ask('GET', 'queues/%2F/passing')).body.arguments).toEqual(lists);
+});
