@@ -40,9 +40,13 @@ const local = (arity: number, run: Run, weight = 1): Command => ({
 });
 
 /** Each subcommand with the least and the most arguments. */
-const withSubcommands = (name: string, table: Readonly<Record<string, readonly [number, number, Run]>>): Command =>
+const withSubcommands = (
+  name: string,
+  table: Readonly<Record<string, readonly [number, number, Run]>>,
+  arity = -2,
+): Command =>
   local(
-    -2,
+    arity,
     ([first, ...words], client) => {
       const option = optionOf(first);
       if (!Object.hasOwn(table, option))
@@ -180,9 +184,13 @@ export const connectionCommands: Readonly<Record<string, Command>> = {
   TIME: local(1, time),
   INFO: local(-1, info, longWeight),
   CONFIG: withSubcommands('CONFIG', { GET: [1, patternsMax, getParameters] }),
-  COMMAND: withSubcommands('COMMAND', {
-    DOCS: [0, Number.POSITIVE_INFINITY, (_, { writer }) => writer.value(new Map())],
-  }),
+  COMMAND: withSubcommands(
+    'COMMAND',
+    {
+      DOCS: [0, Number.POSITIVE_INFINITY, (_, { writer }) => writer.value(new Map())],
+    },
+    -1,
+  ),
   CLIENT: withSubcommands('CLIENT', {
     ID: [0, 0, (_, { writer, id }) => writer.value(id)],
     GETNAME: [0, 0, (_, { writer, about }) => writer.value(about.name || null)],

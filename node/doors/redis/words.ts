@@ -16,9 +16,10 @@ export const optionOf = (word: Buffer | undefined): string => word?.toString('la
 
 export function keyOf(word: Buffer | undefined): string {
   const key = word!.length <= nameBytesMax ? word!.toString('utf8') : '';
-  if (key !== '' && (!key.includes('\ufffd') || Buffer.from(key).equals(word!))) return key;
+  // Other protocols, and imports, remove line breaks from names.
+  if (/^[^\r\n]+$/.test(key) && (!key.includes('\ufffd') || Buffer.from(key).equals(word!))) return key;
   throw new Refusal(
-    `ERR invalid key '${textOf(word)}': a key is the name of a queue, 1 to ${nameBytesMax} bytes of UTF-8`,
+    `ERR invalid key '${textOf(word)}': a key is the name of a queue, 1 to ${nameBytesMax} bytes of UTF-8 without line breaks`,
   );
 }
 

@@ -172,6 +172,18 @@ it('answers LOADING until all nodes know lists', async () => {
     versions: { shard: shardVersions.slice(0, 22), metadata: metadataVersions.slice(0, 22) },
   });
   expect(await world.connect().ask('LPUSH k x')).toMatch(/^-LOADING .*every node runs this release/);
+  await expect(world.other().declare('k', { arguments: { 'x-redis-list': true } })).rejects.toThrow(
+    /x-redis-list.*every node runs this release/,
+  );
+});
+
+it.each(['\n', 'a\rb'])('refuses the key %j, which no other protocol could name', async (key) => {
+  const client = (await RedisWorld.start({ nodes: 1 })).connect();
+  expect(await client.ask(['LPUSH', key, 'x'])).toMatch(/^-ERR invalid key .*line breaks/);
+});
+
+it('tells a client that asks for all commands which part of COMMAND it has', async () => {
+  expect(await (await RedisWorld.start({ nodes: 1 })).connect().ask('COMMAND')).toMatch('Of COMMAND Warren has DOCS');
 });
 
 it('keeps a rate limit for clients that connect for each push, and lets pops pass', async () => {
