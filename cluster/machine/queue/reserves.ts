@@ -21,14 +21,9 @@ export function mustPurgeWait(host: QueueHost, queue: Queue): boolean {
 
 /** True if a get must wait, because the first message may be in a reserve. For a node that may be dead it waits only if nothing else is ready. */
 export function mustGetWait(host: QueueHost, queue: Queue): boolean {
-  return mustReadWait(host, queue) || (host.bounds.hidesReserves === true && queue.reserved > 0 && queue.ready === 0);
-}
-
-/** True if a request that looks at the first messages must wait. It does not wait for a node that may be dead. */
-export function mustReadWait(host: QueueHost, queue: Queue): boolean {
   if (!host.bounds.hidesReserves || queue.reserved === 0) return false;
   pause(host, queue, requestPauseMilliseconds);
-  return queue.attached.some(({ reserved, owner }) => reserved > 0 && !owner.suspended);
+  return queue.ready === 0 || queue.attached.some(({ reserved, owner }) => reserved > 0 && !owner.suspended);
 }
 
 /** A message has arrived that comes before those in reserves: their nodes are told to return them. `delay`: the message's own. */

@@ -1,31 +1,31 @@
 // The sessions of this process that wait for lists of several shards. No shard can serve such a wait, so the process looks at the queues from time to
 // time, which takes no entry. It wakes one session for each ready message, in the order of their coming.
 //
-// State owned: the sessions by their keys, and one timer for all.
+// State owned: the sessions by their keys, when queues last counted as used, and one timer for all.
 
-import type { Clock, Cluster } from '../../../cluster/index.ts';
+import type { Clock, Cluster, QueueRecord } from '../../../cluster/index.ts';
+import type { SessionContext } from '../context.ts';
+import { countUse } from '../topology/topology.ts';
 
 export interface Poller {
-  readonly vhost: string;
+  readonly session: SessionContext;
   readonly keys: readonly string[];
   /** The wait has ended: the session tries its lists again. */
   wake(): void;
 }
 
 interface PolledKey {
-  readonly vhost: string;
   readonly name: string;
+  /** Not empty while the key is polled. */
   readonly pollers: Set<Poller>;
-  /** When a session last tried to pop from it. */
-  triedAt: number;
   isAsking: boolean;
 }
 
 const pollMilliseconds = 100;
 /** Further keys wait for the next poll. */
 const keysPerPollMax = 1_024;
-/** Only a pop counts as the use of a queue with `x-expires`. So many are tried within that time. */
-const triesPerExpiry = 4;
+/** A queue with `x-expires` is told of its use so many times within that time. */
+const usesPerExpiry = 4;
 
 const idOf = (vhost: string, name: string): string => `${vhost.length} ${vhost}${name}`;
 
@@ -33,21 +33,29 @@ export class Polls {
   readonly #owner: { readonly cluster: Cluster; readonly clock: Clock };
   /** In the order of their next poll. */
   readonly #keys = new Map<string, PolledKey>();
+  readonly #usedAt = new WeakMap<QueueRecord, number>();
   #hasTimer = false;
 
   constructor(owner: { readonly cluster: Cluster; readonly clock: Clock }) {
     this.#owner = owner;
   }
 
-  /** The session has just found all of its lists empty. */
+  /** Keeps the queue from expiring: a pop names it, though its shard may never get that pop. */
+  use(session: SessionContext, name: string): void {
+    const { cluster, clock } = this.#owner;
+    const queue = cluster.metadata.queue(session.vhost, name);
+    const expires = queue && cluster.metadata.effectiveArguments(queue.uid)?.['x-expires'];
+    if (queue === undefined || typeof expires !== 'number') return;
+    if (clock.now() < (this.#usedAt.get(queue) ?? Number.NEGATIVE_INFINITY) + expires / usesPerExpiry) return;
+    this.#usedAt.set(queue, clock.now());
+    countUse(session, queue);
+  }
+
   add(poller: Poller): void {
-    const { vhost } = poller;
-    const triedAt = this.#owner.clock.now();
     for (const name of poller.keys) {
-      const id = idOf(vhost, name);
-      const key = this.#keys.get(id) ?? { vhost, name, pollers: new Set<Poller>(), triedAt, isAsking: false };
+      const id = idOf(poller.session.vhost, name);
+      const key = this.#keys.get(id) ?? { name, pollers: new Set<Poller>(), isAsking: false };
       key.pollers.add(poller);
-      key.triedAt = triedAt;
       this.#keys.set(id, key);
     }
     if (!this.#hasTimer) this.#pollLater();
@@ -55,7 +63,7 @@ export class Polls {
 
   delete(poller: Poller): void {
     for (const name of poller.keys) {
-      const id = idOf(poller.vhost, name);
+      const id = idOf(poller.session.vhost, name);
       const pollers = this.#keys.get(id)?.pollers;
       if (pollers?.delete(poller) && pollers.size === 0) this.#keys.delete(id);
     }
@@ -82,16 +90,17 @@ export class Polls {
   }
 
   #poll(key: PolledKey): void {
-    const { cluster, clock } = this.#owner;
-    const queue = cluster.metadata.queue(key.vhost, key.name);
+    const { cluster } = this.#owner;
+    const [first] = key.pollers;
+    const { session } = first!;
+    const queue = cluster.metadata.queue(session.vhost, key.name);
     if (queue === undefined) return;
-    const expires = cluster.metadata.effectiveArguments(queue.uid)?.['x-expires'];
-    const mustUse = typeof expires === 'number' && clock.now() >= key.triedAt + expires / triesPerExpiry;
+    this.use(session, key.name);
     key.isAsking = true;
     cluster.queueStatus(queue.shard, queue.uid, (status) => {
       key.isAsking = false;
       // Without a status one session finds out what is wrong.
-      let left = Math.min(key.pollers.size, Math.max(status?.ready ?? 1, mustUse ? 1 : 0));
+      let left = Math.min(key.pollers.size, status?.ready ?? 1);
       for (const poller of key.pollers) {
         if (left-- === 0) break;
         this.delete(poller);

@@ -194,6 +194,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       waitMilliseconds,
     } = pop;
     if (waitMilliseconds !== undefined && this.#wait?.transaction !== pop) this.#startTimer(pop, waitMilliseconds);
+    if (this.#tried === 0) for (const key of request!.keys) broker.links.polls.use(this.session, key);
     for (; this.#tried < request!.keys.length; this.#tried++) {
       const queue = broker.cluster.metadata.queue(vhost, request!.keys[this.#tried]!);
       if (queue === undefined) continue;
@@ -216,7 +217,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       session.attempt(goOn);
     };
     links.beginWait(this);
-    links.polls.add((this.#poller = { vhost: session.vhost, keys, wake }));
+    links.polls.add((this.#poller = { session, keys, wake }));
   }
 
   /** Ends the wait of the present pop or move. */

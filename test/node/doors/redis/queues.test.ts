@@ -136,6 +136,17 @@ describe('a shared list', () => {
     expect(await client.take()).toEqual([['b', 'x']]);
   });
 
+  it('is in use while pops across shards name it after a busy one', async () => {
+    const { world, other, publish, client } = await begin({ nodes: 1 });
+    for (const name of 'ab') await other.declare(name, { arguments: { 'x-expires': 1_000 } });
+    await publish('b', 'x');
+    for (let left = 30; left > 0; left--) {
+      expect(await client.ask('LPUSH a y', 'BRPOP a b 1')).toEqual(['a', 'y']);
+      await world.run(100);
+    }
+    expect(await client.ask('RPOP b')).toBe('x');
+  });
+
   it('ends a wait across shards when its client hangs up or loses a right', async () => {
     const { world, other, client } = await begin({ nodes: 1 });
     const allow = (read: string) =>
