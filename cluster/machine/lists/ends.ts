@@ -81,6 +81,8 @@ export function pushNew(store: ListHost, queue: Queue, element: Element, end: Li
   const { index, ordinal, bytes } = element;
   element.history = 0;
   element.standing = standingOf(queue.terms.rankUsual);
+  // Another copy of the message may have left its expiration here.
+  store.drops.forgetExpiration(queue, index, ordinal);
   if (queue.stamps !== null && index === store.entry) store.expiry.noteArrival(queue, index);
   else if (queue.stamps !== null)
     element.standing = store.expiry.noteLateArrival(queue, index, ordinal, element.standing);

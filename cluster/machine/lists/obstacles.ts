@@ -4,10 +4,10 @@
 
 import type { Element } from '../queue/elements.ts';
 import type { Queue } from '../queue/queue.ts';
-import { mustPurgeWait, mustReadWait } from '../queue/reserves.ts';
+import { mustPurgeWait } from '../queue/reserves.ts';
 import { type LearnedHash, ListNote, type ListOperation, unhashedMax } from './command.ts';
 import { bytesAt, gather, isFit, isGathered } from './ends.ts';
-import { elementWork, isTooLong, type Run, spanOf } from './operations.ts';
+import { elementWork, isTooLong, type Run, type Search, searchWork, spanOf } from './operations.ts';
 
 /** A note for the whole transaction, and the elements that follow it. */
 export type Obstacle = readonly [note: ListNote, number?: number, elements?: readonly Element[]];
@@ -34,7 +34,7 @@ export function obstacleTo(
     const target = kind === 'push' || kind === 'move' ? keys[keys.length - 1]! : -1;
     if (target >= 0 && run.queues[target] === undefined) return again;
     for (const key of keys) {
-      const obstacle = prepare(run, kind, key);
+      const obstacle = prepare(run, kind, key, key === target && (kind === 'push' || key !== keys[0]));
       if (obstacle !== null) return obstacle;
     }
   }
@@ -46,7 +46,8 @@ export function obstacleTo(
   );
 }
 
-function prepare({ store, queues }: Run, kind: ListOperation[0], key: number): Obstacle | null {
+/** `isOnlyAdded`: the operation looks at no element of this list, so those in reserves need not come back. */
+function prepare({ store, queues }: Run, kind: ListOperation[0], key: number, isOnlyAdded: boolean): Obstacle | null {
   const queue = queues[key];
   if (queue === undefined) return null;
   if (kind !== 'length' && !isFit(queue)) return [ListNote.unfit, key];
@@ -54,8 +55,7 @@ function prepare({ store, queues }: Run, kind: ListOperation[0], key: number): O
   if (kind === 'pop' || kind === 'move') store.expiry.noteUse(queue);
   if (!store.expiry.isFresh(queue) || queue.leaving !== null) return again;
   if (kind === 'length') return null;
-  const mustWait = kind === 'delete' || kind === 'trim' || kind === 'remove' ? mustPurgeWait : mustReadWait;
-  if (kind !== 'push' && mustWait(store, queue)) return again;
+  if (!isOnlyAdded && mustPurgeWait(store, queue)) return again;
   if (kind === 'delete' || isGathered(queue)) return null;
   if ((queue.returned?.length ?? 0) + (queue.ranks?.length ?? 0) > gatheredAtOnceMax) return [ListNote.tooMuch];
   const { lists } = store;
@@ -108,7 +108,11 @@ function excessOf(run: Run, operations: readonly ListOperation[]): Obstacle | nu
     let length = 0;
     for (const key of keys) length = Math.max(length, (run.queues[key]?.ready ?? 0) + (added[key] ?? 0));
     const work =
-      kind === 'remove' || kind === 'find' ? length : kind === 'range' ? Math.floor(length / skippedAtOnce) : 0;
+      kind === 'remove' || kind === 'find'
+        ? searchWork(operation as Search, length)
+        : kind === 'range'
+          ? Math.floor(length / skippedAtOnce)
+          : 0;
     elements += longestAnswer(operation, length);
     sum += work;
     largest = Math.max(largest, work);
@@ -139,13 +143,16 @@ function learn(
     else if (kind !== 'move' || !searched.has(queues[target])) continue;
     searched.add(queues[key]);
   }
+  const unhashed = [...searched].flatMap((queue) => (queue?.list?.unhashed ? queue.list : []));
+  const work = unhashed.reduce((sum, { length }) => sum + length, 0);
+  // `excessOf` has not counted the sources of moves.
+  if (store.lists.workLeft <= 0 && work > lightWorkMax) return again;
+  store.lists.spend(work);
   const known = new Map(hashes.map((hash) => [`${hash[0]} ${hash[1]}`, hash]));
   const wanted: Element[] = [];
-  for (const queue of searched) {
-    if (!queue?.list?.unhashed) continue;
-    store.lists.spend(queue.ready);
+  for (const list of unhashed) {
     let left = hashes.length;
-    queue.list.eachUnhashed(sizes, (element) => {
+    list.eachUnhashed(sizes, (element) => {
       const hash = known.get(`${element.index} ${element.ordinal}`);
       if (hash !== undefined) [, , element.hashLow, element.hashHigh] = hash;
       else if (wanted.length < unhashedMax) wanted.push(element);

@@ -173,6 +173,10 @@ function trim(store: ListHost, queue: Queue, [skip, count]: Span): void {
 
 export type Search = Extract<ListOperation, { 0: 'remove' | 'find' }>;
 
+/** For a search that looks at so many elements. A match that it skips takes three times as long as another element. */
+export const searchWork = ([, , , , , , , skip = 0]: Search, elements: number): number =>
+  elements + 2 * Math.min(skip, elements);
+
 /** Returns how far from the end of the search its matches are, `countMax` at most. */
 function search(store: ListHost, queue: Queue | undefined, operation: Search, countMax: number): number[] {
   const [, , from, count, bytes, hashLow, hashHigh, skip = 0, lengthMax = 0] = operation;
@@ -182,7 +186,8 @@ function search(store: ListHost, queue: Queue | undefined, operation: Search, co
   const value: Fingerprint = [bytes, hashLow, hashHigh];
   const wanted = Math.min(count || countMax, countMax);
   const found = (distance: number) => distances.push(distance) < wanted;
-  store.lists.spend(list.search(isFront(queue!, from), value, skip, lengthMax || list.length, found));
+  const seen = list.search(isFront(queue!, from), value, skip, lengthMax || list.length, found);
+  store.lists.spend(searchWork(operation, seen));
   return distances;
 }
 

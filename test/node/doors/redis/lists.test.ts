@@ -195,6 +195,8 @@ describe('large requests', () => {
     const searches = (count: number) => Array(count).fill('LPOS k 49999');
     expect(await client.all(...searches(100), 'RPUSH k x')).toEqual([...Array(100).fill(49_999), 50_001]);
     expect(await client.ask('MULTI', 'RPUSH k y', ...searches(1_400), 'EXEC')).toMatch('would take too long');
+    const skips = Array(500).fill('LPOS k 0 RANK 50000');
+    expect(await client.ask('MULTI', ...skips, 'EXEC')).toMatch('would take too long');
     expect(await client.ask('LLEN k')).toBe(50_001);
   });
 

@@ -15,7 +15,29 @@ async function begin(terms: Parameters<typeof RedisWorld.start>[0] = {}) {
     for (const body of bodies) other.publish(queue, body);
     await world.run();
   };
-  return { world, other, publish, client: world.connect(terms.nodes ?? 2) };
+  const client = world.connect(terms.nodes ?? 2);
+  /** A consumer of `k` takes half of 300 elements so quickly that it gets a reserve. */
+  const leaseAhead = async () => {
+    await client.ask(['LPUSH', 'k', ...Array(300).fill('job')]);
+    await other.consume('k', { prefetch: 1 });
+    for (let at = 0; at < 150; at++) {
+      await world.until(() => other.delivered.length > at);
+      const { consumer, leaseOrdinal } = other.delivered[at]!;
+      other.channel.settle('accept', consumer, leaseOrdinal, 1);
+    }
+    await world.cluster.clock.run(5);
+  };
+  /** Declares lists, and binds them to `amq.fanout`. */
+  const fanOut = async (names: string) => {
+    for (const name of names) {
+      await other.declare(name, { arguments: beside });
+      const destination = { kind: 'queue', name } as const;
+      await other.ask((reply) =>
+        other.channel.bind({ source: 'amq.fanout', destination, routingKey: '', arguments: {} }, reply),
+      );
+    }
+  };
+  return { world, other, publish, client, leaseAhead, fanOut };
 }
 
 describe('a shared list', () => {
@@ -222,17 +244,40 @@ describe('a shared list', () => {
     ['LRANGE k 0 -1', (all: unknown) => (all as unknown[]).length, 0],
     ['LREM k 0 job', (removed: unknown) => removed, 0],
   ])('has for %s what a quick consumer was leased ahead', async (command, count, added) => {
-    const { world, other, client } = await begin();
-    await client.ask(['LPUSH', 'k', ...Array(300).fill('job')]);
-    await other.consume('k', { prefetch: 1 });
-    for (let at = 0; at < 150; at++) {
-      await world.until(() => other.delivered.length > at);
-      const { consumer, leaseOrdinal } = other.delivered[at]!;
-      other.channel.settle('accept', consumer, leaseOrdinal, 1);
-    }
-    await world.cluster.clock.run(5);
+    const { other, client, leaseAhead } = await begin();
+    await leaseAhead();
     const reply = await client.ask(command);
     expect(count(reply)).toBe(300 + added - other.delivered.length);
+  });
+
+  it('serves waiting moves in their order while a consumer of their target has a reserve', async () => {
+    const { world, client, leaseAhead } = await begin();
+    await client.ask('LPUSH j x', 'DEL j');
+    const movers = [];
+    for (const node of [3, 1, 2]) {
+      movers.push(world.connect(node).send('BRPOPLPUSH j k 0'));
+      await world.run();
+    }
+    await leaseAhead();
+    const commands = [1, 3].flatMap((node) =>
+      [1, 2, 3].map((shard) => vi.spyOn(world.cluster.node(node).cluster.pipe(shard), 'list')),
+    );
+    await client.ask('LPUSH j a b');
+    await world.run(1_000);
+    expect(movers.map(({ replies }) => replies)).toEqual([['a'], ['b'], []]);
+    expect(commands.flatMap(({ mock }) => mock.calls)).toEqual([]);
+  });
+
+  it('shares entries with others while it is searched for bodies without a hash', async () => {
+    const { world, other, publish, client } = await begin({ nodes: 1 });
+    await other.declare('k', { arguments: beside });
+    await client.ask(['LPUSH', 'k', ...Array(100_000).fill('x')], 'LPUSH j x');
+    await publish('k', 'longer');
+    const pipe = world.cluster.node(1).cluster.pipe(world.cluster.node(1).cluster.metadata.queue('/', 'k')!.shard);
+    const commands = vi.spyOn(pipe, 'list');
+    const transaction = ['MULTI', 'RPOPLPUSH k j', 'LREM j 1 x', 'EXEC'];
+    expect(await client.ask(...Array(100).fill(transaction).flat())).toEqual(['x', 1]);
+    expect(commands.mock.calls.length).toBeGreaterThanOrEqual(5);
   });
 
   it('finds published bodies, also many and large ones', async () => {
@@ -318,20 +363,26 @@ describe('the limits of a queue', () => {
   });
 
   it('end the life of both copies of a message that moves have brought together', async () => {
-    const { world, other, client } = await begin({ nodes: 1 });
-    for (const name of 'ab') {
-      await other.declare(name, { arguments: beside });
-      const destination = { kind: 'queue', name } as const;
-      await other.ask((reply) =>
-        other.channel.bind({ source: 'amq.fanout', destination, routingKey: '', arguments: {} }, reply),
-      );
-    }
+    const { world, other, client, fanOut } = await begin({ nodes: 1 });
+    await fanOut('ab');
     await other.declare('k', { arguments: { ...beside, 'x-message-ttl': 1_000 } });
     other.channel.publish(foreign('', 'twin', {}, 'amq.fanout'), 0);
     await world.run();
     expect(await client.ask('RPOPLPUSH a k', 'RPOPLPUSH b k', 'LPUSH k x')).toBe(3);
     await world.run(2_500);
     expect(await world.status('k')).toMatchObject({ ready: 0 });
+  });
+
+  it('do not give a moved element the expiration of its deleted copy', async () => {
+    const { world, other, publish, client, fanOut } = await begin({ nodes: 1 });
+    await fanOut('ak');
+    await other.consume('k', { prefetch: 1 });
+    await publish('k', 'held');
+    other.channel.publish(foreign('', 'twin', { expiration: '1000' }, 'amq.fanout'), 0);
+    await world.run();
+    await client.ask('DEL k', 'RPOPLPUSH a k');
+    await world.run(3_000);
+    expect(await client.ask('LRANGE k 0 -1')).toEqual(['twin']);
   });
 
   it('do not make DEL go through the times of all held messages', async () => {
