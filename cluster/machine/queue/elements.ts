@@ -29,6 +29,8 @@ export type Fingerprint = readonly [bytes: number, hashLow: number, hashHigh: nu
 const width = 7;
 const rowsMin = 2;
 const rowsMax = 1_024;
+/** Neighbours with at most this many rows each are joined, because the work of finding a position is counted by rows. */
+const sparseRowsMax = rowsMax / 4;
 
 interface Chunk extends Rows {
   words: Uint32Array;
@@ -155,7 +157,7 @@ export class Elements {
 
   /** Removes the messages at these positions, which ascend. */
   remove(positions: readonly number[], removed: (element: Element) => void): void {
-    let [position, next, hasEmpty] = [0, 0, false];
+    let [position, next, hasSparse] = [0, 0, false];
     for (const chunk of this.#chunks) {
       if (next === positions.length) break;
       const { start, end } = chunk;
@@ -174,11 +176,11 @@ export class Elements {
         w = until;
       }
       const left = chunk.end - start;
-      if (left === 0) hasEmpty = true;
-      else if (4 * left < words.length)
+      hasSparse ||= left <= sparseRowsMax * width;
+      if (left > 0 && 4 * left < words.length)
         Object.assign(chunk, { words: words.slice(start, chunk.end), start: 0, end: left });
     }
-    if (hasEmpty) this.#chunks = this.#chunks.filter(({ start, end }) => start < end);
+    if (hasSparse) this.#chunks = joinSparse(this.#chunks);
   }
 
   /** Removes the first message with this place in the log; null if there is none. */
@@ -281,6 +283,26 @@ export class Elements {
     else this.#chunks.push(chunk);
     return chunk;
   }
+}
+
+/** Also drops empty chunks. */
+function joinSparse(chunks: readonly Chunk[]): Chunk[] {
+  const joined: Chunk[] = [];
+  const isSparse = ({ start, end }: Chunk) => end - start <= sparseRowsMax * width;
+  for (const chunk of chunks) {
+    if (chunk.start === chunk.end) continue;
+    const last = joined.at(-1);
+    if (last === undefined || !isSparse(last) || !isSparse(chunk)) {
+      joined.push(chunk);
+      continue;
+    }
+    const words = new Uint32Array(last.end - last.start + chunk.end - chunk.start);
+    words.set(last.words.subarray(last.start, last.end));
+    words.set(chunk.words.subarray(chunk.start, chunk.end), last.end - last.start);
+    const [lowest, highest] = [Math.min(last.lowest, chunk.lowest), Math.max(last.highest, chunk.highest)];
+    Object.assign(last, { words, start: 0, end: words.length, shared: false, lowest, highest });
+  }
+  return joined;
 }
 
 function writable(chunk: Chunk): Uint32Array {

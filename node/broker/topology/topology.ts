@@ -135,7 +135,7 @@ function undecided({ vhost, name, home, exclusive }: QueueRecord, isSealed: bool
 }
 
 /** A passive declaration counts as a use of a queue with `x-expires`: attaches a consumer without credit and cancels it. */
-export function countUse(session: SessionContext, { shard, uid, autoDelete, arguments: declared }: QueueRecord): void {
+function countUse(session: SessionContext, { shard, uid, autoDelete, arguments: declared }: QueueRecord): void {
   const { broker } = session;
   const { cluster } = broker;
   const terms = cluster.metadata.effectiveArguments(uid) ?? declared;

@@ -630,6 +630,23 @@ describe('the elements of a list', () => {
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(1_000 * parts.length);
   });
 
+  it('join chunks that removals have left nearly empty', () => {
+    const list = new Elements();
+    const positions = Array.from({ length: 100_000 }, (_, at) => at);
+    for (const at of positions)
+      list.add({ index: 1 + at, ordinal: 0, bytes: 0, history: 0, standing: 0, hashLow: 1, hashHigh: 0 });
+    list.remove(
+      positions.filter((at) => at % 1_000 > 0),
+      () => {},
+    );
+    let chunks = 0;
+    const left = Array.from(
+      list.places(() => ++chunks > 0),
+      ({ index }) => index - 1,
+    );
+    expect([left, chunks]).toEqual([positions.filter((at) => at % 1_000 === 0), 1]);
+  });
+
   const random = randomFrom(23);
   const sideOf = (rows: Element[], fromFront: boolean) => (fromFront ? rows : rows.toReversed());
   const newRow = (): Element => ({
