@@ -31,6 +31,7 @@ export { type Extras, noExtras, repeatKeyBytes } from './machine/extras.ts';
 export { isVolatileGroup } from './machine/groups.ts';
 export {
   answersToldMax,
+  emptyListCommand,
   type LearnedHash,
   type ListCommand,
   ListEnd,

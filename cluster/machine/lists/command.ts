@@ -37,7 +37,7 @@ export type ListOperation =
 
 export type LearnedHash = readonly [index: number, ordinal: number, hashLow: number, hashHigh: number];
 
-/** The JSON of a `list` command. Any command ends its client's wait, with the note `woken`. */
+/** The JSON of a `list` command. Any command ends its client's wait, with the note `woken`. One with keys and no transactions has no client: it only counts as a use of these queues. */
 export interface ListCommand {
   /** A number among the node's consumers. A `cancel` ends the client. */
   readonly client: number;
@@ -55,6 +55,17 @@ export interface ListCommand {
   /** For the first transaction: the hashes that `ListNote.unhashed` has asked for. */
   readonly hashes: readonly LearnedHash[];
 }
+
+export const emptyListCommand: ListCommand = {
+  client: 0,
+  vhost: '',
+  keys: [],
+  transactions: [],
+  elementsMax: 0,
+  waits: false,
+  watches: false,
+  hashes: [],
+};
 
 /** A note has a kind and a number. */
 export const ListNote = {

@@ -30,6 +30,10 @@ export const isFit = ({ terms, isGrouped, exclusive }: Queue): boolean =>
 export const isFront = (queue: Queue, end: ListEnd): boolean =>
   (queue.frontEnd ||= queue.usualFrontEnd || ListEnd.left) === end;
 
+/** False also while the ends are open. */
+export const isBack = ({ frontEnd, usualFrontEnd }: Queue, end: ListEnd): boolean =>
+  (frontEnd || usualFrontEnd || end) !== end;
+
 const decideFront = (queue: Queue, frontEnd: number): number => (queue.frontEnd ||= queue.usualFrontEnd = frontEnd);
 
 export const isGathered = ({ ready, list }: Queue): boolean => ready === (list?.length ?? 0);
@@ -41,6 +45,13 @@ export function change(store: ListHost, queue: Queue): void {
   store.mix(queue.uid, 0x2545f491, queue.ready);
   store.lists.clients.disturb(queue);
   store.expiry.noteChange(queue);
+}
+
+/** Keeps a queue with `x-expires`. */
+export function use(store: ListHost, queue: Queue | undefined): void {
+  if (queue === undefined || queue.terms.expires < 0) return;
+  store.touch(queue);
+  store.expiry.noteUse(queue);
 }
 
 /** Moves all ready messages before the list into it, and `countMax` of those behind it. Returns how many it has moved. */
@@ -87,7 +98,7 @@ export function pushNew(store: ListHost, queue: Queue, element: Element, end: Li
   else if (queue.stamps !== null)
     element.standing = store.expiry.noteLateArrival(queue, index, ordinal, element.standing);
   queue.bytes += bytes;
-  if (queue.ready === 0) queue.frontEnd = queue.usualFrontEnd = 0;
+  if (queue.ready + queue.reserved === 0) queue.frontEnd = queue.usualFrontEnd = 0;
   decideFront(queue, queue.usualFrontEnd || (end === ListEnd.left ? ListEnd.right : ListEnd.left));
   put(queue, element, end);
 }

@@ -13,7 +13,7 @@ import { redeliveredBit } from '../queue/standing.ts';
 import { poppedAt, poppedFrom } from './answers.ts';
 import { type Client, Clients, sourcesOf } from './clients.ts';
 import { type ListCommand, ListNote, type ListOperation } from './command.ts';
-import { change, forget, put } from './ends.ts';
+import { change, forget, put, use } from './ends.ts';
 import type { ListHost } from './host.ts';
 import { type Key, QueueNames } from './keys.ts';
 import { obstacleTo } from './obstacles.ts';
@@ -63,11 +63,16 @@ export class Lists {
 
   /** `refused`: the command has other numbers of values than have arrived. */
   apply(owner: Owner, command: ListCommand): ResultCode {
+    const { vhost, keys, transactions } = command;
+    if (transactions.length === 0 && keys.length > 0) {
+      for (const name of keys) use(this.#store, this.names.find({ vhost, name }));
+      return ResultCode.ok;
+    }
     const client = this.clients.open(owner, command.client);
     this.#store.assignment.assign();
     this.#interrupt(client);
     if (!command.watches) this.clients.unwatch(client);
-    const isWhole = command.transactions.reduce((sum, one) => sum + valuesIn(one), 0) === client.values.length;
+    const isWhole = transactions.reduce((sum, one) => sum + valuesIn(one), 0) === client.values.length;
     if (isWhole) this.#carryOut(client, command);
     this.#dropValues(client);
     this.#store.mix(client.answers.rows.length, 0x165667b1, client.number);
@@ -115,8 +120,14 @@ export class Lists {
 
   #interrupt(client: Client): void {
     if (client.wait === null) return;
-    this.clients.endWait(client);
+    this.#giveUpWait(client);
     client.answers.note(ListNote.woken);
+  }
+
+  /** The queues of a wait count as used until its end. */
+  #giveUpWait(client: Client): void {
+    for (const key of client.wait?.keys ?? []) use(this.#store, this.names.find(key));
+    this.clients.endWait(client);
   }
 
   #dropValues(client: Client): void {
@@ -175,6 +186,7 @@ export class Lists {
   }
 
   end(client: Client): void {
+    this.#giveUpWait(client);
     this.settle(client, Number.POSITIVE_INFINITY, false);
     this.#dropValues(client);
     this.clients.delete(client);

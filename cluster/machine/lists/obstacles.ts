@@ -6,8 +6,8 @@ import type { Element } from '../queue/elements.ts';
 import type { Queue } from '../queue/queue.ts';
 import { mustPurgeWait } from '../queue/reserves.ts';
 import { type LearnedHash, ListNote, type ListOperation, unhashedMax } from './command.ts';
-import { bytesAt, gather, isFit, isGathered } from './ends.ts';
-import { elementWork, isTooLong, type Run, type Search, searchWork, spanOf } from './operations.ts';
+import { bytesAt, gather, isBack, isFit, isGathered, use } from './ends.ts';
+import { elementWork, isTooLong, type Run, type Search, searchWork, seekWork, spanOf } from './operations.ts';
 
 /** A note for the whole transaction, and the elements that follow it. */
 export type Obstacle = readonly [note: ListNote, number?: number, elements?: readonly Element[]];
@@ -18,8 +18,6 @@ const lightWorkMax = 4_096;
 const transactionWorkMax = 64 * 1024 * 1024;
 /** Returned messages and those with priorities cannot be gathered in steps. */
 const gatheredAtOnceMax = 1024 * 1024;
-/** The position of an element is found in steps of so many. */
-const skippedAtOnce = 256;
 
 const again: Obstacle = [ListNote.again];
 
@@ -29,12 +27,15 @@ export function obstacleTo(
   hashes: readonly LearnedHash[],
 ): Obstacle | null {
   let searches = false;
-  for (const [kind, keys] of operations) {
+  for (const [kind, keys] of operations)
+    if (kind === 'pop' || kind === 'move') for (const key of keys) use(run.store, run.queues[key]);
+  for (const operation of operations) {
+    const [kind, keys] = operation;
     searches ||= kind === 'remove' || kind === 'find';
     const target = kind === 'push' || kind === 'move' ? keys[keys.length - 1]! : -1;
     if (target >= 0 && run.queues[target] === undefined) return again;
     for (const key of keys) {
-      const obstacle = prepare(run, kind, key, key === target && (kind === 'push' || key !== keys[0]));
+      const obstacle = prepare(run, operation, key);
       if (obstacle !== null) return obstacle;
     }
   }
@@ -46,22 +47,27 @@ export function obstacleTo(
   );
 }
 
-/** `isOnlyAdded`: the operation looks at no element of this list, so those in reserves need not come back. */
-function prepare({ store, queues }: Run, kind: ListOperation[0], key: number, isOnlyAdded: boolean): Obstacle | null {
+function prepare({ store, queues }: Run, operation: ListOperation, key: number): Obstacle | null {
+  const [kind] = operation;
   const queue = queues[key];
   if (queue === undefined) return null;
   if (kind !== 'length' && !isFit(queue)) return [ListNote.unfit, key];
   store.touch(queue);
-  if (kind === 'pop' || kind === 'move') store.expiry.noteUse(queue);
   if (!store.expiry.isFresh(queue) || queue.leaving !== null) return again;
   if (kind === 'length') return null;
-  if (!isOnlyAdded && mustPurgeWait(store, queue)) return again;
+  if (queue.reserved > 0 && !onlyAppends(operation, key, queue) && mustPurgeWait(store, queue)) return again;
   if (kind === 'delete' || isGathered(queue)) return null;
   if ((queue.returned?.length ?? 0) + (queue.ranks?.length ?? 0) > gatheredAtOnceMax) return [ListNote.tooMuch];
   const { lists } = store;
   if (lists.workLeft <= 0) return again;
   lists.spend(elementWork * gather(store, queue, Math.ceil(lists.workLeft / elementWork)));
   return isGathered(queue) ? null : again;
+}
+
+/** True if the operation only adds at the back of this list, so the messages in reserves need not return to its front. */
+function onlyAppends(operation: ListOperation, key: number, queue: Queue): boolean {
+  if (operation[0] === 'push') return isBack(queue, operation[2]);
+  return operation[0] === 'move' && operation[1][0] !== key && isBack(queue, operation[3]);
 }
 
 /** A watch has gathered its list. So what other protocols have added is outside of it, and what they have taken is missing there. */
@@ -111,7 +117,7 @@ function excessOf(run: Run, operations: readonly ListOperation[]): Obstacle | nu
       kind === 'remove' || kind === 'find'
         ? searchWork(operation as Search, length)
         : kind === 'range'
-          ? Math.floor(length / skippedAtOnce)
+          ? seekWork(length)
           : 0;
     elements += longestAnswer(operation, length);
     sum += work;

@@ -22,6 +22,8 @@ export interface Run {
 
 /** To copy or move an element takes as long as to look at so many in a search. */
 export const elementWork = 16;
+/** To find a position in a list of this length, chunk by chunk. */
+export const seekWork = (length: number): number => Math.floor(length / 256);
 /** With so many unsettled answers in a shard, a client gets elements only up to `answersOwn` of its own. Rules of machine version 23. */
 const answersTotalMax = 4 * 1024 * 1024;
 const answersOwn = 4_096;
@@ -153,6 +155,7 @@ function move(run: Run, source: Queue, target: Queue, from: ListEnd, to: ListEnd
 
 function range(run: Run, queue: Queue | undefined, [skip, count]: Span): void {
   if (!reserve(run, count)) return;
+  run.store.lists.spend(seekWork(skip));
   run.client.answers.note(ListNote.elements, count);
   queue?.list?.each(isFront(queue, ListEnd.left), skip, count, (element) => copy(run, element));
 }
@@ -197,7 +200,7 @@ function remove({ store, client }: Run, queue: Queue, operation: Search): void {
   client.answers.note(ListNote.number, distances.length);
   if (distances.length === 0) return;
   change(store, queue);
-  store.lists.spend(distances.length * elementWork);
+  store.lists.spend(distances.length * elementWork + seekWork(list.length));
   const positions = isFront(queue, operation[2]) ? distances : distances.map((far) => list.length - 1 - far).reverse();
   list.remove(positions, (element) => {
     forget(store, queue, element);

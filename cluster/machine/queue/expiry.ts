@@ -242,11 +242,12 @@ export class Expiry {
     store.touch(queue);
     const { expires } = queue.terms;
     const isAwaited = store.lists.isAwaited(queue);
-    if (isAwaited) queue.lastUsed = this.now;
+    const isTarget = store.lists.isTarget(queue, false);
+    if (isAwaited || isTarget) queue.lastUsed = this.now;
     const isOver = queue.idleAt > 0 && queue.idleAt <= this.now;
     if (isOver) this.noteChange(queue);
     if (
-      (isOver && store.isVacant(queue) && !store.lists.isTarget(queue, false)) ||
+      (isOver && store.isVacant(queue) && !isTarget) ||
       (expires >= 0 && queue.consumers === 0 && queue.lastUsed + expires <= this.now)
     ) {
       store.fold(queue.uid);
@@ -268,7 +269,7 @@ export class Expiry {
 
   /** Delayed messages whose time has come are ready from now on. False if there are more than this entry may return to the queue. */
   #makeReady(queue: Queue, delays: Delays): boolean {
-    if (queue.ready === 0) queue.frontEnd = 0;
+    if (queue.ready + queue.reserved === 0) queue.frontEnd = 0;
     delays.advance(this.#store.entry, this.now);
     let row: ScheduledRow | null = null;
     while (this.#budget > 0 && (row = delays.takeOther(this.now)) !== null) {

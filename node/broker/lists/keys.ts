@@ -1,9 +1,11 @@
 // What the keys of a session's requests name: whether the user may use them, in which shard their queues are, and how new ones are made. No state.
 
 import {
+  emptyListCommand,
   idleArgument,
   isInForce,
   isStream,
+  letterVhostOf,
   notYetInForce,
   type QueueRecord,
   RemoveFlag,
@@ -124,6 +126,16 @@ export function dropIfIdle(session: SessionContext, name: string, done: (isGoing
     .remove(session, queue.uid, RemoveFlag.ifIdle, (result) =>
       done(result !== null && result.code !== ResultCode.inUse),
     );
+}
+
+/** Keeps a queue with `x-expires`: a pop names it, though its shard may never get that pop. */
+export function countUse(session: SessionContext, name: string): void {
+  const { cluster } = session.broker;
+  const queue = cluster.metadata.queue(session.vhost, name);
+  if (queue === undefined || cluster.metadata.effectiveArguments(queue.uid)?.['x-expires'] === undefined) return;
+  if (unfitness(session, queue) !== null) return;
+  const command = { ...emptyListCommand, vhost: letterVhostOf(session.vhostUid), keys: [name] };
+  cluster.pipe(queue.shard).list(session, JSON.stringify(command), () => {});
 }
 
 export function makeList(session: SessionContext, name: string, shard: number, reply: Reply<unknown>): void {

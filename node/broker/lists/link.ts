@@ -10,7 +10,7 @@ import {
   answersToldMax,
   type Cluster,
   type CommandReply,
-  type ListCommand,
+  emptyListCommand,
   type ListNote,
   type MessageView,
   type MessageViews,
@@ -57,8 +57,7 @@ export class Link {
 
   /** Sends a command without transactions, which ends a wait. `watches`: as in `ListCommand`. */
   interrupt(source: object, watches: boolean, reply: CommandReply): void {
-    const nothing = { vhost: '', keys: [], transactions: [], elementsMax: 0, waits: false, hashes: [] };
-    this.pipe.list(source, JSON.stringify({ ...nothing, client: this.number, watches } satisfies ListCommand), reply);
+    this.pipe.list(source, JSON.stringify({ ...emptyListCommand, client: this.number, watches }), reply);
   }
 
   leased({ leaseOrdinal, entryIndex, ordinal, deliveryCount }: NewLease): void {

@@ -1,15 +1,15 @@
 // The sessions of this process that wait for lists of several shards. No shard can serve such a wait, so the process looks at the queues from time to
 // time, which takes no entry. It wakes one session for each ready message, in the order of their coming.
 //
-// State owned: the sessions by their keys, when queues last counted as used, and one timer for all.
+// State owned: the sessions by their keys, and one timer for all.
 
-import type { Clock, Cluster, QueueRecord } from '../../../cluster/index.ts';
-import type { SessionContext } from '../context.ts';
-import { countUse } from '../topology/topology.ts';
+import type { Clock, Cluster } from '../../../cluster/index.ts';
 
 export interface Poller {
-  readonly session: SessionContext;
+  readonly vhost: string;
   readonly keys: readonly string[];
+  /** Tells the queue's shard that the queue is in use. */
+  use(name: string): void;
   /** The wait has ended: the session tries its lists again. */
   wake(): void;
 }
@@ -18,6 +18,7 @@ interface PolledKey {
   readonly name: string;
   /** Not empty while the key is polled. */
   readonly pollers: Set<Poller>;
+  usedAt: number;
   isAsking: boolean;
 }
 
@@ -33,40 +34,35 @@ export class Polls {
   readonly #owner: { readonly cluster: Cluster; readonly clock: Clock };
   /** In the order of their next poll. */
   readonly #keys = new Map<string, PolledKey>();
-  readonly #usedAt = new WeakMap<QueueRecord, number>();
   #hasTimer = false;
 
   constructor(owner: { readonly cluster: Cluster; readonly clock: Clock }) {
     this.#owner = owner;
   }
 
-  /** Keeps the queue from expiring: a pop names it, though its shard may never get that pop. */
-  use(session: SessionContext, name: string): void {
-    const { cluster, clock } = this.#owner;
-    const queue = cluster.metadata.queue(session.vhost, name);
-    const expires = queue && cluster.metadata.effectiveArguments(queue.uid)?.['x-expires'];
-    if (queue === undefined || typeof expires !== 'number') return;
-    if (clock.now() < (this.#usedAt.get(queue) ?? Number.NEGATIVE_INFINITY) + expires / usesPerExpiry) return;
-    this.#usedAt.set(queue, clock.now());
-    countUse(session, queue);
-  }
-
+  /** The session has just used its queues. */
   add(poller: Poller): void {
+    const usedAt = this.#owner.clock.now();
     for (const name of poller.keys) {
-      const id = idOf(poller.session.vhost, name);
-      const key = this.#keys.get(id) ?? { name, pollers: new Set<Poller>(), isAsking: false };
+      const id = idOf(poller.vhost, name);
+      const key = this.#keys.get(id) ?? { name, pollers: new Set<Poller>(), usedAt, isAsking: false };
       key.pollers.add(poller);
       this.#keys.set(id, key);
     }
     if (!this.#hasTimer) this.#pollLater();
   }
 
-  delete(poller: Poller): void {
+  /** False if the session was not waiting here. */
+  delete(poller: Poller): boolean {
+    let wasThere = false;
     for (const name of poller.keys) {
-      const id = idOf(poller.session.vhost, name);
+      const id = idOf(poller.vhost, name);
       const pollers = this.#keys.get(id)?.pollers;
-      if (pollers?.delete(poller) && pollers.size === 0) this.#keys.delete(id);
+      if (!pollers?.delete(poller)) continue;
+      wasThere = true;
+      if (pollers.size === 0) this.#keys.delete(id);
     }
+    return wasThere;
   }
 
   clear(): void {
@@ -90,12 +86,15 @@ export class Polls {
   }
 
   #poll(key: PolledKey): void {
-    const { cluster } = this.#owner;
+    const { cluster, clock } = this.#owner;
     const [first] = key.pollers;
-    const { session } = first!;
-    const queue = cluster.metadata.queue(session.vhost, key.name);
+    const queue = cluster.metadata.queue(first!.vhost, key.name);
     if (queue === undefined) return;
-    this.use(session, key.name);
+    const expires = cluster.metadata.effectiveArguments(queue.uid)?.['x-expires'];
+    if (typeof expires === 'number' && clock.now() >= key.usedAt + expires / usesPerExpiry) {
+      key.usedAt = clock.now();
+      first!.use(key.name);
+    }
     key.isAsking = true;
     cluster.queueStatus(queue.shard, queue.uid, (status) => {
       key.isAsking = false;

@@ -14,7 +14,17 @@ import { shardUnavailable } from '../unavailable.ts';
 import type { BrokerLists, ListEvents, ListRequest, ListTransaction } from './api.ts';
 import { ListCounts } from './counts.ts';
 import { encode } from './encoding.ts';
-import { type Anchor, divide, dropIfIdle, type Location, locate, makeList, namesOf, refusalOf } from './keys.ts';
+import {
+  type Anchor,
+  countUse,
+  divide,
+  dropIfIdle,
+  type Location,
+  locate,
+  makeList,
+  namesOf,
+  refusalOf,
+} from './keys.ts';
 import type { Link } from './link.ts';
 import type { Waiter } from './links.ts';
 import type { Poller } from './polls.ts';
@@ -121,7 +131,8 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     const oneIsDone = () => void (--left === 0 && done());
     this.#wait?.timer?.cancel();
     links.endWait(this);
-    if (this.#poller !== null) links.polls.delete(this.#poller);
+    if (this.#poller !== null && links.polls.delete(this.#poller))
+      for (const key of this.#poller.keys) countUse(this.session, key);
     this.#countKeys();
     for (const link of open) links.close(link, this.session, oneIsDone);
     oneIsDone();
@@ -194,7 +205,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       waitMilliseconds,
     } = pop;
     if (waitMilliseconds !== undefined && this.#wait?.transaction !== pop) this.#startTimer(pop, waitMilliseconds);
-    if (this.#tried === 0) for (const key of request!.keys) broker.links.polls.use(this.session, key);
+    if (this.#tried === 0) for (const key of request!.keys) countUse(this.session, key);
     for (; this.#tried < request!.keys.length; this.#tried++) {
       const queue = broker.cluster.metadata.queue(vhost, request!.keys[this.#tried]!);
       if (queue === undefined) continue;
@@ -217,7 +228,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       session.attempt(goOn);
     };
     links.beginWait(this);
-    links.polls.add((this.#poller = { session, keys, wake }));
+    links.polls.add((this.#poller = { vhost: session.vhost, keys, use: (name) => countUse(session, name), wake }));
   }
 
   /** Ends the wait of the present pop or move. */

@@ -182,6 +182,7 @@ class World {
   #ofLists(): Commands {
     const random = this.#random;
     const [client, waits] = [1 + random(clients), random(3) === 0];
+    if (random(15) === 0) return [list({ client, transactions: [], keys: keys.slice(random(4)) })];
     const transactions = this.#some(2, () => this.#some(4, () => this.#operation()).slice(1));
     if (random(4) === 0) transactions[0]!.unshift(['check', []]);
     // Brings the copies of the latest publishes together.

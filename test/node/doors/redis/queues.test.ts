@@ -16,9 +16,9 @@ async function begin(terms: Parameters<typeof RedisWorld.start>[0] = {}) {
     await world.run();
   };
   const client = world.connect(terms.nodes ?? 2);
-  /** A consumer of `k` takes half of 300 elements so quickly that it gets a reserve. */
-  const leaseAhead = async () => {
-    await client.ask(['LPUSH', 'k', ...Array(300).fill('job')]);
+  /** A consumer of `k` takes 150 elements so quickly that it gets a reserve. */
+  const leaseAhead = async (elements: string[] = Array(300).fill('job')) => {
+    await client.ask(['LPUSH', 'k', ...elements]);
     await other.consume('k', { prefetch: 1 });
     for (let at = 0; at < 150; at++) {
       await world.until(() => other.delivered.length > at);
@@ -149,26 +149,6 @@ describe('a shared list', () => {
     expect(looks.mock.calls.length).toBeLessThanOrEqual(11 * 3);
   });
 
-  it('is in use while a client waits for it across shards', async () => {
-    const { world, other, publish, client } = await begin({ nodes: 1 });
-    for (const name of 'ab') await other.declare(name, { arguments: { 'x-expires': 1_000 } });
-    client.send('BRPOP a b 0');
-    await world.run(5_000);
-    await publish('b', 'x');
-    expect(await client.take()).toEqual([['b', 'x']]);
-  });
-
-  it('is in use while pops across shards name it after a busy one', async () => {
-    const { world, other, publish, client } = await begin({ nodes: 1 });
-    for (const name of 'ab') await other.declare(name, { arguments: { 'x-expires': 1_000 } });
-    await publish('b', 'x');
-    for (let left = 30; left > 0; left--) {
-      expect(await client.ask('LPUSH a y', 'BRPOP a b 1')).toEqual(['a', 'y']);
-      await world.run(100);
-    }
-    expect(await client.ask('RPOP b')).toBe('x');
-  });
-
   it('ends a wait across shards when its client hangs up or loses a right', async () => {
     const { world, other, client } = await begin({ nodes: 1 });
     const allow = (read: string) =>
@@ -248,6 +228,20 @@ describe('a shared list', () => {
     await leaseAhead();
     const reply = await client.ask(command);
     expect(count(reply)).toBe(300 + added - other.delivered.length);
+  });
+
+  it.each([
+    ['RPUSH k x', 155],
+    ['RPUSH k x', 180],
+    ['LMOVE j k RIGHT RIGHT', 155],
+    ['LMOVE j k RIGHT RIGHT', 180],
+  ])('keeps its order if %s adds at the front of a reserve, of %i elements in all', async (command, length) => {
+    const { other, client, leaseAhead } = await begin();
+    const elements = Array.from({ length }, (_, at) => `${at}`);
+    await client.ask('LPUSH j x');
+    await leaseAhead(elements);
+    const popped = await client.ask(command, 'LPUSH k last', 'RPOP k 99');
+    expect(popped).toEqual(['x', ...elements.slice(other.delivered.length), 'last']);
   });
 
   it('serves waiting moves in their order while a consumer of their target has a reserve', async () => {
@@ -422,6 +416,48 @@ describe('the limits of a queue', () => {
     await world.run(800);
     expect(await client.all('RPOP dead 9', 'LLEN k', 'BRPOP dead 1')).toEqual([['b', 'c'], 1, ['dead', 'old']]);
   });
+});
+
+describe.each([
+  ['in one shard', { arguments: { ...beside, 'x-expires': 1_000 } }],
+  ['in two shards', { arguments: { 'x-expires': 1_000 } }],
+  ['with auto-delete in two shards', { arguments: { 'x-expires': 1_000 }, autoDelete: true }],
+])('two queues that expire, %s', (_, terms) => {
+  async function declare() {
+    const begun = await begin({ nodes: 1 });
+    for (const name of 'ab') await begun.other.declare(name, terms);
+    return begun;
+  }
+
+  it.each(['times out', 'is hung up'])('are in use until a wait for them %s', async (how) => {
+    const { world, client } = await declare();
+    const waiting = world.connect().send(`BRPOP a b ${how === 'times out' ? 2.9 : 0}`);
+    await world.run(2_900);
+    if (how !== 'times out') waiting.close();
+    await world.run(850);
+    expect(await world.status('b')).toBeDefined();
+    await client.ask('LPUSH b x');
+    await world.run(1_000);
+    expect(await world.status('b')).toBeUndefined();
+  });
+
+  it('are both used by each pop, though the first has elements', async () => {
+    const { world, client } = await declare();
+    await client.ask('LPUSH b x');
+    for (const pause of [200, 900, 200, 900]) {
+      expect(await client.ask('LPUSH a y', 'BRPOP a b 1')).toEqual(['a', 'y']);
+      await world.run(pause);
+    }
+    expect(await client.ask('RPOP b')).toBe('x');
+  });
+});
+
+it('the target of a waiting move does not expire', async () => {
+  const { world, other, client } = await begin({ nodes: 1 });
+  await other.declare('k', { arguments: { ...beside, 'x-expires': 1_000 } });
+  client.send('LPUSH k x', 'BRPOPLPUSH j k 0');
+  await world.run(3_000);
+  expect(await world.status('k')).toMatchObject({ ready: 1 });
 });
 
 describe('the queue of an empty list', () => {
