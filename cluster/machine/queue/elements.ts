@@ -29,8 +29,8 @@ export type Fingerprint = readonly [bytes: number, hashLow: number, hashHigh: nu
 const width = 7;
 const rowsMin = 2;
 const rowsMax = 1_024;
-/** Neighbours with at most this many rows each are joined, because the work of finding a position is counted by rows. */
-const sparseRowsMax = rowsMax / 4;
+/** Neighbours with at most this many rows together are joined, because the work of finding a position is counted by rows. */
+const sparseRowsMax = rowsMax / 2;
 
 interface Chunk extends Rows {
   words: Uint32Array;
@@ -288,15 +288,15 @@ export class Elements {
 /** Also drops empty chunks. */
 function joinSparse(chunks: readonly Chunk[]): Chunk[] {
   const joined: Chunk[] = [];
-  const isSparse = ({ start, end }: Chunk) => end - start <= sparseRowsMax * width;
   for (const chunk of chunks) {
     if (chunk.start === chunk.end) continue;
     const last = joined.at(-1);
-    if (last === undefined || !isSparse(last) || !isSparse(chunk)) {
+    const used = (last === undefined ? 0 : last.end - last.start) + chunk.end - chunk.start;
+    if (last === undefined || used > sparseRowsMax * width) {
       joined.push(chunk);
       continue;
     }
-    const words = new Uint32Array(last.end - last.start + chunk.end - chunk.start);
+    const words = new Uint32Array(used);
     words.set(last.words.subarray(last.start, last.end));
     words.set(chunk.words.subarray(chunk.start, chunk.end), last.end - last.start);
     const [lowest, highest] = [Math.min(last.lowest, chunk.lowest), Math.max(last.highest, chunk.highest)];

@@ -630,21 +630,26 @@ describe('the elements of a list', () => {
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(1_000 * parts.length);
   });
 
-  it('join chunks that removals have left nearly empty', () => {
+  it.each([
+    ['one of 1,000', (at: number) => at % 1_000 === 0],
+    ['257 and 1 of 1,024 in turn', (at: number) => at % 2_048 < 257 || at % 2_048 === 1_500],
+  ])('stay in few chunks when removals leave %s', (_, stays) => {
     const list = new Elements();
     const positions = Array.from({ length: 100_000 }, (_, at) => at);
     for (const at of positions)
       list.add({ index: 1 + at, ordinal: 0, bytes: 0, history: 0, standing: 0, hashLow: 1, hashHigh: 0 });
     list.remove(
-      positions.filter((at) => at % 1_000 > 0),
+      positions.filter((at) => !stays(at)),
       () => {},
     );
     let chunks = 0;
-    const left = Array.from(
-      list.places(() => ++chunks > 0),
-      ({ index }) => index - 1,
-    );
-    expect([left, chunks]).toEqual([positions.filter((at) => at % 1_000 === 0), 1]);
+    expect(
+      Array.from(
+        list.places(() => ++chunks > 0),
+        ({ index }) => index - 1,
+      ),
+    ).toEqual(positions.filter(stays));
+    expect(chunks).toBeLessThanOrEqual(1 + list.length / 256);
   });
 
   const random = randomFrom(23);
