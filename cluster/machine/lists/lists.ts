@@ -140,8 +140,9 @@ export class Lists {
   serve(queue: Queue): boolean {
     for (const client of this.clients.waiters.of(queue) ?? []) {
       if (queue.ready === 0) break;
-      if (client.owner.suspended) continue;
       if (this.workLeft <= 0) return false;
+      this.spend(1);
+      if (client.owner.suspended) continue;
       const { operation, keys, elementsMax } = client.wait!;
       const run = this.#runOf(client, keys, elementsMax);
       // The client's node meets the obstacle again, and deals with it.

@@ -521,7 +521,8 @@ export class Queue {
     const { head } = this.#reserving;
     if (head === null || this.ranks !== null || this.leaving !== null || this.prioritised > 0 || this.isGrouped)
       return null;
-    if (this.reservesPausedUntil > 0) return null;
+    // A reserve returns in the order of the log, which need not be that of a list.
+    if (this.reservesPausedUntil > 0 || this.frontEnd !== 0) return null;
     const { single } = this;
     return single === null ? head : single.reserving ? single : null;
   }

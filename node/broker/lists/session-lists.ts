@@ -205,7 +205,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       waitMilliseconds,
     } = pop;
     if (waitMilliseconds !== undefined && this.#wait?.transaction !== pop) this.#startTimer(pop, waitMilliseconds);
-    if (this.#tried === 0) for (const key of request!.keys) countUse(this.session, key);
+    if (this.#tried === 0 || this.#retriesEnd !== null) for (const key of request!.keys) countUse(this.session, key);
     for (; this.#tried < request!.keys.length; this.#tried++) {
       const queue = broker.cluster.metadata.queue(vhost, request!.keys[this.#tried]!);
       if (queue === undefined) continue;

@@ -1,6 +1,7 @@
 // Lists with several clients and nodes. `interop/redis-twin.test.ts` has the replies to one client.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Lists } from '../../../../cluster/machine/lists/lists.ts';
 import { RedisWorld } from '../../../support/redis-world.ts';
 
 const numbers = (count: number) => Array.from({ length: count }, (_, at) => `${at}`);
@@ -51,6 +52,20 @@ describe('waiting clients', () => {
     expect(first.replies).toEqual([]);
     await world.run(200);
     expect(first.replies).toEqual([null]);
+  });
+
+  it('of a suspected node count as work for each push that passes them', async () => {
+    const world = await RedisWorld.start();
+    const client = world.connect();
+    await client.ask('LPUSH k x', 'RPOP k');
+    for (let left = 3_000; left > 0; left--) world.connect(3).send('BRPOP k 0');
+    await world.run(500);
+    world.cluster.pause(3);
+    await world.run(2_500);
+    const spent = vi.spyOn(Lists.prototype, 'spend');
+    onTestFinished(() => spent.mockRestore());
+    expect(await client.ask(...Array(3).fill('LPUSH k x'))).toBe(3);
+    expect(spent.mock.calls.reduce((sum, [work]) => sum + work, 0)).toBeGreaterThanOrEqual(3 * 3_000);
   });
 
   it('take nothing after they have hung up', async () => {

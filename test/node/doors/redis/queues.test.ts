@@ -16,16 +16,23 @@ async function begin(terms: Parameters<typeof RedisWorld.start>[0] = {}) {
     await world.run();
   };
   const client = world.connect(terms.nodes ?? 2);
-  /** A consumer of `k` takes 150 elements so quickly that it gets a reserve. */
-  const leaseAhead = async (elements: string[] = Array(300).fill('job')) => {
-    await client.ask(['LPUSH', 'k', ...elements]);
+  /** A consumer of `k` takes 150 messages so quickly that it may get a reserve. */
+  const consumeQuickly = async () => {
     await other.consume('k', { prefetch: 1 });
     for (let at = 0; at < 150; at++) {
       await world.until(() => other.delivered.length > at);
       const { consumer, leaseOrdinal } = other.delivered[at]!;
       other.channel.settle('accept', consumer, leaseOrdinal, 1);
     }
-    await world.cluster.clock.run(5);
+    await world.run(5);
+  };
+  /** Publishes to the list `k`, whose front is on the right, and lets a consumer get a reserve. */
+  const leaseAhead = async (bodies: string[] = Array(300).fill('job')) => {
+    await client.ask('LPUSH k x', 'RPOP k');
+    await publish('k', ...bodies);
+    await consumeQuickly();
+    const [consumer] = world.brokers[1]!.consumers.values();
+    expect(consumer!.nextLease - 1).toBeGreaterThan(other.delivered.length);
   };
   /** Declares lists, and binds them to `amq.fanout`. */
   const fanOut = async (names: string) => {
@@ -37,7 +44,7 @@ async function begin(terms: Parameters<typeof RedisWorld.start>[0] = {}) {
       );
     }
   };
-  return { world, other, publish, client, leaseAhead, fanOut };
+  return { world, other, publish, client, consumeQuickly, leaseAhead, fanOut };
 }
 
 describe('a shared list', () => {
@@ -242,6 +249,26 @@ describe('a shared list', () => {
     await leaseAhead(elements);
     const popped = await client.ask(command, 'LPUSH k last', 'RPOP k 99');
     expect(popped).toEqual(['x', ...elements.slice(other.delivered.length), 'last']);
+  });
+
+  it('keeps an order of its own when a quick consumer becomes slow', async () => {
+    const { world, other, client, consumeQuickly } = await begin();
+    const elements = Array.from({ length: 170 }, (_, at) => `${at}`);
+    await client.ask('LPUSH k last', ['RPUSH', 'k', ...elements.toReversed()]);
+    await consumeQuickly();
+    await world.run(1_000);
+    expect(await client.ask('RPOP k 99')).toEqual([...elements.slice(other.delivered.length), 'last']);
+  });
+
+  it('is in use while a pop across shards is put off at an earlier key', async () => {
+    const { world, other, client, leaseAhead } = await begin();
+    for (const name of ['a', 'b', 'c']) await other.declare(name);
+    await other.declare('low', { arguments: { 'x-expires': 2_000 } });
+    await client.ask('LPUSH low x');
+    await leaseAhead();
+    world.cluster.pause(1);
+    expect(await client.ask('BRPOP a b c k low 0')).toEqual(['k', 'job']);
+    expect(await client.ask('RPOP low')).toBe('x');
   });
 
   it('serves waiting moves in their order while a consumer of their target has a reserve', async () => {
