@@ -258,8 +258,8 @@ class World {
   }
 }
 
-/** An expiry that a settled receive uncovers, and a purge while two copies of a message are unsettled. */
-const failedSeeds = [8, 27];
+/** Seed 25 meets an expiry that a settled receive uncovers. The others have failed under earlier rules. */
+const failedSeeds = [8, 25, 27];
 
 it('replicas stay equal while their queues are used as lists', () => {
   const notes = new Set<number>();
