@@ -128,7 +128,7 @@ export function dropIfIdle(session: SessionContext, name: string, done: (isGoing
     );
 }
 
-/** Keeps a queue with `x-expires`: a pop names it, though its shard may never get that pop. */
+/** Keeps a queue with `x-expires`: a pop names it, though its shard may never get that pop. A short-lived consumer, as for a declaration, would end a queue with auto-delete. */
 export function countUse(session: SessionContext, name: string): void {
   const { cluster } = session.broker;
   const queue = cluster.metadata.queue(session.vhost, name);
