@@ -18,6 +18,7 @@ import { type Lease, MemoryCluster, type MemoryNode, statusOf } from '../support
 import { consume, declareQueue, Publisher } from '../support/messages.ts';
 import { MqttWorld } from '../support/mqtt-world.ts';
 import { goldenBytes, goldenConfig, goldenVersions, readGolden } from './folders.ts';
+import { checkLists, listsSince } from './lists.ts';
 import {
   bindings,
   bodies,
@@ -354,7 +355,7 @@ describe.each(goldenVersions())('the golden data folders of version %i', (versio
 });
 
 it.each(goldenVersions().filter((version) => version >= sessionsSince))(
-  'the golden data folders of version %i continue their sessions of MQTT',
+  'the golden data folders of version %i continue their sessions of MQTT, and their lists',
   async (version) => {
     const world = await MqttWorld.start({ nodes, seed: 7, limits: goldenLimits, mqtt });
     const openDoors = async () => {
@@ -367,6 +368,7 @@ it.each(goldenVersions().filter((version) => version >= sessionsSince))(
     await reopen(world.cluster, version);
     await openDoors();
     for (const place of places) await checkSessions(world, place);
+    for (const place of version < listsSince ? [] : places) await checkLists(world, place);
     await restartAt(world.cluster, openedLater);
     await openDoors();
     for (const place of places) await checkSessionsLater(world, place);

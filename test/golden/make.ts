@@ -26,6 +26,7 @@ import { consume, declareQueue, Publisher } from '../support/messages.ts';
 import { MqttWorld } from '../support/mqtt-world.ts';
 import { newMessage } from '../support/new-message.ts';
 import { goldenBytes, goldenConfig, listFiles, writeGolden } from './folders.ts';
+import { writeLists } from './lists.ts';
 import {
   bindings,
   copyQueues,
@@ -78,7 +79,7 @@ class Scene {
   #published = 0;
 
   async play(): Promise<void> {
-    // The steps read what nodes 1 and 2 deliver. Clients of MQTT use node 3.
+    // The steps read what nodes 1 and 2 deliver. Clients of MQTT and Redis use node 3.
     for (const { cluster, feed } of this.cluster.nodes.slice(0, 2)) cluster.setFeed(feed);
     await this.#declare();
     await this.#publish('plain', 1, plainCount);
@@ -88,6 +89,7 @@ class Scene {
     await this.#refuse();
     await this.#leaveSparse();
     await writeSessions(world, 3, 'snapshot');
+    await writeLists(world, 3, 'snapshot');
     await this.#heed();
     await this.#invite();
     await this.#work();
@@ -98,6 +100,7 @@ class Scene {
     await this.#hold();
     await this.#tune();
     await writeSessions(world, 3, 'log');
+    await writeLists(world, 3, 'log');
     // Some entries come after the last snapshots.
     await this.cluster.clock.run(1_000);
   }

@@ -9,7 +9,7 @@ export const sessionsSince = 15;
 /** Sessions last as long as their clients ask. */
 export const mqtt = { sessionExpirySeconds: 0 };
 export const places = ['snapshot', 'log'] as const;
-type Place = (typeof places)[number];
+export type Place = (typeof places)[number];
 
 /** Ends between the two starts of the cluster that opens the folders. */
 const betweenSeconds = (openedAfter + openedLater) / 2_000;

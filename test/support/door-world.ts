@@ -23,6 +23,7 @@ import { strictBulkhead } from './bulkhead.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 
 type OpenDoor = (node: ListenerNode & { readonly random: Random }) => Listener;
+type Accept = (socket: Connection) => void;
 
 export interface Terms {
   readonly nodes?: number;
@@ -39,7 +40,7 @@ export class DoorWorld {
   readonly listeners: Listener[] = [];
   readonly warnings: string[] = [];
   readonly #terms: Terms;
-  readonly #accept: ((socket: Connection) => void)[] = [];
+  readonly #accept: Accept[] = [];
   readonly #open: OpenDoor;
   readonly #clients: MemoryClient[] = [];
   #draws = 0;
@@ -75,16 +76,24 @@ export class DoorWorld {
     const broker = createBroker(row, this.cluster, 1000, logins, this.#terms.broker);
     broker.answerOthers();
     answerPeeks(cluster);
+    this.brokers[node] = broker;
+    [this.listeners[node], this.#accept[node]] = await this.openDoor(node, this.#open);
+  }
+
+  /** Opens a door on a node, until that ends. Returns its listener, and the function that takes its sockets. */
+  async openDoor(node: number, open: OpenDoor): Promise<[Listener, Accept]> {
+    const broker = this.brokers[node]!;
     const warn = (details: object, message: string) => void this.warnings.push(`${message} ${JSON.stringify(details)}`);
     const random = { integer: () => 0, bytes: (length: number) => Buffer.alloc(length, `${++this.#draws} `) };
     const log = { debug() {}, info() {}, warn };
-    const listener = this.#open({ broker, bulkhead: strictBulkhead(), clock: this.cluster.clock, log, random });
-    const listen: Net['listen'] = async (_address, accept) => {
-      this.#accept[node] = accept;
+    const listener = open({ broker, bulkhead: strictBulkhead(), clock: this.cluster.clock, log, random });
+    let accept: Accept;
+    const listen: Net['listen'] = async (_address, given) => {
+      accept = given;
       return { port: 1883, close: async () => {} };
     };
     await listener.listen({ host: 'memory', port: 1883 }, { listen } as Net);
-    [this.brokers[node], this.listeners[node]] = [broker, listener];
+    return [listener, accept!];
   }
 
   /** The node's clients see their sockets close. The node does not. */
@@ -100,9 +109,9 @@ export class DoorWorld {
   }
 
   /** Connects the client's socket to its node. */
-  attach<Client extends MemoryClient>(client: Client): Client {
+  attach<Client extends MemoryClient>(client: Client, accept = this.#accept[client.node]!): Client {
     this.#clients.push(client);
-    this.#accept[client.node]!(client.socket);
+    accept(client.socket);
     return client;
   }
 

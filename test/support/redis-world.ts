@@ -31,18 +31,24 @@ export class RedisWorld extends DoorWorld {
   }
 }
 
+/** Connects to a node of a world that speaks another protocol. */
+export async function redisIn(world: DoorWorld, node: number): Promise<RedisScript> {
+  const [, accept] = await world.openDoor(node, (parts) => createRedisServer(redisOptions(defaultSettings()), parts));
+  return world.attach(new RedisScript(world, node), accept);
+}
+
 export class RedisScript extends MemoryClient {
   /** Replies that were not taken yet. */
   readonly replies: Reply[] = [];
   /** All replies as they were written. */
   readonly raw: string[] = [];
-  readonly #world: RedisWorld;
+  readonly #world: DoorWorld;
   readonly #read = replyReader((reply, raw) => {
     this.replies.push(reply);
     this.raw.push(raw);
   });
 
-  constructor(world: RedisWorld, node: number) {
+  constructor(world: DoorWorld, node: number) {
     super(world, node);
     this.#world = world;
   }
