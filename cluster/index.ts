@@ -167,3 +167,4 @@ export type {
 export type { StreamGap } from './streams/missing-ranges.ts';
 export type { KeyedRecord, RecordFormat } from './streams/record-format.ts';
 export { isStream } from './streams/stream-service.ts';
+export { Turns } from './streams/turns.ts';

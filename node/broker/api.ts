@@ -15,6 +15,7 @@ import type { Outcome, Reply } from '../base/outcome.ts';
 import type { Publication, PublishRequest, StoredMessage, Traits } from '../message/types.ts';
 import type { GroupStore } from './consumer-groups/api.ts';
 import type { BrokerLists, ListEvents } from './lists/api.ts';
+import type { BrokerPubSub } from './pubsub/api.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
 import type { BrokerSubscriber, SubscriberEvents } from './subscriptions/api.ts';
 import type { BrokerTopics, TopicChange, TopicChanged } from './topics/api.ts';
@@ -125,6 +126,8 @@ export interface BrokerSession {
   openSubscriber(events: SubscriberEvents): Outcome<BrokerSubscriber>;
   /** Once a session. */
   openLists(events: ListEvents): BrokerLists;
+  /** Once a session. Fails as `openSubscriber`. From then on a disk alarm refuses the session's publishes, and does not hold them. */
+  openPubSub(events: SubscriberEvents): Outcome<BrokerPubSub>;
   /**
    * Leases messages for a time, and not to this session: replies with the first ready ones, at most `count`, or with none after the wait. Returns a
    * function that gives up, for a client that hung up: then no reply follows, and its messages return as if never delivered.

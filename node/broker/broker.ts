@@ -36,6 +36,9 @@ import type { BrokerContext, BrokerOptions, ChannelContext, Consumer, Reading } 
 import { Links } from './lists/links.ts';
 import { PublishRates } from './publish/rates.ts';
 import { Tickets } from './publish/tickets.ts';
+import { Audiences } from './pubsub/audiences.ts';
+import { Census } from './pubsub/census.ts';
+import { Surveys } from './pubsub/surveys.ts';
 import { ClientSession } from './session.ts';
 import { Broadcasts, Hub } from './subscriptions/broadcasts.ts';
 import { Claims } from './subscriptions/claims.ts';
@@ -69,6 +72,9 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly tickets: Tickets;
   readonly receivers = new Receivers(this);
   readonly broadcasts = new Broadcasts(this);
+  readonly #census = new Census(this, this.broadcasts);
+  readonly audiences = new Audiences(this, this.broadcasts, this.#census);
+  readonly surveys = new Surveys(this.#census);
   readonly links = new Links(this);
   readonly claims = new Claims(this);
   readonly reserves: Reserves;
@@ -124,6 +130,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.rates.answerOthers();
     this.claims.answerOthers();
     this.broadcasts.answerOthers();
+    this.#census.answerOthers();
     answerLastValues(this.cluster);
   }
 

@@ -80,6 +80,16 @@ export interface BrokerOptions extends SettingsUserOptions {
   /** Longest wait of a session for the end of another one with its name. */
   readonly takeoverMilliseconds: number;
   readonly lists: ListOptions;
+  readonly pubSub: PubSubOptions;
+}
+
+export interface PubSubOptions {
+  /** Subscriptions of Redis's clients in one virtual host. */
+  readonly subscriptionsMax: number;
+  /** The sum of `globWeight` of their distinct patterns. */
+  readonly patternsMax: number;
+  /** Longest wait for a process to tell its subscribers. */
+  readonly questionMilliseconds: number;
 }
 
 export interface ListOptions {

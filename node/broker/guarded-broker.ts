@@ -25,7 +25,7 @@ import type {
   StoredMessage,
 } from './api.ts';
 import type { ListEvents } from './lists/api.ts';
-import type { BrokerSubscriber, SubscriberEvents } from './subscriptions/api.ts';
+import type { SubscriberEvents } from './subscriptions/api.ts';
 import type { BrokerTopics } from './topics/api.ts';
 
 type Method = (...values: unknown[]) => unknown;
@@ -70,7 +70,8 @@ export class GuardedBroker {
     const guardTopics = () => (topics ??= this.#guard(inner.topics));
     const session = this.#guard(inner, {
       openChannel: (told) => this.#guardChannel(inner.openChannel(new GuardedEvents(told, compartment))),
-      openSubscriber: (told) => this.#openSubscriber(inner, told),
+      openSubscriber: (told) => this.#listen(told, (guarded) => inner.openSubscriber(guarded)),
+      openPubSub: (told) => this.#listen(told, (guarded) => inner.openPubSub(guarded)),
       openLists: (told) => this.#guard(inner.openLists(guardListEvents(told, compartment))),
       get topics() {
         return guardTopics();
@@ -80,7 +81,7 @@ export class GuardedBroker {
     return { ok: true, value: session };
   }
 
-  #openSubscriber(session: BrokerSession, events: SubscriberEvents): Outcome<BrokerSubscriber> {
+  #listen<T extends object>(events: SubscriberEvents, open: (guarded: SubscriberEvents) => Outcome<T>): Outcome<T> {
     const compartment = this.#compartment;
     const broadcast: SubscriberEvents['broadcast'] = (message, patterns) => {
       try {
@@ -90,7 +91,7 @@ export class GuardedBroker {
         return false;
       }
     };
-    const opened = session.openSubscriber({ broadcast });
+    const opened = open({ broadcast });
     return opened.ok ? { ok: true, value: this.#guard(opened.value) } : opened;
   }
 

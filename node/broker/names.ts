@@ -30,3 +30,7 @@ export const subscribersExchange: typeof broadcastExchange = 'amq.topic';
 
 /** What `BrokerSubscriber.answer` and `pin` have noted of a lasting consumer's lease. */
 export const LeaseMark = { answered: 1, pinned: 2 } as const;
+
+/** The kinds of subscriptions of Redis's clients. Each is one character, which stands before the name. */
+export const ChannelKind = { plain: 'c', shard: 's', pattern: 'p' } as const;
+export type ChannelKind = (typeof ChannelKind)[keyof typeof ChannelKind];

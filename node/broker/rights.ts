@@ -136,12 +136,18 @@ export class Rights {
   topicRefusal(right: 'write' | 'read', exchange: string, key: string): BrokerError | null {
     if (this.areUnlimited) return null;
     const routingKey = right === 'read' ? (this.#topics?.patternIn?.(key) ?? key) : key;
-    this.#current();
-    const grant = this.#grant;
-    const isOpen = grant?.allowsTopic(right, this.#vhost, exchange, routingKey) ?? !this.#hasTopicRules;
-    if (isOpen || (grant === null && this.#mayUseTopic(right, exchange, routingKey))) return null;
+    if (this.hasTopic(right, exchange, routingKey)) return null;
     const what = `${right} access to topic '${routingKey}' in exchange '${exchange}' in vhost '${this.#vhost}'`;
     return this.#refuse(right === 'write' ? 'publish messages' : 'bind and unbind', exchange, what);
+  }
+
+  /** Asks without a refusal, as `has`. */
+  hasTopic(right: 'write' | 'read', exchange: string, routingKey: string): boolean {
+    if (this.areUnlimited) return true;
+    this.#current();
+    const grant = this.#grant;
+    if (grant !== null) return grant.allowsTopic(right, this.#vhost, exchange, routingKey);
+    return !this.#hasTopicRules || this.#mayUseTopic(right, exchange, routingKey);
   }
 
   #refuse(operation: OperationName, name: string, what: string): BrokerError {

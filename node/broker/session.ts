@@ -40,6 +40,8 @@ import { Gate, type Held } from './gate.ts';
 import type { BrokerLists, ListEvents } from './lists/api.ts';
 import { SessionLists } from './lists/session-lists.ts';
 import type { RateShare } from './publish/rates.ts';
+import type { BrokerPubSub } from './pubsub/api.ts';
+import { type PubSubParts, SessionPubSub } from './pubsub/session-pubsub.ts';
 import { type OnRefusal, Rights } from './rights.ts';
 import { readRecords } from './streams/reading.ts';
 import type { BrokerSubscriber, SubscriberEvents } from './subscriptions/api.ts';
@@ -55,7 +57,7 @@ const expiryMillisecondsMax = 86_400_000;
 const restMillisecondsMax = 1_000;
 
 export class ClientSession implements BrokerSession, SessionContext {
-  readonly broker: BrokerContext & Subscribers;
+  readonly broker: BrokerContext & Subscribers & PubSubParts;
   readonly id: ConnectionId;
   readonly vhostUid: number;
   info: SessionInfo;
@@ -75,6 +77,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   #congestedByCopies: Set<Pipe> | null = null;
   #lists: SessionLists | null = null;
   #subscriber: SessionSubscriber | null = null;
+  #pubSub: SessionPubSub | null = null;
   /** The group whose disk alarm keeps the gate shut, and the bytes of the messages that wait there. */
   #stopped: { readonly group: number; readonly bytes: number } | null = null;
   /** Made for the first request of a client of Kafka. */
@@ -89,7 +92,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   #expiry: Timer | null = null;
 
   constructor(
-    broker: BrokerContext & Subscribers,
+    broker: BrokerContext & Subscribers & PubSubParts,
     id: ConnectionId,
     vhostUid: number,
     info: SessionInfo,
@@ -155,6 +158,17 @@ export class ClientSession implements BrokerSession, SessionContext {
   }
 
   openSubscriber(events: SubscriberEvents): Outcome<BrokerSubscriber> {
+    return this.#listen(events, (...given) => (this.#subscriber = new SessionSubscriber(this, this.broker, ...given)));
+  }
+
+  openPubSub(events: SubscriberEvents): Outcome<BrokerPubSub> {
+    return this.#listen(events, (...given) => (this.#pubSub = new SessionPubSub(this, ...given)));
+  }
+
+  #listen<T>(
+    events: SubscriberEvents,
+    open: (counted: SubscriberEvents, end: SessionEvents['shutdown']) => T,
+  ): Outcome<T> {
     const { metadata } = this.broker.cluster;
     if (!isInForce('subscriptions', metadata.machineVersion))
       return {
@@ -168,8 +182,7 @@ export class ClientSession implements BrokerSession, SessionContext {
         return isTaken;
       },
     };
-    this.#subscriber = new SessionSubscriber(this, this.broker, counted, (error) => this.events.shutdown(error));
-    return { ok: true, value: this.#subscriber };
+    return { ok: true, value: open(counted, (error) => this.events.shutdown(error)) };
   }
 
   openLists(events: ListEvents): BrokerLists {
@@ -213,6 +226,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   /** The user's permissions have changed: ends consumers and requests that may no longer get messages. */
   followPermission(): void {
     this.#subscriber?.followPermission();
+    this.#pubSub?.followPermission();
     this.#lists?.review();
     for (const channel of this.#channels) channel.followPermission();
     for (const open of [...this.#receives]) {
@@ -256,7 +270,7 @@ export class ClientSession implements BrokerSession, SessionContext {
       // Doors of requests check the general alarm themselves, and let moves pass.
       const alarm = this.#isOfRequests ? broker.cluster.streamsAlarm(shard) : this.#alarmOf(shard);
       if (alarm === null) continue;
-      if (this.#isOfRequests || !this.#countHeld(shard, bytes)) return alarmed(alarm);
+      if (this.#isOfRequests || this.#pubSub !== null || !this.#countHeld(shard, bytes)) return alarmed(alarm);
       this.gate.isShut = true;
       this.#tellAlarm();
       return 'held';
@@ -358,12 +372,18 @@ export class ClientSession implements BrokerSession, SessionContext {
     if (!this.#paused || this.#rest !== null || !this.gate.isEmpty) return;
     if (this.isStoppedByAlarm || this.broker.cluster.alarm !== null) return;
     for (const pipe of this.#congested) if (pipe.isCongestedFor(this)) return;
-    for (const pipe of this.#congestedByCopies ?? []) if (pipe.isCongestedFor(this) && !pipe.dropsBroadcasts) return;
+    if (this.waitsForCopies) return;
     this.#congested.clear();
     this.#congestedByCopies = null;
     this.#paused = false;
     this.events.unblocked();
     this.events.resume();
+  }
+
+  get waitsForCopies(): boolean {
+    if (this.#congestedByCopies === null) return false;
+    for (const pipe of this.#congestedByCopies) if (pipe.isCongestedFor(this) && !pipe.dropsBroadcasts) return true;
+    return false;
   }
 
   get isBusy(): boolean {
@@ -429,6 +449,7 @@ export class ClientSession implements BrokerSession, SessionContext {
       done();
       this.#subscriber?.ended();
     };
+    this.#pubSub?.close();
     if (this.#subscriber !== null) pending++;
     this.#subscriber?.close(oneIsDone);
     if (this.#lists !== null) pending++;

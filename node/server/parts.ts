@@ -61,7 +61,7 @@ import { encryptionKeys } from '../settings/encryption.ts';
 import { batchLimits } from '../settings/kafka.ts';
 import { tokenBytesMax } from '../settings/oauth.ts';
 import { readPort } from '../settings/ports.ts';
-import { listOptions } from '../settings/redis.ts';
+import { listOptions, pubSubOptions } from '../settings/redis.ts';
 import { NewNode } from './awaited-replicas.ts';
 import { type Identity, storeFolder } from './data-folder.ts';
 import { chooseFirstUser, type FirstUser, loopbackUsersOf, proposeFirstUser } from './first-user.ts';
@@ -292,6 +292,7 @@ class Parts implements NodeParts {
       retainedMax: settings['retained.messages.max'],
       takeoverMilliseconds: settings['takeover.milliseconds'],
       lists: listOptions(settings),
+      pubSub: pubSubOptions(settings),
     };
     const audit = openAudit(settings, join(folder.path, 'audit'), config.name, log);
     this.#audit = audit;

@@ -31,7 +31,12 @@ export const redisSettings = {
     2_592_000_000,
     'the queue that a push has made is deleted after it was empty and unused for this time',
   ),
-  'redis.keys.max': integer(1_024, 2, 4_096, 'keys of one pop, and keys that a connection watches'),
+  'redis.keys.max': integer(
+    1_024,
+    2,
+    4_096,
+    'keys of one pop, keys that a connection watches, and channels of PUBSUB NUMSUB',
+  ),
   'redis.watched.keys.max': integer(
     65_536,
     16,
@@ -39,6 +44,30 @@ export const redisSettings = {
     'keys that all clients of a process watch or wait for; beyond it each may have eight',
   ),
   'redis.reply.elements.max': integer(1_000_000, 1, 2_000_000, 'elements in the reply to one command or transaction'),
+  'redis.subscriptions.max': integer(
+    100_000,
+    8,
+    1_000_000,
+    'subscriptions to channels and patterns of all clients of a process and virtual host; beyond it each may have eight',
+  ),
+  'redis.patterns.max': integer(
+    10_000,
+    0,
+    100_000,
+    'their distinct patterns, each counted with its bytes from the first wildcard on: every message is compared with all',
+  ),
+  'redis.subscriber.bytes.max': bytes(
+    32 * MiB,
+    16 * KiB,
+    1 * GiB,
+    'messages of channels that wait for one slow client; beyond it the connection ends',
+  ),
+  'redis.subscribers.bytes.max': bytes(
+    256 * MiB,
+    1 * MiB,
+    64 * GiB,
+    'the same for all clients of a process together, with a large body once for all; beyond it redis.write.buffer.bytes may wait for each',
+  ),
   'redis.command.bytes.max': bytes(
     32 * MiB,
     16 * KiB,
@@ -103,4 +132,12 @@ export const listOptions = (settings: Readonly<Record<Needed, number>>) => ({
   waitingMax: settings['redis.waiting.max'],
   // The command can follow a nearly full batch, and their entry must fit into a frame.
   commandBytesMax: Math.min(2 * MiB, settings['peer.frame.bytes.max'] - 2 * settings['publish.batch.bytes.max']),
+});
+
+export const pubSubOptions = (
+  settings: Readonly<Record<'redis.subscriptions.max' | 'redis.patterns.max' | 'question.milliseconds', number>>,
+) => ({
+  subscriptionsMax: settings['redis.subscriptions.max'],
+  patternsMax: settings['redis.patterns.max'],
+  questionMilliseconds: settings['question.milliseconds'],
 });

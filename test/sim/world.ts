@@ -39,7 +39,7 @@ import { withDeath } from '../../node/message/deaths.ts';
 import { createRecordFormat } from '../../node/message/kafka-batch/keyed.ts';
 import { readHeaders } from '../../node/message/properties.ts';
 import { defaultSettings } from '../../node/settings/index.ts';
-import { listOptions } from '../../node/settings/redis.ts';
+import { listOptions, pubSubOptions } from '../../node/settings/redis.ts';
 import { History } from '../history.ts';
 import { testLimits } from '../support/batches.ts';
 import { strictBulkhead } from '../support/bulkhead.ts';
@@ -476,6 +476,7 @@ export class World implements FaultTarget, ClientWorld {
       broadcastMilliseconds: 500 * stretch,
       retainedMax: 100_000,
       lists: { ...listOptions(defaultSettings()), idleMilliseconds: 1_000 },
+      pubSub: pubSubOptions(defaultSettings()),
       takeoverMilliseconds: 2_000 * stretch,
     });
     broker.answerOthers();

@@ -24,7 +24,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'consume streams',
     'topics',
     'consumer-groups lists search subscriptions',
-    'admin',
+    'admin pubsub',
   ],
   'node/cli': ['migrate', 'commands'],
   'node/client': ['src'],

@@ -14,7 +14,7 @@ import type {
 import { Broker, type BrokerOptions } from '../../node/broker/broker.ts';
 import type { ClientSession } from '../../node/broker/session.ts';
 import { defaultSettings } from '../../node/settings/index.ts';
-import { listOptions } from '../../node/settings/redis.ts';
+import { listOptions, pubSubOptions } from '../../node/settings/redis.ts';
 import { testLimits } from './batches.ts';
 import type { MemoryCluster, MemoryNode } from './memory-cluster.ts';
 
@@ -63,6 +63,7 @@ export const createBroker = (
       broadcastMilliseconds: 500,
       retainedMax: 100_000,
       lists: listOptions(defaultSettings()),
+      pubSub: pubSubOptions(defaultSettings()),
       takeoverMilliseconds: 2_000,
       ...more,
     },

@@ -4,7 +4,7 @@ import type { QueueStatus } from '../../cluster/index.ts';
 import { redisOptions } from '../../node/doors/redis/door.ts';
 import { createRedisServer } from '../../node/doors/redis/server.ts';
 import { defaultSettings, type Settings } from '../../node/settings/index.ts';
-import { listOptions } from '../../node/settings/redis.ts';
+import { listOptions, pubSubOptions } from '../../node/settings/redis.ts';
 import { DoorWorld, MemoryClient, type Terms } from './door-world.ts';
 import { statusOf } from './memory-cluster.ts';
 import { encodeCommand, type Reply, replyReader, type Word } from './resp.ts';
@@ -14,7 +14,7 @@ type Command = string | readonly Word[];
 export class RedisWorld extends DoorWorld {
   static start(terms: Terms & { readonly settings?: Partial<Settings> } = {}): Promise<RedisWorld> {
     const settings = { ...defaultSettings(), ...terms.settings };
-    const broker = { lists: listOptions(settings), ...terms.broker };
+    const broker = { lists: listOptions(settings), pubSub: pubSubOptions(settings), ...terms.broker };
     return new RedisWorld({ ...terms, broker }, (node) => createRedisServer(redisOptions(settings), node)).begin();
   }
 

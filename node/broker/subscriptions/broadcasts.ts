@@ -24,14 +24,18 @@ import type { Reply, StoredMessage } from '../api.ts';
 import { autoSettle, newConsumer } from '../consume/consumer.ts';
 import { Delivering } from '../consume/delivering.ts';
 import type { BrokerContext, ChannelContext, Consumer } from '../context.ts';
+import type { ChannelKind } from '../names.ts';
 import { Traffic } from '../traffic.ts';
 import { metadataUnavailable } from '../unavailable.ts';
 import type { SubscriberEvents } from './api.ts';
+import { ChannelMatcher, kindOf } from './channel-matcher.ts';
 
 export interface Subscriber {
   readonly events: SubscriberEvents;
   /** The hub has ended: no further message comes. */
   end(error: BrokerError): void;
+  /** Only a client of Redis has this. Its patterns are those of `ChannelMatcher`, and it gets the messages of the channels that it may read. */
+  mayRead?(channel: string): boolean;
 }
 
 /** One pattern of one subscriber. */
@@ -55,8 +59,12 @@ const workPerTurnMax = 65_536;
 const turnMillisecondsMax = 100;
 /** Matching a routing key takes as long as this many copies. */
 const matchWork = 4;
+/** A hub is behind while more messages than this wait for it. */
+const behindMessages = 4_096;
 
 export class Broadcasts {
+  /** Rises when subscriptions change here, and when another process is about to begin one. */
+  changes = 0;
   readonly #broker: BrokerContext;
   /** By the uid of the virtual host. */
   readonly #hubs = new Map<number, Hub>();
@@ -69,6 +77,7 @@ export class Broadcasts {
   answerOthers(): void {
     const { cluster } = this.#broker;
     cluster.answer(question, async (body) => {
+      this.changes++;
       const queue = cluster.metadata.queue(...(body as [vhost: string, name: string]));
       const pipe = queue && cluster.pipe(queue.shard);
       if (pipe?.dropsBroadcasts === false) await new Promise((done) => pipe.whenApplied(this, done));
@@ -77,8 +86,13 @@ export class Broadcasts {
 
   hubOf(vhost: string, uid: number): Hub {
     let hub = this.#hubs.get(uid);
-    if (hub === undefined) this.#hubs.set(uid, (hub = new Hub(this.#broker, vhost, () => this.#hubs.delete(uid))));
+    const owner = { changed: () => void this.changes++, ended: () => void this.#hubs.delete(uid) };
+    if (hub === undefined) this.#hubs.set(uid, (hub = new Hub(this.#broker, vhost, owner)));
     return hub;
+  }
+
+  find(uid: number): Hub | undefined {
+    return this.#hubs.get(uid);
   }
 
   /** The node's sessions have ended. */
@@ -87,58 +101,106 @@ export class Broadcasts {
   }
 }
 
+interface HubOwner {
+  changed(): void;
+  ended(): void;
+}
+
 export class Hub implements ChannelContext {
   readonly session: ConnectionId;
   /** In no sum: each session counts its broadcasts for its own protocol. */
   readonly traffic = new Traffic();
   readonly room = Number.POSITIVE_INFINITY;
   readonly takesForeign = true;
+  readonly channels = new ChannelMatcher<Subscription>();
   readonly #broker: BrokerContext;
   readonly #vhost: string;
-  readonly #forget: () => void;
+  readonly #owner: HubOwner;
   readonly #delivering: Delivering;
   readonly #matcher = createMatcher<Subscription>('topic');
   readonly #subscribers = new Map<Subscriber, Map<string, Subscription>>();
   #stage: 'new' | 'opening' | 'open' | 'ended' = 'new';
-  /** Calls of `subscribe` that wait for the queue, or for the next question. */
+  /** Calls of `whenCaughtUp` that wait for the queue, or for the next question. */
   #waiting: (() => void)[] = [];
   #isAsking = false;
   #name = '';
   #consumer: Consumer | null = null;
   #idle: Timer | null = null;
   /** The subscribers of the last routing key. Null: subscriptions have changed. */
-  #matched: { readonly key: string; readonly all: readonly (readonly [Subscriber, string[]])[] } | null = null;
+  #matched: {
+    readonly key: string;
+    readonly kind: ChannelKind;
+    readonly all: readonly (readonly [Subscriber, string[]])[];
+  } | null = null;
   /** From this lease on no subscription is too young for a message. */
   #allFrom = 0;
   #work = 0;
   #turnEnd = 0;
   #isResting = false;
 
-  constructor(broker: BrokerContext, vhost: string, forget: () => void) {
+  constructor(broker: BrokerContext, vhost: string, owner: HubOwner) {
     this.session = broker.newConnectionId();
     this.#broker = broker;
     this.#vhost = vhost;
-    this.#forget = forget;
+    this.#owner = owner;
     this.#delivering = new Delivering(broker, this, () => this.pump(), workPerTurnMax);
   }
 
+  get isOpen(): boolean {
+    return this.#stage === 'open';
+  }
+  get isBehind(): boolean {
+    return (this.#consumer?.lined ?? 0) > behindMessages;
+  }
+
   subscribe(subscriber: Subscriber, pattern: string, reply: Reply<void>): void {
+    if (this.#subscribers.get(subscriber)?.has(pattern)) return reply({ ok: true, value: undefined });
+    const subscription = this.#insert(subscriber, pattern);
+    this.whenCaughtUp((outcome) => {
+      if (outcome.ok) this.#begin(subscription);
+      reply(outcome);
+    });
+  }
+
+  /** Replies when the hub is open, and has all that was published before the call. */
+  whenCaughtUp(reply: Reply<void>): void {
+    this.#idle?.cancel();
+    this.#waiting.push(() => {
+      reply(this.isOpen ? { ok: true, value: undefined } : { ok: false, error: metadataUnavailable() });
+      this.#endIfIdle();
+    });
+    if (this.#stage === 'new') this.#declare();
+    if (this.#stage === 'open' && !this.#isAsking) void this.#beginWaiting();
+  }
+
+  /** As `subscribe`, for a new pattern after `whenCaughtUp`. */
+  add(subscriber: Subscriber, pattern: string): void {
+    this.#begin(this.#insert(subscriber, pattern));
+  }
+
+  #insert(subscriber: Subscriber, pattern: string): Subscription {
     this.#idle?.cancel();
     let own = this.#subscribers.get(subscriber);
     if (own === undefined) this.#subscribers.set(subscriber, (own = new Map()));
-    if (own.has(pattern)) return reply({ ok: true, value: undefined });
     const subscription = { subscriber, routingKey: pattern, arguments: noArguments, from: Number.POSITIVE_INFINITY };
     own.set(pattern, subscription);
-    this.#matcher.add(subscription);
-    const begin = () => {
-      if (this.#stage !== 'open') return reply({ ok: false, error: metadataUnavailable() });
-      subscription.from = this.#allFrom = this.#consumer!.nextLease;
-      this.#matched = null;
-      reply({ ok: true, value: undefined });
-    };
-    this.#waiting.push(begin);
-    if (this.#stage === 'new') this.#declare();
-    if (this.#stage === 'open' && !this.#isAsking) void this.#beginWaiting();
+    this.#matcherOf(subscriber).add(subscription);
+    return subscription;
+  }
+
+  #matcherOf({ mayRead }: Subscriber): Pick<ChannelMatcher<Subscription>, 'add' | 'remove'> {
+    return mayRead === undefined ? this.#matcher : this.channels;
+  }
+
+  #begin(subscription: Subscription): void {
+    subscription.from = this.#allFrom = this.#consumer!.nextLease;
+    this.changed();
+  }
+
+  /** Subscriptions have changed, or what their users may read. */
+  changed(): void {
+    this.#matched = null;
+    this.#owner.changed();
   }
 
   /** A copy that is still on its way would follow the retained message that has replaced it. */
@@ -161,10 +223,28 @@ export class Hub implements ChannelContext {
     const subscription = own?.get(pattern);
     if (own === undefined || subscription === undefined) return;
     own.delete(pattern);
-    this.#matcher.remove(subscription);
-    this.#matched = null;
+    this.#matcherOf(subscriber).remove(subscription);
+    this.changed();
     if (own.size === 0) this.#subscribers.delete(subscriber);
-    if (this.#subscribers.size === 0) this.#idle = this.#broker.clock.after(idleMilliseconds, () => this.#end());
+    this.#endIfIdle();
+  }
+
+  #endIfIdle(): void {
+    if (this.#subscribers.size > 0 || this.#stage === 'ended') return;
+    this.#idle?.cancel();
+    this.#idle = this.#broker.clock.after(idleMilliseconds, () => this.#end());
+  }
+
+  countOf(subscriber: Subscriber): number {
+    return this.#subscribers.get(subscriber)?.size ?? 0;
+  }
+
+  /** The copies that a message would give now: one for each subscription of Redis, and one for each other subscriber. */
+  audienceOf(kind: ChannelKind, channel: string): number {
+    let count = 0;
+    for (const [{ mayRead }, { length }] of this.#find(kind, channel, Number.MAX_SAFE_INTEGER))
+      count += mayRead === undefined ? 1 : length;
+    return count;
   }
 
   patternsOf(subscriber: Subscriber): string[] {
@@ -220,7 +300,7 @@ export class Hub implements ChannelContext {
     this.#idle?.cancel();
     this.#subscribers.clear();
     this.#delivering.close();
-    this.#forget();
+    this.#owner.ended();
   }
 
   // -- deliveries -----------------------------------------------------------------------------------------------------------------
@@ -261,7 +341,7 @@ export class Hub implements ChannelContext {
     tally.delivered--;
     this.#work++;
     if (lined > options.broadcastBacklogMax && isTransient(message)) return void tallies.broadcastsDropped++;
-    const matched = this.#match(routingKeyOf(message), leaseOrdinal);
+    const matched = this.#match(kindOf(message), routingKeyOf(message), leaseOrdinal);
     this.#work += matched.length * (1 + ((message.bodyEnd - message.keyStart) >>> 10));
     // A slow subscriber must not keep the messages of other topics in memory.
     const own = matched.length > 0 ? detach(message) : message;
@@ -273,20 +353,25 @@ export class Hub implements ChannelContext {
     if (matched.length > 0 && this.#broker.clock.now() >= this.#turnEnd) this.#work = workPerTurnMax;
   }
 
-  #match(key: string, leaseOrdinal: number): readonly (readonly [Subscriber, string[]])[] {
-    if (this.#matched?.key === key) return this.#matched.all;
+  #match(kind: ChannelKind, key: string, leaseOrdinal: number): readonly (readonly [Subscriber, string[]])[] {
+    if (this.#matched?.key === key && this.#matched.kind === kind) return this.#matched.all;
+    const all = [...this.#find(kind, key, leaseOrdinal)];
+    if (leaseOrdinal >= this.#allFrom) this.#matched = { key, kind, all };
+    return all;
+  }
+
+  #find(kind: ChannelKind, key: string, leaseOrdinal: number): Map<Subscriber, string[]> {
     const found: Subscription[] = [];
     this.#matcher.match(key, () => noArguments, found);
-    this.#work += matchWork + found.length;
+    if (this.channels.size > 0) this.channels.match(kind, key, found);
+    this.#work += matchWork + found.length + this.channels.weight;
     const patterns = new Map<Subscriber, string[]>();
     for (const { subscriber, routingKey, from } of found) {
       if (from > leaseOrdinal) continue;
       const known = patterns.get(subscriber);
-      if (known === undefined) patterns.set(subscriber, [routingKey]);
-      else known.push(routingKey);
+      if (known !== undefined) known.push(routingKey);
+      else if (subscriber.mayRead?.(key) !== false) patterns.set(subscriber, [routingKey]);
     }
-    const all = [...patterns];
-    if (leaseOrdinal >= this.#allFrom) this.#matched = { key, all };
-    return all;
+    return patterns;
   }
 }

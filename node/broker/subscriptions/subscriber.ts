@@ -26,6 +26,7 @@ import type { BrokerSubscriber, LastingSubscription, RetainedPage, SubscriberEve
 import type { Broadcasts, Hub, Subscriber } from './broadcasts.ts';
 import type { Claim, Claims } from './claims.ts';
 import { Retained } from './retained.ts';
+import { publishRefusal, readRefusal } from './topic-rights.ts';
 import { KeptWill, untilArrived } from './will.ts';
 
 /** What the subscribers of a process share. */
@@ -236,11 +237,7 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
   }
 
   publishRefusal(routingKey: string): BrokerError | null {
-    const { rights } = this.#session;
-    return (
-      rights.refusal('publish messages', 'exchange', broadcastExchange) ??
-      rights.topicRefusal('write', broadcastExchange, routingKey)
-    );
+    return publishRefusal(this.#session, routingKey);
   }
 
   retain(request: PublishRequest, reply: Reply<void>): void {
@@ -259,13 +256,8 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     else reply({ ok: false, error: refused });
   }
 
-  /** A subscription takes the rights of a binding, without those for a queue. */
   readRefusal(pattern: string): BrokerError | null {
-    const { rights } = this.#session;
-    return (
-      rights.refusal('bind and unbind', 'source', broadcastExchange) ??
-      rights.topicRefusal('read', broadcastExchange, pattern)
-    );
+    return readRefusal(this.#session, pattern);
   }
 
   /** Drops a will that the user may not publish any more, and ends the session if it may not read one of its subscriptions. */

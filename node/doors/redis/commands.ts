@@ -3,6 +3,7 @@
 // State owned: the open transaction, and whether the client watches keys.
 
 import type { ListTransaction } from '../../broker/lists/api.ts';
+import { channelCommands } from './channel-commands.ts';
 import { connectionCommands } from './connection-commands.ts';
 import { errorText, Refusal, wrongArity } from './errors.ts';
 import { keyCommands, requestsOf } from './key-commands.ts';
@@ -10,11 +11,15 @@ import { asOk, listCommands } from './list-commands.ts';
 import type { Call, Client, Command, Done } from './service.ts';
 import { textOf, type Words } from './words.ts';
 
-const table = new Map<string, Command>(Object.entries({ ...connectionCommands, ...keyCommands, ...listCommands }));
+const table = new Map<string, Command>(
+  Object.entries({ ...connectionCommands, ...keyCommands, ...listCommands, ...channelCommands }),
+);
 const ownArities = new Map(Object.entries({ MULTI: 1, EXEC: 1, DISCARD: 1, WATCH: -2, UNWATCH: 1 }));
+const forSubscribers = new Set(['PING', 'QUIT', 'RESET']);
 
 export const commandNames: readonly string[] = [...table.keys(), ...ownArities.keys()];
 export const weightOf = (name: string): number => table.get(name)?.weight ?? 1;
+export const changesSubscriptions = (name: string): boolean => table.get(name)?.changesSubscriptions === true;
 export const needsLogin = (name: string): boolean => table.get(name)?.needsNoLogin !== true;
 
 export const refused = (text: string): Call => ({ requests: [], reply: (writer) => writer.error(text) });
@@ -59,20 +64,27 @@ export class Commands {
     if (all.length === 0) return;
     if (arity === undefined)
       return this.#refuse(
-        `ERR unknown command '${textOf(all[0])}': Warren keeps lists, no other data; see its manual, Redis`,
+        `ERR unknown command '${textOf(all[0])}': Warren keeps lists and channels, no other data; see its manual, Redis`,
       );
     if (name === 'EXEC' && all.length > 1)
       return this.#end(refused(wrongArity(name).message.replace('ERR', 'EXECABORT Transaction discarded because of:')));
     if (arity < 0 ? all.length < -arity : all.length !== arity) return this.#refuse(wrongArity(name).message);
     const words = all.slice(1);
-    if (command === undefined) this.#takeOwn(name, words);
+    if (this.#client.isSubscriberOnly && !changesSubscriptions(name) && !forSubscribers.has(name))
+      this.#refuse(
+        `ERR Can't execute '${name.toLowerCase()}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
+      );
+    else if (command === undefined) this.#takeOwn(name, words);
+    else if (
+      this.#queued !== null &&
+      ('call' in command ? command.changesSubscriptions : name !== 'QUIT' && name !== 'RESET')
+    )
+      this.#refuse(`ERR ${name} is not allowed inside a transaction`);
     else if ('call' in command)
       this.#add(
         attempt(() => command.call(words, this.#client)),
         command.weight,
       );
-    else if (this.#queued !== null && name !== 'QUIT' && name !== 'RESET')
-      this.#refuse(`ERR ${name} is not allowed inside a transaction`);
     else this.#client.runAlone((done) => command.alone(words, this.#client, done));
   }
 
@@ -92,10 +104,9 @@ export class Commands {
       );
     if (this.heldBytes > transactionBytesMax)
       return this.#refuse(`ERR a transaction has ${transactionBytesMax} bytes at most (redis.transaction.bytes.max)`);
-    for (const request of call.requests) {
-      const error = this.#client.login.lists!.refusal(request);
-      if (error !== null) return this.#refuse(errorText(error));
-    }
+    let error = call.refusal?.() ?? null;
+    for (const request of call.requests) error ??= this.#client.login.lists!.refusal(request);
+    if (error !== null) return this.#refuse(errorText(error));
     this.#queued.push(call.waitMilliseconds === undefined ? call : { ...call, waitMilliseconds: undefined });
     this.#client.add(queued);
   }

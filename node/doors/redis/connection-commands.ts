@@ -1,9 +1,9 @@
 // The commands about a connection and its server, which clients send unasked. PURE, without state.
 
+import { ChannelKind } from '../../broker/names.ts';
 import { Refusal, syntaxError, wrongArity } from './errors.ts';
-import { compileGlob } from './glob.ts';
 import type { Client, Command, Done } from './service.ts';
-import { integerOf, optionOf, textOf, type Words } from './words.ts';
+import { globOf, integerOf, optionOf, type Subcommands, subcommandOf, textOf, type Words } from './words.ts';
 import type { Value } from './writer.ts';
 
 /** The release whose behaviour counts. Frameworks compare it. */
@@ -39,26 +39,8 @@ const local = (arity: number, run: Run, weight = 1): Command => ({
   call: (words, client) => ({ requests: [], reply: () => run(words, client) }),
 });
 
-/** Each subcommand with the least and the most arguments. */
-const withSubcommands = (
-  name: string,
-  table: Readonly<Record<string, readonly [number, number, Run]>>,
-  arity = -2,
-): Command =>
-  local(
-    arity,
-    ([first, ...words], client) => {
-      const option = optionOf(first);
-      if (!Object.hasOwn(table, option))
-        throw new Refusal(
-          `ERR unknown subcommand '${textOf(first)}'. Of ${name} Warren has ${Object.keys(table).join(', ')}`,
-        );
-      const [min, max, run] = table[option]!;
-      if (words.length < min || words.length > max) throw wrongArity(`${name}|${option}`);
-      run(words, client);
-    },
-    longWeight,
-  );
+const withSubcommands = (name: string, table: Subcommands<Run>, arity = -2): Command =>
+  local(arity, (words, client) => subcommandOf(name, table, words)(words.slice(1), client), longWeight);
 
 function nameOf(word: Buffer | undefined, what = 'Client names'): string {
   if (word!.length > nameBytesMax) throw new Refusal(`ERR ${what} cannot have more than ${nameBytesMax} bytes.`);
@@ -79,8 +61,10 @@ function setInfo([what, value]: Words, { about, writer }: Client): void {
   writer.status('OK');
 }
 
-function describe(_: Words, { id, host, about, login, writer }: Client): void {
-  const who = `id=${id} addr=${host.remoteAddress} laddr=${host.localAddress} name=${about.name} flags=N db=${login.database} sub=0 psub=0 multi=-1`;
+function describe(_: Words, { id, host, about, login, writer, subscriptions }: Client): void {
+  const count = (kind: ChannelKind) => subscriptions?.names[kind].size ?? 0;
+  const counts = `sub=${count(ChannelKind.plain)} psub=${count(ChannelKind.pattern)} ssub=${count(ChannelKind.shard)}`;
+  const who = `id=${id} addr=${host.remoteAddress} laddr=${host.localAddress} name=${about.name} flags=${subscriptions?.size ? 'P' : 'N'} db=${login.database} ${counts} multi=-1`;
   writer.verbatim(
     `${who} ${unknownFigures} user=${login.user} resp=${writer.version} lib-name=${about.product} lib-ver=${about.version}\n`,
   );
@@ -98,13 +82,14 @@ function info(words: Words, { writer }: Client): void {
 }
 
 function getParameters(patterns: Words, { writer }: Client): void {
-  const globs = patterns.map((pattern) => compileGlob(Buffer.from(optionOf(pattern).toLowerCase())));
+  const globs = patterns.map((pattern) => globOf(Buffer.from(optionOf(pattern).toLowerCase())));
   writer.value(new Map(Object.entries(parameters).filter(([name]) => globs.some((matches) => matches(name)))));
 }
 
-function ping([text, further]: Words, { writer }: Client): void {
+function ping([text, further]: Words, { writer, isSubscriberOnly }: Client): void {
   if (further !== undefined) throw wrongArity('ping');
-  if (text === undefined) writer.status('PONG');
+  if (isSubscriberOnly) writer.value(['pong', text ?? '']);
+  else if (text === undefined) writer.status('PONG');
   else writer.value(text);
 }
 

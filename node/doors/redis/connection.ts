@@ -11,16 +11,18 @@
 import type { Timer } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { ListTransaction } from '../../broker/lists/api.ts';
+import type { StoredMessage } from '../../message/types.ts';
 import type { Sender } from '../listener/assembly.ts';
 import { Backlog } from '../listener/backlog.ts';
 import { OutputBuffer } from '../listener/output-buffer.ts';
 import type { ClientLife, ConnectionFacts, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
-import { type CallSink, Commands, needsLogin, refused, weightOf } from './commands.ts';
+import { type CallSink, Commands, changesSubscriptions, needsLogin, refused, weightOf } from './commands.ts';
 import { errorText, Refusal } from './errors.ts';
 import { Login, type LoginOwner, protocolName } from './login.ts';
 import { CommandReader } from './reader.ts';
 import { Replies, type RepliesOwner } from './replies.ts';
 import type { Call, Client, Done, RedisService } from './service.ts';
+import { Subscriptions, type SubscriptionsOwner } from './subscriptions.ts';
 import { optionOf, type Words } from './words.ts';
 import { ReplyWriter } from './writer.ts';
 
@@ -31,7 +33,9 @@ const readBytesMax = 64 * 1024;
 /** A command that runs alone takes as long as this many others. */
 const aloneWeight = 64;
 
-export class RedisConnection implements ProtocolConnection, Client, CallSink, LoginOwner, RepliesOwner, Sender {
+export class RedisConnection
+  implements ProtocolConnection, Client, CallSink, LoginOwner, RepliesOwner, SubscriptionsOwner, Sender
+{
   readonly service: RedisService;
   readonly host: SocketHost;
   readonly id: number;
@@ -43,6 +47,7 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
   readonly wasAnswered = false;
   life: ClientLife = 'opening';
   heldBytes = 0;
+  subscriptions: Subscriptions | null = null;
   #reader = new CommandReader();
   readonly #replies = new Replies(this);
   readonly #commands = new Commands(this);
@@ -57,6 +62,8 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
   #namelessCommands = 0;
   /** `running`: also while the connection leaves a turn to others. */
   #alone: ((done: Done) => void) | 'running' | null = null;
+  /** The batch changes subscriptions, which decide what further commands mean. */
+  #isSubscribing = false;
   #unsentWrites = 0;
   #isProceeding = false;
   #isEnding = false;
@@ -117,6 +124,7 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
     const { pipelineCommandsMax, backlogBytesMax } = this.service.options;
     const alone = this.#alone;
     this.#batchBytes = 0;
+    this.#isSubscribing = false;
     if (alone !== null) return alone !== 'running' && !this.#hasUnsent && this.#begin(alone);
     if (!this.canTake || this.#reader.unreadBytes === 0) return false;
     const hasTurn = () => this.#turnCommands < pipelineCommandsMax && this.#turnBytes < backlogBytesMax;
@@ -132,6 +140,8 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
     const done: Done = (error) => {
       if (error !== null) this.writer.error(error);
       if (this.#alone === 'running') this.#alone = null;
+      if (this.login.pubSub === null && this.subscriptions?.size)
+        this.#refuse('ERR the subscriptions have ended with their login');
       this.#submit();
       this.#proceed();
     };
@@ -171,7 +181,8 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
     this.#turnCommands += weightOf(name);
     if (name === 'POST' || name === 'HOST:') return this.#close('it has sent HTTP, as a web page can');
     if (!isIn && ++this.#namelessCommands > namelessCommandsMax) return this.#close('it goes on without a login');
-    if (isIn || words.length === 0 || !needsLogin(name)) return this.#take(name, words, bytes);
+    const mustWait = this.#isSubscribing && !changesSubscriptions(name);
+    if (!mustWait && (isIn || words.length === 0 || !needsLogin(name))) return this.#take(name, words, bytes);
     this.runAlone((done) =>
       this.login.ensure((error) => {
         if (error === null) this.#take(name, words, bytes);
@@ -182,6 +193,7 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
 
   #take(name: string, words: Words, bytes: number): void {
     const { heldBytes } = this.#commands;
+    this.#isSubscribing ||= changesSubscriptions(name);
     this.#commands.take(name, words, bytes);
     this.#batchBytes += bytes + heldBytes - this.#commands.heldBytes;
   }
@@ -227,6 +239,7 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
 
   reset(): void {
     this.login.reset();
+    for (const names of Object.values(this.subscriptions?.names ?? {})) names.clear();
     this.#commands.reset();
     [this.writer.version, this.about.name] = [2, ''];
   }
@@ -235,10 +248,11 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
 
   get canTake(): boolean {
     if (this.#leaving !== null) this.output.take();
-    return this.#leaving !== null || this.output.hasRoom;
+    return this.#leaving !== null || this.output.hasRoom || this.subscriptions?.leavesRoom === true;
   }
 
   replied({ waitMilliseconds }: Call): void {
+    if (!this.isInReply) this.subscriptions?.release();
     // Redis would still wait, and drop the further commands.
     if (this.#leaving !== null && waitMilliseconds !== undefined) this.#abort();
     else if (this.#replies.isEmpty || this.#replies.isWaiting) this.#proceed();
@@ -259,6 +273,24 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
         sent?.();
         if (this.#alone !== null || !this.#isAlive) this.#proceed();
       });
+  }
+
+  // ---- messages
+
+  listen(): Subscriptions {
+    return (this.subscriptions ??= new Subscriptions(this));
+  }
+  get isSubscriberOnly(): boolean {
+    return this.subscriptions !== null && this.writer.version === 2 && this.subscriptions.size > 0;
+  }
+  get isListening(): boolean {
+    return this.#isAlive && this.#leaving === null;
+  }
+  get isInReply(): boolean {
+    return this.#replies.isInReply;
+  }
+  broadcast(message: StoredMessage, keys: readonly string[]): boolean {
+    return this.subscriptions!.broadcast(message, keys);
   }
 
   // ---- from the listener and the broker
@@ -284,10 +316,12 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
   }
 
   flush(): void {
+    this.subscriptions?.measure();
     if (this.#isAlive && !this.output.hasRoom) this.#limitReading();
   }
   heartbeat(): void {}
   drained(): void {
+    this.subscriptions?.measure();
     this.login.lists?.resume();
     this.#proceed();
   }
@@ -302,7 +336,7 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
     return this.host.after(milliseconds, task);
   }
 
-  /** The broker holds back pushes itself, and refuses them during an alarm. Pops go on. */
+  /** The broker holds back pushes and publishes itself, and refuses them during an alarm. Pops go on. */
   pause(): void {}
   resume(): void {}
   blocked(): void {}
@@ -375,6 +409,7 @@ export class RedisConnection implements ProtocolConnection, Client, CallSink, Lo
     if (this.#isEnding) return;
     this.#isEnding = true;
     this.#leaving?.close();
+    this.subscriptions?.close();
     this.login.end(() => this.#setLife('closed'));
   }
 

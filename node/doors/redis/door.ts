@@ -10,7 +10,8 @@ export const redisDoor: ConnectionDoor = {
   kind: 'connections',
   name: 'Redis',
   rights: {
-    'publish messages': ['LPUSH', 'RPUSH', 'LPUSHX', 'RPUSHX'],
+    'publish messages': ['LPUSH', 'RPUSH', 'LPUSHX', 'RPUSHX', 'PUBLISH', 'SPUBLISH'],
+    'bind and unbind': ['SUBSCRIBE', 'PSUBSCRIBE', 'SSUBSCRIBE', 'PUBSUB'],
     'receive messages': ['LPOP', 'RPOP', 'LMPOP', 'BLPOP', 'BRPOP', 'BLMPOP'],
     'look at waiting messages': ['LRANGE', 'LINDEX', 'LPOS'],
     'delete waiting messages': ['LREM', 'LTRIM', 'DEL', 'UNLINK'],
@@ -19,7 +20,7 @@ export const redisDoor: ConnectionDoor = {
     'ask for one queue': ['LLEN', 'EXISTS', 'TYPE', 'WATCH', 'KEYS', 'SCAN', 'DBSIZE'],
     'connect, and use channels': [
       ...['HELLO', 'AUTH', 'SELECT', 'RESET', 'QUIT', 'PING', 'ECHO', 'TIME', 'INFO', 'CONFIG', 'COMMAND', 'CLIENT'],
-      ...['MULTI', 'EXEC', 'DISCARD', 'UNWATCH'],
+      ...['MULTI', 'EXEC', 'DISCARD', 'UNWATCH', 'UNSUBSCRIBE', 'PUNSUBSCRIBE', 'SUNSUBSCRIBE'],
     ],
   },
   ports: (settings) => [
@@ -59,6 +60,8 @@ export function redisOptions(settings: Settings): RedisOptions {
     pipelineCommandsMax: settings['redis.pipeline.commands.max'],
     pipelineBytesMax: settings['redis.pipeline.bytes.max'],
     assemblyBytesMax: settings['redis.assembly.bytes.max'],
+    subscriberBytesMax: settings['redis.subscriber.bytes.max'],
+    subscribersBytesMax: settings['redis.subscribers.bytes.max'],
     backlogBytesMax: settings['redis.backlog.bytes.max'],
     lingerMilliseconds: settings['publish.deadline.milliseconds'],
   };

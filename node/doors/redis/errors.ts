@@ -1,6 +1,7 @@
 // Errors as Redis's clients know them: by their first word. PURE.
 
 import type { BrokerError, ErrorCode } from '../../base/errors.ts';
+import type { Outcome } from '../../base/outcome.ts';
 
 /** A command is refused. The message begins with its word. */
 export class Refusal extends Error {}
@@ -24,3 +25,9 @@ export const errorText = ({ code, detail }: BrokerError): string =>
   code === 'login-refused'
     ? 'WRONGPASS invalid username-password pair or user is disabled.'
     : `${words[code] ?? 'ERR'} ${detail}`;
+
+/** Throws the error as a `Refusal`. */
+export function resultOf<T>(outcome: Outcome<T>): T {
+  if (!outcome.ok) throw new Refusal(errorText(outcome.error));
+  return outcome.value;
+}

@@ -2,9 +2,8 @@
 
 import type { ListRequest } from '../../broker/lists/api.ts';
 import { errorText, Refusal, syntaxError } from './errors.ts';
-import { compileGlob } from './glob.ts';
 import type { Call, Client, Command, Done } from './service.ts';
-import { integerOf, keyOf, optionOf, readOptions, type Words } from './words.ts';
+import { globOf, integerOf, keyOf, optionOf, readOptions, type Words } from './words.ts';
 import type { Value } from './writer.ts';
 
 /** Queues that one step of a search looks at. */
@@ -58,7 +57,7 @@ function scan([from, ...options]: Words, client: Client, done: Done): void {
   let matches = (_key: string) => true;
   let type = 'LIST';
   readOptions(options, {
-    MATCH: (word) => (matches = compileGlob(word)),
+    MATCH: (word) => (matches = globOf(word)),
     TYPE: (word) => (type = optionOf(word)),
     COUNT(word) {
       if (integerOf(word) < 1) throw syntaxError();
@@ -83,7 +82,7 @@ export const keyCommands: Readonly<Record<string, Command>> = {
   KEYS: {
     arity: 2,
     alone: ([pattern], client, done) =>
-      search(client, 0, { isWanted: compileGlob(pattern!), isWhole: true, reply: (keys) => keys }, done),
+      search(client, 0, { isWanted: globOf(pattern!), isWhole: true, reply: (keys) => keys }, done),
   },
   DBSIZE: {
     arity: 1,

@@ -1,13 +1,17 @@
 // The user of a connection, and its database. Each change of either opens another session of the broker. PURE.
 //
-// State owned: the user, the session, and a login that is being checked. Invariant: a client whose password was refused never goes on as guest.
+// Channels know no databases in Redis. So they are those of database 0, whose session stays open for them after a SELECT.
+//
+// State owned: the user, the sessions, and a login that is being checked. Invariant: a client whose password was refused never goes on as guest.
 
 import { BrokerError } from '../../base/errors.ts';
-import type { BrokerSession, Principal, SessionEvents } from '../../broker/api.ts';
+import type { BrokerSession, Outcome, Principal, SessionEvents } from '../../broker/api.ts';
 import type { BrokerLists, ListEvents } from '../../broker/lists/api.ts';
+import type { BrokerPubSub } from '../../broker/pubsub/api.ts';
+import type { SubscriberEvents } from '../../broker/subscriptions/api.ts';
 import { type Credentials, namelessLogin, splitName } from '../listener/credentials.ts';
 import type { SocketHost } from '../listener/protocol.ts';
-import { errorText } from './errors.ts';
+import { errorText, resultOf } from './errors.ts';
 import type { ClientLogin, Done, RedisOptions } from './service.ts';
 
 export const protocolName = 'Redis';
@@ -20,7 +24,7 @@ interface Identity {
   readonly mechanism: string;
 }
 
-export interface LoginOwner extends SessionEvents {
+export interface LoginOwner extends SessionEvents, SubscriberEvents {
   readonly host: SocketHost;
   readonly life: string;
   /** `error`: the login was refused. Else there is a new session. */
@@ -34,6 +38,9 @@ export class Login implements ClientLogin {
   identity: Identity | null = null;
   session: BrokerSession | null = null;
   lists: BrokerLists | null = null;
+  pubSub: BrokerPubSub | null = null;
+  /** The session of `pubSub`. */
+  #home: BrokerSession | null = null;
   readonly #owner: LoginOwner;
   readonly #options: RedisOptions;
   readonly #events: ListEvents;
@@ -88,7 +95,8 @@ export class Login implements ClientLogin {
     const isSame = earlier?.principal.user === principal.user && earlier.home === home;
     if (!isSame || (earlier.principal.grant === undefined) !== (principal.grant === undefined))
       return this.#open(identity, this.database);
-    const refused = principal.grant === undefined ? null : this.session!.renew(principal);
+    let refused: BrokerError | null = null;
+    if (principal.grant !== undefined) for (const session of this.#sessions) refused ??= session.renew(principal);
     if (refused === null) this.identity = identity;
     else this.end();
     return refused;
@@ -102,19 +110,36 @@ export class Login implements ClientLogin {
 
   #open(identity: Identity, database: number): BrokerError | null {
     const { principal, home } = identity;
-    const { broker, remoteAddress } = this.#owner.host;
     const vhost = database === 0 ? home : `${database}`;
-    const opened = broker.openSession(
-      { principal, vhost, protocol: protocolName, remoteAddress, clientProperties: {} },
-      this.#owner,
-    );
+    const opened = this.#openSession(principal, vhost);
     if (!opened.ok) return opened.error;
-    this.session?.close();
+    const kept = identity === this.identity ? this.#home : null;
+    for (const session of this.#sessions) if (session !== kept) session.close();
+    if (kept === null) this.#home = this.pubSub = null;
     [this.identity, this.user, this.vhost, this.database] = [identity, principal.user, vhost, database];
     this.session = opened.value;
     this.lists = opened.value.openLists(this.#events);
     this.#owner.loginChanged(null);
     return null;
+  }
+
+  #openSession(principal: Principal, vhost: string): Outcome<BrokerSession> {
+    const { broker, remoteAddress } = this.#owner.host;
+    return broker.openSession(
+      { principal, vhost, protocol: protocolName, remoteAddress, clientProperties: {} },
+      this.#owner,
+    );
+  }
+
+  get #sessions(): BrokerSession[] {
+    return [...new Set([this.session, this.#home])].filter((session) => session !== null);
+  }
+
+  openPubSub(): BrokerPubSub {
+    if (this.pubSub !== null) return this.pubSub;
+    const { principal, home } = this.identity!;
+    this.#home ??= this.database === 0 ? this.session! : resultOf(this.#openSession(principal, home));
+    return (this.pubSub = resultOf(this.#home.openPubSub(this.#owner)));
   }
 
   /** As a new connection. */
@@ -130,7 +155,8 @@ export class Login implements ClientLogin {
 
   end(done: () => void = () => {}): void {
     const { session } = this;
-    this.identity = this.session = this.lists = null;
+    if (this.#home !== session) this.#home?.close();
+    this.identity = this.session = this.lists = this.#home = this.pubSub = null;
     if (session === null) done();
     else session.close(done);
   }

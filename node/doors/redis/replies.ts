@@ -1,6 +1,6 @@
 // The calls of one connection that have no reply yet. Writes their replies in order, as the broker answers their requests. PURE.
 //
-// State owned: the calls, and how far the first one is answered. Invariant: the first call waits for the broker, unless replies are being written.
+// State owned: the calls, how far the first one is answered, and which of them have begun. Invariant: the first call waits for the broker, unless replies are being written.
 
 import { BrokerError } from '../../base/errors.ts';
 import type { ListEvents, ListRequest } from '../../broker/lists/api.ts';
@@ -16,6 +16,8 @@ export interface RepliesOwner {
   readonly canTake: boolean;
   /** The broker has answered a call. */
   replied(call: Call): void;
+  /** `canTake` was false because of a call that had begun. */
+  drained(): void;
 }
 
 export class Replies implements ListEvents {
@@ -31,6 +33,15 @@ export class Replies implements ListEvents {
   #items = 0;
   /** Calls before this one write nothing. */
   #silentUntil = 0;
+  /** Calls before this one belong to the reply of a transaction. */
+  #coveredUntil = 0;
+  /** Calls before this one have begun. */
+  #begunUntil = 0;
+  readonly #unready = new Set<Call>();
+  /** The first call has begun, and is not ready. */
+  #isHeld = false;
+  /** Answers that have come meanwhile. Only those without items can, because the others wait for `canTake`. */
+  readonly #early: (number | null | BrokerError)[] = [];
 
   constructor(owner: RepliesOwner) {
     this.#owner = owner;
@@ -40,7 +51,11 @@ export class Replies implements ListEvents {
     return this.#calls.length === 0;
   }
   get canTake(): boolean {
-    return this.#owner.canTake;
+    return !this.#isHeld && this.#owner.canTake;
+  }
+  /** A reply is written in part. */
+  get isInReply(): boolean {
+    return this.#items > 0 || this.#first < this.#coveredUntil;
   }
   /** The first call may be waiting for an element. */
   get isWaiting(): boolean {
@@ -49,18 +64,20 @@ export class Replies implements ListEvents {
 
   /** True if a call before the first wait has an effect that lasts without its client. */
   get hasChanges(): boolean {
-    for (const { requests, waitMilliseconds } of this.#calls.slice(this.#first)) {
+    for (const { requests, waitMilliseconds, begin } of this.#calls.slice(this.#first)) {
       if (waitMilliseconds !== undefined) return false;
-      if (requests.some(({ kind }) => lasting.has(kind))) return true;
+      if (begin !== undefined || requests.some(({ kind }) => lasting.has(kind))) return true;
     }
     return false;
   }
 
   add(call: Call): void {
     if (this.#calls.push(call) === 1) this.#writeLocal();
+    else if (this.#isHeld) this.#begin();
   }
 
   answered(answer: number | null | BrokerError, items: number, list: number): void {
+    if (this.#isHeld) return void this.#early.push(answer);
     const call = this.#calls[this.#first]!;
     const { writer } = this.#owner;
     if (answer instanceof BrokerError) this.#error ??= answer;
@@ -72,7 +89,10 @@ export class Replies implements ListEvents {
       else if (call.fail === undefined) writer.error(errorText(outcome));
       else call.fail(outcome);
     }
-    if (typeof outcome !== 'number' && call.covers !== undefined) this.#silentUntil = this.#first + 1 + call.covers;
+    if (call.covers !== undefined) {
+      this.#coveredUntil = this.#first + 1 + call.covers;
+      if (typeof outcome !== 'number') this.#silentUntil = this.#coveredUntil;
+    }
     this.#items = items;
     if (items === 0) this.#next(call);
   }
@@ -98,6 +118,10 @@ export class Replies implements ListEvents {
     for (; this.#first < this.#calls.length; this.#first++) {
       const call = this.#calls[this.#first]!;
       if (call.requests.length > 0) return;
+      if (call.begin !== undefined && this.#first >= this.#silentUntil) {
+        this.#begin();
+        if ((this.#isHeld = this.#unready.has(call))) return;
+      }
       try {
         if (this.#first >= this.#silentUntil) call.reply(writer, null, 0);
       } catch (error) {
@@ -106,6 +130,27 @@ export class Replies implements ListEvents {
       }
     }
     this.#calls = [];
-    this.#first = this.#silentUntil = 0;
+    this.#first = this.#silentUntil = this.#coveredUntil = this.#begunUntil = 0;
+  }
+
+  /** Begins the first call, and those of its kind that follow directly. */
+  #begin(): void {
+    this.#begunUntil = Math.max(this.#begunUntil, this.#first);
+    while (this.#calls[this.#begunUntil]?.begin !== undefined) {
+      const call = this.#calls[this.#begunUntil++]!;
+      this.#unready.add(call);
+      call.begin!(() => this.#ready(call));
+    }
+  }
+
+  #ready(call: Call): void {
+    this.#unready.delete(call);
+    if (!this.#isHeld || call !== this.#calls[this.#first]) return;
+    this.#isHeld = false;
+    this.#writeLocal();
+    // Each may be held again, behind a further call.
+    for (const answer of this.#early.splice(0)) this.answered(answer, 0, 0);
+    this.#owner.replied(call);
+    if (!this.#isHeld && !this.isEmpty) this.#owner.drained();
   }
 }

@@ -8,6 +8,14 @@ import type { RedisOptions } from './service.ts';
 
 export function createRedisServer(options: RedisOptions, node: ListenerNode): Listener {
   const assembly = new Assembly(options.assemblyBytesMax, 'redis.assembly.bytes.max');
-  const service = { options, assembly, wall: () => node.clock.wall(), lastId: 0, leavingBytes: 0 };
+  const service = {
+    options,
+    assembly,
+    wall: () => node.clock.wall(),
+    lastId: 0,
+    leavingBytes: 0,
+    waitingBytes: 0,
+    waitingBuffers: new Map(),
+  };
   return new Listener('redis', options, node, new Counters(), (host) => new RedisConnection(service, host));
 }

@@ -2,10 +2,13 @@
 
 import type { BrokerError } from '../../base/errors.ts';
 import type { BrokerLists, ListTransaction } from '../../broker/lists/api.ts';
+import type { ChannelKind } from '../../broker/names.ts';
+import type { BrokerPubSub } from '../../broker/pubsub/api.ts';
 import type { Assembly } from '../listener/assembly.ts';
 import type { BacklogService } from '../listener/backlog.ts';
 import type { NamelessOptions } from '../listener/credentials.ts';
 import type { ListenerOptions, SocketHost } from '../listener/protocol.ts';
+import type { WaitingService } from '../listener/waiting-memory.ts';
 import type { Words } from './words.ts';
 import type { ReplyWriter } from './writer.ts';
 
@@ -23,13 +26,15 @@ export interface RedisOptions extends ListenerOptions, NamelessOptions {
   readonly pipelineCommandsMax: number;
   readonly pipelineBytesMax: number;
   readonly assemblyBytesMax: number;
+  readonly subscriberBytesMax: number;
+  readonly subscribersBytesMax: number;
   /** Commands that are read ahead of a client that reads its replies; as many are carried out at a time. */
   readonly backlogBytesMax: number;
   /** Longest time that a connection whose socket has closed works on its last commands. */
   readonly lingerMilliseconds: number;
 }
 
-export interface RedisService extends BacklogService {
+export interface RedisService extends BacklogService, WaitingService {
   readonly options: RedisOptions;
   readonly assembly: Assembly;
   lastId: number;
@@ -48,6 +53,13 @@ export interface Call extends ListTransaction {
   readonly fail?: (error: BrokerError) => void;
   /** So many of the next calls write nothing, if this one gets no number. */
   readonly covers?: number;
+  /**
+   * For a call without requests. Begins its work once the earlier calls have their replies, or are such calls and have begun. Its reply waits for
+   * `ready`.
+   */
+  begin?(ready: () => void): void;
+  /** Returns why the user may not make such a call, or null. */
+  refusal?(): BrokerError | null;
 }
 
 /** A connection, as its commands see it. */
@@ -59,10 +71,22 @@ export interface Client {
   /** What the client has told of itself. */
   readonly about: { name: string; product: string; version: string };
   readonly login: ClientLogin;
+  /** Null before the first `listen`. */
+  readonly subscriptions: ClientSubscriptions | null;
+  /** The client has subscriptions and speaks RESP2, in which it cannot tell most replies from messages. */
+  readonly isSubscriberOnly: boolean;
+  listen(): ClientSubscriptions;
   /** Asks lists for a command that runs alone. */
   ask(calls: readonly Call[]): void;
   reset(): void;
   quit(): void;
+}
+
+export interface ClientSubscriptions {
+  readonly names: Readonly<Record<ChannelKind, Set<string>>>;
+  readonly size: number;
+  /** Writes the messages that have come in the middle of a reply. */
+  release(): void;
 }
 
 /** Gets the text of an error, or null. */
@@ -73,6 +97,10 @@ export interface ClientLogin {
   readonly database: number;
   /** Null before the login. */
   readonly lists: BrokerLists | null;
+  /** Null before `openPubSub`. */
+  readonly pubSub: BrokerPubSub | null;
+  /** After the login. May throw a `Refusal`. */
+  openPubSub(): BrokerPubSub;
   byPassword(name: string, password: string, done: Done): void;
   /** Logs in without a name, unless the client has logged in. */
   ensure(done: Done): void;
@@ -83,6 +111,7 @@ export interface ClientLogin {
 export type Command = {
   readonly arity: number;
   readonly needsNoLogin?: true;
+  readonly changesSubscriptions?: true;
   /** The reply takes as much time or memory as those of so many usual commands. */
   readonly weight?: number;
 } & (

@@ -1,12 +1,18 @@
 // Reads the arguments of commands, and refuses them with Redis's texts. PURE, without state.
 
 import type { End } from '../../broker/lists/api.ts';
-import { Refusal, syntaxError } from './errors.ts';
+import { compileGlob } from '../../message/glob.ts';
+import { Refusal, syntaxError, wrongArity } from './errors.ts';
 
 /** Without the name of the command. */
 export type Words = readonly Buffer[];
 
+/** Each subcommand with the least and the most arguments. */
+export type Subcommands<Run> = Readonly<Record<string, readonly [number, number, Run]>>;
+
 const nameBytesMax = 255;
+/** A name with each byte escaped. */
+const patternBytesMax = 512;
 /** Beyond the length of any list. */
 const countMax = 2 ** 48;
 
@@ -14,13 +20,51 @@ const countMax = 2 ** 48;
 export const textOf = (word: Buffer | undefined): string => word?.toString('utf8', 0, 128) ?? '';
 export const optionOf = (word: Buffer | undefined): string => word?.toString('latin1', 0, 32).toUpperCase() ?? '';
 
+/** Null: too long, or no UTF-8. */
+function nameOf(word: Buffer): string | null {
+  if (word.length > nameBytesMax) return null;
+  const name = word.toString('utf8');
+  return !name.includes('\ufffd') || Buffer.from(name).equals(word) ? name : null;
+}
+
 export function keyOf(word: Buffer | undefined): string {
-  const key = word!.length <= nameBytesMax ? word!.toString('utf8') : '';
+  const key = nameOf(word!) ?? '';
   // Other protocols, and imports, remove line breaks from names.
-  if (/^[^\r\n]+$/.test(key) && (!key.includes('\ufffd') || Buffer.from(key).equals(word!))) return key;
+  if (/^[^\r\n]+$/.test(key)) return key;
   throw new Refusal(
     `ERR invalid key '${textOf(word)}': a key is the name of a queue, 1 to ${nameBytesMax} bytes of UTF-8 without line breaks`,
   );
+}
+
+export function channelOf(word: Buffer): string {
+  const channel = nameOf(word);
+  if (channel !== null) return channel;
+  throw new Refusal(
+    `ERR invalid channel '${textOf(word)}': a channel is a routing key, up to ${nameBytesMax} bytes of UTF-8`,
+  );
+}
+
+/** Returns one character for each byte. */
+export function patternOf(word: Buffer): string {
+  if (word.length > patternBytesMax) throw new Refusal(`ERR a pattern has ${patternBytesMax} bytes at most`);
+  return word.toString('latin1');
+}
+
+export function globOf(word: Buffer): (name: string) => boolean {
+  const matches = compileGlob(Buffer.from(patternOf(word), 'latin1'));
+  return (name) => matches(Buffer.from(name));
+}
+
+/** `words`: the subcommand and its arguments. */
+export function subcommandOf<Run>(name: string, table: Subcommands<Run>, words: Words): Run {
+  const option = optionOf(words[0]);
+  if (!Object.hasOwn(table, option))
+    throw new Refusal(
+      `ERR unknown subcommand '${textOf(words[0])}'. Of ${name} Warren has ${Object.keys(table).join(', ')}`,
+    );
+  const [min, max, run] = table[option]!;
+  if (words.length - 1 < min || words.length - 1 > max) throw wrongArity(`${name}|${option}`);
+  return run;
 }
 
 export function integerOf(

@@ -2,6 +2,7 @@
 //
 // All bytes count as deliveries, so the socket is still read while they wait: many clients read no reply before they have sent their whole pipeline.
 
+import { ChannelKind } from '../../broker/names.ts';
 import { bodyBytesOf, detach, referencedBytesMin } from '../../message/stored.ts';
 import type { StoredMessage } from '../../message/types.ts';
 import type { OutputBuffer } from '../listener/output-buffer.ts';
@@ -42,6 +43,28 @@ export class ReplyWriter {
       this.array(value.length);
       for (const item of value) this.value(item);
     }
+  }
+
+  /** Values that answer no single command. */
+  push(values: readonly Value[]): void {
+    this.#beginPush(values.length);
+    for (const value of values) this.value(value);
+  }
+
+  /** `key`: the kind and the name of the subscription. */
+  message(key: string, message: StoredMessage): void {
+    const { payload, keyStart, propertiesStart } = message;
+    const isPattern = key[0] === ChannelKind.pattern;
+    this.#beginPush(isPattern ? 4 : 3);
+    if (isPattern) this.#ascii(`$8\r\npmessage\r\n$${key.length - 1}\r\n${key.slice(1)}\r\n`);
+    else this.#ascii(key[0] === ChannelKind.shard ? '$8\r\nsmessage\r\n' : '$7\r\nmessage\r\n');
+    // The exchange comes first, and each name after its length.
+    this.#bulk('$', payload.subarray(keyStart + payload[keyStart]! + 2, propertiesStart));
+    this.body(message);
+  }
+
+  #beginPush(count: number): void {
+    this.#ascii(`${this.version === 3 ? '>' : '*'}${count}\r\n`);
   }
 
   /** Lines for people. */

@@ -15,7 +15,7 @@ import type {
 import { Broker } from '../../../node/broker/broker.ts';
 import { Gate } from '../../../node/broker/gate.ts';
 import { defaultSettings } from '../../../node/settings/index.ts';
-import { listOptions } from '../../../node/settings/redis.ts';
+import { listOptions, pubSubOptions } from '../../../node/settings/redis.ts';
 import { testLimits } from '../../support/batches.ts';
 import { MemoryCluster } from '../../support/memory-cluster.ts';
 
@@ -44,6 +44,7 @@ const options = {
   broadcastMilliseconds: 500,
   retainedMax: 100_000,
   lists: listOptions(defaultSettings()),
+  pubSub: pubSubOptions(defaultSettings()),
   takeoverMilliseconds: 2_000,
 };
 

@@ -81,6 +81,7 @@ const backend: BrokerApi = {
       topics: {} as never,
       openSubscriber: no,
       openLists: no,
+      openPubSub: no,
       receive: no,
       readRecords: no,
       settleLease: no,

@@ -1,0 +1,269 @@
+// One session's use of Redis's channels: checks its rights, publishes its messages in order, and joins the hub of its virtual host.
+//
+// State owned: the calls that wait for the metadata, a rate limit or a full pipe; the publishes without a confirm.
+
+import { broadcastExchange, type Route } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+import { encodeProperties } from '../../message/fields.ts';
+import { globWeight } from '../../message/glob.ts';
+import { publicationOf } from '../../message/outgoing.ts';
+import type { BrokerChannel, ChannelEvents, Outcome, Publication, Reply } from '../api.ts';
+import type { SessionContext } from '../context.ts';
+import { whenFresh } from '../fresh.ts';
+import { ChannelKind } from '../names.ts';
+import type { SubscriberEvents } from '../subscriptions/api.ts';
+import type { Broadcasts, Hub, Subscriber } from '../subscriptions/broadcasts.ts';
+import { shardProperties } from '../subscriptions/channel-matcher.ts';
+import { publishRefusal, readRefusal } from '../subscriptions/topic-rights.ts';
+import { metadataUnavailable, notStored } from '../unavailable.ts';
+import type { BrokerPubSub } from './api.ts';
+import type { Audiences } from './audiences.ts';
+import type { Surveys } from './surveys.ts';
+
+/** What the sessions of a process share. */
+export interface PubSubParts {
+  readonly broadcasts: Broadcasts;
+  readonly audiences: Audiences;
+  readonly surveys: Surveys;
+}
+
+export interface PubSubSession extends SessionContext {
+  readonly broker: SessionContext['broker'] & PubSubParts;
+  /** A pipe is full of broadcasts, and its process answers. */
+  readonly waitsForCopies: boolean;
+  openChannel(events: ChannelEvents): BrokerChannel;
+}
+
+interface Task {
+  run(): void;
+  readonly reply: Reply<never>;
+}
+
+/** A publish that waits for its confirm, its audience, or both. */
+interface Pending {
+  readonly reply: Reply<number>;
+  left: number;
+  count: number;
+  error: BrokerError | null;
+}
+
+const plainProperties = encodeProperties({ deliveryMode: 2 });
+/** Subscriptions that a session may have, however many the others have. */
+const ownSubscriptionsMax = 8;
+/** A full pipe is looked at this often. */
+const retryMilliseconds = 2;
+/** A rate limit may have changed after this time. */
+const restMillisecondsMax = 1_000;
+const noHeaders = () => ({});
+
+export class SessionPubSub implements BrokerPubSub, Subscriber {
+  readonly events: SubscriberEvents;
+  readonly end: (error: BrokerError) => void;
+  readonly #session: PubSubSession;
+  #hub: Hub | null = null;
+  #channel: BrokerChannel | null = null;
+  #publication: Publication | null = null;
+  #tasks: Task[] = [];
+  #nextTask = 0;
+  #isBusy = false;
+  readonly #unconfirmed = new Map<number, Pending>();
+  #lastTag = 0;
+
+  /** `end` ends the session. */
+  constructor(session: PubSubSession, events: SubscriberEvents, end: (error: BrokerError) => void) {
+    this.events = events;
+    this.end = end;
+    this.#session = session;
+  }
+
+  #add(task: Task): void {
+    this.#tasks.push(task);
+    if (!this.#isBusy) this.#proceed();
+  }
+
+  #proceed(): void {
+    const session = this.#session;
+    this.#isBusy = true;
+    for (; this.#nextTask < this.#tasks.length && session.isOpen; this.#tasks[this.#nextTask++]!.run()) {
+      session.received();
+      if (session.gate.isShut)
+        return whenFresh<never>(
+          session,
+          (outcome) => this.#failAll(outcome),
+          () => this.#proceed(),
+        );
+      const wait = session.waitsForCopies ? retryMilliseconds : Math.min(session.waitMilliseconds, restMillisecondsMax);
+      if (wait > 0) return void session.broker.clock.after(wait, () => session.attempt(() => this.#proceed()));
+    }
+    this.#failAll(null);
+  }
+
+  #failAll(outcome: Outcome<never> | null): void {
+    const left = this.#tasks.slice(this.#nextTask);
+    this.#tasks = [];
+    this.#nextTask = 0;
+    this.#isBusy = false;
+    if (outcome !== null) for (const { reply } of left) reply(outcome);
+  }
+
+  #routeOf(channel: string): Route {
+    const { broker, vhost } = this.#session;
+    return broker.cluster.metadata.route(vhost, broadcastExchange, channel, noHeaders, []) ?? { shards: [] };
+  }
+
+  // -- publishing -------------------------------------------------------------------------------------------------------------------
+
+  publishRefusal(channel: string): BrokerError | null {
+    return publishRefusal(this.#session, channel);
+  }
+
+  publish(kind: ChannelKind, channel: string, body: Buffer, reply: Reply<number>): void {
+    this.#add({ reply, run: () => this.#publish(kind, channel, body, reply) });
+  }
+
+  #publish(kind: ChannelKind, channel: string, body: Buffer, reply: Reply<number>): void {
+    const { broker, vhostUid } = this.#session;
+    const sender = (this.#channel ??= this.#openChannel());
+    if (!this.#session.isOpen) return;
+    if (this.#publication?.routingKey !== channel) this.#publication = publicationOf(broadcastExchange, channel, false);
+    const properties = kind === ChannelKind.shard ? shardProperties : plainProperties;
+    const request = { publication: this.#publication, properties, body: [body], bodyBytes: body.length, traits: null };
+    const routed = sender.publish(request, ++this.#lastTag);
+    if (routed instanceof BrokerError) return reply({ ok: false, error: routed });
+    const { shards, broadcasts } = this.#routeOf(channel);
+    const count = shards.reduce((sum, { queues }) => sum + queues.length, 0);
+    const pending: Pending = { reply, left: routed === 'routed' ? 2 : 1, count, error: null };
+    if (routed === 'routed') this.#unconfirmed.set(this.#lastTag, pending);
+    if (broadcasts === undefined) advance(pending, 0);
+    else broker.audiences.count(vhostUid, broadcasts, kind + channel, (audience) => advance(pending, audience));
+  }
+
+  #openChannel(): BrokerChannel {
+    const fail = (tag: number, error: BrokerError) => {
+      const pending = this.#unconfirmed.get(tag);
+      if (pending !== undefined) pending.error ??= error;
+    };
+    const confirmed = (first: number, last: number, ok: boolean) => {
+      for (let tag = first; tag <= last; tag++) {
+        if (!ok) fail(tag, notStored());
+        const pending = this.#unconfirmed.get(tag);
+        if (this.#unconfirmed.delete(tag)) advance(pending!, 0);
+      }
+    };
+    const never = () => {};
+    return this.#session.openChannel({
+      ...{ confirmed, acceptsEnd: true, full: (tag) => fail(tag, queueFull()) },
+      ...{ publishFailed: this.end, returned: never, deliver: never, cancelled: never, canDeliver: false, room: 0 },
+    });
+  }
+
+  // -- subscribing ------------------------------------------------------------------------------------------------------------------
+
+  prepare(reply: Reply<void>): void {
+    const { broker, vhost, vhostUid } = this.#session;
+    const run = () => {
+      const error = readRefusal(this.#session, null);
+      if (error !== null) return reply({ ok: false, error });
+      this.#hub = broker.broadcasts.hubOf(vhost, vhostUid);
+      this.#hub.whenCaughtUp(reply);
+    };
+    this.#add({ reply, run });
+  }
+
+  subscribe(kind: ChannelKind, names: readonly string[]): BrokerError | null {
+    const hub = this.#hub;
+    if (!hub?.isOpen || !this.#session.isOpen) return metadataUnavailable();
+    const keys = names.map((name) => kind + name);
+    let refused = this.#limitRefusal(hub, keys);
+    for (const key of keys) refused ??= this.#readRefusal(key);
+    if (refused === null) for (const key of keys) hub.add(this, key);
+    return refused;
+  }
+
+  #limitRefusal(hub: Hub, keys: readonly string[]): BrokerError | null {
+    const { subscriptionsMax, patternsMax } = this.#session.broker.options.pubSub;
+    const beyond = (what: string) =>
+      new BrokerError('too-many-requests', `the clients of this process and virtual host may have ${what}`);
+    const { channels } = hub;
+    if (
+      keys.length > 0 &&
+      channels.size + keys.length > subscriptionsMax &&
+      hub.countOf(this) + keys.length > ownSubscriptionsMax
+    )
+      return beyond(`${subscriptionsMax} subscriptions (redis.subscriptions.max)`);
+    let { weight } = channels;
+    for (const key of keys)
+      if (key[0] === ChannelKind.pattern && channels.countOf(key) === 0) weight += globWeight(key);
+    if (weight <= patternsMax) return null;
+    return beyond(`patterns with ${patternsMax} bytes from their first wildcard on (redis.patterns.max)`);
+  }
+
+  /** A pattern may match any channel, so `mayRead` decides about each message. */
+  #readRefusal(key: string): BrokerError | null {
+    return readRefusal(this.#session, key[0] === ChannelKind.pattern ? null : key.slice(1));
+  }
+
+  mayRead(channel: string): boolean {
+    return this.#session.rights.hasTopic('read', broadcastExchange, channel);
+  }
+
+  unsubscribe(kind: ChannelKind, name: string): void {
+    this.#hub?.unsubscribe(this, kind + name);
+  }
+
+  /** Ends the session if it may not read one of its subscriptions. */
+  followPermission(): void {
+    let refused: BrokerError | null = null;
+    for (const key of this.#hub?.patternsOf(this) ?? []) refused ??= this.#readRefusal(key);
+    this.#hub?.changed();
+    if (refused === null) return;
+    this.close();
+    this.end(refused);
+  }
+
+  close(): void {
+    for (const key of this.#hub?.patternsOf(this) ?? []) this.#hub!.unsubscribe(this, key);
+  }
+
+  // -- surveys ----------------------------------------------------------------------------------------------------------------------
+
+  count(kind: ChannelKind, names: readonly string[], reply: Reply<readonly number[]>): void {
+    const session = this.#session;
+    const keys = names.map((name) => kind + name);
+    this.#survey(keys, reply, (hubs) => session.broker.surveys.count(session, hubs, keys));
+  }
+
+  list(kind: ChannelKind, pattern: string | null, reply: Reply<readonly string[]>): void {
+    const session = this.#session;
+    const isShown = (name: string) => kind === ChannelKind.pattern || this.mayRead(name);
+    this.#survey<readonly string[]>(
+      [],
+      (outcome) => reply(outcome.ok ? { ok: true, value: outcome.value.filter(isShown) } : outcome),
+      (hubs) => session.broker.surveys.list(session, hubs, kind, pattern),
+    );
+  }
+
+  #survey<T>(keys: readonly string[], reply: Reply<T>, ask: (hubs: Route['shards']) => Promise<Outcome<T>>): void {
+    const session = this.#session;
+    const run = () => {
+      let error = readRefusal(session, null);
+      for (const key of keys) error ??= this.#readRefusal(key);
+      if (error !== null) return reply({ ok: false, error });
+      void ask(this.#routeOf('').broadcasts ?? []).then((outcome) => session.attempt(() => reply(outcome)));
+    };
+    this.#add({ reply, run });
+  }
+}
+
+function advance(pending: Pending, count: number): void {
+  pending.count += count;
+  if (--pending.left > 0) return;
+  const { reply, error } = pending;
+  reply(error === null ? { ok: true, value: pending.count } : { ok: false, error });
+}
+
+const queueFull = () =>
+  new BrokerError(
+    'limit-reached',
+    'a queue that is bound to the channel is full; subscribers and other queues have the message',
+  );
