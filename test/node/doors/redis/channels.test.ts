@@ -1,0 +1,401 @@
+// Publish and subscribe: across nodes, beside lists and other protocols, with rights and limits, and with clients and nodes that are slow.
+
+import { describe, expect, it } from 'vitest';
+import { defaultLimits } from '../../../../cluster/index.ts';
+import { foreign } from '../../../support/door-world.ts';
+import { MqttWorld } from '../../../support/mqtt-world.ts';
+import { type RedisScript, RedisWorld, redisIn } from '../../../support/redis-world.ts';
+
+const mib = 1024 * 1024;
+const error = (text: string) => expect.stringMatching(`^-${text}`);
+const numbers = (count: number) => Array.from({ length: count }, (_, at) => `${at}`);
+
+async function subscriber(world: RedisWorld, node: number, ...commands: string[]): Promise<RedisScript> {
+  const client = world.connect(node);
+  expect(await client.all(...commands)).not.toContainEqual(error(''));
+  return client;
+}
+
+/** The bodies that have come after a moment. */
+async function heard(world: RedisWorld, client: RedisScript) {
+  await world.run();
+  return client.replies.splice(0).map((reply) => (Array.isArray(reply) ? reply.at(-1) : reply));
+}
+
+async function bind(world: RedisWorld, name: string, terms = {}) {
+  const other = world.other();
+  await other.declare(name, { arguments: terms });
+  const binding = {
+    source: 'amq.topic',
+    destination: { kind: 'queue', name },
+    routingKey: name,
+    arguments: {},
+  } as const;
+  await other.ask((reply) => other.channel.bind(binding, reply));
+}
+
+describe('a message', () => {
+  it('reaches names and patterns on all nodes in order, and shard channels apart', async () => {
+    const world = await RedisWorld.start();
+    const both = await subscriber(world, 2, 'PSUBSCRIBE a.*', 'SUBSCRIBE a.b');
+    const literal = await subscriber(world, 3, 'SUBSCRIBE a.*', 'SUBSCRIBE #', 'SSUBSCRIBE a.b');
+    const publishes = ['PUBLISH a.b 1', 'SPUBLISH a.b 2', 'PUBLISH a.b.c 3', 'PUBLISH a.* 4', 'PUBLISH b 5'];
+    expect(await world.connect(1).all(...publishes)).toEqual([2, 1, 1, 2, 0]);
+    await world.run();
+    expect(both.replies).toEqual([
+      ['message', 'a.b', '1'],
+      ['pmessage', 'a.*', 'a.b', '1'],
+      ['pmessage', 'a.*', 'a.b.c', '3'],
+      ['pmessage', 'a.*', 'a.*', '4'],
+    ]);
+    expect(literal.replies).toEqual([
+      ['smessage', 'a.b', '2'],
+      ['message', 'a.*', '4'],
+    ]);
+  });
+
+  it('from before a subscription does not come, and one from after it does', async () => {
+    const world = await RedisWorld.start();
+    await subscriber(world, 2, 'SUBSCRIBE other');
+    const [publisher, client] = [world.connect(1), world.connect(2)];
+    await publisher.ask('PUBLISH c early');
+    client.send('HELLO 3', 'PUBLISH c own', 'SUBSCRIBE c', 'PUBLISH c late');
+    expect((await heard(world, client)).slice(1).sort()).toEqual([0, 1, 1, 'late']);
+  });
+
+  it('knows no databases', async () => {
+    const world = await RedisWorld.start({ nodes: 1 });
+    await world.change({ kind: 'setVhost', name: '1' });
+    const before = await subscriber(world, 1, 'HELLO 3', 'SUBSCRIBE c', 'SELECT 1', 'LPUSH k x');
+    const after = await subscriber(world, 1, 'SELECT 1', 'SUBSCRIBE c');
+    const publisher = world.connect();
+    expect(await publisher.all('SELECT 1', 'PUBLISH c a', 'SELECT 0', 'PUBLISH c b', 'LLEN k')).toEqual([
+      '+OK',
+      2,
+      '+OK',
+      2,
+      0,
+    ]);
+    for (const client of [before, after]) expect(await heard(world, client)).toEqual(['a', 'b']);
+    for (const client of [before, after, publisher]) client.close();
+    await world.change({ kind: 'setVhostLimit', vhost: '/', name: 'max-connections', value: 1 });
+    expect(await world.connect().ask('PUBLISH c x')).toBe(0);
+  });
+
+  it('goes to and comes from clients of MQTT', async () => {
+    const world = await MqttWorld.start();
+    const [device, client] = [await world.connect(1), await redisIn(world, 2)];
+    await device.subscribe('home/#', 1);
+    await device.subscribe('home/+', 1);
+    expect((await client.all('HELLO 3', 'PUBLISH home.door open', 'PSUBSCRIBE garden*'))[1]).toBe(1);
+    expect(await device.heard()).toEqual(['home/door open q1']);
+    device.publish('garden/rain', 'yes');
+    expect(await client.take()).toEqual([['pmessage', 'garden*', 'garden.rain', 'yes']]);
+  });
+
+  it('is in the bound queues when its publisher has the reply', async () => {
+    const world = await RedisWorld.start();
+    await bind(world, 'kept', { 'x-max-length': 1, 'x-overflow': 'reject-publish' });
+    const [client, listener] = [world.connect(2), await subscriber(world, 2, 'SUBSCRIBE kept')];
+    expect(await client.all('PUBLISH kept a', 'PUBLISH kept b', 'PUBLISH none c')).toEqual([
+      2,
+      error('OOM .* full'),
+      0,
+    ]);
+    expect(await heard(world, listener)).toEqual(['a', 'b']);
+    expect(await client.ask('LRANGE kept 0 -1')).toEqual(['a']);
+    for (const node of [1, 3]) world.kill(node);
+    expect(await client.all('PUBLISH kept d', 'PUBLISH kept e')).toEqual([error('LOADING'), error('LOADING')]);
+  });
+
+  it('is published although its client has hung up', async () => {
+    const world = await RedisWorld.start({ nodes: 1 });
+    const listener = await subscriber(world, 1, 'SUBSCRIBE c');
+    world
+      .connect()
+      .send('LPUSH k x', ...numbers(3_000).map((n) => `PUBLISH c ${n}`))
+      .close();
+    await world.run(1_000);
+    expect(await heard(world, listener)).toEqual(numbers(3_000));
+  });
+
+  it('waits for a rate limit', async () => {
+    const world = await RedisWorld.start({ nodes: 1 });
+    await world.change({ kind: 'setVhostLimit', vhost: '/', name: 'max-messages-per-second', value: 10 });
+    const client = world.connect().send(...numbers(40).map((n) => `PUBLISH c ${n}`));
+    await world.run(1_000);
+    expect(client.replies.length).toBeLessThan(25);
+    expect(await client.take(40)).toEqual(Array(40).fill(0));
+  });
+
+  it('is refused during a disk alarm, and pops go on', async () => {
+    const limits = { disk: { freeBytesMin: 4 * mib, reserveBytes: mib, checkMilliseconds: 100 } };
+    const world = await RedisWorld.start({ nodes: 1, limits });
+    const [client, listener] = [world.connect(), await subscriber(world, 1, 'SUBSCRIBE c')];
+    await client.ask('LPUSH k x');
+    const { disk } = world.cluster.node(1);
+    disk.put('filler', Buffer.alloc(40 * mib));
+    disk.capacity = disk.usedBytes() + 2 * mib;
+    await world.until(() => world.cluster.node(1).cluster.alarm !== null);
+    expect(await client.all('PUBLISH c a', 'RPOP k')).toEqual([error('OOM'), 'x']);
+    expect(await heard(world, listener)).toEqual([]);
+  });
+});
+
+describe('beside lists', () => {
+  it('a message leaves after the push before it is stored, and replies keep their order', async () => {
+    const world = await RedisWorld.start();
+    const listener = await subscriber(world, 2, 'SUBSCRIBE a', 'SUBSCRIBE b');
+    const client = world
+      .connect(1)
+      .send('RPUSH k x', 'PUBLISH a 1', 'RPUSH k y', 'LRANGE k 0 -1', 'PUBLISH b 2', 'PING');
+    await listener.take();
+    expect(await world.connect(3).ask('LINDEX k 0')).toBe('x');
+    expect(await client.take(6)).toEqual([1, 1, 2, ['x', 'y'], 1, '+PONG']);
+    expect(await client.all('LPUSH amq.a x', 'PUBLISH c 1', 'LPUSH amq.b x', 'PUBLISH d 1', 'LPUSH amq.c x')).toEqual([
+      error('ERR.*amq.a'),
+      0,
+      error('ERR.*amq.b'),
+      0,
+      error('ERR.*amq.c'),
+    ]);
+  });
+
+  it('a transaction publishes only if it is carried out', async () => {
+    const world = await RedisWorld.start();
+    const [client, listener] = [world.connect(1), await subscriber(world, 2, 'SUBSCRIBE c')];
+    const transaction = (body: string) => ['MULTI', `PUBLISH c ${body}`, 'LPUSH k x', `PUBLISH c ${body}`, 'EXEC'];
+    await client.ask('WATCH k');
+    await world.connect(3).ask('LPUSH k other');
+    expect(await client.ask(...transaction('watched'))).toBe(null);
+    expect(await client.ask('MULTI', 'PUBLISH c refused', 'SUBSCRIBE c', 'EXEC')).toEqual(error('EXECABORT'));
+    expect(await client.ask(...transaction('done'))).toEqual([1, 2, 1]);
+    expect(await heard(world, listener)).toEqual(['done', 'done']);
+  });
+
+  it('a message in RESP3 comes during a wait, and never within a reply', async () => {
+    const world = await RedisWorld.start({ settings: { 'redis.write.buffer.bytes': 16_384 } });
+    const [client, publisher] = [await subscriber(world, 2, 'HELLO 3', 'SUBSCRIBE c'), world.connect(1)];
+    client.send('BLPOP k 0');
+    await publisher.ask('PUBLISH c waiting');
+    expect(await heard(world, client)).toEqual(['waiting']);
+    const values = numbers(100).map((n) => n.padEnd(1_000));
+    await publisher.ask(['RPUSH', 'k', 'first', ...values]);
+    await client.take();
+    client.stopReading();
+    client.send('MULTI', 'LRANGE k 0 -1', 'PUBLISH c own', 'LLEN k', 'EXEC', 'UNSUBSCRIBE');
+    await world.run();
+    await publisher.ask('PUBLISH c within');
+    await world.run();
+    client.readAgain();
+    await world.run();
+    expect(client.replies.slice(4, 6)).toEqual([
+      [values, 1, 100],
+      ['message', 'c', 'within'],
+    ]);
+    expect(client.replies.at(-1)).toEqual(['unsubscribe', 'c', 0]);
+  });
+});
+
+describe('a subscriber', () => {
+  it('in RESP2 may only subscribe and ping, also within a pipeline', async () => {
+    const world = await RedisWorld.start({ nodes: 1 });
+    const commands = [
+      'SUBSCRIBE a a',
+      'LPUSH k x',
+      'PING',
+      'UNSUBSCRIBE',
+      'LLEN k',
+      'SSUBSCRIBE a',
+      'RESET',
+      'PUBLISH a x',
+    ];
+    expect(
+      await world
+        .connect()
+        .send(...commands)
+        .take(9),
+    ).toEqual([
+      ['subscribe', 'a', 1],
+      ['subscribe', 'a', 1],
+      error("ERR Can't execute 'lpush'"),
+      ['pong', ''],
+      ['unsubscribe', 'a', 0],
+      0,
+      ['ssubscribe', 'a', 1],
+      '+RESET',
+      0,
+    ]);
+  });
+
+  it('makes a pipeline of changes with one question to the other nodes', async () => {
+    const world = await RedisWorld.start();
+    const client = await subscriber(world, 1, 'SUBSCRIBE first');
+    const began = world.cluster.clock.now();
+    const replies = await client.all(...numbers(500).flatMap((n) => [`SUBSCRIBE ${n}`, `UNSUBSCRIBE ${n}`]));
+    expect(replies.at(-1)).toEqual(['unsubscribe', '499', 1]);
+    expect(world.cluster.clock.now() - began).toBeLessThan(50);
+  });
+
+  it.each([1_000, 20_000])('that reads too slowly is disconnected, without a gap before: %i bytes', async (bytes) => {
+    const settings = { 'redis.subscriber.bytes.max': 100_000, 'redis.write.buffer.bytes': 16_384 };
+    const world = await RedisWorld.start({ nodes: 1, settings });
+    const [slow, quick] = [await subscriber(world, 1, 'SUBSCRIBE c'), await subscriber(world, 1, 'SUBSCRIBE c')];
+    const [publisher, bodies] = [world.connect(), numbers(200_000 / bytes).map((n) => n.padEnd(bytes))];
+    slow.stopReading();
+    for (const body of bodies) await publisher.ask(['PUBLISH', 'c', body]);
+    expect(await heard(world, quick)).toEqual(bodies);
+    expect(slow.isClosed).toBe(true);
+    slow.readAgain();
+    const got = await heard(world, slow);
+    expect(got).toEqual([...bodies.slice(0, got.length - 1), error('OOM .*redis.subscriber.bytes.max')]);
+  });
+
+  it('that lags can unsubscribe, and frees the memory that all share', async () => {
+    const settings = { 'redis.subscribers.bytes.max': 1_048_576, 'redis.write.buffer.bytes': 16_384 };
+    const world = await RedisWorld.start({ nodes: 1, settings });
+    const [client, publisher] = [world.connect(), world.connect()];
+    const flood = (count: number) => publisher.all(...Array(count).fill(['PUBLISH', 'c', 'x'.repeat(10_000)]));
+    for (let round = 0; round < 3; round++) {
+      await client.ask('SUBSCRIBE c');
+      client.stopReading();
+      await flood(80);
+      await world.run();
+      client.send('UNSUBSCRIBE');
+      await world.run();
+      expect(await flood(1)).toEqual([0]);
+      client.readAgain();
+      expect(await heard(world, client)).toHaveLength(81);
+    }
+    await client.ask('SUBSCRIBE c');
+    client.stopReading();
+    await flood(120);
+    await world.until(() => client.isClosed);
+    expect(world.warnings.join()).toContain('redis.subscribers.bytes.max');
+  });
+
+  it('is refused beyond the limits, and keeps what it has', async () => {
+    const settings = { 'redis.subscriptions.max': 20, 'redis.patterns.max': 4 };
+    const world = await RedisWorld.start({ nodes: 1, settings });
+    const [first, second] = [world.connect(), world.connect()];
+    await first.send(['SUBSCRIBE', ...numbers(18)], 'PSUBSCRIBE long*end').take(19);
+    expect(await first.all('SUBSCRIBE a b', 'PSUBSCRIBE ?', ['SUBSCRIBE', 'x'.repeat(256)], 'SUBSCRIBE a')).toEqual([
+      error('ERR .*redis.subscriptions.max'),
+      error('ERR .*redis.patterns.max'),
+      error('ERR invalid channel'),
+      ['subscribe', 'a', 20],
+    ]);
+    expect(await second.ask('PSUBSCRIBE long*end')).toEqual(['psubscribe', 'long*end', 1]);
+    await first.ask('PUNSUBSCRIBE');
+    expect(await second.ask('PUNSUBSCRIBE', 'PSUBSCRIBE *end')).toEqual(['psubscribe', '*end', 1]);
+  });
+});
+
+describe('rights', () => {
+  async function begin() {
+    const world = await RedisWorld.start({ nodes: 1 });
+    const who = { user: 'u', vhost: '/' };
+    const allow = (read: string) => world.change({ kind: 'setPermission', ...who, configure: '.*', write: '.*', read });
+    const allowTopics = (read: string) =>
+      world.change({ kind: 'setTopicPermission', ...who, exchange: 'amq.topic', write: '^own', read });
+    await world.change({ kind: 'setUser', name: 'u', tags: [] });
+    await allow('.*');
+    await allowTopics('^own');
+    return { world, allow, allowTopics, client: await subscriber(world, 1, 'HELLO 3 AUTH u u') };
+  }
+
+  it('are checked for each channel, also behind a pattern and in lists of channels', async () => {
+    const { world, allowTopics, client } = await begin();
+    await subscriber(world, 1, 'SUBSCRIBE secret', 'SUBSCRIBE own');
+    const refused = ['PUBLISH secret x', 'SUBSCRIBE own secret', 'SSUBSCRIBE secret', 'PUBSUB NUMSUB secret'];
+    expect(await client.all(...refused)).toEqual(refused.map(() => error('NOPERM')));
+    expect(await client.ask('MULTI', 'LPUSH k x', 'PUBLISH secret x', 'EXEC')).toEqual(error('EXECABORT'));
+    expect(await client.all('PUBSUB CHANNELS', 'PSUBSCRIBE *')).toEqual([['own'], ['psubscribe', '*', 1]]);
+    const publisher = world.connect();
+    expect(await publisher.all('PUBLISH secret a', 'PUBLISH own b')).toEqual([1, 2]);
+    expect(await heard(world, client)).toEqual(['b']);
+    await allowTopics('^other');
+    await publisher.ask('PUBLISH own c');
+    expect(await heard(world, client)).toEqual([]);
+  });
+
+  it.each(['SUBSCRIBE own', 'PSUBSCRIBE *'])('that are withdrawn end the connection: %s', async (command) => {
+    const { world, allow, client } = await begin();
+    await client.ask(command);
+    await allow('');
+    await world.until(() => client.isClosed);
+    const again = world.connect();
+    expect(await again.all('AUTH u u', command, 'PUBSUB NUMPAT')).toEqual(['+OK', error('NOPERM'), error('NOPERM')]);
+  });
+
+  it('of another user end the subscriptions, aloud', async () => {
+    const { world } = await begin();
+    const client = await subscriber(world, 1, 'HELLO 3', 'SUBSCRIBE secret', 'AUTH guest guest');
+    expect(await client.send('AUTH u u').take(3)).toEqual(['+OK', error('ERR the subscriptions have ended')]);
+  });
+});
+
+describe('counts', () => {
+  it('of PUBLISH follow a subscription at once, and its end within a second', async () => {
+    const world = await RedisWorld.start();
+    const [publisher, first] = [world.connect(1), await subscriber(world, 2, 'SUBSCRIBE other')];
+    expect(await publisher.ask('PUBLISH c x')).toBe(0);
+    await first.ask('SUBSCRIBE c');
+    expect(await publisher.ask('PUBLISH c x')).toBe(1);
+    await subscriber(world, 2, 'SUBSCRIBE c');
+    expect(await publisher.ask('PUBLISH c x')).toBe(2);
+    first.close();
+    await world.run(1_000);
+    expect(await publisher.ask('PUBLISH c x')).toBe(1);
+  });
+
+  it('of PUBSUB are those of all nodes, for many long names too', async () => {
+    const world = await RedisWorld.start({ limits: { questions: { ...defaultLimits.questions, pieceBytes: 4_096 } } });
+    const names = numbers(300).map((n) => n.padEnd(255, '\x01'));
+    for (const node of [2, 3])
+      await world
+        .connect(node)
+        .send(['SUBSCRIBE', ...names.slice(node - 2)], 'PSUBSCRIBE p*', `SSUBSCRIBE s${node}`)
+        .take(301);
+    const client = world.connect(1);
+    const counts = names.map((_, at) => (at === 0 ? 1 : 2));
+    expect(await client.ask(['PUBSUB', 'NUMSUB', ...names])).toEqual(names.flatMap((name, at) => [name, counts[at]]));
+    expect(await client.all(...names.map((name) => ['PUBLISH', name, 'x']))).toEqual(counts);
+    expect(
+      await client.all('PUBSUB NUMPAT', 'PUBSUB CHANNELS 299*', 'PUBSUB SHARDCHANNELS', 'PUBSUB SHARDNUMSUB s3'),
+    ).toEqual([1, [names[299]], ['s2', 's3'], ['s3', 1]]);
+  });
+
+  it('leave out a node that has died, which holds up nobody', async () => {
+    const world = await RedisWorld.start();
+    const [stays, client] = [await subscriber(world, 2, 'SUBSCRIBE c'), world.connect(1)];
+    await subscriber(world, 3, 'SUBSCRIBE c');
+    world.cluster.kill(3);
+    for (const body of numbers(50)) {
+      expect(await client.ask(`PUBLISH c ${body}`)).toBe(1);
+      await world.run(200);
+    }
+    expect(await client.ask('PUBSUB NUMSUB c')).toEqual(['c', 1]);
+    expect(await heard(world, stays)).toEqual(numbers(50));
+  });
+
+  it('of PUBSUB do not take a silent node for one without subscribers', async () => {
+    const world = await RedisWorld.start({ settings: { 'question.milliseconds': 50 } });
+    await subscriber(world, 3, 'SUBSCRIBE c');
+    const client = await subscriber(world, 1, 'PING');
+    world.cluster.pause(3);
+    expect(await client.ask('PUBSUB NUMSUB c')).toEqual(error('LOADING'));
+  });
+});
+
+it('a process whose subscribers have left stops getting the messages', async () => {
+  const world = await RedisWorld.start({ nodes: 1, settings: { 'redis.patterns.max': 0 } });
+  const route = () => world.cluster.node(1).cluster.metadata.route('/', 'amq.topic', 'c', () => ({}));
+  expect(await world.connect().ask('PSUBSCRIBE *')).toEqual(error('ERR'));
+  expect(route()?.broadcasts).toHaveLength(1);
+  await world.until(() => route()?.broadcasts === undefined);
+  const client = await subscriber(world, 1, 'SUBSCRIBE c');
+  await world.run(30_000);
+  world.other().channel.publish(foreign('c', 'still'), 0);
+  expect(await heard(world, client)).toEqual(['still']);
+});
