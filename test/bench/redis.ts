@@ -1,4 +1,4 @@
-// The suite `redis`: lists at any servers of Redis's protocol, in turns. Without --url the first sides are the nodes of a cluster that the suite starts.
+// The suite `redis`: lists and channels at any servers of Redis's protocol, in turns. Without --url the first sides are the nodes of a cluster that the suite starts.
 
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster } from '../../chaos/local-cluster.ts';
+import { encodeCommand } from '../support/resp.ts';
 import { connectRedis, type RedisSocket } from '../support/resp-socket.ts';
 import { chosenTrials, type Options } from './options.ts';
 import { unnamedProduct, warrenProduct } from './products.ts';
@@ -85,10 +86,16 @@ async function awaitLists(url: string): Promise<void> {
   await ask(25).finally(socket.close);
 }
 
-function trialsOf({ size, messages, window, publishers }: Options): Record<string, Trial> {
+function trialsOf({ size, messages, window, publishers, consumers }: Options): Record<string, Trial> {
   const push = ['LPUSH', key, 'x'.repeat(size ?? 1_024)];
   const [sized, depth] = [bytes(push[2]!.length), window ?? 100];
   const load = ['-n', `${messages ?? 100_000}`, '-P', `${depth}`, '-c', `${publishers ?? 1}`];
+  const publish = ['PUBLISH', key, push[2]!];
+  const copies = (subscribers: number, usual: number): Trial => ({
+    titles: [`copies of PUBLISH, ${sized}, ${count(depth)} in a pipeline, to ${count(subscribers)}`],
+    unit: 'a second',
+    run: async (url) => [await fanOut(url, publish, subscribers, depth, Math.ceil((messages ?? usual) / depth))],
+  });
   return {
     pipeline: {
       titles: ['LPUSH', 'RPOP'].map((name) => `${name}, ${sized}, ${count(depth)} in a pipeline`),
@@ -106,7 +113,28 @@ function trialsOf({ size, messages, window, publishers }: Options): Record<strin
     wake: {
       titles: [`from LPUSH to a waiting BRPOP, ${sized}`],
       unit: 'ms',
-      run: async (url, socket) => [await wake(url, () => socket.ask(push), messages ?? 500)],
+      run: async (url, socket) => [
+        await wake(
+          url,
+          (worker) => worker.ask(['BRPOP', key, 0]),
+          () => socket.ask(push),
+          messages ?? 500,
+        ),
+      ],
+    },
+    publish: copies(1, 100_000),
+    fanout: copies(consumers ?? 100, 5_000),
+    notify: {
+      titles: [`from PUBLISH to a subscriber, ${sized}`],
+      unit: 'ms',
+      async run(url, socket) {
+        let subscribed: Promise<unknown> | undefined;
+        const hear = async (client: RedisSocket) => {
+          await (subscribed ??= client.ask(['SUBSCRIBE', key]));
+          await client.skip(messageBytes(publish));
+        };
+        return [await wake(url, hear, () => subscribed!.then(() => socket.ask(publish)), messages ?? 500)];
+      },
     },
   };
 }
@@ -159,7 +187,12 @@ async function benchmark(url: string, column: string, args: readonly string[]): 
 }
 
 /** Returns the median, in milliseconds. */
-async function wake(url: string, push: () => Promise<unknown>, times: number): Promise<number> {
+async function wake(
+  url: string,
+  wait: (worker: RedisSocket) => Promise<unknown>,
+  push: () => Promise<unknown>,
+  times: number,
+): Promise<number> {
   const worker = await connectRedis(url);
   const timedPush = async () => {
     await sleep(settleMilliseconds);
@@ -167,7 +200,7 @@ async function wake(url: string, push: () => Promise<unknown>, times: number): P
     await push();
     return sent;
   };
-  const timedPop = () => worker.ask(['BRPOP', key, 0]).then(() => performance.now());
+  const timedPop = () => wait(worker).then(() => performance.now());
   const waits: number[] = [];
   try {
     while (waits.length < times) {
@@ -178,4 +211,28 @@ async function wake(url: string, push: () => Promise<unknown>, times: number): P
     worker.close();
   }
   return median(waits);
+}
+
+const messageBytes = (publish: readonly string[]): number => encodeCommand(['message', ...publish.slice(1)]).length;
+
+/** Returns the copies a second, until the last subscriber has all. */
+async function fanOut(
+  url: string,
+  publish: readonly string[],
+  subscribers: number,
+  depth: number,
+  rounds: number,
+): Promise<number> {
+  const clients = await Promise.all(Array.from({ length: subscribers }, () => connectRedis(url)));
+  try {
+    await Promise.all(clients.map((client) => client.ask(['SUBSCRIBE', key])));
+    const [messages, began] = [depth * rounds, performance.now()];
+    await Promise.all([
+      benchmark(url, 'rps', ['-n', `${messages}`, '-P', `${depth}`, '-c', '1', ...publish]),
+      ...clients.map((client) => client.skip(messages * messageBytes(publish))),
+    ]);
+    return (1_000 * messages * subscribers) / (performance.now() - began);
+  } finally {
+    for (const client of clients) client.close();
+  }
 }

@@ -7,6 +7,8 @@ import { encodeCommand, type Reply, replyReader, type Word } from './resp.ts';
 export interface RedisSocket {
   /** Rejects if the reply is an error, or the connection ends. */
   ask(command: string | readonly Word[]): Promise<Reply>;
+  /** Resolves when so many further bytes have come, which are not parsed. No command may be open. */
+  skip(bytes: number): Promise<void>;
   close(): void;
 }
 
@@ -20,13 +22,23 @@ export async function connectRedis(url: string): Promise<RedisSocket> {
     for (const told of due.splice(0)) told(null, '-the connection has ended');
   };
   const read = replyReader((reply, raw) => due.shift()?.(reply, raw));
-  socket.on('data', read).on('error', failAll).on('close', failAll);
+  let unparsed = 0;
+  const take = (bytes: Buffer) => {
+    if (unparsed <= 0) read(bytes);
+    else if ((unparsed -= bytes.length) <= 0) due.shift()!(null, '');
+  };
+  socket.on('data', take).on('error', failAll).on('close', failAll);
   const ask: RedisSocket['ask'] = (command) =>
     new Promise((resolve, reject) => {
       due.push((reply, raw) =>
         raw[0] === '-' ? reject(new Error(`${hostname}:${port}: ${raw.slice(1).trim()}`)) : resolve(reply),
       );
       socket.write(encodeCommand(command), (error) => error && failAll());
+    });
+  const skip = (bytes: number) =>
+    new Promise<void>((resolve, reject) => {
+      unparsed = bytes;
+      due.push((_, raw) => (raw === '' ? resolve() : reject(new Error(`${hostname}:${port}: ${raw.slice(1)}`))));
     });
   const close = () => void socket.destroy();
   try {
@@ -35,5 +47,5 @@ export async function connectRedis(url: string): Promise<RedisSocket> {
     close();
     throw error;
   }
-  return { ask, close };
+  return { ask, skip, close };
 }
