@@ -11,9 +11,9 @@ import type { Broadcasts, Hub } from '../subscriptions/broadcasts.ts';
 
 /** `keys`: each a kind and a name. */
 export type Question =
-  /** Who gets a message of each channel? */
+  /** The copies that a message of each channel gives. */
   | { readonly kind: 'audiences'; readonly keys: readonly string[] }
-  /** How many have subscribed to just this name? */
+  /** The subscriptions to just each name. */
   | { readonly kind: 'counts'; readonly keys: readonly string[] }
   | { readonly kind: 'names'; readonly of: ChannelKind; readonly pattern: string | null };
 
