@@ -72,6 +72,8 @@ export interface GroupStatus {
    * nodes.
    */
   readonly repairing: boolean;
+  /** The replica has not yet applied what was committed while its node was down. The node's clients wait for that. */
+  readonly catchingUp: boolean;
   /** The replica's files are damaged, or were damaged and it still lacks entries. */
   readonly damaged: boolean;
   /** Why a damaged replica is not being rebuilt yet; null if it is, or is not damaged. */
@@ -815,6 +817,7 @@ class NodeCluster implements Cluster {
             })),
             halted: group.halted?.message ?? null,
             repairing: status.repairing || !host.streams.isWhole(group),
+            catchingUp: host.catchingUp.has(group),
             damaged: group.isDamaged || group.isRepairing,
             waitsFor: host.waitsFor(group.id),
             damagedOn: host.damagedOn(group.id),

@@ -49,6 +49,8 @@ export class Host {
   readonly shards: ReadonlyMap<number, ShardMachine>;
   /** All groups that have a replica here. */
   readonly groups: ReadonlyMap<number, Replica>;
+  /** Replicas that have not caught up since the start. */
+  readonly catchingUp = new Set<Replica>();
   readonly origin: LocalOrigin;
   /** Groups that sessions read, from a replica here or on another node. */
   readonly feeds: Feeds;
@@ -175,22 +177,25 @@ export class Host {
 
   /**
    * Resolves once every working replica here has a leader and has applied all entries that it knew to be committed, or after a time limit. Never
-   * resolves if the node stops first.
+   * resolves if the node stops first. The other replicas stay in `catchingUp`.
    */
   caughtUp(): Promise<void> {
     const { clock } = this.#ports;
     const until = clock.now() + this.#options.limits.catchUpMilliseconds;
-    const behind = new Set([...this.groups.values()].filter((group) => !isVolatileGroup(group.id)));
+    const behind = this.catchingUp;
+    for (const group of this.groups.values()) if (!isVolatileGroup(group.id)) behind.add(group);
     return new Promise((resolve) => {
       const look = () => {
         if (this.#stopped) return;
         for (const group of behind)
-          if (group.halted !== null || group.isLearning || group.hasCaughtUp) behind.delete(group);
+          if (this.groups.get(group.id) !== group || group.halted !== null || group.isLearning || group.hasCaughtUp)
+            behind.delete(group);
         // Changes that need a later machine version are refused until that version is in force. During a hold that takes hours.
         const { metadata } = this;
         const isRaising = metadata.knownVersion > metadata.machineVersion && !isUpgradeHeld(metadata);
-        if ((behind.size === 0 && !isRaising) || clock.now() >= until) resolve();
-        else clock.after(catchUpPollMilliseconds, look);
+        const isDone = (behind.size === 0 && !isRaising) || clock.now() >= until;
+        if (isDone) resolve();
+        if (!isDone || behind.size > 0) clock.after(catchUpPollMilliseconds, look);
       };
       look();
     });

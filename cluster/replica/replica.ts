@@ -210,7 +210,7 @@ export class Replica {
   }
   /** True if the replica has a leader and has applied all entries that it knows to be committed. */
   get hasCaughtUp(): boolean {
-    return this.raft.leader !== 0 && this.#applied >= this.raft.commit && !this.#snapshots.isInstalling;
+    return this.raft.leader !== 0 && this.#applied >= this.raft.leaderCommit && !this.#snapshots.isInstalling;
   }
   /** True for a replica that is new on this node. It may lack any entry, so sessions do not read it before `vouch`. */
   get isLearning(): boolean {

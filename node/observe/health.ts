@@ -17,6 +17,8 @@ export interface StatusView {
     readonly waitsFor?: string | null;
     /** The replica has not recovered all its lost entries yet. */
     readonly repairing?: boolean;
+    /** The replica still lacks what was committed while its node was down. */
+    readonly catchingUp?: boolean;
     /** Numbers of other nodes whose replicas are damaged. */
     readonly damagedOn?: readonly number[];
   }[];
@@ -44,6 +46,11 @@ export const reasonsMax = 32;
 /** The command that rebuilds this node's replica of a group. `http`: the node's HTTP address. */
 export const rebuildCommand = (group: string, http: string): string => `warren rebuild ${group} --http ${http}`;
 
+function lackOf({ name, repairing, catchingUp }: StatusView['groups'][number]): string | null {
+  if (repairing === true) return `${name} is being rebuilt on this node`;
+  return catchingUp === true ? `${name} is catching up on this node` : null;
+}
+
 /** Ok: this node accepts clients, every group that it has a replica of has a leader, and none is halted. `http`: this node's address, for advice. */
 export function healthOf(
   phase: Phase,
@@ -60,6 +67,7 @@ export function healthOf(
   if (status?.awaits !== undefined) warnings.push(status.awaits);
   for (const group of status?.groups ?? []) {
     const { name, halted, waitsFor, damagedOn = [] } = group;
+    const lack = lackOf(group);
     const elsewhere = damagedOn.length === 0 ? '' : `; damaged on node ${damagedOn.join(', ')} too`;
     if (typeof halted === 'string' && typeof waitsFor === 'string')
       reasons.push(`${name} is halted: ${halted}; its rebuild will start by itself, but ${waitsFor}${elsewhere}`);
@@ -69,7 +77,7 @@ export function healthOf(
     } else if (group.leader === 0) {
       const damaged = damagedOn.length === 0 ? '' : `: its replicas on node ${damagedOn.join(', ')} are damaged`;
       reasons.push(`${name} has no leader${damaged}`);
-    } else if (group.repairing === true) warnings.push(`${name} is being rebuilt on this node`);
+    } else if (lack !== null) warnings.push(lack);
     else if (damagedOn.length > 0) warnings.push(`${name} is damaged on node ${damagedOn.join(', ')}`);
   }
   return {
@@ -86,10 +94,10 @@ export function healthOf(
 export function readinessOf(phase: Phase, status: StatusView | null, formingWith: string | null = null): Health {
   const { reasons } = healthOf(phase, status === null ? null : { ready: status.ready, groups: [] }, formingWith);
   // With a leader there is a majority, so other nodes have the replica.
-  const rebuilding = (status?.groups ?? []).filter(({ leader, repairing }) => leader !== 0 && repairing === true);
+  const led = (status?.groups ?? []).filter(({ leader }) => leader !== 0);
   const all = [
     ...reasons,
-    ...rebuilding.map(({ name }) => `${name} is being rebuilt on this node`),
+    ...led.flatMap((group) => lackOf(group) ?? []),
     ...(status?.awaits === undefined ? [] : [status.awaits]),
     ...(status?.drained === true ? ['this node is drained for its maintenance'] : []),
   ];

@@ -1,8 +1,9 @@
 // A restarted node serves no clients before its replicas have caught up, because it answers from them.
 
 import { afterEach, describe, expect, test } from 'vitest';
-import type { QueueRecord } from '../../cluster/index.ts';
+import { defaultLimits, type QueueRecord } from '../../cluster/index.ts';
 import { Store } from '../../cluster/log/store.ts';
+import { readinessOf } from '../../node/observe/health.ts';
 import { followersOf, groupOf } from '../support/machines.ts';
 import { MemoryCluster, type MemoryNode } from '../support/memory-cluster.ts';
 import { declareQueue, Publisher } from '../support/messages.ts';
@@ -34,9 +35,15 @@ async function comesBack(seed: number, readMilliseconds: number, catchUpMillisec
   return { cluster, late, missed, from, shard: queue.shard };
 }
 
-async function publish(cluster: MemoryCluster, row: MemoryNode, queue: QueueRecord, count: number): Promise<void> {
+async function publish(
+  cluster: MemoryCluster,
+  row: MemoryNode,
+  queue: QueueRecord,
+  count: number,
+  body?: string,
+): Promise<void> {
   const publisher = new Publisher();
-  for (let i = 0; i < count; i++) publisher.publish(row, queue);
+  for (let i = 0; i < count; i++) publisher.publish(row, queue, body);
   expect(await cluster.until(() => publisher.confirmedTags.size === count, 10_000)).toBe(true);
 }
 
@@ -54,6 +61,32 @@ describe('a node that restarts', () => {
     expect(await cluster.until(() => late.cluster.isReady, 4_000)).toBe(true);
     expect(groupOf(late, shard).applied).toBeLessThan(missed);
     expect(cluster.clock.now() - from).toBeGreaterThanOrEqual(300);
+  });
+
+  test.each([
+    ['entries', {}],
+    ['a snapshot', { snapshotEveryEntries: 15 }],
+  ])('tells load balancers to wait while it serves clients and still gets %s', async (_, limits) => {
+    const log = { ...defaultLimits.log, cacheBytesMax: 1_000_000 };
+    const cluster = new MemoryCluster(3, 64, { log, shards: 1, catchUpMilliseconds: 0, ...limits });
+    await cluster.start();
+    const queue = await declareQueue(cluster, 1, 'q');
+    const [leader, late] = [cluster.leaderOf(queue.shard)!, followersOf(cluster, queue.shard)[0]!];
+    cluster.kill(late.node);
+    for (let round = 0; round < 60; round++) await publish(cluster, leader, queue, 1, 'x'.repeat(100_000));
+    const { applied, snapshotIndex } = groupOf(leader, queue.shard);
+    const missed = snapshotIndex || applied;
+    Store.prototype.read = function (this: Store, group, first, last, bytesMax, done) {
+      const delay = group === queue.shard ? 300 : 0;
+      read.call(this, group, first, last, bytesMax, (...result) => cluster.clock.after(delay, () => done(...result)));
+    };
+    await cluster.restart(late.node);
+    const readiness = () => readinessOf('running', late.cluster.status());
+    const isLed = () => late.cluster.isReady && groupOf(late, queue.shard).leader !== 0;
+    expect(await cluster.until(isLed, 20_000)).toBe(true);
+    expect(readiness().reasons).toEqual(['shard-1 is catching up on this node']);
+    expect(await cluster.until(() => readiness().status === 'ok', 120_000)).toBe(true);
+    expect(groupOf(late, queue.shard).applied).toBeGreaterThanOrEqual(missed);
   });
 
   test('gets the leaderships that it should have after it has served for a while', async () => {

@@ -78,6 +78,8 @@ export interface Core<D> {
   readonly configurations: ConfigurationHistory;
   snapshot: SnapshotMeta;
   commit: LogIndex;
+  /** The highest index that a leader has named as committed, which this log may lack. */
+  leaderCommit: LogIndex;
   applied: LogIndex;
   persisted: LogIndex;
   /** Acknowledged entries up to this index were lost; 0: none. */
@@ -147,6 +149,7 @@ export function createCore<D>(options: RaftOptions, restored: Restored): Core<D>
     configurations,
     snapshot,
     commit,
+    leaderCommit: 0,
     applied: snapshot.index,
     persisted: log.lastIndex,
     repairTo: restored.repairTo ?? 0,

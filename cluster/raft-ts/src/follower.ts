@@ -29,6 +29,7 @@ export function hearLeader<D>(core: Core<D>, from: ReplicaId): void {
 export function handleAppend<D>(core: Core<D>, append: Received<D, 'append'>): void {
   if (isInstalling(core) || !isWellFormed(core, append)) return;
   const { previousIndex, previousTerm, entries, session, from } = append;
+  core.leaderCommit = Math.max(core.leaderCommit, append.commit);
   const known = core.log.termAt(previousIndex);
   if (previousIndex > core.commit && known !== previousTerm)
     return refuse(core, from, session, previousIndex, previousTerm);

@@ -83,6 +83,9 @@ class Replica<D> implements Raft<D> {
   get commit(): LogIndex {
     return this.#core.commit;
   }
+  get leaderCommit(): LogIndex {
+    return Math.max(this.#core.leaderCommit, this.#core.commit);
+  }
   get lastIndex(): LogIndex {
     return this.#core.log.lastIndex;
   }

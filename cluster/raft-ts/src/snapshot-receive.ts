@@ -16,6 +16,7 @@ export function isInstalling<D>(core: Core<D>): boolean {
 export function handleSnapshotChunk<D>(core: Core<D>, chunk: Received<D, 'snapshotChunk'>): void {
   if (isInstalling(core)) return;
   const { snapshot, session, from, offset } = chunk;
+  core.leaderCommit = Math.max(core.leaderCommit, snapshot.index);
   const known = snapshot.index <= core.commit || core.log.termAt(snapshot.index) === snapshot.term;
   if (known) {
     raiseCommit(core, snapshot.index);

@@ -304,6 +304,8 @@ export interface Raft<D> {
   readonly term: Term;
   readonly leader: ReplicaId;
   readonly commit: LogIndex;
+  /** The highest index that this replica knows to be committed. It is above `commit` while entries or a snapshot are missing here. */
+  readonly leaderCommit: LogIndex;
   readonly lastIndex: LogIndex;
   /** Entries up to here are durable on this replica. */
   readonly persistedIndex: LogIndex;
