@@ -5,7 +5,14 @@
 //
 // State owned: cached decisions, until the cluster's users, permissions or virtual hosts change; the session's user.
 
-import { type AccessView, Memo, matches, type PermissionRecord } from '../../cluster/index.ts';
+import {
+  type AccessView,
+  createPattern,
+  Memo,
+  matches,
+  type Pattern,
+  type PermissionRecord,
+} from '../../cluster/index.ts';
 import { type OperationName, operations, type Right, type Thing, type ThingOf } from '../access/operations.ts';
 import { BrokerError } from '../base/errors.ts';
 import type { Grant, Principal, SessionInfo } from './api.ts';
@@ -136,18 +143,32 @@ export class Rights {
   topicRefusal(right: 'write' | 'read', exchange: string, key: string): BrokerError | null {
     if (this.areUnlimited) return null;
     const routingKey = right === 'read' ? (this.#topics?.patternIn?.(key) ?? key) : key;
-    if (this.hasTopic(right, exchange, routingKey)) return null;
+    this.#current();
+    const grant = this.#grant;
+    const isOpen = grant?.allowsTopic(right, this.#vhost, exchange, routingKey) ?? !this.#hasTopicRules;
+    if (isOpen || (grant === null && this.#mayUseTopic(right, exchange, routingKey))) return null;
     const what = `${right} access to topic '${routingKey}' in exchange '${exchange}' in vhost '${this.#vhost}'`;
     return this.#refuse(right === 'write' ? 'publish messages' : 'bind and unbind', exchange, what);
   }
 
-  /** Asks without a refusal, as `has`. */
-  hasTopic(right: 'write' | 'read', exchange: string, routingKey: string): boolean {
-    if (this.areUnlimited) return true;
-    this.#current();
+  /**
+   * Returns the routing keys that the user may read until its permissions change; null: all. For keys that other clients choose: no decision is kept,
+   * and sessions with the same rule mostly get the same object.
+   */
+  readableKeys(exchange: string): Pattern | null {
+    if (this.areUnlimited) return null;
     const grant = this.#grant;
-    if (grant !== null) return grant.allowsTopic(right, this.#vhost, exchange, routingKey);
-    return !this.#hasTopicRules || this.#mayUseTopic(right, exchange, routingKey);
+    if (grant !== null) return { matches: (key) => grant.allowsTopic('read', this.#vhost, exchange, key) };
+    const rule = this.#topicRule(exchange);
+    if (rule === undefined) return null;
+    const pattern = createPattern(this.#expand(rule.read) || '^$');
+    return typeof pattern === 'string' ? { matches: () => false } : pattern;
+  }
+
+  #topicRule(exchange: string): Readonly<Record<'read' | 'write', string>> | undefined {
+    return this.#access()
+      .topicPermissionsOf(this.#principal.user, this.#vhost)
+      .find((record) => record.exchange === exchange);
   }
 
   #refuse(operation: OperationName, name: string, what: string): BrokerError {
@@ -166,10 +187,7 @@ export class Rights {
   }
 
   #mayUseTopic(right: 'write' | 'read', exchange: string, routingKey: string): boolean {
-    const { user } = this.#principal;
-    const rule = this.#access()
-      .topicPermissionsOf(user, this.#vhost)
-      .find((record) => record.exchange === exchange);
+    const rule = this.#topicRule(exchange);
     if (rule === undefined) return true;
     return this.#decide(`${right}\0${exchange}\0${routingKey}`, () => isAllowed(this.#expand(rule[right]), routingKey));
   }

@@ -432,6 +432,7 @@ export class ClientSession implements BrokerSession, SessionContext {
       this.channelClosed(channel);
     }
     this.#lists?.close(() => {});
+    this.#pubSub?.close();
     this.broker.sessionClosed(this, false);
     this.#subscriber?.ended();
   }

@@ -1,6 +1,6 @@
 // How many subscriptions get a message of a channel, in all processes. The numbers are asked for while the message is on its way, and kept for a second.
 //
-// State owned: the numbers, and the channels that wait for a question, by virtual host.
+// State owned: the numbers; the channels that wait for a question, by virtual host; the processes that are silent.
 //
 // Invariant: 0 is never kept, because publishers take it to mean that nobody has their message.
 
@@ -14,6 +14,8 @@ const keptMilliseconds = 1_000;
 const messagesMax = 8_192;
 /** Open questions about one virtual host. */
 const questionsMax = 8;
+/** A process has this long for its answer, even if publishers are not to wait for its pipe. */
+const answerMillisecondsMin = 100;
 
 interface Asking {
   hubs: Route['shards'];
@@ -27,6 +29,8 @@ export class Audiences {
   readonly #broadcasts: Broadcasts;
   readonly #census: Census;
   readonly #asking = new Map<number, Asking>();
+  /** They have not answered in time, and no publisher waits for them until they do. */
+  readonly #silent = new Set<number>();
   /** By the uid of the virtual host and the key. Replaced when its numbers may be wrong. */
   #kept = { counts: new Map<string, number>(), until: 0, changes: 0, messages: 0 };
 
@@ -62,16 +66,37 @@ export class Audiences {
     for (const key of keys) asking.waiting.delete(key);
     const { counts } = this.#kept;
     asking.questions++;
-    const { broadcastMilliseconds } = this.#broker.options;
-    const { answers } = await this.#census.ask(vhost, asking.hubs, { kind: 'audiences', keys }, broadcastMilliseconds);
+    const nodes = this.#census.processesOf(asking.hubs).filter((node) => !this.#silent.has(node));
+    const told = await this.#audiences(vhost, nodes, keys);
     asking.questions--;
-    this.#proceed(vhost, asking);
-    const told = answers.map(({ value }) => value as Answer);
     const isBehind = told.some((answer) => answer.isBehind);
-    for (const [at, key] of keys.entries()) {
-      const count = told.reduce((sum, { values }) => sum + Number(values?.[at] ?? 0), 0);
+    const known = Math.min(keys.length, ...told.map(({ values, isWhole }) => (isWhole ? keys.length : values.length)));
+    for (const [at, key] of keys.entries())
+      if (at >= known) asking.waiting.set(key, waiting[at]!.concat(asking.waiting.get(key) ?? []));
+    this.#proceed(vhost, asking);
+    for (const [at, key] of keys.slice(0, known).entries()) {
+      const count = told.reduce((sum, { values }) => sum + Number(values[at] ?? 0), 0);
       if (count > 0 && !isBehind && counts.size < messagesMax) counts.set(vhost + key, count);
       for (const done of waiting[at]!) done(count);
     }
+  }
+
+  async #audiences(vhost: number, nodes: readonly number[], keys: readonly string[]): Promise<Answer[]> {
+    const { answers, missing } = await this.#census.ask(vhost, nodes, { kind: 'audiences', keys }, this.#milliseconds);
+    for (const { node, reason } of missing)
+      if (reason === 'slow' && !this.#silent.has(node)) void this.#await(vhost, node);
+    return answers.map(({ value }) => value as Answer);
+  }
+
+  get #milliseconds(): number {
+    return Math.max(answerMillisecondsMin, this.#broker.options.broadcastMilliseconds);
+  }
+
+  async #await(vhost: number, node: number): Promise<void> {
+    this.#silent.add(node);
+    const ask = () => this.#census.ask(vhost, [node], { kind: 'counts', keys: [] }, this.#milliseconds);
+    while ((await ask()).missing[0]?.reason === 'slow');
+    this.#silent.delete(node);
+    this.#kept.until = 0;
   }
 }

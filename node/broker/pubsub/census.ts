@@ -18,8 +18,10 @@ export type Question =
   | { readonly kind: 'names'; readonly of: ChannelKind; readonly pattern: string | null };
 
 export interface Answer {
-  /** A number for each key, or names. Empty: the process has no subscribers. Null: the time was over. */
-  readonly values: readonly (number | string)[] | null;
+  /** A number for each key, or names. A process without subscribers gives none. */
+  readonly values: readonly (number | string)[];
+  /** False: half of the asker's time was over, and the values are only the first ones. */
+  readonly isWhole: boolean;
   /** Many messages wait for the process's subscribers. */
   readonly isBehind: boolean;
 }
@@ -61,11 +63,13 @@ export class Census {
     this.#broadcasts = broadcasts;
   }
 
-  /** Asks the processes that get these broadcasts. */
-  ask(vhost: number, hubs: Route['shards'], question: Question, milliseconds: number): Promise<Answers> {
-    const { cluster } = this.#broker;
-    const nodes = hubs.flatMap(({ queues }) => cluster.metadata.queueByUid(queues[0]!)?.home?.node ?? []);
-    return cluster.ask(name, { vhost, milliseconds, question } satisfies Asked, { milliseconds, nodes });
+  /** Returns the processes that get these broadcasts. */
+  processesOf(hubs: Route['shards']): number[] {
+    return hubs.flatMap(({ queues }) => this.#broker.cluster.metadata.queueByUid(queues[0]!)?.home?.node ?? []);
+  }
+
+  ask(vhost: number, nodes: readonly number[], question: Question, milliseconds: number): Promise<Answers> {
+    return this.#broker.cluster.ask(name, { vhost, milliseconds, question } satisfies Asked, { milliseconds, nodes });
   }
 
   /** Answers the questions of all processes from now on. */
@@ -75,25 +79,25 @@ export class Census {
 
   async #answer({ vhost, milliseconds, question }: Asked): Promise<Answer> {
     const { clock } = this.#broker;
-    const began = clock.now();
+    const deadline = clock.now() + milliseconds / 2;
     const hub = this.#broadcasts.find(vhost);
-    if (hub === undefined) return { values: [], isBehind: false };
+    if (hub === undefined) return { values: [], isWhole: true, isBehind: false };
     const values: (number | string)[] = [];
-    const isWhole = await this.#finish(stepsOf(hub, question, values), began + milliseconds);
+    const isWhole = await this.#finish(stepsOf(hub, question, values), deadline);
     // Publishers wait for this answer. That keeps them from filling the disk with copies that the hub cannot pass on.
-    while (question.kind === 'audiences' && hub.isBehind && clock.now() < began + milliseconds / 2)
+    while (question.kind === 'audiences' && hub.isBehind && clock.now() < deadline)
       await new Promise<void>((done) => clock.after(behindMilliseconds, done));
-    return { values: isWhole ? values : null, isBehind: hub.isBehind };
+    return { values, isWhole, isBehind: hub.isBehind };
   }
 
   /** Resolves with false if the deadline comes first. */
   #finish(steps: Iterator<number>, deadline: number): Promise<boolean> {
     return new Promise((done) => {
       this.#tasks.add(() => {
-        const isLate = this.#broker.clock.now() > deadline;
-        const step = isLate ? null : steps.next();
-        if (step?.done === false) return step.value;
-        done(!isLate);
+        const step = steps.next();
+        if (!step.done && this.#broker.clock.now() < deadline) return step.value;
+        this.#work += step.value ?? 0;
+        done(step.done === true);
         return null;
       });
       this.#run();
@@ -121,10 +125,12 @@ export class Census {
 function* stepsOf(hub: Hub, question: Question, values: (number | string)[]): Generator<number> {
   if (question.kind !== 'names') {
     for (const key of question.keys) {
-      const isAudience = question.kind === 'audiences';
-      const count = isAudience ? hub.audienceOf(key[0] as ChannelKind, key.slice(1)) : hub.channels.countOf(key);
+      const { count, work } =
+        question.kind === 'audiences'
+          ? hub.audienceOf(key[0] as ChannelKind, key.slice(1))
+          : { count: hub.channels.countOf(key), work: 0 };
       values.push(count);
-      yield isAudience ? count + hub.channels.weight : 0;
+      yield work;
     }
     return;
   }

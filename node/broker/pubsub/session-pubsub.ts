@@ -2,12 +2,13 @@
 //
 // State owned: the calls that wait for the metadata, a rate limit or a full pipe; the publishes without a confirm.
 
-import { broadcastExchange, type Route } from '../../../cluster/index.ts';
+import { broadcastExchange, type Pattern, partBytesMax, type Route } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { encodeProperties } from '../../message/fields.ts';
 import { globWeight } from '../../message/glob.ts';
 import { publicationOf } from '../../message/outgoing.ts';
-import type { BrokerChannel, ChannelEvents, Outcome, Publication, Reply } from '../api.ts';
+import type { Outcome, Publication, Reply } from '../api.ts';
+import { ClientChannel } from '../channel.ts';
 import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { ChannelKind } from '../names.ts';
@@ -31,15 +32,15 @@ export interface PubSubSession extends SessionContext {
   readonly broker: SessionContext['broker'] & PubSubParts;
   /** A pipe is full of broadcasts, and its process answers. */
   readonly waitsForCopies: boolean;
-  openChannel(events: ChannelEvents): BrokerChannel;
 }
 
 interface Task {
   run(): void;
+  readonly isPublish?: true;
   readonly reply: Reply<never>;
 }
 
-/** A publish that waits for its confirm, its audience, or both. */
+/** A publish that waits for its audience, its confirm, and its copies if they are large. */
 interface Pending {
   readonly reply: Reply<number>;
   left: number;
@@ -59,9 +60,12 @@ const noHeaders = () => ({});
 export class SessionPubSub implements BrokerPubSub, Subscriber {
   readonly events: SubscriberEvents;
   readonly end: (error: BrokerError) => void;
+  readonly usesChannels = true;
+  readable: Pattern | null;
   readonly #session: PubSubSession;
   #hub: Hub | null = null;
-  #channel: BrokerChannel | null = null;
+  /** No client knows of it, so it counts for no limit. */
+  #channel: ClientChannel | null = null;
   #publication: Publication | null = null;
   #tasks: Task[] = [];
   #nextTask = 0;
@@ -74,6 +78,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
     this.events = events;
     this.end = end;
     this.#session = session;
+    this.readable = session.rights.readableKeys(broadcastExchange);
   }
 
   #add(task: Task): void {
@@ -92,6 +97,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
           (outcome) => this.#failAll(outcome),
           () => this.#proceed(),
         );
+      if (!this.#tasks[this.#nextTask]!.isPublish) continue;
       const wait = session.waitsForCopies ? retryMilliseconds : Math.min(session.waitMilliseconds, restMillisecondsMax);
       if (wait > 0) return void session.broker.clock.after(wait, () => session.attempt(() => this.#proceed()));
     }
@@ -118,13 +124,12 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
   }
 
   publish(kind: ChannelKind, channel: string, body: Buffer, reply: Reply<number>): void {
-    this.#add({ reply, run: () => this.#publish(kind, channel, body, reply) });
+    this.#add({ reply, isPublish: true, run: () => this.#publish(kind, channel, body, reply) });
   }
 
   #publish(kind: ChannelKind, channel: string, body: Buffer, reply: Reply<number>): void {
     const { broker, vhostUid } = this.#session;
     const sender = (this.#channel ??= this.#openChannel());
-    if (!this.#session.isOpen) return;
     if (this.#publication?.routingKey !== channel) this.#publication = publicationOf(broadcastExchange, channel, false);
     const properties = kind === ChannelKind.shard ? shardProperties : plainProperties;
     const request = { publication: this.#publication, properties, body: [body], bodyBytes: body.length, traits: null };
@@ -134,11 +139,27 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
     const count = shards.reduce((sum, { queues }) => sum + queues.length, 0);
     const pending: Pending = { reply, left: routed === 'routed' ? 2 : 1, count, error: null };
     if (routed === 'routed') this.#unconfirmed.set(this.#lastTag, pending);
+    if (body.length > partBytesMax) for (const { shard } of broadcasts ?? []) this.#awaitCopy(shard, pending);
     if (broadcasts === undefined) advance(pending, 0);
     else broker.audiences.count(vhostUid, broadcasts, kind + channel, (audience) => advance(pending, audience));
   }
 
-  #openChannel(): BrokerChannel {
+  /** A large body takes a slower lane, where the messages of other sessions would overtake it after its reply. */
+  #awaitCopy(shard: number, pending: Pending): void {
+    const { cluster, clock, options } = this.#session.broker;
+    let isOver = false;
+    const end = () => {
+      if (isOver) return;
+      isOver = true;
+      timer.cancel();
+      advance(pending, 0);
+    };
+    const timer = clock.after(options.broadcastMilliseconds, end);
+    pending.left++;
+    cluster.pipe(shard).whenApplied(this.#session, end);
+  }
+
+  #openChannel(): ClientChannel {
     const fail = (tag: number, error: BrokerError) => {
       const pending = this.#unconfirmed.get(tag);
       if (pending !== undefined) pending.error ??= error;
@@ -151,7 +172,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
       }
     };
     const never = () => {};
-    return this.#session.openChannel({
+    return new ClientChannel(this.#session.broker, this.#session, {
       ...{ confirmed, acceptsEnd: true, full: (tag) => fail(tag, queueFull()) },
       ...{ publishFailed: this.end, returned: never, deliver: never, cancelled: never, canDeliver: false, room: 0 },
     });
@@ -198,13 +219,9 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
     return beyond(`patterns with ${patternsMax} bytes from their first wildcard on (redis.patterns.max)`);
   }
 
-  /** A pattern may match any channel, so `mayRead` decides about each message. */
+  /** A pattern may match any channel, so `readable` decides about each message. */
   #readRefusal(key: string): BrokerError | null {
     return readRefusal(this.#session, key[0] === ChannelKind.pattern ? null : key.slice(1));
-  }
-
-  mayRead(channel: string): boolean {
-    return this.#session.rights.hasTopic('read', broadcastExchange, channel);
   }
 
   unsubscribe(kind: ChannelKind, name: string): void {
@@ -215,13 +232,19 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
   followPermission(): void {
     let refused: BrokerError | null = null;
     for (const key of this.#hub?.patternsOf(this) ?? []) refused ??= this.#readRefusal(key);
+    this.readable = this.#session.rights.readableKeys(broadcastExchange);
     this.#hub?.changed();
     if (refused === null) return;
-    this.close();
+    this.#unsubscribeAll();
     this.end(refused);
   }
 
   close(): void {
+    this.#unsubscribeAll();
+    this.#channel?.close();
+  }
+
+  #unsubscribeAll(): void {
     for (const key of this.#hub?.patternsOf(this) ?? []) this.#hub!.unsubscribe(this, key);
   }
 
@@ -235,7 +258,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
 
   list(kind: ChannelKind, pattern: string | null, reply: Reply<readonly string[]>): void {
     const session = this.#session;
-    const isShown = (name: string) => kind === ChannelKind.pattern || this.mayRead(name);
+    const isShown = (name: string) => kind === ChannelKind.pattern || this.readable?.matches(name) !== false;
     this.#survey<readonly string[]>(
       [],
       (outcome) => reply(outcome.ok ? { ok: true, value: outcome.value.filter(isShown) } : outcome),

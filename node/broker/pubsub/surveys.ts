@@ -12,7 +12,7 @@ import { type Answer, type Census, keysThatFit, type Question } from './census.t
 const countsAtOnceMax = 64;
 const listsAtOnceMax = 4;
 
-type Values = NonNullable<Answer['values']>;
+type Values = Answer['values'];
 
 export class Surveys {
   readonly #census: Census;
@@ -50,15 +50,20 @@ export class Surveys {
   async #ask(session: SessionContext, hubs: Route['shards'], question: Question): Promise<Values[] | BrokerError> {
     if (!session.isOpen) return [];
     const { questionMilliseconds } = session.broker.options.pubSub;
-    const { answers, missing } = await this.#census.ask(session.vhostUid, hubs, question, questionMilliseconds);
-    const all = answers.map(({ value }) => (value as Answer).values);
+    const { answers, missing } = await this.#census.ask(
+      session.vhostUid,
+      this.#census.processesOf(hubs),
+      question,
+      questionMilliseconds,
+    );
+    const all = answers.map(({ value }) => value as Answer);
     if (missing.some(({ reason }) => reason === 'tooLarge'))
       return new BrokerError(
         'content-too-large',
         'the names are too many (question.answer.bytes.max): give a narrower pattern',
       );
-    if (all.includes(null) || missing.some(({ reason }) => reason === 'slow' || reason === 'failed'))
+    if (all.some(({ isWhole }) => !isWhole) || missing.some(({ reason }) => reason === 'slow' || reason === 'failed'))
       return new BrokerError('unavailable', 'a process has not told its subscribers in time (question.milliseconds)');
-    return all as Values[];
+    return all.map(({ values }) => values);
   }
 }

@@ -13,6 +13,7 @@ import {
   ConsumeFlag,
   createMatcher,
   type NewLease,
+  type Pattern,
   ResultCode,
   routingKeyOf,
   type Timer,
@@ -24,7 +25,7 @@ import type { Reply, StoredMessage } from '../api.ts';
 import { autoSettle, newConsumer } from '../consume/consumer.ts';
 import { Delivering } from '../consume/delivering.ts';
 import type { BrokerContext, ChannelContext, Consumer } from '../context.ts';
-import type { ChannelKind } from '../names.ts';
+import { ChannelKind } from '../names.ts';
 import { Traffic } from '../traffic.ts';
 import { metadataUnavailable } from '../unavailable.ts';
 import type { SubscriberEvents } from './api.ts';
@@ -34,8 +35,10 @@ export interface Subscriber {
   readonly events: SubscriberEvents;
   /** The hub has ended: no further message comes. */
   end(error: BrokerError): void;
-  /** Only a client of Redis has this. Its patterns are those of `ChannelMatcher`, and it gets the messages of the channels that it may read. */
-  mayRead?(channel: string): boolean;
+  /** A client of Redis: its patterns are those of `ChannelMatcher`. */
+  readonly usesChannels?: true;
+  /** The routing keys that the subscriber may get by Redis's patterns, which can match any; else all. Call `Hub.changed` when it changes. */
+  readonly readable?: Pattern | null;
 }
 
 /** One pattern of one subscriber. */
@@ -59,6 +62,8 @@ const workPerTurnMax = 65_536;
 const turnMillisecondsMax = 100;
 /** Matching a routing key takes as long as this many copies. */
 const matchWork = 4;
+/** The check of a permission takes as long as this many copies. */
+const checkWork = 32;
 /** A hub is behind while more messages than this wait for it. */
 const behindMessages = 4_096;
 
@@ -188,8 +193,8 @@ export class Hub implements ChannelContext {
     return subscription;
   }
 
-  #matcherOf({ mayRead }: Subscriber): Pick<ChannelMatcher<Subscription>, 'add' | 'remove'> {
-    return mayRead === undefined ? this.#matcher : this.channels;
+  #matcherOf({ usesChannels }: Subscriber): Pick<ChannelMatcher<Subscription>, 'add' | 'remove'> {
+    return usesChannels ? this.channels : this.#matcher;
   }
 
   #begin(subscription: Subscription): void {
@@ -240,11 +245,11 @@ export class Hub implements ChannelContext {
   }
 
   /** The copies that a message would give now: one for each subscription of Redis, and one for each other subscriber. */
-  audienceOf(kind: ChannelKind, channel: string): number {
+  audienceOf(kind: ChannelKind, channel: string): { readonly count: number; readonly work: number } {
+    const { patterns, work } = this.#find(kind, channel, Number.MAX_SAFE_INTEGER);
     let count = 0;
-    for (const [{ mayRead }, { length }] of this.#find(kind, channel, Number.MAX_SAFE_INTEGER))
-      count += mayRead === undefined ? 1 : length;
-    return count;
+    for (const [{ usesChannels }, { length }] of patterns) count += usesChannels ? length : 1;
+    return { count, work };
   }
 
   patternsOf(subscriber: Subscriber): string[] {
@@ -355,23 +360,30 @@ export class Hub implements ChannelContext {
 
   #match(kind: ChannelKind, key: string, leaseOrdinal: number): readonly (readonly [Subscriber, string[]])[] {
     if (this.#matched?.key === key && this.#matched.kind === kind) return this.#matched.all;
-    const all = [...this.#find(kind, key, leaseOrdinal)];
+    const { patterns, work } = this.#find(kind, key, leaseOrdinal);
+    const all = [...patterns];
+    this.#work += work;
     if (leaseOrdinal >= this.#allFrom) this.#matched = { key, kind, all };
     return all;
   }
 
-  #find(kind: ChannelKind, key: string, leaseOrdinal: number): Map<Subscriber, string[]> {
+  #find(kind: ChannelKind, key: string, leaseOrdinal: number) {
     const found: Subscription[] = [];
     this.#matcher.match(key, () => noArguments, found);
     if (this.channels.size > 0) this.channels.match(kind, key, found);
-    this.#work += matchWork + found.length + this.channels.weight;
     const patterns = new Map<Subscriber, string[]>();
+    let checked: Map<Pattern, boolean> | undefined;
     for (const { subscriber, routingKey, from } of found) {
       if (from > leaseOrdinal) continue;
+      const { readable } = subscriber;
+      if (readable && routingKey[0] === ChannelKind.pattern) {
+        if (!(checked ??= new Map()).has(readable)) checked.set(readable, readable.matches(key));
+        if (!checked.get(readable)) continue;
+      }
       const known = patterns.get(subscriber);
-      if (known !== undefined) known.push(routingKey);
-      else if (subscriber.mayRead?.(key) !== false) patterns.set(subscriber, [routingKey]);
+      if (known === undefined) patterns.set(subscriber, [routingKey]);
+      else known.push(routingKey);
     }
-    return patterns;
+    return { patterns, work: matchWork + found.length + this.channels.weight + checkWork * (checked?.size ?? 0) };
   }
 }

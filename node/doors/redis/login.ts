@@ -41,6 +41,8 @@ export class Login implements ClientLogin {
   pubSub: BrokerPubSub | null = null;
   /** The session of `pubSub`. */
   #home: BrokerSession | null = null;
+  /** The lists of that session, if it has had any. */
+  #homeLists: BrokerLists | null = null;
   readonly #owner: LoginOwner;
   readonly #options: RedisOptions;
   readonly #events: ListEvents;
@@ -111,14 +113,16 @@ export class Login implements ClientLogin {
   #open(identity: Identity, database: number): BrokerError | null {
     const { principal, home } = identity;
     const vhost = database === 0 ? home : `${database}`;
-    const opened = this.#openSession(principal, vhost);
-    if (!opened.ok) return opened.error;
     const kept = identity === this.identity ? this.#home : null;
+    const isBack = kept !== null && database === 0;
+    const opened = isBack ? ({ ok: true, value: kept } as const) : this.#openSession(principal, vhost);
+    if (!opened.ok) return opened.error;
+    if (this.session === kept) this.#homeLists = this.lists;
     for (const session of this.#sessions) if (session !== kept) session.close();
-    if (kept === null) this.#home = this.pubSub = null;
+    if (kept === null) this.#home = this.#homeLists = this.pubSub = null;
     [this.identity, this.user, this.vhost, this.database] = [identity, principal.user, vhost, database];
     this.session = opened.value;
-    this.lists = opened.value.openLists(this.#events);
+    this.lists = (isBack ? this.#homeLists : null) ?? opened.value.openLists(this.#events);
     this.#owner.loginChanged(null);
     return null;
   }
@@ -156,7 +160,7 @@ export class Login implements ClientLogin {
   end(done: () => void = () => {}): void {
     const { session } = this;
     if (this.#home !== session) this.#home?.close();
-    this.identity = this.session = this.lists = this.#home = this.pubSub = null;
+    this.identity = this.session = this.lists = this.#home = this.#homeLists = this.pubSub = null;
     if (session === null) done();
     else session.close(done);
   }

@@ -1,7 +1,7 @@
 // Publish and subscribe: across nodes, beside lists and other protocols, with rights and limits, and with clients and nodes that are slow.
 
-import { describe, expect, it } from 'vitest';
-import { defaultLimits } from '../../../../cluster/index.ts';
+import { describe, expect, it, vi } from 'vitest';
+import { createPattern, defaultLimits, type Pattern } from '../../../../cluster/index.ts';
 import { foreign } from '../../../support/door-world.ts';
 import { MqttWorld } from '../../../support/mqtt-world.ts';
 import { type RedisScript, RedisWorld, redisIn } from '../../../support/redis-world.ts';
@@ -77,6 +77,8 @@ describe('a message', () => {
       0,
     ]);
     for (const client of [before, after]) expect(await heard(world, client)).toEqual(['a', 'b']);
+    await world.change({ kind: 'setVhostLimit', vhost: '/', name: 'max-connections', value: 3 });
+    expect(await before.all('SELECT 0', 'LLEN k', 'SELECT 1', 'LLEN k')).toEqual(['+OK', 0, '+OK', 1]);
     for (const client of [before, after, publisher]) client.close();
     await world.change({ kind: 'setVhostLimit', vhost: '/', name: 'max-connections', value: 1 });
     expect(await world.connect().ask('PUBLISH c x')).toBe(0);
@@ -119,12 +121,31 @@ describe('a message', () => {
     expect(await heard(world, listener)).toEqual(numbers(3_000));
   });
 
-  it('waits for a rate limit', async () => {
+  it('that is large is not overtaken after its reply', async () => {
+    const world = await RedisWorld.start();
+    const [early, late] = [await subscriber(world, 2, 'SUBSCRIBE c'), world.connect(2)];
+    await world.connect(1).all(['PUBLISH', 'c', 'x'.repeat(4 * mib)], 'RESET', 'PUBLISH c small');
+    await late.ask('SUBSCRIBE c');
+    expect((await heard(world, early)).map((body) => `${body}`.length)).toEqual([4 * mib, 5]);
+    expect(await heard(world, late)).toEqual([]);
+  });
+
+  it('takes none of the channels that max-channels counts', async () => {
+    const world = await RedisWorld.start({ nodes: 1 });
+    await world.change({ kind: 'setUser', name: 'guest', tags: [] });
+    await world.change({ kind: 'setUserLimit', user: 'guest', name: 'max-channels', value: 0 });
+    expect(await world.connect().all('PUBLISH c a', 'PUBLISH c b', 'PING')).toEqual([0, 0, '+PONG']);
+  });
+
+  it('waits for a rate limit, which holds no subscriber', async () => {
     const world = await RedisWorld.start({ nodes: 1 });
     await world.change({ kind: 'setVhostLimit', vhost: '/', name: 'max-messages-per-second', value: 10 });
     const client = world.connect().send(...numbers(40).map((n) => `PUBLISH c ${n}`));
     await world.run(1_000);
     expect(client.replies.length).toBeLessThan(25);
+    const other = world.connect().send('PUBSUB NUMPAT', 'SUBSCRIBE other');
+    await world.run(20);
+    expect(other.replies).toEqual([0, ['subscribe', 'other', 1]]);
     expect(await client.take(40)).toEqual(Array(40).fill(0));
   });
 
@@ -319,6 +340,17 @@ describe('rights', () => {
     expect(await heard(world, client)).toEqual([]);
   });
 
+  it('are checked once for all patterns with the same rule', async () => {
+    const { world, allowTopics } = await begin();
+    await allowTopics('^own[.]');
+    for (let count = 0; count < 20; count++) await subscriber(world, 1, 'AUTH u u', 'PSUBSCRIBE *');
+    const checks = vi.spyOn(createPattern('^own[.]') as Pattern, 'matches');
+    expect(await world.connect().all('PUBLISH other a', 'PUBLISH own. b')).toEqual([0, 20]);
+    await world.run();
+    // For the count, and for the delivery.
+    expect(checks).toHaveBeenCalledTimes(4);
+  });
+
   it.each(['SUBSCRIBE own', 'PSUBSCRIBE *'])('that are withdrawn end the connection: %s', async (command) => {
     const { world, allow, client } = await begin();
     await client.ask(command);
@@ -377,6 +409,33 @@ describe('counts', () => {
     }
     expect(await client.ask('PUBSUB NUMSUB c')).toEqual(['c', 1]);
     expect(await heard(world, stays)).toEqual(numbers(50));
+  });
+
+  it('of PUBLISH wait once for a silent node, and have it again when it answers', async () => {
+    const world = await RedisWorld.start({ broker: { broadcastMilliseconds: 100 } });
+    await subscriber(world, 3, 'SUBSCRIBE c');
+    const client = await subscriber(world, 1, 'PING');
+    world.cluster.pause(3);
+    const began = world.cluster.clock.now();
+    for (const name of numbers(5)) await client.ask(`PUBLISH ${name} x`);
+    expect(world.cluster.clock.now() - began).toBeLessThan(300);
+    world.cluster.resume(3);
+    await world.run(1_000);
+    expect(await client.ask('PUBLISH c x')).toBe(1);
+  });
+
+  it('of PUBLISH are whole if patterns make them take long', async () => {
+    const world = await RedisWorld.start({ broker: { broadcastMilliseconds: 100 } });
+    const patterns = numbers(3_000).map((n) => `${n}.*`);
+    await world
+      .connect(2)
+      .send(['PSUBSCRIBE', ...patterns])
+      .take(patterns.length);
+    const { clock } = world.cluster;
+    // Each turn of work takes a while.
+    vi.spyOn(clock, 'nextTurn').mockImplementation((task) => void clock.after(10, task));
+    const publishes = numbers(200).map((n) => `PUBLISH ${n}.a x`);
+    expect(await world.connect(1).all(...publishes)).toEqual(publishes.map(() => 1));
   });
 
   it('of PUBSUB do not take a silent node for one without subscribers', async () => {
