@@ -6,11 +6,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { fc } from '../support/fast-check.ts';
 import { RedisWorld } from '../support/redis-world.ts';
 import { encodeCommand, replyReader } from '../support/resp.ts';
 import { cacheFolder, isMissing } from './programs.ts';
+import { connectionsCount, createSteps, runStep, type Server } from './redis-twin-channels.ts';
 
 const program = join(cacheFolder, 'redis-server');
 const twinTest = test.skipIf(isMissing('redis-server', { command: program, args: ['--version'] }));
@@ -112,4 +113,47 @@ twinTest('inline commands, broken frames and patterns get the replies of redis-s
   ];
   for (const text of texts)
     expect(await askWarren(world, Buffer.from(text)), text).toEqual(await askRedis(Buffer.from(text)));
+});
+
+function connectToRedis(): Server {
+  const texts = Array<string>(connectionsCount).fill('');
+  const sockets = texts.map((_, at) => connect(path).on('data', (bytes) => (texts[at] += bytes.toString('latin1'))));
+  onTestFinished(() => {
+    for (const socket of sockets) socket.destroy();
+  });
+  return {
+    write: (at, bytes) => sockets[at]!.write(bytes),
+    async read(at, ending) {
+      while (!texts[at]!.endsWith(ending)) await once(sockets[at]!, 'data');
+      return texts.splice(at, 1, '')[0]!;
+    },
+    settle: async () => {},
+  };
+}
+
+function connectToWarren(world: RedisWorld): Server {
+  const clients = Array.from({ length: connectionsCount }, (_, at) => world.connect(1 + (at % 3)));
+  return {
+    write: (at, bytes) => clients[at]!.write(bytes),
+    async read(at, ending) {
+      const { raw } = clients[at]!;
+      await world.until(() => raw.some((reply) => reply.endsWith(ending)));
+      return raw.splice(0).join('');
+    },
+    settle: (milliseconds) => world.run(milliseconds),
+  };
+}
+
+twinTest('random commands of channels on three nodes get the replies and messages of redis-server', async () => {
+  // The lists of the other tests are deleted.
+  await askRedis(Buffer.alloc(0));
+  const [redis, warren] = [connectToRedis(), connectToWarren(await RedisWorld.start())];
+  const steps = createSteps(800);
+  const seen = new Set<string>();
+  for (const [at, step] of steps.entries()) {
+    const theirs = await runStep(redis, step);
+    expect(await runStep(warren, step), JSON.stringify(steps.slice(Math.max(0, at - 8), at + 1))).toEqual(theirs);
+    for (const text of theirs.flatMap(({ messages }) => messages)) seen.add(text[0]! + text.split('\r\n')[2]);
+  }
+  expect([...seen].sort()).toEqual(['*message', '*pmessage', '*smessage', '>message', '>pmessage', '>smessage']);
 });
