@@ -11,6 +11,7 @@ export interface Command {
 }
 
 const [ok, integer, bulk, array] = [/^\+OK/, /^:/, /^[$_]/, /^[*_]/];
+const confirmation = /^[*>]3\r\n/;
 /** Names, the beginning of their replies, and the forms of their arguments. A word with `+` can be repeated. */
 const table: readonly (readonly [string, RegExp, ...string[]])[] = [
   ['LPUSH RPUSH LPUSHX RPUSHX', integer, 'key value+'],
@@ -36,11 +37,26 @@ const table: readonly (readonly [string, RegExp, ...string[]])[] = [
   ['WATCH', ok, 'key+'],
   ['MULTI DISCARD UNWATCH QUIT', ok, ''],
   ['EXEC TIME', array, ''],
+  ['PUBLISH SPUBLISH', integer, 'channel value'],
+  ['SUBSCRIBE SSUBSCRIBE', confirmation, 'channel+'],
+  ['UNSUBSCRIBE SUNSUBSCRIBE', confirmation, '', 'channel+'],
+  ['PSUBSCRIBE', confirmation, 'pattern+'],
+  ['PUNSUBSCRIBE', confirmation, '', 'pattern+'],
+  [
+    'PUBSUB',
+    /^[*:]/,
+    'NUMPAT',
+    'CHANNELS',
+    'CHANNELS pattern',
+    'SHARDCHANNELS pattern',
+    'NUMSUB channel+',
+    'SHARDNUMSUB channel+',
+  ],
   ['HELLO', /^[*%]/, '', '2', '3', '3 AUTH guest guest SETNAME value'],
   ['AUTH', ok, 'guest', 'guest guest', '/:guest guest'],
   ['SELECT', ok, '0', '0', 'index'],
   ['RESET', /^\+RESET/, ''],
-  ['PING', /^(\+PONG|\$)/, '', 'value'],
+  ['PING', /^(\+PONG|\$|\*2\r\n\$4\r\npong)/, '', 'value'],
   ['ECHO', bulk, 'token'],
   ['INFO', /^[$=]/, '', 'SERVER+'],
   ['CONFIG', /^[*%]/, 'GET pattern+'],
@@ -70,6 +86,7 @@ export function fits({ name, words }: Command, raw: string): boolean {
 
 const goodWords: Readonly<Record<string, (dice: Dice) => Word>> = {
   key: (dice) => dice.pick(['a', 'a', 'b', 'c', 'd']),
+  channel: (dice) => dice.pick(['a', 'a', 'b', 'a.b', 'a.*', '#']),
   value: (dice) => dice.pick(['x', 'y', 'z'.repeat(40)]),
   count: (dice) => dice.pick([1, 2, 100]),
   index: (dice) => dice.pick([0, 1, 5, -1, -2]),

@@ -1,4 +1,4 @@
-// All that one connection sends to Redis's door, and the check that each command gets exactly one reply, in order.
+// All that one connection sends to Redis's door, and the check that each command gets exactly its replies, in order.
 
 import { commandNames } from '../../../node/doors/redis/commands.ts';
 import { encodeCommand, replyReader } from '../../support/resp.ts';
@@ -6,6 +6,7 @@ import type { Login } from '../bench.ts';
 import { type Dice, show } from '../dice.ts';
 import type { OpenWire } from '../wires.ts';
 import { type Command, commandOf, createCommand, fits } from './commands.ts';
+import { isMessage, Subscriptions } from './subscriptions.ts';
 
 export interface Talk {
   /** From 0. */
@@ -74,17 +75,22 @@ export const describeTalk = ({ pipelines, ...rest }: Talk): string =>
 export async function talk({ pipelines, ending, last, patienceMilliseconds }: Talk, open: OpenWire): Promise<string[]> {
   const { wire, replies, state, awaitReplies } = call(open);
   const check = checker();
+  const subscriptions = new Subscriptions();
   const seen: string[] = [];
+  const take = async () => {
+    await awaitReplies(1);
+    return replies.shift();
+  };
   try {
     for (const commands of pipelines) {
       wire.write(bytesOf(commands));
-      await awaitReplies(seen.length + commands.length);
       for (const command of commands) {
-        const raw = replies[seen.length];
+        const raw = await take();
         seen.push(check(command, raw));
+        if (seen.at(-1) === command.name) await subscriptions.check(command, raw!, take);
         if (raw!.startsWith('-NOAUTH') && command.bytes.length > loginBytesMax) return seen;
       }
-      if (replies.length > seen.length) throw new Error(`surplus replies: ${show(replies.slice(seen.length))}`);
+      if (replies.length > 0) throw new Error(`surplus replies: ${show(replies)}`);
     }
     if (ending === 'deaf') wire.stopReading();
     wire.write(last);
@@ -93,10 +99,9 @@ export async function talk({ pipelines, ending, last, patienceMilliseconds }: Ta
       return seen;
     }
     await awaitReplies(Number.POSITIVE_INFINITY);
-    const rest = replies.slice(seen.length);
     const expected = ending === 'quit' ? /^\+OK/ : /^-(ERR Protocol error|NOAUTH)/;
-    if (!state.isEnded || rest.length !== 1 || !expected.test(rest[0]!))
-      throw new Error(`the last replies are ${show(rest)}, and the socket is ${state.isEnded ? 'closed' : 'open'}`);
+    if (!state.isEnded || replies.length !== 1 || !expected.test(replies[0]!))
+      throw new Error(`the last replies are ${show(replies)}, and the socket is ${state.isEnded ? 'closed' : 'open'}`);
     return [...seen, ending];
   } finally {
     wire.close();
@@ -104,9 +109,10 @@ export async function talk({ pipelines, ending, last, patienceMilliseconds }: Ta
 }
 
 function call(open: OpenWire) {
+  /** Replies that were not taken yet. */
   const replies: string[] = [];
   const state = { isEnded: false, fault: null as unknown };
-  const read = replyReader((_, raw) => replies.push(raw));
+  const read = replyReader((_, raw) => isMessage(raw) || replies.push(raw));
   let wake = () => {};
   const receive = (bytes: Buffer) => {
     try {
