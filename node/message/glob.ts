@@ -8,8 +8,9 @@ type Part = number | Uint8Array | null;
 
 export type Glob = (name: Uint8Array) => boolean;
 
-/** A match takes at most so many steps for each byte of the name. `pattern`: one character for each byte. */
-export const globWeight = (pattern: string): number => /[*?[].*/s.exec(pattern)?.[0].length ?? 1;
+/** Bounds the steps of a match for each byte of the name, and the tables of the pattern. `pattern`: one character for each byte. */
+export const globWeight = (pattern: string): number =>
+  Math.max(1, pattern.lastIndexOf('*') - pattern.indexOf('*')) + pattern.split('[').length - 1;
 
 export function compileGlob(pattern: Uint8Array): Glob {
   const parts: Part[] = [];
@@ -19,8 +20,9 @@ export function compileGlob(pattern: Uint8Array): Glob {
     else if (pattern[at] === open) at = addClass(pattern, at + 1, parts);
     else parts.push(pattern[pattern[at] === backslash && at + 1 < pattern.length ? ++at : at]!);
   }
+  const tail = parts.lastIndexOf(null) + 1;
   // In Redis `*` does not match the empty name.
-  return (name) => (name.length === 0 ? parts.length === 0 : matches(parts, name));
+  return (name) => (name.length === 0 ? parts.length === 0 : matches(parts, tail, name));
 }
 
 /** Returns where the class ends. */
@@ -40,13 +42,17 @@ function addClass(pattern: Uint8Array, start: number, parts: Part[]): number {
   return at;
 }
 
-function matches(parts: readonly Part[], name: Uint8Array): boolean {
+/** `tail`: the first part after the last star. */
+function matches(parts: readonly Part[], tail: number, name: Uint8Array): boolean {
   let next = 0;
   let afterStar = -1;
   for (let at = 0, starEnd = 0; at < name.length; ) {
     const part = parts[next++];
-    if (part === null) {
-      if (next === parts.length) return true;
+    if (part === null && next === tail) {
+      if (name.length - at < parts.length - tail) return false;
+      at = name.length - (parts.length - tail);
+      afterStar = -1;
+    } else if (part === null) {
       afterStar = next;
       starEnd = at;
     } else if (typeof part === 'number' ? part === name[at] : part?.[name[at]!] === 1) at++;

@@ -54,7 +54,7 @@ export const redisSettings = {
     10_000,
     0,
     100_000,
-    'their distinct patterns, each counted with its bytes from the first wildcard on: every message is compared with all',
+    'their distinct patterns, each counted once, and once more for each [ and each byte between two *: every message is compared with all',
   ),
   'redis.subscriber.bytes.max': bytes(
     32 * MiB,

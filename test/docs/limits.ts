@@ -82,7 +82,7 @@ const ofClients = [
   set('Redis connections to a node', 'redis.connections.max'),
   set('Redis clients that wait for an element, in a process', 'redis.waiting.max'),
   set('subscriptions of Redis in a process and virtual host', 'redis.subscriptions.max'),
-  set('their patterns, in bytes from the first wildcard on', 'redis.patterns.max'),
+  set('their patterns; those with `[` or several `*` count more', 'redis.patterns.max'),
   set('messages that wait for a subscriber of Redis', 'redis.subscriber.bytes.max'),
   set('keys of a pop, and keys that a Redis connection watches', 'redis.keys.max'),
   set('HTTP connections to each address of a node', 'http.connections.max'),

@@ -14,8 +14,6 @@ export interface Server {
   write(connection: number, bytes: Buffer): void;
   /** Takes the bytes of a connection, as a text, as soon as they end like this. */
   read(connection: number, ending: string): Promise<string>;
-  /** Lets this time pass, if the server needs time to deliver and to count. */
-  settle(milliseconds: number): Promise<void>;
 }
 
 export const connectionsCount = 4;
@@ -62,8 +60,6 @@ export async function runStep(server: Server, { connection, commands }: Step) {
     return server.read(at, 'drained\r\n');
   };
   const own = await drain(connection, commands);
-  // The count of PUBLISH may lag behind the subscriptions by a second.
-  await server.settle(/SUBSCRIBE|RESET/i.test(commands[0]![0]!) ? 1_100 : 50);
   const texts: string[] = [];
   for (let at = 0; at < connectionsCount; at++) texts.push(await drain(at));
   return texts.map((text, at) => (at === connection ? split(own + text, commands[0]!) : split(text, [])));
@@ -77,7 +73,8 @@ const message = new RegExp(
 
 /** Parts the messages from the replies, since a message may come before or after the reply to its own PUBLISH. */
 function split(text: string, [name, argument]: readonly string[]) {
-  const replies = text.replace(message, '');
+  // Warren names the subcommands that it has, where Redis points to HELP.
+  const replies = text.replace(message, '').replace(/(?<=unknown subcommand 'a'\.).*/, '');
   const messages = sortPatterns(text.match(message) ?? []);
   // The reply to HELLO names the server.
   if (name === 'HELLO') return { replies: replies.replace(/(?<=^[*%]\d+\r\n).*\*0\r\n/s, ''), messages };

@@ -127,7 +127,6 @@ function connectToRedis(): Server {
       while (!texts[at]!.endsWith(ending)) await once(sockets[at]!, 'data');
       return texts.splice(at, 1, '')[0]!;
     },
-    settle: async () => {},
   };
 }
 
@@ -140,7 +139,6 @@ function connectToWarren(world: RedisWorld): Server {
       await world.until(() => raw.some((reply) => reply.endsWith(ending)));
       return raw.splice(0).join('');
     },
-    settle: (milliseconds) => world.run(milliseconds),
   };
 }
 

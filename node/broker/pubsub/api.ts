@@ -14,11 +14,11 @@ export interface BrokerPubSub {
   /** Returns why the user may not publish to this channel, or null. */
   publishRefusal(channel: string): BrokerError | null;
   /**
-   * Messages leave in the order of the calls. Replies, not always in that order, when the queues that are bound to the channel have the message on a
-   * majority's disks: with the number of these queues and of the subscriptions of all protocols. The body must never change.
+   * Messages leave in the order of the calls. Replies, not always in that order, when the processes with subscribers have the message, and bound queues
+   * have it on a majority's disks: with the number of these queues and of the subscriptions of all protocols. The body must never change.
    */
   publish(kind: ChannelKind, channel: string, body: Buffer, reply: Reply<number>): void;
-  /** Call `subscribe` after the reply. It then gets none of the messages that were published before this call. */
+  /** Call `subscribe` after the reply, which mostly comes at once. Publishers of all processes wait for a later one. */
   prepare(reply: Reply<void>): void;
   /** Subscribes to all of these names, which must be new, or returns why it does to none. They get what is published from now on, through any node. */
   subscribe(kind: ChannelKind, names: readonly string[]): BrokerError | null;

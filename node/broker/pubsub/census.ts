@@ -7,7 +7,8 @@ import type { Answers, Route } from '../../../cluster/index.ts';
 import { compileGlob, globWeight } from '../../message/glob.ts';
 import type { BrokerContext } from '../context.ts';
 import type { ChannelKind } from '../names.ts';
-import type { Broadcasts, Hub } from '../subscriptions/broadcasts.ts';
+import type { Broadcasts } from '../subscriptions/broadcasts.ts';
+import type { Hub } from '../subscriptions/hub.ts';
 
 /** `keys`: each a kind and a name. */
 export type Question =
@@ -22,8 +23,6 @@ export interface Answer {
   readonly values: readonly (number | string)[];
   /** False: half of the asker's time was over, and the values are only the first ones. */
   readonly isWhole: boolean;
-  /** Many messages wait for the process's subscribers. */
-  readonly isBehind: boolean;
 }
 
 interface Asked {
@@ -81,13 +80,13 @@ export class Census {
     const { clock } = this.#broker;
     const deadline = clock.now() + milliseconds / 2;
     const hub = this.#broadcasts.find(vhost);
-    if (hub === undefined) return { values: [], isWhole: true, isBehind: false };
+    if (hub === undefined) return { values: [], isWhole: true };
     const values: (number | string)[] = [];
     const isWhole = await this.#finish(stepsOf(hub, question, values), deadline);
     // Publishers wait for this answer. That keeps them from filling the disk with copies that the hub cannot pass on.
     while (question.kind === 'audiences' && hub.isBehind && clock.now() < deadline)
       await new Promise<void>((done) => clock.after(behindMilliseconds, done));
-    return { values, isWhole, isBehind: hub.isBehind };
+    return { values, isWhole };
   }
 
   /** Resolves with false if the deadline comes first. */

@@ -1,8 +1,8 @@
 // One session's use of Redis's channels: checks its rights, publishes its messages in order, and joins the hub of its virtual host.
 //
-// State owned: the calls that wait for the metadata, a rate limit or a full pipe; the publishes without a confirm.
+// State owned: the calls that wait for the metadata, a rate limit, a full pipe or a new hub; the publishes without a confirm.
 
-import { broadcastExchange, type Pattern, partBytesMax, type Route } from '../../../cluster/index.ts';
+import { broadcastExchange, type Pattern, type Route } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { encodeProperties } from '../../message/fields.ts';
 import { globWeight } from '../../message/glob.ts';
@@ -13,12 +13,14 @@ import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { ChannelKind } from '../names.ts';
 import type { SubscriberEvents } from '../subscriptions/api.ts';
-import type { Broadcasts, Hub, Subscriber } from '../subscriptions/broadcasts.ts';
+import type { Broadcasts } from '../subscriptions/broadcasts.ts';
 import { shardProperties } from '../subscriptions/channel-matcher.ts';
+import type { Hub, Subscriber } from '../subscriptions/hub.ts';
 import { publishRefusal, readRefusal } from '../subscriptions/topic-rights.ts';
 import { metadataUnavailable, notStored } from '../unavailable.ts';
 import type { BrokerPubSub } from './api.ts';
 import type { Audiences } from './audiences.ts';
+import { Copies } from './copies.ts';
 import type { Surveys } from './surveys.ts';
 
 /** What the sessions of a process share. */
@@ -40,7 +42,7 @@ interface Task {
   readonly reply: Reply<never>;
 }
 
-/** A publish that waits for its audience, its confirm, and its copies if they are large. */
+/** A publish that waits for its audience, its copies and its confirm. */
 interface Pending {
   readonly reply: Reply<number>;
   left: number;
@@ -51,7 +53,7 @@ interface Pending {
 const plainProperties = encodeProperties({ deliveryMode: 2 });
 /** Subscriptions that a session may have, however many the others have. */
 const ownSubscriptionsMax = 8;
-/** A full pipe is looked at this often. */
+/** A full pipe, or a hub that opens, is looked at this often. */
 const retryMilliseconds = 2;
 /** A rate limit may have changed after this time. */
 const restMillisecondsMax = 1_000;
@@ -63,6 +65,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
   readonly usesChannels = true;
   readable: Pattern | null;
   readonly #session: PubSubSession;
+  readonly #copies: Copies;
   #hub: Hub | null = null;
   /** No client knows of it, so it counts for no limit. */
   #channel: ClientChannel | null = null;
@@ -78,6 +81,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
     this.events = events;
     this.end = end;
     this.#session = session;
+    this.#copies = new Copies(session);
     this.readable = session.rights.readableKeys(broadcastExchange);
   }
 
@@ -98,7 +102,8 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
           () => this.#proceed(),
         );
       if (!this.#tasks[this.#nextTask]!.isPublish) continue;
-      const wait = session.waitsForCopies ? retryMilliseconds : Math.min(session.waitMilliseconds, restMillisecondsMax);
+      const isEarly = session.waitsForCopies || session.broker.broadcasts.isOpening(session.vhost);
+      const wait = isEarly ? retryMilliseconds : Math.min(session.waitMilliseconds, restMillisecondsMax);
       if (wait > 0) return void session.broker.clock.after(wait, () => session.attempt(() => this.#proceed()));
     }
     this.#failAll(null);
@@ -139,24 +144,10 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
     const count = shards.reduce((sum, { queues }) => sum + queues.length, 0);
     const pending: Pending = { reply, left: routed === 'routed' ? 2 : 1, count, error: null };
     if (routed === 'routed') this.#unconfirmed.set(this.#lastTag, pending);
-    if (body.length > partBytesMax) for (const { shard } of broadcasts ?? []) this.#awaitCopy(shard, pending);
-    if (broadcasts === undefined) advance(pending, 0);
-    else broker.audiences.count(vhostUid, broadcasts, kind + channel, (audience) => advance(pending, audience));
-  }
-
-  /** A large body takes a slower lane, where the messages of other sessions would overtake it after its reply. */
-  #awaitCopy(shard: number, pending: Pending): void {
-    const { cluster, clock, options } = this.#session.broker;
-    let isOver = false;
-    const end = () => {
-      if (isOver) return;
-      isOver = true;
-      timer.cancel();
-      advance(pending, 0);
-    };
-    const timer = clock.after(options.broadcastMilliseconds, end);
+    if (broadcasts === undefined) return advance(pending, 0);
     pending.left++;
-    cluster.pipe(shard).whenApplied(this.#session, end);
+    this.#copies.whenArrived(broadcasts, () => advance(pending, 0));
+    broker.audiences.count(vhostUid, broadcasts, kind + channel, (audience) => advance(pending, audience));
   }
 
   #openChannel(): ClientChannel {
@@ -186,7 +177,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
       const error = readRefusal(this.#session, null);
       if (error !== null) return reply({ ok: false, error });
       this.#hub = broker.broadcasts.hubOf(vhost, vhostUid);
-      this.#hub.whenCaughtUp(reply);
+      this.#hub.whenOpen(reply);
     };
     this.#add({ reply, run });
   }
@@ -216,7 +207,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
     for (const key of keys)
       if (key[0] === ChannelKind.pattern && channels.countOf(key) === 0) weight += globWeight(key);
     if (weight <= patternsMax) return null;
-    return beyond(`patterns with ${patternsMax} bytes from their first wildcard on (redis.patterns.max)`);
+    return beyond(`${patternsMax} patterns, and fewer with [ or several * (redis.patterns.max)`);
   }
 
   /** A pattern may match any channel, so `readable` decides about each message. */

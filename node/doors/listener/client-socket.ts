@@ -419,7 +419,8 @@ export class ClientSocket implements SocketHost {
   #checkSending(): void {
     this.#sending = null;
     const { bufferedBytes, progress } = this.#socket;
-    this.#idleLooks = bufferedBytes > 0 && progress === this.#progress ? this.#idleLooks + 1 : 0;
+    const isIdle = bufferedBytes > 0 && progress === this.#progress && this.#connection.mayStall !== true;
+    this.#idleLooks = isIdle ? this.#idleLooks + 1 : 0;
     if (bufferedBytes === 0) return;
     if (this.#idleLooks < looksPerTimeout) return this.#watchSending();
     const { sendTimeoutMilliseconds: milliseconds } = this.#host.options;

@@ -102,6 +102,8 @@ export interface ProtocolConnection {
   facts(): ConnectionFacts | null;
   /** The client closed the connection and got its answer, so the client should close the socket. */
   readonly wasAnswered: boolean;
+  /** The send timeout does not count now: the protocol bounds what waits, and nobody else waits for it. */
+  readonly mayStall?: boolean;
   push(chunk: Buffer): void;
   /** The turn ends: writes everything gathered to the output. */
   flush(): void;

@@ -134,6 +134,7 @@ export const channelCommands: Readonly<Record<string, Command>> = {
   SUNSUBSCRIBE: unsubscribing(shard, 'sunsubscribe'),
   PUNSUBSCRIBE: unsubscribing(pattern, 'punsubscribe'),
   PUBSUB: {
+    subcommands: surveys,
     arity: -2,
     alone: (words, client, done) => subcommandOf('PUBSUB', surveys, words)(words.slice(1), client, done),
   },

@@ -9,7 +9,7 @@ import { errorText, Refusal, wrongArity } from './errors.ts';
 import { keyCommands, requestsOf } from './key-commands.ts';
 import { asOk, listCommands } from './list-commands.ts';
 import type { Call, Client, Command, Done } from './service.ts';
-import { textOf, type Words } from './words.ts';
+import { optionOf, subcommandOf, textOf, type Words } from './words.ts';
 
 const table = new Map<string, Command>(
   Object.entries({ ...connectionCommands, ...keyCommands, ...listCommands, ...channelCommands }),
@@ -66,14 +66,11 @@ export class Commands {
       return this.#refuse(
         `ERR unknown command '${textOf(all[0])}': Warren keeps lists and channels, no other data; see its manual, Redis`,
       );
-    if (name === 'EXEC' && all.length > 1)
-      return this.#end(refused(wrongArity(name).message.replace('ERR', 'EXECABORT Transaction discarded because of:')));
+    if (name === 'EXEC' && all.length > 1) return this.#end(refused(asAbort(wrongArity(name).message)));
     if (arity < 0 ? all.length < -arity : all.length !== arity) return this.#refuse(wrongArity(name).message);
     const words = all.slice(1);
     if (this.#client.isSubscriberOnly && !changesSubscriptions(name) && !forSubscribers.has(name))
-      this.#refuse(
-        `ERR Can't execute '${name.toLowerCase()}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
-      );
+      this.#refuse(notForSubscribers(name, command, words));
     else if (command === undefined) this.#takeOwn(name, words);
     else if (
       this.#queued !== null &&
@@ -151,6 +148,21 @@ export class Commands {
     for (const call of calls) this.#client.add(call, null);
     this.reset();
   }
+}
+
+const asAbort = (text: string): string => text.replace('ERR', 'EXECABORT Transaction discarded because of:');
+
+function notForSubscribers(name: string, command: Command | undefined, words: Words): string {
+  const subcommands = words.length > 0 ? command?.subcommands : undefined;
+  try {
+    if (subcommands !== undefined) subcommandOf(name, subcommands, words);
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    return error.message;
+  }
+  const whole = subcommands === undefined ? name : `${name}|${optionOf(words[0])}`;
+  const text = `ERR Can't execute '${whole.toLowerCase()}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
+  return name === 'EXEC' ? asAbort(text) : text;
 }
 
 /** Bad arguments are told in the place of their command's reply, also within a transaction. */

@@ -39,8 +39,10 @@ const local = (arity: number, run: Run, weight = 1): Command => ({
   call: (words, client) => ({ requests: [], reply: () => run(words, client) }),
 });
 
-const withSubcommands = (name: string, table: Subcommands<Run>, arity = -2): Command =>
-  local(arity, (words, client) => subcommandOf(name, table, words)(words.slice(1), client), longWeight);
+const withSubcommands = (name: string, subcommands: Subcommands<Run>, arity = -2): Command => ({
+  ...local(arity, (words, client) => subcommandOf(name, subcommands, words)(words.slice(1), client), longWeight),
+  subcommands,
+});
 
 function nameOf(word: Buffer | undefined, what = 'Client names'): string {
   if (word!.length > nameBytesMax) throw new Refusal(`ERR ${what} cannot have more than ${nameBytesMax} bytes.`);
@@ -66,7 +68,7 @@ function describe(_: Words, { id, host, about, login, writer, subscriptions }: C
   const counts = `sub=${count(ChannelKind.plain)} psub=${count(ChannelKind.pattern)} ssub=${count(ChannelKind.shard)}`;
   const who = `id=${id} addr=${host.remoteAddress} laddr=${host.localAddress} name=${about.name} flags=${subscriptions?.size ? 'P' : 'N'} db=${login.database} ${counts} multi=-1`;
   writer.verbatim(
-    `${who} ${unknownFigures} user=${login.user} resp=${writer.version} lib-name=${about.product} lib-ver=${about.version}\n`,
+    `${who} ${unknownFigures} cmd=client|info user=${login.user} resp=${writer.version} lib-name=${about.product} lib-ver=${about.version}\n`,
   );
 }
 

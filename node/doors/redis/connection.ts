@@ -286,6 +286,9 @@ export class RedisConnection
   get isListening(): boolean {
     return this.#isAlive && this.#leaving === null;
   }
+  get mayStall(): boolean {
+    return this.isListening && !this.#hasUnsent && this.#replies.isEmpty && this.subscriptions?.mayStall === true;
+  }
   get isInReply(): boolean {
     return this.#replies.isInReply;
   }

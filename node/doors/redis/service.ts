@@ -9,7 +9,7 @@ import type { BacklogService } from '../listener/backlog.ts';
 import type { NamelessOptions } from '../listener/credentials.ts';
 import type { ListenerOptions, SocketHost } from '../listener/protocol.ts';
 import type { WaitingService } from '../listener/waiting-memory.ts';
-import type { Words } from './words.ts';
+import type { Subcommands, Words } from './words.ts';
 import type { ReplyWriter } from './writer.ts';
 
 /** `settings/redis.ts` says what each means. */
@@ -112,6 +112,7 @@ export type Command = {
   readonly arity: number;
   readonly needsNoLogin?: true;
   readonly changesSubscriptions?: true;
+  readonly subcommands?: Subcommands<unknown>;
   /** The reply takes as much time or memory as those of so many usual commands. */
   readonly weight?: number;
 } & (

@@ -57,6 +57,15 @@ export class Subscriptions implements ClientSubscriptions, SubscriberEvents {
     return this.#messageBytes > 0 && this.#waitingBytes - this.#messageBytes < socketBufferBytesMax;
   }
 
+  /** The system tells of room in a socket only by the megabyte, so a slow reader can look like none for minutes. Redis has this quarter too. */
+  get mayStall(): boolean {
+    const { service } = this.#owner;
+    const { subscriberBytesMax, subscribersBytesMax } = service.options;
+    return (
+      this.size > 0 && this.#waitingBytes < subscriberBytesMax / 4 && !isCrowded(service, subscribersBytesMax, true)
+    );
+  }
+
   broadcast(message: StoredMessage, keys: readonly string[]): boolean {
     const owner = this.#owner;
     for (const key of keys) {

@@ -63,6 +63,29 @@ describe('a message', () => {
     expect((await heard(world, client)).slice(1).sort()).toEqual([0, 1, 1, 'late']);
   });
 
+  it.each([1, 2])(
+    'reaches a subscription that is not confirmed yet, also the first of its process: from node %i',
+    async (node) => {
+      const world = await RedisWorld.start();
+      const publisher = await subscriber(world, node, 'PING');
+      for (const body of ['first', 'second']) {
+        const client = (await subscriber(world, 2, 'PING')).send('SUBSCRIBE c');
+        await world.run(node === 1 ? 2 : 0);
+        publisher.send(`PUBLISH c ${body}`);
+        expect(await heard(world, client)).toEqual([1, body]);
+      }
+    },
+  );
+
+  it('is not overtaken after its reply, through any node', async () => {
+    const world = await RedisWorld.start();
+    const listener = await subscriber(world, 3, 'SUBSCRIBE c');
+    const publishers = [1, 3, 2].map((node) => world.connect(node));
+    for (const body of numbers(30)) await publishers[Number(body) % 3]!.ask(`PUBLISH c ${body}`);
+    await publishers[0]!.ask('PUBLISH c last');
+    expect(await heard(world, listener.send('UNSUBSCRIBE'))).toEqual([...numbers(30), 'last', 0]);
+  });
+
   it('knows no databases', async () => {
     const world = await RedisWorld.start({ nodes: 1 });
     await world.change({ kind: 'setVhost', name: '1' });
@@ -249,7 +272,19 @@ describe('a subscriber', () => {
     ]);
   });
 
-  it('makes a pipeline of changes with one question to the other nodes', async () => {
+  it.each(['a*bc', 'a*b*c', '*b?', 'a*[b]c*', 'ab*bc', '*c*c'])(
+    'to %s gets what the same expression matches',
+    async (glob) => {
+      const world = await RedisWorld.start({ nodes: 1 });
+      await subscriber(world, 1, `PSUBSCRIBE ${glob}`);
+      const names = ['abc', 'abbc', 'ac', 'abcbc', 'abcc', 'bc', 'abcd', 'c'];
+      const expression = new RegExp(`^${glob.replaceAll('*', '.*').replaceAll('?', '.')}$`);
+      const counts = await world.connect().all(...names.map((name) => `PUBLISH ${name} x`));
+      expect(counts).toEqual(names.map((name) => Number(expression.test(name))));
+    },
+  );
+
+  it('makes a pipeline of changes without waiting for other nodes', async () => {
     const world = await RedisWorld.start();
     const client = await subscriber(world, 1, 'SUBSCRIBE first');
     const began = world.cluster.clock.now();
@@ -270,6 +305,35 @@ describe('a subscriber', () => {
     slow.readAgain();
     const got = await heard(world, slow);
     expect(got).toEqual([...bodies.slice(0, got.length - 1), error('OOM .*redis.subscriber.bytes.max')]);
+  });
+
+  it.each([
+    [20, false],
+    [50, true],
+  ])('that pauses for minutes with %i messages is disconnected: %s', async (count, isClosed) => {
+    const settings = { 'redis.subscriber.bytes.max': 100_000, 'redis.write.buffer.bytes': 16_384 };
+    const world = await RedisWorld.start({ nodes: 1, settings });
+    const client = await subscriber(world, 1, 'SUBSCRIBE c');
+    client.stopReading();
+    await world.connect().all(...Array(count).fill(['PUBLISH', 'c', 'x'.repeat(1_000)]));
+    await world.run(70_000);
+    expect(client.isClosed).toBe(isClosed);
+  });
+
+  it('that has missed messages, because its node stood still, is disconnected', async () => {
+    const pipe = { ...defaultLimits.pipe, windowBytes: 65_536, batchBytesMax: 32_768 };
+    const world = await RedisWorld.start({ limits: { pipe } });
+    const [missing, whole] = [await subscriber(world, 3, 'SUBSCRIBE c'), await subscriber(world, 2, 'SUBSCRIBE c')];
+    const publisher = world.connect(1);
+    world.cluster.pause(3);
+    await publisher.all(...Array(30).fill(['PUBLISH', 'c', 'x'.repeat(10_000)]));
+    world.cluster.resume(3);
+    await world.until(() => missing.isClosed);
+    expect(missing.replies.length).toBeLessThan(30);
+    expect(await heard(world, whole)).toHaveLength(30);
+    const again = await subscriber(world, 3, 'SUBSCRIBE c');
+    await world.run(2_000);
+    expect([await publisher.ask('PUBLISH c on'), await heard(world, again)]).toEqual([2, ['on']]);
   });
 
   it('that lags can unsubscribe, and frees the memory that all share', async () => {
@@ -299,16 +363,16 @@ describe('a subscriber', () => {
     const settings = { 'redis.subscriptions.max': 20, 'redis.patterns.max': 4 };
     const world = await RedisWorld.start({ nodes: 1, settings });
     const [first, second] = [world.connect(), world.connect()];
-    await first.send(['SUBSCRIBE', ...numbers(18)], 'PSUBSCRIBE long*end').take(19);
+    await first.send(['SUBSCRIBE', ...numbers(18)], 'PSUBSCRIBE *end*').take(19);
     expect(await first.all('SUBSCRIBE a b', 'PSUBSCRIBE ?', ['SUBSCRIBE', 'x'.repeat(256)], 'SUBSCRIBE a')).toEqual([
       error('ERR .*redis.subscriptions.max'),
       error('ERR .*redis.patterns.max'),
       error('ERR invalid channel'),
       ['subscribe', 'a', 20],
     ]);
-    expect(await second.ask('PSUBSCRIBE long*end')).toEqual(['psubscribe', 'long*end', 1]);
+    expect(await second.ask('PSUBSCRIBE *end*')).toEqual(['psubscribe', '*end*', 1]);
     await first.ask('PUNSUBSCRIBE');
-    expect(await second.ask('PUNSUBSCRIBE', 'PSUBSCRIBE *end')).toEqual(['psubscribe', '*end', 1]);
+    expect(await second.ask('PUNSUBSCRIBE', 'PSUBSCRIBE a*bcdef')).toEqual(['psubscribe', 'a*bcdef', 1]);
   });
 });
 
@@ -368,7 +432,7 @@ describe('rights', () => {
 });
 
 describe('counts', () => {
-  it('of PUBLISH follow a subscription at once, and its end within a second', async () => {
+  it('of PUBLISH follow subscriptions and their ends', async () => {
     const world = await RedisWorld.start();
     const [publisher, first] = [world.connect(1), await subscriber(world, 2, 'SUBSCRIBE other')];
     expect(await publisher.ask('PUBLISH c x')).toBe(0);
@@ -376,8 +440,7 @@ describe('counts', () => {
     expect(await publisher.ask('PUBLISH c x')).toBe(1);
     await subscriber(world, 2, 'SUBSCRIBE c');
     expect(await publisher.ask('PUBLISH c x')).toBe(2);
-    first.close();
-    await world.run(1_000);
+    await first.send('UNSUBSCRIBE c').take(3);
     expect(await publisher.ask('PUBLISH c x')).toBe(1);
   });
 

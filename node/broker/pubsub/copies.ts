@@ -1,0 +1,48 @@
+// Waits until the hubs have the messages of one session. After that no later message can overtake them, and no later subscription gets them.
+//
+// State owned: the messages of this turn, which share one wait.
+
+import type { Route } from '../../../cluster/index.ts';
+import type { SessionContext } from '../context.ts';
+
+export class Copies {
+  readonly #session: SessionContext;
+  #open: { readonly hubs: Route['shards']; readonly waiting: (() => void)[] } | null = null;
+
+  constructor(session: SessionContext) {
+    this.#session = session;
+  }
+
+  /** Call it after the publish. No message waits for a process that has taken nothing for `broadcastMilliseconds`. */
+  whenArrived(hubs: Route['shards'], done: () => void): void {
+    if (this.#open === null || !isSame(this.#open.hubs, hubs)) {
+      const open = (this.#open = { hubs, waiting: [] });
+      this.#session.broker.clock.soon(() => this.#await(open.hubs, open.waiting));
+    }
+    this.#open.waiting.push(done);
+  }
+
+  #await(hubs: Route['shards'], waiting: (() => void)[]): void {
+    const { cluster, clock, options } = this.#session.broker;
+    if (this.#open?.waiting === waiting) this.#open = null;
+    const pipes = hubs
+      .filter(({ queues }) => cluster.metadata.queueByUid(queues[0]!) !== undefined)
+      .map(({ shard }) => cluster.pipe(shard))
+      .filter((pipe) => pipe.unappliedMilliseconds < options.broadcastMilliseconds);
+    const end = () => {
+      timer.cancel();
+      // A hub of this process passes the messages on at the end of this turn.
+      clock.nextTurn(() => {
+        for (const done of waiting.splice(0)) done();
+      });
+    };
+    const timer = clock.after(options.broadcastMilliseconds, end);
+    let left = pipes.length + 1;
+    const oneIsDone = () => void (--left === 0 && end());
+    for (const pipe of pipes) pipe.whenApplied(this.#session, oneIsDone);
+    oneIsDone();
+  }
+}
+
+const isSame = (one: Route['shards'], other: Route['shards']): boolean =>
+  one === other || (one.length === other.length && one.every(({ shard }, at) => shard === other[at]!.shard));
