@@ -22,7 +22,7 @@ export class Audiences {
   readonly #broker: BrokerContext;
   readonly #census: Census;
   readonly #asking = new Map<number, Asking>();
-  /** They have not answered in time, and no publisher waits for them until they do. */
+  /** Processes that have not answered in time. No count waits for them until they do. */
   readonly #silent = new Set<number>();
 
   constructor(broker: BrokerContext, census: Census) {
