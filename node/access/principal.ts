@@ -25,6 +25,14 @@ export interface Grant {
   allows(right: 'configure' | 'write' | 'read', vhost: string, name: string): boolean;
   /** For the routing keys of a topic exchange, besides `allows`. */
   allowsTopic(right: 'write' | 'read', vhost: string, exchange: string, routingKey: string): boolean;
+  /** The routing keys that `allowsTopic` allows. */
+  topicKeys(right: 'write' | 'read', vhost: string, exchange: string): KeyFilter;
+}
+
+export interface KeyFilter {
+  matches(routingKey: string): boolean;
+  /** A match takes up to so many microseconds. Absent: as long as a regular expression. */
+  readonly weight?: number;
 }
 
 export type ScramDigest = 'sha256' | 'sha512';

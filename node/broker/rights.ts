@@ -5,15 +5,9 @@
 //
 // State owned: cached decisions, until the cluster's users, permissions or virtual hosts change; the session's user.
 
-import {
-  type AccessView,
-  createPattern,
-  Memo,
-  matches,
-  type Pattern,
-  type PermissionRecord,
-} from '../../cluster/index.ts';
+import { type AccessView, createPattern, Memo, matches, type PermissionRecord } from '../../cluster/index.ts';
 import { type OperationName, operations, type Right, type Thing, type ThingOf } from '../access/operations.ts';
+import type { KeyFilter } from '../access/principal.ts';
 import { BrokerError } from '../base/errors.ts';
 import type { Grant, Principal, SessionInfo } from './api.ts';
 
@@ -29,6 +23,9 @@ const decisionsMax = 4_096;
 const decisionKeyLengthMax = 600;
 /** Name of the default exchange in permission patterns. */
 const defaultExchange = 'amq.default';
+
+/** A regular expression takes up to ten microseconds for a routing key. */
+export const weightOf = ({ weight = 10 }: KeyFilter): number => weight;
 
 export class Rights {
   readonly #access: () => AccessView;
@@ -155,10 +152,10 @@ export class Rights {
    * Returns the routing keys that the user may read until its permissions change; null: all. For keys that other clients choose: no decision is kept,
    * and sessions with the same rule mostly get the same object.
    */
-  readableKeys(exchange: string): Pattern | null {
+  readableKeys(exchange: string): KeyFilter | null {
     if (this.areUnlimited) return null;
     const grant = this.#grant;
-    if (grant !== null) return { matches: (key) => grant.allowsTopic('read', this.#vhost, exchange, key) };
+    if (grant !== null) return grant.topicKeys('read', this.#vhost, exchange);
     const rule = this.#topicRule(exchange);
     if (rule === undefined) return null;
     const pattern = createPattern(this.#expand(rule.read) || '^$');

@@ -7,7 +7,8 @@
 // A `*` stands for any text, and %2A for the character itself. `{vhost}` stands for the virtual host, `{NAME}` for a claim of the token. At a topic
 // exchange only scopes with a third part count.
 
-import type { Grant } from '../principal.ts';
+import { Memo } from '../../../cluster/index.ts';
+import type { Grant, KeyFilter } from '../principal.ts';
 import type { Claims } from './jwt.ts';
 
 export interface ScopeRules {
@@ -76,8 +77,11 @@ interface Pattern {
   readonly name: Glob;
   readonly routingKey: Glob | null;
 }
-type Glob = (text: string, vhost: string) => boolean;
+/** Returns the texts between the wildcards. Null: it matches nothing. */
+type Glob = (vhost: string) => readonly string[] | null;
 
+/** Topic exchanges whose scopes stay sorted. */
+const filtersMax = 16;
 const scopePattern = /^(configure|write|read):([^/]*)\/([^/]*)(?:\/([^/]*))?$/;
 
 /** `scopes`: as `scopesOf` returns them. `expiresAt`: in milliseconds since 1970. */
@@ -88,43 +92,61 @@ export function createGrant(scopes: readonly string[], expiresAt: number): Grant
     const last = routingKey === undefined ? null : globOf(routingKey);
     return [{ right, vhost: globOf(vhost), name: globOf(name), routingKey: last }];
   });
+  const applies = (one: Pattern, right: string, vhost: string, name: string) =>
+    one.right === right && fits(one.vhost(vhost), vhost) && fits(one.name(vhost), name);
+  const filters = new Memo<string, KeyFilter>(filtersMax);
+  const topicKeys: Grant['topicKeys'] = (right, vhost, exchange) =>
+    filters.get(`${right}\0${vhost}\0${exchange}`, () =>
+      filterOf(patterns.filter((one) => applies(one, right, vhost, exchange)).map((one) => one.routingKey?.(vhost))),
+    );
   return {
     id: `${expiresAt} ${scopes.join(' ')}`,
     scopes,
     expiresAt,
-    entersVhost: (vhost) => patterns.some((one) => one.vhost(vhost, vhost)),
-    allows: (right, vhost, name) =>
-      patterns.some((one) => one.right === right && one.vhost(vhost, vhost) && one.name(name, vhost)),
-    allowsTopic: (right, vhost, exchange, routingKey) =>
-      patterns.some(
-        (one) =>
-          one.right === right &&
-          one.vhost(vhost, vhost) &&
-          one.name(exchange, vhost) &&
-          one.routingKey?.(routingKey, vhost) === true,
+    entersVhost: (vhost) => patterns.some((one) => fits(one.vhost(vhost), vhost)),
+    allows: (right, vhost, name) => patterns.some((one) => applies(one, right, vhost, name)),
+    allowsTopic: (right, vhost, exchange, routingKey) => topicKeys(right, vhost, exchange).matches(routingKey),
+    topicKeys,
+  };
+}
+
+/** A token can have a scope for each of a thousand topics. They are found by their beginnings. */
+function filterOf(globs: readonly (readonly string[] | null | undefined)[]): KeyFilter {
+  const byFirst = new Map<string, (readonly string[])[]>();
+  for (const parts of globs)
+    if (parts && byFirst.get(parts[0]!)?.push(parts) === undefined) byFirst.set(parts[0]!, [parts]);
+  const longest = new Map<number, number>();
+  for (const [{ length }, same] of byFirst) longest.set(length, Math.max(longest.get(length) ?? 0, same.length));
+  const lengths = [...longest.keys()];
+  return {
+    matches: (key) =>
+      lengths.some(
+        (length) => length <= key.length && byFirst.get(key.slice(0, length))?.some((parts) => fits(parts, key)),
       ),
+    weight: [...longest.values()].reduce((sum, count) => sum + count, 0),
   };
 }
 
 function globOf(pattern: string): Glob {
   const raw = pattern.split('*').map(decoded);
-  if (raw.some((part) => part === null)) return () => false;
-  return (text, vhost) => {
-    const parts = raw.map((part) => part!.map((piece) => piece ?? vhost).join(''));
-    const [first = '', ...rest] = parts;
-    const last = rest.pop();
-    if (last === undefined) return text === first;
-    if (text.length < first.length + last.length || !text.startsWith(first) || !text.endsWith(last)) return false;
-    // Each part at its first place after the one before leaves the most room for the others.
-    const end = text.length - last.length;
-    let at = first.length;
-    for (const part of rest) {
-      const found = text.indexOf(part, at);
-      if (found < 0 || found + part.length > end) return false;
-      at = found + part.length;
-    }
-    return true;
-  };
+  if (raw.some((part) => part === null)) return () => null;
+  return (vhost) => raw.map((part) => part!.map((piece) => piece ?? vhost).join(''));
+}
+
+function fits(parts: readonly string[] | null, text: string): boolean {
+  if (parts === null) return false;
+  const first = parts[0]!;
+  if (parts.length === 1) return text === first;
+  const last = parts[parts.length - 1]!;
+  if (text.length < first.length + last.length || !text.startsWith(first) || !text.endsWith(last)) return false;
+  // Each part at its first place after the one before leaves the most room for the others.
+  const end = text.length - last.length;
+  for (let next = 1, at = first.length; next < parts.length - 1; next++) {
+    const found = text.indexOf(parts[next]!, at);
+    at = found + parts[next]!.length;
+    if (found < 0 || at > end) return false;
+  }
+  return true;
 }
 
 /** Returns the texts of a part; a null among them stands for the virtual host. Null: its encoding is damaged, so it matches nothing. */

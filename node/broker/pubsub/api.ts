@@ -18,10 +18,12 @@ export interface BrokerPubSub {
    * have it on a majority's disks: with the number of these queues and of the subscriptions of all protocols. The body must never change.
    */
   publish(kind: ChannelKind, channel: string, body: Buffer, reply: Reply<number>): void;
-  /** Call `subscribe` after the reply, which mostly comes at once. Publishers of all processes wait for a later one. */
-  prepare(reply: Reply<void>): void;
-  /** Subscribes to all of these names, which must be new, or returns why it does to none. They get what is published from now on, through any node. */
+  /** Call `subscribe` with the same array after the reply, which mostly comes at once. Publishers of all processes wait for a hub that opens. */
+  prepare(kind: ChannelKind, names: readonly string[], reply: Reply<void>): void;
+  /** Subscribes to all of these names, or returns why it does to none. They get what is published from now on, through any node. */
   subscribe(kind: ChannelKind, names: readonly string[]): BrokerError | null;
+  /** Calls `done` once the session has all messages that have reached its process: their publishers may have their replies. */
+  whenDelivered(done: () => void): void;
   unsubscribe(kind: ChannelKind, name: string): void;
   /** Asks all processes for the number of subscribers of each name. */
   count(kind: ChannelKind, names: readonly string[], reply: Reply<readonly number[]>): void;

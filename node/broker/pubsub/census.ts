@@ -1,7 +1,6 @@
-// The questions about the subscribers of a virtual host, and this process's answers. Patterns can make an answer take seconds, so all answers share a
-// limit of work in each turn, and take turns within it.
+// The questions about the subscribers of a virtual host, and this process's answers. Patterns can make an answer take seconds.
 //
-// State owned: the answers that are being worked out.
+// State owned: none.
 
 import type { Answers, Route } from '../../../cluster/index.ts';
 import { compileGlob, globWeight } from '../../message/glob.ts';
@@ -9,6 +8,7 @@ import type { BrokerContext } from '../context.ts';
 import type { ChannelKind } from '../names.ts';
 import type { Broadcasts } from '../subscriptions/broadcasts.ts';
 import type { Hub } from '../subscriptions/hub.ts';
+import type { Pacer } from './pacer.ts';
 
 /** `keys`: each a kind and a name. */
 export type Question =
@@ -34,8 +34,6 @@ interface Asked {
 const name = 'subscribers of channels';
 /** Below the smallest value of `question.piece.bytes`. */
 const keysBytesMax = 3_900;
-/** In units of `globWeight`: some ten milliseconds at most. */
-const workPerTurnMax = 10_000;
 /** How often a question about audiences looks whether the hub has caught up. */
 const behindMilliseconds = 5;
 
@@ -53,11 +51,10 @@ export function keysThatFit(keys: Iterable<string>): string[] {
 export class Census {
   readonly #broker: BrokerContext;
   readonly #broadcasts: Broadcasts;
-  /** Each does a step, and returns its work; null: it is done. */
-  readonly #tasks = new Set<() => number | null>();
-  #work = 0;
+  readonly #pacer: Pacer;
 
-  constructor(broker: BrokerContext, broadcasts: Broadcasts) {
+  constructor(broker: BrokerContext, broadcasts: Broadcasts, pacer: Pacer) {
+    this.#pacer = pacer;
     this.#broker = broker;
     this.#broadcasts = broadcasts;
   }
@@ -82,41 +79,13 @@ export class Census {
     const hub = this.#broadcasts.find(vhost);
     if (hub === undefined) return { values: [], isWhole: true };
     const values: (number | string)[] = [];
-    const isWhole = await this.#finish(stepsOf(hub, question, values), deadline);
+    const isWhole = await new Promise<boolean>((done) =>
+      this.#pacer.run(stepsOf(hub, question, values), done, deadline),
+    );
     // Publishers wait for this answer. That keeps them from filling the disk with copies that the hub cannot pass on.
     while (question.kind === 'audiences' && hub.isBehind && clock.now() < deadline)
       await new Promise<void>((done) => clock.after(behindMilliseconds, done));
     return { values, isWhole };
-  }
-
-  /** Resolves with false if the deadline comes first. */
-  #finish(steps: Iterator<number>, deadline: number): Promise<boolean> {
-    return new Promise((done) => {
-      this.#tasks.add(() => {
-        const step = steps.next();
-        if (!step.done && this.#broker.clock.now() < deadline) return step.value;
-        this.#work += step.value ?? 0;
-        done(step.done === true);
-        return null;
-      });
-      this.#run();
-    });
-  }
-
-  #run(): void {
-    for (const task of this.#tasks) {
-      if (this.#work >= workPerTurnMax) return;
-      if (this.#work++ === 0) this.#broker.clock.nextTurn(() => this.#beginTurn());
-      this.#tasks.delete(task);
-      const work = task();
-      if (work !== null) this.#tasks.add(task);
-      this.#work += work ?? 0;
-    }
-  }
-
-  #beginTurn(): void {
-    this.#work = 0;
-    this.#run();
   }
 }
 

@@ -2,7 +2,8 @@
 //
 // State owned: the calls that wait for the metadata, a rate limit, a full pipe or a new hub; the publishes without a confirm.
 
-import { broadcastExchange, type Pattern, type Route } from '../../../cluster/index.ts';
+import { broadcastExchange, type Route } from '../../../cluster/index.ts';
+import type { KeyFilter } from '../../access/principal.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { encodeProperties } from '../../message/fields.ts';
 import { globWeight } from '../../message/glob.ts';
@@ -12,6 +13,7 @@ import { ClientChannel } from '../channel.ts';
 import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { ChannelKind } from '../names.ts';
+import { weightOf } from '../rights.ts';
 import type { SubscriberEvents } from '../subscriptions/api.ts';
 import type { Broadcasts } from '../subscriptions/broadcasts.ts';
 import { shardProperties } from '../subscriptions/channel-matcher.ts';
@@ -21,6 +23,7 @@ import { metadataUnavailable, notStored } from '../unavailable.ts';
 import type { BrokerPubSub } from './api.ts';
 import type { Audiences } from './audiences.ts';
 import { Copies } from './copies.ts';
+import type { Pacer } from './pacer.ts';
 import type { Surveys } from './surveys.ts';
 
 /** What the sessions of a process share. */
@@ -28,6 +31,7 @@ export interface PubSubParts {
   readonly broadcasts: Broadcasts;
   readonly audiences: Audiences;
   readonly surveys: Surveys;
+  readonly pacer: Pacer;
 }
 
 export interface PubSubSession extends SessionContext {
@@ -63,9 +67,11 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
   readonly events: SubscriberEvents;
   readonly end: (error: BrokerError) => void;
   readonly usesChannels = true;
-  readable: Pattern | null;
+  readable: KeyFilter | null;
   readonly #session: PubSubSession;
   readonly #copies: Copies;
+  /** The names of `prepare`, and the filter that has passed all of them. */
+  readonly #passed = new WeakMap<readonly string[], KeyFilter | null>();
   #hub: Hub | null = null;
   /** No client knows of it, so it counts for no limit. */
   #channel: ClientChannel | null = null;
@@ -171,25 +177,49 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
 
   // -- subscribing ------------------------------------------------------------------------------------------------------------------
 
-  prepare(reply: Reply<void>): void {
+  prepare(kind: ChannelKind, names: readonly string[], reply: Reply<void>): void {
     const { broker, vhost, vhostUid } = this.#session;
-    const run = () => {
-      const error = readRefusal(this.#session, null);
+    const open = (filter: KeyFilter | null, refused: string | null) => {
+      const error = readRefusal(this.#session, refused);
       if (error !== null) return reply({ ok: false, error });
+      if (refused === null) this.#passed.set(names, filter);
       this.#hub = broker.broadcasts.hubOf(vhost, vhostUid);
       this.#hub.whenOpen(reply);
     };
+    const run = () => {
+      const filter = this.readable;
+      this.#filter(kind, names, (allowed) => open(filter, names.find((name, at) => name !== allowed[at]) ?? null));
+    };
     this.#add({ reply, run });
+  }
+
+  /** Finds the names that the user may read. A command can have so many that this takes a second. */
+  #filter(kind: ChannelKind, names: readonly string[], done: (allowed: readonly string[]) => void): void {
+    const [session, filter] = [this.#session, this.readable];
+    if (filter === null || kind === ChannelKind.pattern) return done(names);
+    const allowed: string[] = [];
+    function* steps(by: KeyFilter): Generator<number> {
+      for (let at = 0; at < names.length && session.isOpen; at++) {
+        if (by.matches(names[at]!)) allowed.push(names[at]!);
+        yield weightOf(by);
+      }
+    }
+    session.broker.pacer.run(steps(filter), () => session.isOpen && session.attempt(() => done(allowed)));
   }
 
   subscribe(kind: ChannelKind, names: readonly string[]): BrokerError | null {
     const hub = this.#hub;
     if (!hub?.isOpen || !this.#session.isOpen) return metadataUnavailable();
-    const keys = names.map((name) => kind + name);
-    let refused = this.#limitRefusal(hub, keys);
-    for (const key of keys) refused ??= this.#readRefusal(key);
+    const keys = [...new Set(names)].map((name) => kind + name).filter((key) => !hub.has(this, key));
+    let refused = readRefusal(this.#session, null) ?? this.#limitRefusal(hub, keys);
+    if (this.#passed.get(names) !== this.readable) for (const key of keys) refused ??= this.#readRefusal(key);
     if (refused === null) for (const key of keys) hub.add(this, key);
     return refused;
+  }
+
+  whenDelivered(done: () => void): void {
+    if (this.#hub?.countOf(this)) this.#hub.whenDelivered(done);
+    else done();
   }
 
   #limitRefusal(hub: Hub, keys: readonly string[]): BrokerError | null {
@@ -226,17 +256,13 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
     this.readable = this.#session.rights.readableKeys(broadcastExchange);
     this.#hub?.changed();
     if (refused === null) return;
-    this.#unsubscribeAll();
+    this.#hub?.unsubscribeAll(this);
     this.end(refused);
   }
 
   close(): void {
-    this.#unsubscribeAll();
+    this.#hub?.unsubscribeAll(this);
     this.#channel?.close();
-  }
-
-  #unsubscribeAll(): void {
-    for (const key of this.#hub?.patternsOf(this) ?? []) this.#hub!.unsubscribe(this, key);
   }
 
   // -- surveys ----------------------------------------------------------------------------------------------------------------------
@@ -249,10 +275,10 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
 
   list(kind: ChannelKind, pattern: string | null, reply: Reply<readonly string[]>): void {
     const session = this.#session;
-    const isShown = (name: string) => kind === ChannelKind.pattern || this.readable?.matches(name) !== false;
     this.#survey<readonly string[]>(
       [],
-      (outcome) => reply(outcome.ok ? { ok: true, value: outcome.value.filter(isShown) } : outcome),
+      (outcome) =>
+        outcome.ok ? this.#filter(kind, outcome.value, (value) => reply({ ok: true, value })) : reply(outcome),
       (hubs) => session.broker.surveys.list(session, hubs, kind, pattern),
     );
   }

@@ -36,7 +36,7 @@ export class Broadcasts {
       clock.after(options.broadcastMilliseconds, () => this.#opening.delete(name));
     });
     cluster.answer(gap, (uid) => {
-      for (const hub of [...this.#hubs.values()]) hub.missed(uid as number);
+      for (const hub of [...this.#hubs.values()]) if (hub.queue === uid) hub.missed();
     });
     cluster.answer(question, async (body) => {
       const queue = cluster.metadata.queue(...(body as [vhost: string, name: string]));

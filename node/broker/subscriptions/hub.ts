@@ -11,11 +11,11 @@ import {
   ConsumeFlag,
   createMatcher,
   type NewLease,
-  type Pattern,
   ResultCode,
   routingKeyOf,
   type Timer,
 } from '../../../cluster/index.ts';
+import type { KeyFilter } from '../../access/principal.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { isTransient } from '../../message/properties.ts';
 import { detach } from '../../message/stored.ts';
@@ -24,6 +24,7 @@ import { autoSettle, newConsumer } from '../consume/consumer.ts';
 import { Delivering } from '../consume/delivering.ts';
 import type { BrokerContext, ChannelContext, Consumer } from '../context.ts';
 import { ChannelKind } from '../names.ts';
+import { weightOf } from '../rights.ts';
 import { Traffic } from '../traffic.ts';
 import { metadataUnavailable } from '../unavailable.ts';
 import type { SubscriberEvents } from './api.ts';
@@ -36,7 +37,7 @@ export interface Subscriber {
   /** A client of Redis: its patterns are those of `ChannelMatcher`. */
   readonly usesChannels?: true;
   /** The routing keys that the subscriber may get by Redis's patterns, which can match any; else all. Call `Hub.changed` when it changes. */
-  readonly readable?: Pattern | null;
+  readonly readable?: KeyFilter | null;
 }
 
 /** `name`: that of the hub's queue. */
@@ -68,8 +69,6 @@ const workPerTurnMax = 65_536;
 const turnMillisecondsMax = 100;
 /** Matching a routing key takes as long as this many copies. */
 const matchWork = 4;
-/** The check of a permission takes as long as this many copies. */
-const checkWork = 32;
 /** A hub is behind while more messages than this wait for it. */
 const behindMessages = 4_096;
 
@@ -89,6 +88,8 @@ export class Hub implements ChannelContext {
   #stage: 'new' | 'opening' | 'open' | 'ended' = 'new';
   /** Calls that wait for the queue, or for the next question. */
   #waiting: (() => void)[] = [];
+  /** Calls of `whenDelivered`, each for the leases before `end`. */
+  readonly #marks: { readonly end: number; readonly done: () => void }[] = [];
   #isAsking = false;
   #isAnnounced = false;
   #name = '';
@@ -124,7 +125,7 @@ export class Hub implements ChannelContext {
   }
 
   subscribe(subscriber: Subscriber, pattern: string, reply: Reply<void>): void {
-    if (this.#subscribers.get(subscriber)?.has(pattern)) return reply({ ok: true, value: undefined });
+    if (this.has(subscriber, pattern)) return reply({ ok: true, value: undefined });
     const subscription = this.#insert(subscriber, pattern);
     this.#await((outcome) => {
       if (outcome.ok) this.#begin(subscription, this.#consumer!.nextLease);
@@ -205,17 +206,45 @@ export class Hub implements ChannelContext {
     this.#endIfIdle();
   }
 
+  unsubscribeAll(subscriber: Subscriber): void {
+    for (const pattern of this.patternsOf(subscriber)) this.unsubscribe(subscriber, pattern);
+  }
+
   #endIfIdle(): void {
     if (this.#subscribers.size > 0 || this.#stage === 'ended') return;
     this.#idle?.cancel();
     this.#idle = this.#broker.clock.after(idleMilliseconds, () => this.#end());
   }
 
-  /** Copies for this queue were dropped. Redis's clients count on getting all while they are connected. */
-  missed(queue: number): void {
-    if (this.#consumer?.queue !== queue) return;
-    const error = new BrokerError('connection-forced', 'this node stood still, and has missed messages of channels');
-    for (const subscriber of [...this.#subscribers.keys()]) if (subscriber.usesChannels) subscriber.end(error);
+  get queue(): number | undefined {
+    return this.#consumer?.queue;
+  }
+
+  /** Messages were dropped. Redis's clients count on getting all while they are connected. */
+  missed(): void {
+    if (this.channels.size === 0) return;
+    const error = new BrokerError('connection-forced', 'this node was too slow, and has missed messages of channels');
+    for (const subscriber of [...this.#subscribers.keys()]) {
+      if (!subscriber.usesChannels) continue;
+      this.unsubscribeAll(subscriber);
+      subscriber.end(error);
+    }
+  }
+
+  /** Calls `done` once the subscribers have all messages that have come by now. */
+  whenDelivered(done: () => void): void {
+    if (!this.isOpen || this.#consumer!.lined === 0) return done();
+    this.#marks.push({ end: this.#consumer!.nextLease, done });
+  }
+
+  #passMarks(): void {
+    const { lined, deliveredTo } = this.#consumer!;
+    const open = lined === 0 ? -1 : this.#marks.findIndex(({ end }) => end > deliveredTo + 1);
+    for (const { done } of this.#marks.splice(0, open < 0 ? this.#marks.length : open)) done();
+  }
+
+  has(subscriber: Subscriber, pattern: string): boolean {
+    return this.#subscribers.get(subscriber)?.has(pattern) === true;
   }
 
   countOf(subscriber: Subscriber): number {
@@ -282,6 +311,7 @@ export class Hub implements ChannelContext {
     this.#stage = 'ended';
     this.#idle?.cancel();
     this.#subscribers.clear();
+    this.#marks.length = 0;
     this.#delivering.close();
     this.#owner.ended();
   }
@@ -311,6 +341,7 @@ export class Hub implements ChannelContext {
     this.#turnEnd = this.#broker.clock.now() + turnMillisecondsMax;
     this.#delivering.pump();
     autoSettle(this.#broker, this.#consumer!);
+    if (this.#marks.length > 0) this.#passMarks();
     if (this.#work < workPerTurnMax) return;
     this.#isResting = true;
     this.#broker.clock.nextTurn(() => {
@@ -325,7 +356,10 @@ export class Hub implements ChannelContext {
     // The caller counts one delivery.
     tally.delivered--;
     this.#work++;
-    if (lined > options.broadcastBacklogMax && isTransient(message)) return void tallies.broadcastsDropped++;
+    if (lined > options.broadcastBacklogMax && isTransient(message)) {
+      tallies.broadcastsDropped++;
+      return this.missed();
+    }
     const matched = this.#match(kindOf(message), routingKeyOf(message), leaseOrdinal);
     this.#work += matched.length * (1 + ((message.bodyEnd - message.keyStart) >>> 10));
     // A slow subscriber must not keep the messages of other topics in memory.
@@ -352,7 +386,7 @@ export class Hub implements ChannelContext {
     this.#matcher.match(key, () => noArguments, found);
     if (this.channels.size > 0) this.channels.match(kind, key, found);
     const patterns = new Map<Subscriber, string[]>();
-    let checked: Map<Pattern, boolean> | undefined;
+    let checked: Map<KeyFilter, boolean> | undefined;
     for (const { subscriber, routingKey, from } of found) {
       if (from > leaseOrdinal) continue;
       const { readable } = subscriber;
@@ -364,6 +398,8 @@ export class Hub implements ChannelContext {
       if (known === undefined) patterns.set(subscriber, [routingKey]);
       else known.push(routingKey);
     }
-    return { patterns, work: matchWork + found.length + this.channels.weight + checkWork * (checked?.size ?? 0) };
+    let work = matchWork + found.length + this.channels.weight;
+    for (const readable of checked?.keys() ?? []) work += weightOf(readable);
+    return { patterns, work };
   }
 }

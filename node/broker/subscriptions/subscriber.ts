@@ -269,7 +269,7 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
       if (!lasting.ok) refused ??= lasting.error;
     for (const pattern of this.#hub?.patternsOf(this) ?? []) refused ??= this.readRefusal(pattern);
     if (refused === null) return;
-    this.#endBroadcasts();
+    this.#hub?.unsubscribeAll(this);
     this.end(refused);
   }
 
@@ -285,13 +285,9 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     will.end(done);
   }
 
-  #endBroadcasts(): void {
-    for (const pattern of this.#hub?.patternsOf(this) ?? []) this.unsubscribe(pattern);
-  }
-
   /** `done`: the will has arrived, waits for its delay, or was dropped. */
   close(done: () => void): void {
-    this.#endBroadcasts();
+    this.#hub?.unsubscribeAll(this);
     this.#endWill(done);
   }
 

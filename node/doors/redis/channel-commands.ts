@@ -45,17 +45,14 @@ const subscribing = (kind: ChannelKind, what: string): Command => ({
     return {
       requests: [],
       begin: (ready) =>
-        pubSub.prepare((told) => {
+        pubSub.prepare(kind, names, (told) => {
           outcome = told;
           ready();
         }),
       reply() {
         resultOf(outcome);
         const own = client.listen().names[kind];
-        const refused = pubSub.subscribe(
-          kind,
-          [...new Set(names)].filter((name) => !own.has(name)),
-        );
+        const refused = pubSub.subscribe(kind, names);
         if (refused !== null) throw new Refusal(errorText(refused));
         for (const [at, name] of names.entries()) {
           own.add(name);
@@ -71,8 +68,7 @@ const unsubscribing = (kind: ChannelKind, what: string): Command => ({
   changesSubscriptions: true,
   call: (words, client) => ({
     requests: [],
-    // So the subscriptions behind it begin with those before it.
-    begin: (ready) => ready(),
+    begin: (ready) => (client.login.pubSub === null ? ready() : client.login.pubSub.whenDelivered(ready)),
     reply() {
       const own = client.listen().names[kind];
       const encoding = encodingOf(kind);

@@ -372,6 +372,7 @@ export class RedisConnection
   }
 
   lost(error: BrokerError | null): void {
+    this.subscriptions?.close();
     if (this.#leaving !== null && error === null) return;
     const hasMore = this.#reader.unreadBytes > 0 || this.#alone !== null;
     if (error !== null || !this.#isAlive || this.#replies.isWaiting || !(hasMore || this.#replies.hasChanges))
@@ -412,7 +413,6 @@ export class RedisConnection
     if (this.#isEnding) return;
     this.#isEnding = true;
     this.#leaving?.close();
-    this.subscriptions?.close();
     this.login.end(() => this.#setLife('closed'));
   }
 

@@ -111,7 +111,7 @@ export class Subscriptions implements ClientSubscriptions, SubscriberEvents {
     this.#memory.keepLast(this.#messageBytes);
   }
 
-  /** The connection ends. */
+  /** The socket has closed. Until then it keeps the bytes of a connection that has ended. */
   close(): void {
     this.#held = null;
     this.#messageBytes = 0;

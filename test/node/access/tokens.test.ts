@@ -193,6 +193,18 @@ describe('scopes', () => {
     expect(grant.allowsTopic('write', 'shop', 'open', 'eu.1')).toBe(false);
   });
 
+  it('look only at the scopes that begin as the routing key does', () => {
+    const rooms = Array.from({ length: 1_000 }, (_, room) => `read:*/events/room${room}.*`);
+    const keys = grantOf(...rooms, 'read:*/events/*.all', 'read:*/events/{vhost}', 'read:*/other/*').topicKeys(
+      'read',
+      'shop',
+      'events',
+    );
+    const names = ['room7.a', 'room999.', 'x.all', 'shop', 'room7', 'room1000.a', 'shops', ''];
+    expect(names.filter(keys.matches)).toEqual(names.slice(0, 4));
+    expect(keys.weight).toBeLessThan(10);
+  });
+
   it('come from all claims that may have them, by their aliases, too', () => {
     const all = (claims: object) => scopesOf({ ...claims }, rules);
     expect(all({ scope: [`${cluster}.tag:management`, 3] })).toEqual(['tag:management']);

@@ -336,6 +336,31 @@ describe('a subscriber', () => {
     expect([await publisher.ask('PUBLISH c on'), await heard(world, again)]).toEqual([2, ['on']]);
   });
 
+  it('gets what its process has for it before it is unsubscribed', async () => {
+    const world = await RedisWorld.start();
+    await world
+      .connect(2)
+      .send(['PSUBSCRIBE', ...numbers(5_000)])
+      .take(5_000);
+    const [client, other] = [await subscriber(world, 2, 'SUBSCRIBE c'), world.other(1)];
+    const { clock } = world.cluster;
+    vi.spyOn(clock, 'nextTurn').mockImplementation((task) => void clock.after(10, task));
+    for (const key of numbers(200)) other.channel.publish(foreign(`burst.${key}`, 'x'), 0);
+    expect(await world.connect(1).ask('PUBLISH c answered')).toBe(1);
+    expect(await client.send('UNSUBSCRIBE').take(2)).toEqual([
+      ['message', 'c', 'answered'],
+      ['unsubscribe', 'c', 0],
+    ]);
+  });
+
+  it('is disconnected if its process drops transient messages of other protocols', async () => {
+    const world = await RedisWorld.start({ nodes: 1, broker: { broadcastBacklogMax: 10 } });
+    const [client, other] = [await subscriber(world, 1, 'SUBSCRIBE c'), world.other()];
+    for (const body of numbers(100)) other.channel.publish(foreign('c', body, { deliveryMode: 1 }), 0);
+    await world.run();
+    expect([client.isClosed, client.replies]).toEqual([true, []]);
+  });
+
   it('that lags can unsubscribe, and frees the memory that all share', async () => {
     const settings = { 'redis.subscribers.bytes.max': 1_048_576, 'redis.write.buffer.bytes': 16_384 };
     const world = await RedisWorld.start({ nodes: 1, settings });
@@ -413,6 +438,25 @@ describe('rights', () => {
     await world.run();
     // For the count, and for the delivery.
     expect(checks).toHaveBeenCalledTimes(4);
+  });
+
+  it.each(['SUBSCRIBE', 'PUBSUB CHANNELS'])('of many names are checked over several turns: %s', async (command) => {
+    const { world, allowTopics, client } = await begin();
+    const names = numbers(6_000).map((n) => `own${n}`);
+    await allowTopics('^own[0-9]');
+    await world
+      .connect()
+      .send(['SUBSCRIBE', ...names])
+      .take(names.length);
+    const { clock } = world.cluster;
+    vi.spyOn(clock, 'nextTurn').mockImplementation((task) => void clock.after(1, task));
+    const checks = new Map<number, number>();
+    vi.spyOn(createPattern('^own[0-9]') as Pattern, 'matches').mockImplementation(() => {
+      return checks.set(clock.now(), (checks.get(clock.now()) ?? 0) + 1).size > 0;
+    });
+    const replies = client.send(command === 'SUBSCRIBE' ? [command, ...names] : command).replies;
+    await world.until(() => replies.flat().length >= names.length);
+    expect(Math.max(...checks.values())).toBeLessThan(2_000);
   });
 
   it.each(['SUBSCRIBE own', 'PSUBSCRIBE *'])('that are withdrawn end the connection: %s', async (command) => {
