@@ -5,16 +5,19 @@
 import type { Route } from '../../../cluster/index.ts';
 import type { SessionContext } from '../context.ts';
 
+/** `isCutOff`: a process has not answered, and this one has no majority. The copies are then likely to end with its incarnation. */
+type Done = (isCutOff: boolean) => void;
+
 export class Copies {
   readonly #session: SessionContext;
-  #open: { readonly hubs: Route['shards']; readonly waiting: (() => void)[] } | null = null;
+  #open: { readonly hubs: Route['shards']; readonly waiting: Done[] } | null = null;
 
   constructor(session: SessionContext) {
     this.#session = session;
   }
 
   /** Call it after the publish. No message waits for a process that has taken nothing for `broadcastMilliseconds`. */
-  whenArrived(hubs: Route['shards'], done: () => void): void {
+  whenArrived(hubs: Route['shards'], done: Done): void {
     if (this.#open === null || !isSame(this.#open.hubs, hubs)) {
       const open = (this.#open = { hubs, waiting: [] });
       this.#session.broker.clock.soon(() => this.#await(open.hubs, open.waiting));
@@ -22,7 +25,7 @@ export class Copies {
     this.#open.waiting.push(done);
   }
 
-  #await(hubs: Route['shards'], waiting: (() => void)[]): void {
+  #await(hubs: Route['shards'], waiting: Done[]): void {
     const { cluster, clock, options } = this.#session.broker;
     if (this.#open?.waiting === waiting) this.#open = null;
     const pipes = hubs
@@ -31,9 +34,10 @@ export class Copies {
       .filter((pipe) => pipe.unappliedMilliseconds < options.broadcastMilliseconds);
     const end = () => {
       timer.cancel();
+      const isCutOff = left > 0 && !cluster.isFresh;
       // A hub of this process passes the messages on at the end of this turn.
       clock.nextTurn(() => {
-        for (const done of waiting.splice(0)) done();
+        for (const done of waiting.splice(0)) done(isCutOff);
       });
     };
     const timer = clock.after(options.broadcastMilliseconds, end);

@@ -152,7 +152,10 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
     if (routed === 'routed') this.#unconfirmed.set(this.#lastTag, pending);
     if (broadcasts === undefined) return advance(pending, 0);
     pending.left++;
-    this.#copies.whenArrived(broadcasts, () => advance(pending, 0));
+    this.#copies.whenArrived(broadcasts, (isCutOff) => {
+      if (isCutOff) pending.error ??= metadataUnavailable();
+      advance(pending, 0);
+    });
     broker.audiences.count(vhostUid, broadcasts, kind + channel, (audience) => advance(pending, audience));
   }
 

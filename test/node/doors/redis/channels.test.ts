@@ -133,6 +133,14 @@ describe('a message', () => {
     expect(await client.all('PUBLISH kept d', 'PUBLISH kept e')).toEqual([error('LOADING'), error('LOADING')]);
   });
 
+  it('is not answered as sent by a node that is cut off', async () => {
+    const world = await RedisWorld.start();
+    await subscriber(world, 3, 'SUBSCRIBE c');
+    const client = await subscriber(world, 1, 'PUBLISH c before');
+    world.cluster.node(1).cluster.isolate(true);
+    expect(await client.ask('PUBLISH c lost')).toEqual(error('LOADING'));
+  });
+
   it('is published although its client has hung up', async () => {
     const world = await RedisWorld.start({ nodes: 1 });
     const listener = await subscriber(world, 1, 'SUBSCRIBE c');
