@@ -74,6 +74,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly tickets: Tickets;
   readonly receivers = new Receivers(this);
   readonly broadcasts = new Broadcasts(this);
+  /** For checks of permissions. Counts have their own, because publishers wait for them. */
   readonly pacer: Pacer;
   readonly #census: Census;
   readonly audiences: Audiences;
@@ -115,7 +116,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.options = options;
     this.#logins = logins;
     this.pacer = new Pacer(clock);
-    this.#census = new Census(this, this.broadcasts, this.pacer);
+    this.#census = new Census(this, this.broadcasts, new Pacer(clock));
     this.audiences = new Audiences(this, this.#census);
     this.surveys = new Surveys(this.#census);
     this.reserves = new Reserves(this);

@@ -80,8 +80,10 @@ interface Pattern {
 /** Returns the texts between the wildcards. Null: it matches nothing. */
 type Glob = (vhost: string) => readonly string[] | null;
 
-/** Topic exchanges whose scopes stay sorted. */
-const filtersMax = 16;
+/** Topic exchanges whose filters a grant keeps. */
+const filtersMax = 1_024;
+/** By their globs. Connections with equal scopes share a filter, which then checks a message once for all. */
+const sharedFilters = new Memo<string, KeyFilter>(256);
 const scopePattern = /^(configure|write|read):([^/]*)\/([^/]*)(?:\/([^/]*))?$/;
 
 /** `scopes`: as `scopesOf` returns them. `expiresAt`: in milliseconds since 1970. */
@@ -96,9 +98,12 @@ export function createGrant(scopes: readonly string[], expiresAt: number): Grant
     one.right === right && fits(one.vhost(vhost), vhost) && fits(one.name(vhost), name);
   const filters = new Memo<string, KeyFilter>(filtersMax);
   const topicKeys: Grant['topicKeys'] = (right, vhost, exchange) =>
-    filters.get(`${right}\0${vhost}\0${exchange}`, () =>
-      filterOf(patterns.filter((one) => applies(one, right, vhost, exchange)).map((one) => one.routingKey?.(vhost))),
-    );
+    filters.get(`${right}\0${vhost}\0${exchange}`, () => {
+      const globs = patterns
+        .filter((one) => applies(one, right, vhost, exchange))
+        .map((one) => one.routingKey?.(vhost));
+      return sharedFilters.get(JSON.stringify(globs), () => filterOf(globs));
+    });
   return {
     id: `${expiresAt} ${scopes.join(' ')}`,
     scopes,

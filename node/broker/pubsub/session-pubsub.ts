@@ -1,29 +1,25 @@
-// One session's use of Redis's channels: checks its rights, publishes its messages in order, and joins the hub of its virtual host.
+// One session's use of Redis's channels: keeps its calls in order, checks its rights, and joins the hub of its virtual host.
 //
-// State owned: the calls that wait for the metadata, a rate limit, a full pipe or a new hub; the publishes without a confirm.
+// State owned: the calls that wait for the metadata, a rate limit, a full pipe or a new hub; what its user may read.
 
 import { broadcastExchange, type Route } from '../../../cluster/index.ts';
 import type { KeyFilter } from '../../access/principal.ts';
 import { BrokerError } from '../../base/errors.ts';
-import { encodeProperties } from '../../message/fields.ts';
 import { globWeight } from '../../message/glob.ts';
-import { publicationOf } from '../../message/outgoing.ts';
-import type { Outcome, Publication, Reply } from '../api.ts';
-import { ClientChannel } from '../channel.ts';
+import type { Outcome, Reply } from '../api.ts';
 import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { ChannelKind } from '../names.ts';
-import { weightOf } from '../rights.ts';
 import type { SubscriberEvents } from '../subscriptions/api.ts';
 import type { Broadcasts } from '../subscriptions/broadcasts.ts';
-import { shardProperties } from '../subscriptions/channel-matcher.ts';
 import type { Hub, Subscriber } from '../subscriptions/hub.ts';
 import { publishRefusal, readRefusal } from '../subscriptions/topic-rights.ts';
-import { metadataUnavailable, notStored } from '../unavailable.ts';
+import { metadataUnavailable } from '../unavailable.ts';
 import type { BrokerPubSub } from './api.ts';
 import type { Audiences } from './audiences.ts';
-import { Copies } from './copies.ts';
 import type { Pacer } from './pacer.ts';
+import { Publisher, routeOf } from './publisher.ts';
+import { type Sorted, sortNames } from './readable-names.ts';
 import type { Surveys } from './surveys.ts';
 
 /** What the sessions of a process share. */
@@ -46,48 +42,36 @@ interface Task {
   readonly reply: Reply<never>;
 }
 
-/** A publish that waits for its audience, its copies and its confirm. */
-interface Pending {
-  readonly reply: Reply<number>;
-  left: number;
-  count: number;
-  error: BrokerError | null;
-}
-
-const plainProperties = encodeProperties({ deliveryMode: 2 });
 /** Subscriptions that a session may have, however many the others have. */
 const ownSubscriptionsMax = 8;
 /** A full pipe, or a hub that opens, is looked at this often. */
 const retryMilliseconds = 2;
 /** A rate limit may have changed after this time. */
 const restMillisecondsMax = 1_000;
-const noHeaders = () => ({});
 
 export class SessionPubSub implements BrokerPubSub, Subscriber {
   readonly events: SubscriberEvents;
   readonly end: (error: BrokerError) => void;
   readonly usesChannels = true;
   readable: KeyFilter | null;
+  isUnderReview = false;
+  /** Rights or subscriptions have changed since the review began. */
+  #isReviewDue = false;
   readonly #session: PubSubSession;
-  readonly #copies: Copies;
+  readonly #publisher: Publisher;
   /** The names of `prepare`, and the filter that has passed all of them. */
   readonly #passed = new WeakMap<readonly string[], KeyFilter | null>();
   #hub: Hub | null = null;
-  /** No client knows of it, so it counts for no limit. */
-  #channel: ClientChannel | null = null;
-  #publication: Publication | null = null;
   #tasks: Task[] = [];
   #nextTask = 0;
   #isBusy = false;
-  readonly #unconfirmed = new Map<number, Pending>();
-  #lastTag = 0;
 
   /** `end` ends the session. */
   constructor(session: PubSubSession, events: SubscriberEvents, end: (error: BrokerError) => void) {
     this.events = events;
     this.end = end;
     this.#session = session;
-    this.#copies = new Copies(session);
+    this.#publisher = new Publisher(session, session.broker.audiences, end);
     this.readable = session.rights.readableKeys(broadcastExchange);
   }
 
@@ -123,11 +107,6 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
     if (outcome !== null) for (const { reply } of left) reply(outcome);
   }
 
-  #routeOf(channel: string): Route {
-    const { broker, vhost } = this.#session;
-    return broker.cluster.metadata.route(vhost, broadcastExchange, channel, noHeaders, []) ?? { shards: [] };
-  }
-
   // -- publishing -------------------------------------------------------------------------------------------------------------------
 
   publishRefusal(channel: string): BrokerError | null {
@@ -135,89 +114,37 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
   }
 
   publish(kind: ChannelKind, channel: string, body: Buffer, reply: Reply<number>): void {
-    this.#add({ reply, isPublish: true, run: () => this.#publish(kind, channel, body, reply) });
-  }
-
-  #publish(kind: ChannelKind, channel: string, body: Buffer, reply: Reply<number>): void {
-    const { broker, vhostUid } = this.#session;
-    const sender = (this.#channel ??= this.#openChannel());
-    if (this.#publication?.routingKey !== channel) this.#publication = publicationOf(broadcastExchange, channel, false);
-    const properties = kind === ChannelKind.shard ? shardProperties : plainProperties;
-    const request = { publication: this.#publication, properties, body: [body], bodyBytes: body.length, traits: null };
-    const routed = sender.publish(request, ++this.#lastTag);
-    if (routed instanceof BrokerError) return reply({ ok: false, error: routed });
-    const { shards, broadcasts } = this.#routeOf(channel);
-    const count = shards.reduce((sum, { queues }) => sum + queues.length, 0);
-    const pending: Pending = { reply, left: routed === 'routed' ? 2 : 1, count, error: null };
-    if (routed === 'routed') this.#unconfirmed.set(this.#lastTag, pending);
-    if (broadcasts === undefined) return advance(pending, 0);
-    pending.left++;
-    this.#copies.whenArrived(broadcasts, (isCutOff) => {
-      if (isCutOff) pending.error ??= metadataUnavailable();
-      advance(pending, 0);
-    });
-    broker.audiences.count(vhostUid, broadcasts, kind + channel, (audience) => advance(pending, audience));
-  }
-
-  #openChannel(): ClientChannel {
-    const fail = (tag: number, error: BrokerError) => {
-      const pending = this.#unconfirmed.get(tag);
-      if (pending !== undefined) pending.error ??= error;
-    };
-    const confirmed = (first: number, last: number, ok: boolean) => {
-      for (let tag = first; tag <= last; tag++) {
-        if (!ok) fail(tag, notStored());
-        const pending = this.#unconfirmed.get(tag);
-        if (this.#unconfirmed.delete(tag)) advance(pending!, 0);
-      }
-    };
-    const never = () => {};
-    return new ClientChannel(this.#session.broker, this.#session, {
-      ...{ confirmed, acceptsEnd: true, full: (tag) => fail(tag, queueFull()) },
-      ...{ publishFailed: this.end, returned: never, deliver: never, cancelled: never, canDeliver: false, room: 0 },
-    });
+    this.#add({ reply, isPublish: true, run: () => this.#publisher.publish(kind, channel, body, reply) });
   }
 
   // -- subscribing ------------------------------------------------------------------------------------------------------------------
 
   prepare(kind: ChannelKind, names: readonly string[], reply: Reply<void>): void {
     const { broker, vhost, vhostUid } = this.#session;
-    const open = (filter: KeyFilter | null, refused: string | null) => {
-      const error = readRefusal(this.#session, refused);
+    const open = ({ refused }: Sorted) => {
+      const error = readRefusal(this.#session, refused[0] ?? null);
       if (error !== null) return reply({ ok: false, error });
-      if (refused === null) this.#passed.set(names, filter);
+      this.#passed.set(names, this.readable);
       this.#hub = broker.broadcasts.hubOf(vhost, vhostUid);
       this.#hub.whenOpen(reply);
     };
-    const run = () => {
-      const filter = this.readable;
-      this.#filter(kind, names, (allowed) => open(filter, names.find((name, at) => name !== allowed[at]) ?? null));
-    };
-    this.#add({ reply, run });
+    this.#add({ reply, run: () => this.#sort(kind, names, open) });
   }
 
-  /** Finds the names that the user may read. A command can have so many that this takes a second. */
-  #filter(kind: ChannelKind, names: readonly string[], done: (allowed: readonly string[]) => void): void {
-    const [session, filter] = [this.#session, this.readable];
-    if (filter === null || kind === ChannelKind.pattern) return done(names);
-    const allowed: string[] = [];
-    function* steps(by: KeyFilter): Generator<number> {
-      for (let at = 0; at < names.length && session.isOpen; at++) {
-        if (by.matches(names[at]!)) allowed.push(names[at]!);
-        yield weightOf(by);
-      }
-    }
-    session.broker.pacer.run(steps(filter), () => session.isOpen && session.attempt(() => done(allowed)));
+  #sort(kind: ChannelKind, names: readonly string[], done: (sorted: Sorted) => void): void {
+    if (this.readable === null || kind === ChannelKind.pattern) done({ allowed: names, refused: [] });
+    else sortNames(this.#session, this.#session.broker.pacer, this, names, done);
   }
 
   subscribe(kind: ChannelKind, names: readonly string[]): BrokerError | null {
     const hub = this.#hub;
     if (!hub?.isOpen || !this.#session.isOpen) return metadataUnavailable();
     const keys = [...new Set(names)].map((name) => kind + name).filter((key) => !hub.has(this, key));
-    let refused = readRefusal(this.#session, null) ?? this.#limitRefusal(hub, keys);
-    if (this.#passed.get(names) !== this.readable) for (const key of keys) refused ??= this.#readRefusal(key);
-    if (refused === null) for (const key of keys) hub.add(this, key);
-    return refused;
+    const refused = readRefusal(this.#session, null) ?? this.#limitRefusal(hub, keys);
+    if (refused !== null) return refused;
+    for (const key of keys) hub.add(this, key);
+    if (this.#passed.get(names) !== this.readable) this.#review(hub);
+    return null;
   }
 
   whenDelivered(done: () => void): void {
@@ -243,29 +170,46 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
     return beyond(`${patternsMax} patterns, and fewer with [ or several * (redis.patterns.max)`);
   }
 
-  /** A pattern may match any channel, so `readable` decides about each message. */
-  #readRefusal(key: string): BrokerError | null {
-    return readRefusal(this.#session, key[0] === ChannelKind.pattern ? null : key.slice(1));
-  }
-
   unsubscribe(kind: ChannelKind, name: string): void {
     this.#hub?.unsubscribe(this, kind + name);
   }
 
   /** Ends the session if it may not read one of its subscriptions. */
   followPermission(): void {
-    let refused: BrokerError | null = null;
-    for (const key of this.#hub?.patternsOf(this) ?? []) refused ??= this.#readRefusal(key);
+    const [hub, before] = [this.#hub, this.readable];
     this.readable = this.#session.rights.readableKeys(broadcastExchange);
-    this.#hub?.changed();
-    if (refused === null) return;
+    if (hub === null || hub.countOf(this) === 0) return;
+    if (!this.#endsFor(null) && this.readable !== before) this.#review(hub);
+  }
+
+  /** Checks the names of all subscriptions again. Until that is done, the hub checks each message. */
+  #review(hub: Hub): void {
+    hub.changed();
+    if ((this.#isReviewDue = this.isUnderReview)) return;
+    this.isUnderReview = true;
+    const names = hub.patternsOf(this).flatMap((key) => (key[0] === ChannelKind.pattern ? [] : key.slice(1)));
+    this.#sort(ChannelKind.plain, names, ({ refused }) => {
+      const isKept = (name: string) =>
+        hub.has(this, ChannelKind.plain + name) || hub.has(this, ChannelKind.shard + name);
+      const name = refused.find(isKept);
+      if (name !== undefined && this.#endsFor(name)) return;
+      this.isUnderReview = false;
+      if (this.#isReviewDue) this.#review(hub);
+    });
+  }
+
+  /** Ends the session unless it may read this channel; null: the exchange. */
+  #endsFor(channel: string | null): boolean {
+    const refused = readRefusal(this.#session, channel);
+    if (refused === null) return false;
     this.#hub?.unsubscribeAll(this);
     this.end(refused);
+    return true;
   }
 
   close(): void {
     this.#hub?.unsubscribeAll(this);
-    this.#channel?.close();
+    this.#publisher.close();
   }
 
   // -- surveys ----------------------------------------------------------------------------------------------------------------------
@@ -273,40 +217,36 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
   count(kind: ChannelKind, names: readonly string[], reply: Reply<readonly number[]>): void {
     const session = this.#session;
     const keys = names.map((name) => kind + name);
-    this.#survey(keys, reply, (hubs) => session.broker.surveys.count(session, hubs, keys));
+    this.#survey(kind, names, reply, (hubs) => session.broker.surveys.count(session, hubs, keys));
   }
 
   list(kind: ChannelKind, pattern: string | null, reply: Reply<readonly string[]>): void {
     const session = this.#session;
+    const show = ({ allowed }: Sorted) => {
+      const error = readRefusal(session, null);
+      reply(error === null ? { ok: true, value: allowed } : { ok: false, error });
+    };
     this.#survey<readonly string[]>(
+      kind,
       [],
-      (outcome) =>
-        outcome.ok ? this.#filter(kind, outcome.value, (value) => reply({ ok: true, value })) : reply(outcome),
+      (outcome) => (outcome.ok ? this.#sort(kind, outcome.value, show) : reply(outcome)),
       (hubs) => session.broker.surveys.list(session, hubs, kind, pattern),
     );
   }
 
-  #survey<T>(keys: readonly string[], reply: Reply<T>, ask: (hubs: Route['shards']) => Promise<Outcome<T>>): void {
+  /** `names`: those that the user must be allowed to read. */
+  #survey<T>(
+    kind: ChannelKind,
+    names: readonly string[],
+    reply: Reply<T>,
+    ask: (hubs: Route['shards']) => Promise<Outcome<T>>,
+  ): void {
     const session = this.#session;
-    const run = () => {
-      let error = readRefusal(session, null);
-      for (const key of keys) error ??= this.#readRefusal(key);
+    const begin = ({ refused }: Sorted) => {
+      const error = readRefusal(session, refused[0] ?? null);
       if (error !== null) return reply({ ok: false, error });
-      void ask(this.#routeOf('').broadcasts ?? []).then((outcome) => session.attempt(() => reply(outcome)));
+      void ask(routeOf(session, '').broadcasts ?? []).then((outcome) => session.attempt(() => reply(outcome)));
     };
-    this.#add({ reply, run });
+    this.#add({ reply, run: () => this.#sort(kind, names, begin) });
   }
 }
-
-function advance(pending: Pending, count: number): void {
-  pending.count += count;
-  if (--pending.left > 0) return;
-  const { reply, error } = pending;
-  reply(error === null ? { ok: true, value: pending.count } : { ok: false, error });
-}
-
-const queueFull = () =>
-  new BrokerError(
-    'limit-reached',
-    'a queue that is bound to the channel is full; subscribers and other queues have the message',
-  );

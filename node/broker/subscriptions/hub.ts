@@ -38,6 +38,8 @@ export interface Subscriber {
   readonly usesChannels?: true;
   /** The routing keys that the subscriber may get by Redis's patterns, which can match any; else all. Call `Hub.changed` when it changes. */
   readonly readable?: KeyFilter | null;
+  /** `readable` applies to the names of channels too, because it has changed since they were checked. */
+  readonly isUnderReview?: boolean;
 }
 
 /** `name`: that of the hub's queue. */
@@ -390,7 +392,7 @@ export class Hub implements ChannelContext {
     for (const { subscriber, routingKey, from } of found) {
       if (from > leaseOrdinal) continue;
       const { readable } = subscriber;
-      if (readable && routingKey[0] === ChannelKind.pattern) {
+      if (readable && (routingKey[0] === ChannelKind.pattern || subscriber.isUnderReview)) {
         if (!(checked ??= new Map()).has(readable)) checked.set(readable, readable.matches(key));
         if (!checked.get(readable)) continue;
       }

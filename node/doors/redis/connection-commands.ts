@@ -160,11 +160,20 @@ function quit(_: Words, client: Client): void {
   client.quit();
 }
 
+/** For a command that ends the subscriptions. */
+const afterMessages =
+  (run: (words: Words, client: Client, done: Done) => void): typeof run =>
+  (words, client, done) => {
+    const { pubSub } = client.login;
+    if (pubSub === null) run(words, client, done);
+    else pubSub.whenDelivered(() => run(words, client, done));
+  };
+
 export const connectionCommands: Readonly<Record<string, Command>> = {
   HELLO: { arity: -1, needsNoLogin: true, alone: hello },
   AUTH: { arity: -2, needsNoLogin: true, alone: auth },
-  RESET: { arity: 1, needsNoLogin: true, alone: reset },
-  QUIT: { arity: -1, needsNoLogin: true, alone: quit },
+  RESET: { arity: 1, needsNoLogin: true, alone: afterMessages(reset) },
+  QUIT: { arity: -1, needsNoLogin: true, alone: afterMessages(quit) },
   SELECT: { arity: 2, alone: select },
   PING: local(-1, ping),
   ECHO: local(2, ([text], { writer }) => writer.value(text!)),

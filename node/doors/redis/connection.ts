@@ -62,7 +62,7 @@ export class RedisConnection
   #namelessCommands = 0;
   /** `running`: also while the connection leaves a turn to others. */
   #alone: ((done: Done) => void) | 'running' | null = null;
-  /** The batch changes subscriptions, which decide what further commands mean. */
+  /** The batch changes subscriptions, and has no other commands: subscriptions decide what those mean, and which publishes come back. */
   #isSubscribing = false;
   #unsentWrites = 0;
   #isProceeding = false;
@@ -181,7 +181,7 @@ export class RedisConnection
     this.#turnCommands += weightOf(name);
     if (name === 'POST' || name === 'HOST:') return this.#close('it has sent HTTP, as a web page can');
     if (!isIn && ++this.#namelessCommands > namelessCommandsMax) return this.#close('it goes on without a login');
-    const mustWait = this.#isSubscribing && !changesSubscriptions(name);
+    const mustWait = changesSubscriptions(name) ? !this.#isSubscribing && !this.#replies.isEmpty : this.#isSubscribing;
     if (!mustWait && (isIn || words.length === 0 || !needsLogin(name))) return this.#take(name, words, bytes);
     this.runAlone((done) =>
       this.login.ensure((error) => {

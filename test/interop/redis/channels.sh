@@ -17,7 +17,7 @@ for place in "survivor $3" "victim $4"; do
   listen "${place% *} shard" -u "${place#* }" SSUBSCRIBE "$name.news" &
 done
 
-# Only the messages of one connection keep their order. Any reply but a count is printed.
+# Any reply but a count is printed.
 for ((number = 0; ; number++)); do
   kill -0 $$ || break
   printf '%s\n' {,S}"PUBLISH $name.news $number"

@@ -203,6 +203,8 @@ describe('scopes', () => {
     const names = ['room7.a', 'room999.', 'x.all', 'shop', 'room7', 'room1000.a', 'shops', ''];
     expect(names.filter(keys.matches)).toEqual(names.slice(0, 4));
     expect(keys.weight).toBeLessThan(10);
+    const [one, other] = [1, 2].map((end) => createGrant(rooms, end).topicKeys('read', 'shop', 'events'));
+    expect(one).toBe(other);
   });
 
   it('come from all claims that may have them, by their aliases, too', () => {

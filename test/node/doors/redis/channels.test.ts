@@ -344,22 +344,26 @@ describe('a subscriber', () => {
     expect([await publisher.ask('PUBLISH c on'), await heard(world, again)]).toEqual([2, ['on']]);
   });
 
-  it('gets what its process has for it before it is unsubscribed', async () => {
-    const world = await RedisWorld.start();
-    await world
-      .connect(2)
-      .send(['PSUBSCRIBE', ...numbers(5_000)])
-      .take(5_000);
-    const [client, other] = [await subscriber(world, 2, 'SUBSCRIBE c'), world.other(1)];
-    const { clock } = world.cluster;
-    vi.spyOn(clock, 'nextTurn').mockImplementation((task) => void clock.after(10, task));
-    for (const key of numbers(200)) other.channel.publish(foreign(`burst.${key}`, 'x'), 0);
-    expect(await world.connect(1).ask('PUBLISH c answered')).toBe(1);
-    expect(await client.send('UNSUBSCRIBE').take(2)).toEqual([
-      ['message', 'c', 'answered'],
-      ['unsubscribe', 'c', 0],
-    ]);
-  });
+  it.each(['UNSUBSCRIBE', 'RESET', 'QUIT', 'PUBLISH c own,UNSUBSCRIBE'])(
+    'gets what its process has for it before %s',
+    async (last) => {
+      const world = await RedisWorld.start({ nodes: 1 });
+      await world
+        .connect()
+        .send(['PSUBSCRIBE', ...numbers(5_000)])
+        .take(5_000);
+      const [client, other] = [await subscriber(world, 1, 'HELLO 3', 'SUBSCRIBE c'), world.other()];
+      const { clock } = world.cluster;
+      vi.spyOn(clock, 'nextTurn').mockImplementation((task) => void clock.after(10, task));
+      for (const key of numbers(200)) other.channel.publish(foreign(`burst.${key}`, 'x'), 0);
+      expect(await world.connect().ask('PUBLISH c answered')).toBe(1);
+      for (const key of numbers(200)) other.channel.publish(foreign(`later.${key}`, 'x'), 0);
+      client.send(...last.split(','));
+      await world.run(500);
+      const bodies = (await heard(world, client)).filter((body) => body === 'answered' || body === 'own');
+      expect(bodies).toEqual(last.includes('own') ? ['answered', 'own'] : ['answered']);
+    },
+  );
 
   it('is disconnected if its process drops transient messages of other protocols', async () => {
     const world = await RedisWorld.start({ nodes: 1, broker: { broadcastBacklogMax: 10 } });
@@ -465,6 +469,18 @@ describe('rights', () => {
     const replies = client.send(command === 'SUBSCRIBE' ? [command, ...names] : command).replies;
     await world.until(() => replies.flat().length >= names.length);
     expect(Math.max(...checks.values())).toBeLessThan(2_000);
+  });
+
+  it('that change are checked over several turns, in which no forbidden message comes', async () => {
+    const { world, allowTopics, client } = await begin();
+    const names = [...numbers(6_000).map((n) => `own${n}`), 'own'];
+    await client.send(['SUBSCRIBE', ...names]).take(names.length);
+    const { clock } = world.cluster;
+    vi.spyOn(clock, 'nextTurn').mockImplementation((task) => void clock.after(100, task));
+    await allowTopics('^own[1-9]|0$');
+    for (const name of ['own', 'own1']) world.other().channel.publish(foreign(name, name), 0);
+    expect([await heard(world, client), client.isClosed]).toEqual([['own1'], false]);
+    await world.until(() => client.isClosed);
   });
 
   it.each(['SUBSCRIBE own', 'PSUBSCRIBE *'])('that are withdrawn end the connection: %s', async (command) => {
