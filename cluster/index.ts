@@ -28,7 +28,7 @@ export {
   settleRest,
 } from './machine/commands.ts';
 export { type Extras, noExtras, repeatKeyBytes } from './machine/extras.ts';
-export { isVolatileGroup } from './machine/groups.ts';
+export { isVolatileGroup, metadataGroup } from './machine/groups.ts';
 export {
   answersToldMax,
   emptyListCommand,

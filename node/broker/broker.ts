@@ -76,7 +76,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly broadcasts = new Broadcasts(this);
   /** For checks of permissions. Counts have their own, because publishers wait for them. */
   readonly pacer: Pacer;
-  readonly #census: Census;
+  readonly census: Census;
   readonly audiences: Audiences;
   readonly surveys: Surveys;
   readonly links = new Links(this);
@@ -116,9 +116,9 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.options = options;
     this.#logins = logins;
     this.pacer = new Pacer(clock);
-    this.#census = new Census(this, this.broadcasts, new Pacer(clock));
-    this.audiences = new Audiences(this, this.#census);
-    this.surveys = new Surveys(this.#census);
+    this.census = new Census(this, this.broadcasts, new Pacer(clock));
+    this.audiences = new Audiences(this, this.census);
+    this.surveys = new Surveys(this.census);
     this.reserves = new Reserves(this);
     const { removalMilliseconds, lockedMilliseconds } = options;
     const isConnected = (id: ConnectionId) => this.#isConnected(id);
@@ -138,7 +138,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.rates.answerOthers();
     this.claims.answerOthers();
     this.broadcasts.answerOthers();
-    this.#census.answerOthers();
+    this.census.answerOthers();
     answerLastValues(this.cluster);
   }
 

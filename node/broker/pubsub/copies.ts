@@ -4,15 +4,18 @@
 
 import type { Route } from '../../../cluster/index.ts';
 import type { SessionContext } from '../context.ts';
+import type { Census } from './census.ts';
 
-/** `isCutOff`: a process has not answered, and this one has no majority. The copies are then likely to end with its incarnation. */
+/** `isCutOff`: a process has not taken them, and this one hears no majority. The copies are then likely to end with its incarnation. */
 type Done = (isCutOff: boolean) => void;
 
 export class Copies {
   readonly #session: SessionContext;
+  readonly #census: Census;
   #open: { readonly hubs: Route['shards']; readonly waiting: Done[] } | null = null;
 
-  constructor(session: SessionContext) {
+  constructor(session: SessionContext, census: Census) {
+    this.#census = census;
     this.#session = session;
   }
 
@@ -28,17 +31,18 @@ export class Copies {
   #await(hubs: Route['shards'], waiting: Done[]): void {
     const { cluster, clock, options } = this.#session.broker;
     if (this.#open?.waiting === waiting) this.#open = null;
-    const pipes = hubs
+    const all = hubs
       .filter(({ queues }) => cluster.metadata.queueByUid(queues[0]!) !== undefined)
-      .map(({ shard }) => cluster.pipe(shard))
-      .filter((pipe) => pipe.unappliedMilliseconds < options.broadcastMilliseconds);
+      .map(({ shard }) => cluster.pipe(shard));
+    const pipes = all.filter((pipe) => pipe.unappliedMilliseconds < options.broadcastMilliseconds);
+    const tell = (isCutOff: boolean) => {
+      for (const done of waiting.splice(0)) done(isCutOff);
+    };
     const end = () => {
       timer.cancel();
-      const isCutOff = left > 0 && !cluster.isFresh;
+      if (left > 0 || pipes.length < all.length) this.#census.hearsMajority((hears) => tell(!hears));
       // A hub of this process passes the messages on at the end of this turn.
-      clock.nextTurn(() => {
-        for (const done of waiting.splice(0)) done(isCutOff);
-      });
+      else clock.nextTurn(() => tell(false));
     };
     const timer = clock.after(options.broadcastMilliseconds, end);
     let left = pipes.length + 1;

@@ -13,6 +13,7 @@ import { ChannelKind } from '../names.ts';
 import { shardProperties } from '../subscriptions/channel-matcher.ts';
 import { metadataUnavailable, notStored } from '../unavailable.ts';
 import type { Audiences } from './audiences.ts';
+import type { Census } from './census.ts';
 import { Copies } from './copies.ts';
 
 /** A publish that waits for its audience, its copies and its confirm. */
@@ -41,11 +42,11 @@ export class Publisher {
   #lastTag = 0;
 
   /** `end` ends the session. */
-  constructor(session: SessionContext, audiences: Audiences, end: (error: BrokerError) => void) {
+  constructor(session: SessionContext, audiences: Audiences, census: Census, end: (error: BrokerError) => void) {
     this.#session = session;
     this.#audiences = audiences;
     this.#end = end;
-    this.#copies = new Copies(session);
+    this.#copies = new Copies(session, census);
   }
 
   /** As `BrokerPubSub.publish`, at once. The metadata must be fresh. */

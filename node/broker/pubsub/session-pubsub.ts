@@ -17,6 +17,7 @@ import { publishRefusal, readRefusal } from '../subscriptions/topic-rights.ts';
 import { metadataUnavailable } from '../unavailable.ts';
 import type { BrokerPubSub } from './api.ts';
 import type { Audiences } from './audiences.ts';
+import type { Census } from './census.ts';
 import type { Pacer } from './pacer.ts';
 import { Publisher, routeOf } from './publisher.ts';
 import { type Sorted, sortNames } from './readable-names.ts';
@@ -26,6 +27,7 @@ import type { Surveys } from './surveys.ts';
 export interface PubSubParts {
   readonly broadcasts: Broadcasts;
   readonly audiences: Audiences;
+  readonly census: Census;
   readonly surveys: Surveys;
   readonly pacer: Pacer;
 }
@@ -71,7 +73,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
     this.events = events;
     this.end = end;
     this.#session = session;
-    this.#publisher = new Publisher(session, session.broker.audiences, end);
+    this.#publisher = new Publisher(session, session.broker.audiences, session.broker.census, end);
     this.readable = session.rights.readableKeys(broadcastExchange);
   }
 

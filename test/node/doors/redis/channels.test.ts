@@ -133,12 +133,16 @@ describe('a message', () => {
     expect(await client.all('PUBLISH kept d', 'PUBLISH kept e')).toEqual([error('LOADING'), error('LOADING')]);
   });
 
-  it('is not answered as sent by a node that is cut off', async () => {
-    const world = await RedisWorld.start();
-    await subscriber(world, 3, 'SUBSCRIBE c');
-    const client = await subscriber(world, 1, 'PUBLISH c before');
-    world.cluster.node(1).cluster.isolate(true);
-    expect(await client.ask('PUBLISH c lost')).toEqual(error('LOADING'));
+  it.each([3, 5])('is not answered as sent by a minority of %i nodes', async (nodes) => {
+    const world = await RedisWorld.start({ nodes, broker: { broadcastMilliseconds: 100 } });
+    await subscriber(world, nodes, 'SUBSCRIBE c');
+    const [first, second] = [await subscriber(world, 1, 'PUBLISH c before'), await subscriber(world, 1, 'PING')];
+    for (let one = 1; one < nodes / 2; one++)
+      for (let other = nodes; other > nodes / 2; other--)
+        world.cluster.network.partition(`n${one}`, `n${other}`, 'drop');
+    first.send('PUBLISH c lost');
+    await world.run(200);
+    expect([await second.ask('PUBLISH c lost'), ...(await first.take())]).toEqual([error('LOADING'), error('LOADING')]);
   });
 
   it('is published although its client has hung up', async () => {
