@@ -81,17 +81,24 @@ export class Census {
     const waiting = (this.#doubting = [done]);
     const voters = cluster.metadata.replicas(metadataGroup);
     let [heard, left] = [0, voters.length];
-    for (const node of voters)
-      void this.ask(0, [node], { kind: 'counts', keys: [] }, options.pubSub.questionMilliseconds).then(
-        ({ missing }) => {
-          if (missing.every(({ reason }) => reason === 'older')) heard++;
-          const hears = 2 * heard > voters.length;
-          if ((--left > 0 && !hears) || this.#doubting !== waiting) return;
-          this.#doubting = null;
-          if (hears) this.#heardUntil = clock.now() + heardMilliseconds;
-          for (const one of waiting) one(hears);
-        },
-      );
+    const deadline = clock.now() + options.pubSub.questionMilliseconds;
+    const isOpen = () => this.#doubting === waiting && clock.now() < deadline;
+    const askVoter = async (node: number) => {
+      while (isOpen()) {
+        const { missing } = await this.ask(0, [node], { kind: 'counts', keys: [] }, Math.ceil(deadline - clock.now()));
+        if (missing.every(({ reason }) => reason === 'older')) return void heard++;
+        // A broken connection is back in a moment.
+        await new Promise<void>((goOn) => clock.after(heardMilliseconds, goOn));
+      }
+    };
+    const decide = () => {
+      const hears = 2 * heard > voters.length;
+      if ((--left > 0 && !hears) || this.#doubting !== waiting) return;
+      this.#doubting = null;
+      if (hears) this.#heardUntil = clock.now() + heardMilliseconds;
+      for (const one of waiting) one(hears);
+    };
+    for (const node of voters) void askVoter(node).then(decide);
   }
 
   /** Answers the questions of all processes from now on. */

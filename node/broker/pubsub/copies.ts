@@ -40,15 +40,19 @@ export class Copies {
     };
     const end = () => {
       timer.cancel();
-      if (left > 0 || pipes.length < all.length) this.#census.hearsMajority((hears) => tell(!hears));
+      left = 0;
+      if (taken < all.length) this.#census.hearsMajority((hears) => tell(!hears));
       // A hub of this process passes the messages on at the end of this turn.
       else clock.nextTurn(() => tell(false));
     };
     const timer = clock.after(options.broadcastMilliseconds, end);
-    let left = pipes.length + 1;
-    const oneIsDone = () => void (--left === 0 && end());
+    let [left, taken] = [pipes.length + 1, 0];
+    const oneIsDone = (result: object | null) => {
+      if (result !== null) taken++;
+      if (--left === 0) end();
+    };
     for (const pipe of pipes) pipe.whenApplied(this.#session, oneIsDone);
-    oneIsDone();
+    oneIsDone(null);
   }
 }
 

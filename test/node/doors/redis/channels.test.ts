@@ -133,8 +133,12 @@ describe('a message', () => {
     expect(await client.all('PUBLISH kept d', 'PUBLISH kept e')).toEqual([error('LOADING'), error('LOADING')]);
   });
 
-  it.each([3, 5])('is not answered as sent by a minority of %i nodes', async (nodes) => {
-    const world = await RedisWorld.start({ nodes, broker: { broadcastMilliseconds: 100 } });
+  it.each([
+    [3, 100],
+    [5, 100],
+    [5, 20_000],
+  ])('is not answered as sent by a minority of %i nodes, after %i ms', async (nodes, broadcastMilliseconds) => {
+    const world = await RedisWorld.start({ nodes, broker: { broadcastMilliseconds } });
     await subscriber(world, nodes, 'SUBSCRIBE c');
     const [first, second] = [await subscriber(world, 1, 'PUBLISH c before'), await subscriber(world, 1, 'PING')];
     for (let one = 1; one < nodes / 2; one++)
@@ -143,6 +147,17 @@ describe('a message', () => {
     first.send('PUBLISH c lost');
     await world.run(200);
     expect([await second.ask('PUBLISH c lost'), ...(await first.take())]).toEqual([error('LOADING'), error('LOADING')]);
+  });
+
+  it('is answered beside a node that stands still, although the way to the third one breaks once', async () => {
+    const world = await RedisWorld.start();
+    await subscriber(world, 3, 'SUBSCRIBE c');
+    const client = await subscriber(world, 1, 'PING');
+    world.cluster.pause(3);
+    await client.ask('PUBLISH c first');
+    await world.run(500);
+    world.cluster.network.reset('n1', 'n2');
+    for (const body of numbers(5)) expect(await client.ask(`PUBLISH c ${body}`)).toBe(0);
   });
 
   it('is published although its client has hung up', async () => {
