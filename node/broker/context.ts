@@ -200,6 +200,8 @@ export interface SessionContext {
   attempt(work: () => void): void;
   /** Milliseconds until the limits of the user and the virtual host allow the next publish; 0: now. */
   readonly waitMilliseconds: number;
+  /** How long a publisher waits before it asks again: `waitMilliseconds`, or less, because the limits may change. */
+  readonly restMilliseconds: number;
   /** Counts what the client publishes against the limits. Beyond them the session pauses; a request by HTTP gets the error. */
   spend(messages: number, bytes: number): BrokerError | null;
   /** The session has published something to `pipe`. */

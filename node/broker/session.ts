@@ -317,6 +317,10 @@ export class ClientSession implements BrokerSession, SessionContext {
     return this.#shares.reduce((longest, share) => Math.max(longest, share.waitAt(now)), 0);
   }
 
+  get restMilliseconds(): number {
+    return Math.min(this.waitMilliseconds, restMillisecondsMax);
+  }
+
   spend(messages: number, bytes: number): BrokerError | null {
     if (this.#stopped !== null && !this.#countHeld(this.#stopped.group, bytes))
       return alarmed(this.#alarmOf() ?? 'low on disk space');
@@ -339,9 +343,9 @@ export class ClientSession implements BrokerSession, SessionContext {
 
   /** Returns whether the publishers rest. */
   #restIfNeeded(): boolean {
-    const wait = this.waitMilliseconds;
+    const wait = this.restMilliseconds;
     if (wait === 0) return false;
-    this.#rest = this.broker.clock.after(Math.min(wait, restMillisecondsMax), () => {
+    this.#rest = this.broker.clock.after(wait, () => {
       this.#rest = null;
       if (!this.#restIfNeeded()) this.resume();
     });

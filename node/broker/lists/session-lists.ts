@@ -36,8 +36,6 @@ const madeAtOnceMax = 64;
 const ownKeysMax = 8;
 /** About the time of a commit. */
 const retryMilliseconds = 5;
-/** A rate limit may have changed after this time. */
-const restMillisecondsMax = 1_000;
 /** Timers cannot be longer than some 24 days. */
 const timerMillisecondsMax = 86_400_000;
 
@@ -182,7 +180,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     const location = this.#keysRefusal(first) ?? locate(this.session, requests, this.#watches);
     if (!(location instanceof BrokerError)) {
       if (requests[0]!.kind === 'check' && this.#areWatchesLost()) this.#fail(1, null);
-      else if (this.#isThrottled(first)) this.#rest(Math.min(this.session.waitMilliseconds, restMillisecondsMax));
+      else if (this.#isThrottled(first)) this.#rest(this.session.restMilliseconds);
       else if (location.missing.length > 0) this.#makeLists(location);
       else if (this.session.broker.cluster.pipe(location.shard).isStalled)
         this.#fail(1, shardUnavailable(location.shard));

@@ -7,6 +7,7 @@ import { compileGlob, globWeight } from '../../message/glob.ts';
 import type { BrokerContext } from '../context.ts';
 import type { ChannelKind } from '../names.ts';
 import type { Broadcasts } from '../subscriptions/broadcasts.ts';
+import { firstThatFit } from '../subscriptions/fitting.ts';
 import type { Hub } from '../subscriptions/hub.ts';
 import type { Pacer } from './pacer.ts';
 
@@ -40,15 +41,7 @@ const heardMilliseconds = 50;
 const behindMilliseconds = 5;
 
 /** Returns the first keys, as many as fit into one question. */
-export function keysThatFit(keys: Iterable<string>): string[] {
-  const first: string[] = [];
-  let bytes = 0;
-  for (const key of keys) {
-    if ((bytes += Buffer.byteLength(JSON.stringify(key)) + 1) > keysBytesMax) break;
-    first.push(key);
-  }
-  return first;
-}
+export const keysThatFit = (keys: Iterable<string>): string[] => firstThatFit(keys, keysBytesMax);
 
 export class Census {
   readonly #broker: BrokerContext;

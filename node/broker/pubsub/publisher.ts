@@ -2,7 +2,7 @@
 //
 // State owned: the publishes without a confirm.
 
-import { broadcastExchange, type Route } from '../../../cluster/index.ts';
+import { broadcastExchange } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { encodeProperties } from '../../message/fields.ts';
 import { publicationOf } from '../../message/outgoing.ts';
@@ -10,6 +10,7 @@ import type { Publication, Reply } from '../api.ts';
 import { ClientChannel } from '../channel.ts';
 import type { SessionContext } from '../context.ts';
 import { ChannelKind } from '../names.ts';
+import { routeOf } from '../subscriptions/broadcasts.ts';
 import { shardProperties } from '../subscriptions/channel-matcher.ts';
 import { metadataUnavailable, notStored } from '../unavailable.ts';
 import type { Audiences } from './audiences.ts';
@@ -25,10 +26,6 @@ interface Pending {
 }
 
 const plainProperties = encodeProperties({ deliveryMode: 2 });
-const noHeaders = () => ({});
-
-export const routeOf = ({ broker, vhost }: SessionContext, channel: string): Route =>
-  broker.cluster.metadata.route(vhost, broadcastExchange, channel, noHeaders, []) ?? { shards: [] };
 
 export class Publisher {
   readonly #session: SessionContext;

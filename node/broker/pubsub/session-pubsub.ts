@@ -11,7 +11,7 @@ import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { ChannelKind } from '../names.ts';
 import type { SubscriberEvents } from '../subscriptions/api.ts';
-import type { Broadcasts } from '../subscriptions/broadcasts.ts';
+import { type Broadcasts, routeOf } from '../subscriptions/broadcasts.ts';
 import type { Hub, Subscriber } from '../subscriptions/hub.ts';
 import { publishRefusal, readRefusal } from '../subscriptions/topic-rights.ts';
 import { metadataUnavailable } from '../unavailable.ts';
@@ -19,7 +19,7 @@ import type { BrokerPubSub } from './api.ts';
 import type { Audiences } from './audiences.ts';
 import type { Census } from './census.ts';
 import type { Pacer } from './pacer.ts';
-import { Publisher, routeOf } from './publisher.ts';
+import { Publisher } from './publisher.ts';
 import { type Sorted, sortNames } from './readable-names.ts';
 import type { Surveys } from './surveys.ts';
 
@@ -48,8 +48,6 @@ interface Task {
 const ownSubscriptionsMax = 8;
 /** A full pipe, or a hub that opens, is looked at this often. */
 const retryMilliseconds = 2;
-/** A rate limit may have changed after this time. */
-const restMillisecondsMax = 1_000;
 
 export class SessionPubSub implements BrokerPubSub, Subscriber {
   readonly events: SubscriberEvents;
@@ -64,9 +62,9 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
   /** The names of `prepare`, and the filter that has passed all of them. */
   readonly #passed = new WeakMap<readonly string[], KeyFilter | null>();
   #hub: Hub | null = null;
+  /** Empty unless tasks are being run, or wait. */
   #tasks: Task[] = [];
   #nextTask = 0;
-  #isBusy = false;
 
   /** `end` ends the session. */
   constructor(session: PubSubSession, events: SubscriberEvents, end: (error: BrokerError) => void) {
@@ -78,35 +76,35 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
   }
 
   #add(task: Task): void {
-    this.#tasks.push(task);
-    if (!this.#isBusy) this.#proceed();
+    if (this.#tasks.push(task) === 1) this.#proceed();
   }
 
   #proceed(): void {
     const session = this.#session;
-    this.#isBusy = true;
     for (; this.#nextTask < this.#tasks.length && session.isOpen; this.#tasks[this.#nextTask++]!.run()) {
       session.received();
       if (session.gate.isShut)
         return whenFresh<never>(
           session,
-          (outcome) => this.#failAll(outcome),
+          (outcome) => {
+            for (const { reply } of this.#takeRest()) reply(outcome);
+          },
           () => this.#proceed(),
         );
       if (!this.#tasks[this.#nextTask]!.isPublish) continue;
       const isEarly = session.waitsForCopies || session.broker.broadcasts.isOpening(session.vhost);
-      const wait = isEarly ? retryMilliseconds : Math.min(session.waitMilliseconds, restMillisecondsMax);
+      const wait = isEarly ? retryMilliseconds : session.restMilliseconds;
       if (wait > 0) return void session.broker.clock.after(wait, () => session.attempt(() => this.#proceed()));
     }
-    this.#failAll(null);
+    this.#takeRest();
   }
 
-  #failAll(outcome: Outcome<never> | null): void {
-    const left = this.#tasks.slice(this.#nextTask);
+  /** Empties the tasks, and returns those that have not run. */
+  #takeRest(): Task[] {
+    const rest = this.#tasks.slice(this.#nextTask);
     this.#tasks = [];
     this.#nextTask = 0;
-    this.#isBusy = false;
-    if (outcome !== null) for (const { reply } of left) reply(outcome);
+    return rest;
   }
 
   // -- publishing -------------------------------------------------------------------------------------------------------------------

@@ -4,7 +4,8 @@
 //
 // State owned: a hub for each virtual host with subscribers; what the processes tell each other about hubs.
 
-import type { BrokerContext } from '../context.ts';
+import { broadcastExchange, type Route } from '../../../cluster/index.ts';
+import type { BrokerContext, SessionContext } from '../context.ts';
 import { Hub, type HubOwner } from './hub.ts';
 
 const question = 'broadcasts passed on';
@@ -13,6 +14,11 @@ const gap = 'a hub has missed messages';
 /** A process that drops copies looks this often whether their hub can be told. */
 const gapMilliseconds = 50;
 const gapTellMilliseconds = 1_000;
+const noHeaders = () => ({});
+
+/** Returns the queues and hubs that get a message of `amq.topic` without headers. */
+export const routeOf = ({ broker, vhost }: SessionContext, routingKey: string): Route =>
+  broker.cluster.metadata.route(vhost, broadcastExchange, routingKey, noHeaders, []) ?? { shards: [] };
 
 export class Broadcasts {
   readonly #broker: BrokerContext;

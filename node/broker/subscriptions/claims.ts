@@ -11,6 +11,7 @@
 
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerContext } from '../context.ts';
+import { firstThatFit } from './fitting.ts';
 
 const question = 'claimed names';
 /** Below the smallest value of `question.piece.bytes`. */
@@ -133,11 +134,8 @@ export class Claims {
 
   async #ask(): Promise<void> {
     const { cluster, options } = this.#broker;
-    let bytes = 0;
-    const over = this.#untold.findIndex(
-      ({ claim }) => (bytes += Buffer.byteLength(JSON.stringify(claim.told)) + 1) > questionBytesMax,
-    );
-    const asked = this.#untold.splice(0, over < 0 ? this.#untold.length : Math.max(1, over));
+    const { length } = firstThatFit(this.#untold, questionBytesMax, ({ claim }) => claim.told);
+    const asked = this.#untold.splice(0, length);
     // A session that has ended meanwhile must not end the one that has replaced it.
     const told = asked
       .map(({ claim }) => claim)

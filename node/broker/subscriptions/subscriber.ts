@@ -9,7 +9,6 @@ import {
   type Matcher,
   notYetInForce,
   ResultCode,
-  type Route,
   type RoutingEntry,
   retainedQueue,
   type SessionCommand,
@@ -23,7 +22,7 @@ import { isPassing } from '../topology/list-queues.ts';
 import { queueFor, unavailable } from '../topology/topology.ts';
 import { metadataUnavailable, sessionLost } from '../unavailable.ts';
 import type { BrokerSubscriber, LastingSubscription, RetainedPage, SubscriberEvents, Will } from './api.ts';
-import type { Broadcasts } from './broadcasts.ts';
+import { type Broadcasts, routeOf } from './broadcasts.ts';
 import type { Claim, Claims } from './claims.ts';
 import type { Hub, Subscriber } from './hub.ts';
 import { Retained } from './retained.ts';
@@ -143,17 +142,12 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
       return [...metadata.bindingsTo(vhost, 'queue', name)].some(({ routingKey }) => routingKey === pattern);
     };
     // A pattern matches itself.
-    return this.#routeOf(pattern)?.shards.some(({ queues }) => queues.some(hasIt)) === true;
+    return routeOf(this.#session, pattern).shards.some(({ queues }) => queues.some(hasIt));
   }
 
   mayBeHeard(routingKey: string): boolean {
-    const route = this.#routeOf(routingKey);
-    return route !== undefined && (route.shards.length > 0 || route.broadcasts !== undefined);
-  }
-
-  #routeOf(routingKey: string): Route | undefined {
-    const { broker, vhost } = this.#session;
-    return broker.cluster.metadata.route(vhost, broadcastExchange, routingKey, () => ({}), []);
+    const route = routeOf(this.#session, routingKey);
+    return route.shards.length > 0 || route.broadcasts !== undefined;
   }
 
   isRepeat(request: PublishRequest, reply: Reply<boolean>): void {
