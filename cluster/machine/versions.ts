@@ -22,6 +22,7 @@ import {
   thirteenthStoreBounds,
   twelfthStoreBounds,
   twentyFirstStoreBounds,
+  twentyFourthStoreBounds,
   twentySecondStoreBounds,
   twentyThirdStoreBounds,
 } from './queue/bounds.ts';
@@ -89,6 +90,7 @@ export const shardVersions: readonly StoreBounds[] = [
   twentyFirstStoreBounds,
   twentySecondStoreBounds,
   twentyThirdStoreBounds,
+  twentyFourthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -104,6 +106,7 @@ const eleventhMetadataRules: MetadataRules = { ...tenthMetadataRules, hasProcess
 const fourteenthMetadataRules: MetadataRules = { ...eleventhMetadataRules, hasTopics: true };
 const eighteenthMetadataRules: MetadataRules = { ...fourteenthMetadataRules, awaitsSweep: true };
 const twentySecondMetadataRules: MetadataRules = { ...eighteenthMetadataRules, configuresBases: true };
+const twentyThirdMetadataRules: MetadataRules = { ...twentySecondMetadataRules, heedsShards: true };
 export const metadataVersions: readonly MetadataRules[] = [
   metadataRules,
   metadataRules,
@@ -127,7 +130,8 @@ export const metadataVersions: readonly MetadataRules[] = [
   eighteenthMetadataRules,
   eighteenthMetadataRules,
   twentySecondMetadataRules,
-  { ...twentySecondMetadataRules, heedsShards: true },
+  twentyThirdMetadataRules,
+  twentyThirdMetadataRules,
 ];
 export const machineVersions: MachineVersions = { shard: shardVersions, metadata: metadataVersions };
 
@@ -198,6 +202,8 @@ export const since = {
   sessions: 22,
   /** `CommandKind.value` and `.list`, `idleArgument`, `RemoveFlag.ifIdle`, and `shard` of `declareQueue`. */
   lists: 23,
+  /** `CommandKind.entries`, `ResultCode.answered`, the time in `ResultCode.placed` of streams, and the operations on locks in `CommandKind.list`. */
+  entries: 24,
 } as const;
 export type Novelty = keyof typeof since;
 

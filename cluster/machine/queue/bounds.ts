@@ -66,6 +66,8 @@ export interface StoreBounds {
   readonly hasSessions?: boolean;
   /** An entry begins no long operation on lists after this much work (`lists/obstacles.ts`). Absent: the commands of lists are refused. */
   readonly listWorkPerEntry?: number;
+  /** Locks are kept beside the lists (`../lists/locks.ts`). */
+  readonly hasLocks?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -114,5 +116,6 @@ export const twentyFirstStoreBounds: StoreBounds = {
 };
 export const twentySecondStoreBounds: StoreBounds = { ...twentyFirstStoreBounds, hasSessions: true };
 export const twentyThirdStoreBounds: StoreBounds = { ...twentySecondStoreBounds, listWorkPerEntry: 2 * 1024 * 1024 };
+export const twentyFourthStoreBounds: StoreBounds = { ...twentyThirdStoreBounds, hasLocks: true };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;
