@@ -24,6 +24,8 @@ export interface Wait {
 export interface Watch extends Key {
   /** The list's length at the beginning. */
   readonly length: number;
+  /** The key named a lock then. */
+  readonly isLocked?: true;
 }
 
 export interface Client {

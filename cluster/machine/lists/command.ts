@@ -33,7 +33,29 @@ export type ListOperation =
       lengthMax: number,
     ]
   /** `check`, as the first operation, aborts its transaction if a watched list has changed. It ends all watches. */
-  | readonly [kind: 'length' | 'delete' | 'watch' | 'check', keys: Keys];
+  | readonly [kind: 'length' | 'delete' | 'watch' | 'check', keys: Keys]
+  | LockOperation;
+
+/**
+ * Since machine version 24. `type` answers the length of a list, or `lockLength`. `lock` takes a time, 0 for none, and the most locks of its virtual host.
+ * `prolong` takes a time, and bits of `ProlongFlag`. A token has one character for each byte.
+ */
+export type LockOperation = readonly [
+  kind: (typeof lockKinds)[number],
+  keys: Keys,
+  milliseconds: number,
+  number: number,
+  token: string,
+];
+
+const lockKinds = ['type', 'lock', 'token', 'unlock', 'prolong'] as const;
+export const isLockKind = (kind: string): kind is LockOperation[0] => (lockKinds as readonly string[]).includes(kind);
+export const isOfLock = (operation: ListOperation): operation is LockOperation => isLockKind(operation[0]);
+
+export const lockLength = 0xffff_ffff;
+export const lockTokenBytesMax = 255;
+/** `adds`: to the time that is left. `ifTimed`: not for a lock without a time. `neverEnds`: a time that is over changes nothing. */
+export const ProlongFlag = { adds: 1, ifTimed: 2, neverEnds: 4 } as const;
 
 export type LearnedHash = readonly [index: number, ordinal: number, hashLow: number, hashHigh: number];
 
@@ -97,8 +119,20 @@ export const ListNote = {
   woken: 12,
   /** So many elements follow whose hashes a search needs. They were published by other means than a push, or have been delivered. */
   unhashed: 13,
+
+  // Since machine version 24.
+  /** A token of so many bytes follows, four of them in each `number`. */
+  token: 14,
+  /** The virtual host has all the locks that it may have. */
+  crowded: 15,
+  /** The key of an operation on a lock names a list. */
+  isList: 16,
+  /** For a whole transaction, as `unfit`: the key names a lock. */
+  isLock: 17,
 } as const;
 export type ListNote = (typeof ListNote)[keyof typeof ListNote];
+
+export const endsCommand = (note: ListNote): boolean => note >= ListNote.again && note <= ListNote.unhashed;
 
 /** A node is told so many of a client's unsettled answers. */
 export const answersToldMax = 8_192;
@@ -108,6 +142,8 @@ export const unhashedMax = 4_096;
 const isEnd = (value: unknown): boolean => value === ListEnd.left || value === ListEnd.right;
 const isWord = (value: unknown): boolean => isCount(value) && value <= 0xffff_ffff;
 const isPosition = Number.isSafeInteger;
+const isTime = (value: unknown): boolean => Number.isSafeInteger(value) && Math.abs(value as number) <= 2 ** 48;
+const isToken = (value: unknown): boolean => typeof value === 'string' && value.length <= lockTokenBytesMax;
 const search = [isEnd, isCount, isWord, isWord, isWord];
 
 /** By kind: the number of keys, -1 for any; and the tests of what follows them. */
@@ -124,12 +160,19 @@ const shapes = new Map<unknown, readonly [keys: number, tests: readonly ((value:
   ['delete', [1, []]],
   ['watch', [1, []]],
   ['check', [0, []]],
+  ...lockKinds.map(
+    (kind) =>
+      [
+        kind,
+        [1, [kind === 'prolong' ? isTime : (value: unknown) => isTime(value) && isCount(value), isCount, isToken]],
+      ] as const,
+  ),
 ]);
 
 const isName = (value: unknown): boolean => typeof value === 'string' && value.length <= 255;
 
 /** Null if the text is no `list` command that this machine knows. */
-export function parseListCommand(json: string): ListCommand | null {
+export function parseListCommand(json: string, hasLocks = true): ListCommand | null {
   const value = parseObject(json);
   if (value === null) return null;
   const { client, vhost, keys, transactions, elementsMax, waits, watches, hashes } = value;
@@ -138,7 +181,7 @@ export function parseListCommand(json: string): ListCommand | null {
   const isKey = (key: unknown) => isCount(key) && key < keys.length;
   const isOperation = (item: unknown): boolean => {
     if (!Array.isArray(item) || !isListOf(item[1], isKey)) return false;
-    const shape = shapes.get(item[0]);
+    const shape = hasLocks || !isLockKind(item[0]) ? shapes.get(item[0]) : undefined;
     if (shape === undefined || item.length !== 2 + shape[1].length) return false;
     return (shape[0] < 0 || shape[0] === item[1].length) && shape[1].every((test, at) => test(item[2 + at]));
   };

@@ -5,8 +5,9 @@ import type { Debt } from '../queue/debt.ts';
 import type { Drops } from '../queue/drops.ts';
 import type { QueueHost } from '../queue/host.ts';
 import type { Queue } from '../queue/queue.ts';
-import type { Clients } from './clients.ts';
-import type { QueueNames } from './keys.ts';
+import type { Client, Clients } from './clients.ts';
+import type { Key, QueueNames } from './keys.ts';
+import type { Locks } from './locks.ts';
 
 export interface ListHost extends QueueHost {
   /** Index of the present entry. */
@@ -17,9 +18,22 @@ export interface ListHost extends QueueHost {
   readonly lists: QueueHost['lists'] & {
     readonly clients: Clients;
     readonly names: QueueNames;
+    readonly locks: Locks;
     readonly workLeft: number;
     spend(work: number): void;
   };
   openQueue(uid: number): Queue | undefined;
   purge(queue: Queue): number;
+}
+
+/** A command, or a wait, while it is carried out. */
+export interface Run {
+  readonly store: ListHost;
+  readonly client: Client;
+  readonly keys: readonly Key[];
+  /** The queues of `keys`. */
+  readonly queues: readonly (Queue | undefined)[];
+  readonly elementsMax: number;
+  /** The present transaction has several operations, and its limits were checked for all of them. None may be refused now. */
+  isChecked: boolean;
 }

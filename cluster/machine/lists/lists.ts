@@ -1,7 +1,7 @@
 // The lists of one shard: carries out the commands of their clients, serves those that wait, and settles their answers. `command.ts` tells what nodes
 // send and hear. Since machine version 23. PURE.
 //
-// State owned: the clients, the queues by name, and the work that the present entry may still do.
+// State owned: the clients, the queues by name, the locks, and the work that the present entry may still do.
 //
 // Invariants: waiting clients are served between transactions, never within one. A popped element is in its list or in one client's answers, until
 // that client's node accepts it.
@@ -12,12 +12,13 @@ import type { Owner, Queue } from '../queue/queue.ts';
 import { redeliveredBit } from '../queue/standing.ts';
 import { poppedAt, poppedFrom } from './answers.ts';
 import { type Client, Clients, sourcesOf } from './clients.ts';
-import { type ListCommand, ListNote, type ListOperation } from './command.ts';
+import { endsCommand, type ListCommand, ListNote, type ListOperation } from './command.ts';
 import { change, forget, put, use } from './ends.ts';
-import type { ListHost } from './host.ts';
+import type { ListHost, Run } from './host.ts';
 import { type Key, QueueNames } from './keys.ts';
+import { Locks } from './locks.ts';
 import { obstacleTo } from './obstacles.ts';
-import { carryOut, copy, elementWork, type Run } from './operations.ts';
+import { carryOut, copy, elementWork } from './operations.ts';
 
 /** A client with more unsettled answers must read some first. A rule of machine version 23. */
 const answersAheadMax = 65_536;
@@ -25,6 +26,7 @@ const answersAheadMax = 65_536;
 export class Lists {
   readonly clients = new Clients();
   readonly names = new QueueNames();
+  readonly locks = new Locks();
   #spent = 0;
   readonly #store: ListHost;
 
@@ -95,7 +97,7 @@ export class Lists {
         const [note, number, elements = []] = obstacle;
         client.answers.note(note, number);
         for (const element of elements) copy(run, element);
-        if (note >= ListNote.again) return;
+        if (endsCommand(note)) return;
         if (operations[0]![0] === 'check') this.clients.unwatch(client);
         store.debt.addElements(client.values.cut(true, valuesIn(operations)));
       } else if (waits && at === transactions.length - 1 && !hasElement(run, operations[0]!)) {

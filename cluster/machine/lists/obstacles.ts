@@ -5,9 +5,11 @@
 import type { Element } from '../queue/elements.ts';
 import type { Queue } from '../queue/queue.ts';
 import { mustPurgeWait } from '../queue/reserves.ts';
-import { type LearnedHash, ListNote, type ListOperation, unhashedMax } from './command.ts';
+import { isOfLock, type LearnedHash, ListNote, type ListOperation, unhashedMax } from './command.ts';
 import { bytesAt, gather, isBack, isFit, isGathered, use } from './ends.ts';
-import { elementWork, isTooLong, type Run, type Search, searchWork, seekWork, spanOf } from './operations.ts';
+import type { Run } from './host.ts';
+import { isLocked } from './locking.ts';
+import { elementWork, isTooLong, type Search, searchWork, seekWork, spanOf } from './operations.ts';
 
 /** A note for the whole transaction, and the elements that follow it. */
 export type Obstacle = readonly [note: ListNote, number?: number, elements?: readonly Element[]];
@@ -47,14 +49,17 @@ export function obstacleTo(
   );
 }
 
-function prepare({ store, queues }: Run, operation: ListOperation, key: number): Obstacle | null {
+function prepare({ store, keys, queues }: Run, operation: ListOperation, key: number): Obstacle | null {
   const [kind] = operation;
   const queue = queues[key];
+  const isOfAnyKey = kind === 'delete' || kind === 'watch' || isOfLock(operation);
+  if (!isOfAnyKey && isLocked(store, keys[key]!)) return [ListNote.isLock, key];
   if (queue === undefined) return null;
-  if (kind !== 'length' && !isFit(queue)) return [ListNote.unfit, key];
+  const onlyCounts = kind === 'length' || isOfLock(operation);
+  if (!onlyCounts && !isFit(queue)) return [ListNote.unfit, key];
   store.touch(queue);
   if (!store.expiry.isFresh(queue) || queue.leaving !== null) return again;
-  if (kind === 'length') return null;
+  if (onlyCounts) return null;
   if (queue.reserved > 0 && !onlyAppends(operation, key, queue) && mustPurgeWait(store, queue)) return again;
   if (kind === 'delete' || isGathered(queue)) return null;
   if ((queue.returned?.length ?? 0) + (queue.ranks?.length ?? 0) > gatheredAtOnceMax) return [ListNote.tooMuch];
@@ -76,6 +81,7 @@ function isDisturbed({ store, client }: Run): boolean {
     client.isDisturbed ||
     client.watches.some((watch) => {
       const queue = store.lists.names.find(watch);
+      if (watch.isLocked && !isLocked(store, watch)) return true;
       return queue === undefined ? watch.length > 0 : queue.ready !== watch.length || !isGathered(queue);
     })
   );

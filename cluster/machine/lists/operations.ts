@@ -2,23 +2,11 @@
 
 import type { Element, Fingerprint } from '../queue/elements.ts';
 import type { Queue } from '../queue/queue.ts';
-import type { Client } from './clients.ts';
-import { ListEnd, ListNote, type ListOperation } from './command.ts';
+import { isOfLock, ListEnd, ListNote, type ListOperation } from './command.ts';
 import { bytesAt, change, forget, isFront, pushNew, put, take } from './ends.ts';
-import type { ListHost } from './host.ts';
+import type { ListHost, Run } from './host.ts';
 import type { Key } from './keys.ts';
-
-/** A command, or a wait, while it is carried out. */
-export interface Run {
-  readonly store: ListHost;
-  readonly client: Client;
-  readonly keys: readonly Key[];
-  /** The queues of `keys`. */
-  readonly queues: readonly (Queue | undefined)[];
-  readonly elementsMax: number;
-  /** The present transaction has several operations, and its limits were checked for all of them. None may be refused now. */
-  isChecked: boolean;
-}
+import { carryOutOnLock, isLocked, replaceLock } from './locking.ts';
 
 /** To copy or move an element takes as long as to look at so many in a search. */
 export const elementWork = 16;
@@ -29,6 +17,7 @@ const answersTotalMax = 4 * 1024 * 1024;
 const answersOwn = 4_096;
 
 export function carryOut(run: Run, operation: ListOperation): void {
+  if (isOfLock(operation)) return carryOutOnLock(run, operation);
   const { store, client, keys, queues } = run;
   const key = operation[1][0] ?? -1;
   const queue = key < 0 ? undefined : queues[key];
@@ -56,12 +45,13 @@ export function carryOut(run: Run, operation: ListOperation): void {
     case 'find':
       return find(run, queue, operation);
     case 'delete':
-      if (queue === undefined || (length === 0 && queue.delays === null)) break;
-      change(store, queue);
-      store.purge(queue);
-      break;
+      return deleteKey(run, keys[key]!, queue);
     case 'watch':
-      store.lists.clients.watch(client, { ...keys[key]!, length });
+      store.lists.clients.watch(client, {
+        ...keys[key]!,
+        length,
+        ...(isLocked(store, keys[key]!) && { isLocked: true }),
+      });
       break;
     case 'check':
       store.lists.clients.unwatch(client);
@@ -72,6 +62,16 @@ export function carryOut(run: Run, operation: ListOperation): void {
       operation satisfies never;
   }
   client.answers.note(ListNote.number, length);
+}
+
+function deleteKey({ store, client }: Run, key: Key, queue: Queue | undefined): void {
+  const [length, wasLocked] = [queue?.ready ?? 0, isLocked(store, key)];
+  if (wasLocked) replaceLock(store, key, null);
+  if (queue !== undefined && (length > 0 || queue.delays !== null)) {
+    change(store, queue);
+    store.purge(queue);
+  }
+  client.answers.note(ListNote.number, wasLocked ? 1 : length);
 }
 
 /** Elements [skip, skip + count), from the left. */

@@ -9,7 +9,7 @@
 //     before machine version 5: no standings, ranks are fifos only, and what came back is all in `returned`
 //   pending removals, ascending | queues with work left | debt | letters, outbox, inbox, parts | time | held letters (from machine version 5 on)
 //     | from machine version 7 on: tickets, the term, the last receiver | from machine version 8 on: postponed messages
-//     | from machine version 22 on: awaited messages | from machine version 23 on: the clients of lists
+//     | from machine version 22 on: awaited messages | from machine version 23 on: the clients of lists | from machine version 24 on: locks
 //
 // A queue is captured (its small values are written, its large structures become images) when its turn comes, or before its first change, whichever
 // is earlier. Everything else is captured at the beginning.
@@ -152,6 +152,7 @@ export class StoreSnapshot implements SnapshotPieces {
     if (postpones) store.messages.postponed.capture(sections);
     if (store.bounds.hasSessions) store.messages.awaited.capture(sections);
     if (hasLists(store.bounds)) store.lists.clients.capture(sections);
+    if (store.bounds.hasLocks) store.lists.locks.capture(sections);
     sections.close();
     return sections;
   }
@@ -186,6 +187,7 @@ export function* restoreStore(reader: ByteReader, store: QueueStore): Steps {
   if (bounds.postpones) yield* messages.restorePostponed(reader);
   if (bounds.hasSessions) yield* messages.awaited.restore(reader);
   if (hasLists(bounds)) yield* store.lists.clients.restore(reader, store);
+  if (bounds.hasLocks) yield* store.lists.locks.restore(reader);
 }
 
 function* restoreNumbers(reader: ByteReader): Steps<number[]> {

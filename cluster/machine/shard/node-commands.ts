@@ -274,7 +274,7 @@ function keepValue(
 }
 
 function list({ store, header, payload, at, sink }: NodeCommand): ResultCode {
-  const given = hasLists(store.bounds) ? parseListCommand(readJson(payload, at)) : null;
+  const given = hasLists(store.bounds) ? parseListCommand(readJson(payload, at), store.bounds.hasLocks === true) : null;
   if (given === null) return ResultCode.refused;
   return store.lists.apply(store.consumers.owner(header.id, header.incarnation, sink), given);
 }
