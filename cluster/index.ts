@@ -32,11 +32,15 @@ export { isVolatileGroup, metadataGroup } from './machine/groups.ts';
 export {
   answersToldMax,
   emptyListCommand,
+  isLockKind,
   type LearnedHash,
   type ListCommand,
   ListEnd,
   ListNote,
   type ListOperation,
+  lockLength,
+  lockTokenBytesMax,
+  ProlongFlag,
 } from './machine/lists/command.ts';
 export type { NewLease, QueueStatus } from './machine/machine.ts';
 export { Memo } from './machine/memo.ts';
@@ -105,6 +109,16 @@ export {
   nextVersion,
   type StoredGroup,
 } from './machine/streams/consumer-groups.ts';
+export type {
+  EntryAnswer,
+  EntryAnswers,
+  EntryId,
+  EntryKind,
+  EntryOperation,
+  GroupLimits,
+  KnownTimes,
+  Obstacle,
+} from './machine/streams/entries/command.ts';
 export { parseMaxAge } from './machine/streams/limits.ts';
 export { batchHeadBytes, isRecordBatch, offsetsOf, recordsPerByteMax } from './machine/streams/record-batch.ts';
 export { isInForce, type Novelty, notYetInForce } from './machine/versions.ts';

@@ -308,7 +308,14 @@ export class BatchBuilder {
   }
   /** `json`: a `GroupCommand` for the groups that this stream keeps. */
   addConsumerGroup(stream: number, json: string): number {
-    const ordinal = this.#json(CommandKind.consumerGroup, 12, json);
+    return this.#jsonOfStream(CommandKind.consumerGroup, stream, json);
+  }
+  /** `json`: an `EntryOperation`. */
+  addEntries(stream: number, json: string): number {
+    return this.#jsonOfStream(CommandKind.entries, stream, json);
+  }
+  #jsonOfStream(kind: CommandKind, stream: number, json: string): number {
+    const ordinal = this.#json(kind, 12, json);
     this.#bytes.writeUInt32LE(stream, this.#offsets[ordinal]! + 8);
     return ordinal;
   }

@@ -59,6 +59,8 @@ export const CommandKind = {
   value: 26,
   /** Transactions on lists (`ListCommand` as JSON). Since machine version 23. */
   list: 27,
+  /** An operation of Redis's clients on a stream (`EntryOperation` as JSON). Only in stream groups. Since machine version 24. */
+  entries: 28,
 } as const;
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 
@@ -158,6 +160,7 @@ export const ResultCode = {
   returning: 12,
   /**
    * Publish that asked for its place: the message has it. `value` is the index of its entry, `extra` its ordinal there. A confirm for its publisher.
+   * A stream tells the offset, and since machine version 24 the time.
    */
   placed: 13,
   /**
@@ -177,6 +180,8 @@ export const ResultCode = {
   oldEpoch: 18,
   /** Batch for a stream: its producer is new, and no place to remember it is free. */
   tooManyProducers: 19,
+  /** `entries`: the result has the answer as its `text`. Since machine version 24. */
+  answered: 20,
 } as const;
 export type ResultCode = (typeof ResultCode)[keyof typeof ResultCode];
 
@@ -188,6 +193,8 @@ export interface Result {
   readonly code: ResultCode;
   readonly value: number;
   readonly extra: number;
+  /** Only with `ResultCode.answered`. */
+  readonly text?: string | undefined;
 }
 
 /** Field offsets within a publish command; queue uids (u32 each), key, properties and body follow in this order. */
@@ -258,6 +265,7 @@ const fixedBytes: Record<CommandKind, number> = {
   25: 8,
   26: valueBytes,
   27: 8,
+  28: 12,
 };
 /** Bytes of a receiver's lease time, which follows its tag. */
 const leaseBytes = 4;
@@ -293,6 +301,7 @@ export function commandBytes(view: DataView, offset: number, end: number): numbe
       return fixed + view.getUint32(offset + 4, true);
     case CommandKind.compaction:
     case CommandKind.consumerGroup:
+    case CommandKind.entries:
     case CommandKind.list:
     case CommandKind.metadata:
     case CommandKind.redrive:
@@ -453,7 +462,7 @@ export const readPlace = (payload: Buffer, at: number) => {
     name: payload.toString('utf8', nameAt, nameAt + payload[at + 1]!),
   };
 };
-/** The stream that keeps the group. `readJson` reads the command. */
+/** The stream of a `consumerGroup` or `entries` command. `readJson` reads the rest. */
 export const readGroupStream = (payload: Buffer, at: number): number => payload.readUInt32LE(at + 8);
 export const readTrim = (payload: Buffer, at: number) => ({
   stream: payload.readUInt32LE(at + 4),

@@ -52,7 +52,7 @@ export const blankLease = (): ReusedLease => ({
 export interface PipeSink {
   /** All commands of the pipe's batch `sequence` were applied. Results other than a plain ok were reported before. */
   batchApplied(sequence: number): void;
-  result(sequence: number, ordinal: number, code: ResultCode, value: number, extra: number): void;
+  result(sequence: number, ordinal: number, code: ResultCode, value: number, extra: number, text?: string): void;
   /** A message was leased. The caller reuses `lease` for the next message: copy what you keep. */
   lease(lease: NewLease): void;
   /** The consumer was removed without a request, because its queue was deleted. Its leases are gone. */

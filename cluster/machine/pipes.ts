@@ -8,7 +8,7 @@
 
 import { type BatchHeader, type Origin, OriginKind } from './batch.ts';
 import { ByteReader, ByteWriter, foldHash } from './bytes.ts';
-import type { Result, ResultCode } from './commands.ts';
+import { type Result, ResultCode } from './commands.ts';
 import type { PipeId } from './machine.ts';
 
 /**
@@ -70,11 +70,11 @@ export class PipeTable {
   }
 
   /** Stores a result of the origin's newest batch. Call it in the order of the ordinals. The pipe must be open. */
-  keep(origin: Origin, ordinal: number, code: ResultCode, value: number, extra: number): void {
+  keep(origin: Origin, ordinal: number, code: ResultCode, value: number, extra: number, text?: string): void {
     const row = this.#row(origin.kind, origin.id);
     if (row === undefined || row.incarnation !== origin.incarnation)
       throw new Error('result for a pipe that is not open');
-    row.results.push({ sequence: row.lastSequence, ordinal, code, value, extra });
+    row.results.push({ sequence: row.lastSequence, ordinal, code, value, extra, text });
   }
 
   /** Results that are not acknowledged yet, in order. Valid until the next change. */
@@ -148,6 +148,7 @@ export class PipeTable {
         writer.u8(result.code);
         writer.u64(result.value);
         writer.u64(result.extra);
+        if (result.code === ResultCode.answered) writer.text(result.text!);
       }
     }
     return Buffer.concat(writer.pieces());
@@ -165,14 +166,12 @@ export class PipeTable {
       row.incarnation = reader.u64() - 1;
       row.lastSequence = reader.u64();
       const results = reader.u32();
-      for (let r = 0; r < results; r++)
-        row.results.push({
-          sequence: reader.u64(),
-          ordinal: reader.u32(),
-          code: reader.u8() as ResultCode,
-          value: reader.u64(),
-          extra: reader.u64(),
-        });
+      for (let r = 0; r < results; r++) {
+        const [sequence, ordinal, code] = [reader.u64(), reader.u32(), reader.u8() as ResultCode];
+        const [value, extra] = [reader.u64(), reader.u64()];
+        const text = code === ResultCode.answered ? reader.text() : undefined;
+        row.results.push({ sequence, ordinal, code, value, extra, text });
+      }
     }
     if (!reader.atEnd) throw new Error('pipe table is longer than its rows');
   }

@@ -418,7 +418,7 @@ export class LocalOrigin {
     const pipe = this.pipe(group);
     return {
       batchApplied: (sequence) => pipe.applied(sequence),
-      result: (sequence, ordinal, code, value, extra) => pipe.result(sequence, ordinal, code, value, extra),
+      result: (sequence, ordinal, code, value, extra, text) => pipe.result(sequence, ordinal, code, value, extra, text),
       lease: (lease) => this.#feed?.lease(group, lease),
       consumerCancelled: (consumer) => this.#feed?.consumerCancelled(group, consumer),
       reserveRecalled: (consumer) => this.#feed?.reserveRecalled(group, consumer),

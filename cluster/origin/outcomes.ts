@@ -2,7 +2,7 @@
 //
 // Invariant: a confirm or reply is given once; `true` only after the batch was applied, or as `ConfirmTarget.acceptsEnd` says.
 
-import { ResultCode } from '../machine/commands.ts';
+import { type Result, ResultCode } from '../machine/commands.ts';
 import { type MessageView, viewMessage } from '../machine/message-view.ts';
 import type { CommandReply, ConfirmTarget } from './pipe-types.ts';
 
@@ -31,7 +31,7 @@ export interface Outcomes extends Awaited {
   readonly payload: Buffer;
   readonly large: readonly Large[];
   /** Results of the batch's commands, by ascending ordinal. Only results other than a plain ok are listed. */
-  results: { readonly ordinal: number; readonly code: ResultCode; readonly value: number; readonly extra: number }[];
+  results: Omit<Result, 'sequence'>[];
 }
 
 /** Tells publishers and callers the outcome of an applied batch. */

@@ -1,6 +1,6 @@
 // What a pipe needs from its node, and what it answers. Types only.
 
-import type { ResultCode } from '../machine/commands.ts';
+import type { Result, ResultCode } from '../machine/commands.ts';
 import type { MessageView } from '../machine/message-view.ts';
 
 export interface PipeOptions {
@@ -56,7 +56,7 @@ export interface ConfirmTarget {
 }
 
 /** Answer to a command: its result, or null when its fate is unknown (deadline, or this incarnation ended). */
-export type CommandReply = (result: { code: ResultCode; value: number; extra: number } | null) => void;
+export type CommandReply = (result: Omit<Result, 'sequence' | 'ordinal'> | null) => void;
 
 export interface PipeHost {
   now(): number;

@@ -47,6 +47,7 @@ import { isVolatileGroup } from '../machine/groups.ts';
 import type { Fingerprint } from '../machine/queue/elements.ts';
 import type { SessionCommand } from '../machine/shard/sessions.ts';
 import type { GroupCommand } from '../machine/streams/consumer-groups.ts';
+import type { EntryOperation } from '../machine/streams/entries/command.ts';
 import type { BatchReply } from '../peers/wire.ts';
 import { isOfLargeMessages, Lane, type OpenBatch, openBatch, splitBody } from './lanes.ts';
 import { abandon, addToRuns, plainOk } from './outcomes.ts';
@@ -363,6 +364,10 @@ export class Pipe {
     const json = JSON.stringify(command);
     this.#command(this.#laneOf(source), source, (builder) => builder.addConsumerGroup(stream, json), reply);
   }
+  entries(source: Source, stream: number, operation: EntryOperation, reply: CommandReply): void {
+    const json = JSON.stringify(operation);
+    this.#command(this.#laneOf(source), source, (builder) => builder.addEntries(stream, json), reply);
+  }
   /** Sends a row of another group's outbox, see `addTransfer`. Rows stay in order. */
   transfer(row: TransferRow, reply: CommandReply): void {
     const parts = splitBody(row.body, bytesOf(row.body));
@@ -510,8 +515,8 @@ export class Pipe {
   }
 
   /** A result other than a plain ok; it comes before `applied` of its batch. */
-  result(sequence: number, ordinal: number, code: ResultCode, value: number, extra: number): void {
-    this.#sent.result(sequence, ordinal, code, value, extra);
+  result(sequence: number, ordinal: number, code: ResultCode, value: number, extra: number, text?: string): void {
+    this.#sent.result(sequence, ordinal, code, value, extra, text);
   }
 
   /** A leader did not append a batch. */

@@ -148,14 +148,14 @@ export class SentBatches {
   }
 
   /** A result other than a plain ok; it comes before `applied` of its batch. */
-  result(sequence: number, ordinal: number, code: ResultCode, value: number, extra: number): void {
+  result(sequence: number, ordinal: number, code: ResultCode, value: number, extra: number, text?: string): void {
     const first = this.#batches[0];
     if (first === undefined) return;
     const batch = this.#batches[sequence - first.sequence];
     if (batch === undefined) return;
     // Results come in the order of their ordinals. If they are repeated they start from the first: known ones are dropped.
     const known = batch.results[batch.results.length - 1];
-    if (known === undefined || known.ordinal < ordinal) batch.results.push({ ordinal, code, value, extra });
+    if (known === undefined || known.ordinal < ordinal) batch.results.push({ ordinal, code, value, extra, text });
   }
 
   /** A leader did not append a batch. Answers about another incarnation are ignored. */

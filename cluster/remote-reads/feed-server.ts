@@ -169,9 +169,9 @@ export class FeedServer {
         writer.batchApplied(sequence);
         this.#markDirty(served);
       },
-      result: (sequence, ordinal, code, value, extra) => {
+      result: (sequence, ordinal, code, value, extra, text) => {
         if (served.ended) return;
-        writer.result(sequence, ordinal, code, value, extra);
+        writer.result(sequence, ordinal, code, value, extra, text);
         this.#markDirty(served);
       },
       lease: (lease) => {

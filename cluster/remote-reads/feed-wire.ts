@@ -11,7 +11,7 @@
 //
 // Only the writer keeps state: it gathers the events of one turn.
 
-import type { ResultCode } from '../machine/commands.ts';
+import { ResultCode } from '../machine/commands.ts';
 import { blankLease, type NewLease, type PipeId, type PipeSink, type QueueStatus } from '../machine/machine.ts';
 import type { MessageView } from '../machine/message-view.ts';
 import { readU64, viewOf, writeU64 } from '../peers/wire.ts';
@@ -90,7 +90,7 @@ const EventKind = {
   acquired: 7,
   recalled: 8,
 } as const;
-/** Bytes of each event; `opened` is followed by the numbers of consumers. */
+/** Bytes of each event; `opened` is followed by the numbers of consumers, and a `result` with `ResultCode.answered` by u32 bytes and its text. */
 const eventBytes: Record<number, number> = { 1: 9, 2: 30, 3: 30, 4: 5, 5: 1, 6: 14, 7: 34, 8: 5 };
 
 const RecordKind = { missing: 0, piece: 1, message: 2 } as const;
@@ -170,14 +170,18 @@ export class FeedWriter implements PipeSink {
     writeU64(this.#view, sequence, at + 1);
   }
 
-  result(sequence: number, ordinal: number, code: ResultCode, value: number, extra: number): void {
-    const at = this.#begin(EventKind.result, 0);
+  result(sequence: number, ordinal: number, code: ResultCode, value: number, extra: number, text?: string): void {
+    const textBytes = text === undefined ? 0 : Buffer.byteLength(text);
+    const at = this.#begin(EventKind.result, text === undefined ? 0 : 4 + textBytes);
     const view = this.#view;
     view.setUint8(at + 1, code);
     view.setUint32(at + 2, ordinal, true);
     writeU64(view, sequence, at + 6);
     writeU64(view, value, at + 14);
     writeU64(view, extra, at + 22);
+    if (text === undefined) return;
+    view.setUint32(at + 30, textBytes, true);
+    this.#frame.write(text, at + 34);
   }
 
   lease(lease: NewLease): void {
@@ -267,15 +271,16 @@ export function readFeedEvents(frame: Buffer, visitor: FeedVisitor): boolean {
       case EventKind.applied:
         visitor.batchApplied(readU64(view, at + 1));
         break;
-      case EventKind.result:
-        visitor.result(
-          readU64(view, at + 6),
-          view.getUint32(at + 2, true),
-          view.getUint8(at + 1) as ResultCode,
-          readU64(view, at + 14),
-          readU64(view, at + 22),
-        );
+      case EventKind.result: {
+        const code = view.getUint8(at + 1) as ResultCode;
+        const hasText = code === ResultCode.answered;
+        if (hasText) end += 4 + (end + 4 > frame.length ? 0 : view.getUint32(end, true));
+        if (end > frame.length) return false;
+        const [value, extra] = [readU64(view, at + 14), readU64(view, at + 22)];
+        const text = hasText ? frame.toString('utf8', at + 34, end) : undefined;
+        visitor.result(readU64(view, at + 6), view.getUint32(at + 2, true), code, value, extra, text);
         break;
+      }
       case EventKind.lease:
       case EventKind.acquired:
         lease.consumer = view.getUint32(at + 2, true);

@@ -246,8 +246,8 @@ export class RemoteFeeds {
       batchApplied: (sequence) => {
         if (counts()) pipe.applied(sequence);
       },
-      result: (sequence, ordinal, code, value, extra) => {
-        if (counts()) pipe.result(sequence, ordinal, code, value, extra);
+      result: (sequence, ordinal, code, value, extra, text) => {
+        if (counts()) pipe.result(sequence, ordinal, code, value, extra, text);
       },
       lease: (lease) => {
         if (!counts() || sessions === null || lease.leaseOrdinal < sessions.nextLease(group, lease.consumer)) return;

@@ -7,6 +7,7 @@ import { Repeats } from '../queue/repeats.ts';
 import { isInForce } from '../versions.ts';
 import { readCompacted, writeCompacted } from './compacted.ts';
 import { ConsumerGroups } from './consumer-groups.ts';
+import { captureGroups, restoreGroups } from './entries/group.ts';
 import type { OpenRange } from './open-range.ts';
 import { Producers } from './producers.ts';
 import { ClosedRange, Ranges } from './ranges.ts';
@@ -30,6 +31,7 @@ export function snapshotOf(
     if (isInForce('firstPlaces', version)) writePlaces(writer, stream.firstPlaces);
     writeStream(writer, stream, version);
     stream.repeats?.capture(sections);
+    if (isInForce('entries', version)) captureGroups(sections, stream.redisGroups);
   }
   const open = range.serialise(writer);
   sections.close();
@@ -95,6 +97,7 @@ export function* restoreTables(
     if (sequences !== null) stream.refusedProducers = { at: reader.u64(), sequences };
     if (reader.u8() === 1) yield* (stream.groups = new ConsumerGroups()).restore(reader, version);
     if (reader.u8() === 1) yield* (stream.repeats = new Repeats()).restore(reader);
+    if (isInForce('entries', version)) stream.redisGroups = yield* restoreGroups(reader);
     streams.set(stream.uid, stream);
   }
   yield* range.restore(reader, (uid) => streams.get(uid));

@@ -1,7 +1,7 @@
 // The state machine of a group of streams. PURE and deterministic: the same entries give the same state on every replica.
 //
 //   entry -> checkBatch
-//     of a node:    -> PipeTable.admit -> its publishes, parts and places, in order -> results, batchApplied
+//     of a node:    -> PipeTable.admit -> its publishes, parts, places and operations of Redis's clients, in order -> results, batchApplied
 //     of the leader -> changes of the metadata, a range to close; none at all: a tick
 //   -> the open range is closed if it is full -> retention
 //
@@ -59,6 +59,8 @@ import { assert } from './assert.ts';
 import { type StreamBounds, streamBounds } from './bounds.ts';
 import { applyCompaction, forgetCompacted, type Offer, parseCompaction, Rewriting } from './compaction.ts';
 import { ConsumerGroups, parseGroupCommand } from './consumer-groups.ts';
+import { parseEntryOperation } from './entries/command.ts';
+import { Entries } from './entries/entries.ts';
 import { limitsOf } from './limits.ts';
 import { type ClosedRecords, type LogRange, OpenRange, type PlacedHead } from './open-range.ts';
 import { type BodyStart, RecordParts } from './parts.ts';
@@ -155,7 +157,8 @@ export class StreamMachine implements Machine {
     this.#version = Math.max(this.#version, machineVersion);
     this.#appliedIndex = index;
     this.#now = Math.max(this.#now, stamp);
-    const { range, retention, streams, ranges } = this.#state;
+    const { range, retention, streams, ranges, entries } = this.#state;
+    entries.begin();
     if (range.isFull(this.#bounds, this.#now)) this.#closeRange();
     if (checkBatch(payload) === null) this.#applyBatch(index, payload);
     else this.#malformed++;
@@ -170,8 +173,8 @@ export class StreamMachine implements Machine {
     const sink = this.#watchers.sinkOf(pipe.node, pipe.incarnation);
     if (sink === null) return;
     this.#tellFenced();
-    for (const { sequence, ordinal, code, value, extra } of this.#state.pipes.results(pipe))
-      sink.result(sequence, ordinal, code, value, extra);
+    for (const { sequence, ordinal, code, value, extra, text } of this.#state.pipes.results(pipe))
+      sink.result(sequence, ordinal, code, value, extra, text);
   }
 
   lastSequence(pipe: PipeId): number {
@@ -411,6 +414,7 @@ export class StreamMachine implements Machine {
     state.rewriting.restore(reader);
     yield* restoreTables(reader, state.streams, state.range, state.ranges, version);
     state.producerPlaces.restored(state.streams.values());
+    for (const stream of state.streams.values()) state.entries.count(stream, 1);
     yield* reader.end();
     return () => {
       this.#state = state;
@@ -499,6 +503,7 @@ export class StreamMachine implements Machine {
       if (stream === undefined) return;
       streams.delete(uid);
       this.#state.producerPlaces.deleted(stream);
+      this.#state.entries.count(stream, -1);
       range.forget(stream);
       ranges.dropAll(stream);
       forgetCompacted(this.#state, uid);
@@ -515,10 +520,15 @@ export class StreamMachine implements Machine {
     for (let ordinal = 0; ordinal < header.commandCount; ordinal++) {
       const at = view.getUint32(header.tableOffset + 4 * ordinal, true);
       const result = this.#applyNodeCommand(batch, ordinal, at);
-      if (result !== ResultCode.ok) {
+      if (typeof result === 'string') {
+        this.#state.pipes.keep(header, ordinal, ResultCode.answered, 0, 0, result);
+        sink?.result(header.sequence, ordinal, ResultCode.answered, 0, 0, result);
+        this.#fold(result.length);
+      } else if (result !== ResultCode.ok) {
         const [code, value] = typeof result === 'number' ? [result, 0] : [codeOf(result), result.offset];
-        this.#state.pipes.keep(header, ordinal, code, value, 0);
-        sink?.result(header.sequence, ordinal, code, value, 0);
+        const time = code === ResultCode.placed && isInForce('entries', this.#version) ? this.#now : 0;
+        this.#state.pipes.keep(header, ordinal, code, value, time);
+        sink?.result(header.sequence, ordinal, code, value, time);
         this.#fold(code);
       }
       if (view.getUint8(at) !== CommandKind.commit) continue;
@@ -529,7 +539,8 @@ export class StreamMachine implements Machine {
     sink?.batchApplied(header.sequence);
   }
 
-  #applyNodeCommand(batch: NodeBatch, ordinal: number, at: number): ResultCode | Placed {
+  /** A text is the JSON of an answer. */
+  #applyNodeCommand(batch: NodeBatch, ordinal: number, at: number): ResultCode | Placed | string {
     const { node, index, payload, view } = batch;
     const { parts, ranges, streams } = this.#state;
     switch (view.getUint8(at) as CommandKind) {
@@ -570,6 +581,13 @@ export class StreamMachine implements Machine {
         const code = stream.groups.apply(command, this.#now);
         this.#fold(stream.groups.size);
         return code;
+      }
+      case CommandKind.entries: {
+        const stream = streams.get(readGroupStream(payload, at));
+        const operation = isInForce('entries', this.#version) ? parseEntryOperation(readJson(payload, at)) : null;
+        if (operation === null) return ResultCode.refused;
+        if (stream === undefined) return ResultCode.noQueue;
+        return this.#state.entries.apply(stream, ranges, operation, this.#now);
       }
       case CommandKind.cancel:
         // A node writes this entry to learn that it is up to date (`Pipe.whenUpToDate`).
@@ -702,6 +720,7 @@ class State {
   readonly retention = new Retention();
   readonly rewriting = new Rewriting();
   readonly inbox = new Inbox();
+  readonly entries = new Entries();
   readonly parts: RecordParts;
   readonly pipes: PipeTable;
   readonly producerPlaces: ProducerPlaces;

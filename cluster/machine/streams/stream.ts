@@ -7,6 +7,7 @@ import { repeatsMax } from '../queue/features.ts';
 import { Repeats } from '../queue/repeats.ts';
 import { type Compacted, notCompacted } from './compacted.ts';
 import type { ConsumerGroups } from './consumer-groups.ts';
+import type { RedisGroup } from './entries/group.ts';
 import type { Extent } from './extents.ts';
 import type { StreamLimits } from './limits.ts';
 import type { Producers } from './producers.ts';
@@ -107,6 +108,8 @@ export class Stream {
   repeats: Repeats | null = null;
   /** Consumer groups that are kept with it; null: it never had one. */
   groups: ConsumerGroups | null = null;
+  /** The consumer groups of Redis's clients that read it, by name. */
+  redisGroups: Map<string, RedisGroup> | null = null;
   /** Idempotent producers; null: it never had one. */
   producers: Producers | null = null;
   /** When a new producer was last refused, and the lowest refused sequence of the latest ones (`producer-places.ts`); null: none was lately. */

@@ -103,7 +103,7 @@ describe('snapshots', () => {
     const bench = richBench();
     const results: number[][] = [];
     const copy = new MetadataMachine({ shards: 3, initial: formedOf(3) });
-    const sink = { ...silent, result: (...told: number[]) => void results.push(told.slice(0, 4)) };
+    const sink = { ...silent, result: (...told: unknown[]) => void results.push(told.slice(0, 4) as number[]) };
     copy.watch({ node: 2, incarnation: 1 }, sink);
     copy.restore(bytesOf(bench));
     copy.resume({ node: 2, incarnation: 1 }, () => 0);

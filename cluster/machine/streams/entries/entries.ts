@@ -1,0 +1,49 @@
+// Carries out the operations of Redis's clients on the streams of one Raft group, within its bounds. `command.ts` tells what nodes send and hear. Since
+// machine version 24; the numbers here are its rules. PURE.
+//
+// State owned: the work of the present entry, and the weight of all consumer groups, which follows from the streams.
+
+import type { Ranges } from '../ranges.ts';
+import type { Stream } from '../stream.ts';
+import { type EntryAnswer, type EntryOperation, isPrompt } from './command.ts';
+import { carryOut, type Run } from './operations.ts';
+
+/** Work is counted in pending entries that are changed or told: about a microsecond each. */
+const workPerEntry = 16_384;
+/** Half of the smallest frame between nodes. Only operations that change nothing can exceed it. */
+const answerBytesMax = 2 * 1024 * 1024;
+/** With this weight in all, streams and groups grow only while they are small. It takes some 200 MB. */
+const weightMax = 4 * 1024 * 1024;
+
+export class Entries {
+  #weight = 0;
+  #spent = 0;
+
+  /** An entry begins. */
+  begin(): void {
+    this.#spent = 0;
+  }
+
+  /** Counts the groups of a stream that was restored, or with −1 deleted. */
+  count({ redisGroups }: Stream, sign: 1 | -1): void {
+    for (const { weight } of redisGroups?.values() ?? []) this.#weight += sign * weight;
+  }
+
+  /** Returns the JSON of the answer. */
+  apply(stream: Stream, ranges: Ranges, operation: EntryOperation, now: number): string {
+    const isTired = this.#spent >= workPerEntry;
+    if (isTired && !isPrompt(operation.kind)) return textOf({ obstacle: 'again' });
+    // Offsets would not count the entries.
+    if (stream.limits.compaction !== null || stream.compacted.ranges.length > 0)
+      return textOf({ obstacle: 'compacted' });
+    const run: Run = { stream, ranges, now, isTired, isCrowded: this.#weight >= weightMax, work: 1 };
+    const weigh = () => ('group' in operation && stream.redisGroups?.get(operation.group)?.weight) || 0;
+    const before = weigh();
+    const text = textOf(carryOut(run, operation));
+    this.#weight += weigh() - before;
+    this.#spent += run.work + Math.floor(text.length / 64);
+    return Buffer.byteLength(text) > answerBytesMax ? textOf({ obstacle: 'tooLong' }) : text;
+  }
+}
+
+const textOf = (answer: EntryAnswer): string => JSON.stringify(answer);
