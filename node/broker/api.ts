@@ -14,6 +14,7 @@ import type { BrokerError } from '../base/errors.ts';
 import type { Outcome, Reply } from '../base/outcome.ts';
 import type { Publication, PublishRequest, StoredMessage, Traits } from '../message/types.ts';
 import type { GroupStore } from './consumer-groups/api.ts';
+import type { BrokerEntries } from './entries/api.ts';
 import type { BrokerLists, ListEvents } from './lists/api.ts';
 import type { BrokerPubSub } from './pubsub/api.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
@@ -121,6 +122,8 @@ export interface BrokerSession {
   readonly isOpen: boolean;
   /** Streams as the topics of Kafka's clients. */
   readonly topics: BrokerTopics;
+  /** Streams as Redis's clients know them. */
+  readonly entries: BrokerEntries;
   openChannel(events: ChannelEvents): BrokerChannel;
   /** Once a session. Fails until the upgrade to this release is finished. */
   openSubscriber(events: SubscriberEvents): Outcome<BrokerSubscriber>;

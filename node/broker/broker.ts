@@ -33,6 +33,7 @@ import { Receivers } from './consume/receivers.ts';
 import { Reserves } from './consume/reserves.ts';
 import { ClusterGroupStore } from './consumer-groups/store.ts';
 import type { BrokerContext, BrokerOptions, ChannelContext, Consumer, Reading } from './context.ts';
+import { Lines } from './entries/lines.ts';
 import { Links } from './lists/links.ts';
 import { PublishRates } from './publish/rates.ts';
 import { Tickets } from './publish/tickets.ts';
@@ -80,6 +81,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly audiences: Audiences;
   readonly surveys: Surveys;
   readonly links = new Links(this);
+  readonly lines = new Lines(this);
   readonly claims = new Claims(this);
   readonly reserves: Reserves;
   readonly tallies = new Tallies();

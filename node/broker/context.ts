@@ -5,6 +5,7 @@ import type {
   Clock,
   Cluster,
   ConnectionId,
+  GroupLimits,
   NewLease,
   NewMessage,
   Pipe,
@@ -27,6 +28,7 @@ import type {
 } from './api.ts';
 import type { ConnectionCounts } from './connection-counts.ts';
 import type { Deliveries } from './consume/deliveries.ts';
+import type { Lines } from './entries/lines.ts';
 import type { Gate, Held } from './gate.ts';
 import type { Links } from './lists/links.ts';
 import type { PublishRates } from './publish/rates.ts';
@@ -107,6 +109,9 @@ export interface ListOptions {
   readonly waitingMax: number;
   /** Room in an entry for transactions, without their values. */
   readonly commandBytesMax: number;
+  /** Of one virtual host. */
+  readonly locksMax: number;
+  readonly groupLimits: GroupLimits;
 }
 
 /** Leases messages for a time, for clients without a connection. `receivers.ts` implements it. */
@@ -161,6 +166,7 @@ export interface BrokerContext {
   readonly reserves: WorkerReserves;
   readonly tickets: Tickets;
   readonly links: Links;
+  readonly lines: Lines;
   readonly tallies: Tallies;
   readonly counts: ConnectionCounts;
   readonly rates: PublishRates;

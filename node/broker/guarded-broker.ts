@@ -24,6 +24,7 @@ import type {
   Settlement,
   StoredMessage,
 } from './api.ts';
+import type { BrokerEntries } from './entries/api.ts';
 import type { ListEvents } from './lists/api.ts';
 import type { SubscriberEvents } from './subscriptions/api.ts';
 import type { BrokerTopics } from './topics/api.ts';
@@ -68,6 +69,8 @@ export class GuardedBroker {
     const inner = opened.value;
     let topics: BrokerTopics | undefined;
     const guardTopics = () => (topics ??= this.#guard(inner.topics));
+    let entries: BrokerEntries | undefined;
+    const guardEntries = () => (entries ??= this.#guard(inner.entries));
     const session = this.#guard(inner, {
       openChannel: (told) => this.#guardChannel(inner.openChannel(new GuardedEvents(told, compartment))),
       openSubscriber: (told) => this.#listen(told, (guarded) => inner.openSubscriber(guarded)),
@@ -75,6 +78,9 @@ export class GuardedBroker {
       openLists: (told) => this.#guard(inner.openLists(guardListEvents(told, compartment))),
       get topics() {
         return guardTopics();
+      },
+      get entries() {
+        return guardEntries();
       },
     });
     this.#sessions = [...this.#sessions.filter(({ isOpen }) => isOpen), session];

@@ -36,6 +36,8 @@ import { note } from './auditing.ts';
 import { ClientChannel } from './channel.ts';
 import { extendLease, receive, renewLease, settleLease } from './consume/timed-leases.ts';
 import type { BrokerContext, ChannelContext, SessionContext } from './context.ts';
+import type { BrokerEntries } from './entries/api.ts';
+import { SessionEntries } from './entries/session-entries.ts';
 import { Gate, type Held } from './gate.ts';
 import type { BrokerLists, ListEvents } from './lists/api.ts';
 import { SessionLists } from './lists/session-lists.ts';
@@ -76,6 +78,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   /** Pipes that were too full for this connection's copies of broadcasts. */
   #congestedByCopies: Set<Pipe> | null = null;
   #lists: SessionLists | null = null;
+  #entries: SessionEntries | null = null;
   #subscriber: SessionSubscriber | null = null;
   #pubSub: SessionPubSub | null = null;
   /** The group whose disk alarm keeps the gate shut, and the bytes of the messages that wait there. */
@@ -143,6 +146,10 @@ export class ClientSession implements BrokerSession, SessionContext {
   get topics(): BrokerTopics {
     this.#topics ??= new SessionTopics(this);
     return this.#topics;
+  }
+
+  get entries(): BrokerEntries {
+    return (this.#entries ??= new SessionEntries(this));
   }
 
   openChannel(events: ChannelEvents): BrokerChannel {
@@ -228,6 +235,7 @@ export class ClientSession implements BrokerSession, SessionContext {
     this.#subscriber?.followPermission();
     this.#pubSub?.followPermission();
     this.#lists?.review();
+    this.#entries?.waiting.review();
     for (const channel of this.#channels) channel.followPermission();
     for (const open of [...this.#receives]) {
       const refused = this.rights.refusal('receive messages', 'queue', open.queue);
@@ -438,6 +446,7 @@ export class ClientSession implements BrokerSession, SessionContext {
     }
     this.#lists?.close(() => {});
     this.#pubSub?.close();
+    this.#entries?.waiting.close();
     this.broker.sessionClosed(this, false);
     this.#subscriber?.ended();
   }
@@ -456,6 +465,7 @@ export class ClientSession implements BrokerSession, SessionContext {
       this.#subscriber?.ended();
     };
     this.#pubSub?.close();
+    this.#entries?.waiting.close();
     if (this.#subscriber !== null) pending++;
     this.#subscriber?.close(oneIsDone);
     if (this.#lists !== null) pending++;

@@ -35,7 +35,7 @@ export const redisSettings = {
     1_024,
     2,
     4_096,
-    'keys of one pop, keys that a connection watches, and channels of PUBSUB NUMSUB',
+    'keys of one pop or XREAD, keys that a connection watches, and channels of PUBSUB NUMSUB',
   ),
   'redis.watched.keys.max': integer(
     65_536,
@@ -44,6 +44,16 @@ export const redisSettings = {
     'keys that all clients of a process watch or wait for; beyond it each may have eight',
   ),
   'redis.reply.elements.max': integer(1_000_000, 1, 2_000_000, 'elements in the reply to one command or transaction'),
+  'redis.groups.max': integer(1_000, 1, 1_000, 'consumer groups of one stream'),
+  'redis.consumers.max': integer(10_000, 1, 10_000, 'consumers of one such group'),
+  'redis.pending.max': integer(1_000_000, 1, 2_000_000, 'pending entries of one such group'),
+  'redis.pending.reply.max': integer(
+    10_000,
+    1,
+    16_384,
+    'entries of one stream that XREADGROUP or XAUTOCLAIM gives, XCLAIM names, or XPENDING lists',
+  ),
+  'redis.locks.max': integer(10_000, 0, 100_000, 'locks of one virtual host'),
   'redis.subscriptions.max': integer(
     100_000,
     8,
@@ -117,6 +127,10 @@ type Needed =
   | 'redis.list.idle.milliseconds'
   | 'redis.reply.elements.max'
   | 'redis.keys.max'
+  | 'redis.groups.max'
+  | 'redis.consumers.max'
+  | 'redis.pending.max'
+  | 'redis.locks.max'
   | 'redis.watched.keys.max'
   | 'publish.deadline.milliseconds'
   | 'redis.waiting.max'
@@ -130,6 +144,12 @@ export const listOptions = (settings: Readonly<Record<Needed, number>>) => ({
   keysMax: settings['redis.keys.max'],
   watchedMax: settings['redis.watched.keys.max'],
   waitingMax: settings['redis.waiting.max'],
+  locksMax: settings['redis.locks.max'],
+  groupLimits: {
+    groups: settings['redis.groups.max'],
+    consumers: settings['redis.consumers.max'],
+    pending: settings['redis.pending.max'],
+  },
   // The command can follow a nearly full batch, and their entry must fit into a frame.
   commandBytesMax: Math.min(2 * MiB, settings['peer.frame.bytes.max'] - 2 * settings['publish.batch.bytes.max']),
 });

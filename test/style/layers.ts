@@ -24,7 +24,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'consume streams',
     'topics',
     'consumer-groups lists search subscriptions',
-    'admin pubsub',
+    'admin entries pubsub',
   ],
   'node/cli': ['migrate', 'commands'],
   'node/client': ['src'],

@@ -240,6 +240,15 @@ const zones: readonly Zone[] = [
     modules: 'none',
     globals: 'pure',
   },
+  // A command on streams takes several requests and reads, so it is written with promises.
+  {
+    name: 'redis',
+    files: /^node\/doors\/redis\/streams\//,
+    imports: ['redis', 'api', 'message', 'errors'],
+    types: ['cluster/index'],
+    modules: 'computing',
+    globals: 'ports',
+  },
   {
     name: 'redis',
     files: /^node\/doors\/redis\//,

@@ -56,7 +56,7 @@ export class DoorWorld {
   protected async begin(): Promise<this> {
     await this.cluster.start();
     const isRaised = () =>
-      this.cluster.nodes.every(({ cluster }) => isInForce('lists', cluster.metadata.machineVersion));
+      this.cluster.nodes.every(({ cluster }) => isInForce('entries', cluster.metadata.machineVersion));
     if (this.#terms.versions === undefined) await this.until(isRaised);
     for (const { node } of this.cluster.nodes) await this.#serve(node);
     return this;

@@ -1,4 +1,4 @@
-// Durable queues as lists with a left and a right end, for Redis's clients. Types only.
+// Durable queues as lists with a left and a right end, and the locks beside them, for Redis's clients.
 //
 // A session's transactions are carried out in order, each whole or not at all. Each request gets one `answered`, in the same order, once a majority
 // has stored its effect. The lists of a transaction must be in one shard, as those are that pushes make in a virtual host. Only a
@@ -8,6 +8,8 @@ import type { BrokerError } from '../../base/errors.ts';
 import type { StoredMessage } from '../../message/types.ts';
 
 export type End = 'left' | 'right';
+
+export const KeyType = { none: 0, list: 1, string: 2, stream: 3 } as const;
 
 /** `keys`: one name of a queue, unless more are told. Positions count from the left, and negative ones from the right. Values must never change. */
 export type ListRequest = { readonly keys: readonly string[] } & (
@@ -35,6 +37,22 @@ export type ListRequest = { readonly keys: readonly string[] } & (
     }
   /** Answers the earlier length. */
   | { readonly kind: 'length' | 'delete' | 'watch' }
+  /** Answers a `KeyType`. This and `delete` also take a stream, in a divisible transaction. */
+  | { readonly kind: 'type' }
+  /** Answers null if the key exists. 0 milliseconds: for ever. */
+  | { readonly kind: 'lock'; readonly token: Buffer; readonly milliseconds: number }
+  /** Answers with the token of a lock, or null. */
+  | { readonly kind: 'token' }
+  /** Both answer 1 if the lock has this token, else 0. The flags are those of `ProlongFlag`. */
+  | { readonly kind: 'unlock'; readonly token: Buffer }
+  | {
+      readonly kind: 'prolong';
+      readonly token: Buffer;
+      readonly milliseconds: number;
+      readonly adds: boolean;
+      readonly ifTimed: boolean;
+      readonly neverEnds: boolean;
+    }
   /** Without keys; ends all watches. `unwatch` stands alone. `check` begins its transaction, whose requests all answer null if a watched list has changed. */
   | { readonly kind: 'unwatch' | 'check' }
 );
@@ -50,8 +68,8 @@ export interface ListTransaction {
 export interface ListEvents {
   /** `items`: so many calls of `item` follow. `list`: for a pop, the place of its list among the keys. The error `unavailable` leaves the effect unknown. */
   answered(answer: number | null | BrokerError, items: number, list: number): void;
-  /** An element, or a position. */
-  item(item: StoredMessage | number): void;
+  /** An element, a position, or a token. */
+  item(item: StoredMessage | number | Buffer): void;
   /** False while the socket's buffer is full; the door then calls `resume`. */
   readonly canTake: boolean;
 }
@@ -61,7 +79,7 @@ export interface BrokerLists {
   run(transactions: readonly ListTransaction[]): void;
   /** Returns why the user may not make this request, or why one of its keys names no list; else null. */
   refusal(request: ListRequest): BrokerError | null;
-  /** Up to `count` queues that the user may see and that can be lists, also empty ones. A search begins with the cursor 0, and ends when `next` is 0. */
+  /** Up to `count` queues that the user may see and that are streams or can be lists, also empty ones. A search begins with the cursor 0, and ends when `next` is 0. */
   names(cursor: number, count: number): { readonly names: readonly string[]; readonly next: number };
   resume(): void;
   /** Returns what to call once all items so far were sent; undefined: none of them was popped. Make these calls in order. */

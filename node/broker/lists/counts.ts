@@ -19,15 +19,19 @@ export class ListCounts {
     const { kind, keys } = request;
     const count = typeof answer === 'number' ? answer : -1;
     if ('values' in request) {
-      const { length } = request.values;
       const bytes = request.values.reduce((sum, value) => sum + value.length, 0);
-      this.#session.spend(length, bytes);
-      this.#session.traffic.published(length, bytes, true);
-      this.#session.traffic[count < 0 ? 'refused' : 'confirmed'] += length;
-      if (count > 0) this.#pushed(keys[0]!, length);
+      this.stored(keys[0]!, request.values.length, bytes, count);
     }
     if (count > 0 && (kind === 'pop' || kind === 'move')) this.#popped(keys[list]!, count);
     if (count > 0 && kind === 'move') this.#pushed(keys[1]!, 1);
+  }
+
+  /** `answer`: negative if the messages were refused, 0 if there was no queue for them. */
+  stored(name: string, messages: number, bytes: number, answer: number): void {
+    this.#session.spend(messages, bytes);
+    this.#session.traffic.published(messages, bytes, true);
+    this.#session.traffic[answer < 0 ? 'refused' : 'confirmed'] += messages;
+    if (answer > 0) this.#pushed(name, messages);
   }
 
   #pushed(name: string, count: number): void {

@@ -8,6 +8,7 @@ import {
   type ListOperation,
   type MessageView,
   type NewMessage,
+  ProlongFlag,
 } from '../../../cluster/index.ts';
 import { encodeProperties } from '../../message/fields.ts';
 import { publicationOf } from '../../message/outgoing.ts';
@@ -61,16 +62,20 @@ export function* messagesOf(transactions: readonly ListTransaction[]): Generator
     }
 }
 
-export function encode(given: readonly ListTransaction[]): Pick<ListCommand, 'keys' | 'transactions'> {
+/** `locksMax` null: shards know no locks yet. */
+export function encode(
+  given: readonly ListTransaction[],
+  locksMax: number | null,
+): Pick<ListCommand, 'keys' | 'transactions'> {
   const places = new Map<string, number>();
   const placeOf = (key: string) => places.get(key) ?? places.set(key, places.size).size - 1;
   const transactions = given.map(({ requests }) =>
-    requests.map((request) => operationOf(request, request.keys.map(placeOf))),
+    requests.map((request) => operationOf(request, request.keys.map(placeOf), locksMax)),
   );
   return { keys: [...places.keys()], transactions };
 }
 
-function operationOf(request: ListRequest, keys: readonly number[]): ListOperation {
+function operationOf(request: ListRequest, keys: readonly number[], locksMax: number | null): ListOperation {
   switch (request.kind) {
     case 'push':
     case 'pushIfThere':
@@ -94,6 +99,19 @@ function operationOf(request: ListRequest, keys: readonly number[]): ListOperati
         request.skip,
         request.lengthMax,
       ];
+    case 'type':
+    case 'token':
+      return locksMax === null ? ['length', keys] : [request.kind, keys, 0, 0, ''];
+    case 'lock':
+      return ['lock', keys, request.milliseconds, locksMax!, request.token.toString('latin1')];
+    case 'unlock':
+      return ['unlock', keys, 0, 0, request.token.toString('latin1')];
+    case 'prolong': {
+      const { milliseconds, adds, ifTimed, neverEnds, token } = request;
+      const flags =
+        (adds ? ProlongFlag.adds : 0) | (ifTimed ? ProlongFlag.ifTimed : 0) | (neverEnds ? ProlongFlag.neverEnds : 0);
+      return ['prolong', keys, milliseconds, flags, token.toString('latin1')];
+    }
     case 'unwatch':
       throw new Error('no shard is asked to end watches');
     default:

@@ -4,6 +4,7 @@ import {
   emptyListCommand,
   idleArgument,
   isInForce,
+  isLockKind,
   isStream,
   letterVhostOf,
   notYetInForce,
@@ -17,9 +18,9 @@ import type { Reply } from '../api.ts';
 import { noted } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
 import { databaseShard, isPassing, listArgument } from '../topology/list-queues.ts';
-import { declareQueue } from '../topology/topology.ts';
+import { declareQueue, deleteQueue } from '../topology/topology.ts';
 import { alarmed } from '../unavailable.ts';
-import type { BrokerLists, ListRequest, ListTransaction } from './api.ts';
+import { type BrokerLists, KeyType, type ListRequest, type ListTransaction } from './api.ts';
 
 const operations: { readonly [Kind in ListRequest['kind']]?: QueueOperation } = {
   pop: 'receive messages',
@@ -28,13 +29,30 @@ const operations: { readonly [Kind in ListRequest['kind']]?: QueueOperation } = 
   trim: 'delete waiting messages',
   remove: 'delete waiting messages',
   delete: 'delete waiting messages',
+  lock: 'declare and delete queues',
+  token: 'look at waiting messages',
+  unlock: 'delete waiting messages',
+  prolong: 'delete waiting messages',
 };
+
+export function reservedKey(keys: readonly string[]): BrokerError | null {
+  const key = keys.find((one) => one.startsWith('amq.'));
+  return key === undefined
+    ? null
+    : new BrokerError('syntax-error', `the key '${key}' begins with 'amq.', which is reserved`);
+}
+
+export function namesStream({ broker: { cluster }, vhost }: SessionContext, key: string): boolean {
+  const queue = cluster.metadata.queue(vhost, key);
+  return queue !== undefined && isStream(cluster.metadata, queue.shard);
+}
 
 export function refusalOf(session: SessionContext, { kind, keys }: ListRequest): BrokerError | null {
   const { rights } = session;
-  const reserved = keys.find((key) => key.startsWith('amq.'));
-  if (reserved !== undefined)
-    return new BrokerError('syntax-error', `the key '${reserved}' begins with 'amq.', which is reserved`);
+  const reserved = reservedKey(keys);
+  if (reserved !== null) return reserved;
+  if (kind === 'delete' && namesStream(session, keys[0]!))
+    return rights.refusal('declare and delete queues', 'queue', keys[0]!);
   if (kind === 'push' || kind === 'pushIfThere') return rights.refusal('publish messages', 'exchange', '');
   if (kind === 'move')
     return (
@@ -48,7 +66,7 @@ export function refusalOf(session: SessionContext, { kind, keys }: ListRequest):
   return null;
 }
 
-export const noList = (name: string, why: string): BrokerError =>
+export const wrongType = (name: string, why: string): BrokerError =>
   new BrokerError('wrong-type', `Operation against a key holding the wrong kind of value: '${name}' is ${why}`);
 
 /** Why a queue cannot be a list, as far as the metadata knows; or null. */
@@ -79,8 +97,13 @@ export function locate(
   let anchor = first === 'check' || first === 'watch' ? watched : null;
   const missing: string[] = [];
   let stranger: string | null = null;
+  /** Keys that may be locks, which are in the shard of the database. */
+  const locks: string[] = [];
   for (const request of requests) {
     const { kind, keys } = request;
+    const isOfLock = kind !== 'type' && isLockKind(kind);
+    if (isOfLock && !isInForce('entries', metadata.machineVersion))
+      return new BrokerError('unavailable', notYetInForce('entries', 'a lock', metadata));
     const refused =
       refusalOf(session, request) ?? ('values' in request && cluster.alarm !== null ? alarmed(cluster.alarm) : null);
     if (refused !== null) return refused;
@@ -88,32 +111,43 @@ export function locate(
       const queue = metadata.queue(session.vhost, key);
       if (queue === undefined) {
         if (kind === 'push' || (kind === 'move' && key === keys[1])) missing.push(key);
+        else if (isOfLock || kind === 'type' || kind === 'delete') locks.push(key);
         continue;
       }
-      const why = unfitness(session, queue);
-      if (why !== null) return noList(key, why);
+      const why = unfitness(session, queue) ?? (isOfLock && queue.shard !== databaseShard(session) ? 'a queue' : null);
+      if (why !== null) return wrongType(key, why);
       anchor ??= queue;
       if (anchor.shard !== queue.shard) stranger ??= key;
     }
   }
+  if (anchor !== null && anchor.shard !== databaseShard(session))
+    stranger ??= locks.find((key) => !missing.includes(key)) ?? null;
   if (stranger !== null) return apart(anchor!.name, stranger);
   return { shard: anchor?.shard ?? databaseShard(session), missing };
 }
 
-/** A transaction for each shard. */
-export function divide({ broker, vhost }: SessionContext, requests: readonly ListRequest[]): ListTransaction[] {
-  const parts = new Map<number | undefined, { requests: ListRequest[] }>();
+/** A transaction for each shard, and one for each request for a stream. */
+export function divide(session: SessionContext, requests: readonly ListRequest[]): ListTransaction[] {
+  const parts = new Map<unknown, { requests: ListRequest[] }>();
   for (const request of requests) {
-    const shard = broker.cluster.metadata.queue(vhost, request.keys[0]!)?.shard;
-    (parts.get(shard) ?? parts.set(shard, { requests: [] }).get(shard)!).requests.push(request);
+    const key = request.keys[0]!;
+    const part = namesStream(session, key) ? request : session.broker.cluster.metadata.queue(session.vhost, key)?.shard;
+    (parts.get(part) ?? parts.set(part, { requests: [] }).get(part)!).requests.push(request);
   }
   return [...parts.values()];
+}
+
+/** Carries out `type` or `delete` for a stream. */
+export function askStream(session: SessionContext, { kind, keys: [key] }: ListRequest, reply: Reply<number>): void {
+  if (kind === 'type') return reply({ ok: true, value: KeyType.stream });
+  const deleted: Reply<unknown> = (outcome) => reply(outcome.ok ? { ok: true, value: 1 } : outcome);
+  deleteQueue(session, key!, false, false, noted(session, 'deleteQueue', key!, deleted));
 }
 
 const apart = (one: string, other: string): BrokerError =>
   new BrokerError(
     'cross-shard',
-    `the queues '${one}' and '${other}' are in different shards: see the manual, Redis. Other protocols must declare their lists with the argument ${listArgument}`,
+    `the keys '${one}' and '${other}' are in different shards: see the manual, Redis. Other protocols must declare their lists with the argument ${listArgument}`,
   );
 
 /** Deletes the queue of an unused list early, so that it can be made in another shard. `done` gets false if it stays. */
@@ -158,9 +192,7 @@ export function namesOf(session: SessionContext, cursor: number, count: number):
     if (queue.uid > cursor && queue.vhost === session.vhost) later.push(queue);
   const page = later.sort((a, b) => a.uid - b.uid).slice(0, count);
   const isShown = (queue: QueueRecord) =>
-    !queue.name.startsWith('amq.') &&
-    unfitness(session, queue) === null &&
-    session.rights.has('any', 'queue', queue.name);
+    !queue.name.startsWith('amq.') && queue.home === null && session.rights.has('any', 'queue', queue.name);
   const shown = page.filter(isShown).sort((a, b) => a.shard - b.shard);
   return { names: shown.map(({ name }) => name), next: later.length > count ? page.at(-1)!.uid : 0 };
 }

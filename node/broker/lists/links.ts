@@ -3,6 +3,7 @@
 // State owned: the links by their numbers, those with news in this turn, and the waiting sessions with one timer for all.
 
 import { CancelFlag, type Clock, type Cluster, type NewLease } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
 import { Link } from './link.ts';
 import { Polls } from './polls.ts';
 
@@ -18,6 +19,19 @@ export interface Waiter {
 }
 
 const reviewMilliseconds = 200;
+/** Keys that a session may watch or wait for, however many the others have; also those of a pop from several shards. */
+export const ownKeysMax = 8;
+/** Timers cannot be longer than some 24 days. */
+export const timerMillisecondsMax = 86_400_000;
+
+export const tooManyWait = ({ waitingMax }: { readonly waitingMax: number }): BrokerError =>
+  new BrokerError('too-many-requests', `${waitingMax} clients of this process wait already (redis.waiting.max)`);
+
+export const tooManyKeys = ({ watchedMax }: { readonly watchedMax: number }): BrokerError =>
+  new BrokerError(
+    'too-many-requests',
+    `the clients of this process may watch or wait for ${watchedMax} keys (redis.watched.keys.max)`,
+  );
 
 export class Links {
   /** Keys that all sessions watch or wait for. Each takes memory on every replica. */

@@ -4,13 +4,20 @@
 //
 // State owned: how far the answers have come. Invariant: no answer is passed on before the whole command is known as applied.
 
-import { type LearnedHash, type ListCommand, ListNote, type NewMessage, ResultCode } from '../../../cluster/index.ts';
+import {
+  type LearnedHash,
+  type ListCommand,
+  ListNote,
+  lockLength,
+  type NewMessage,
+  ResultCode,
+} from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
 import type { SessionContext } from '../context.ts';
-import type { ListEvents, ListRequest, ListTransaction } from './api.ts';
+import { KeyType, type ListEvents, type ListRequest, type ListTransaction } from './api.ts';
 import { fingerprintOf, fingerprintOfStored, messagesOf } from './encoding.ts';
-import { noList } from './keys.ts';
+import { wrongType } from './keys.ts';
 import type { Link } from './link.ts';
 
 /** Why the further transactions of a round were not carried out. */
@@ -24,6 +31,13 @@ export interface RoundOwner {
   answer(request: ListRequest, answer: number | null | BrokerError, items: number, list: number): void;
   /** So many transactions are answered. `stop` null: these were all. */
   ended(done: number, stop: Stop | null): void;
+}
+
+/** The token of a lock, while its notes arrive. */
+interface Token {
+  readonly bytes: Buffer;
+  readonly length: number;
+  at: number;
 }
 
 /** Values or answers of one turn, each counted with `itemBytes` beside its own. */
@@ -45,6 +59,7 @@ export class Round {
   #items = 0;
   /** From the note `popped` to its last item: the place of its list; else -1. */
   #list = -1;
+  #token: Token | null = null;
   #stop: Stop | null = null;
   /** The end of the wait was not applied in time. */
   #isLost = false;
@@ -144,7 +159,12 @@ export class Round {
     const { keys, elementsMax } = this.command;
     const { requests } = this.transactions[this.#done]!;
     this.link.shift();
-    if (note === ListNote.number) this.#answer(value);
+    if (this.#token !== null) this.#addToToken(this.#token, value);
+    else if (note === ListNote.number) this.#answer(requests[this.#at]!.kind === 'type' ? typeOf(value) : value);
+    else if (note === ListNote.token) this.#addToToken({ bytes: Buffer.alloc(value + 3), length: value, at: 0 }, null);
+    else if (note === ListNote.crowded) this.#answer(crowded(this.#owner.session.broker.options.lists.locksMax));
+    else if (note === ListNote.isList) this.#answer(wrongType(requests[this.#at]!.keys[0]!, 'a list'));
+    else if (note === ListNote.isLock) this.#answerAll(wrongType(keys[value]!, 'a lock'));
     else if (note === ListNote.popped) this.#list = value;
     else if (note === ListNote.elements || note === ListNote.positions) this.#answer((this.#items = value));
     else if (note === ListNote.empty) this.#answer(null);
@@ -152,7 +172,7 @@ export class Round {
       this.#answerAll(full(requests.length > 1 ? keys[value]! : requests[0]!.keys.at(-1)!));
     else if (note === ListNote.tooLong) this.#answerAll(tooLong(elementsMax));
     else if (note === ListNote.aborted) this.#answerAll(null);
-    else if (note === ListNote.unfit) this.#answerAll(noList(keys[value]!, unfit));
+    else if (note === ListNote.unfit) this.#answerAll(wrongType(keys[value]!, unfit));
     else if (note === ListNote.tooMuch) this.#answerAll(new BrokerError('content-too-large', tooMuch));
     else if (note === ListNote.woken) this.#stop = { kind: 'woken' };
     else if (note === ListNote.unhashed) [this.#stop, this.#items] = [{ kind: 'unhashed', hashes: [] }, value];
@@ -160,12 +180,20 @@ export class Round {
     return 0;
   }
 
-  #answer(answer: number | null | BrokerError): void {
+  #addToToken(token: Token, word: number | null): void {
+    if (word !== null) token.at = token.bytes.writeUInt32LE(word, token.at);
+    this.#token = token.at < token.length ? token : null;
+    if (this.#token !== null) return;
+    this.#answer(1, 1);
+    this.#owner.events.item(token.bytes.subarray(0, token.length));
+  }
+
+  #answer(answer: number | null | BrokerError, items = this.#items): void {
     const { requests } = this.transactions[this.#done]!;
     const [request, list] = [requests[this.#at]!, Math.max(0, this.#list)];
     if (++this.#at === requests.length) [this.#done, this.#at] = [this.#done + 1, 0];
     if (this.#items === 0) this.#list = -1;
-    this.#owner.answer(request, answer, this.#items, list);
+    this.#owner.answer(request, answer, items, list);
   }
 
   #answerAll(answer: null | BrokerError): void {
@@ -173,6 +201,12 @@ export class Round {
     while (this.#at > 0);
   }
 }
+
+const typeOf = (length: number): number =>
+  length === lockLength ? KeyType.string : length > 0 ? KeyType.list : KeyType.none;
+
+const crowded = (locksMax: number): BrokerError =>
+  new BrokerError('limit-reached', `this database has ${locksMax} locks (redis.locks.max)`);
 
 const unfit =
   'a queue with ordered groups, declared priorities, a time to live of 0, a single active consumer or an exclusive one';

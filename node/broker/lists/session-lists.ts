@@ -4,7 +4,7 @@
 //
 // State owned: the transactions without an answer, the session's links, the lists that it watches, and the timer of its wait.
 
-import { type LearnedHash, letterVhostOf, type Timer } from '../../../cluster/index.ts';
+import { isInForce, type LearnedHash, letterVhostOf, type Timer } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Reply } from '../api.ts';
 import type { SessionContext } from '../context.ts';
@@ -16,6 +16,7 @@ import { ListCounts } from './counts.ts';
 import { encode } from './encoding.ts';
 import {
   type Anchor,
+  askStream,
   countUse,
   divide,
   dropIfIdle,
@@ -23,21 +24,18 @@ import {
   locate,
   makeList,
   namesOf,
+  namesStream,
   refusalOf,
 } from './keys.ts';
 import type { Link } from './link.ts';
-import type { Waiter } from './links.ts';
+import { ownKeysMax, timerMillisecondsMax, tooManyKeys, tooManyWait, type Waiter } from './links.ts';
 import type { Poller } from './polls.ts';
 import { Round, type RoundOwner, type Stop } from './round.ts';
 
 /** Lists that one session makes at a time. */
 const madeAtOnceMax = 64;
-/** Keys that a session may watch or wait for, however many the others have; also those of a pop from several shards. */
-const ownKeysMax = 8;
 /** About the time of a commit. */
 const retryMilliseconds = 5;
-/** Timers cannot be longer than some 24 days. */
-const timerMillisecondsMax = 86_400_000;
 
 interface Watches extends Anchor {
   readonly keys: Set<string>;
@@ -185,14 +183,28 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       else if (this.session.broker.cluster.pipe(location.shard).isStalled)
         this.#fail(1, shardUnavailable(location.shard));
       else this.#send(location.shard, this.#nextTransactions(location.shard));
-    } else if (location.code === 'cross-shard' && isDivisible === true)
-      this.#waiting.splice(0, 1, ...divide(this.session, requests));
+    } else if (location.code === 'wrong-type' && requests.length === 1 && this.#isOfStream(requests[0]!)) {
+      const goOn = this.#pause();
+      askStream(this.session, requests[0]!, (outcome) => {
+        this.#fail(1, outcome.ok ? outcome.value : outcome.error);
+        goOn();
+      });
+    } else if (
+      isDivisible === true &&
+      (location.code === 'cross-shard' ||
+        (location.code === 'wrong-type' && requests.some((one) => this.#isOfStream(one))))
+    )
+      this.#waiting = [...divide(this.session, requests), ...this.#waiting.slice(1)];
     else if (location.code === 'cross-shard' && requests[0]!.kind === 'pop' && requests[0]!.keys.length <= ownKeysMax)
       this.#tryNextList(first);
     else if (location.code === 'cross-shard' && requests[0]!.kind === 'move') {
       const goOn = this.#pause();
       dropIfIdle(this.session, requests[0]!.keys[1]!, (isGoing) => (isGoing ? this.#retry(goOn) : goOn(location)));
     } else this.#fail(1, location);
+  }
+
+  #isOfStream({ kind, keys }: ListRequest): boolean {
+    return (kind === 'type' || kind === 'delete') && namesStream(this.session, keys[0]!);
   }
 
   /** A pop from lists of several shards tries one list at a time, and all again once one has an element. */
@@ -212,7 +224,8 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     }
     this.#tried = 0;
     if (waitMilliseconds === undefined || this.#isOver(pop)) this.#fail(1, null);
-    else if (broker.links.waiting >= broker.options.lists.waitingMax) this.#fail(1, this.#tooManyWait());
+    else if (broker.links.waiting >= broker.options.lists.waitingMax)
+      this.#fail(1, tooManyWait(this.session.broker.options.lists));
     else this.#beginPoll(request!);
   }
 
@@ -279,7 +292,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   #send(shard: number, transactions: readonly ListTransaction[]): void {
     const { broker, vhostUid } = this.session;
     const vhost = letterVhostOf(vhostUid);
-    const { elementsMax, commandBytesMax, waitingMax } = broker.options.lists;
+    const { elementsMax, commandBytesMax, waitingMax, locksMax } = broker.options.lists;
     const link = this.#links.get(shard) ?? broker.links.open(shard, () => this.session.attempt(() => this.resume()));
     this.#links.set(shard, link);
     const last = transactions.at(-1)!;
@@ -292,7 +305,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       waits,
       watches,
       hashes: this.#hashes,
-      ...encode(transactions),
+      ...encode(transactions, isInForce('entries', broker.cluster.metadata.machineVersion) ? locksMax : null),
     };
     const json = JSON.stringify(command);
     if (Buffer.byteLength(json) > commandBytesMax) {
@@ -347,12 +360,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   #waitRefusal(request: ListRequest): BrokerError | null {
     const last = this.#round?.transactions.at(-1);
     if (last?.requests[0] !== request || last.waitMilliseconds === undefined || this.#isOver(last)) return null;
-    return this.#tooManyWait();
-  }
-
-  #tooManyWait(): BrokerError {
-    const text = `${this.session.broker.options.lists.waitingMax} clients of this process wait already (redis.waiting.max)`;
-    return new BrokerError('too-many-requests', text);
+    return tooManyWait(this.session.broker.options.lists);
   }
 
   ended(done: number, stop: Stop | null): void {
@@ -392,7 +400,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   }
 
   /** Answers the first transactions without their shard. */
-  #fail(count: number, answer: BrokerError | null): void {
+  #fail(count: number, answer: BrokerError | number | null): void {
     this.#hashes = [];
     this.#retriesEnd = null;
     for (const { requests } of this.#remove(count)) for (const request of requests) this.answer(request, answer, 0, 0);
@@ -435,8 +443,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     if (transaction.requests[0]!.kind === 'watch' && this.#watchedKeys + added > keysMax)
       return new BrokerError('too-many-requests', `a connection may watch ${keysMax} keys (redis.keys.max)`);
     if (this.#watchedKeys + added <= ownKeysMax || links.watchedKeys + added <= watchedMax) return null;
-    const text = `the clients of this process may watch or wait for ${watchedMax} keys (redis.watched.keys.max)`;
-    return new BrokerError('too-many-requests', text);
+    return tooManyKeys(options.lists);
   }
 
   #keysAddedBy({ requests, waitMilliseconds }: ListTransaction): number {

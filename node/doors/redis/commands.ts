@@ -2,20 +2,35 @@
 //
 // State owned: the open transaction, and whether the client watches keys.
 
-import type { ListTransaction } from '../../broker/lists/api.ts';
+import type { Steps } from '../../broker/entries/api.ts';
+import type { ListRequest, ListTransaction } from '../../broker/lists/api.ts';
 import { channelCommands } from './channel-commands.ts';
 import { connectionCommands } from './connection-commands.ts';
-import { errorText, Refusal, wrongArity } from './errors.ts';
+import { errorText, Refusal, Unsupported, wrongArity } from './errors.ts';
 import { keyCommands, requestsOf } from './key-commands.ts';
 import { asOk, listCommands } from './list-commands.ts';
+import { lockCommands } from './lock-commands.ts';
 import type { Call, Client, Command, Done } from './service.ts';
+import { entryCommands } from './streams/entry-commands.ts';
+import { groupCommands } from './streams/group-commands.ts';
+import { readCommands } from './streams/read-commands.ts';
 import { optionOf, subcommandOf, textOf, type Words } from './words.ts';
 
 const table = new Map<string, Command>(
-  Object.entries({ ...connectionCommands, ...keyCommands, ...listCommands, ...channelCommands }),
+  Object.entries({
+    ...connectionCommands,
+    ...keyCommands,
+    ...listCommands,
+    ...channelCommands,
+    ...entryCommands,
+    ...groupCommands,
+    ...readCommands,
+    ...lockCommands,
+  }),
 );
 const ownArities = new Map(Object.entries({ MULTI: 1, EXEC: 1, DISCARD: 1, WATCH: -2, UNWATCH: 1 }));
 const forSubscribers = new Set(['PING', 'QUIT', 'RESET']);
+const besideStreams = new Set<ListRequest['kind']>(['type', 'delete', 'lock', 'token', 'unlock', 'prolong']);
 
 export const commandNames: readonly string[] = [...table.keys(), ...ownArities.keys()];
 export const weightOf = (name: string): number => table.get(name)?.weight ?? 1;
@@ -64,7 +79,7 @@ export class Commands {
     if (all.length === 0) return;
     if (arity === undefined)
       return this.#refuse(
-        `ERR unknown command '${textOf(all[0])}': Warren keeps lists and channels, no other data; see its manual, Redis`,
+        `ERR unknown command '${textOf(all[0])}': Warren keeps lists, channels and streams, no other data; see its manual, Redis`,
       );
     if (name === 'EXEC' && all.length > 1) return this.#end(refused(asAbort(wrongArity(name).message)));
     if (arity < 0 ? all.length < -arity : all.length !== arity) return this.#refuse(wrongArity(name).message);
@@ -77,12 +92,11 @@ export class Commands {
       ('call' in command ? command.changesSubscriptions : name !== 'QUIT' && name !== 'RESET')
     )
       this.#refuse(`ERR ${name} is not allowed inside a transaction`);
-    else if ('call' in command)
-      this.#add(
-        attempt(() => command.call(words, this.#client)),
-        command.weight,
-      );
-    else this.#client.runAlone((done) => command.alone(words, this.#client, done));
+    else if ('call' in command) {
+      const call = attempt(() => command.call(words, this.#client));
+      if (call instanceof Unsupported) this.#refuse(call.message);
+      else this.#add(call, command.weight);
+    } else this.#client.runAlone((done) => command.alone(words, this.#client, done));
   }
 
   #refuse(text: string): void {
@@ -94,7 +108,7 @@ export class Commands {
     if (this.#queued === null) return this.#client.add(call);
     if (this.#queued === 'failed') return this.#client.add(queued);
     const { transactionBytesMax, transactionCommandsMax } = this.#client.service.options;
-    this.#weight += call.requests.reduce((sum, { keys }) => sum + keys.length, 0) || weight;
+    this.#weight += call.requests.reduce((sum, { keys }) => sum + keys.length, 0) || (call.reads?.length ?? weight);
     if (this.#weight > transactionCommandsMax)
       return this.#refuse(
         `ERR a transaction has ${transactionCommandsMax} commands or keys at most (redis.transaction.commands.max)`,
@@ -122,7 +136,7 @@ export class Commands {
       [this.#queued, this.#weight] = [[], 0];
       client.add(ok);
     } else if (name === 'WATCH') {
-      const call = attempt(() => ({ requests: requestsOf('watch', words, client), reply: asOk }));
+      const call = attempt(() => ({ requests: requestsOf('watch', words, client), reply: asOk })) as Call;
       if (this.#watches !== 'lost') this.#watches = call.requests.length > 0 ? 'some' : 'lost';
       client.add(call);
     } else if (name === 'UNWATCH') this.#end(ok);
@@ -138,6 +152,8 @@ export class Commands {
   #execute(calls: readonly Call[] | 'failed'): void {
     if (calls === 'failed') return this.#end(refused('EXECABORT Transaction discarded because of previous errors.'));
     if (this.#watches === 'lost') return this.#end({ requests: [], reply: (writer) => writer.array(null) });
+    if (calls.some((call) => call.isOfStreams || call.requests.some((request) => this.#isOfStream(request))))
+      return this.#executeInSteps(calls);
     const covers = calls.length;
     const check: Call = {
       requests: [{ kind: 'check', keys: [] }],
@@ -148,6 +164,33 @@ export class Commands {
     for (const call of calls) this.#client.add(call, null);
     this.reset();
   }
+
+  #isOfStream({ kind, keys }: ListRequest): boolean {
+    return (kind === 'type' || kind === 'delete') && this.#client.login.entries.isStream(keys[0]!);
+  }
+
+  #executeInSteps(calls: readonly Call[]): void {
+    const problem = this.#watches === 'none' ? problemOfSteps(calls) : 'WATCH cannot guard commands on streams';
+    if (problem !== null) return this.#end(refused(asAbort(`ERR ${problem}; see Warren's manual, Redis`)));
+    const steps: Steps = { error: null };
+    this.#client.add({ requests: [], reply: (writer) => writer.array(calls.length) });
+    for (const call of calls) this.#client.add({ ...call, steps });
+    this.reset();
+  }
+}
+
+/** Why a transaction with streams cannot be carried out one command at a time, or null. */
+function problemOfSteps(calls: readonly Call[]): string | null {
+  const read = new Set<string>();
+  for (const { requests, reads = [], empties = [] } of calls) {
+    if (requests.some(({ kind }) => !besideStreams.has(kind)))
+      return 'commands on streams and on lists cannot be in one transaction';
+    const emptied = empties.find((key) => read.has(key));
+    if (emptied !== undefined)
+      return `entries that are added to '${emptied}' meanwhile would be removed unread: trim it by MINID instead`;
+    for (const key of reads) read.add(key);
+  }
+  return null;
 }
 
 const asAbort = (text: string): string => text.replace('ERR', 'EXECABORT Transaction discarded because of:');
@@ -166,11 +209,11 @@ function notForSubscribers(name: string, command: Command | undefined, words: Wo
 }
 
 /** Bad arguments are told in the place of their command's reply, also within a transaction. */
-function attempt(make: () => Call): Call {
+function attempt(make: () => Call): Call | Unsupported {
   try {
     return make();
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
-    return refused(error.message);
+    return error instanceof Unsupported ? error : refused(error.message);
   }
 }

@@ -47,14 +47,18 @@ export class RedisConnection
   readonly wasAnswered = false;
   life: ClientLife = 'opening';
   heldBytes = 0;
+  isWriting = false;
   subscriptions: Subscriptions | null = null;
   #reader = new CommandReader();
   readonly #replies = new Replies(this);
   readonly #commands = new Commands(this);
   /** Set once the socket has closed while commands were left. */
   #leaving: Backlog<Sender> | null = null;
-  /** Of the batch, not given to the broker yet. */
-  #transactions: ListTransaction[] = [];
+  /** Of the batch, not given to the broker yet. Those behind a call on streams wait for its reply. */
+  #transactions: (ListTransaction & Pick<Call, 'steps'>)[] = [];
+  #lastOfStreams: Call | null = null;
+  readonly #behind = new Map<Call, ListTransaction[]>();
+  #whenWritable: (() => void) | null = null;
   #batchBytes = 0;
   /** Commands and their memory since the connection last waited. */
   #turnCommands = 0;
@@ -199,8 +203,19 @@ export class RedisConnection
   }
 
   add(call: Call, transaction: ListTransaction | null = call): void {
-    if (transaction !== null && transaction.requests.length > 0) this.#transactions.push(transaction);
+    const last = this.#lastOfStreams;
+    if (call.isOfStreams) this.#lastOfStreams = call;
+    else if (transaction !== null && transaction.requests.length > 0)
+      (last === null ? this.#transactions : (this.#behind.get(last) ?? this.#behind.set(last, []).get(last)!)).push(
+        transaction,
+      );
     this.#replies.add(call);
+  }
+
+  passed(call: Call): void {
+    if (call === this.#lastOfStreams) this.#lastOfStreams = null;
+    this.#transactions = this.#transactions.concat(this.#behind.get(call) ?? []);
+    this.#behind.delete(call);
   }
 
   runAlone(run: (done: Done) => void): void {
@@ -214,8 +229,8 @@ export class RedisConnection
   }
 
   #submit(): void {
-    const transactions = this.#transactions;
-    if (transactions.length === 0) return;
+    if (this.#transactions.length === 0) return;
+    const transactions = this.#transactions.filter(({ steps }) => !steps?.error);
     this.#transactions = [];
     this.login.lists?.run(transactions);
     if (!this.#replies.isEmpty) this.#turnCommands = this.#turnBytes = 0;
@@ -254,8 +269,36 @@ export class RedisConnection
   replied({ waitMilliseconds }: Call): void {
     if (!this.isInReply) this.subscriptions?.release();
     // Redis would still wait, and drop the further commands.
-    if (this.#leaving !== null && waitMilliseconds !== undefined) this.#abort();
-    else if (this.#replies.isEmpty || this.#replies.isWaiting) this.#proceed();
+    if (this.#leaving !== null && waitMilliseconds !== undefined) return this.#abort();
+    this.#submit();
+    if (this.#replies.isEmpty || this.#replies.isWaiting) this.#proceed();
+  }
+
+  whenWritable(done: () => void): void {
+    this.#whenWritable = done;
+    this.#resumeWriting();
+  }
+
+  beginWriting(): ReplyWriter {
+    this.isWriting = true;
+    return this.writer;
+  }
+
+  breakOff(reason: string): void {
+    this.#close(reason);
+    this.#endSession();
+  }
+
+  setParked(isParked: boolean): void {
+    this.#replies.isParked = isParked;
+    if (isParked && this.#leaving !== null) this.#abort();
+    else if (isParked) this.#proceed();
+  }
+
+  #resumeWriting(): void {
+    if (this.#whenWritable === null || !this.canTake) return;
+    this.#whenWritable();
+    this.#whenWritable = null;
   }
 
   get #hasUnsent(): boolean {
@@ -290,7 +333,7 @@ export class RedisConnection
     return this.isListening && !this.#hasUnsent && this.#replies.isEmpty && this.subscriptions?.mayStall === true;
   }
   get isInReply(): boolean {
-    return this.#replies.isInReply;
+    return this.isWriting || this.#replies.isInReply;
   }
   broadcast(message: StoredMessage, keys: readonly string[]): boolean {
     return this.subscriptions!.broadcast(message, keys);
@@ -326,6 +369,7 @@ export class RedisConnection
   drained(): void {
     this.subscriptions?.measure();
     this.login.lists?.resume();
+    this.#resumeWriting();
     this.#proceed();
   }
   /** A client whose commands wait is not slow to send. */
@@ -383,6 +427,7 @@ export class RedisConnection
       this.#abort(new BrokerError('resource-error', `the last commands of a client that has left are dropped: ${why}`)),
     );
     this.login.lists?.leave();
+    this.#resumeWriting();
     this.#proceed();
   }
 

@@ -1,5 +1,6 @@
 // Redis in the list of doors.
 
+import { lockTokenBytesMax, streamBounds } from '../../../cluster/index.ts';
 import type { Settings } from '../../settings/index.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';
 import { readPort } from '../../settings/ports.ts';
@@ -10,17 +11,41 @@ export const redisDoor: ConnectionDoor = {
   kind: 'connections',
   name: 'Redis',
   rights: {
-    'publish messages': ['LPUSH', 'RPUSH', 'LPUSHX', 'RPUSHX', 'PUBLISH', 'SPUBLISH'],
+    'publish messages': ['LPUSH', 'RPUSH', 'LPUSHX', 'RPUSHX', 'XADD', 'PUBLISH', 'SPUBLISH'],
     'bind and unbind': ['SUBSCRIBE', 'PSUBSCRIBE', 'SSUBSCRIBE', 'PUBSUB'],
-    'receive messages': ['LPOP', 'RPOP', 'LMPOP', 'BLPOP', 'BRPOP', 'BLMPOP'],
-    'look at waiting messages': ['LRANGE', 'LINDEX', 'LPOS'],
-    'delete waiting messages': ['LREM', 'LTRIM', 'DEL', 'UNLINK'],
+    'receive messages': [
+      'LPOP',
+      'RPOP',
+      'LMPOP',
+      'BLPOP',
+      'BRPOP',
+      'BLMPOP',
+      'XRANGE',
+      'XREVRANGE',
+      'XREAD',
+      'XINFO',
+      'XGROUP',
+      'XREADGROUP',
+      'XACK',
+      'XPENDING',
+      'XCLAIM',
+      'XAUTOCLAIM',
+    ],
+    'look at waiting messages': ['LRANGE', 'LINDEX', 'LPOS', 'GET'],
+    'delete waiting messages': ['LREM', 'LTRIM', 'DEL', 'UNLINK', 'EVAL', 'EVALSHA'],
     'move messages to other queues': ['LMOVE', 'BLMOVE', 'RPOPLPUSH', 'BRPOPLPUSH'],
-    'declare and delete queues': ['a push or a move to a list without a queue'],
-    'ask for one queue': ['LLEN', 'EXISTS', 'TYPE', 'WATCH', 'KEYS', 'SCAN', 'DBSIZE'],
+    'declare and delete queues': [
+      'XTRIM',
+      'SET',
+      'a command that makes a queue or a stream',
+      'XADD that trims',
+      'DEL of a stream',
+    ],
+    'ask for one queue': ['LLEN', 'XLEN', 'EXISTS', 'TYPE', 'WATCH', 'KEYS', 'SCAN', 'DBSIZE'],
     'connect, and use channels': [
       ...['HELLO', 'AUTH', 'SELECT', 'RESET', 'QUIT', 'PING', 'ECHO', 'TIME', 'INFO', 'CONFIG', 'COMMAND', 'CLIENT'],
       ...['MULTI', 'EXEC', 'DISCARD', 'UNWATCH', 'UNSUBSCRIBE', 'PUNSUBSCRIBE', 'SUNSUBSCRIBE'],
+      ...['SCRIPT', 'XDEL', 'XSETID'],
     ],
   },
   ports: (settings) => [
@@ -55,6 +80,9 @@ export function redisOptions(settings: Settings): RedisOptions {
     loginBytesMax: 16 * 1024 + tokenBytesMax(settings),
     commandBytesMax: settings['redis.command.bytes.max'],
     keysMax: settings['redis.keys.max'],
+    pendingReplyMax: settings['redis.pending.reply.max'],
+    entryBytesMax: streamBounds.bodyBytesMax,
+    tokenBytesMax: lockTokenBytesMax,
     transactionCommandsMax: settings['redis.transaction.commands.max'],
     transactionBytesMax: settings['redis.transaction.bytes.max'],
     pipelineCommandsMax: settings['redis.pipeline.commands.max'],

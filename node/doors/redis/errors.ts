@@ -6,6 +6,9 @@ import type { Outcome } from '../../base/outcome.ts';
 /** A command is refused. The message begins with its word. */
 export class Refusal extends Error {}
 
+/** Redis would carry out the command. So its transaction must not go on without it. */
+export class Unsupported extends Refusal {}
+
 export const syntaxError = (): Refusal => new Refusal('ERR syntax error');
 export const wrongArity = (name: string): Refusal =>
   new Refusal(`ERR wrong number of arguments for '${name.toLowerCase()}' command`);

@@ -1,6 +1,6 @@
-// The commands on keys. A key exists while its queue has a ready message. PURE, without state.
+// The commands on keys. A key exists while its queue has a ready message, or it names a stream or a lock. PURE, without state.
 
-import type { ListRequest } from '../../broker/lists/api.ts';
+import { KeyType, type ListRequest } from '../../broker/lists/api.ts';
 import { errorText, Refusal, syntaxError } from './errors.ts';
 import type { Call, Client, Command, Done } from './service.ts';
 import { globOf, integerOf, keyOf, optionOf, readOptions, type Words } from './words.ts';
@@ -8,19 +8,21 @@ import type { Value } from './writer.ts';
 
 /** Queues that one step of a search looks at. */
 const pageKeys = 1_000;
+const typeNames = Object.keys(KeyType);
 
-export function requestsOf(kind: 'length' | 'delete' | 'watch', keys: Words, { service }: Client): ListRequest[] {
+export function requestsOf(kind: 'type' | 'delete' | 'watch', keys: Words, { service }: Client): ListRequest[] {
   const { transactionCommandsMax: keysMax } = service.options;
   if (keys.length > keysMax)
     throw new Refusal(`ERR a command may name ${keysMax} keys (redis.transaction.commands.max)`);
   return keys.map((key) => ({ kind, keys: [keyOf(key)] }));
 }
 
-const counting = (kind: 'length' | 'delete'): Command => ({
+const counting = (kind: 'type' | 'delete'): Command => ({
   arity: -2,
   call: (keys, client) => ({
     requests: requestsOf(kind, keys, client),
     isDivisible: true,
+    ...(kind === 'delete' && { empties: keys.map(keyOf) }),
     reply: (writer, count) => writer.value(Math.min(count!, keys.length)),
   }),
 });
@@ -28,6 +30,8 @@ const counting = (kind: 'length' | 'delete'): Command => ({
 interface Search {
   readonly isWanted: (key: string) => boolean;
   readonly isWhole: boolean;
+  /** Absent: any. */
+  readonly type?: string | undefined;
   reply(keys: readonly string[], next: number): Value;
 }
 
@@ -35,8 +39,8 @@ function search(client: Client, cursor: number, terms: Search, done: Done, found
   const { names, next } = client.login.lists!.names(cursor, pageKeys);
   let problem: string | null = null;
   const callOf = (name: string): Call => ({
-    requests: [{ kind: 'length', keys: [name] }],
-    reply: (_, length) => void (length && found.push(name)),
+    requests: [{ kind: 'type', keys: [name] }],
+    reply: (_, type) => void (type && (terms.type ?? typeNames[type]) === typeNames[type] && found.push(name)),
     fail: (error) => void (problem = errorText(error)),
   });
   // A page can take milliseconds, and a pipeline can ask for many: other clients need their turns between them.
@@ -55,27 +59,26 @@ function search(client: Client, cursor: number, terms: Search, done: Done, found
 function scan([from, ...options]: Words, client: Client, done: Done): void {
   const cursor = integerOf(from, 'invalid cursor', 0);
   let matches = (_key: string) => true;
-  let type = 'LIST';
+  let type: string | undefined;
   readOptions(options, {
     MATCH: (word) => (matches = globOf(word)),
-    TYPE: (word) => (type = optionOf(word)),
+    TYPE: (word) => (type = optionOf(word).toLowerCase()),
     COUNT(word) {
       if (integerOf(word) < 1) throw syntaxError();
     },
   });
-  const isWanted = (key: string) => type === 'LIST' && matches(key);
-  search(client, cursor, { isWanted, isWhole: false, reply: (keys, next) => [`${next}`, keys] }, done);
+  search(client, cursor, { isWanted: matches, type, isWhole: false, reply: (keys, next) => [`${next}`, keys] }, done);
 }
 
 export const keyCommands: Readonly<Record<string, Command>> = {
   DEL: counting('delete'),
   UNLINK: counting('delete'),
-  EXISTS: counting('length'),
+  EXISTS: counting('type'),
   TYPE: {
     arity: 2,
     call: (keys, client) => ({
-      requests: requestsOf('length', keys, client),
-      reply: (writer, length) => writer.status(length ? 'list' : 'none'),
+      requests: requestsOf('type', keys, client),
+      reply: (writer, type) => writer.status(typeNames[type!]!),
     }),
   },
   SCAN: { arity: -2, alone: scan },

@@ -6,12 +6,13 @@
 
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerSession, Outcome, Principal, SessionEvents } from '../../broker/api.ts';
+import type { BrokerEntries } from '../../broker/entries/api.ts';
 import type { BrokerLists, ListEvents } from '../../broker/lists/api.ts';
 import type { BrokerPubSub } from '../../broker/pubsub/api.ts';
 import type { SubscriberEvents } from '../../broker/subscriptions/api.ts';
 import { type Credentials, namelessLogin, splitName } from '../listener/credentials.ts';
 import type { SocketHost } from '../listener/protocol.ts';
-import { errorText, resultOf } from './errors.ts';
+import { errorText, Refusal, resultOf } from './errors.ts';
 import type { ClientLogin, Done, RedisOptions } from './service.ts';
 
 export const protocolName = 'Redis';
@@ -53,6 +54,11 @@ export class Login implements ClientLogin {
     this.#owner = owner;
     this.#options = options;
     this.#events = events;
+  }
+
+  get entries(): BrokerEntries {
+    if (this.session === null) throw new Refusal(noLogin);
+    return this.session.entries;
   }
 
   byPassword(name: string, password: string, done: Done): void {

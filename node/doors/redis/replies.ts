@@ -9,13 +9,28 @@ import { errorText, Refusal } from './errors.ts';
 import type { Call } from './service.ts';
 import type { ReplyWriter } from './writer.ts';
 
-const lasting = new Set<ListRequest['kind']>(['push', 'pushIfThere', 'move', 'trim', 'remove', 'delete']);
+const lasting = new Set<ListRequest['kind']>([
+  'push',
+  'pushIfThere',
+  'move',
+  'trim',
+  'remove',
+  'delete',
+  'lock',
+  'unlock',
+  'prolong',
+]);
+
+type Company = NonNullable<Call['company']>;
+const ofChannels: Company = { name: 'PUBLISH', key: null };
 
 export interface RepliesOwner {
   readonly writer: ReplyWriter;
   readonly canTake: boolean;
   /** The broker has answered a call. */
   replied(call: Call): void;
+  /** A call on streams has its reply, or is left out. */
+  passed(call: Call): void;
   /** `canTake` was false because of a call that had begun. */
   drained(): void;
 }
@@ -23,6 +38,8 @@ export interface RepliesOwner {
 export class Replies implements ListEvents {
   /** Set when a popped element is written. */
   hasPopped = false;
+  /** Set while a call on streams waits for entries. */
+  isParked = false;
   readonly #owner: RepliesOwner;
   #calls: Call[] = [];
   #first = 0;
@@ -38,6 +55,8 @@ export class Replies implements ListEvents {
   /** Calls before this one have begun. */
   #begunUntil = 0;
   readonly #unready = new Set<Call>();
+  /** What the calls that have begun together have in common. */
+  #company: Company = ofChannels;
   /** The first call has begun, and is not ready. */
   #isHeld = false;
   /** Answers that have come meanwhile. Only those without items can, because the others wait for `canTake`. */
@@ -55,11 +74,12 @@ export class Replies implements ListEvents {
   }
   /** A reply is written in part. */
   get isInReply(): boolean {
-    return this.#items > 0 || this.#first < this.#coveredUntil;
+    return this.#items > 0 || this.#first < this.#coveredUntil || this.#calls[this.#first]?.steps !== undefined;
   }
   /** The first call may be waiting for an element. */
   get isWaiting(): boolean {
-    return this.#calls[this.#first]?.waitMilliseconds !== undefined && this.#items === 0;
+    const call = this.#calls[this.#first];
+    return call?.isOfStreams ? this.isParked : call?.waitMilliseconds !== undefined && this.#items === 0;
   }
 
   /** True if a call before the first wait has an effect that lasts without its client. */
@@ -97,9 +117,9 @@ export class Replies implements ListEvents {
     if (items === 0) this.#next(call);
   }
 
-  item(item: StoredMessage | number): void {
+  item(item: StoredMessage | number | Buffer): void {
     const call = this.#calls[this.#first]!;
-    if (typeof item === 'number') this.#owner.writer.value(item);
+    if (typeof item === 'number' || Buffer.isBuffer(item)) this.#owner.writer.value(item);
     else this.#owner.writer.body(item);
     this.hasPopped ||= call.requests[0]!.kind === 'pop';
     if (--this.#items === 0) this.#next(call);
@@ -117,6 +137,12 @@ export class Replies implements ListEvents {
     const { writer } = this.#owner;
     for (; this.#first < this.#calls.length; this.#first++) {
       const call = this.#calls[this.#first]!;
+      const error = this.#first < this.#begunUntil ? null : call.steps?.error;
+      if (error) {
+        writer.error(errorText(error));
+        if (call.isOfStreams) this.#owner.passed(call);
+        continue;
+      }
       if (call.requests.length > 0) return;
       if (call.begin !== undefined && this.#first >= this.#silentUntil) {
         this.#begin();
@@ -128,16 +154,26 @@ export class Replies implements ListEvents {
         if (!(error instanceof Refusal)) throw error;
         writer.error(error.message);
       }
+      if (call.isOfStreams) this.#owner.passed(call);
     }
     this.#calls = [];
     this.#first = this.#silentUntil = this.#coveredUntil = this.#begunUntil = 0;
   }
 
-  /** Begins the first call, and those of its kind that follow directly. */
+  /** Begins the first call, and those of its company that follow directly. */
   #begin(): void {
     this.#begunUntil = Math.max(this.#begunUntil, this.#first);
     while (this.#calls[this.#begunUntil]?.begin !== undefined) {
-      const call = this.#calls[this.#begunUntil++]!;
+      const call = this.#calls[this.#begunUntil]!;
+      const { name, key } = call.company ?? ofChannels;
+      const isFirst = this.#begunUntil === this.#first;
+      const common = {
+        name: isFirst || name === this.#company.name ? name : null,
+        key: isFirst || key === this.#company.key ? key : null,
+      };
+      if (!isFirst && ((common.name ?? common.key) === null || call.steps?.error)) return;
+      this.#company = common;
+      this.#begunUntil++;
       this.#unready.add(call);
       call.begin!(() => this.#ready(call));
     }

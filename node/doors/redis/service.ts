@@ -1,6 +1,7 @@
 // What all Redis connections of a process share, and what commands are made of. Types only.
 
 import type { BrokerError } from '../../base/errors.ts';
+import type { BrokerEntries, Steps } from '../../broker/entries/api.ts';
 import type { BrokerLists, ListTransaction } from '../../broker/lists/api.ts';
 import type { ChannelKind } from '../../broker/names.ts';
 import type { BrokerPubSub } from '../../broker/pubsub/api.ts';
@@ -21,6 +22,10 @@ export interface RedisOptions extends ListenerOptions, NamelessOptions {
   readonly loginBytesMax: number;
   readonly commandBytesMax: number;
   readonly keysMax: number;
+  readonly pendingReplyMax: number;
+  readonly entryBytesMax: number;
+  /** Of a lock. */
+  readonly tokenBytesMax: number;
   readonly transactionCommandsMax: number;
   readonly transactionBytesMax: number;
   readonly pipelineCommandsMax: number;
@@ -54,10 +59,19 @@ export interface Call extends ListTransaction {
   /** So many of the next calls write nothing, if this one gets no number. */
   readonly covers?: number;
   /**
-   * For a call without requests. Begins its work once the earlier calls have their replies, or are such calls and have begun. Its reply waits for
-   * `ready`.
+   * For a call without requests. Begins its work once the earlier calls have their replies, or are in its `company` and have begun. Its reply
+   * waits for `ready`.
    */
   begin?(ready: () => void): void;
+  /** Calls begin together if all have the same name, or all the same key. Null is never the same. Absent: the name of the calls on channels. */
+  readonly company?: { readonly name: string | null; readonly key: string | null };
+  /** The requests of later calls wait for its reply. */
+  readonly isOfStreams?: true;
+  /** Set in a transaction with streams, whose calls are carried out one by one. */
+  readonly steps?: Steps;
+  /** The streams whose entries it reads, and those whose entries it removes altogether. */
+  readonly reads?: readonly string[];
+  readonly empties?: readonly string[];
   /** Returns why the user may not make such a call, or null. */
   refusal?(): BrokerError | null;
 }
@@ -78,6 +92,15 @@ export interface Client {
   listen(): ClientSubscriptions;
   /** Asks lists for a command that runs alone. */
   ask(calls: readonly Call[]): void;
+  /** Calls `done` once the socket has room. One call at a time. */
+  whenWritable(done: () => void): void;
+  /** A call has written a part of its reply. It must reset this. */
+  isWriting: boolean;
+  beginWriting(): ReplyWriter;
+  /** Ends the connection, because such a reply cannot be completed. */
+  breakOff(reason: string): void;
+  /** The first call waits for entries, and has got none: the connection may end meanwhile. */
+  setParked(isParked: boolean): void;
   reset(): void;
   quit(): void;
 }
@@ -97,6 +120,8 @@ export interface ClientLogin {
   readonly database: number;
   /** Null before the login. */
   readonly lists: BrokerLists | null;
+  /** After the login. */
+  readonly entries: BrokerEntries;
   /** Null before `openPubSub`. */
   readonly pubSub: BrokerPubSub | null;
   /** After the login. May throw a `Refusal`. */

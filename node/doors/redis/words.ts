@@ -21,14 +21,14 @@ export const textOf = (word: Buffer | undefined): string => word?.toString('utf8
 export const optionOf = (word: Buffer | undefined): string => word?.toString('latin1', 0, 32).toUpperCase() ?? '';
 
 /** Null: too long, or no UTF-8. */
-function nameOf(word: Buffer): string | null {
+function textIn(word: Buffer): string | null {
   if (word.length > nameBytesMax) return null;
   const name = word.toString('utf8');
   return !name.includes('\ufffd') || Buffer.from(name).equals(word) ? name : null;
 }
 
 export function keyOf(word: Buffer | undefined): string {
-  const key = nameOf(word!) ?? '';
+  const key = textIn(word!) ?? '';
   // Other protocols, and imports, remove line breaks from names.
   if (/^[^\r\n]+$/.test(key)) return key;
   throw new Refusal(
@@ -37,11 +37,17 @@ export function keyOf(word: Buffer | undefined): string {
 }
 
 export function channelOf(word: Buffer): string {
-  const channel = nameOf(word);
+  const channel = textIn(word);
   if (channel !== null) return channel;
   throw new Refusal(
     `ERR invalid channel '${textOf(word)}': a channel is a routing key, up to ${nameBytesMax} bytes of UTF-8`,
   );
+}
+
+export function nameOf(word: Buffer | undefined, what: 'group' | 'consumer'): string {
+  const name = textIn(word!);
+  if (name !== null) return name;
+  throw new Refusal(`ERR invalid ${what} '${textOf(word)}': its name has up to ${nameBytesMax} bytes of UTF-8`);
 }
 
 /** Returns one character for each byte. */

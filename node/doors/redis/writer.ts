@@ -8,7 +8,14 @@ import type { StoredMessage } from '../../message/types.ts';
 import type { OutputBuffer } from '../listener/output-buffer.ts';
 
 /** A text or bytes are a bulk string. */
-export type Value = string | Buffer | number | null | readonly Value[] | Map<string, Value>;
+export type Value =
+  | string
+  | Buffer
+  | number
+  | null
+  | readonly Value[]
+  | Map<string, Value>
+  | { readonly encoded: Buffer };
 
 export class ReplyWriter {
   version: 2 | 3 = 2;
@@ -23,12 +30,17 @@ export class ReplyWriter {
   }
 
   error(text: string): void {
-    this.#bytes(Buffer.from(`-${text.replace(/[\r\n]/g, ' ')}\r\n`));
+    this.encoded(Buffer.from(`-${text.replace(/[\r\n]/g, ' ')}\r\n`));
   }
 
   /** So many values must follow. */
   array(count: number | null): void {
     this.#ascii(count === null && this.version === 3 ? '_\r\n' : `*${count ?? -1}\r\n`);
+  }
+
+  /** So many names and their values must follow: in RESP2 each pair in an array of its own. */
+  pairs(count: number): void {
+    this.#ascii(`${this.version === 3 ? '%' : '*'}${count}\r\n`);
   }
 
   value(value: Value): void {
@@ -39,7 +51,8 @@ export class ReplyWriter {
     else if (value instanceof Map) {
       this.#ascii(this.version === 3 ? `%${value.size}\r\n` : `*${2 * value.size}\r\n`);
       for (const pair of value) for (const part of pair) this.value(part);
-    } else {
+    } else if ('encoded' in value) this.encoded(value.encoded);
+    else {
       this.array(value.length);
       for (const item of value) this.value(item);
     }
@@ -76,18 +89,19 @@ export class ReplyWriter {
   body(message: StoredMessage): void {
     const { before, payload, bodyStart, bodyEnd } = detach(message);
     this.#ascii(`$${bodyBytesOf(message)}\r\n`);
-    for (const piece of before) this.#bytes(piece);
-    this.#bytes(payload.subarray(bodyStart, bodyEnd));
+    for (const piece of before) this.encoded(piece);
+    this.encoded(payload.subarray(bodyStart, bodyEnd));
     this.#ascii('\r\n');
   }
 
   #bulk(mark: string, bytes: Buffer): void {
     this.#ascii(`${mark}${bytes.length}\r\n`);
-    this.#bytes(bytes);
+    this.encoded(bytes);
     this.#ascii('\r\n');
   }
 
-  #bytes(bytes: Buffer): void {
+  /** Bytes of RESP, which must never change. */
+  encoded(bytes: Buffer): void {
     const output = this.#output;
     output.deliveryBytes += bytes.length;
     if (bytes.length >= referencedBytesMin) return output.refer(bytes);

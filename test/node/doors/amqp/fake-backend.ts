@@ -161,6 +161,7 @@ export class FakeConnection implements BrokerSession {
   readonly topics = {} as never;
   readonly openSubscriber = {} as never;
   readonly openLists = {} as never;
+  readonly entries = {} as never;
   readonly openPubSub = {} as never;
 
   constructor(backend: FakeBackend, info: SessionInfo, events: SessionEvents) {

@@ -81,6 +81,7 @@ const backend: BrokerApi = {
       topics: {} as never,
       openSubscriber: no,
       openLists: no,
+      entries: null as never,
       openPubSub: no,
       receive: no,
       readRecords: no,

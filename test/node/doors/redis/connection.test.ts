@@ -128,7 +128,7 @@ describe('bytes', () => {
 
   it.each([
     ['POST / HTTP/1.1\r\n', []],
-    ['GET / HTTP/1.1\r\nHost: a\r\n', [error("ERR unknown command 'GET': Warren keeps")]],
+    ['HEAD / HTTP/1.1\r\nHost: a\r\n', [error("ERR unknown command 'HEAD': Warren keeps")]],
     ['*3\r\n$5\r\nLPUSH\r\n$1\r\nk\r\n$1\r\nü\r\n', [error('ERR Protocol error')]],
     ['*2\r\n$99999999\r\n', [error('ERR .*redis.command.bytes.max')]],
   ])('%j end the connection, after the replies before them', async (text, replies) => {

@@ -1,0 +1,95 @@
+// Streams as Redis's clients know them: entries with ids, and consumer groups with pending entries. Types only.
+//
+// Requests that a session makes in one turn are sent together, and those for one stream are carried out in their order. Only `add`, and operations
+// that are prompt (`isPrompt`), may be followed by others before they are answered. Each is answered once a majority has stored its effect.
+//
+// Promises are rejected with a `BrokerError`; `unavailable` leaves the effect unknown. They are never settled once the session has ended.
+
+import type { EntryAnswers, EntryId, EntryKind, EntryOperation } from '../../../cluster/index.ts';
+import type { BrokerError } from '../../base/errors.ts';
+import type { StoredMessage } from '../../message/types.ts';
+
+/** Which right a request takes. `see`: any. */
+export type EntryUse = 'add' | 'trim' | 'read' | 'see';
+
+/** A transaction. Its requests for one stream that are sent together share a log entry, as far as that has room. */
+export interface Steps {
+  /** Set when an entry was not added, or the effect of a request is unknown. Further requests then get this error, and are not sent. */
+  error: BrokerError | null;
+}
+
+/** `session-entries.ts` adds the limits, and the times that the machine asks for. */
+export type EntryRequest<Kind extends EntryKind = EntryKind> = {
+  [K in Kind]: { readonly kind: K } & Omit<EntryOperation<K>, 'limits' | 'times'>;
+}[Kind];
+
+export interface NewEntry {
+  readonly properties: Buffer;
+  /** Must never change. */
+  readonly body: Buffer;
+  /** False: it is not added if there is no stream. */
+  readonly makesStream: boolean;
+  /** Follows it. */
+  readonly trim: EntryRequest<'trim'> | null;
+}
+
+export interface Entry {
+  readonly offset: number;
+  readonly time: number;
+  /** Keeps much memory alive. */
+  readonly message: StoredMessage;
+}
+
+/** The offsets [first, next). */
+export type Span = readonly [first: number, next: number];
+
+export interface EntryPiece {
+  readonly entries: readonly Entry[];
+  /** Offsets of the spans that come after these entries. */
+  readonly left: number;
+}
+
+export type StreamState = Omit<EntryAnswers['state'], 'places'> & {
+  /** For each bound: the offset of the first entry that is not before it, or `next`. */
+  readonly offsets: readonly number[];
+};
+
+/** One stream, and no later one of its name. Null answers: it was deleted, or has no such group. */
+export interface EntryStream {
+  readonly uid: number;
+  ask<Kind extends EntryKind>(request: EntryRequest<Kind>): Promise<EntryAnswers[Kind] | null>;
+  locate(bounds: readonly EntryId[]): Promise<StreamState | null>;
+  /** The offset after its last entry. Costs no write, and may be out of date. */
+  end(): Promise<number | null>;
+  /** Reads entries that an answer has named, and leaves out those that were trimmed since. Backwards it takes one span. */
+  read(spans: readonly Span[], isBackwards?: boolean): AsyncGenerator<EntryPiece, void>;
+  /** Counts entries that the client gets. */
+  delivered(count: number): void;
+}
+
+/** A client waits for an entry at the offset `next` or later; with `group`, as one of its consumers. Without a stream it waits for that. */
+export interface Awaited {
+  readonly key: string;
+  readonly stream: EntryStream | null;
+  readonly next: number;
+  readonly group: string | null;
+}
+
+export interface BrokerEntries {
+  /** By the metadata here. */
+  isStream(key: string): boolean;
+  refusal(key: string, use: EntryUse): BrokerError | null;
+  /** Null: there is no stream. */
+  add(key: string, entry: NewEntry, steps: Steps | null): Promise<EntryId | null>;
+  /** Null: there is no such stream or group. */
+  ask<Kind extends EntryKind>(
+    key: string,
+    use: EntryUse,
+    request: EntryRequest<Kind>,
+    steps: Steps | null,
+  ): Promise<EntryAnswers[Kind] | null>;
+  /** Null: there is no such stream. `makes`: then it is made. Each request of the stream checks the right again. */
+  open(key: string, use: EntryUse, makes: boolean, steps: Steps | null): Promise<EntryStream | null>;
+  /** Resolves when there may be something to read, also without reason, or after the time, which may be infinite. Tells how much of it is left. */
+  wait(awaited: readonly Awaited[], milliseconds: number): Promise<number>;
+}

@@ -1,0 +1,42 @@
+// What the key of a request on entries names: whether the user may use it, its stream, and how a new one is made. No state.
+
+import { isInForce, isStream, notYetInForce, type QueueRecord } from '../../../cluster/index.ts';
+import type { QueueOperation } from '../../access/operations.ts';
+import { BrokerError } from '../../base/errors.ts';
+import type { Reply } from '../api.ts';
+import { noted } from '../auditing.ts';
+import type { SessionContext } from '../context.ts';
+import { reservedKey, wrongType } from '../lists/keys.ts';
+import { declareQueue } from '../topology/topology.ts';
+import type { EntryUse } from './api.ts';
+
+/** Other protocols can only read a stream with `read`, so to remove its records takes more. */
+const operations: Readonly<Record<Exclude<EntryUse, 'add'>, QueueOperation>> = {
+  trim: 'declare and delete queues',
+  read: 'receive messages',
+  see: 'ask for one queue',
+};
+
+export const refusalOf = ({ rights }: SessionContext, key: string, use: EntryUse): BrokerError | null =>
+  reservedKey([key]) ??
+  (use === 'add' ? rights.refusal('publish messages', 'exchange', '') : rights.refusal(operations[use], 'queue', key));
+
+/** Null: there is none. */
+export function findStream(session: SessionContext, key: string, use: EntryUse): QueueRecord | BrokerError | null {
+  const { metadata } = session.broker.cluster;
+  if (!isInForce('entries', metadata.machineVersion))
+    return new BrokerError('unavailable', notYetInForce('entries', 'a stream of Redis', metadata));
+  const refused = refusalOf(session, key, use);
+  const queue = metadata.queue(session.vhost, key);
+  if (refused !== null || queue === undefined) return refused;
+  return isStream(metadata, queue.shard)
+    ? queue
+    : wrongType(key, 'a queue, as a list is until a while after its last element');
+}
+
+export function makeStream(session: SessionContext, name: string, reply: Reply<unknown>): void {
+  const table = { 'x-queue-type': 'stream' };
+  const declaration = { name, durable: true, exclusive: false, autoDelete: false, arguments: table };
+  session.broker.tallies.queuesDeclared++;
+  declareQueue(session, declaration, noted(session, 'declareQueue', name, reply));
+}

@@ -1,0 +1,169 @@
+// Reads the records of one stream for one command of a session, a piece at a time. The offsets that it is given exist or were trimmed, though the
+// replica that answers may not have them yet.
+//
+// State owned: the size of the records so far.
+
+import type {
+  EntryId,
+  KnownTimes,
+  QueueRecord,
+  StreamAnswer,
+  StreamPiece,
+  StreamStart,
+} from '../../../cluster/index.ts';
+import type { BrokerError } from '../../base/errors.ts';
+import { bodyBytesOf } from '../../message/stored.ts';
+import type { SessionContext } from '../context.ts';
+import { shownMessage } from '../hidden-headers.ts';
+import { recordsLost } from '../streams/lost.ts';
+import { singles } from '../streams/singles.ts';
+import { unavailable } from '../topology/topology.ts';
+import type { Entry, EntryPiece, Span } from './api.ts';
+
+/** What the reads of one session share. */
+export interface Pace {
+  readonly session: SessionContext;
+  /** Resolves in a later turn, unless this is the first read since a write. */
+  beforeRead(): Promise<void> | undefined;
+}
+
+const pieceBytesMax = 256 * 1024;
+/** Entries of one piece that is read backwards. */
+const windowMax = 1_024;
+/** A read for the times of records ends after so many bytes. */
+const timedBytesMax = 16 * 1024 * 1024;
+/** Times that a group gets beyond those it needs now, so that its next reads take one write each. */
+const timedAhead = 1_024;
+
+const bytesOf = ({ message }: Entry): number => message.bodyStart - message.keyStart + bodyBytesOf(message);
+
+export class Records {
+  readonly #pace: Pace;
+  readonly #queue: QueueRecord;
+  /** Throws if the user may no longer read. */
+  readonly #check: () => void;
+  #recordBytes = 1_024;
+
+  constructor(pace: Pace, queue: QueueRecord, check: () => void) {
+    this.#pace = pace;
+    this.#queue = queue;
+    this.#check = check;
+  }
+
+  async *forwards(spans: readonly Span[]): AsyncGenerator<EntryPiece, void> {
+    let later = spans.reduce((sum, [first, next]) => sum + next - first, 0);
+    for (const [first, next] of spans) {
+      later -= next - first;
+      for await (const entries of this.#slices(first, next))
+        yield { entries, left: later + next - entries.at(-1)!.offset - 1 };
+    }
+  }
+
+  async *backwards([first, next]: Span): AsyncGenerator<EntryPiece, void> {
+    for (let [end, window] = [next, 4]; end > first; ) {
+      let entries: Entry[] = [];
+      for await (const slice of this.#slices(Math.max(first, end - window), end))
+        entries =
+          entries.reduce((sum, entry) => sum + bytesOf(entry), 0) > 2 * pieceBytesMax ? slice : [...entries, ...slice];
+      if (entries.length === 0) return;
+      end = entries[0]!.offset;
+      window = Math.min(4 * window, windowMax, Math.ceil(pieceBytesMax / this.#recordBytes));
+      yield { entries: entries.reverse(), left: end - first };
+    }
+  }
+
+  /** The offset of the first entry in the span that is not before the id; `next` if there is none. */
+  async locate([time, offset]: EntryId, [first, next]: Span): Promise<number> {
+    // Among the records of one time the offset decides.
+    const named = offset >= first && offset < next ? await this.#firstIn(offset, offset + 1) : undefined;
+    if (named?.time === time) return offset;
+    const isBehind = named === undefined ? offset >= next : named.time > time;
+    const from = { time: isBehind ? time + 1 : time };
+    for (;;) {
+      const piece = await this.#read(from, 1);
+      const found = piece?.records[0]?.offset ?? piece?.next ?? next;
+      // A replica that is behind ends too early. A record there tells, and is then waited for.
+      const isKnown = piece?.records.length !== 0 || found >= next;
+      if (isKnown || ((await this.#firstIn(found, next))?.time ?? from.time) >= from.time)
+        return Math.max(first, Math.min(found, next));
+    }
+  }
+
+  /** The times of `count` records and some more, from an offset on that exists. Fewer if they are large, or the stream ends. */
+  async times(from: number, count: number, attempt: number): Promise<KnownTimes> {
+    const runs: [end: number, time: number][] = [];
+    let [first, next, bytes] = [-1, from, 0];
+    // Other consumers may take the records meanwhile.
+    const bytesMin = Math.min(timedBytesMax, pieceBytesMax * (2 ** attempt - 1));
+    for await (const entries of this.#slices(from, from + count + timedAhead, true)) {
+      for (const entry of entries) {
+        if (first < 0) first = next = entry.offset;
+        if (entry.offset !== next) return { from, first, runs };
+        if (runs.at(-1)?.[1] === entry.time) runs.pop();
+        runs.push([++next, entry.time]);
+        bytes += bytesOf(entry);
+      }
+      if (bytes >= timedBytesMax || (next - first >= count && bytes >= bytesMin)) break;
+    }
+    return { from, first: Math.max(first, from), runs };
+  }
+
+  async #firstIn(first: number, next: number): Promise<Entry | undefined> {
+    for await (const entries of this.#slices(first, Math.min(next, first + 1))) return entries[0];
+    return undefined;
+  }
+
+  /** Yields no empty slice. `mayEnd`: only the first offset is known to exist. */
+  async *#slices(first: number, next: number, mayEnd = false): AsyncGenerator<Entry[], void> {
+    const { options, cluster } = this.#pace.session.broker;
+    const { shard, uid, name } = this.#queue;
+    for (let from = first; from < next; ) {
+      const piece = await this.#read(from, Math.min(pieceBytesMax, (next - from) * this.#recordBytes));
+      if (piece === null) return;
+      if (piece.next === from && mayEnd && from > first) return;
+      if (piece.next === from) await this.#inTime<void>((done) => cluster.awaitStream(shard, uid, from, done));
+      const slices = singles(piece, from, { queue: name, limits: options.batchLimits });
+      for (let isLast = false; !isLast && from < next; ) {
+        const { value, done } = slices.next();
+        const entries = value.records
+          .filter(({ offset }) => offset >= from && offset < next)
+          .map(({ offset, time, message }) => ({ offset, time, message: shownMessage(message) }));
+        [from, isLast] = [value.next, done === true];
+        if (entries.length > 0) this.#recordBytes = bytesOf(entries.at(-1)!);
+        if (entries.length > 0) yield entries;
+        if (!isLast) await this.#pace.beforeRead();
+      }
+    }
+  }
+
+  /** Null: the stream was deleted. */
+  async #read(from: StreamStart, bytesMax: number): Promise<StreamPiece | null> {
+    const { session } = this.#pace;
+    const { shard, uid } = this.#queue;
+    await this.#pace.beforeRead();
+    this.#check();
+    const answer = await this.#inTime<StreamAnswer>((done) => {
+      let isWanted = true;
+      session.broker.cluster.readStream(shard, uid, from, bytesMax, () => isWanted && session.isOpen, done);
+      return () => (isWanted = false);
+    });
+    if (answer?.lostFrom !== undefined) throw recordsLost(this.#queue, answer);
+    return answer;
+  }
+
+  /** `begin` returns a function that gives up. */
+  #inTime<T>(begin: (done: (value: T) => void) => () => unknown): Promise<T> {
+    const { session } = this.#pace;
+    const { clock, options } = session.broker;
+    return new Promise((resolve, reject: (error: BrokerError) => void) => {
+      const timer = clock.after(options.lists.deadlineMilliseconds, () => {
+        giveUp();
+        if (session.isOpen) reject(unavailable(this.#queue));
+      });
+      const giveUp = begin((value) => {
+        timer.cancel();
+        if (session.isOpen) resolve(value);
+      });
+    });
+  }
+}

@@ -1,0 +1,235 @@
+// Sends the requests of one session to their streams, in rounds: all that wait, once their streams are made and the session may publish.
+//
+// State owned: the requests that are not sent yet. Invariant: a round ends before the next one begins, so a request that must be sent again keeps its place.
+
+import {
+  type CommandReply,
+  type ConfirmTarget,
+  type EntryOperation,
+  noExtras,
+  type Pipe,
+  type QueueRecord,
+  ResultCode,
+} from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+import { publicationOf } from '../../message/outgoing.ts';
+import type { SessionContext } from '../context.ts';
+import { whenFresh } from '../fresh.ts';
+import { ListCounts } from '../lists/counts.ts';
+import { unavailable } from '../topology/topology.ts';
+import { alarmed } from '../unavailable.ts';
+import type { EntryUse, NewEntry, Steps } from './api.ts';
+import { findStream, makeStream, refusalOf } from './keys.ts';
+
+export interface Job {
+  readonly key: string;
+  readonly use: EntryUse;
+  readonly steps: Steps | null;
+  readonly makes?: boolean;
+  /** Only this stream counts. */
+  readonly uid?: number;
+  /** With neither of these, the job only finds its stream. */
+  readonly entry?: NewEntry;
+  readonly operation?: EntryOperation;
+}
+
+/** Null: there is no such stream. */
+export type Done = { readonly stream: QueueRecord; readonly result: Parameters<CommandReply>[0] } | null;
+
+interface Waiting extends Job {
+  resolve(done: Done): void;
+  reject(error: BrokerError): void;
+}
+
+/** Bytes of one round, each request counted with `jobBytes` beside its own. */
+const roundBytesMax = 4 * 1024 * 1024;
+const jobBytes = 1024;
+/** Streams that one session makes at a time. */
+const madeAtOnceMax = 64;
+/** About the time of a commit. */
+const retryMilliseconds = 5;
+const extras = { ...noExtras, tellsPlace: true };
+
+export class Rounds {
+  readonly #session: SessionContext;
+  readonly #counts: ListCounts;
+  #waiting: Waiting[] = [];
+  #isBusy = false;
+  #publication = publicationOf('', '', false);
+
+  constructor(session: SessionContext) {
+    this.#session = session;
+    this.#counts = new ListCounts(session);
+  }
+
+  run(job: Job): Promise<Done> {
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ ...job, resolve, reject });
+      if (this.#isBusy) return;
+      this.#isBusy = true;
+      // The door makes its further requests of this turn first.
+      void Promise.resolve()
+        .then(() => this.#drain())
+        .catch((error) =>
+          this.#session.attempt(() => {
+            throw error;
+          }),
+        );
+    });
+  }
+
+  async #drain(): Promise<void> {
+    const session = this.#session;
+    const { clock, options } = session.broker;
+    let retriesEnd = Number.POSITIVE_INFINITY;
+    while (this.#waiting.length > 0 && session.isOpen) {
+      const jobs = this.#takeRound();
+      const errors = await this.#prepare(jobs);
+      const again = session.isOpen ? await this.#send(jobs, errors) : [];
+      retriesEnd =
+        again.length === 0
+          ? Number.POSITIVE_INFINITY
+          : Math.min(retriesEnd, clock.now() + options.lists.deadlineMilliseconds);
+      if (clock.now() >= retriesEnd) for (const job of again.splice(0)) this.#fail(job, beingDeleted(job.key));
+      if (again.length > 0) await this.#rest(retryMilliseconds);
+      this.#waiting = [...again, ...this.#waiting];
+    }
+    this.#isBusy = false;
+  }
+
+  #takeRound(): Waiting[] {
+    let [count, bytes] = [0, 0];
+    while (count < this.#waiting.length && bytes < roundBytesMax)
+      bytes += jobBytes + (this.#waiting[count++]!.entry?.body.length ?? 0);
+    return this.#waiting.splice(0, count);
+  }
+
+  /** Waits for the session's rate limits, and makes missing streams. Returns why some of them were not made, or why no job can be sent. */
+  async #prepare(jobs: readonly Job[]): Promise<Map<string, BrokerError> | BrokerError> {
+    const session = this.#session;
+    while (session.isOpen && jobs.some(({ entry }) => entry !== undefined) && session.waitMilliseconds > 0)
+      await this.#rest(session.restMilliseconds);
+    const errors = new Map<string, BrokerError>();
+    while (session.isOpen) {
+      session.received();
+      if (session.gate.isShut) {
+        const stale = await new Promise<BrokerError | null>((resolve) =>
+          whenFresh(
+            session,
+            (outcome) => resolve(outcome.ok ? null : outcome.error),
+            () => resolve(null),
+          ),
+        );
+        if (stale !== null) return stale;
+      }
+      const isMissing = ({ key, use, makes, steps }: Job) =>
+        makes === true && !steps?.error && !errors.has(key) && findStream(session, key, use) === null;
+      const missing = [...new Set(jobs.filter(isMissing).map(({ key }) => key))].slice(0, madeAtOnceMax);
+      if (missing.length === 0 || !session.isOpen) break;
+      const make = (key: string) =>
+        new Promise((resolve) =>
+          makeStream(session, key, (outcome) =>
+            resolve(errors.set(key, outcome.ok ? beingDeleted(key) : outcome.error)),
+          ),
+        );
+      await Promise.all(missing.map(make));
+    }
+    return errors;
+  }
+
+  /** Resolves with the jobs that must be sent again, once all others have ended. */
+  #send(jobs: readonly Waiting[], errors: Map<string, BrokerError> | BrokerError): Promise<Waiting[]> {
+    const session = this.#session;
+    const again = new Set<Waiting>();
+    return new Promise((resolve) => {
+      let left = jobs.length + 1;
+      const oneEnded = () => void (--left === 0 && resolve(jobs.filter((job) => again.has(job))));
+      const sendOne = (job: Waiting) => {
+        const stream = errors instanceof BrokerError ? errors : this.#streamOf(job, errors);
+        const end = (done: Done | BrokerError) => {
+          if (done instanceof BrokerError) this.#fail(job, done);
+          else if (done?.result?.code !== ResultCode.noQueue) session.isOpen && job.resolve(done);
+          // Another client has deleted the stream.
+          else if (job.entry?.makesStream) again.add(job);
+          else session.isOpen && job.resolve(null);
+          oneEnded();
+        };
+        if (stream === null || stream instanceof BrokerError) return end(stream);
+        const reply: CommandReply = (result) => end(result === null ? unavailable(stream) : { stream, result });
+        const pipe = session.broker.cluster.pipe(stream.shard);
+        if (job.entry !== undefined) this.#publish(pipe, stream, job.entry, reply);
+        else if (job.operation !== undefined) pipe.entries(session, stream.uid, job.operation, reply);
+        else end({ stream, result: null });
+      };
+      for (let from = 0, to = 1; from < jobs.length; from = to++) {
+        const { key, steps } = jobs[from]!;
+        while (steps !== null && jobs[to]?.steps === steps && jobs[to]!.key === key) to++;
+        const together = jobs.slice(from, to);
+        const isWhole = steps !== null && (together.length > 1 || together[0]!.entry?.trim);
+        const shard = isWhole ? session.broker.cluster.metadata.queue(session.vhost, key)?.shard : undefined;
+        if (shard === undefined) together.forEach(sendOne);
+        else
+          session.broker.cluster.pipe(shard).atomically(
+            session,
+            () => together.forEach(sendOne),
+            () => {},
+          );
+      }
+      oneEnded();
+    });
+  }
+
+  #streamOf({ key, use, uid, makes, steps, entry, operation }: Job, errors: Map<string, BrokerError>) {
+    const session = this.#session;
+    const { cluster } = session.broker;
+    const stream =
+      steps?.error ?? (entry?.trim ? refusalOf(session, key, 'trim') : null) ?? findStream(session, key, use);
+    if (stream === null) return makes === true ? (errors.get(key) ?? beingDeleted(key)) : null;
+    if (stream instanceof BrokerError) return stream;
+    if (uid !== undefined && uid !== stream.uid) return null;
+    const alarm = entry === undefined ? null : (cluster.alarm ?? cluster.streamsAlarm(stream.shard));
+    if (alarm !== null) return alarmed(alarm);
+    return (entry ?? operation) !== undefined && cluster.pipe(stream.shard).isStalled ? unavailable(stream) : stream;
+  }
+
+  #publish(pipe: Pipe, { name, uid }: QueueRecord, { properties, body, trim }: NewEntry, reply: CommandReply): void {
+    const session = this.#session;
+    if (this.#publication.routingKey !== name) this.#publication = publicationOf('', name, false);
+    const { key } = this.#publication;
+    const message = {
+      flags: 0,
+      priority: 0,
+      expiration: 0xffff_ffff,
+      key,
+      properties,
+      body: [body],
+      bodyBytes: body.length,
+      extras,
+    };
+    let result: Parameters<CommandReply>[0] = null;
+    const target: ConfirmTarget = {
+      placed: (_, value, extra) => void (result = { code: ResultCode.placed, value, extra }),
+      unroutable: () => void (result = { code: ResultCode.noQueue, value: 0, extra: 0 }),
+      confirmed: () => {
+        if (result?.code !== ResultCode.noQueue) this.#counts.stored(name, 1, body.length, result === null ? -1 : 1);
+        if (trim === null) reply(result);
+      },
+    };
+    pipe.publish(session, [uid], message, target, 0);
+    // In one batch, commands are answered before publishes.
+    if (trim !== null) pipe.entries(session, uid, trim, () => void Promise.resolve().then(() => reply(result)));
+  }
+
+  #fail(job: Waiting, error: BrokerError): void {
+    const stops = error.code === 'unavailable' || job.entry !== undefined;
+    if (job.steps !== null && stops) job.steps.error ??= error;
+    if (this.#session.isOpen) job.reject(error);
+  }
+
+  #rest(milliseconds: number): Promise<void> {
+    return new Promise((resolve) => this.#session.broker.clock.after(milliseconds, resolve));
+  }
+}
+
+const beingDeleted = (key: string): BrokerError =>
+  new BrokerError('unavailable', `the stream '${key}' is being deleted; nothing was done, try again`);

@@ -1,0 +1,164 @@
+// The streams of one session, for Redis's clients: asks their machines, and removes the obstacles that these name.
+//
+// State owned: that of `rounds.ts` and `waiting.ts`.
+
+import type {
+  EntryAnswer,
+  EntryAnswers,
+  EntryId,
+  EntryKind,
+  EntryOperation,
+  GroupLimits,
+  KnownTimes,
+  Obstacle,
+  QueueRecord,
+} from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+import type { SessionContext } from '../context.ts';
+import { namesStream, wrongType } from '../lists/keys.ts';
+import type {
+  Awaited,
+  BrokerEntries,
+  EntryRequest,
+  EntryStream,
+  EntryUse,
+  NewEntry,
+  Steps,
+  StreamState,
+} from './api.ts';
+import { refusalOf } from './keys.ts';
+import { type Pace, Records } from './records.ts';
+import { type Job, Rounds } from './rounds.ts';
+import { Waiting } from './waiting.ts';
+
+const limited = new Set<EntryKind>(['create', 'join', 'deliver', 'repeat', 'claim', 'claimFrom']);
+
+export class SessionEntries implements BrokerEntries, Pace {
+  readonly session: SessionContext;
+  readonly waiting: Waiting;
+  readonly #rounds: Rounds;
+  #hasRead = false;
+
+  constructor(session: SessionContext) {
+    this.session = session;
+    this.waiting = new Waiting(session);
+    this.#rounds = new Rounds(session);
+  }
+
+  isStream(key: string): boolean {
+    return namesStream(this.session, key);
+  }
+
+  refusal(key: string, use: EntryUse): BrokerError | null {
+    return refusalOf(this.session, key, use);
+  }
+
+  async add(key: string, entry: NewEntry, steps: Steps | null): Promise<EntryId | null> {
+    const done = await this.#rounds.run({ key, use: 'add', steps, entry, makes: entry.makesStream });
+    return done && [done.result!.extra, done.result!.value];
+  }
+
+  ask<Kind extends EntryKind>(key: string, use: EntryUse, request: EntryRequest<Kind>, steps: Steps | null) {
+    return this.#ask({ key, use, steps }, request);
+  }
+
+  async open(key: string, use: EntryUse, makes: boolean, steps: Steps | null): Promise<EntryStream | null> {
+    const done = await this.#rounds.run({ key, use, steps, makes });
+    if (done === null) return null;
+    const { stream } = done;
+    const { cluster, tallies } = this.session.broker;
+    const job = { key, use, steps, uid: stream.uid };
+    const records = this.#recordsOf(stream, job);
+    return {
+      uid: stream.uid,
+      ask: (request) =>
+        (request.kind === 'deliver' ? this.#deliver(job, stream, request as never) : this.#ask(job, request)) as never,
+      locate: (bounds) => this.#locate(job, records, bounds),
+      end: () =>
+        new Promise((resolve) =>
+          cluster.streamStatus(
+            stream.shard,
+            stream.uid,
+            (status) => this.session.isOpen && resolve(status?.next ?? null),
+          ),
+        ),
+      read: (spans, isBackwards) => (isBackwards ? records.backwards(spans[0]!) : records.forwards(spans)),
+      delivered: (count) => tallies.read(this.session.traffic, stream.uid, count),
+    };
+  }
+
+  wait(awaited: readonly Awaited[], milliseconds: number): Promise<number> {
+    this.#hasRead = false;
+    return this.waiting.begin(awaited, milliseconds);
+  }
+
+  beforeRead(): Promise<void> | undefined {
+    const { session } = this;
+    if (this.#hasRead)
+      return new Promise((resolve) => session.broker.clock.nextTurn(() => session.isOpen && resolve()));
+    this.#hasRead = true;
+    return undefined;
+  }
+
+  #recordsOf(stream: QueueRecord, { key, use }: Job): Records {
+    return new Records(this, stream, () => {
+      const refused = refusalOf(this.session, key, use);
+      if (refused !== null) throw refused;
+    });
+  }
+
+  async #ask<Kind extends EntryKind>(job: Job, request: EntryRequest<Kind>): Promise<EntryAnswers[Kind] | null> {
+    const { clock, options } = this.session.broker;
+    const { groupLimits: limits, deadlineMilliseconds } = options.lists;
+    let operation = (limited.has(request.kind) ? { ...request, limits } : request) as EntryOperation;
+    let until = clock.now() + deadlineMilliseconds;
+    for (let attempt = 0; clock.now() < until; ) {
+      const done = await this.#rounds.run({ ...job, operation });
+      if (done === null) return null;
+      this.#hasRead = false;
+      const answer: EntryAnswer<Kind> = JSON.parse(done.result!.text!);
+      if ('value' in answer) return answer.value;
+      if (answer.obstacle === 'noGroup') return null;
+      if (answer.obstacle === 'untimed' && operation.kind === 'deliver') {
+        const earlier: KnownTimes | undefined = operation.times;
+        const times = await this.#recordsOf(done.stream, job).times(answer.from, operation.count, attempt++);
+        if (answer.from !== earlier?.from) until = clock.now() + deadlineMilliseconds;
+        operation = { ...operation, times };
+      } else if (answer.obstacle !== 'again') throw errorOf(job.key, answer, limits);
+    }
+    const error = new BrokerError('unavailable', `the stream '${job.key}' is busy; nothing was done, try again`);
+    if (job.steps !== null) job.steps.error ??= error;
+    throw error;
+  }
+
+  async #deliver(job: Job, stream: QueueRecord, request: EntryRequest<'deliver'>) {
+    let answer: EntryAnswers['deliver'] | null = null;
+    try {
+      return (answer = await this.#ask(job, request));
+    } finally {
+      this.session.broker.lines.answered(stream, request.group, answer?.isAtEnd ? answer.next : null);
+    }
+  }
+
+  async #locate(job: Job, records: Records, bounds: readonly EntryId[]): Promise<StreamState | null> {
+    const state = await this.#ask(job, { kind: 'state', bounds });
+    if (state === null) return null;
+    const offsets: number[] = [];
+    for (const [at, { offset, isExact }] of state.places.entries())
+      offsets.push(isExact ? offset : await records.locate(bounds[at]!, [offset, state.next]));
+    return { ...state, offsets };
+  }
+}
+
+function errorOf(key: string, obstacle: Obstacle, { groups, consumers, pending }: GroupLimits): BrokerError {
+  if (obstacle.obstacle === 'compacted') return wrongType(key, 'a compacted stream');
+  if (obstacle.obstacle !== 'full')
+    return new BrokerError('content-too-large', 'the answer would be too long: ask for fewer');
+  const texts = {
+    groups: `the stream '${key}' has ${groups} consumer groups (redis.groups.max)`,
+    consumers: `this group of '${key}' has ${consumers} consumers with pending entries (redis.consumers.max)`,
+    pending: `this group of '${key}' has ${pending} pending entries (redis.pending.max): acknowledge them with XACK, or read with NOACK`,
+    all: `the streams beside '${key}' have too many groups, consumers and pending entries together: acknowledge or delete some`,
+  };
+  return new BrokerError('limit-reached', texts[obstacle.of]);
+}

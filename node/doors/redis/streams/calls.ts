@@ -1,0 +1,122 @@
+// What the commands on streams share: their calls, and replies with entries. No state.
+
+import type { EntryId } from '../../../../cluster/index.ts';
+import { BrokerError } from '../../../base/errors.ts';
+import type { EntryPiece, EntryStream, EntryUse, Span, Steps } from '../../../broker/entries/api.ts';
+import { errorText, Refusal } from '../errors.ts';
+import type { Call, Client } from '../service.ts';
+import type { ReplyWriter } from '../writer.ts';
+import { encodeEntries } from './fields.ts';
+
+export type Write = (writer: ReplyWriter) => void;
+
+/** The keys of a command, and the rights that it takes on each. */
+export interface Uses {
+  readonly keys: readonly string[];
+  readonly uses: readonly EntryUse[];
+}
+
+/** `run` resolves with what writes its reply, or the end of it. */
+function callOf(client: Client, { keys, uses }: Uses, run: (call: Call) => Promise<Write>): Call {
+  let write: Write;
+  return {
+    requests: [],
+    isOfStreams: true,
+    refusal() {
+      let refused: BrokerError | null = null;
+      for (const key of keys) for (const use of uses) refused ??= client.login.entries.refusal(key, use);
+      return refused;
+    },
+    begin(ready) {
+      const end = (given: Write) => {
+        write = given;
+        ready();
+      };
+      const fail = (error: unknown) => {
+        if (!(error instanceof BrokerError || error instanceof Refusal)) throw error;
+        const text = error instanceof Refusal ? error.message : errorText(error);
+        if (client.isWriting) client.breakOff(text);
+        else end((writer) => writer.error(text));
+      };
+      run(this).then(
+        (given) => client.host.attempt(() => end(given)),
+        (error) => client.host.attempt(() => fail(error)),
+      );
+    },
+    reply(writer) {
+      client.isWriting = false;
+      write(writer);
+    },
+  };
+}
+
+/** A call with prompt requests only (`BrokerEntries`), which it makes at once. It begins together with others of its name or of its key. */
+export const promptCall = (
+  client: Client,
+  name: string,
+  uses: Uses,
+  run: (steps: Steps | null) => Promise<Write>,
+): Call => ({ ...callOf(client, uses, ({ steps }) => run(steps ?? null)), company: { name, key: uses.keys[0]! } });
+
+/** A call that begins when all earlier ones have their replies, and the socket has room. So it may write its reply in parts. */
+export const loneCall = (
+  client: Client,
+  uses: Uses,
+  run: (steps: Steps | null, call: Call) => Promise<Write>,
+): Call => ({
+  ...callOf(client, uses, async (call) => {
+    await whenWritable(client);
+    return run(call.steps ?? null, call);
+  }),
+  company: { name: null, key: null },
+});
+
+export const whenWritable = (client: Client): Promise<void> => new Promise((resolve) => client.whenWritable(resolve));
+
+export const written: Write = () => {};
+
+export function spansOf(ids: readonly EntryId[]): Span[] {
+  const spans: [number, number][] = [];
+  for (const [, offset] of ids)
+    if (spans.at(-1)?.[1] === offset) spans.at(-1)![1]++;
+    else spans.push([offset, offset + 1]);
+  return spans;
+}
+
+/** Entries whose first ones are read, so that their number is known: trimming removes only the oldest. */
+export interface Gathered {
+  readonly count: number;
+  /** Writes them, as fast as the socket takes them. */
+  write(): Promise<void>;
+}
+
+export async function gather(
+  client: Client,
+  stream: EntryStream,
+  spans: readonly Span[],
+  isBackwards = false,
+): Promise<Gathered> {
+  const pieces: AsyncGenerator<EntryPiece, void> = stream.read(spans, isBackwards);
+  const first: Buffer[] = [];
+  let [count, left, bytes] = [0, 0, 0];
+  while (bytes < client.service.options.backlogBytesMax) {
+    const { value: piece } = await pieces.next();
+    left = piece?.left ?? 0;
+    if (piece === undefined) break;
+    count += piece.entries.length;
+    bytes += first[first.push(encodeEntries(piece.entries)) - 1]!.length;
+  }
+  const write = async () => {
+    client.beginWriting();
+    stream.delivered(count + left);
+    for (const encoded of first.splice(0)) client.writer.encoded(encoded);
+    while (left > 0) {
+      await whenWritable(client);
+      const { value: piece } = await pieces.next();
+      left -= piece?.entries.length ?? 0;
+      if (piece?.left !== left) throw new Refusal('ERR entries were trimmed before their reply was written');
+      client.writer.encoded(encodeEntries(piece.entries));
+    }
+  };
+  return { count: count + left, write };
+}

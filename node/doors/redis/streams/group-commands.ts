@@ -1,0 +1,231 @@
+// The commands of the consumer groups of streams, except XREADGROUP. No state.
+
+import type { EntryId } from '../../../../cluster/index.ts';
+import type { EntryRequest, EntryStream } from '../../../broker/entries/api.ts';
+import { Refusal, syntaxError } from '../errors.ts';
+import type { Call, Client, Command } from '../service.ts';
+import { integerOf, keyOf, nameOf, optionOf, type Subcommands, subcommandOf, textOf, type Words } from '../words.ts';
+import { gather, loneCall, promptCall, spansOf, type Write, written } from './calls.ts';
+import { boundOf, idAfter, idOf, idText, readId, startOf, stopOf } from './ids.ts';
+
+export const noGroupFor = (key: string, group: string): Refusal =>
+  new Refusal(`NOGROUP No such consumer group '${group}' for key name '${key}'`);
+export const noKeyOrGroup = (key: string, group: string, where = ''): Refusal =>
+  new Refusal(`NOGROUP No such key '${key}' or consumer group '${group}'${where}`);
+
+/** Ordered by the bytes of their names. */
+export const byName = <Row extends readonly [string, ...unknown[]]>(rows: readonly Row[]): Row[] =>
+  rows
+    .map((row) => ({ row, name: Buffer.from(row[0]) }))
+    .sort((a, b) => Buffer.compare(a.name, b.name))
+    .map(({ row }) => row);
+
+/** `run` resolves with null if there is no such group. */
+const groupCall = (client: Client, key: string, group: string, run: (stream: EntryStream) => Promise<Write | null>) =>
+  loneCall(client, { keys: [key], uses: ['read'] }, async (steps) => {
+    const stream = await client.login.entries.open(key, 'read', false, steps);
+    const write = stream && (await run(stream));
+    if (write === null) throw noKeyOrGroup(key, group);
+    return write;
+  });
+
+// -- XGROUP -----------------------------------------------------------------------------------------------------------------------
+
+interface Change {
+  readonly makes?: boolean;
+  /** Resolves with `OK`, or a number; null: there is no such group. */
+  run(stream: EntryStream): Promise<'OK' | number | boolean | null>;
+}
+
+function placing(kind: 'create' | 'move', group: string, [word, ...options]: Words, name: string): Change {
+  let makes = false;
+  for (let at = 0; at < options.length; at++) {
+    const option = optionOf(options[at]);
+    if (option === 'MKSTREAM' && kind === 'create') makes = true;
+    else if (option !== 'ENTRIESREAD' || at + 1 === options.length)
+      throw new Refusal(`ERR unknown subcommand or wrong number of arguments for '${name}'. Try XGROUP HELP.`);
+    else if (integerOf(options[++at]) < -1) throw new Refusal('ERR value for ENTRIESREAD must be positive or -1');
+  }
+  const last = optionOf(word) === '$' ? null : kind === 'create' ? idOf(word) : boundOf(word);
+  const run: Change['run'] = async (stream) => {
+    const next = last === null ? 0 : (await stream.locate([idAfter(last)]))?.offsets[0];
+    const isDone = next === undefined ? null : await stream.ask({ kind, group, start: last && { last, next } });
+    if (isDone === false) throw new Refusal('BUSYGROUP Consumer Group name already exists');
+    return isDone && 'OK';
+  };
+  return { makes, run };
+}
+
+const ofConsumer =
+  (kind: 'join' | 'leave') =>
+  (group: string, [word]: Words): Change => {
+    const consumer = nameOf(word, 'consumer');
+    return { run: (stream) => stream.ask({ kind, group, consumer }) };
+  };
+
+const changes: Subcommands<(group: string, words: Words, name: string) => Change> = {
+  CREATE: [3, Number.POSITIVE_INFINITY, (...given) => placing('create', ...given)],
+  SETID: [3, Number.POSITIVE_INFINITY, (...given) => placing('move', ...given)],
+  DESTROY: [2, 2, (group) => ({ run: (stream) => stream.ask({ kind: 'destroy', group }) })],
+  CREATECONSUMER: [3, 3, ofConsumer('join')],
+  DELCONSUMER: [3, 3, ofConsumer('leave')],
+};
+
+function change(words: Words, client: Client): Call {
+  const [read, key, group] = [subcommandOf('XGROUP', changes, words), keyOf(words[1]), nameOf(words[2], 'group')];
+  const { makes = false, run } = read(group, words.slice(3), textOf(words[0]));
+  return loneCall(client, { keys: [key], uses: ['read'] }, async (steps) => {
+    const stream = await client.login.entries.open(key, 'read', makes, steps);
+    if (stream === null)
+      throw new Refusal(
+        'ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically.',
+      );
+    const answer = await run(stream);
+    if (answer === null) throw noGroupFor(key, group);
+    return (writer) => (answer === 'OK' ? writer.status(answer) : writer.value(Number(answer)));
+  });
+}
+
+// -- pending entries --------------------------------------------------------------------------------------------------------------
+
+function acknowledge([word, name, ...words]: Words, client: Client): Call {
+  const [key, group, ids] = [keyOf(word), nameOf(name, 'group'), words.map((id) => idOf(id))];
+  return promptCall(client, 'XACK', { keys: [key], uses: ['read'] }, async (steps) => {
+    const [asked, idsAtOnce] = [[] as Promise<number | null>[], client.service.options.pendingReplyMax];
+    for (let at = 0; at < ids.length; at += idsAtOnce)
+      asked.push(
+        client.login.entries.ask(
+          key,
+          'read',
+          { kind: 'acknowledge', group, ids: ids.slice(at, at + idsAtOnce) },
+          steps,
+        ),
+      );
+    const count = (await Promise.all(asked)).reduce((sum: number, some) => sum + (some ?? 0), 0);
+    return (writer) => writer.value(count);
+  });
+}
+
+async function summarise(stream: EntryStream, group: string): Promise<Write | null> {
+  const summary = await stream.ask({ kind: 'summary', group });
+  if (summary === null) return null;
+  const { count, ends, consumers } = summary;
+  return (writer) => {
+    writer.array(4);
+    for (const value of [count, ...(count === 0 ? [null, null] : ends.map(idText))]) writer.value(value);
+    if (count === 0) writer.array(null);
+    else writer.value(byName(consumers).map(([name, pending]) => [name, `${pending}`]));
+  };
+}
+
+function listPending([word, name, ...words]: Words, client: Client): Call {
+  const [key, group] = [keyOf(word), nameOf(name, 'group')];
+  if (words.length === 0) return groupCall(client, key, group, (stream) => summarise(stream, group));
+  if (words.length < 3 || words.length > 6) throw syntaxError();
+  const hasIdle = optionOf(words[0]) === 'IDLE';
+  const idleMin = hasIdle ? Math.max(0, integerOf(words[1])) : 0;
+  const [start, stop, most, owner] = words.slice(hasIdle ? 2 : 0);
+  if (most === undefined) throw syntaxError();
+  const { pendingReplyMax } = client.service.options;
+  const count = Math.max(0, Math.min(integerOf(most), pendingReplyMax + 1));
+  const search = { group, from: startOf(start), to: stopOf(stop), count, idleMin };
+  const request = { kind: 'pending', ...search, ...(owner && { consumer: nameOf(owner, 'consumer') }) } as const;
+  return groupCall(client, key, group, async (stream) => {
+    const rows = await stream.ask(request);
+    if (rows !== null && rows.length > pendingReplyMax) throw tooMany(pendingReplyMax);
+    return rows && ((writer) => writer.value(rows.map(([id, ...others]) => [idText(id), ...others])));
+  });
+}
+
+const tooMany = (max: number): Refusal =>
+  new Refusal(`ERR a command names or lists ${max} pending entries at most (redis.pending.reply.max): ask for fewer`);
+
+/** Reads claimed entries, and returns what writes their array. */
+async function gatherClaimed(client: Client, stream: EntryStream, ids: readonly EntryId[], delivers: boolean) {
+  const entries = delivers ? await gather(client, stream, spansOf(ids)) : null;
+  return async () => {
+    if (entries === null) return client.writer.value(ids.map(idText));
+    client.writer.array(entries.count);
+    await entries.write();
+  };
+}
+
+function claim([word, name, owner, idle, ...words]: Words, client: Client): Call {
+  const [key, group, consumer] = [keyOf(word), nameOf(name, 'group'), nameOf(owner, 'consumer')];
+  const idleMin = Math.max(0, integerOf(idle, 'Invalid min-idle-time argument for XCLAIM'));
+  const ids: EntryId[] = [];
+  while (ids.length < words.length && readId(words[ids.length]) !== null) ids.push(idOf(words[ids.length]));
+  if (ids.length > client.service.options.pendingReplyMax) throw tooMany(client.service.options.pendingReplyMax);
+  let [forces, delivers] = [false, true];
+  let when: Pick<EntryRequest<'claim'>, 'idle' | 'time'> = {};
+  let others: Pick<EntryRequest<'claim'>, 'deliveries' | 'last'> = {};
+  for (let at = ids.length; at < words.length; at++) {
+    const [option, hasValue] = [optionOf(words[at]), at + 1 < words.length];
+    if (option === 'FORCE') forces = true;
+    else if (option === 'JUSTID') delivers = false;
+    else if (option === 'LASTID' && hasValue) others = { ...others, last: idOf(words[++at]) };
+    else if (!/^(IDLE|TIME|RETRYCOUNT)$/.test(option) || !hasValue)
+      throw new Refusal(`ERR Unrecognized XCLAIM option '${textOf(words[at])}'`);
+    else {
+      const value = integerOf(words[++at], `Invalid ${option} option argument for XCLAIM`);
+      if (option !== 'RETRYCOUNT') when = value < 0 ? {} : option === 'IDLE' ? { idle: value } : { time: value };
+      else if (value >= 0) others = { ...others, deliveries: value };
+    }
+  }
+  return groupCall(client, key, group, async (stream) => {
+    const forced = forces ? await existing(stream, ids) : [];
+    const claimed = await stream.ask({
+      kind: 'claim',
+      group,
+      consumer,
+      idleMin,
+      delivers,
+      ids,
+      forced,
+      ...when,
+      ...others,
+    });
+    if (claimed === null) return null;
+    await (await gatherClaimed(client, stream, claimed, delivers))();
+    return written;
+  });
+}
+
+async function existing(stream: EntryStream, ids: readonly EntryId[]): Promise<EntryId[]> {
+  const next = (await stream.locate([]))?.next ?? 0;
+  const found = new Set<string>();
+  for await (const { entries } of stream.read(spansOf(ids.filter(([, offset]) => offset < next))))
+    for (const { time, offset } of entries) found.add(idText([time, offset]));
+  return ids.filter((id) => found.has(idText(id)));
+}
+
+function claimFrom([word, name, owner, idle, start, ...options]: Words, client: Client): Call {
+  const [key, group, consumer] = [keyOf(word), nameOf(name, 'group'), nameOf(owner, 'consumer')];
+  const idleMin = Math.max(0, integerOf(idle, 'Invalid min-idle-time argument for XAUTOCLAIM'));
+  const from = startOf(start);
+  let [wanted, delivers] = [100, true];
+  for (let at = 0; at < options.length; at++) {
+    const option = optionOf(options[at]);
+    if (option === 'JUSTID') delivers = false;
+    else if (option === 'COUNT' && at + 1 < options.length) wanted = integerOf(options[++at], 'COUNT must be > 0', 1);
+    else throw syntaxError();
+  }
+  const count = Math.min(wanted, client.service.options.pendingReplyMax);
+  return groupCall(client, key, group, async (stream) => {
+    const claimed = await stream.ask({ kind: 'claimFrom', group, consumer, idleMin, delivers, from, count });
+    if (claimed === null) return null;
+    const write = await gatherClaimed(client, stream, claimed.ids, delivers);
+    client.beginWriting().array(3);
+    client.writer.value(idText(claimed.next));
+    await write();
+    return (writer) => writer.value(claimed.trimmed.map(idText));
+  });
+}
+
+export const groupCommands: Readonly<Record<string, Command>> = {
+  XGROUP: { arity: -2, subcommands: changes, call: change },
+  XACK: { arity: -4, call: acknowledge },
+  XPENDING: { arity: -3, call: listPending },
+  XCLAIM: { arity: -6, call: claim },
+  XAUTOCLAIM: { arity: -6, call: claimFrom },
+};

@@ -1,0 +1,210 @@
+// XREAD and XREADGROUP, which read several streams and can wait. No state.
+
+import type { EntryId } from '../../../../cluster/index.ts';
+import type { Awaited, EntryStream, Span, Steps } from '../../../broker/entries/api.ts';
+import { Refusal, syntaxError } from '../errors.ts';
+import type { Call, Client, Command } from '../service.ts';
+import { integerOf, keyOf, nameOf, optionOf, type Words } from '../words.ts';
+import { gather, loneCall, spansOf, type Write, whenWritable, written } from './calls.ts';
+import { noKeyOrGroup } from './group-commands.ts';
+import { firstId, idAfter, idOf, idText } from './ids.ts';
+
+interface Terms {
+  readonly client: Client;
+  readonly count: number;
+  /** Null for XREAD. */
+  readonly member: { readonly group: string; readonly consumer: string; readonly isPending: boolean } | null;
+}
+
+/** One stream of a command. */
+interface Source {
+  readonly key: string;
+  /** The entries after this id are wanted. Null: new ones, until that id is known; for a group always. */
+  after: EntryId | null;
+  stream: EntryStream | null;
+  /** No entry before this offset is wanted. */
+  next: number;
+  /** For XREAD: all entries from `next` on are. */
+  isPlaced: boolean;
+}
+
+interface Found {
+  readonly source: Source;
+  readonly spans: readonly Span[];
+  /** Pending entries that were trimmed. */
+  readonly trimmed: readonly EntryId[];
+}
+
+const reading = (isOfGroup: boolean): Command => ({
+  arity: isOfGroup ? -7 : -4,
+  call(words, client) {
+    const { at, waitMilliseconds, ...terms } = readOptions(words, isOfGroup);
+    const { keysMax } = client.service.options;
+    const streams = (words.length - at) / 2;
+    if (streams > keysMax) throw new Refusal(`ERR a command may read ${keysMax} streams (redis.keys.max)`);
+    const sources = words.slice(at, at + streams).map((word, place): Source => {
+      return {
+        key: keyOf(word),
+        after: afterOf(words[at + streams + place], isOfGroup),
+        stream: null,
+        next: 0,
+        isPlaced: false,
+      };
+    });
+    const keys = sources.map(({ key }) => key);
+    const run = (steps: Steps | null, call: Call) =>
+      read({ client, ...terms }, sources, steps, call.waitMilliseconds ?? 0);
+    return { ...loneCall(client, { keys, uses: ['read'] }, run), waitMilliseconds, reads: keys };
+  },
+});
+
+/** `at`: the first key. */
+function readOptions(words: Words, isOfGroup: boolean) {
+  let [count, isPending, at] = [0, true, 0];
+  let waitMilliseconds: number | undefined;
+  let names: Words = [];
+  for (; ; at++) {
+    const [option, more] = [optionOf(words[at]), words.length - 1 - at];
+    if (option === 'STREAMS' && more > 0) break;
+    if (!isOfGroup && ((option === 'GROUP' && more > 1) || option === 'NOACK'))
+      throw new Refusal(`ERR The ${option} option is only supported by XREADGROUP. You called XREAD instead.`);
+    if (option === 'BLOCK' && more > 0) waitMilliseconds = waitOf(words[++at]);
+    else if (option === 'COUNT' && more > 0) count = integerOf(words[++at]);
+    else if (option === 'GROUP' && more > 1) names = [words[++at]!, words[++at]!];
+    else if (option === 'NOACK') isPending = false;
+    else throw syntaxError();
+  }
+  if ((words.length - ++at) % 2 === 1) {
+    const [name, sign] = isOfGroup ? ['xreadgroup', '>'] : ['xread', '$'];
+    throw new Refusal(
+      `ERR Unbalanced '${name}' list of streams: for each stream key an ID or '${sign}' must be specified.`,
+    );
+  }
+  if (isOfGroup && names.length === 0) throw new Refusal('ERR Missing GROUP option for XREADGROUP');
+  const member = isOfGroup
+    ? { group: nameOf(names[0], 'group'), consumer: nameOf(names[1], 'consumer'), isPending }
+    : null;
+  return { at, waitMilliseconds, member, count: count > 0 ? count : Number.POSITIVE_INFINITY };
+}
+
+function waitOf(word: Buffer | undefined): number {
+  const milliseconds = integerOf(word, 'timeout is not an integer or out of range');
+  if (milliseconds < 0) throw new Refusal('ERR timeout is negative');
+  return milliseconds || Number.POSITIVE_INFINITY;
+}
+
+function afterOf(word: Buffer | undefined, isOfGroup: boolean): EntryId | null {
+  const text = optionOf(word);
+  if (text === (isOfGroup ? '>' : '$')) return null;
+  if (text === '$')
+    throw new Refusal(
+      'ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.',
+    );
+  if (text === '>')
+    throw new Refusal(
+      'ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.',
+    );
+  return idOf(word);
+}
+
+async function read(terms: Terms, sources: Source[], steps: Steps | null, waitMilliseconds: number): Promise<Write> {
+  const { client, member } = terms;
+  for (let [left, isFirst] = [waitMilliseconds, true]; ; isFirst = false) {
+    await Promise.all(sources.map((source) => open(client, source, steps)));
+    const found = member === null ? await findAfter(terms, sources) : await findForGroup(terms, sources, isFirst);
+    if (found.length > 0 && (await write(client, found, member !== null))) return written;
+    if (found.length > 0) continue;
+    const awaited = sources.map(
+      ({ key, stream, next }): Awaited => ({ key, stream, next, group: member?.group ?? null }),
+    );
+    if (left > 0) left = await park(client, client.login.entries.wait(awaited, left));
+    if (left === 0) return (writer) => writer.array(null);
+  }
+}
+
+function park(client: Client, wait: Promise<number>): Promise<number> {
+  client.setParked(true);
+  return wait.finally(() => client.setParked(false));
+}
+
+async function open({ login }: Client, source: Source, steps: Steps | null): Promise<void> {
+  const stream = await login.entries.open(source.key, 'read', false, steps);
+  if (stream?.uid !== source.stream?.uid) Object.assign(source, { stream, isPlaced: false });
+}
+
+async function findAfter({ count }: Terms, sources: readonly Source[]): Promise<Found[]> {
+  const find = async (source: Source): Promise<Found[]> => {
+    const { stream } = source;
+    let end = source.isPlaced ? await stream!.end() : null;
+    if (end === null) {
+      const state = (await stream?.locate(source.after === null ? [] : [idAfter(source.after)])) ?? null;
+      source.after ??= state?.last ?? firstId;
+      if (state === null) return [];
+      // Further entries can have ids before one of the future.
+      source.isPlaced = (source.after[0] - state.last[0] || source.after[1] - state.last[1]) <= 0;
+      [source.next, end] = [state.offsets[0] ?? state.next, state.next];
+    }
+    const span: Span = [source.next, Math.min(end, source.next + count)];
+    // If all of these are trimmed before they are read, the next ones must be found.
+    if (span[1] > span[0]) source.isPlaced = false;
+    return span[1] > span[0] ? [{ source, spans: [span], trimmed: [] }] : [];
+  };
+  return (await Promise.all(sources.map(find))).flat();
+}
+
+async function findForGroup({ client, count: wanted, member }: Terms, sources: readonly Source[], isFirst: boolean) {
+  const { group, consumer, isPending } = member!;
+  const count = Math.min(wanted, client.service.options.pendingReplyMax);
+  const known = <T>({ key }: Source, answer: T | null | undefined): T => {
+    if (answer === null || answer === undefined) throw noKeyOrGroup(key, group, ' in XREADGROUP with GROUP option');
+    return answer;
+  };
+  if (isFirst && sources.length > 1) {
+    const checks = await Promise.all(sources.map(({ stream }) => stream?.ask({ kind: 'check', group })));
+    for (const [at, source] of sources.entries()) known(source, checks[at]);
+  }
+  const find = async (source: Source): Promise<Found[]> => {
+    if (source.after !== null) {
+      const from = idAfter(source.after);
+      const { ids, first } = known(source, await source.stream?.ask({ kind: 'repeat', group, consumer, from, count }));
+      const trimmed = ids.filter(([, offset]) => offset < first);
+      return [{ source, spans: spansOf(ids.slice(trimmed.length)), trimmed }];
+    }
+    const { first, next } = known(
+      source,
+      await source.stream?.ask({ kind: 'deliver', group, consumer, count, isPending }),
+    );
+    source.next = next;
+    return next > first ? [{ source, spans: [[first, next]], trimmed: [] }] : [];
+  };
+  // Entries that the consumer has got must reach it, whatever has become of another stream.
+  const outcomes = await Promise.allSettled(sources.map(find));
+  const found = outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? outcome.value : []));
+  const failure = outcomes.find((outcome) => outcome.status === 'rejected');
+  if (failure !== undefined && found.every(({ spans }) => spans.length === 0)) throw failure.reason;
+  return found;
+}
+
+/** False: nothing was written, because the new entries of all streams were trimmed meanwhile. */
+async function write(client: Client, found: readonly Found[], isOfGroup: boolean): Promise<boolean> {
+  const { writer } = client;
+  for (const [at, { source, spans, trimmed }] of found.entries()) {
+    if (client.isWriting) await whenWritable(client);
+    const entries = await gather(client, source.stream!, spans);
+    const isHistory = isOfGroup && source.after !== null;
+    if (!client.isWriting && entries.count === 0 && !isHistory) continue;
+    if (!client.isWriting) client.beginWriting().pairs(found.length - at);
+    if (writer.version === 2) writer.array(2);
+    writer.value(source.key);
+    writer.array(trimmed.length + entries.count);
+    for (const id of trimmed) {
+      writer.array(2);
+      writer.value(idText(id));
+      writer.array(null);
+    }
+    await entries.write();
+  }
+  return client.isWriting;
+}
+
+export const readCommands: Readonly<Record<string, Command>> = { XREAD: reading(false), XREADGROUP: reading(true) };
