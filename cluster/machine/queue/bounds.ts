@@ -68,6 +68,8 @@ export interface StoreBounds {
   readonly listWorkPerEntry?: number;
   /** Locks are kept beside the lists (`../lists/locks.ts`). */
   readonly hasLocks?: boolean;
+  /** The time of a move into a list counts only for the moved copy of a message. Absent: also for another copy there, which can then expire late. */
+  readonly keepsArrivalsApart?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -116,6 +118,10 @@ export const twentyFirstStoreBounds: StoreBounds = {
 };
 export const twentySecondStoreBounds: StoreBounds = { ...twentyFirstStoreBounds, hasSessions: true };
 export const twentyThirdStoreBounds: StoreBounds = { ...twentySecondStoreBounds, listWorkPerEntry: 2 * 1024 * 1024 };
-export const twentyFourthStoreBounds: StoreBounds = { ...twentyThirdStoreBounds, hasLocks: true };
+export const twentyFourthStoreBounds: StoreBounds = {
+  ...twentyThirdStoreBounds,
+  hasLocks: true,
+  keepsArrivalsApart: true,
+};
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

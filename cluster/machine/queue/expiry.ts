@@ -142,9 +142,14 @@ export class Expiry {
 
   /** When the first message of `front` expires. */
   #dueOf({ stamps, expirations, terms }: Queue, front: UngroupedFront): number {
-    const byPublisher = expirations === null ? never : expirations.due(front.index, front.ordinal);
-    if (byPublisher >= arrivalMark && byPublisher < never)
-      return stamps === null ? never : byPublisher - arrivalMark + Math.max(1, terms.messageTtl);
+    let byPublisher = expirations === null ? never : expirations.due(front.index, front.ordinal);
+    if (byPublisher >= arrivalMark && byPublisher < never) {
+      const isOwn = !(front instanceof Fifo || front instanceof Delays) && hasOwnLife(front.standing);
+      if (isOwn || !this.#store.bounds.keepsArrivalsApart)
+        return stamps === null ? never : byPublisher - arrivalMark + Math.max(1, terms.messageTtl);
+      // The row belongs to another copy of the message, and can leave with that copy at any time.
+      byPublisher = never;
+    }
     if (front instanceof Delays)
       return Math.max(
         front.readySince + 1,
