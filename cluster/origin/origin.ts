@@ -304,7 +304,10 @@ export class LocalOrigin {
       metadataVersion: () => metadata.appliedIndex,
       confirming: (milliseconds) => this.confirmTimes.add(milliseconds),
       congestion: () => this.#feed?.congestionChanged(),
-      broadcastDropped: () => this.broadcastsDropped++,
+      broadcastDropped: (queues) => {
+        this.broadcastsDropped++;
+        for (const queue of queues) this.#feed?.broadcastDropped(queue);
+      },
       refused: (refusing, sequence) => {
         events.log('error', 'a batch was refused as malformed', { group: refusing, sequence });
         this.fenced();

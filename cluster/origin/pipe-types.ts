@@ -75,8 +75,8 @@ export interface PipeHost {
   confirming(milliseconds: number): void;
   /** The pipe became congested, or free again, for some source. */
   congestion(): void;
-  /** The copy of a broadcast was dropped. */
-  broadcastDropped(): void;
+  /** The copy of a broadcast for these queues was dropped. */
+  broadcastDropped(queues: readonly number[]): void;
   /** The group's leader finds a batch malformed. That is a bug in this node, so this incarnation must end. */
   refused(group: number, sequence: number): void;
 }

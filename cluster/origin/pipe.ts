@@ -181,7 +181,7 @@ export class Pipe {
   /** Publishes the copy of a broadcast. Returns true if `source` should pause, until the congestion ends or `dropsBroadcasts`. */
   broadcast(source: Source, queues: readonly number[], message: NewMessage): boolean {
     if (this.dropsBroadcasts) {
-      this.#host.broadcastDropped();
+      this.#host.broadcastDropped(queues);
       return false;
     }
     // All topics share the queue, so an id or a group of one topic would hold back the messages of another.

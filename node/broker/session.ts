@@ -265,7 +265,6 @@ export class ClientSession implements BrokerSession, SessionContext {
     for (let i = 0; i < targets.length; i++) {
       const { shard, queues } = targets[i]!;
       const pipe = this.broker.cluster.pipe(shard);
-      if (pipe.dropsBroadcasts) this.broker.broadcasts.dropped(queues[0]!);
       if (!pipe.broadcast(this, queues, message)) continue;
       (this.#congestedByCopies ??= new Set()).add(pipe);
       if (!this.#paused) this.#pause();

@@ -55,6 +55,7 @@ export class RecordingFeed implements Feed {
   reconciled() {}
   turnEnded() {}
   congestionChanged() {}
+  broadcastDropped() {}
   metadataFresh() {
     this.freshCount++;
   }

@@ -363,6 +363,40 @@ describe('a subscriber', () => {
     expect([await publisher.ask('PUBLISH c on'), await heard(world, again)]).toEqual([2, ['on']]);
   });
 
+  it.each(['dead letters', 'delayed messages'])('that has missed %s is disconnected', async (kind) => {
+    const pipe = { ...defaultLimits.pipe, windowBytes: 65_536, batchBytesMax: 32_768 };
+    const world = await RedisWorld.start({ limits: { pipe } });
+    const other = world.other();
+    const dying = { 'x-message-ttl': 2_000, 'x-dead-letter-exchange': 'amq.topic' };
+    await other.declare('c', { arguments: dying });
+    const later = {
+      name: 'later',
+      type: 'x-delayed-message',
+      durable: true,
+      autoDelete: false,
+      internal: false,
+    } as const;
+    await other.ask((reply) =>
+      other.channel.declareExchange({ ...later, arguments: { 'x-delayed-type': 'fanout' } }, reply),
+    );
+    const destination = { kind: 'exchange', name: 'amq.topic' } as const;
+    await other.ask((reply) =>
+      other.channel.bind({ source: 'later', destination, routingKey: '', arguments: {} }, reply),
+    );
+    const [missing, whole] = [await subscriber(world, 3, 'SUBSCRIBE c'), await subscriber(world, 2, 'SUBSCRIBE c')];
+    for (let left = 30; left > 0; left--) {
+      const body = 'x'.repeat(10_000);
+      if (kind === 'dead letters') other.publish('c', body);
+      else other.channel.publish(foreign('c', body, { headers: { 'x-delay': 2_000 } }, 'later'), 0);
+      await world.run(20);
+    }
+    world.cluster.pause(3);
+    await world.until(() => whole.replies.length >= 30);
+    world.cluster.resume(3);
+    await world.until(() => missing.isClosed);
+    expect([missing.replies.length < 30, whole.isClosed]).toEqual([true, false]);
+  });
+
   it.each(['UNSUBSCRIBE', 'RESET', 'QUIT', 'PUBLISH c own,UNSUBSCRIBE'])(
     'gets what its process has for it before %s',
     async (last) => {
