@@ -117,15 +117,20 @@ export class Census {
 
 /** Adds the answer to `values`, and yields the work of each step. */
 function* stepsOf(hub: Hub, question: Question, values: (number | string)[]): Generator<number> {
-  if (question.kind !== 'names') {
+  if (question.kind === 'counts') {
     for (const key of question.keys) {
-      const { count, work } =
-        question.kind === 'audiences'
-          ? hub.audienceOf(key[0] as ChannelKind, key.slice(1))
-          : { count: hub.channels.countOf(key), work: 0 };
-      values.push(count);
-      yield work;
+      values.push(hub.channels.countOf(key));
+      yield 0;
     }
+    return;
+  }
+  if (question.kind === 'audiences') {
+    for (const [at, key] of question.keys.entries())
+      for (const { count, work, isWhole } of hub.audienceOf(key[0] as ChannelKind, key.slice(1))) {
+        // The first key gets the count so far. Without any value the asker would repeat its question for ever.
+        if (isWhole || at === 0) values[at] = count;
+        yield work;
+      }
     return;
   }
   const { of, pattern } = question;

@@ -60,6 +60,16 @@ interface Subscription {
   from: number;
 }
 
+/** Whether each filter that was checked passes one routing key. */
+type Verdicts = Map<KeyFilter, boolean>;
+
+/** A message that waits until the rights of its subscribers are checked. */
+interface Held {
+  readonly leaseOrdinal: number;
+  readonly message: StoredMessage;
+  readonly verdicts: Verdicts;
+}
+
 /** Subscriptions that come during a question gather this long, so that a fleet does not cost all nodes a question for each. */
 const gatherMilliseconds = 10;
 const noArguments = {};
@@ -71,6 +81,8 @@ const workPerTurnMax = 65_536;
 const turnMillisecondsMax = 100;
 /** Matching a routing key takes as long as this many copies. */
 const matchWork = 4;
+/** One search for subscribers checks filters of this weight, and as much again as the search takes. Further filters wait for the next search. */
+const checkWorkMax = 10_000;
 /** A hub is behind while more messages than this wait for it. */
 const behindMessages = 4_096;
 
@@ -103,6 +115,8 @@ export class Hub implements ChannelContext {
     readonly kind: ChannelKind;
     readonly all: readonly (readonly [Subscriber, string[]])[];
   } | null = null;
+  /** All later messages wait behind this one. */
+  #held: Held | null = null;
   /** From this lease on no subscription is too young for a message. */
   #allFrom = 0;
   /** The first lease that has come in this turn, or before the hub was open. */
@@ -235,13 +249,14 @@ export class Hub implements ChannelContext {
 
   /** Calls `done` once the subscribers have all messages that have come by now. */
   whenDelivered(done: () => void): void {
-    if (!this.isOpen || this.#consumer!.lined === 0) return done();
+    if (!this.isOpen || (this.#consumer!.lined === 0 && this.#held === null)) return done();
     this.#marks.push({ end: this.#consumer!.nextLease, done });
   }
 
   #passMarks(): void {
     const { lined, deliveredTo } = this.#consumer!;
-    const open = lined === 0 ? -1 : this.#marks.findIndex(({ end }) => end > deliveredTo + 1);
+    const next = this.#held?.leaseOrdinal ?? (lined === 0 ? Number.POSITIVE_INFINITY : deliveredTo + 1);
+    const open = this.#marks.findIndex(({ end }) => end > next);
     for (const { done } of this.#marks.splice(0, open < 0 ? this.#marks.length : open)) done();
   }
 
@@ -253,12 +268,18 @@ export class Hub implements ChannelContext {
     return this.#subscribers.get(subscriber)?.size ?? 0;
   }
 
-  /** The copies that a message would give now: one for each subscription of Redis, and one for each other subscriber. */
-  audienceOf(kind: ChannelKind, channel: string): { readonly count: number; readonly work: number } {
-    const { patterns, work } = this.#find(kind, channel, Number.MAX_SAFE_INTEGER);
-    let count = 0;
-    for (const [{ usesChannels }, { length }] of patterns) count += usesChannels ? length : 1;
-    return { count, work };
+  /** Counts in steps the copies that a message would give: one for each subscription of Redis, and one for each other subscriber. */
+  *audienceOf(
+    kind: ChannelKind,
+    channel: string,
+  ): Generator<{ readonly count: number; readonly work: number; readonly isWhole: boolean }> {
+    for (let verdicts: Verdicts | undefined, isWhole = false; !isWhole; ) {
+      const found = this.#find(kind, channel, Number.MAX_SAFE_INTEGER, verdicts);
+      ({ verdicts, isWhole } = found);
+      let count = 0;
+      for (const [{ usesChannels }, { length }] of found.patterns) count += usesChannels ? length : 1;
+      yield { count, work: found.work, isWhole };
+    }
   }
 
   patternsOf(subscriber: Subscriber): string[] {
@@ -341,6 +362,9 @@ export class Hub implements ChannelContext {
     if (this.#isResting) return;
     this.#work = 0;
     this.#turnEnd = this.#broker.clock.now() + turnMillisecondsMax;
+    const held = this.#held;
+    this.#held = null;
+    if (held !== null) this.#broadcast(held.leaseOrdinal, held.message, held.verdicts);
     this.#delivering.pump();
     autoSettle(this.#broker, this.#consumer!);
     if (this.#marks.length > 0) this.#passMarks();
@@ -362,7 +386,19 @@ export class Hub implements ChannelContext {
       tallies.broadcastsDropped++;
       return this.missed();
     }
-    const matched = this.#match(kindOf(message), routingKeyOf(message), leaseOrdinal);
+    this.#broadcast(leaseOrdinal, message);
+  }
+
+  /** Gives the message to all its subscribers at once, or holds it for the next turn. */
+  #broadcast(leaseOrdinal: number, message: StoredMessage, verdicts?: Verdicts): void {
+    const { tallies } = this.#broker;
+    const { tally } = this.#consumer!;
+    const matched = this.#match(kindOf(message), routingKeyOf(message), leaseOrdinal, verdicts);
+    if (matched instanceof Map) {
+      this.#held = { leaseOrdinal, message, verdicts: matched };
+      this.#work = workPerTurnMax;
+      return;
+    }
     this.#work += matched.length * (1 + ((message.bodyEnd - message.keyStart) >>> 10));
     // A slow subscriber must not keep the messages of other topics in memory.
     const own = matched.length > 0 ? detach(message) : message;
@@ -374,34 +410,46 @@ export class Hub implements ChannelContext {
     if (matched.length > 0 && this.#broker.clock.now() >= this.#turnEnd) this.#work = workPerTurnMax;
   }
 
-  #match(kind: ChannelKind, key: string, leaseOrdinal: number): readonly (readonly [Subscriber, string[]])[] {
+  /** Returns the subscribers, or the verdicts so far if filters are left to check. */
+  #match(
+    kind: ChannelKind,
+    key: string,
+    leaseOrdinal: number,
+    known?: Verdicts,
+  ): readonly (readonly [Subscriber, string[]])[] | Verdicts {
     if (this.#matched?.key === key && this.#matched.kind === kind) return this.#matched.all;
-    const { patterns, work } = this.#find(kind, key, leaseOrdinal);
-    const all = [...patterns];
+    const { patterns, work, verdicts, isWhole } = this.#find(kind, key, leaseOrdinal, known);
     this.#work += work;
+    if (!isWhole) return verdicts!;
+    const all = [...patterns];
     if (leaseOrdinal >= this.#allFrom) this.#matched = { key, kind, all };
     return all;
   }
 
-  #find(kind: ChannelKind, key: string, leaseOrdinal: number) {
+  /** Unless the result `isWhole`, it lacks subscribers whose filters are not checked yet: call again with its `verdicts`. */
+  #find(kind: ChannelKind, key: string, leaseOrdinal: number, earlier?: Verdicts) {
     const found: Subscription[] = [];
     this.#matcher.match(key, () => noArguments, found);
     if (this.channels.size > 0) this.channels.match(kind, key, found);
     const patterns = new Map<Subscriber, string[]>();
-    let checked: Map<KeyFilter, boolean> | undefined;
+    let verdicts = earlier;
+    let work = matchWork + found.length + this.channels.weight;
+    const workMax = 2 * work + checkWorkMax;
     for (const { subscriber, routingKey, from } of found) {
       if (from > leaseOrdinal) continue;
       const { readable } = subscriber;
       if (readable && (routingKey[0] === ChannelKind.pattern || subscriber.isUnderReview)) {
-        if (!(checked ??= new Map()).has(readable)) checked.set(readable, readable.matches(key));
-        if (!checked.get(readable)) continue;
+        if (!(verdicts ??= new Map()).has(readable)) {
+          if (work >= workMax) return { patterns, work, verdicts, isWhole: false };
+          verdicts.set(readable, readable.matches(key));
+          work += weightOf(readable);
+        }
+        if (!verdicts.get(readable)) continue;
       }
       const known = patterns.get(subscriber);
       if (known === undefined) patterns.set(subscriber, [routingKey]);
       else known.push(routingKey);
     }
-    let work = matchWork + found.length + this.channels.weight;
-    for (const readable of checked?.keys() ?? []) work += weightOf(readable);
-    return { patterns, work };
+    return { patterns, work, verdicts, isWhole: true };
   }
 }

@@ -1,7 +1,8 @@
 // Publish and subscribe: across nodes, beside lists and other protocols, with rights and limits, and with clients and nodes that are slow.
 
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createPattern, defaultLimits, type Pattern } from '../../../../cluster/index.ts';
+import { Rights } from '../../../../node/broker/rights.ts';
 import { foreign } from '../../../support/door-world.ts';
 import { MqttWorld } from '../../../support/mqtt-world.ts';
 import { type RedisScript, RedisWorld, redisIn } from '../../../support/redis-world.ts';
@@ -503,6 +504,46 @@ describe('rights', () => {
     await world.run();
     // For the count, and for the delivery.
     expect(checks).toHaveBeenCalledTimes(4);
+  });
+
+  /** 60 subscribers of all channels, each with a filter as slow as a token's 1,500 scopes. Every second one may read `even`. */
+  async function beginWithTokens(turnMilliseconds: number) {
+    const world = await RedisWorld.start({ nodes: 1 });
+    const { clock } = world.cluster;
+    const publisher = await subscriber(world, 1, 'PUBLISH none x');
+    const checksByTime = new Map<number, number>();
+    const clients: RedisScript[] = [];
+    const filters = vi.spyOn(Rights.prototype, 'readableKeys');
+    onTestFinished(() => filters.mockRestore());
+    for (let at = 0; at < 60; at++) {
+      const matches = (key: string) => {
+        checksByTime.set(clock.now(), (checksByTime.get(clock.now()) ?? 0) + 1);
+        return key !== 'even' || at % 2 === 0;
+      };
+      filters.mockReturnValue({ matches, weight: 1_500 });
+      clients.push(await subscriber(world, 1, 'PSUBSCRIBE *'));
+    }
+    vi.spyOn(clock, 'nextTurn').mockImplementation((task) => void clock.after(turnMilliseconds, task));
+    return { world, publisher, clients, checksByTime };
+  }
+
+  it('of many tokens are checked over several turns, and messages keep their order', async () => {
+    const { world, publisher, clients, checksByTime } = await beginWithTokens(1);
+    const publishes = ['PUBLISH all 1', 'PUBLISH even 2', 'PUBLISH even 3', 'PUBLISH all 4'];
+    expect(await publisher.all(...publishes)).toEqual([60, 30, 30, 60]);
+    for (const [at, client] of clients.entries())
+      expect(await heard(world, client)).toEqual(at % 2 === 0 ? [...'1234'] : [...'14']);
+    expect(Math.max(...checksByTime.values())).toBeLessThan(30);
+  });
+
+  it('that take longer than a publisher waits give a lower count, and a message before UNSUBSCRIBE', async () => {
+    const { world, publisher, clients } = await beginWithTokens(200);
+    const count = await publisher.ask('PUBLISH all 1');
+    expect(count).toBeGreaterThan(0);
+    expect(count).toBeLessThan(60);
+    const last = clients.at(-1)!.send('UNSUBSCRIBE', 'PUNSUBSCRIBE');
+    await world.run(3_000);
+    expect(await heard(world, last)).toEqual(['1', 1, 0]);
   });
 
   it.each(['SUBSCRIBE', 'PUBSUB CHANNELS'])('of many names are checked over several turns: %s', async (command) => {
