@@ -2,7 +2,8 @@
 //
 //   the order of delivery:   higher priorities | returned messages | `Queue.list` | the fifo, due messages | lower priorities
 //
-// Publishes and returns never enter `Queue.list`, so other queues pay nothing for lists. Before an operation, `gather` moves all ready messages there.
+// Publishes never enter `Queue.list`, and returns only if they have a place there (`../queue/list-places.ts`), so other queues pay nothing for lists.
+// Before an operation, `gather` moves all ready messages there.
 //
 // Which end is the front: a push to an empty list goes to the back. If publishes have filled the list, a first pop takes from the front, and any other
 // first operation keeps the usual front.
@@ -111,7 +112,10 @@ export function put(queue: Queue, element: Element, end: ListEnd): void {
 export function take(queue: Queue, end: ListEnd): Element {
   const list = queue.list!;
   if (list.length === 1) queue.list = null;
-  return list.take(decideFront(queue, end) === end);
+  const element = list.take(decideFront(queue, end) === end);
+  // A place means nothing at another end, or in another list.
+  if (element.hashLow === 0) element.hashHigh = 0;
+  return element;
 }
 
 /** The size of what `take` would return; 0 if there is nothing. */

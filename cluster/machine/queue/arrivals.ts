@@ -5,6 +5,7 @@ import { dueTime } from './delays.ts';
 import type { Drops } from './drops.ts';
 import { Expirations } from './expirations.ts';
 import type { QueueHost } from './host.ts';
+import { keepPlace } from './list-places.ts';
 import type { Consumer, Queue } from './queue.ts';
 import { recallReserves } from './reserves.ts';
 import { standingOf } from './standing.ts';
@@ -73,6 +74,12 @@ export class Arrivals {
       // The expiration is noted because the consumer may return the message.
       if (expires) this.#expire(queue, index, ordinal, expiration);
       if (group > 0) queue.pushOut(index, ordinal, bytes, group, consumer);
+      else if (
+        queue.listPlaces !== null &&
+        consumer.receiver === 0 &&
+        this.#rankOf(queue, priority) === queue.terms.rankUsual
+      )
+        keepPlace(queue, index, ordinal);
       this.#assignment.lease(queue, consumer, index, ordinal, bytes, 0, standing);
     } else if (isGoneAtOnce) {
       this.#drops.dropMessage(queue, index, ordinal, 'expired', bytes);

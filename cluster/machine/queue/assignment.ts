@@ -8,6 +8,7 @@ import { Delays, dueTime } from './delays.ts';
 import type { Drops } from './drops.ts';
 import { Fifo } from './fifo.ts';
 import type { QueueHost } from './host.ts';
+import { keepPlace } from './list-places.ts';
 import { type Consumer, ConsumerMode, type Front, type Queue } from './queue.ts';
 import { reviewPause } from './reserves.ts';
 import { acquiredCountOf, deliveryCountMax, redeliveredBit, sessionBits, standingOf } from './standing.ts';
@@ -70,6 +71,7 @@ export class Assignment {
     if (!queue.isPlain) return this.#leaseFirst(queue, consumer);
     const { index, ordinal, bytes } = queue.fifo;
     const standing = this.#host.bounds.keepsRanks ? standingOf(queue.terms.rankUsual) : 0;
+    if (queue.listPlaces !== null && consumer.receiver === 0) keepPlace(queue, index, ordinal);
     queue.fifo.shift();
     return this.lease(queue, consumer, index, ordinal, bytes, 0, standing);
   }
@@ -168,6 +170,9 @@ export class Assignment {
       history = front.history;
       standing = front.standing;
     }
+    const isBehindList = queue.listPlaces !== null && (front instanceof Fifo || front instanceof Delays);
+    if ((front === queue.list || isBehindList) && consumer.receiver === 0 && this.#host.bounds.keepsListPlaces)
+      keepPlace(queue, index, ordinal);
     if (front === queue.groups) front.lend(consumer);
     else queue.shift(front);
     if (consumer.receiver > 0 && hasLists(this.#host.bounds) && queue.timed?.find(index, ordinal)) {

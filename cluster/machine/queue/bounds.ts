@@ -70,6 +70,8 @@ export interface StoreBounds {
   readonly hasLocks?: boolean;
   /** The time of a move into a list counts only for the moved copy of a message. Absent: also for another copy there, which can then expire late. */
   readonly keepsArrivalsApart?: boolean;
+  /** What consumers hold of a list returns in the list's order (`list-places.ts`). Absent: in the order of the log. */
+  readonly keepsListPlaces?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -122,6 +124,7 @@ export const twentyFourthStoreBounds: StoreBounds = {
   ...twentyThirdStoreBounds,
   hasLocks: true,
   keepsArrivalsApart: true,
+  keepsListPlaces: true,
 };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

@@ -6,6 +6,7 @@
 import type { LetterReason } from '../messages/letters.ts';
 import type { Delays } from './delays.ts';
 import type { QueueHost } from './host.ts';
+import { takePlace } from './list-places.ts';
 import type { Queue } from './queue.ts';
 
 export class Drops {
@@ -71,7 +72,9 @@ export class Drops {
   }
 
   /** A message that was leased has left the queue for good. */
-  forget({ expirations, groups }: Queue, index: number, ordinal: number): void {
+  forget(queue: Queue, index: number, ordinal: number): void {
+    const { expirations, groups, listPlaces } = queue;
+    if (listPlaces !== null) takePlace(queue, index, ordinal);
     if (expirations !== null) expirations.remove(index, ordinal);
     if (groups !== null) groups.settle(index, ordinal);
   }

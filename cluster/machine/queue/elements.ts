@@ -3,7 +3,7 @@
 //   row: index low, index high << 16 | ordinal, bytes, history, standing, hash low, hash high
 //
 // Positions count from the front, from 0 on. Invariants: no chunk is empty; a chunk that an image holds (`shared`) is copied before a word changes;
-// no result depends on how the rows are spread over chunks.
+// no result depends on how the rows are spread over chunks. Rows with a place (`list-places.ts`) come first, in the order of their places.
 
 import type { ByteReader, Steps } from '../bytes.ts';
 import { ChunkImage, type Rows, type Sections, type WriteRows, writtenAtOnceMax } from '../images.ts';
@@ -20,6 +20,7 @@ export interface Element {
   standing: number;
   /** 0: the hash of the body is not known. */
   hashLow: number;
+  /** Without a hash: the place of a returned message; 0: none. */
   hashHigh: number;
 }
 
@@ -68,16 +69,64 @@ export class Elements {
   get standing(): number {
     return this.#firstWord(4);
   }
+  /** 0: none. */
+  get place(): number {
+    const { words, start } = this.#chunks[0]!;
+    return placeAt(words, start);
+  }
   shift(): void {
     this.take(true);
   }
 
   add(element: Element, atFront = false): void {
+    if (atFront && this.length > 0 && this.place > 0) this.forgetPlaces();
     let chunk = this.#chunks[atFront ? 0 : this.#chunks.length - 1];
     if (chunk === undefined || (atFront ? chunk.start === 0 : chunk.end === chunk.words.length))
       chunk = this.#grow(atFront, chunk);
+    this.#write(chunk, atFront ? (chunk.start -= width) : (chunk.end += width) - width, element);
+  }
+
+  /** Adds a message with a place: behind those with earlier places, and before all others. */
+  insert(element: Element): void {
+    const chunks = this.#chunks;
+    if (chunks.length === 0) return this.add(element);
+    // Places begin again after 32 bits, so their difference decides.
+    const isBefore = ({ words }: Chunk, w: number) =>
+      placeAt(words, w) > 0 && ((placeAt(words, w) - element.hashHigh) | 0) < 0;
+    const at = countWhile(chunks.length - 1, (c) => isBefore(chunks[c]!, chunks[c]!.end - width));
+    const chunk = chunks[at]!;
+    const { start, end } = chunk;
+    if (end - start === chunk.words.length) {
+      const middle = start + width * Math.ceil((end - start) / width / 2);
+      const parts =
+        2 * (end - start) <= rowsMax * width
+          ? [roomyCopy(chunk, start, end)]
+          : [roomyCopy(chunk, start, middle), roomyCopy(chunk, middle, end)];
+      chunks.splice(at, 1, ...parts);
+      return this.insert(element);
+    }
+    const w = start + width * countWhile((end - start) / width, (row) => isBefore(chunk, start + row * width));
+    if (start > 0) {
+      writable(chunk).copyWithin((chunk.start -= width), start, w);
+      this.#write(chunk, w - width, element);
+    } else {
+      writable(chunk).copyWithin(w + width, w, end);
+      chunk.end += width;
+      this.#write(chunk, w, element);
+    }
+  }
+
+  /** Later calls of `insert` add before all present messages. */
+  forgetPlaces(): void {
+    for (const chunk of this.#chunks)
+      for (let w = chunk.start; w < chunk.end; w += width) {
+        if (placeAt(chunk.words, w) === 0) return;
+        writable(chunk)[w + 6] = 0;
+      }
+  }
+
+  #write(chunk: Chunk, w: number, element: Element): void {
     const words = writable(chunk);
-    const w = atFront ? (chunk.start -= width) : (chunk.end += width) - width;
     const { index } = element;
     words[w] = index;
     words[w + 1] = (Math.floor(index / 0x1_0000_0000) << 16) | element.ordinal;
@@ -206,6 +255,7 @@ export class Elements {
         const element = elementAt(chunk.words, w);
         if (!visit(element)) return;
         if (element.hashLow === 0) continue;
+        if (placeAt(chunk.words, w) > 0) this.forgetPlaces();
         writable(chunk).set([element.hashLow, element.hashHigh], w + 5);
         this.unhashed--;
       }
@@ -305,6 +355,24 @@ function joinSparse(chunks: readonly Chunk[]): Chunk[] {
   return joined;
 }
 
+/** A chunk with these words, and room for as many behind them. */
+function roomyCopy(chunk: Chunk, from: number, to: number): Chunk {
+  const words = new Uint32Array(2 * (to - from));
+  words.set(chunk.words.subarray(from, to));
+  return { ...chunk, words, start: 0, end: to - from, shared: false };
+}
+
+/** How many of the numbers below `end` pass the test. Those that do must be the lowest. */
+function countWhile(end: number, test: (at: number) => boolean): number {
+  let [low, high] = [0, end];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (test(middle)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
 function writable(chunk: Chunk): Uint32Array {
   if (chunk.shared) chunk.words = chunk.words.slice();
   chunk.shared = false;
@@ -312,6 +380,8 @@ function writable(chunk: Chunk): Uint32Array {
 }
 
 const indexAt = (words: Uint32Array, w: number): number => words[w]! + (words[w + 1]! >>> 16) * 0x1_0000_0000;
+
+const placeAt = (words: Uint32Array, w: number): number => (words[w + 5] === 0 ? words[w + 6]! : 0);
 
 const elementAt = (words: Uint32Array, w: number): Element => ({
   index: indexAt(words, w),

@@ -14,7 +14,12 @@ export interface QueueHost {
   readonly messages: MessageStore;
   readonly expiry: Expiry;
   readonly receivers: Receivers;
-  readonly lists: { isAwaited(queue: Queue): boolean; serve(queue: Queue): boolean; resume(node: number): void };
+  readonly lists: {
+    isAwaited(queue: Queue): boolean;
+    serve(queue: Queue): boolean;
+    resume(node: number): void;
+    readonly clients: { disturb(queue: Queue): void };
+  };
   /** The part of a limit that the present entry may use. */
   allowed(perEntryMax: number): number;
   /** Call this before a queue, its consumers or their leases change. */

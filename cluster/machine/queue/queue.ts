@@ -17,6 +17,7 @@ import { type ChunkPool, Fifo, type WaitingMessage } from './fifo.ts';
 import type { LastValues } from './last-values.ts';
 import { Leases } from './leases.ts';
 import { Line } from './line.ts';
+import type { ListPlaces } from './list-places.ts';
 import { MessageGroups, type ReturnedMessage } from './message-groups.ts';
 import { foremost, Ranks } from './ranks.ts';
 import type { Redrive } from './redrive.ts';
@@ -194,6 +195,8 @@ export class Queue {
   readonly fifo: Fifo;
   /** The messages that an operation on lists has pushed or seen (`lists/ends.ts`); null if there are none. */
   list: Elements | null = null;
+  /** Where the messages that consumers hold belong in `list`; null if none has a place there. */
+  listPlaces: ListPlaces | null = null;
   /** Which `ListEnd` is the front; 0: that is open, since a publish found the queue empty. */
   frontEnd = 0;
   /** The last front that a push or a pop has decided; 0: none. */
@@ -521,7 +524,7 @@ export class Queue {
     const { head } = this.#reserving;
     if (head === null || this.ranks !== null || this.leaving !== null || this.prioritised > 0 || this.isGrouped)
       return null;
-    // A reserve returns in the order of the log, which need not be that of a list.
+    // Operations on a list would wait for its reserves. Before machine version 24 these also return in the order of the log.
     if (this.reservesPausedUntil > 0 || this.frontEnd !== 0) return null;
     const { single } = this;
     return single === null ? head : single.reserving ? single : null;

@@ -5,8 +5,10 @@
 import { SettleOperation } from '../commands.ts';
 import { Delays, dueTime } from './delays.ts';
 import type { Drops } from './drops.ts';
+import { Elements } from './elements.ts';
 import type { QueueHost } from './host.ts';
 import { Leases } from './leases.ts';
+import { takePlace } from './list-places.ts';
 import type { Consumer, Queue } from './queue.ts';
 import { retryDelay } from './retries.ts';
 import { deliveryCountMax, reservedBit, returnedHistory, returnedStanding, sessionBits } from './standing.ts';
@@ -140,17 +142,16 @@ export class Settlements {
 
   /** Returns the message of the present lease to the queue, unless it has failed too often. Returns the bytes that left the queue. */
   #return(queue: Queue, leases: Leases, operation: SettleOperation, failed: boolean): number {
-    const { index, ordinal } = leases;
     if ((leases.history & reservedBit) !== 0) {
       // The consumer's node may have delivered the message in its last moments.
-      queue.giveBack(index, ordinal, leases.bytes, returnedHistory(leases.history, false), leases.standing);
+      this.#giveBack(queue, leases, returnedHistory(leases.history, false), leases.standing);
       return 0;
     }
     const isRelease = operation === SettleOperation.release;
     const next = isRelease ? leases.history & ~sessionBits : returnedHistory(leases.history, failed);
     const standing = isRelease ? leases.standing : this.#standingAfter(leases);
     if (failed && this.#exceedsDeliveryLimit(queue, next)) return this.#dropFailed(queue, leases);
-    if (isRelease) queue.giveBack(index, ordinal, leases.bytes, next, standing);
+    if (isRelease) this.#giveBack(queue, leases, next, standing);
     else this.#retry(queue, leases, next, standing, failed);
     return 0;
   }
@@ -164,12 +165,23 @@ export class Settlements {
     }
   }
 
+  /** The message of the present lease is ready again: in its list if it has a place there. */
+  #giveBack(queue: Queue, { index, ordinal, bytes }: Leases, history: number, standing: number): void {
+    const place = queue.listPlaces === null ? 0 : takePlace(queue, index, ordinal);
+    if (place === 0 || queue.isGrouped) return queue.giveBack(index, ordinal, bytes, history, standing);
+    // A watch notices by itself only what is added outside of the list.
+    this.#host.lists.clients.disturb(queue);
+    (queue.list ??= new Elements()).insert({ index, ordinal, bytes, history, standing, hashLow: 0, hashHigh: place });
+  }
+
   /** A returned message is ready again, at once or after the delay that its queue demands. */
-  #retry(queue: Queue, { index, ordinal, bytes }: Leases, history: number, standing: number, failed: boolean): void {
+  #retry(queue: Queue, leases: Leases, history: number, standing: number, failed: boolean): void {
     const { retry } = queue.terms;
     const delay =
       retry === null || !this.#host.bounds.hasWorkFeatures ? 0 : retryDelay(retry, failed, history, standing);
-    if (delay === 0) return queue.giveBack(index, ordinal, bytes, history, standing);
+    if (delay === 0) return this.#giveBack(queue, leases, history, standing);
+    const { index, ordinal, bytes } = leases;
+    takePlace(queue, index, ordinal);
     queue.delays ??= new Delays();
     queue.delays.pushOther(dueTime(this.#host.now, delay), index, ordinal, bytes, history, standing);
     queue.groups?.delay(index, ordinal);

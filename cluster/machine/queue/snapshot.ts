@@ -23,6 +23,7 @@ import { Elements } from './elements.ts';
 import { Expirations } from './expirations.ts';
 import { areFeaturesSmall, captureFeatures, rejoinGroups, restoreFeatures } from './features.ts';
 import { Leases, writeOlderReturning, writeReturning } from './leases.ts';
+import { ListPlaces } from './list-places.ts';
 import { type Consumer, ConsumerMode, type Queue, type QueueImage } from './queue.ts';
 import { Returned } from './returned.ts';
 import { Stamps } from './stamps.ts';
@@ -38,6 +39,8 @@ const QueueFlag = {
   paused: 64,
   list: 128,
 } as const;
+/** In the byte of a list's front: the places of its leases follow the list. */
+const listPlacesBit = 128;
 const ConsumerRole = { exclusive: 1, single: 2 } as const;
 /** A piece may exceed the requested size, mostly by at most this much: as much as is written in one step. */
 const pieceSlackBytes = 16 * 1024;
@@ -212,7 +215,8 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
   const { keepsRanks, hasWorkFeatures } = bounds;
   const { bytes } = sections;
   const isDue = queue.due < Number.POSITIVE_INFINITY;
-  const isList = queue.list !== null || queue.idleAt > 0 || queue.frontEnd + queue.usualFrontEnd > 0;
+  const isList =
+    queue.list !== null || queue.listPlaces !== null || queue.idleAt > 0 || queue.frontEnd + queue.usualFrontEnd > 0;
   bytes.u8(
     (queue.autoDelete ? QueueFlag.autoDelete : 0) |
       (queue.sealed ? QueueFlag.sealed : 0) |
@@ -259,11 +263,12 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
   }
 }
 
-function captureList(sections: Sections, { idleAt, frontEnd, usualFrontEnd, list }: Queue): void {
+function captureList(sections: Sections, { idleAt, frontEnd, usualFrontEnd, list, listPlaces }: Queue): void {
   sections.bytes.u64(idleAt);
-  sections.bytes.u8(frontEnd);
+  sections.bytes.u8(frontEnd | (listPlaces === null ? 0 : listPlacesBit));
   sections.bytes.u8(usualFrontEnd);
   (list ?? new Elements()).capture(sections);
+  listPlaces?.capture(sections);
 }
 
 const hasRanks = ({ ranks }: Queue, keepsRanks: boolean): boolean => ranks !== null && (keepsRanks || ranks.hasFifos);
@@ -346,10 +351,14 @@ function* restoreQueue(reader: ByteReader, store: QueueStore, texts: string[]): 
 function* restoreList(reader: ByteReader, store: QueueStore, queue: Queue): Steps {
   const list = new Elements();
   queue.idleAt = reader.u64();
-  queue.frontEnd = reader.u8();
+  const front = reader.u8();
+  queue.frontEnd = front & ~listPlacesBit;
   queue.usualFrontEnd = reader.u8();
   yield* list.restore(reader, store.messages.live);
   if (list.length > 0) queue.list = list;
+  if ((front & listPlacesBit) === 0) return;
+  queue.listPlaces = new ListPlaces();
+  yield* queue.listPlaces.restore(reader);
 }
 
 function* restoreReady(reader: ByteReader, store: QueueStore, queue: Queue, isRanked: boolean): Steps {

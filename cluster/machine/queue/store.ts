@@ -165,7 +165,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     this.purge(queue);
     for (const { index, ordinal, bytes } of queue.wills?.rows() ?? []) queue.fifo.push(index, ordinal, bytes);
     this.debt.addFifo(queue.fifo);
-    queue.wills = queue.receipts = null;
+    queue.wills = queue.receipts = queue.listPlaces = null;
     this.expiry.end(queue);
     if (queue.policy !== null) this.messages.letters.retire(queue.policy);
     queue.policy = null;

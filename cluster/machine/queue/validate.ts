@@ -29,6 +29,8 @@ export function validateQueues(store: QueueStore): void {
         throw new Error(`consumer ${consumer.number} is not known to its owner`);
     }
     for (const leases of queue.leaving ?? []) unsettled += leases.unsettled;
+    if (queue.listPlaces !== null && queue.listPlaces.byMessage.length > unsettled)
+      throw new Error(`queue ${queue.uid} keeps places of leases that have ended`);
     unsettled += queue.timed?.length ?? 0;
     if (!queue.sealed) unsettled += popped.get(queue.uid) ?? 0;
     if (queue.list?.length === 0) throw new Error(`queue ${queue.uid} has an empty list`);

@@ -261,9 +261,9 @@ const queues: readonly Row[] = [
     pitfall: 'order',
     mistake: 'a message that returns unseen goes to the end of the queue',
     file: 'cluster/machine/queue/settlements.ts',
-    find: 'queue.giveBack(index, ordinal, leases.bytes, next, standing);',
+    find: 'this.#giveBack(queue, leases, next, standing);',
     replace:
-      'if (operation === SettleOperation.release && queue.stamps === null) queue.fifo.push(index, ordinal, leases.bytes); else queue.giveBack(index, ordinal, leases.bytes, next, standing);',
+      'if (operation === SettleOperation.release && queue.stamps === null) queue.fifo.push(leases.index, leases.ordinal, leases.bytes); else this.#giveBack(queue, leases, next, standing);',
     seedsMax: 60,
   },
   {
@@ -347,7 +347,7 @@ const queues: readonly Row[] = [
     pitfall: 'two holders',
     mistake: 'a leased message sometimes stays in the queue as well',
     file: 'cluster/machine/queue/arrivals.ts',
-    find: 'if (group > 0) queue.pushOut(index, ordinal, bytes, group, consumer); this.#assignment.lease(queue, consumer, index, ordinal, bytes, 0, standing);',
+    find: 'this.#assignment.lease(queue, consumer, index, ordinal, bytes, 0, standing);',
     replace:
       'this.#assignment.lease(queue, consumer, index, ordinal, bytes, 0, standing); if (index % 16 === 5) { this.#host.messages.retain(index, ordinal); queue.bytes += bytes; queue.fifo.push(index, ordinal, bytes); }',
   },

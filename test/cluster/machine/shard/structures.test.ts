@@ -654,9 +654,9 @@ describe('the elements of a list', () => {
 
   const random = randomFrom(23);
   const sideOf = (rows: Element[], fromFront: boolean) => (fromFront ? rows : rows.toReversed());
-  const newRow = (): Element => ({
+  const newRow = (hashLow = random(3)): Element => ({
     ...{ index: 1 + random(2) * large + random(3_000), ordinal: random(2) * 0xffff, bytes: random(3) },
-    ...{ history: random(2 ** 32), standing: random(2 ** 32), hashLow: random(3), hashHigh: random(2) },
+    ...{ history: random(2 ** 32), standing: random(2 ** 32), hashLow, hashHigh: hashLow && random(2) },
   });
 
   function rowsOf(elements: Elements, fromFront = true, skip = 0, count = elements.length): Element[] {
@@ -681,7 +681,7 @@ describe('the elements of a list', () => {
     const [dice, atFront] = [rows.length === 0 ? 0 : random(8), random(2) === 0];
     const count = Math.min(rows.length, random(random(2) === 0 ? 5 : 2_500));
     if (dice < 3)
-      for (const row of Array.from({ length: rows.length < 3_000 ? 1 + 2 * count + random(200) : 2 }, newRow)) {
+      for (const row of Array.from({ length: rows.length < 3_000 ? 1 + 2 * count + random(200) : 2 }, () => newRow())) {
         elements.add(row, atFront);
         rows[atFront ? 'unshift' : 'push'](row);
       }
@@ -731,6 +731,23 @@ describe('the elements of a list', () => {
       rows.map(({ index }) => index),
     );
   }
+
+  it('sort returned messages by places that begin again, and their images do not change', () => {
+    const [elements, behind] = [new Elements(), Array.from({ length: 1_500 }, () => newRow())];
+    for (const row of behind) elements.add(row);
+    const placeOf = (at: number) => ((2 ** 32 - 1_000 + at) % (2 ** 32 - 1)) + 1;
+    const placed = Array.from({ length: 3_000 }, (_, at) => ({ ...newRow(0), hashHigh: placeOf(at) }));
+    for (const left = [...placed]; left.length > 0; ) {
+      const pending = image(elements);
+      for (let count = 0; count < 500; count++) elements.insert(left.splice(random(left.length), 1)[0]!);
+      expect(finish(pending.image).equals(pending.expected)).toBe(true);
+    }
+    check(elements, [...placed, ...behind]);
+    const pending = image(elements);
+    elements.forgetPlaces();
+    expect(finish(pending.image).equals(pending.expected)).toBe(true);
+    check(elements, [...placed.map((row) => ({ ...row, hashHigh: 0 })), ...behind]);
+  });
 
   it('behave like an array over several chunks, and their images do not change', () => {
     const [elements, rows] = [new Elements(), [] as Element[]];

@@ -260,6 +260,29 @@ describe('a shared list', () => {
     expect(await client.ask('RPOP k 99')).toEqual([...elements.slice(other.delivered.length), 'last']);
   });
 
+  it.each([1, 2, 3])('keeps an order of its own when %i consumers end behind a full socket', async (consumers) => {
+    const { world, other, publish, client } = await begin();
+    await client.ask('LPUSH j d e', 'LPUSH k c', 'RPUSH k b a', 'LMOVE j k LEFT LEFT', 'LMOVE j k LEFT LEFT');
+    await publish('k', 'f');
+    other.canDeliver = false;
+    for (let left = consumers; left > 0; left--) await other.consume('k', { prefetch: Math.floor(9 / consumers) });
+    await publish('k', 'g', 'h');
+    other.close();
+    await world.run();
+    expect([other.bodies, await client.ask('RPOP k 9')]).toEqual([[], [...'abcedfgh']]);
+  });
+
+  it('ends a watch by a return, although a consumer takes another element', async () => {
+    const { world, other, client } = await begin();
+    await client.ask('LPUSH k a b c');
+    await other.consume('k', { prefetch: 1 });
+    await client.ask('WATCH k');
+    await world.other().get('k');
+    other.close();
+    await world.run();
+    expect(await client.ask('MULTI', 'EXEC')).toBeNull();
+  });
+
   it('is in use while a pop across shards is put off at an earlier key', async () => {
     const { world, other, client, leaseAhead } = await begin();
     for (const name of ['a', 'b', 'c']) await other.declare(name);
