@@ -145,6 +145,8 @@ export class Assignment {
         this.leaseHead(queue, consumer);
         consumer = null;
       }
+      // An expired message may have stopped the loop. The queue must stay due even if its limit drops that message.
+      if (shortensLast && this.#host.bounds.servesShortened) this.#host.expiry.updateDue(queue);
       const isDone = consumer === null && (!shortensLast || this.#shorten(queue));
       this.#host.expiry.updateDue(queue);
       if (!isDone) return false;

@@ -72,6 +72,8 @@ export interface StoreBounds {
   readonly keepsArrivalsApart?: boolean;
   /** What consumers hold of a list returns in the list's order (`list-places.ts`). Absent: in the order of the log. */
   readonly keepsListPlaces?: boolean;
+  /** A list whose limit drops an expired message at its front is served again. Absent: its consumers can wait until its next change. */
+  readonly servesShortened?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -125,6 +127,7 @@ export const twentyFourthStoreBounds: StoreBounds = {
   hasLocks: true,
   keepsArrivalsApart: true,
   keepsListPlaces: true,
+  servesShortened: true,
 };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

@@ -259,7 +259,7 @@ class World {
 }
 
 /** Seed 25 meets an expiry that a settled receive uncovers. The others have failed under earlier rules. */
-const failedSeeds = [8, 25, 27, 76];
+const failedSeeds = [8, 25, 27, 76, 284];
 
 it('replicas stay equal while their queues are used as lists', () => {
   const notes = new Set<number>();
