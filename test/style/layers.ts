@@ -34,6 +34,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'node/doors/http': ['api ui', 'messages definitions'],
   'node/doors/http/ui': ['pages'],
   'node/doors/kafka': ['wire', 'schemas groups', 'requests'],
+  'node/doors/redis': ['streams'],
   'node/message': ['kafka-batch'],
   'node/observe': ['statistics', 'metrics'],
 };

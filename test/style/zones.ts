@@ -155,7 +155,15 @@ const zones: readonly Zone[] = [
     modules: 'computing',
     globals: 'pure',
   },
-  // The part of the broker that every door may import.
+  // The part of the broker that every door may import. That of Redis's streams has promises.
+  {
+    name: 'api',
+    files: /^node\/broker\/entries\/api\.ts$/,
+    imports: [],
+    types: ['message', 'errors', 'cluster/index'],
+    modules: 'none',
+    globals: 'ports',
+  },
   {
     name: 'api',
     files: /^node\/(broker\/(([a-z-]+\/)?api|names|mqtt-names)|access\/(principal|audit-entry))\.ts$/,
