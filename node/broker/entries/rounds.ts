@@ -16,6 +16,7 @@ import { publicationOf } from '../../message/outgoing.ts';
 import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { ListCounts } from '../lists/counts.ts';
+import { namesStream } from '../lists/keys.ts';
 import { unavailable } from '../topology/topology.ts';
 import { alarmed } from '../unavailable.ts';
 import type { EntryUse, NewEntry, Steps } from './api.ts';
@@ -99,8 +100,14 @@ export class Rounds {
 
   #takeRound(): Waiting[] {
     let [count, bytes] = [0, 0];
-    while (count < this.#waiting.length && bytes < roundBytesMax)
-      bytes += jobBytes + (this.#waiting[count++]!.entry?.body.length ?? 0);
+    /** Keys whose entries must not find a stream that a later job makes. */
+    const unmade = new Set<string>();
+    for (const { key, entry, makes } of this.#waiting) {
+      if (bytes >= roundBytesMax || (makes && unmade.has(key))) break;
+      if (entry !== undefined && !makes && !namesStream(this.#session, key)) unmade.add(key);
+      bytes += jobBytes + (entry?.body.length ?? 0);
+      count++;
+    }
     return this.#waiting.splice(0, count);
   }
 

@@ -139,7 +139,8 @@ type Description = (stream: EntryStream, words: Words) => Promise<Write | null>;
 const describeStream: Description = async (stream, [, option]) => {
   if (optionOf(option) === 'FULL')
     throw new Refusal('ERR Warren has no XINFO STREAM FULL: use XINFO GROUPS, XINFO CONSUMERS and XPENDING');
-  if (option !== undefined) throw syntaxError();
+  if (option !== undefined)
+    throw new Refusal("ERR unknown subcommand or wrong number of arguments for 'STREAM'. Try XINFO HELP.");
   for (let attempt = 1; ; attempt++) {
     const state = await stream.locate([]);
     if (state === null) return null;

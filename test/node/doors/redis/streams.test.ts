@@ -440,7 +440,12 @@ it('keys are streams or lists, and say so', async () => {
       'SCAN 0 TYPE stream',
     ),
   ).toEqual([...[wrong, wrong, wrong, '+stream', 3, 2], ['0', ['s']]]);
-  expect(await client.all('DEL s k s none', 'KEYS *', 'XADD s NOMKSTREAM * a 1')).toEqual([2, [], null]);
+  expect(await client.all('DEL s k s none', 'KEYS *', 'XADD s NOMKSTREAM * a 1', 'XADD s * a 1')).toEqual([
+    2,
+    [],
+    null,
+    expect.stringMatching(/-0$/),
+  ]);
 });
 
 it('a user needs write to add, read to read, and configure to make, trim or delete', async () => {
