@@ -1,4 +1,4 @@
-// The suite `redis`: lists and channels at any servers of Redis's protocol, in turns. Without --url the first sides are the nodes of a cluster that the suite starts.
+// The suite `redis`: lists, channels and streams at any servers of Redis's protocol, in turns. Without --url the first sides are the nodes of a cluster that the suite starts.
 
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster } from '../../chaos/local-cluster.ts';
-import { encodeCommand } from '../support/resp.ts';
+import { encodeCommand, type Word } from '../support/resp.ts';
 import { connectRedis, type RedisSocket } from '../support/resp-socket.ts';
 import { chosenTrials, type Options } from './options.ts';
 import { unnamedProduct, warrenProduct } from './products.ts';
@@ -90,6 +90,7 @@ function trialsOf({ size, messages, window, publishers, consumers }: Options): R
   const push = ['LPUSH', key, 'x'.repeat(size ?? 1_024)];
   const [sized, depth] = [bytes(push[2]!.length), window ?? 100];
   const load = ['-n', `${messages ?? 100_000}`, '-P', `${depth}`, '-c', `${publishers ?? 1}`];
+  const add = ['XADD', key, '*', 'data', push[2]!];
   const publish = ['PUBLISH', key, push[2]!];
   const copies = (subscribers: number, usual: number): Trial => ({
     titles: [`copies of PUBLISH, ${sized}, ${count(depth)} in a pipeline, to ${count(subscribers)}`],
@@ -121,6 +122,29 @@ function trialsOf({ size, messages, window, publishers, consumers }: Options): R
           messages ?? 500,
         ),
       ],
+    },
+    stream: {
+      titles: [
+        `XADD, ${sized}, ${count(depth)} in a pipeline`,
+        `entries of XREADGROUP and XACK, ${count(depth)} at a time`,
+      ],
+      unit: 'a second',
+      run: async (url, socket) => [await benchmark(url, 'rps', [...load, ...add]), await work(socket, depth)],
+    },
+    entry: {
+      titles: [`from XADD to a waiting XREADGROUP, ${sized}`],
+      unit: 'ms',
+      async run(url, socket) {
+        await socket.ask(['XGROUP', 'CREATE', key, 'bench', '$', 'MKSTREAM']);
+        return [
+          await wake(
+            url,
+            (worker) => worker.ask(take('BLOCK', 0)),
+            () => socket.ask(add),
+            messages ?? 500,
+          ),
+        ];
+      },
     },
     publish: copies(1, 100_000),
     fanout: copies(consumers ?? 100, 5_000),
@@ -184,6 +208,28 @@ async function benchmark(url: string, column: string, args: readonly string[]): 
   const figure = Number(row?.[header!.indexOf(column)]);
   if (!(figure > 0)) throw new Error(`redis-benchmark has told no ${column}; --n may be too small`);
   return figure;
+}
+
+const take = (...options: readonly Word[]) => [
+  'XREADGROUP',
+  'GROUP',
+  'bench',
+  'worker',
+  ...options,
+  'STREAMS',
+  key,
+  '>',
+];
+
+/** Reads and acknowledges the whole stream. Returns the entries a second. */
+async function work(socket: RedisSocket, atOnce: number): Promise<number> {
+  await socket.ask(['XGROUP', 'CREATE', key, 'bench', 0]);
+  const began = performance.now();
+  for (let done = 0; ; ) {
+    const streams = (await socket.ask(take('COUNT', atOnce))) as [string, [id: string][]][] | null;
+    if (streams === null) return (1_000 * done) / (performance.now() - began);
+    done += (await socket.ask(['XACK', key, 'bench', ...streams[0]![1].map(([id]) => id)])) as number;
+  }
 }
 
 /** Returns the median, in milliseconds. */
