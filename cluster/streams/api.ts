@@ -75,6 +75,16 @@ export interface StreamStatus {
   readonly lastTime: number | null;
   /** For each named reader: the offset after the last record that it has acknowledged. */
   readonly places: Readonly<Record<string, number>>;
+  /** The consumer groups of Redis's clients. Absent: there are none. */
+  readonly redisGroups?: readonly RedisGroupStatus[];
+}
+
+export interface RedisGroupStatus {
+  readonly name: string;
+  /** The offset of the next record that it gives to a consumer. */
+  readonly next: number;
+  readonly consumers: number;
+  readonly pending: number;
 }
 
 /** The first record whose own time is this one or later, in milliseconds since 1970; or the first record with the highest time. */

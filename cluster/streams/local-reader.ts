@@ -242,7 +242,7 @@ function rowsFrom(length: number, next: number, rowOf: (number: number) => Row):
 }
 
 export function statusOf(stream: Stream): StreamStatus {
-  const { uid, first, next, bytes, firstTime, lastTime, places, firstPlaces } = stream;
+  const { uid, first, next, bytes, firstTime, lastTime, places, firstPlaces, redisGroups } = stream;
   const hasRecords = next > first;
   return {
     uid,
@@ -252,5 +252,10 @@ export function statusOf(stream: Stream): StreamStatus {
     firstTime: hasRecords ? firstTime : null,
     lastTime: hasRecords ? lastTime : null,
     places: Object.fromEntries([...(firstPlaces ?? []), ...(places ?? [])]),
+    ...(redisGroups !== null && {
+      redisGroups: Array.from(redisGroups, ([name, { next, consumers, pending }]) => {
+        return { name, next, consumers: consumers.size, pending: pending.size };
+      }),
+    }),
   };
 }

@@ -59,12 +59,12 @@ export async function readerSums(
 export const recordsFrom = (offset: number, { first, next }: Pick<StreamStatus, 'first' | 'next'>): number =>
   Math.max(0, next - Math.max(first, offset));
 
-/** Records that the slowest reader has not acknowledged, counting named readers that are not connected. Null: there is no reader. */
+/** Records that the slowest reader has not acknowledged, counting named readers that are not connected, and Redis's groups. Null: there is no reader. */
 export function behindOf(status: StreamStatus, sum: ReaderSum | undefined): number | null {
   const lowest = sum?.lowest ?? null;
   // The place that is stored for a connected reader may be a second old.
   const away = Object.entries(status.places).flatMap(([name, place]) => (sum?.names.includes(name) ? [] : [place]));
-  const all = lowest === null ? away : [...away, lowest];
+  const all = [...away, ...(status.redisGroups ?? []).map(({ next }) => next), ...(lowest === null ? [] : [lowest])];
   return all.length === 0 ? null : recordsFrom(Math.min(...all), status);
 }
 

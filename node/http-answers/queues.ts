@@ -36,6 +36,7 @@ export type StreamReader = Shape<typeof StreamReader>;
 
 export const StreamGroup = v.object({
   name: text,
+  pending: v.optional(about(integer, 'only for a group of Redis: entries that are delivered and not acknowledged')),
   state: v.nullable(text),
   members: known,
   next_offset: about(known, 'null: the group has committed no offset here'),

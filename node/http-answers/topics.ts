@@ -5,7 +5,7 @@ import { about, flag, integer, number, optional, type Shape, text, texts, time }
 import { Queue, Retention } from './queues.ts';
 
 const known = v.nullable(integer);
-const protocol = v.picklist(['kafka', 'amqp']);
+const protocol = v.picklist(['kafka', 'amqp', 'redis']);
 const settings = v.record(text, text);
 const lagMax = 'the lag if it begins at the first record where it has no offset';
 
@@ -69,7 +69,7 @@ export type TopicPartitions = Shape<typeof TopicPartitions>;
 
 const group = {
   ...{ vhost: text, name: text, protocol, lag: integer, lag_max: about(integer, lagMax) },
-  state: about(v.nullable(text), 'null for a named reader of AMQP'),
+  state: about(v.nullable(text), 'null for a named reader of AMQP, and a group of Redis'),
 };
 const place = { topic: text, partition: integer };
 

@@ -108,7 +108,7 @@ export class Stream {
   repeats: Repeats | null = null;
   /** Consumer groups that are kept with it; null: it never had one. */
   groups: ConsumerGroups | null = null;
-  /** The consumer groups of Redis's clients that read it, by name. */
+  /** The consumer groups of Redis's clients that read it, by name; null: it has none. */
   redisGroups: Map<string, RedisGroup> | null = null;
   /** Idempotent producers; null: it never had one. */
   producers: Producers | null = null;

@@ -1,5 +1,5 @@
 // How far the readers of streams are behind, as their own node knows it: consumer groups of Kafka's clients that this node coordinates, and named readers of
-// AMQP in the streams that it leads. Stateless.
+// AMQP and Redis's groups in the streams that it leads. Stateless.
 
 import type { Cluster, StreamStatus } from '../../../cluster/index.ts';
 import { recordsFrom } from '../reader-sums.ts';
@@ -23,8 +23,8 @@ export interface PartitionLag {
 export interface GroupLag {
   readonly vhost: string;
   readonly name: string;
-  readonly protocol: 'kafka' | 'amqp';
-  /** Null for readers of AMQP: any node may have them. */
+  readonly protocol: 'kafka' | 'amqp' | 'redis';
+  /** Null for readers of AMQP and Redis: any node may have them. */
   readonly live: LiveGroup | null;
   /** When the group last changed, in milliseconds since 1970; 0: not known. */
   readonly changedAt: number;
@@ -110,9 +110,9 @@ export async function* ownGroups(sources: LagSources): AsyncGenerator<GroupLag> 
       const place = queue === undefined ? null : sources.topics.placeOf(queue.vhost, uid);
       if (status === undefined || queue === undefined || place === null) continue;
       const { vhost, name: stream } = queue;
-      for (const [name, offset] of Object.entries(status.places)) {
-        const key = `${vhost}\n${name}`;
-        const known = readers.get(key) ?? { vhost, name, protocol: 'amqp', live: null, changedAt: 0, partitions: [] };
+      for (const [protocol, name, offset] of placesOf(status)) {
+        const key = `${protocol}\n${vhost}\n${name}`;
+        const known = readers.get(key) ?? { vhost, name, protocol, live: null, changedAt: 0, partitions: [] };
         known.partitions.push({ ...place, stream, offset, first: status.first, end: status.next });
         readers.set(key, known);
       }
@@ -120,6 +120,11 @@ export async function* ownGroups(sources: LagSources): AsyncGenerator<GroupLag> 
   }
   yield* readers.values();
 }
+
+const placesOf = ({ places, redisGroups = [] }: StreamStatus) => [
+  ...Object.entries(places).map(([name, offset]) => ['amqp', name, offset] as const),
+  ...redisGroups.map(({ name, next }) => ['redis', name, next] as const),
+];
 
 /** Yields the consumer groups of this node that read some of these streams, each with those partitions only. */
 export async function* ownGroupsOf(

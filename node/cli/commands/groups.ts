@@ -21,7 +21,10 @@ const lagText = ({ lag, lag_max: max = lag }: Lags): string =>
 const columnsOf = (rows: readonly ListedGroup[]): Column<ListedGroup>[] => [
   ...(rows.some(({ vhost }) => vhost !== '/') ? [{ title: 'vhost', of: (row: ListedGroup) => row.vhost }] : []),
   { title: 'group', of: ({ name }) => name },
-  { title: 'state', of: ({ state }) => state ?? 'reader by AMQP' },
+  {
+    title: 'state',
+    of: ({ state, protocol }) => state ?? (protocol === 'redis' ? 'group of Redis' : 'reader by AMQP'),
+  },
   { title: 'members', of: ({ members }) => (members === null ? '' : counted(members)), isNumber: true },
   { title: 'behind', of: lagText, isNumber: true },
   { title: 'topics', of: ({ topics }) => topics.join(', ') },

@@ -40,7 +40,10 @@ const groupColumns: readonly Column<StreamGroup>[] = [
   { title: 'consumer group', of: ({ name }) => name },
   { title: 'behind', of: ({ behind }) => counted(behind ?? undefined), isNumber: true },
   { title: 'next', of: ({ next_offset: next }) => counted(next ?? undefined), isNumber: true },
-  { title: 'state', of: ({ state }) => state ?? '' },
+  {
+    title: 'state',
+    of: ({ state, pending }) => (pending === undefined ? (state ?? '') : `Redis, ${counted(pending)} pending`),
+  },
   { title: 'members', of: ({ members }) => counted(members ?? undefined), isNumber: true },
 ];
 

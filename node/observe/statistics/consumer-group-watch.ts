@@ -96,7 +96,7 @@ export function findingOfGroup({ group, lag, pace, growsSince }: Course): Findin
     severity: 'warning',
     kind: members === 0 ? 'group-without-members' : 'group-falls-behind',
     object:
-      protocol === 'amqp' ? { kind: 'queue', name: partitions[0]!.stream, vhost } : { kind: 'group', name, vhost },
+      protocol !== 'kafka' ? { kind: 'queue', name: partitions[0]!.stream, vhost } : { kind: 'group', name, vhost },
     since: growsSince,
     text: `${who} falls behind in ${where}, by ${count(growth, 'record')} a second`,
     cause:
@@ -106,7 +106,7 @@ export function findingOfGroup({ group, lag, pace, growsSince }: Course): Findin
     hint:
       members === 0
         ? `start its consumers; if nobody needs it any more: \`warren groups delete ${name}\``
-        : partitions.length > (members ?? 1)
+        : protocol === 'redis' || partitions.length > (members ?? 1)
           ? 'make its consumers faster, or start more of them'
           : 'make its consumers faster; more of them help only with more partitions',
   };

@@ -47,7 +47,7 @@ export function carryOut(run: Run, operation: EntryOperation): EntryAnswer {
   if (operation.kind === 'groups') return describeGroups(run);
   const group = stream.redisGroups?.get(operation.group);
   if (operation.kind === 'create') return group === undefined ? create(run, operation) : { value: false };
-  if (operation.kind === 'destroy') return { value: stream.redisGroups?.delete(operation.group) ?? false };
+  if (operation.kind === 'destroy') return destroy(stream, operation.group);
   if (group === undefined) return operation.kind === 'acknowledge' ? { value: 0 } : { obstacle: 'noGroup' };
   switch (operation.kind) {
     case 'acknowledge':
@@ -128,6 +128,12 @@ function create(run: Run, { group: name, start, limits }: EntryOperation<'create
   move(stream, group, start);
   (stream.redisGroups ??= new Map()).set(name, group);
   return { value: true };
+}
+
+function destroy(stream: Stream, name: string): EntryAnswer<'destroy'> {
+  const value = stream.redisGroups?.delete(name) ?? false;
+  if (stream.redisGroups?.size === 0) stream.redisGroups = null;
+  return { value };
 }
 
 function move(stream: Stream, group: RedisGroup, start: EntryOperation<'move'>['start']): void {

@@ -77,7 +77,10 @@ export function queueRoutes(context: Context): Route[] {
         const readers =
           status === undefined
             ? {}
-            : { readers: describeReaders(status, consumers), groups: describeGroups(await groups.ofStream(queue)) };
+            : {
+                readers: describeReaders(status, consumers),
+                groups: describeGroups(await groups.ofStream(queue), status),
+              };
         const description: Queue = { ...described!, consumer_details: consumers, ...readers };
         const [lengths, rates] = [rangeOf(query, 'lengths'), rangeOf(query, 'msg_rates')];
         if (lengths === null && rates === null) return ok(description);

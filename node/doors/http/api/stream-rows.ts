@@ -52,18 +52,25 @@ export function describeReaders(status: StreamStatus, consumers: readonly Consum
   return [...connected, ...away].sort(slowestFirst);
 }
 
-/** The consumer groups of Kafka's clients in a stream, the slowest one first. */
-export const describeGroups = (groups: readonly GroupRecord[]): readonly StreamGroup[] =>
-  groups
-    .map(({ name, state, members, place }) => ({
-      name,
-      state,
-      members,
-      next_offset: place.offset,
-      behind: behind(place),
-      behind_max: behindAtMost(place),
-    }))
-    .sort(slowestFirst);
+/** The consumer groups of Kafka's and Redis's clients in a stream, the slowest one first. */
+export const describeGroups = (groups: readonly GroupRecord[], status?: StreamStatus): readonly StreamGroup[] =>
+  [...describeKafkaGroups(groups), ...(status === undefined ? [] : describeRedisGroups(status))].sort(slowestFirst);
+
+const describeRedisGroups = (status: StreamStatus): StreamGroup[] =>
+  (status.redisGroups ?? []).map(({ name, next, consumers, pending }) => {
+    const lag = recordsFrom(next, status);
+    return { name, state: null, members: consumers, pending, next_offset: next, behind: lag, behind_max: lag };
+  });
+
+const describeKafkaGroups = (groups: readonly GroupRecord[]): StreamGroup[] =>
+  groups.map(({ name, state, members, place }) => ({
+    name,
+    state,
+    members,
+    next_offset: place.offset,
+    behind: behind(place),
+    behind_max: behindAtMost(place),
+  }));
 
 const slowestFirst = (a: Pick<StreamReader, 'behind'>, b: Pick<StreamReader, 'behind'>): number =>
   (b.behind ?? -1) - (a.behind ?? -1);

@@ -20,6 +20,7 @@ export async function readersOf(
       return { protocol: 'kafka', name, state, members, ...describeLag(lag) };
     }),
     ...(await amqpReaders(context, topic, statuses)),
+    ...redisGroups(topic, statuses),
   ];
   readers.sort((a, b) => (b.lag_max ?? -1) - (a.lag_max ?? -1) || (a.name < b.name ? -1 : 1));
   return { readers, isComplete };
@@ -31,6 +32,24 @@ const describeLag = (known: TopicLag | null) => ({
   lag_max: known?.lagMax ?? null,
   furthest: known?.furthest ?? null,
 });
+
+function redisGroups(
+  { name: topic, partitions }: TopicState,
+  statuses: readonly (StreamStatus | undefined)[],
+): TopicReader[] {
+  const groups = new Map<string, { members: number; readonly places: PartitionLag[] }>();
+  for (const [at, { number: partition, stream }] of partitions.entries()) {
+    const { first = 0, next: end = null, redisGroups = [] } = statuses[at] ?? {};
+    for (const { name, next: offset, consumers } of redisGroups) {
+      const group = groups.get(name) ?? groups.set(name, { members: 0, places: [] }).get(name)!;
+      group.members = Math.max(group.members, consumers);
+      group.places.push({ topic, partition, stream: stream.name, offset, first, end });
+    }
+  }
+  return Array.from(groups, ([name, { members, places }]) => {
+    return { protocol: 'redis', name, state: null, members, ...describeLag(topicLagOf(places)) };
+  });
+}
 
 interface AmqpReader {
   /** The channel of one of its consumers; null: it is not connected. */

@@ -22,7 +22,7 @@ export const topicQuery = {
   streams_count: f.optional(f.digits(9)),
   readers: f.about(f.queryFlag, 'adds its readers by any protocol, with their lag'),
   history: f.about(f.queryFlag, 'adds recent rates, and the lag of the slowest reader'),
-  reader: f.optional(f.about(f.text, 'another reader for `history`: `kafka:NAME` or `amqp:NAME`')),
+  reader: f.optional(f.about(f.text, 'another reader for `history`: `kafka:NAME`, `amqp:NAME` or `redis:NAME`')),
 };
 
 export function topicKind(context: Context): Kind<TopicState, ListedTopic> {

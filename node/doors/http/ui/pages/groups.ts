@@ -24,7 +24,7 @@ const columns = (showsVhost: boolean): readonly Column<ListedGroup>[] => [
       html`${
         protocol === 'kafka'
           ? html`<a href=${linkTo('groups', vhost, name)}>${visibleName(name)}</a>`
-          : html`${visibleName(name)} <span class="tag">AMQP reader</span>`
+          : html`${visibleName(name)} <span class="tag">${protocol === 'amqp' ? 'AMQP reader' : 'Redis group'}</span>`
       }${showsVhost && html`<small>${vhost}</small>`}`,
   },
   { title: 'State', kind: 'w2', cell: ({ state }) => state ?? dash },

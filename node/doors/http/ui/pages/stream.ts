@@ -144,9 +144,16 @@ function Groups({ stream: { vhost, name, topic = name, partition = 0, groups = [
     {
       title: 'Group',
       kind: 'name',
-      cell: (group: StreamGroup) => html`<a href=${linkTo('groups', vhost, group.name)}>${visibleName(group.name)}</a>`,
+      cell: (group: StreamGroup) =>
+        group.pending === undefined
+          ? html`<a href=${linkTo('groups', vhost, group.name)}>${visibleName(group.name)}</a>`
+          : visibleName(group.name),
     },
-    { title: 'State', kind: 'w2', cell: ({ state }: StreamGroup) => state },
+    {
+      title: 'State',
+      kind: 'w2',
+      cell: ({ state, pending }: StreamGroup) => (pending === undefined ? state : `Redis, ${count(pending)} pending`),
+    },
     { title: 'Members', kind: 'n w2', cell: ({ members }: StreamGroup) => count(members) },
     { title: 'Behind', kind: 'n', cell: ({ behind, behind_max: most }: StreamGroup) => lagText(behind, most) },
     {
@@ -156,7 +163,7 @@ function Groups({ stream: { vhost, name, topic = name, partition = 0, groups = [
         html`<a href=${linkToRecord(vhost, topic, partition, offset)}>${offset === null ? 'no offset' : count(offset)}</a>`,
     },
   ];
-  return html`<div class="panel"><h2>Consumer groups</h2><${Table} label="Consumer groups" columns=${columns} rows=${groups} keyOf=${(group: StreamGroup) => group.name} /></div>`;
+  return html`<div class="panel"><h2>Consumer groups</h2><${Table} label="Consumer groups" columns=${columns} rows=${groups} keyOf=${(group: StreamGroup) => `${group.pending === undefined} ${group.name}`} /></div>`;
 }
 
 function Deletion({ path, stream: { name, messages, topic = name } }: { path: string; stream: Queue }) {

@@ -24,6 +24,7 @@ export const linkToRecord = (vhost: string, topic: string, partition: number, of
   `${linkTo('topics', vhost, topic)}?partition=${partition}&from=${offset ?? 'first'}`;
 
 function stateOf({ protocol, state, members, connection, lag, lag_max: most }: TopicReader) {
+  if (protocol === 'redis') return counted(members ?? 0, 'consumer');
   const isAway = protocol === 'kafka' ? members === 0 : connection === null;
   if (isAway) return html`<span class="tag lone">${protocol === 'kafka' ? 'No members' : 'Not connected'}</span>`;
   if (protocol === 'amqp') return 'Connected';
@@ -42,7 +43,7 @@ export function TopicReaders({ topic }: { topic: ShownTopic }) {
   const { vhost, name, readers, history } = topic;
   const columns: readonly Column<TopicReader>[] = [
     { title: 'Reader', kind: 'name', cell: (reader) => linkOf(vhost, reader) },
-    { title: 'By', kind: 'w2', cell: ({ protocol }) => (protocol === 'kafka' ? 'Kafka' : 'AMQP') },
+    { title: 'By', kind: 'w2', cell: ({ protocol }) => ({ kafka: 'Kafka', amqp: 'AMQP', redis: 'Redis' })[protocol] },
     { title: 'State', kind: 'w2', cell: stateOf },
     { title: 'Behind', kind: 'n', cell: ({ lag, lag_max: most }) => lagText(lag, most) },
     {

@@ -304,3 +304,24 @@ describe('a named reader of AMQP', () => {
     expect(body.reason).toBe("reader 'busy-reader' is connected: stop it first");
   });
 });
+
+test('a group of Redis is shown with its stream, its topic, and among all groups', async () => {
+  expect((await api('PUT', 'queues/%2F/jobs', { durable: true, arguments: { 'x-queue-type': 'stream' } })).status).toBe(
+    201,
+  );
+  for (let number = 0; number < records; number++) await world.ask('POST', 'jobs/messages', `${number}`);
+  const { cluster } = world.brokers[0]!;
+  const { shard, uid } = cluster.metadata.queue('/', 'jobs')!;
+  const [group, limits] = ['workers', { groups: 1, consumers: 1, pending: 9 }];
+  const pipe = cluster.pipe(shard);
+  pipe.entries(cluster, uid, { kind: 'create', group, limits, start: { last: [0, 0], next: 0 } }, () => {});
+  pipe.entries(cluster, uid, { kind: 'deliver', group, limits, consumer: 'one', count: 2, isPending: true }, () => {});
+  const lag = records - 2;
+  await expect
+    .poll(async () => (await api('GET', 'consumer-groups')).body, { timeout: 10_000 })
+    .toContainEqual(expect.objectContaining({ name: group, protocol: 'redis', topics: ['jobs'], lag }));
+  expect((await warren('streams show jobs')).out).toMatch(/workers +4 +2 +Redis, 2 pending +1/);
+  expect((await api('GET', 'topics/%2F/jobs?readers=true')).body.readers).toMatchObject([
+    { protocol: 'redis', name: group, members: 1, lag },
+  ]);
+});
