@@ -84,7 +84,12 @@ const ofClients = [
   set('subscriptions of Redis in a process and virtual host', 'redis.subscriptions.max'),
   set('their patterns; those with `[` or several `*` count more', 'redis.patterns.max'),
   set('messages that wait for a subscriber of Redis', 'redis.subscriber.bytes.max'),
-  set('keys of a pop, and keys that a Redis connection watches', 'redis.keys.max'),
+  set('consumer groups of Redis in a stream', 'redis.groups.max'),
+  set('consumers of such a group', 'redis.consumers.max'),
+  set('pending entries of such a group', 'redis.pending.max'),
+  set('pending entries of a stream in one reply', 'redis.pending.reply.max'),
+  set('locks of Redis in a virtual host', 'redis.locks.max'),
+  set('keys of a pop or XREAD, and keys that a Redis connection watches', 'redis.keys.max'),
   set('HTTP connections to each address of a node', 'http.connections.max'),
   set('a token of OAuth 2', 'oauth.token.bytes.max'),
 ];
