@@ -20,7 +20,7 @@ import type { SessionContext } from '../context.ts';
 import { databaseShard, isPassing, listArgument } from '../topology/list-queues.ts';
 import { declareQueue, deleteQueue } from '../topology/topology.ts';
 import { alarmed } from '../unavailable.ts';
-import { type BrokerLists, KeyType, type ListRequest, type ListTransaction } from './api.ts';
+import type { BrokerLists, ListRequest, ListTransaction } from './api.ts';
 
 const operations: { readonly [Kind in ListRequest['kind']]?: QueueOperation } = {
   pop: 'receive messages',
@@ -79,6 +79,8 @@ function unfitness({ broker }: SessionContext, { shard, home }: QueueRecord): st
 export interface Location {
   readonly shard: number;
   readonly missing: readonly string[];
+  /** Keys without a queue that must name no lock, because locks are in another shard. */
+  readonly unlocked: readonly string[];
 }
 
 /** Where a session watches lists, and one of these. */
@@ -97,8 +99,8 @@ export function locate(
   let anchor = first === 'check' || first === 'watch' ? watched : null;
   const missing: string[] = [];
   let stranger: string | null = null;
-  /** Keys that may be locks, which are in the shard of the database. */
-  const locks: string[] = [];
+  let lock: string | null = null;
+  const unknown = new Set<string>();
   for (const request of requests) {
     const { kind, keys } = request;
     const isOfLock = kind !== 'type' && isLockKind(kind);
@@ -111,7 +113,8 @@ export function locate(
       const queue = metadata.queue(session.vhost, key);
       if (queue === undefined) {
         if (kind === 'push' || (kind === 'move' && key === keys[1])) missing.push(key);
-        else if (isOfLock || kind === 'type' || kind === 'delete') locks.push(key);
+        if (isOfLock) lock = key;
+        else if (kind === 'type' || kind === 'delete') unknown.add(key);
         continue;
       }
       const why = unfitness(session, queue) ?? (isOfLock && queue.shard !== databaseShard(session) ? 'a queue' : null);
@@ -120,29 +123,35 @@ export function locate(
       if (anchor.shard !== queue.shard) stranger ??= key;
     }
   }
-  if (anchor !== null && anchor.shard !== databaseShard(session))
-    stranger ??= locks.find((key) => !missing.includes(key)) ?? null;
+  const shard = anchor?.shard ?? databaseShard(session);
+  const isApart = shard !== databaseShard(session) && isInForce('entries', metadata.machineVersion);
+  if (isApart) stranger ??= lock;
   if (stranger !== null) return apart(anchor!.name, stranger);
-  return { shard: anchor?.shard ?? databaseShard(session), missing };
+  return { shard, missing, unlocked: isApart ? [...new Set([...unknown, ...missing])] : [] };
 }
 
-/** A transaction for each shard, and one for each request for a stream. */
+/** A transaction for each shard, and one for all streams. */
 export function divide(session: SessionContext, requests: readonly ListRequest[]): ListTransaction[] {
   const parts = new Map<unknown, { requests: ListRequest[] }>();
   for (const request of requests) {
     const key = request.keys[0]!;
-    const part = namesStream(session, key) ? request : session.broker.cluster.metadata.queue(session.vhost, key)?.shard;
+    const part = namesStream(session, key)
+      ? 'streams'
+      : session.broker.cluster.metadata.queue(session.vhost, key)?.shard;
     (parts.get(part) ?? parts.set(part, { requests: [] }).get(part)!).requests.push(request);
   }
   return [...parts.values()];
 }
 
-/** Carries out `type` or `delete` for a stream. */
-export function askStream(session: SessionContext, { kind, keys: [key] }: ListRequest, reply: Reply<number>): void {
-  if (kind === 'type') return reply({ ok: true, value: KeyType.stream });
-  const deleted: Reply<unknown> = (outcome) => reply(outcome.ok ? { ok: true, value: 1 } : outcome);
-  deleteQueue(session, key!, false, false, noted(session, 'deleteQueue', key!, deleted));
+export function deleteStream(session: SessionContext, name: string, reply: Reply<unknown>): void {
+  deleteQueue(session, name, false, false, noted(session, 'deleteQueue', name, reply));
 }
+
+export const apartFromLock = (lock: string): BrokerError =>
+  new BrokerError(
+    'cross-shard',
+    `'${lock}' is a lock, and a queue of the command is in another shard: see the manual, Redis`,
+  );
 
 const apart = (one: string, other: string): BrokerError =>
   new BrokerError(

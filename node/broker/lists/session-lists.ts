@@ -11,13 +11,14 @@ import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { databaseShard } from '../topology/list-queues.ts';
 import { shardUnavailable } from '../unavailable.ts';
-import type { BrokerLists, ListEvents, ListRequest, ListTransaction } from './api.ts';
+import { type BrokerLists, KeyType, type ListEvents, type ListRequest, type ListTransaction } from './api.ts';
 import { ListCounts } from './counts.ts';
 import { encode } from './encoding.ts';
 import {
   type Anchor,
-  askStream,
+  apartFromLock,
   countUse,
+  deleteStream,
   divide,
   dropIfIdle,
   type Location,
@@ -64,6 +65,9 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   /** For a pop from several shards: its keys that had nothing, and the pop from the next one. */
   #tried = 0;
   #trial: { readonly request: ListRequest; isEmpty: boolean } | null = null;
+  /** The present round looks for locks, and has found this one; and the last transaction for which there was none. */
+  #probe: { lock: string | null } | null = null;
+  #probed: ListTransaction | null = null;
   #poller: Poller | null = null;
   #watches: Watches | null = null;
   /** This session's part of `Links.watchedKeys`. */
@@ -179,28 +183,48 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     if (!(location instanceof BrokerError)) {
       if (requests[0]!.kind === 'check' && this.#areWatchesLost()) this.#fail(1, null);
       else if (this.#isThrottled(first)) this.#rest(this.session.restMilliseconds);
+      else if (location.unlocked.length > 0 && isDivisible) this.#replaceFirst(divide(this.session, requests));
+      else if (location.unlocked.length > 0 && this.#probed !== first) this.#probeLocks(location.unlocked);
       else if (location.missing.length > 0) this.#makeLists(location);
       else if (this.session.broker.cluster.pipe(location.shard).isStalled)
         this.#fail(1, shardUnavailable(location.shard));
       else this.#send(location.shard, this.#nextTransactions(location.shard));
-    } else if (location.code === 'wrong-type' && requests.length === 1 && this.#isOfStream(requests[0]!)) {
-      const goOn = this.#pause();
-      askStream(this.session, requests[0]!, (outcome) => {
-        this.#fail(1, outcome.ok ? outcome.value : outcome.error);
-        goOn();
-      });
-    } else if (
+    } else if (location.code === 'wrong-type' && requests.every((one) => this.#isOfStream(one)))
+      this.#askStreams(requests);
+    else if (
       isDivisible === true &&
       (location.code === 'cross-shard' ||
         (location.code === 'wrong-type' && requests.some((one) => this.#isOfStream(one))))
     )
-      this.#waiting = [...divide(this.session, requests), ...this.#waiting.slice(1)];
+      this.#replaceFirst(divide(this.session, requests));
     else if (location.code === 'cross-shard' && requests[0]!.kind === 'pop' && requests[0]!.keys.length <= ownKeysMax)
       this.#tryNextList(first);
     else if (location.code === 'cross-shard' && requests[0]!.kind === 'move') {
       const goOn = this.#pause();
       dropIfIdle(this.session, requests[0]!.keys[1]!, (isGoing) => (isGoing ? this.#retry(goOn) : goOn(location)));
     } else this.#fail(1, location);
+  }
+
+  #replaceFirst(parts: readonly ListTransaction[]): void {
+    this.#waiting = [...parts, ...this.#waiting.slice(1)];
+  }
+
+  /** The requests are of one kind. */
+  #askStreams([first, ...others]: readonly ListRequest[]): void {
+    if (first!.kind === 'type') return this.#fail(1, KeyType.stream);
+    if (others.length > 0) this.#replaceFirst([{ requests: [first!] }, { requests: others, isDivisible: true }]);
+    const goOn = this.#pause();
+    deleteStream(this.session, first!.keys[0]!, (outcome) => {
+      this.#fail(1, outcome.ok ? 1 : outcome.error);
+      goOn();
+    });
+  }
+
+  /** Looks for locks before a transaction goes to a shard that does not know them. */
+  #probeLocks(keys: readonly string[]): void {
+    const requests = keys.map((key) => ({ kind: 'type' as const, keys: [key] }));
+    this.#probe = { lock: null };
+    this.#send(databaseShard(this.session), [{ requests }]);
   }
 
   #isOfStream({ kind, keys }: ListRequest): boolean {
@@ -261,7 +285,8 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       if (last.waitMilliseconds !== undefined || isOfWatches(last) || isOfWatches(next) || this.#isThrottled(next))
         break;
       const location = this.#keysRefusal(next) ?? locate(this.session, next.requests, null);
-      if (location instanceof BrokerError || location.shard !== shard || location.missing.length > 0) break;
+      if (location instanceof BrokerError || location.shard !== shard) break;
+      if (location.missing.length + location.unlocked.length > 0) break;
     }
     return waiting.slice(0, count);
   }
@@ -272,6 +297,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     for (const { requests, waitMilliseconds } of this.#waiting.slice(0, madeAtOnceMax)) {
       const location = locate(this.session, requests, null);
       if (waitMilliseconds !== undefined || location instanceof BrokerError || location.shard !== shard) break;
+      if (location.unlocked.length > 0) break;
       for (const name of location.missing) names.add(name);
     }
     const goOn = this.#pause();
@@ -311,6 +337,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     if (Buffer.byteLength(json) > commandBytesMax) {
       if (transactions.length > 1) return this.#send(shard, transactions.slice(0, transactions.length >> 1));
       const text = `nothing was done: without their values, the keys and commands take more than ${commandBytesMax} bytes. Send fewer at a time`;
+      this.#probe = null;
       return this.#fail(1, new BrokerError('content-too-large', text));
     }
     if (this.hasLeft) link.returnUnsent();
@@ -342,6 +369,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   answer(request: ListRequest, given: number | null | BrokerError, items: number, list: number): void {
     const { kind, keys } = request;
     if (!this.session.isOpen) return;
+    if (this.#probe !== null) return void (given === KeyType.string && (this.#probe.lock = keys[0]!));
     const trial = this.#trial?.request === request ? this.#trial : null;
     if (trial !== null && given === null) return void (trial.isEmpty = true);
     const answer = given ?? this.#waitRefusal(request);
@@ -369,9 +397,11 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     this.#round = null;
     broker.links.endWait(this);
     this.#countKeys();
-    if (this.#trial?.isEmpty) this.#tried++;
+    const lock = this.#probe?.lock ?? null;
+    if (this.#probe !== null) this.#probed = done > 0 ? this.#waiting[0]! : null;
+    else if (this.#trial?.isEmpty) this.#tried++;
     else this.#remove(done);
-    this.#trial = null;
+    this.#trial = this.#probe = null;
     if (done > 0 || stop?.kind !== 'again') this.#retriesEnd = null;
     this.#roundMax = stop === null || stop.kind === 'woken' ? 2 * this.#roundMax : Math.max(1, done);
     this.#hashes = stop?.kind === 'unhashed' ? stop.hashes : done > 0 ? [] : this.#hashes;
@@ -382,7 +412,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     }
     if (stop?.kind === 'woken' && this.#isOver(this.#waiting[0]!)) this.#fail(1, null);
     if (stop?.kind === 'again') this.#retry(goOn);
-    else goOn();
+    else goOn(lock === null ? null : apartFromLock(lock));
   }
 
   #retry(goOn: (error?: BrokerError) => void): void {

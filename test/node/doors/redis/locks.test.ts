@@ -86,6 +86,21 @@ it('DEL finds a lock beside queues of any shard', async () => {
   }
 });
 
+it('a transaction or a move with a queue of another shard overlooks no lock, and is refused only for one', async () => {
+  const world = await RedisWorld.start();
+  const client = world.connect();
+  for (const name of 'abcdef') await world.other().declare(name);
+  await client.all('SET k t NX', 'LPUSH list x');
+  const { metadata } = world.cluster.node(1).cluster;
+  const queue = [...'abcdef'].find((name) => metadata.queue('/', name)!.shard !== metadata.queue('/', 'list')!.shard);
+  const apart = expect.stringMatching(/^-CROSSSLOT .*'k'/);
+  expect(await client.ask('MULTI', `RPUSH ${queue} x`, 'DEL nothing', 'EXISTS none', 'EXEC')).toEqual([1, 0, 0]);
+  expect(await client.ask('MULTI', `RPUSH ${queue} y`, 'DEL nothing k', 'EXEC')).toEqual(apart);
+  expect(await client.ask('MULTI', `RPUSH ${queue} y`, 'GET k', 'EXEC')).toEqual(apart);
+  const moves = [`LMOVE ${queue} k LEFT LEFT`, `LMOVE ${queue} new LEFT LEFT`];
+  expect(await client.all(...moves, `LLEN ${queue}`, 'GET k')).toEqual([apart, 'x', 0, 't']);
+});
+
 it('WATCH notices a lock that is set, released or over', async () => {
   const world = await RedisWorld.start();
   const [client, other] = [world.connect(1), world.connect(2)];
