@@ -34,6 +34,8 @@ import { Reserves } from './consume/reserves.ts';
 import { ClusterGroupStore } from './consumer-groups/store.ts';
 import type { BrokerContext, BrokerOptions, ChannelContext, Consumer, Reading } from './context.ts';
 import { Lines } from './entries/lines.ts';
+import { Reads } from './entries/reads.ts';
+import { Retries } from './entries/retries.ts';
 import { Links } from './lists/links.ts';
 import { PublishRates } from './publish/rates.ts';
 import { Tickets } from './publish/tickets.ts';
@@ -82,6 +84,8 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly surveys: Surveys;
   readonly links = new Links(this);
   readonly lines = new Lines(this);
+  readonly reads = new Reads(this);
+  readonly retries = new Retries(this);
   readonly claims = new Claims(this);
   readonly reserves: Reserves;
   readonly tallies = new Tallies();

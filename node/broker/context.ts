@@ -29,6 +29,8 @@ import type {
 import type { ConnectionCounts } from './connection-counts.ts';
 import type { Deliveries } from './consume/deliveries.ts';
 import type { Lines } from './entries/lines.ts';
+import type { Reads } from './entries/reads.ts';
+import type { Retries } from './entries/retries.ts';
 import type { Gate, Held } from './gate.ts';
 import type { Links } from './lists/links.ts';
 import type { PublishRates } from './publish/rates.ts';
@@ -167,6 +169,8 @@ export interface BrokerContext {
   readonly tickets: Tickets;
   readonly links: Links;
   readonly lines: Lines;
+  readonly reads: Reads;
+  readonly retries: Retries;
   readonly tallies: Tallies;
   readonly counts: ConnectionCounts;
   readonly rates: PublishRates;

@@ -50,8 +50,8 @@ export const redisSettings = {
   'redis.pending.reply.max': integer(
     10_000,
     1,
-    16_384,
-    'entries of one stream that XREADGROUP or XAUTOCLAIM gives, XCLAIM names, or XPENDING lists',
+    15_000,
+    'entries that XREADGROUP or XAUTOCLAIM gives, XCLAIM names, or XPENDING lists',
   ),
   'redis.locks.max': integer(10_000, 0, 100_000, 'locks of one virtual host'),
   'redis.subscriptions.max': integer(

@@ -87,7 +87,7 @@ const ofClients = [
   set('consumer groups of Redis in a stream', 'redis.groups.max'),
   set('consumers of such a group', 'redis.consumers.max'),
   set('pending entries of such a group', 'redis.pending.max'),
-  set('pending entries of a stream in one reply', 'redis.pending.reply.max'),
+  set('pending entries in one reply', 'redis.pending.reply.max'),
   set('locks of Redis in a virtual host', 'redis.locks.max'),
   set('keys of a pop or XREAD, and keys that a Redis connection watches', 'redis.keys.max'),
   set('HTTP connections to each address of a node', 'http.connections.max'),

@@ -3,49 +3,36 @@
 //
 // State owned: the size of the records so far.
 
-import type {
-  EntryId,
-  KnownTimes,
-  QueueRecord,
-  StreamAnswer,
-  StreamPiece,
-  StreamStart,
-} from '../../../cluster/index.ts';
-import type { BrokerError } from '../../base/errors.ts';
-import { bodyBytesOf } from '../../message/stored.ts';
+import type { EntryId, KnownTimes, QueueRecord, StreamPiece, StreamStart, Turns } from '../../../cluster/index.ts';
 import type { SessionContext } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import { recordsLost } from '../streams/lost.ts';
 import { singles } from '../streams/singles.ts';
 import { unavailable } from '../topology/topology.ts';
 import type { Entry, EntryPiece, Span } from './api.ts';
+import { bytesOf, sumOf } from './reads.ts';
 
-/** What the reads of one session share. */
-export interface Pace {
-  readonly session: SessionContext;
-  /** Resolves in a later turn, unless this is the first read since a write. */
-  beforeRead(): Promise<void> | undefined;
-}
-
+const pieceBytesMin = 32 * 1024;
 const pieceBytesMax = 256 * 1024;
 /** Entries of one piece that is read backwards. */
 const windowMax = 1_024;
 /** A read for the times of records ends after so many bytes. */
 const timedBytesMax = 16 * 1024 * 1024;
-/** Times that a group gets beyond those it needs now, so that its next reads take one write each. */
+/** Times that a group gets beyond those it needs now, so that its next reads take one write each. With `redis.pending.reply.max` they fit into an operation. */
 const timedAhead = 1_024;
 
-const bytesOf = ({ message }: Entry): number => message.bodyStart - message.keyStart + bodyBytesOf(message);
-
 export class Records {
-  readonly #pace: Pace;
+  readonly #session: SessionContext;
+  /** Of the session, whose commands can name many streams. */
+  readonly #turns: Turns;
   readonly #queue: QueueRecord;
   /** Throws if the user may no longer read. */
   readonly #check: () => void;
   #recordBytes = 1_024;
 
-  constructor(pace: Pace, queue: QueueRecord, check: () => void) {
-    this.#pace = pace;
+  constructor(session: SessionContext, turns: Turns, queue: QueueRecord, check: () => void) {
+    this.#session = session;
+    this.#turns = turns;
     this.#queue = queue;
     this.#check = check;
   }
@@ -63,8 +50,7 @@ export class Records {
     for (let [end, window] = [next, 4]; end > first; ) {
       let entries: Entry[] = [];
       for await (const slice of this.#slices(Math.max(first, end - window), end))
-        entries =
-          entries.reduce((sum, entry) => sum + bytesOf(entry), 0) > 2 * pieceBytesMax ? slice : [...entries, ...slice];
+        entries = sumOf(entries) > 2 * pieceBytesMax ? slice : [...entries, ...slice];
       if (entries.length === 0) return;
       end = entries[0]!.offset;
       window = Math.min(4 * window, windowMax, Math.ceil(pieceBytesMax / this.#recordBytes));
@@ -115,13 +101,16 @@ export class Records {
 
   /** Yields no empty slice. `mayEnd`: only the first offset is known to exist. */
   async *#slices(first: number, next: number, mayEnd = false): AsyncGenerator<Entry[], void> {
-    const { options, cluster } = this.#pace.session.broker;
-    const { shard, uid, name } = this.#queue;
+    const { options, reads } = this.#session.broker;
+    const { name } = this.#queue;
     for (let from = first; from < next; ) {
-      const piece = await this.#read(from, Math.min(pieceBytesMax, (next - from) * this.#recordBytes));
+      const piece = await this.#read(
+        from,
+        Math.min(pieceBytesMax, Math.max(pieceBytesMin, (next - from) * this.#recordBytes)),
+      );
       if (piece === null) return;
       if (piece.next === from && mayEnd && from > first) return;
-      if (piece.next === from) await this.#inTime<void>((done) => cluster.awaitStream(shard, uid, from, done));
+      if (piece.next === from) await this.#awaitRecord(from);
       const slices = singles(piece, from, { queue: name, limits: options.batchLimits });
       for (let isLast = false; !isLast && from < next; ) {
         const { value, done } = slices.next();
@@ -130,40 +119,42 @@ export class Records {
           .map(({ offset, time, message }) => ({ offset, time, message: shownMessage(message) }));
         [from, isLast] = [value.next, done === true];
         if (entries.length > 0) this.#recordBytes = bytesOf(entries.at(-1)!);
+        await this.#whileOpen(reads.pace(entries));
         if (entries.length > 0) yield entries;
-        if (!isLast) await this.#pace.beforeRead();
       }
     }
   }
 
   /** Null: the stream was deleted. */
   async #read(from: StreamStart, bytesMax: number): Promise<StreamPiece | null> {
-    const { session } = this.#pace;
-    const { shard, uid } = this.#queue;
-    await this.#pace.beforeRead();
+    const session = this.#session;
+    const { reads, clock, options } = session.broker;
+    const until = clock.now() + options.lists.deadlineMilliseconds;
+    const read = () => reads.read(this.#queue, from, bytesMax, () => session.isOpen && clock.now() < until);
+    const answer = await this.#whileOpen(this.#turns.run(read));
     this.#check();
-    const answer = await this.#inTime<StreamAnswer>((done) => {
-      let isWanted = true;
-      session.broker.cluster.readStream(shard, uid, from, bytesMax, () => isWanted && session.isOpen, done);
-      return () => (isWanted = false);
-    });
+    if (answer === undefined) throw unavailable(this.#queue);
     if (answer?.lostFrom !== undefined) throw recordsLost(this.#queue, answer);
     return answer;
   }
 
-  /** `begin` returns a function that gives up. */
-  #inTime<T>(begin: (done: (value: T) => void) => () => unknown): Promise<T> {
-    const { session } = this.#pace;
-    const { clock, options } = session.broker;
-    return new Promise((resolve, reject: (error: BrokerError) => void) => {
+  #awaitRecord(offset: number): Promise<void> {
+    const { cluster, clock, options } = this.#session.broker;
+    const { shard, uid } = this.#queue;
+    return new Promise((resolve, reject) => {
       const timer = clock.after(options.lists.deadlineMilliseconds, () => {
-        giveUp();
-        if (session.isOpen) reject(unavailable(this.#queue));
+        stop();
+        if (this.#session.isOpen) reject(unavailable(this.#queue));
       });
-      const giveUp = begin((value) => {
+      const stop = cluster.awaitStream(shard, uid, offset, () => {
         timer.cancel();
-        if (session.isOpen) resolve(value);
+        resolve();
       });
     });
+  }
+
+  async #whileOpen<T>(step: T | Promise<T>): Promise<T> {
+    const value = await step;
+    return this.#session.isOpen ? value : new Promise(() => {});
   }
 }

@@ -13,6 +13,7 @@ import type {
   Obstacle,
   QueueRecord,
 } from '../../../cluster/index.ts';
+import { Turns } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { SessionContext } from '../context.ts';
 import { namesStream, wrongType } from '../lists/keys.ts';
@@ -27,30 +28,31 @@ import type {
   StreamState,
 } from './api.ts';
 import { refusalOf } from './keys.ts';
-import { type Pace, Records } from './records.ts';
+import { Records } from './records.ts';
 import { type Job, Rounds } from './rounds.ts';
 import { Waiting } from './waiting.ts';
 
+const readsAtOnceMax = 2;
 const limited = new Set<EntryKind>(['create', 'join', 'deliver', 'repeat', 'claim', 'claimFrom']);
 
-export class SessionEntries implements BrokerEntries, Pace {
-  readonly session: SessionContext;
+export class SessionEntries implements BrokerEntries {
+  readonly #session: SessionContext;
   readonly waiting: Waiting;
   readonly #rounds: Rounds;
-  #hasRead = false;
+  readonly #turns = new Turns(readsAtOnceMax);
 
   constructor(session: SessionContext) {
-    this.session = session;
+    this.#session = session;
     this.waiting = new Waiting(session);
     this.#rounds = new Rounds(session);
   }
 
   isStream(key: string): boolean {
-    return namesStream(this.session, key);
+    return namesStream(this.#session, key);
   }
 
   refusal(key: string, use: EntryUse): BrokerError | null {
-    return refusalOf(this.session, key, use);
+    return refusalOf(this.#session, key, use);
   }
 
   async add(key: string, entry: NewEntry, steps: Steps | null): Promise<EntryId | null> {
@@ -66,7 +68,7 @@ export class SessionEntries implements BrokerEntries, Pace {
     const done = await this.#rounds.run({ key, use, steps, makes });
     if (done === null) return null;
     const { stream } = done;
-    const { cluster, tallies } = this.session.broker;
+    const { cluster, tallies } = this.#session.broker;
     const job = { key, use, steps, uid: stream.uid };
     const records = this.#recordsOf(stream, job);
     return {
@@ -79,43 +81,34 @@ export class SessionEntries implements BrokerEntries, Pace {
           cluster.streamStatus(
             stream.shard,
             stream.uid,
-            (status) => this.session.isOpen && resolve(status?.next ?? null),
+            (status) => this.#session.isOpen && resolve(status?.next ?? null),
           ),
         ),
       read: (spans, isBackwards) => (isBackwards ? records.backwards(spans[0]!) : records.forwards(spans)),
-      delivered: (count) => tallies.read(this.session.traffic, stream.uid, count),
+      delivered: (count) => tallies.read(this.#session.traffic, stream.uid, count),
     };
   }
 
   wait(awaited: readonly Awaited[], milliseconds: number): Promise<number> {
-    this.#hasRead = false;
     return this.waiting.begin(awaited, milliseconds);
   }
 
-  beforeRead(): Promise<void> | undefined {
-    const { session } = this;
-    if (this.#hasRead)
-      return new Promise((resolve) => session.broker.clock.nextTurn(() => session.isOpen && resolve()));
-    this.#hasRead = true;
-    return undefined;
-  }
-
   #recordsOf(stream: QueueRecord, { key, use }: Job): Records {
-    return new Records(this, stream, () => {
-      const refused = refusalOf(this.session, key, use);
+    return new Records(this.#session, this.#turns, stream, () => {
+      const refused = refusalOf(this.#session, key, use);
       if (refused !== null) throw refused;
     });
   }
 
   async #ask<Kind extends EntryKind>(job: Job, request: EntryRequest<Kind>): Promise<EntryAnswers[Kind] | null> {
-    const { clock, options } = this.session.broker;
+    const { clock, options, retries } = this.#session.broker;
     const { groupLimits: limits, deadlineMilliseconds } = options.lists;
     let operation = (limited.has(request.kind) ? { ...request, limits } : request) as EntryOperation;
     let until = clock.now() + deadlineMilliseconds;
+    let ticket: number | undefined;
     for (let attempt = 0; clock.now() < until; ) {
       const done = await this.#rounds.run({ ...job, operation });
       if (done === null) return null;
-      this.#hasRead = false;
       const answer: EntryAnswer<Kind> = JSON.parse(done.result!.text!);
       if ('value' in answer) return answer.value;
       if (answer.obstacle === 'noGroup') return null;
@@ -124,7 +117,10 @@ export class SessionEntries implements BrokerEntries, Pace {
         const times = await this.#recordsOf(done.stream, job).times(answer.from, operation.count, attempt++);
         if (answer.from !== earlier?.from) until = clock.now() + deadlineMilliseconds;
         operation = { ...operation, times };
-      } else if (answer.obstacle !== 'again') throw errorOf(job.key, answer, limits);
+      } else if (answer.obstacle === 'again') {
+        ticket = await retries.wait(ticket);
+        operation = { ...operation, isRetried: true };
+      } else throw errorOf(job.key, answer, limits);
     }
     const error = new BrokerError('unavailable', `the stream '${job.key}' is busy; nothing was done, try again`);
     if (job.steps !== null) job.steps.error ??= error;
@@ -136,7 +132,7 @@ export class SessionEntries implements BrokerEntries, Pace {
     try {
       return (answer = await this.#ask(job, request));
     } finally {
-      this.session.broker.lines.answered(stream, request.group, answer?.isAtEnd ? answer.next : null);
+      this.#session.broker.lines.answered(stream, request.group, answer?.isAtEnd ? answer.next : null);
     }
   }
 

@@ -22,7 +22,7 @@ const counting = (kind: 'type' | 'delete'): Command => ({
   call: (keys, client) => ({
     requests: requestsOf(kind, keys, client),
     isDivisible: true,
-    ...(kind === 'delete' && { empties: keys.map(keyOf) }),
+    ...(kind === 'delete' && { empties: keys.map((key) => keyOf(key)) }),
     reply: (writer, count) => writer.value(Math.min(count!, keys.length)),
   }),
 });

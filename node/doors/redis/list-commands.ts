@@ -35,7 +35,7 @@ const pop = (end: End): Command => ({
 function keysOf(words: Words, { service }: Client): string[] {
   const { keysMax } = service.options;
   if (words.length > keysMax) throw new Refusal(`ERR a pop may name ${keysMax} keys (redis.keys.max)`);
-  return words.map(keyOf);
+  return words.map((word) => keyOf(word));
 }
 
 /** The reply names the list. Without a count its element is in no array. */

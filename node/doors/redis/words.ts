@@ -27,11 +27,11 @@ function textIn(word: Buffer): string | null {
   return !name.includes('\ufffd') || Buffer.from(name).equals(word) ? name : null;
 }
 
-export function keyOf(word: Buffer | undefined): string {
+export function keyOf(word: Buffer | undefined, Problem = Refusal): string {
   const key = textIn(word!) ?? '';
   // Other protocols, and imports, remove line breaks from names.
   if (/^[^\r\n]+$/.test(key)) return key;
-  throw new Refusal(
+  throw new Problem(
     `ERR invalid key '${textOf(word)}': a key is the name of a queue, 1 to ${nameBytesMax} bytes of UTF-8 without line breaks`,
   );
 }

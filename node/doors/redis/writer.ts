@@ -15,7 +15,7 @@ export type Value =
   | null
   | readonly Value[]
   | Map<string, Value>
-  | { readonly encoded: Buffer };
+  | { readonly encoded: readonly Buffer[] };
 
 export class ReplyWriter {
   version: 2 | 3 = 2;
@@ -51,7 +51,7 @@ export class ReplyWriter {
     else if (value instanceof Map) {
       this.#ascii(this.version === 3 ? `%${value.size}\r\n` : `*${2 * value.size}\r\n`);
       for (const pair of value) for (const part of pair) this.value(part);
-    } else if ('encoded' in value) this.encoded(value.encoded);
+    } else if ('encoded' in value) for (const bytes of value.encoded) this.encoded(bytes);
     else {
       this.array(value.length);
       for (const item of value) this.value(item);

@@ -90,8 +90,9 @@ export interface EntryOperations {
 }
 
 export type EntryKind = keyof EntryOperations;
+/** `isRetried`: an earlier entry had no room for it. */
 export type EntryOperation<Kind extends EntryKind = EntryKind> = {
-  [K in Kind]: { readonly kind: K } & EntryOperations[K];
+  [K in Kind]: { readonly kind: K; readonly isRetried?: boolean } & EntryOperations[K];
 }[Kind];
 
 /** The first entry that is not before an id is at `offset`; or, if that is not exact, there or later. */

@@ -10,6 +10,8 @@ import { carryOut, type Run } from './operations.ts';
 
 /** Work is counted in pending entries that are changed or told: about a microsecond each. */
 const workPerEntry = 16_384;
+/** Room is left for operations that were put off, behind the largest new one. */
+const workWithRetries = 4 * workPerEntry;
 /** Half of the smallest frame between nodes. Only operations that change nothing can exceed it. */
 const answerBytesMax = 2 * 1024 * 1024;
 /** With this weight in all, streams and groups grow only while they are small. It takes some 200 MB. */
@@ -32,7 +34,8 @@ export class Entries {
   /** Returns the JSON of the answer. */
   apply(stream: Stream, ranges: Ranges, operation: EntryOperation, now: number): string {
     const isTired = this.#spent >= workPerEntry;
-    if (isTired && !isPrompt(operation.kind)) return textOf({ obstacle: 'again' });
+    const hasRoom = operation.isRetried === true ? this.#spent < workWithRetries : !isTired;
+    if (!hasRoom && !isPrompt(operation.kind)) return textOf({ obstacle: 'again' });
     // Offsets would not count the entries.
     if (stream.limits.compaction !== null || stream.compacted.ranges.length > 0)
       return textOf({ obstacle: 'compacted' });

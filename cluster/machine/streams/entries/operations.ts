@@ -293,7 +293,8 @@ function claimFrom(
 
 function describeGroups({ stream }: Run): EntryAnswer<'groups'> {
   const value = Array.from(stream.redisGroups ?? [], ([name, { consumers, pending, last, next }]) => {
-    return [name, consumers.size, pending.size, last, next, stream.next - Math.max(next, stream.first)] as const;
+    const lag = compareIds(last, lastIdOf(stream)) >= 0 ? 0 : stream.next - Math.max(next, stream.first);
+    return [name, consumers.size, pending.size, last, next, lag] as const;
   });
   return { value };
 }

@@ -104,18 +104,21 @@ export async function gather(
     left = piece?.left ?? 0;
     if (piece === undefined) break;
     count += piece.entries.length;
-    bytes += first[first.push(encodeEntries(piece.entries)) - 1]!.length;
+    for (const encoded of encodeEntries(piece.entries)) {
+      first.push(encoded);
+      bytes += encoded.length;
+    }
   }
   const write = async () => {
     client.beginWriting();
     stream.delivered(count + left);
-    for (const encoded of first.splice(0)) client.writer.encoded(encoded);
+    client.writer.value({ encoded: first.splice(0) });
     while (left > 0) {
       await whenWritable(client);
       const { value: piece } = await pieces.next();
       left -= piece?.entries.length ?? 0;
       if (piece?.left !== left) throw new Refusal('ERR entries were trimmed before their reply was written');
-      client.writer.encoded(encodeEntries(piece.entries));
+      client.writer.value({ encoded: encodeEntries(piece.entries) });
     }
   };
   return { count: count + left, write };

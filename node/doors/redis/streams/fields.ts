@@ -5,7 +5,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { Entry, NewEntry } from '../../../broker/entries/api.ts';
 import { encodeProperties } from '../../../message/fields.ts';
-import { bodyOf, readStored } from '../../../message/stored.ts';
+import { bodyBytesOf, bodyOf, detach, readStored, referencedBytesMin } from '../../../message/stored.ts';
 import type { StoredMessage } from '../../../message/types.ts';
 import type { Words } from '../words.ts';
 import { idText } from './ids.ts';
@@ -35,18 +35,26 @@ export function messageOf(fields: Words): Pick<NewEntry, 'properties' | 'body'> 
   return { properties: written.properties, body: fields[1]! };
 }
 
-/** The entries in RESP, one after the other. A copy, which keeps nothing else in memory. */
-export function encodeEntries(entries: readonly Entry[]): Buffer {
-  const pieces: (Buffer | string)[] = [];
+/** The entries in RESP, one after the other. Large bodies stay where they are, for all their readers; the rest is a copy that keeps nothing else in memory. */
+export function encodeEntries(entries: readonly Entry[]): Buffer[] {
+  const encoded: Buffer[] = [];
+  let small: (Buffer | string)[] = [];
   for (const { time, offset, message } of entries) {
     const id = idText([time, offset]);
     const { head, hasFields } = formOf(message);
-    const body = bodyOf(message);
-    pieces.push(`*2\r\n$${id.length}\r\n${id}\r\n`);
-    if (hasFields && areFields(body)) pieces.push(body);
-    else pieces.push(head, `$${body.length}\r\n`, body, lineEnd);
+    const bytes = bodyBytesOf(message);
+    const isWhole = hasFields && areFields(bodyOf(message));
+    small.push(`*2\r\n$${id.length}\r\n${id}\r\n`);
+    if (!isWhole) small.push(head, `$${bytes}\r\n`);
+    if (bytes < referencedBytesMin) small.push(bodyOf(message));
+    else {
+      const { before, payload, bodyStart, bodyEnd } = detach(message);
+      encoded.push(joined(small), ...before, payload.subarray(bodyStart, bodyEnd));
+      small = [];
+    }
+    if (!isWhole) small.push(lineEnd);
   }
-  return joined(pieces);
+  return [...encoded, joined(small)];
 }
 
 /** `head`: what comes before the body if that is the only value. */

@@ -35,6 +35,9 @@ interface Found {
   readonly trimmed: readonly EntryId[];
 }
 
+/** Each repeat of a stream would search and read it again. */
+const repeatsMax = 8;
+
 const reading = (isOfGroup: boolean): Command => ({
   arity: isOfGroup ? -7 : -4,
   call(words, client) {
@@ -52,6 +55,8 @@ const reading = (isOfGroup: boolean): Command => ({
       };
     });
     const keys = sources.map(({ key }) => key);
+    if (keys.length - new Set(keys).size > repeatsMax)
+      throw new Refusal('ERR the command names the same streams too often');
     const run = (steps: Steps | null, call: Call) =>
       read({ client, ...terms }, sources, steps, call.waitMilliseconds ?? 0);
     return { ...loneCall(client, { keys, uses: ['read'] }, run), waitMilliseconds, reads: keys };
@@ -154,7 +159,7 @@ async function findAfter({ count }: Terms, sources: readonly Source[]): Promise<
 
 async function findForGroup({ client, count: wanted, member }: Terms, sources: readonly Source[], isFirst: boolean) {
   const { group, consumer, isPending } = member!;
-  const count = Math.min(wanted, client.service.options.pendingReplyMax);
+  const count = Math.min(wanted, Math.ceil(client.service.options.pendingReplyMax / sources.length));
   const known = <T>({ key }: Source, answer: T | null | undefined): T => {
     if (answer === null || answer === undefined) throw noKeyOrGroup(key, group, ' in XREADGROUP with GROUP option');
     return answer;

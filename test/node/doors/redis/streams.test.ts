@@ -1,6 +1,6 @@
 // Streams and their consumer groups, through Redis's door. `test/interop` compares each command with Redis.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { streamBounds } from '../../../../cluster/machine/streams/bounds.ts';
 import { machineVersions, metadataVersions, shardVersions } from '../../../../cluster/machine/versions.ts';
 import type { ReadRecords } from '../../../../node/broker/api.ts';
@@ -273,6 +273,21 @@ describe('a consumer group', () => {
     expect(idsOf(firstOf(await client.ask(take('g', 'c', 'NOACK '))))).toEqual(ids.slice(3));
   });
 
+  it('is served beside clients whose commands fill each log entry', async () => {
+    const { world, client } = await begin();
+    await fill(client, 10_000, 1_000);
+    await client.all('XGROUP CREATE s g 0', take(), 'XGROUP CREATE s small 0');
+    const busy = Array.from({ length: 12 }, () =>
+      world.connect().send(...Array(30).fill('XAUTOCLAIM s g d 999999 0 COUNT 9999')),
+    );
+    await world.until(() => busy[0]!.replies.length > 0);
+    expect(firstOf(await world.connect().ask(take('small', 'c', 'COUNT 1 ')))).toHaveLength(1);
+    expect(Math.max(...busy.map(({ replies }) => replies.length))).toBeLessThan(10);
+    expect(await client.ask(`XREADGROUP GROUP g c STREAMS ${'s '.repeat(10)}${'0 '.repeat(10).trim()}`)).toMatch(
+      /^-ERR .*too often/,
+    );
+  });
+
   it('gives no entry of one stream if another one of the command lacks the group', async () => {
     const { client } = await begin();
     await client.all('XADD s * a 1', 'XADD t * a 1', 'XGROUP CREATE s g 0');
@@ -312,6 +327,24 @@ describe('a reader that waits', () => {
     await fill(client, 99);
     await world.until(() => workers.every(({ replies }) => replies.length === 1), 500);
     expect(new Set(workers.flatMap(({ replies }) => idsOf(firstOf(replies[0])))).size).toBe(100);
+  });
+
+  it('shares a large entry with the others', async () => {
+    const { world, client } = await begin();
+    await client.ask('XGROUP CREATE s g $ MKSTREAM');
+    const written: Uint8Array[] = [];
+    const readers = Array.from({ length: 40 }, () => world.connect().send('XREAD BLOCK 0 STREAMS s $'));
+    for (const { socket } of readers) socket.write = (buffers) => written.push(...buffers) < 0;
+    const read = vi.spyOn(world.cluster.node(1).cluster, 'readStream');
+    await world.run();
+    const bytes = 4 * 1024 * 1024;
+    await client.ask(['XADD', 's', '*', 'a', Buffer.alloc(bytes)]);
+    await world.run(1_000);
+    const sum = (buffers: Iterable<{ byteLength: number }>) =>
+      [...buffers].reduce((all, one) => all + one.byteLength, 0);
+    expect(sum(written)).toBeGreaterThan(readers.length * bytes);
+    expect(sum(new Set(written.map(({ buffer }) => buffer)))).toBeLessThan(4 * bytes);
+    expect(read.mock.calls.length).toBeLessThan(3);
   });
 
   it('takes no entry once it has hung up', async () => {
@@ -409,7 +442,8 @@ describe('a transaction with streams', () => {
       'GET k',
     );
     expect(replies.slice(-2)).toEqual([Array(4).fill(expect.stringMatching(/^-WRONGTYPE .*'queue'/)), 't']);
-    expect(await client.ask('MULTI', 'XADD dead 1-1 a 1', `XACK s g ${id}`, 'EXEC')).toMatch(/^-EXECABORT/);
+    for (const add of ['XADD dead 1-1 a 1', `XADD ${'x'.repeat(256)} * a 1`])
+      expect(await client.ask('MULTI', add, `XACK s g ${id}`, 'EXEC')).toMatch(/^-EXECABORT/);
     expect(await client.ask(`XACK s g ${id}`)).toBe(1);
   });
 

@@ -1,0 +1,133 @@
+// What all of Redis's readers in this process share, so that many of them cost little memory and hold nobody up: the pieces that were read lately, a few
+// reads of each stream at a time, and the bytes of a turn.
+//
+// State owned: these pieces, the turns of the streams that are being read, and the readers that wait for a later turn.
+
+import {
+  type Clock,
+  type Cluster,
+  type QueueRecord,
+  type StreamAnswer,
+  type StreamPiece,
+  type StreamStart,
+  Turns,
+} from '../../../cluster/index.ts';
+import { bodyBytesOf } from '../../message/stored.ts';
+import type { StoredMessage } from '../../message/types.ts';
+
+interface Owner {
+  readonly cluster: Cluster;
+  readonly clock: Clock;
+  readonly options: { readonly lists: { readonly deadlineMilliseconds: number } };
+}
+
+interface Kept {
+  readonly uid: number;
+  readonly from: number;
+  readonly piece: StreamPiece;
+  readonly bytes: number;
+}
+
+const readsAtOnceMax = 2;
+/** Room for two of the largest records. */
+const keptBytesMax = 36 * 1024 * 1024;
+const keptMilliseconds = 2_000;
+/** What a piece may keep alive beside its records (`held-records.ts`). */
+const pieceSlackBytes = 256 * 1024;
+/** Bytes that readers take in one turn. A read counts as `readBytes`, and a record as `recordBytes` more than its own. */
+const bytesPerTurnMax = 4 * 1024 * 1024;
+const readBytes = 32 * 1024;
+const recordBytes = 512;
+
+export const bytesOf = ({ message }: { readonly message: StoredMessage }): number =>
+  message.bodyStart - message.keyStart + bodyBytesOf(message);
+
+export const sumOf = (records: readonly { readonly message: StoredMessage }[]): number =>
+  records.reduce((sum, record) => sum + bytesOf(record), 0);
+
+export class Reads {
+  readonly #owner: Owner;
+  /** The newest one first. */
+  #kept: Kept[] = [];
+  readonly #turns = new Map<number, { readonly turns: Turns; readers: number }>();
+  #spent = 0;
+  #waiting: { readonly bytes: number; readonly resolve: () => void }[] = [];
+
+  constructor(owner: Owner) {
+    this.#owner = owner;
+  }
+
+  /** As `Streams.readStream`, but the piece may begin earlier. Undefined: no node has answered in time, or it is no longer wanted. */
+  async read(queue: QueueRecord, from: StreamStart, bytesMax: number, isWanted: () => boolean) {
+    const { uid } = queue;
+    const stream = this.#turns.get(uid) ?? { turns: new Turns(readsAtOnceMax), readers: 0 };
+    this.#turns.set(uid, stream);
+    stream.readers++;
+    try {
+      return (
+        this.#find(uid, from) ??
+        (await stream.turns.run(async () => {
+          if (!isWanted()) return undefined;
+          return this.#find(uid, from) ?? this.#readStream(queue, from, bytesMax);
+        }))
+      );
+    } finally {
+      if (--stream.readers === 0) this.#turns.delete(uid);
+    }
+  }
+
+  /** Resolves in a turn that has room for these records. */
+  pace(records: readonly { readonly message: StoredMessage }[]): Promise<void> | undefined {
+    const bytes = readBytes + recordBytes * records.length + sumOf(records);
+    if (this.#spent >= bytesPerTurnMax) return new Promise((resolve) => this.#waiting.push({ bytes, resolve }));
+    this.#spend(bytes);
+    return undefined;
+  }
+
+  #spend(bytes: number): void {
+    if (this.#spent === 0) this.#owner.clock.nextTurn(() => this.#beginTurn());
+    this.#spent += bytes;
+  }
+
+  #beginTurn(): void {
+    let count = 0;
+    for (this.#spent = 0; count < this.#waiting.length && this.#spent < bytesPerTurnMax; count++)
+      this.#spend(this.#waiting[count]!.bytes);
+    for (const { resolve } of this.#waiting.splice(0, count)) resolve();
+  }
+
+  #find(uid: number, from: StreamStart): StreamPiece | undefined {
+    if (typeof from !== 'number') return undefined;
+    return this.#kept.find((kept) => kept.uid === uid && kept.from <= from && from < kept.piece.next)?.piece;
+  }
+
+  async #readStream(
+    { shard, uid }: QueueRecord,
+    from: StreamStart,
+    bytesMax: number,
+  ): Promise<StreamAnswer | undefined> {
+    const { cluster, clock, options } = this.#owner;
+    await this.pace([]);
+    const answer = await new Promise<StreamAnswer | undefined>((resolve) => {
+      let isWanted = true;
+      const timer = clock.after(options.lists.deadlineMilliseconds, () => {
+        isWanted = false;
+        resolve(undefined);
+      });
+      const done = (found: StreamAnswer) => {
+        timer.cancel();
+        resolve(found);
+      };
+      cluster.readStream(shard, uid, from, bytesMax, () => isWanted, done);
+    });
+    if (answer && answer.lostFrom === undefined && answer.records.length > 0 && typeof from === 'number')
+      this.#keep({ uid, from, piece: answer, bytes: pieceSlackBytes + sumOf(answer.records) });
+    return answer;
+  }
+
+  #keep(kept: Kept): void {
+    if (this.#kept.length === 0) this.#owner.clock.after(keptMilliseconds, () => (this.#kept = []));
+    let bytes = 0;
+    this.#kept = [kept, ...this.#kept].filter((one) => (bytes += one.bytes) <= keptBytesMax || one === kept);
+  }
+}
