@@ -70,7 +70,16 @@ it.for(['tight', 'default'] as const)(
       for (let waited = 0; waited < 1_200 && leftovers().length > 0; waited++) await world.run(50);
       expect(leftovers(), message).toEqual([]);
     }
-    const depths = [...lasting, 'QUEUED', '-EXECABORT', '-NOAUTH', 'quit', 'broken'];
+    // EVAL succeeds only with the text of a script of redis-py.
+    const refused = ['EVAL', 'XDEL', 'XSETID'];
+    const depths = [
+      ...lasting.filter((name) => !refused.includes(name)),
+      'QUEUED',
+      '-EXECABORT',
+      '-NOAUTH',
+      'quit',
+      'broken',
+    ];
     expect(depths.filter((word) => !seen.has(word))).toEqual([]);
   },
 );

@@ -48,6 +48,8 @@ export function createTalk(dice: Dice, { user, password }: Login): Talk {
       ? [named('MULTI'), ...dice.some(4, any), named(dice.pick(['EXEC', 'EXEC', 'DISCARD']))]
       : dice.some(8, any);
   const pipelines = Array.from({ length: dice.below(6) }, pipeline);
+  // Most commands on streams need a group.
+  if (dice.chance(0.5)) pipelines.unshift([commandOf('XGROUP', 'CREATE', 's', 'g', 0, 'MKSTREAM'), named('XADD')]);
   if (dice.chance(0.7)) pipelines.splice(dice.below(2), 0, [commandOf('AUTH', user, password)]);
   // Without this the first command would log in as guest.
   if (dice.chance(0.15)) pipelines.unshift([commandOf('AUTH', `nobody-${dice.below(1e6)}`, 'wrong')]);
@@ -59,6 +61,8 @@ export function createTalk(dice: Dice, { user, password }: Login): Talk {
     'BLMOVE empty a LEFT LEFT 1e15',
     'BLPOP a b 0',
     'RPOP a 9',
+    'XREAD BLOCK 0 STREAMS s t $ $',
+    'XREADGROUP GROUP g x BLOCK 0 STREAMS s >',
     'MULTI',
     'POST /',
   ]);
