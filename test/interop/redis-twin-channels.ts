@@ -2,6 +2,7 @@
 
 import { fc } from '../support/fast-check.ts';
 import { encodeCommand } from '../support/resp.ts';
+import { of, some } from './redis-twin-words.ts';
 
 export interface Step {
   readonly connection: number;
@@ -18,9 +19,6 @@ export interface Server {
 
 export const connectionsCount = 4;
 
-const of = (words: string) => fc.constantFrom(...words.split(' '));
-const some = <T>(item: fc.Arbitrary<T>, minLength: number, maxLength: number) =>
-  fc.array(item, { minLength, maxLength });
 // The wildcards and dots of routing keys mean nothing in a channel.
 const channel = of('a a a b b a.b a.b a.* a.# # . ü a/b ');
 const pattern = of(String.raw`* a* a* a.* ? ?? [ab] [^a]* a.\* a # *b `);

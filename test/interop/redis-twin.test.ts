@@ -1,6 +1,6 @@
 // Random commands get the same bytes from Warren as from redis-server. The manual lists where they differ.
 
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -10,17 +10,22 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { fc } from '../support/fast-check.ts';
 import { RedisWorld } from '../support/redis-world.ts';
 import { encodeCommand, replyReader } from '../support/resp.ts';
-import { cacheFolder, isMissing } from './programs.ts';
+import { cacheFolder, isMissing, python } from './programs.ts';
 import { connectionsCount, createSteps, runStep, type Server } from './redis-twin-channels.ts';
+import { createEpisodes, runEpisode } from './redis-twin-streams.ts';
+import { mostly, of, some } from './redis-twin-words.ts';
 
 const program = join(cacheFolder, 'redis-server');
-const twinTest = test.skipIf(isMissing('redis-server', { command: program, args: ['--version'] }));
+const hasNoRedis = isMissing('redis-server', { command: program, args: ['--version'] });
+const twinTest = test.skipIf(hasNoRedis);
 const folder = mkdtempSync(join(tmpdir(), 'warren-twin-'));
 const path = join(folder, 'socket');
 let server: ChildProcess;
 
 beforeAll(async () => {
-  server = spawn(program, ['--port', '0', '--unixsocket', path, '--save', '', '--hz', '500', '--dir', folder]);
+  // With one entry in each node of a stream, `MAXLEN ~` trims exactly.
+  const options = ['--save', '', '--hz', '500', '--stream-node-max-entries', '1'];
+  server = spawn(program, ['--port', '0', '--unixsocket', path, '--dir', folder, ...options]);
   await new Promise((resolve, reject) => {
     server.on('error', reject).stdout!.on('data', (text) => /ready to accept/i.test(text) && resolve(null));
   });
@@ -48,16 +53,12 @@ async function askWarren(world: RedisWorld, bytes: Buffer, node = 1): Promise<st
   return client.raw;
 }
 
-const of = (words: string) => fc.constantFrom(...words.split(' '));
-const mostly = (usual: string, odd: string) => fc.oneof({ arbitrary: of(usual), weight: 12 }, of(odd));
 const key = of('a a b b c ü');
 const value = of('x x y z  xx \r\n');
 const index = of('0 0 1 2 3 7 -1 -1 -2 -3 -9 9223372036854775807 -9223372036854775807');
 const number = fc.oneof({ arbitrary: index, weight: 12 }, of('x 1.5  +1 01 -0 9223372036854775808'));
 const end = mostly('LEFT right', 'up');
 const timeout = mostly('0.002 2e-3', '-1 x ');
-const some = <T>(item: fc.Arbitrary<T>, minLength: number, maxLength: number) =>
-  fc.array(item, { minLength, maxLength });
 const keys = some(key, 1, 3);
 const counted = fc
   .tuple(keys, end, some(fc.tuple(mostly('COUNT', 'x'), number), 0, 1))
@@ -154,4 +155,57 @@ twinTest('random commands of channels on three nodes get the replies and message
     for (const text of theirs.flatMap(({ messages }) => messages)) seen.add(text[0]! + text.split('\r\n')[2]);
   }
   expect([...seen].sort()).toEqual(['*message', '*pmessage', '*smessage', '>message', '>pmessage', '>smessage']);
+});
+
+const printScripts = python(
+  '-c',
+  'import json; from redis.lock import Lock as L; print(json.dumps([L.LUA_RELEASE_SCRIPT, L.LUA_EXTEND_SCRIPT, L.LUA_REACQUIRE_SCRIPT]))',
+);
+
+test.skipIf(hasNoRedis || isMissing('redis-py', printScripts)).each([2, 3])(
+  'random commands on streams and locks through three nodes get the replies of redis-server in RESP%i',
+  { timeout: 300_000 },
+  async (version) => {
+    await askRedis(Buffer.alloc(0));
+    const scripts: string[] = JSON.parse(`${execFileSync(printScripts.command, printScripts.args)}`);
+    const [redis, warren] = [connectToRedis(), connectToWarren(await RedisWorld.start())];
+    for (const server of [redis, warren])
+      for (let connection = 0; connection < connectionsCount; connection++)
+        await runStep(server, { connection, commands: [['HELLO', `${version}`]] });
+    const errors = new Set<string | undefined>();
+    for (const steps of createEpisodes(version, 15, scripts)) {
+      const outcomes = await runEpisode(warren, redis, steps);
+      for (const [at, { ours, theirs }] of outcomes.entries()) {
+        const history = () => outcomes.slice(0, at + 1).map(({ command, ours }) => JSON.stringify([...command, ours]));
+        if (ours !== theirs) expect(ours, history().join('\n')).toBe(theirs);
+        errors.add(/^-(\w+)/.exec(theirs)?.[1]);
+      }
+    }
+    expect([...errors]).toEqual(expect.arrayContaining(['BUSYGROUP', 'EXECABORT', 'NOGROUP', 'NOSCRIPT', 'WRONGTYPE']));
+  },
+);
+
+twinTest.each([
+  ['XREAD BLOCK 0 STREAMS s $', 'XADD s * f new'],
+  ['XREAD BLOCK 0 STREAMS s t $ $', 'XADD t * f first'],
+  ['XREAD BLOCK 0 STREAMS s $', 'MULTI, XADD s * f 1, XADD s * f 2, EXEC'],
+  ['XREAD BLOCK 0 COUNT 1 STREAMS s $', 'MULTI, XADD s * f 1, XADD s * f 2, EXEC'],
+  ['XREAD BLOCK 0 STREAMS s $', 'DEL s, XADD s * f again'],
+  ['XREADGROUP GROUP g a BLOCK 0 STREAMS s >', 'XADD s * f new'],
+  ['XREADGROUP GROUP g a BLOCK 0 NOACK STREAMS s >', 'XADD s * f new'],
+  ['XREADGROUP GROUP g a BLOCK 0 COUNT 2 STREAMS s >', 'MULTI, XADD s * f 1, XADD s * f 2, XADD s * f 3, EXEC'],
+])('%s is woken through another node by %s as in redis-server', async (waiting, waking) => {
+  await askRedis(Buffer.alloc(0));
+  const [redis, warren] = [connectToRedis(), connectToWarren(await RedisWorld.start())];
+  const run = async (...texts: string[]) => {
+    const steps = texts.map((text) => ({ connection: 0, commands: text.split(', ').map((one) => one.split(' ')) }));
+    for (const { command, ours, theirs } of await runEpisode(warren, redis, steps))
+      expect(ours, `${command}`).toBe(theirs);
+  };
+  await run('XADD s * f old, XGROUP CREATE s g $');
+  for (const server of [redis, warren]) server.write(1, Buffer.from(`${waiting}\nPING woken\n`));
+  // These round trips give the reader the time to begin its wait.
+  await run(...Array<string>(20).fill('XLEN s'), waking);
+  expect(await warren.read(1, 'woken\r\n')).toBe(await redis.read(1, 'woken\r\n'));
+  if (!waking.includes('DEL')) await run('XPENDING s g - + 9, XINFO GROUPS s');
 });
