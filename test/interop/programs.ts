@@ -31,10 +31,10 @@ export const cacheFolder = process.env.WARREN_TEST_CACHE ?? join(homedir(), '.ca
 /** Returns the file or folder of that name beside the tests with other clients. */
 export const source = (name: string): string => join(root, 'test/interop', name);
 
-/** Returns the first block of code in this language from a page of the manual. */
-export function manualExample(page: string, language: string): string {
+/** Returns the first block of code in this language from a page of the manual, after the heading if one is given. */
+export function manualExample(page: string, language: string, heading = ''): string {
   const text = readFileSync(join(root, 'node/docs', page), 'utf8');
-  return new RegExp(`\`\`\`${language}\n([^]+?)\`\`\``).exec(text)![1]!;
+  return new RegExp(`\`\`\`${language}\n([^]+?)\`\`\``).exec(text.slice(text.indexOf(`${heading}\n`)))![1]!;
 }
 
 /** The lines that every language's program of the whole sequence prints. */

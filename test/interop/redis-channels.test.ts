@@ -5,38 +5,15 @@
 // `PLACE WAY NUMBER` for each that arrives. `survivor reply NUMBER` is an answered request. `unheard NUMBER` is a publish that counted no subscriber.
 
 import type { ChildProcess } from 'node:child_process';
-import { delimiter, join } from 'node:path';
-import process from 'node:process';
 import { connectAsync } from 'mqtt';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { openConnection } from '../../chaos/client.ts';
 import { freePorts } from '../../chaos/free-ports.ts';
 import type { LocalCluster, LocalNode } from '../../chaos/local-cluster.ts';
 import { killWholeNode } from '../e2e/whole-nodes.ts';
-import {
-  buildGo,
-  type Command,
-  cacheFolder,
-  go,
-  isMissing,
-  type Program,
-  python,
-  source,
-  startProgram,
-  untouchedNodes,
-} from './programs.ts';
+import { buildGo, type Command, type Program, python, source, startProgram, untouchedNodes } from './programs.ts';
+import { hasNoCli, hasNoGo, hasNoJedis, hasNoNode, hasNoPython, java, node, printed } from './redis-clients.ts';
 import { startSixProcesses } from './six-processes.ts';
-
-const jars = ['-cp', join(cacheFolder, 'jedis', '*')];
-const NODE_PATH = ['redis', 'nestjs'].map((folder) => join(cacheFolder, folder, 'node_modules')).join(delimiter);
-const node = (...args: string[]): Command => ({ command: process.execPath, args, environment: { NODE_PATH } });
-const hasNoPython = isMissing('redis-py', python('-c', 'import redis'));
-const hasNoNode = isMissing(
-  'socket.io, NestJS',
-  node('-e', 'require.resolve("socket.io"); require.resolve("@nestjs/core")'),
-);
-const hasNoCli = isMissing('redis-cli', { command: 'redis-cli', args: ['--version'] });
-const hasNoJedis = isMissing('Jedis', { command: 'javap', args: [...jars, 'redis.clients.jedis.Jedis'] });
 
 /** `confirmed`: the program publishes its first number only after its subscriptions are confirmed. */
 function client(name: string, isAbsent: boolean, prepare: () => Command, ways: string, start?: 'confirmed') {
@@ -46,17 +23,11 @@ function client(name: string, isAbsent: boolean, prepare: () => Command, ways: s
 }
 const inPython = () => python('-u', source('python/redis_channels.py'));
 const inNode = (file: string) => () => node(source(file));
-const inJava = () => ({ command: 'java', args: [...jars, source('jedis/Channels.java')] });
+const inJava = () => java('jedis', 'Channels.java');
 const allWays = 'name pattern shard';
 const adapters = ['socket.io', 'socket.io-sharded'];
 const clients = [
-  client(
-    'go-redis',
-    isMissing('go-redis', go('mod', 'download')),
-    () => buildGo('redis-channels'),
-    allWays,
-    'confirmed',
-  ),
+  client('go-redis', hasNoGo, () => buildGo('redis-channels'), allWays, 'confirmed'),
   client('jedis', hasNoJedis, inJava, allWays, 'confirmed'),
   client('redis-py', hasNoPython, inPython, allWays, 'confirmed'),
   client('ioredis', hasNoNode, inNode('redis/channels.mjs'), allWays, 'confirmed'),
@@ -124,8 +95,6 @@ describe('while all clients publish', () => {
   const programs = new Map<string, Program>();
   let victim: LocalNode;
 
-  const printed = (lines: readonly string[], label: string) =>
-    lines.filter((line) => line.startsWith(`${label} `)).map((line) => line.slice(label.length + 1));
   const numbersOf = (name: string, label: string) => printed(programs.get(name)!.lines, label).map(Number);
   /** The differences between neighbours that are not 1. */
   const jumpsOf = (numbers: number[]) =>

@@ -7,8 +7,6 @@
 // The clients' timeouts are raised, so that only the kill causes errors on a busy machine. The tutorial has the defaults.
 
 import type { ChildProcess } from 'node:child_process';
-import { join } from 'node:path';
-import process from 'node:process';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { openConnection } from '../../chaos/client.ts';
 import { freePorts } from '../../chaos/free-ports.ts';
@@ -19,9 +17,6 @@ import { useBalancer } from './balancer.ts';
 import {
   buildGo,
   type Command,
-  cacheFolder,
-  go,
-  isMissing,
   manualExample,
   type Program,
   python,
@@ -29,15 +24,21 @@ import {
   startProgram,
   untouchedNodes,
 } from './programs.ts';
+import {
+  countOn,
+  findLeader,
+  hasNoCli,
+  hasNoGo,
+  hasNoJedis,
+  hasNoNode,
+  hasNoPython,
+  java,
+  type Lines,
+  linesSoFar,
+  node,
+  printed,
+} from './redis-clients.ts';
 import { startSixProcesses } from './six-processes.ts';
-
-const jars = ['-cp', join(cacheFolder, 'jedis', '*')];
-const environment = { NODE_PATH: join(cacheFolder, 'redis', 'node_modules') };
-const node = (...args: string[]): Command => ({ command: process.execPath, args, environment });
-const hasNoPython = isMissing('redis-py', python('-c', 'import redis'));
-const hasNoNode = isMissing('ioredis', node('-e', 'require.resolve("ioredis")'));
-const hasNoCli = isMissing('redis-cli', { command: 'redis-cli', args: ['--version'] });
-const hasNoJedis = isMissing('Jedis', { command: 'javap', args: [...jars, 'redis.clients.jedis.Jedis'] });
 
 const fullRound = ['committed 00ff0d0a', 'timed out'];
 const client = (name: string, isAbsent: boolean, prepare: () => Command, round = fullRound) => ({
@@ -49,11 +50,8 @@ const client = (name: string, isAbsent: boolean, prepare: () => Command, round =
 const inPython = () => python('-u', source('python/redis_lists.py'));
 const inNode = () => node(source('redis/lists.mjs'));
 const clients = [
-  client('go-redis', isMissing('go-redis', go('mod', 'download')), () => buildGo('redis')),
-  client('jedis', hasNoJedis, () => ({
-    command: 'java',
-    args: ['-XX:TieredStopAtLevel=1', ...jars, source('jedis/Lists.java')],
-  })),
+  client('go-redis', hasNoGo, () => buildGo('redis')),
+  client('jedis', hasNoJedis, () => java('jedis', 'Lists.java')),
   client('taskiq', hasNoPython, inPython, []),
   client('faststream', hasNoPython, inPython, []),
   client('redis-py', hasNoPython, inPython),
@@ -76,9 +74,14 @@ afterAll(async () => {
   await cluster?.stop();
 });
 
-test.skipIf(hasNoPython)("the manual's example runs", async () => {
-  const script = manualExample('redis.md', 'python').replace(/63[78]\d/g, (port) => `${ports[Number(port) - 6_379]}`);
-  expect(await start(python('-c', script)).finished()).toEqual(['resize 1.jpg']);
+test.skipIf(hasNoPython).for([
+  ['lists', '# Redis', 'resize 1.jpg'],
+  ['streams', '## Streams', "{'order': '17', 'state': 'paid'}"],
+  ['locks', '## Locks', 'only one worker is here'],
+])("the manual's example of %s runs", async ([, heading, output]) => {
+  const example = manualExample('redis.md', 'python', heading);
+  const script = example.replace(/63[78]\d/g, (port) => `${ports[Number(port) - 6_379]}`);
+  expect(await start(python('-c', script)).finished()).toEqual([output]);
 });
 
 describe('when the node of all clients, which leads their lists, is killed', () => {
@@ -86,58 +89,40 @@ describe('when the node of all clients, which leads their lists, is killed', () 
   const balancer = useBalancer(() => reachable.map((port) => `redis://127.0.0.1:${port}`));
   const programs = new Map<string, Program>();
   /** The lines of each program before the kill, and until all had recovered from it. */
-  let before: Map<string, readonly string[]>;
-  let recovered: typeof before;
+  let before: Lines;
+  let recovered: Lines;
   let worker: Program;
 
   const tutorial = (role: string) =>
     start(python('-u', source('python/redis_tutorial.py'), role, balancer().split(':')[1]!));
-  const printed = (lines: readonly string[], word: string) =>
-    lines.filter((line) => line.startsWith(`${word} `)).map((line) => line.slice(word.length + 1));
-  const linesSoFar = () => new Map([...programs].map(([name, { lines }]) => [name, [...lines]]));
 
   async function ask(command: string) {
     const redis = await connectRedis(`redis://${balancer()}`);
     return redis.ask(command).finally(redis.close);
   }
 
-  /** Waits until each program has pushed five further numbers, and got them. */
-  async function countOn(): Promise<typeof before> {
-    for (const [name, { length }] of linesSoFar()) {
-      const { lines } = programs.get(name)!;
-      const arrived = () => printed(lines.slice(length), 'pushed').filter((number) => lines.includes(`got ${number}`));
-      const check = () => expect(arrived().length, `${name}: ${lines.slice(-20)}`).toBeGreaterThanOrEqual(5);
-      await vi.waitFor(check, { timeout: 60_000 });
-    }
-    return linesSoFar();
-  }
-
   beforeAll(async () => {
     expect(await ask('LPUSH shared first second')).toBe(2);
-    const headers = { authorization: `Basic ${btoa('guest:guest')}` };
-    const response = await fetch(`${cluster.nodes[0]!.http}/api/queues/%2F/shared`, { headers });
-    const { leader } = (await response.json()) as { leader: string };
-    const victim = cluster.nodes.findIndex(({ name }) => leader.includes(name));
-    expect(victim, leader).not.toBe(-1);
+    const victim = await findLeader(cluster, 'shared');
     reachable = [ports[victim]!];
     for (const { name, prepare } of clients.filter(({ isAbsent }) => !isAbsent)) {
       const command = prepare();
       programs.set(name, start({ ...command, args: [...command.args, name, `redis://guest:guest@${balancer()}`] }));
     }
     await Promise.all([...programs.values()].map((program) => program.wrote('got ')));
-    await countOn();
+    await countOn(programs);
     if (!hasNoPython) {
       worker = tutorial('work');
       await worker.wrote('waiting');
     }
-    before = linesSoFar();
+    before = linesSoFar(programs);
     reachable = ports.filter((_, at) => at !== victim);
     await killWholeNode(cluster.nodes[victim]!);
     // With its default timeouts redis-py gives up an endless BRPOP after a minute, so the jobs come as soon as there is a leader.
     await vi.waitFor(() => ask('LLEN jobs'), { timeout: 60_000 });
     if (!hasNoPython) await tutorial('produce').finished();
-    recovered = await countOn();
-    await countOn();
+    recovered = await countOn(programs);
+    await countOn(programs);
   }, 240_000);
 
   test.skipIf(hasNoPython)("the tutorial's worker, without a login, retries jobs and buries one", async () => {
