@@ -198,6 +198,8 @@ export interface StreamLimits {
   readonly closeMilliseconds: number;
   /** A range with at least this many bytes of records is closed early if it keeps old files of the log in use. */
   readonly earlyCloseBytesMin: number;
+  /** Any range is closed early once the log keeps this many bytes of requests with it: it keeps all entries since the range's first record. */
+  readonly closeRequestBytes: number;
   /** Bytes per second of segments that are read to find damage early; 0: none. */
   readonly scrubBytesPerSecond: number;
   /** A node that leaves the cluster and is silent for so long has lost its disk: records that it alone may have count as lost. */
@@ -432,6 +434,7 @@ export const defaultLimits: ClusterLimits = {
     spareBytesMax: 80 * mib,
     closeMilliseconds: 600_000,
     earlyCloseBytesMin: 8 * mib,
+    closeRequestBytes: 32 * mib,
     scrubBytesPerSecond: 2 * mib,
     leftMilliseconds: 600_000,
     links: {

@@ -415,13 +415,14 @@ export class StreamService implements Streams {
     return replicas;
   }
 
-  /** Limits by age count for closed ranges only, and a slow group may not fill its range for weeks. */
+  /** Limits by age count for closed ranges only, and a slow group may not fill its range for weeks, while its readers fill the log. */
   #closeOld({ group, machine }: StreamReplica): void {
     const { openSince } = machine;
     if (openSince === null) return;
     const open = group.stamp() - openSince.time;
-    if (open < this.#context.limits.streams.closeMilliseconds || open < machine.shortestAge) return;
-    this.#close(group, openSince.number);
+    const { closeMilliseconds, closeRequestBytes } = this.#context.limits.streams;
+    const isOld = open >= closeMilliseconds && open >= machine.shortestAge;
+    if (isOld || machine.requestBytes >= closeRequestBytes) this.#close(group, openSince.number);
   }
 
   #close(group: Replica, range: number): void {

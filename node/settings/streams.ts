@@ -38,6 +38,12 @@ export const streamSettings = {
     64 * MiB,
     'fewer records of a group are written again in the log instead of becoming a segment early',
   ),
+  'streams.close.request.bytes': bytes(
+    32 * MiB,
+    1 * MiB,
+    1 * GiB,
+    "records of a group become a segment early once the log keeps this much of other requests behind them, such as those of Redis's readers",
+  ),
   'streams.links.bytes.min': bytes(
     1 * MiB,
     0,
@@ -124,6 +130,7 @@ export const streamLimits = (settings: Values<typeof streamSettings>, log: Clust
     spareBytesMax: settings['streams.reads.spare.bytes'],
     closeMilliseconds: settings['streams.close.milliseconds'],
     earlyCloseBytesMin: settings['streams.close.bytes.min'],
+    closeRequestBytes: settings['streams.close.request.bytes'],
     scrubBytesPerSecond: settings['streams.scrub.rate'],
     leftMilliseconds: settings['streams.left.milliseconds'],
     links: {

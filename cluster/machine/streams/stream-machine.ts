@@ -78,6 +78,8 @@ const snapshotVersion = 1;
 const restoreStepBytes = 16 * 1024;
 /** With this many closed ranges to copy, nothing more is applied until all are copied: they take memory, and the state cannot be saved. */
 const waitingMax = 2;
+/** About what a log entry with one short request takes. */
+const entryBytes = 256;
 
 /** Where the records from an offset on are: in the log, or in the segment of a range. */
 export type RecordPlace =
@@ -109,6 +111,8 @@ export class StreamMachine implements Machine {
   /** Closed ranges that are not copied yet, oldest first. */
   readonly #closed: ClosedRecords[] = [];
   #isFull = false;
+  /** Bytes of the operations on entries since the first record of the open range, as far as this process has applied them. */
+  #operationBytes = 0;
   /** While a closed range waits, nothing is applied beyond this `fill`. The replica sets it as its copying goes on. */
   fillMax = Number.POSITIVE_INFINITY;
   /** The log must keep entries from here on: for the state that was saved last, and for the one that is being saved. */
@@ -279,6 +283,12 @@ export class StreamMachine implements Machine {
     return range.from === 0 ? null : { number: ranges.last + 1, time: range.firstTime, bytes: range.bytes };
   }
 
+  /** About how many bytes the log keeps with the open range, beside its records. */
+  get requestBytes(): number {
+    const { from } = this.#state.range;
+    return from === 0 ? 0 : entryBytes * (this.#appliedIndex - from) + this.#operationBytes;
+  }
+
   /** The range that replicas copy, to take the place of others; null: none. */
   get offer(): Offer | null {
     return this.#state.rewriting.offer;
@@ -440,6 +450,7 @@ export class StreamMachine implements Machine {
   #closeRange(): void {
     const { range, parts, ranges, retention, streams } = this.#state;
     const number = ranges.last + 1;
+    this.#operationBytes = 0;
     const closed = range.close(number, parts.close());
     if (closed === null) return;
     assert(closed.from >= this.#keptFrom, 'the log may have forgotten records of the range that closes');
@@ -586,6 +597,7 @@ export class StreamMachine implements Machine {
         const stream = streams.get(readGroupStream(payload, at));
         const operation = isInForce('entries', this.#version) ? parseEntryOperation(readJson(payload, at)) : null;
         if (operation === null) return ResultCode.refused;
+        if (this.#state.range.from > 0) this.#operationBytes += commandBytes(view, at, payload.length);
         if (stream === undefined) return ResultCode.noQueue;
         return this.#state.entries.apply(stream, ranges, operation, this.#now);
       }

@@ -2,18 +2,18 @@
 //
 // State owned: that of `rounds.ts` and `waiting.ts`.
 
-import type {
-  EntryAnswer,
-  EntryAnswers,
-  EntryId,
-  EntryKind,
-  EntryOperation,
-  GroupLimits,
-  KnownTimes,
-  Obstacle,
-  QueueRecord,
+import {
+  type EntryAnswer,
+  type EntryAnswers,
+  type EntryId,
+  type EntryKind,
+  type EntryOperation,
+  type GroupLimits,
+  type KnownTimes,
+  type Obstacle,
+  type QueueRecord,
+  Turns,
 } from '../../../cluster/index.ts';
-import { Turns } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { SessionContext } from '../context.ts';
 import { namesStream, wrongType } from '../lists/keys.ts';

@@ -1,7 +1,9 @@
 // Streams and their consumer groups, through Redis's door. `test/interop` compares each command with Redis.
 
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { defaultLimits } from '../../../../cluster/index.ts';
 import { streamBounds } from '../../../../cluster/machine/streams/bounds.ts';
+import { Ranges } from '../../../../cluster/machine/streams/ranges.ts';
 import { machineVersions, metadataVersions, shardVersions } from '../../../../cluster/machine/versions.ts';
 import type { ReadRecords } from '../../../../node/broker/api.ts';
 import { readStored } from '../../../../node/message/stored.ts';
@@ -457,6 +459,24 @@ describe('a transaction with streams', () => {
     expect(await client.ask(...commands, 'EXEC')).toMatch(new RegExp(`^-EXECABORT .*${text}`));
     expect(await client.ask('EXISTS s k')).toBe(0);
   });
+});
+
+it.each([
+  ['many requests', Array(300).fill('XRANGE s 9999999999999 +')],
+  ['long requests', Array(10).fill(`XACK s g${' 1-1'.repeat(1_000)}`)],
+])('%s do not stay in the log because of one record', async (_, commands) => {
+  const { world, client } = await begin({
+    limits: { streams: { ...defaultLimits.streams, closeRequestBytes: 50_000 } },
+  });
+  await fill(client, 1);
+  const closing = vi.spyOn(Ranges.prototype, 'add');
+  onTestFinished(() => closing.mockRestore());
+  const isClosed = () => closing.mock.calls.length > 0;
+  await world.run(5_000);
+  expect(isClosed()).toBe(false);
+  await client.all(...commands);
+  await world.until(isClosed);
+  expect(await client.ask('XRANGE s - +')).toHaveLength(1);
 });
 
 it('keys are streams or lists, and say so', async () => {
