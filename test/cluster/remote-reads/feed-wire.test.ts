@@ -1,7 +1,7 @@
 // Frames of feeds, questions and answers: all values survive encoding, and malformed frames are refused.
 
 import { describe, expect, test } from 'vitest';
-import type { ResultCode } from '../../../cluster/machine/commands.ts';
+import { ResultCode } from '../../../cluster/machine/commands.ts';
 import type { MessageView } from '../../../cluster/machine/message-view.ts';
 import * as wire from '../../../cluster/remote-reads/feed-wire.ts';
 import { newLease } from '../../support/new-message.ts';
@@ -84,7 +84,8 @@ describe('feeds', () => {
     };
     const tell = (visitor: Omit<wire.FeedVisitor, 'opened'>) => {
       visitor.batchApplied(big);
-      visitor.result(big, 65_000, 6 as ResultCode, big + 1, big + 2);
+      visitor.result(big, 65_000, 6 as ResultCode, big + 1, big + 2, undefined);
+      for (const text of ['', 'ä€'.repeat(500)]) visitor.result(big, 65_001, ResultCode.answered, 0, 0, text);
       visitor.lease(returned);
       visitor.lease(newLease({ consumer: 4, leaseOrdinal: 1, entryIndex: 2 }));
       visitor.consumerCancelled(3);
@@ -120,6 +121,20 @@ describe('feeds', () => {
     const numbers = '01 03000000 0100000000000000 0200000000000000 05000000 04000000'.replaceAll(' ', '');
     expect(bytesOf(0)).toBe(`03${numbers}`);
     expect(bytesOf(6)).toBe(`07${numbers}06000000`);
+  });
+
+  test('a result has its text behind it, and is not told if that is cut', () => {
+    const writer = new wire.FeedWriter();
+    writer.result(1, 2, ResultCode.answered, 3, 4, '"ä"');
+    const frame = writer.take({ feed: 1, group: 2, number: 3, applied: 4 });
+    const hex = '02 14 02000000 0100000000000000 0300000000000000 0400000000000000 04000000 22c3a422';
+    expect(frame.toString('hex', 24)).toBe(hex.replaceAll(' ', ''));
+    for (let length = 25; length <= frame.length; length++) {
+      const { told, visitor } = recorder();
+      const expected =
+        length < frame.length ? [false, []] : [true, [['result', 1, 2, ResultCode.answered, 3, 4, '"ä"']]];
+      expect([wire.readFeedEvents(frame.subarray(0, length), visitor), told], `${length}`).toEqual(expected);
+    }
   });
 
   test('a frame that is cut, or has an unknown event, is refused', () => {

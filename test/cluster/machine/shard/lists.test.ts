@@ -73,6 +73,7 @@ class World {
   readonly replicas: Replicas;
   readonly #random: (bound: number) => number;
   readonly #notes: Set<number>;
+  readonly #hasLocks: boolean;
   /** Of `keys`. */
   readonly #uids: number[] = [];
   /** By node. */
@@ -80,9 +81,10 @@ class World {
   #lastConsumer = clients;
 
   /** `notes`: gets the kinds of notes that clients have heard. */
-  constructor(seed: number, notes: Set<number>) {
+  constructor(seed: number, notes: Set<number>, hasLocks: boolean) {
     this.#random = randomFrom(seed);
     this.#notes = notes;
+    this.#hasLocks = hasLocks;
     this.replicas = new Replicas(this.#random, { ...shardVersions.at(-1)!, ...limits[seed % limits.length] });
     for (const node of [1, 2]) this.#listen(node);
     for (const key of keys.keys()) this.#create(key);
@@ -165,7 +167,7 @@ class World {
     this.replicas.node(node, commands.flat(), settles);
   }
 
-  #operation(dice = this.#random(18)): ListOperation {
+  #operation(dice = this.#random(this.#hasLocks ? 24 : 18)): ListOperation {
     const random = this.#random;
     const key = () => random(keys.length);
     const end = () => this.#pick([ListEnd.left, ListEnd.right]);
@@ -176,6 +178,10 @@ class World {
     if (dice < 13) return [this.#pick(['range', 'range', 'trim'] as const), [key()], random(8) - 3, random(12) - 6];
     if (dice === 13) return ['remove', [key()], end(), random(3), random(3), hash, hash];
     if (dice === 14) return ['find', [key()], end(), random(3), random(3), hash, hash, random(2), random(9)];
+    if (dice >= 18) {
+      const kind = this.#pick(['lock', 'lock', 'lock', 'token', 'token', 'type', 'unlock', 'prolong'] as const);
+      return [kind, [key()], 1 + random(300), kind === 'lock' ? 1 : random(8), `token${hash}`];
+    }
     return [this.#pick(['length', 'delete', 'watch', 'watch', 'watch'] as const), [key()]];
   }
 
@@ -261,10 +267,13 @@ class World {
 /** Seed 25 meets an expiry that a settled receive uncovers. The others have failed under earlier rules. */
 const failedSeeds = [8, 25, 27, 76, 284];
 
-it('replicas stay equal while their queues are used as lists', () => {
+it('replicas stay equal while their queues are used as lists, beside locks', () => {
   const notes = new Set<number>();
-  for (const seed of [...testSeeds(rounds(1, 3)), ...failedSeeds]) {
-    const world = new World(seed, notes);
+  const seeds = testSeeds(rounds(1, 3));
+  for (const [at, seed] of [...seeds, ...failedSeeds].entries()) {
+    // The failed seeds keep their runs.
+    const hasLocks = at < seeds.length;
+    const world = new World(seed, notes, hasLocks);
     try {
       for (let step = 0; step < 600; step++) world.step();
       world.replicas.finish();

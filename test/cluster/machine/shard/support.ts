@@ -334,8 +334,8 @@ export class Recorder implements PipeSink {
   batchApplied(sequence: number): void {
     this.lines.push(`applied ${sequence}`);
   }
-  result(sequence: number, ordinal: number, code: number, value: number, extra: number): void {
-    this.lines.push(`result ${sequence}/${ordinal}: ${code} ${value} ${extra}`);
+  result(sequence: number, ordinal: number, code: number, value: number, extra: number, text?: string): void {
+    this.lines.push(`result ${sequence}/${ordinal}: ${code} ${value} ${extra}${text === undefined ? '' : ` ${text}`}`);
   }
   lease(lease: NewLease): void {
     const { consumer, leaseOrdinal, entryIndex, ordinal, redelivered, deliveryCount, acquiredCount } = lease;
