@@ -99,7 +99,7 @@ export async function runMuseum(options: MuseumOptions): Promise<boolean> {
 }
 
 /** The line of an error that shows that the edit itself does not run, as after a rename. Every seed fails then, which says nothing of the bug. */
-const brokenEdit = /.*(SyntaxError|is not a function|is not defined).*/;
+const brokenEdit = /.*(SyntaxError(?!.*JSON)|is not a function|is not defined).*/;
 
 const isBroken = ({ text }: MutantResult): boolean => brokenEdit.test(text);
 

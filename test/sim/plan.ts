@@ -15,6 +15,7 @@ import { workloads } from './workloads/all.ts';
 import { compacting } from './workloads/compacting.ts';
 import { declaring } from './workloads/declaring.ts';
 import { delaying } from './workloads/delaying.ts';
+import { entries } from './workloads/entries.ts';
 import { grouping } from './workloads/grouping.ts';
 import { interrupting } from './workloads/interrupting.ts';
 import { leasing } from './workloads/leasing.ts';
@@ -98,6 +99,8 @@ const topicsSeeds = 8;
 const subscribingSeeds = 8;
 /** The same for clients of Redis. */
 const listsSeeds = 8;
+/** The same for Redis's streams and locks. */
+const entriesSeeds = 8;
 const rareWorkloads = [transactions, repeating, redriving];
 
 export function planOf(options: SeedOptions): Plan {
@@ -141,6 +144,11 @@ export function planOf(options: SeedOptions): Plan {
     chosen.push(subscribing);
   if (!hasTopics && createMemoryRandom(Math.imul(options.seed, 0xa550_3f89)).integer(listsSeeds) === 0)
     chosen.push(lists);
+  const forEntries = createMemoryRandom(Math.imul(options.seed, 0x73d0_7355));
+  if (!hasTopics && forEntries.integer(entriesSeeds) === 0) {
+    if (!chosen.includes(streaming)) versions = withStreams(versions, forEntries);
+    chosen.push(entries);
+  }
   return {
     upgradeMilliseconds: hasTopics ? forTopics.integer(Math.floor(busyMilliseconds / 2)) : null,
     streams: options.streams === true,

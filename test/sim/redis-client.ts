@@ -25,7 +25,7 @@ export class RedisClient {
   #timer: Timer | null = null;
   #asked: { readonly turn: Turn; readonly count: number; readonly replies: Reply[] } | null = null;
 
-  /** Takes turn after turn until it is paused. Errors other than LOADING and those of an alarm are `problems`. */
+  /** Takes turn after turn until it is paused. BUSYGROUP counts as a reply. Errors other than LOADING and those of an alarm are `problems`. */
   constructor(context: WorkloadContext, role: string, problems: string[], begin: () => Turn) {
     this.#context = context;
     this.#name = `${context.name}-${role}`;
@@ -92,7 +92,7 @@ export class RedisClient {
     const errors = replies
       .flat()
       .map(String)
-      .filter((text) => text.startsWith('-'));
+      .filter((text) => text.startsWith('-') && !text.startsWith('-BUSYGROUP'));
     if (errors.length === 0) return this.#continue(turn, replies);
     if (!/^-(LOADING|OOM publishers have to wait)/.test(errors[0]!))
       this.#problems.push(`${this.#name} got ${errors[0]}`);

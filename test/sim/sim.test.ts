@@ -33,6 +33,8 @@ const allTasks: readonly SeedTask[] = [
   ...profiles.flatMap((profile, place) => series(100 * place + 1, 6, { profile })),
   ...series(1001, 2, { profile: 'all', streams: true, encrypted: true }),
   ...failedSimulatorFlags.map(taskOf),
+  // Redis's consumer groups, among crashes and snapshots.
+  { seed: 3170, profile: 'all', nodes: null, twice: false },
   // Thirty nodes take as long as ten other seeds.
   { seed: 146, profile: 'all', nodes: null, twice: false },
 ];

@@ -2,6 +2,7 @@
 
 import type { Mutant, NoMutant } from '../museum/mutant.ts';
 import { clusterMutants, clusterNoMutants } from './cluster.ts';
+import { entryMutants } from './entries.ts';
 import { listMutants } from './lists.ts';
 import { logMutants } from './log.ts';
 import { membershipMutants, membershipNoMutants } from './membership.ts';
@@ -20,6 +21,7 @@ export const mutants: readonly Mutant[] = [
   ...topicMutants,
   ...subscriptionMutants,
   ...listMutants,
+  ...entryMutants,
 ].map((mutant) => {
   const seed = seeds[mutant.name];
   return seed === undefined ? mutant : { ...mutant, seed };

@@ -162,4 +162,12 @@ export const seeds: Readonly<Record<string, number>> = {
   'unsent-element-does-not-return': 36,
   'ended-node-keeps-its-elements': 39,
   'sent-element-returns': 36,
+  'group-repeats-its-last-entry': 3170,
+  'snapshot-forgets-the-place-of-a-group': 3170,
+  'snapshot-shares-pending-entries': 3170,
+  'resumed-answer-lacks-its-text': 3170,
+  'times-of-records-are-shifted': 3170,
+  'claim-leaves-an-entry-idle': 3170,
+  'waiting-consumer-is-not-woken': 3170,
+  'any-token-releases-a-lock': 3170,
 };
