@@ -7,7 +7,7 @@ import { drain } from '../../../../cluster/machine/snapshot-pieces.ts';
 import { shardVersions, since } from '../../../../cluster/machine/versions.ts';
 import { testSeeds } from '../../../support/seed.ts';
 import { randomFrom } from './random.ts';
-import { nodeOrigin, Script } from './support.ts';
+import { create, nodeOrigin, Script } from './support.ts';
 
 const keys = ['a', 'b', 'ä', '€'];
 
@@ -68,6 +68,18 @@ it.each(testSeeds(2))('a snapshot changes no answer about locks, and no later sn
     heard.add(notes[0]![0]!);
   }
   expect(heard).toEqual(new Set([ListNote.number, ListNote.empty, ListNote.token, ListNote.crowded]));
+});
+
+it('a key names a lock or a list, never both', () => {
+  const { script, ask } = begin();
+  script.changes(1, { ...create(1, 1), name: keys[0]! });
+  script.publish(1, 1);
+  expect(ask([lock(0, 't'), ['token', [0], 0, 0, ''], lock(1, 't')])).toEqual([
+    [ListNote.empty, 0],
+    [ListNote.isList, 0],
+    [ListNote.number, 1],
+  ]);
+  expect(ask([['length', [1]]])).toEqual([[ListNote.isLock, 1]]);
 });
 
 it('the version before locks refuses their operations', () => {
