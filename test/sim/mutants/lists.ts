@@ -52,9 +52,8 @@ const rows: readonly Row[] = [
     name: 'exec-is-sent-in-pieces',
     mistake: 'each command of a transaction is carried out by itself',
     file: 'node/doors/redis/connection.ts',
-    find: 'this.#transactions.push(transaction);',
-    replace:
-      'this.#transactions.push(...transaction.requests.map((request) => ({ ...transaction, requests: [request] })));',
+    find: '.push(transaction);',
+    replace: '.push(...transaction.requests.map((request) => ({ ...transaction, requests: [request] })));',
   },
   {
     name: 'watch-compares-only-lengths',
