@@ -57,7 +57,7 @@ export function groupRoutes(context: Context): Route[] {
       'GET',
       'consumer-groups/:vhost/:group',
       { about: 'one group: its members, and its place in each partition', answers: { 200: Group } },
-      async (_, { vhost, group }) => ok(describeGroup(await find(groups, context.admin.vhost(vhost), group))),
+      async (_, { vhost, group }) => ok(describeGroup(await find(context, context.admin.vhost(vhost), group))),
     ),
     route(
       'POST',
@@ -77,7 +77,10 @@ export function groupRoutes(context: Context): Route[] {
         context.admin.as(request, names.vhost, async ({ topics }) => {
           const refused = topics.groupRefusal(names.group);
           if (refused !== null) throw refused;
-          checkOutcome(await groups.remove(names.vhost, names.group), names.group, names.vhost);
+          const outcome = await groups.remove(names.vhost, names.group);
+          const other = outcome === 'gone' ? await ofRedis(context, names.vhost, names.group) : null;
+          if (other !== null) throw other;
+          checkOutcome(outcome, names.group, names.vhost);
           topics.noteGroup('deleteGroup', names.group);
           return done;
         }),
@@ -92,11 +95,19 @@ const listKind: Kind<GroupRecord, ListedGroup> = {
   }),
 };
 
-async function find(groups: GroupQuestions, vhost: string, name: string): Promise<GroupLag> {
-  const found = await groups.find(vhost, name);
+async function find(context: Context, vhost: string, name: string): Promise<GroupLag> {
+  const found = await context.admin.groups.find(vhost, name);
   if (found === null) throw noAnswer(name);
-  if (found === undefined) throw noGroup(name, vhost);
+  if (found === undefined) throw (await ofRedis(context, vhost, name)) ?? noGroup(name, vhost);
   return found;
+}
+
+/** The error for a name that is no group of Kafka, if it is one of Redis; else null. */
+async function ofRedis({ admin, options }: Context, vhost: string, name: string): Promise<BrokerError | null> {
+  const { groups } = await admin.groups.list(options.snapshotMilliseconds);
+  if (!groups.some((one) => one.protocol === 'redis' && one.vhost === vhost && one.name === name)) return null;
+  const text = `'${name}' is a consumer group of Redis: its stream shows it ("warren streams show"), and XGROUP moves or deletes it`;
+  return new BrokerError('not-found', text);
 }
 
 const noAnswer = (name: string) =>
@@ -213,6 +224,8 @@ async function moveGroup(
         `'${name}' is both a consumer group and a named reader of AMQP: choose by protocol, kafka or amqp`,
       );
     if (!isReader && protocol === 'amqp') throw new BrokerError('not-found', `no reader '${name}' has a place there`);
+    const other = isReader || found || protocol === 'kafka' ? null : await ofRedis(context, vhost, name);
+    if (other !== null) throw other;
     if (!isReader && !found && topic === undefined) throw found === null ? noAnswer(name) : noGroup(name, vhost);
     const before = new Map(found?.partitions.map(({ stream, offset }) => [stream, offset]));
     const parts = isReader
