@@ -11,6 +11,7 @@ import { offsetsOf } from '../machine/streams/record-batch.ts';
 import { ordinalsOf, type Row, rowAt } from '../machine/streams/rows.ts';
 import type { Stream } from '../machine/streams/stream.ts';
 import type { RecordPlace, StreamMachine } from '../machine/streams/stream-machine.ts';
+import { firstEntryOf } from '../machine/streams/trimming.ts';
 import type { ReportEvent } from '../options.ts';
 import type { MessageViews } from '../remote-reads/messages.ts';
 import type { LostRecords, StreamAnswer, StreamRecord, StreamStart, StreamStatus } from './api.ts';
@@ -254,7 +255,7 @@ export function statusOf(stream: Stream): StreamStatus {
     places: Object.fromEntries([...(firstPlaces ?? []), ...(places ?? [])]),
     ...(redisGroups !== null && {
       redisGroups: Array.from(redisGroups, ([name, { next, consumers, pending }]) => {
-        return { name, next, consumers: consumers.size, pending: pending.size };
+        return { name, next: Math.max(next, firstEntryOf(stream)), consumers: consumers.size, pending: pending.size };
       }),
     }),
   };

@@ -22,6 +22,8 @@ export interface StreamBounds {
   readonly sweptPerEntryMax: number;
   /** Parts of ranges that one entry removes. */
   readonly droppedPerEntryMax: number;
+  /** Records that Redis's clients have trimmed stay for this time, or up to twice as long. */
+  readonly trimmedMilliseconds: number;
   /** Ranges of a compacted stream that one entry replaces. */
   readonly replacedPerEntryMax: number;
 }
@@ -39,5 +41,6 @@ export const streamBounds: StreamBounds = {
   sweepMilliseconds: 10_000,
   sweptPerEntryMax: 4_096,
   droppedPerEntryMax: 256,
+  trimmedMilliseconds: 30_000,
   replacedPerEntryMax: 256,
 };

@@ -9,6 +9,7 @@ import type { ByteReader, ByteWriter } from '../bytes.ts';
 import type { StreamBounds } from './bounds.ts';
 import type { Ranges } from './ranges.ts';
 import type { Stream } from './stream.ts';
+import { removeTrimmed } from './trimming.ts';
 
 const never = Number.POSITIVE_INFINITY;
 
@@ -46,6 +47,7 @@ export class Retention {
         if (dropped === bounds.droppedPerEntryMax) return dropped;
         ranges.dropOldest(stream);
       }
+      if (stream.trimmed !== null) this.#soonest = Math.min(this.#soonest, removeTrimmed(stream, ranges, now, bounds));
       if (stream.repeats !== null) this.#soonest = Math.min(this.#soonest, forgetRepeats(stream, now));
       const oldest = stream.limits.age === never ? undefined : ranges.oldest(stream);
       if (oldest !== undefined) this.#soonest = Math.min(this.#soonest, oldest.lastTime + stream.limits.age + 1);

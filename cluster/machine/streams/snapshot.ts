@@ -12,6 +12,7 @@ import type { OpenRange } from './open-range.ts';
 import { Producers } from './producers.ts';
 import { ClosedRange, Ranges } from './ranges.ts';
 import { rowWords, Stream } from './stream.ts';
+import { readTrimmed, writeTrimmed } from './trimming.ts';
 
 const never = Number.POSITIVE_INFINITY;
 /** Words written before it is looked whether a piece is long enough. */
@@ -31,7 +32,9 @@ export function snapshotOf(
     if (isInForce('firstPlaces', version)) writePlaces(writer, stream.firstPlaces);
     writeStream(writer, stream, version);
     stream.repeats?.capture(sections);
-    if (isInForce('entries', version)) captureGroups(sections, stream.redisGroups);
+    if (!isInForce('entries', version)) continue;
+    writeTrimmed(writer, stream.trimmed);
+    captureGroups(sections, stream.redisGroups);
   }
   const open = range.serialise(writer);
   sections.close();
@@ -97,8 +100,10 @@ export function* restoreTables(
     if (sequences !== null) stream.refusedProducers = { at: reader.u64(), sequences };
     if (reader.u8() === 1) yield* (stream.groups = new ConsumerGroups()).restore(reader, version);
     if (reader.u8() === 1) yield* (stream.repeats = new Repeats()).restore(reader);
-    if (isInForce('entries', version)) stream.redisGroups = yield* restoreGroups(reader);
     streams.set(stream.uid, stream);
+    if (!isInForce('entries', version)) continue;
+    stream.trimmed = readTrimmed(reader);
+    stream.redisGroups = yield* restoreGroups(reader);
   }
   yield* range.restore(reader, (uid) => streams.get(uid));
   const last = reader.u32();

@@ -599,7 +599,10 @@ export class StreamMachine implements Machine {
         if (operation === null) return ResultCode.refused;
         if (this.#state.range.from > 0) this.#operationBytes += commandBytes(view, at, payload.length);
         if (stream === undefined) return ResultCode.noQueue;
-        return this.#state.entries.apply(stream, ranges, operation, this.#now);
+        const { trimmed } = stream;
+        const answer = this.#state.entries.apply(stream, ranges, operation, this.#now);
+        if (trimmed === null && stream.trimmed !== null) this.#state.retention.begin();
+        return answer;
       }
       case CommandKind.cancel:
         // A node writes this entry to learn that it is up to date (`Pipe.whenUpToDate`).
@@ -732,13 +735,14 @@ class State {
   readonly retention = new Retention();
   readonly rewriting = new Rewriting();
   readonly inbox = new Inbox();
-  readonly entries = new Entries();
+  readonly entries: Entries;
   readonly parts: RecordParts;
   readonly pipes: PipeTable;
   readonly producerPlaces: ProducerPlaces;
 
   constructor(bounds: StreamBounds) {
     this.parts = new RecordParts(bounds.bodyBytesMax);
+    this.entries = new Entries(bounds);
     this.producerPlaces = new ProducerPlaces(bounds);
     this.pipes = new PipeTable((origin) => this.parts.drop(origin.id));
   }

@@ -110,6 +110,8 @@ export class Stream {
   groups: ConsumerGroups | null = null;
   /** The consumer groups of Redis's clients that read it, by name; null: it has none. */
   redisGroups: Map<string, RedisGroup> | null = null;
+  /** Redis's clients see no entry before `first`. The records before `ripe` go at `ripeAt` (`trimming.ts`). */
+  trimmed: { readonly first: number; readonly ripe: number; readonly ripeAt: number } | null = null;
   /** Idempotent producers; null: it never had one. */
   producers: Producers | null = null;
   /** When a new producer was last refused, and the lowest refused sequence of the latest ones (`producer-places.ts`); null: none was lately. */

@@ -112,11 +112,11 @@ export class Rounds {
   }
 
   /** Waits for the session's rate limits, and makes missing streams. Returns why some of them were not made, or why no job can be sent. */
-  async #prepare(jobs: readonly Job[]): Promise<Map<string, BrokerError> | BrokerError> {
+  async #prepare(jobs: readonly Job[]): Promise<Map<string, BrokerError | null> | BrokerError> {
     const session = this.#session;
     while (session.isOpen && jobs.some(({ entry }) => entry !== undefined) && session.waitMilliseconds > 0)
       await this.#rest(session.restMilliseconds);
-    const errors = new Map<string, BrokerError>();
+    const errors = new Map<string, BrokerError | null>();
     while (session.isOpen) {
       session.received();
       if (session.gate.isShut) {
@@ -135,9 +135,7 @@ export class Rounds {
       if (missing.length === 0 || !session.isOpen) break;
       const make = (key: string) =>
         new Promise((resolve) =>
-          makeStream(session, key, (outcome) =>
-            resolve(errors.set(key, outcome.ok ? beingDeleted(key) : outcome.error)),
-          ),
+          makeStream(session, key, (outcome) => resolve(errors.set(key, outcome.ok ? null : outcome.error))),
         );
       await Promise.all(missing.map(make));
     }
@@ -145,7 +143,7 @@ export class Rounds {
   }
 
   /** Resolves with the jobs that must be sent again, once all others have ended. */
-  #send(jobs: readonly Waiting[], errors: Map<string, BrokerError> | BrokerError): Promise<Waiting[]> {
+  #send(jobs: readonly Waiting[], errors: Map<string, BrokerError | null> | BrokerError): Promise<Waiting[]> {
     const session = this.#session;
     const again = new Set<Waiting>();
     return new Promise((resolve) => {
@@ -155,9 +153,9 @@ export class Rounds {
         const stream = errors instanceof BrokerError ? errors : this.#streamOf(job, errors);
         const end = (done: Done | BrokerError) => {
           if (done instanceof BrokerError) this.#fail(job, done);
-          else if (done?.result?.code !== ResultCode.noQueue) session.isOpen && job.resolve(done);
+          else if (done !== null && done.result?.code !== ResultCode.noQueue) session.isOpen && job.resolve(done);
           // Another client has deleted the stream.
-          else if (job.entry?.makesStream) again.add(job);
+          else if (job.makes) again.add(job);
           else session.isOpen && job.resolve(null);
           oneEnded();
         };
@@ -186,12 +184,12 @@ export class Rounds {
     });
   }
 
-  #streamOf({ key, use, uid, makes, steps, entry, operation }: Job, errors: Map<string, BrokerError>) {
+  #streamOf({ key, use, uid, makes, steps, entry, operation }: Job, errors: Map<string, BrokerError | null>) {
     const session = this.#session;
     const { cluster } = session.broker;
     const stream =
       steps?.error ?? (entry?.trim ? refusalOf(session, key, 'trim') : null) ?? findStream(session, key, use);
-    if (stream === null) return makes === true ? (errors.get(key) ?? beingDeleted(key)) : null;
+    if (stream === null) return (makes && errors.get(key)) || null;
     if (stream instanceof BrokerError) return stream;
     if (uid !== undefined && uid !== stream.uid) return null;
     const alarm = entry === undefined ? null : (cluster.alarm ?? cluster.streamsAlarm(stream.shard));

@@ -3,6 +3,7 @@
 //
 // State owned: the work of the present entry, and the weight of all consumer groups, which follows from the streams.
 
+import type { StreamBounds } from '../bounds.ts';
 import type { Ranges } from '../ranges.ts';
 import type { Stream } from '../stream.ts';
 import { type EntryAnswer, type EntryOperation, isPrompt } from './command.ts';
@@ -20,6 +21,11 @@ const weightMax = 4 * 1024 * 1024;
 export class Entries {
   #weight = 0;
   #spent = 0;
+  readonly #bounds: StreamBounds;
+
+  constructor(bounds: StreamBounds) {
+    this.#bounds = bounds;
+  }
 
   /** An entry begins. */
   begin(): void {
@@ -39,7 +45,15 @@ export class Entries {
     // Offsets would not count the entries.
     if (stream.limits.compaction !== null || stream.compacted.ranges.length > 0)
       return textOf({ obstacle: 'compacted' });
-    const run: Run = { stream, ranges, now, isTired, isCrowded: this.#weight >= weightMax, work: 1 };
+    const run: Run = {
+      stream,
+      ranges,
+      bounds: this.#bounds,
+      now,
+      isTired,
+      isCrowded: this.#weight >= weightMax,
+      work: 1,
+    };
     const weigh = () => ('group' in operation && stream.redisGroups?.get(operation.group)?.weight) || 0;
     const before = weigh();
     const text = textOf(carryOut(run, operation));

@@ -2,6 +2,7 @@
 
 import type { Ranges } from '../ranges.ts';
 import { type OpenPart, rowWords, type Stream } from '../stream.ts';
+import { firstEntryOf } from '../trimming.ts';
 import { compareIds, type EntryId, type FoundPlace, type KnownTimes } from './command.ts';
 
 /** The records [first, end) have this time. */
@@ -17,7 +18,8 @@ const timeBaseOf = ({ firstTime, rows }: OpenPart): number => firstTime - rows[3
 
 /** Null: the entry may be in a closed part. */
 export function placeInOpenPart(stream: Stream, id: EntryId): FoundPlace | null {
-  const { open, first, next, firstTime } = stream;
+  const { open, next, firstTime } = stream;
+  const first = firstEntryOf(stream);
   if (first === next || compareIds(id, lastIdOf(stream)) > 0) return { offset: next, isExact: true };
   if (id[0] < firstTime) return { offset: first, isExact: true };
   if (open === null || (first < open.first && compareIds(id, [open.firstTime, open.first]) < 0)) return null;
@@ -28,7 +30,10 @@ export function placeInOpenPart(stream: Stream, id: EntryId): FoundPlace | null 
 /** For an id that `placeInOpenPart` has not found. */
 export function placeInClosedParts(stream: Stream, ranges: Ranges, [time]: EntryId): FoundPlace {
   const found = ranges.findTime(stream, time);
-  return { offset: Math.max(stream.first, found?.part.first ?? stream.open!.first), isExact: found === undefined };
+  return {
+    offset: Math.max(firstEntryOf(stream), found?.part.first ?? stream.open!.first),
+    isExact: found === undefined,
+  };
 }
 
 /** The times of the records from an offset on, as far as they are known without a gap. */

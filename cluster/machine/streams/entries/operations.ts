@@ -1,7 +1,9 @@
 // The operations of Redis's clients on one stream, as Redis 7.2 does them. The numbers here are rules of machine version 24. PURE, without state.
 
+import type { StreamBounds } from '../bounds.ts';
 import type { Ranges } from '../ranges.ts';
 import type { Stream } from '../stream.ts';
+import { firstEntryOf, hide } from '../trimming.ts';
 import {
   compareIds,
   type EntryAnswer,
@@ -19,6 +21,7 @@ import type { PendingEntry } from './pending.ts';
 export interface Run {
   readonly stream: Stream;
   readonly ranges: Ranges;
+  readonly bounds: StreamBounds;
   readonly now: number;
   /** The entry has done enough. */
   readonly isTired: boolean;
@@ -39,7 +42,8 @@ const looksPerClaim = 10;
 export function carryOut(run: Run, operation: EntryOperation): EntryAnswer {
   const { stream } = run;
   if (operation.kind === 'state') {
-    const { first, next, redisGroups } = stream;
+    const { next, redisGroups } = stream;
+    const first = firstEntryOf(stream);
     const places = operation.bounds.map((id) => placeOf(run, id));
     return { value: { first, next, last: lastIdOf(stream), groups: redisGroups?.size ?? 0, places } };
   }
@@ -107,18 +111,18 @@ const full = (run: Run, limits: GroupLimits, of: keyof GroupLimits): Obstacle =>
 function placeOf(run: Run, id: EntryId): FoundPlace {
   const { stream, ranges, isTired } = run;
   const place = placeInOpenPart(stream, id);
-  if (place !== null || isTired) return place ?? { offset: stream.first, isExact: false };
+  if (place !== null || isTired) return place ?? { offset: firstEntryOf(stream), isExact: false };
   run.work += Math.floor(ranges.size / 4);
   return placeInClosedParts(stream, ranges, id);
 }
 
 function trim(run: Run, { keep, offset = 0, id, limit }: EntryOperation<'trim'>): EntryAnswer<'trim'> {
-  const { stream, ranges } = run;
-  const { first, next } = stream;
+  const { stream, now, bounds } = run;
+  const [first, next] = [firstEntryOf(stream), stream.next];
   const place =
     id === undefined ? { offset: keep === undefined ? offset : next - keep, isExact: true } : placeOf(run, id);
-  ranges.trim(stream, Math.min(place.offset, next, limit === 0 ? next : first + limit));
-  return { value: { removed: stream.first - first, isExact: place.isExact } };
+  hide(stream, Math.min(place.offset, next, limit === 0 ? next : first + limit), now, bounds);
+  return { value: { removed: firstEntryOf(stream) - first, isExact: place.isExact } };
 }
 
 function create(run: Run, { group: name, start, limits }: EntryOperation<'create'>): EntryAnswer<'create'> {
@@ -196,7 +200,7 @@ function nextRuns(run: Run, group: RedisGroup, ahead: RedisGroup['ahead'], count
   const { stream } = run;
   const [lastTime, lastOffset] = group.last;
   const runs: TimeRun[] = [];
-  let next = Math.max(group.next, stream.first);
+  let next = Math.max(group.next, firstEntryOf(stream));
   let left = count;
   for (const [from, to, time] of timesFrom(stream, ahead, next)) {
     if (left === 0 || to > stream.next) break;
@@ -231,7 +235,7 @@ function repeat(
   consumer: Consumer,
   { from, count }: EntryOperation<'repeat'>,
 ): EntryAnswer<'repeat'> {
-  const { first } = run.stream;
+  const first = firstEntryOf(run.stream);
   const entries = search(run, group, from, count, consumer);
   for (const entry of entries)
     if (entry.id[1] >= first) group.give({ ...entry, deliveredAt: run.now, deliveries: entry.deliveries + 1 });
@@ -253,7 +257,7 @@ function claim(
   const deliveredAt = time < 0 || time > now ? now : time;
   run.work += ids.length;
   const claimed = ids.filter((id) => {
-    if (id[1] < stream.first) return void group.settle(id);
+    if (id[1] < firstEntryOf(stream)) return void group.settle(id);
     const entry = group.pending.get(id);
     if (entry === undefined ? !forced.has(String(id)) : now - entry.deliveredAt < idleMin) return false;
     const counted = deliveries ?? (entry?.deliveries ?? 1) + (delivers ? 1 : 0);
@@ -277,7 +281,7 @@ function claimFrom(
   let at = 0;
   for (; at < Math.min(entries.length, looksPerClaim * count) && ids.length + trimmed.length < count; at++) {
     const { id, deliveredAt, deliveries } = entries[at]!;
-    if (id[1] < stream.first) {
+    if (id[1] < firstEntryOf(stream)) {
       group.settle(id);
       trimmed.push(id);
     } else if (now - deliveredAt >= idleMin) {
@@ -293,7 +297,7 @@ function claimFrom(
 
 function describeGroups({ stream }: Run): EntryAnswer<'groups'> {
   const value = Array.from(stream.redisGroups ?? [], ([name, { consumers, pending, last, next }]) => {
-    const lag = compareIds(last, lastIdOf(stream)) >= 0 ? 0 : stream.next - Math.max(next, stream.first);
+    const lag = compareIds(last, lastIdOf(stream)) >= 0 ? 0 : stream.next - Math.max(next, firstEntryOf(stream));
     return [name, consumers.size, pending.size, last, next, lag] as const;
   });
   return { value };

@@ -117,7 +117,7 @@ export async function gather(
       await whenWritable(client);
       const { value: piece } = await pieces.next();
       left -= piece?.entries.length ?? 0;
-      if (piece?.left !== left) throw new Refusal('ERR entries were trimmed before their reply was written');
+      if (piece?.left !== left) throw new Refusal('ERR entries were removed before their reply was written');
       client.writer.value({ encoded: encodeEntries(piece.entries) });
     }
   };

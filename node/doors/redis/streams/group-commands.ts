@@ -31,6 +31,9 @@ const groupCall = (client: Client, key: string, group: string, run: (stream: Ent
 
 // -- XGROUP -----------------------------------------------------------------------------------------------------------------------
 
+/** How often MKSTREAM makes its stream again. */
+const remakesMax = 8;
+
 interface Change {
   readonly makes?: boolean;
   /** Resolves with `OK`, or a number; null: there is no such group. */
@@ -80,7 +83,10 @@ function change(words: Words, client: Client): Call {
       throw new Refusal(
         'ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically.',
       );
-    const answer = await run(stream);
+    let answer = await run(stream);
+    // Another client has deleted the stream.
+    for (let left = remakesMax; answer === null && makes && left > 0; left--)
+      answer = await run((await client.login.entries.open(key, 'read', true, steps))!);
     if (answer === null) throw noGroupFor(key, group);
     return (writer) => (answer === 'OK' ? writer.status(answer) : writer.value(Number(answer)));
   });

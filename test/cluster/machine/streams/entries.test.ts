@@ -150,6 +150,26 @@ describe('an entry that has done enough', () => {
     ]);
     expect(ask(script, 1, deliver(10_000))).toMatchObject([{ value: { first: 20_000, next: 30_000 } }]);
   });
+
+  it('has further room for operations that were put off, though not without end', () => {
+    const script = begin();
+    for (let left = 25; left > 0; left--) add(script, 1, 4_000);
+    ask(script, 1, create());
+    const retried = several(7, () => ({ ...deliver(10_000), isRetried: true }));
+    const answers = ask(script, 1, ...several(3, () => deliver(10_000)), ...retried);
+    expect(answers.map((answer) => Object.hasOwn(answer as object, 'value'))).toEqual([
+      true,
+      true,
+      false,
+      true,
+      true,
+      true,
+      true,
+      true,
+      false,
+      false,
+    ]);
+  });
 });
 
 describe('the streams of a Raft group', () => {

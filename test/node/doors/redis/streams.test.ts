@@ -148,17 +148,57 @@ describe('entries', () => {
     expect([idsOf(forwards), message, idsOf(backwards)]).toEqual([ids, ['message', 'c', 'news'], ids.toReversed()]);
   });
 
-  it('that are trimmed in the middle of a long reply end its connection', async () => {
+  it('that are deleted in the middle of a long reply end its connection', async () => {
     const { world, client } = await begin();
     await fill(client, 400, 50, '.'.repeat(20_000));
     client.stopReading();
     client.send('XRANGE s - +');
     await world.run(500);
-    await world.connect().ask('XTRIM s MAXLEN 10');
+    await world.connect().ask('DEL s');
+    await world.run(1_000);
     client.readAgain();
     await world.until(() => client.isClosed);
     expect(client.replies).toEqual([]);
-    expect(world.warnings.join()).toContain('trimmed before their reply');
+    expect(world.warnings.join()).toContain('removed before their reply');
+  });
+
+  it.each([take('g', 'c', 'NOACK '), 'XREVRANGE s + -'])(
+    'reach the client of %s although they are trimmed meanwhile',
+    async (read) => {
+      const { world, client } = await begin({
+        versions: { ...machineVersions, streams: { ...streamBounds, rangeBytesMax: 1e6 } },
+      });
+      await fill(client, 300, 50, '.'.repeat(20_000));
+      await client.ask('XGROUP CREATE s g 0');
+      client.stopReading();
+      client.send(read);
+      await world.run(500);
+      expect(await world.connect().all('XTRIM s MAXLEN 1', 'XLEN s')).toEqual([299, 1]);
+      await world.run(5_000);
+      client.readAgain();
+      const [reply] = await client.take();
+      expect(read.startsWith('XREADGROUP') ? firstOf(reply) : reply).toHaveLength(300);
+    },
+  );
+
+  it('that are trimmed leave their stream after a while, also if nothing else happens', async () => {
+    const { world, client } = await begin(smallRanges);
+    await fill(client, 90, 3, '.'.repeat(40));
+    await client.ask('XTRIM s MAXLEN 50');
+    await world.run(20_000);
+    await client.ask('XTRIM s MAXLEN 5');
+    await world.run(25_000);
+    expect(await world.status('s')).toMatchObject({ ready: 50 });
+    await world.run(35_000);
+    expect(await world.status('s')).toMatchObject({ ready: 5 });
+  });
+
+  it('make their stream again beside a client that deletes it', async () => {
+    const { world, client } = await begin();
+    await fill(client, 1);
+    world.connect(3).send(...Array(40).fill(['DEL s', 'LLEN k']).flat());
+    const replies = await client.all(...Array(20).fill(['XADD s * a 1', 'XGROUP CREATE s g $ MKSTREAM']).flat());
+    expect(replies.filter((reply) => !/^(\d+-\d+$|\+OK|-BUSYGROUP)/.test(reply as string))).toEqual([]);
   });
 
   it('can have 16 MiB', async () => {
