@@ -17,6 +17,7 @@ import { machineOf } from '../support/machines.ts';
 import { type Lease, MemoryCluster, type MemoryNode, statusOf } from '../support/memory-cluster.ts';
 import { consume, declareQueue, Publisher } from '../support/messages.ts';
 import { MqttWorld } from '../support/mqtt-world.ts';
+import { checkEntries, entriesSince } from './entries.ts';
 import { goldenBytes, goldenConfig, goldenVersions, readGolden } from './folders.ts';
 import { checkLists, listsSince } from './lists.ts';
 import {
@@ -355,7 +356,7 @@ describe.each(goldenVersions())('the golden data folders of version %i', (versio
 });
 
 it.each(goldenVersions().filter((version) => version >= sessionsSince))(
-  'the golden data folders of version %i continue their sessions of MQTT, and their lists',
+  'the golden data folders of version %i continue their sessions of MQTT, and what Redis has stored',
   async (version) => {
     const world = await MqttWorld.start({ nodes, seed: 7, limits: goldenLimits, mqtt });
     const openDoors = async () => {
@@ -369,6 +370,7 @@ it.each(goldenVersions().filter((version) => version >= sessionsSince))(
     await openDoors();
     for (const place of places) await checkSessions(world, place);
     for (const place of version < listsSince ? [] : places) await checkLists(world, place);
+    for (const place of version < entriesSince ? [] : places) await checkEntries(world, place);
     await restartAt(world.cluster, openedLater);
     await openDoors();
     for (const place of places) await checkSessionsLater(world, place);

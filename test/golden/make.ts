@@ -25,6 +25,7 @@ import { type MemoryNode, statusOf } from '../support/memory-cluster.ts';
 import { consume, declareQueue, Publisher } from '../support/messages.ts';
 import { MqttWorld } from '../support/mqtt-world.ts';
 import { newMessage } from '../support/new-message.ts';
+import { writeEntries } from './entries.ts';
 import { goldenBytes, goldenConfig, listFiles, writeGolden } from './folders.ts';
 import { writeLists } from './lists.ts';
 import {
@@ -90,6 +91,7 @@ class Scene {
     await this.#leaveSparse();
     await writeSessions(world, 3, 'snapshot');
     await writeLists(world, 3, 'snapshot');
+    await writeEntries(world, 3, 'snapshot');
     await this.#heed();
     await this.#invite();
     await this.#work();
@@ -101,6 +103,7 @@ class Scene {
     await this.#tune();
     await writeSessions(world, 3, 'log');
     await writeLists(world, 3, 'log');
+    await writeEntries(world, 3, 'log');
     // Some entries come after the last snapshots.
     await this.cluster.clock.run(1_000);
   }
