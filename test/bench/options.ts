@@ -106,11 +106,13 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
                 clean    --n idle subscribers (default 10,000) at the first node: memory for each, and the time until all are subscribed at
                          the other nodes after its kill. A given broker needs --pid, and --disrupt for the kill of its first --pid
                 lasting  the same with lasting sessions
-  redis       lists and channels at each --url and --against (redis://user:password@host:port) in turns, with 1 KiB; without --url it starts three
+  redis       lists, channels and streams at each --url and --against (redis://user:password@host:port) in turns, with 1 KiB; without --url it starts three
               nodes and measures at each. Needs redis-benchmark. Its --trials:
                 pipeline  --n LPUSH (default 100,000), then as many RPOP: --window in a pipeline (100), --publishers connections (1)
                 single    --n LPUSH (default 2,000), one at a time: the median time
                 wake      --n times (default 500) from LPUSH to the reply of a waiting BRPOP: the median time
+                stream    as pipeline with XADD; then one consumer reads and acknowledges the stream, --window entries at a time
+                entry     as wake, from XADD to a waiting XREADGROUP
                 publish   --n PUBLISH (default 100,000), --window in a pipeline, until one subscriber has all
                 fanout    the same (default 5,000) for --consumers subscribers (100)
                 notify    as wake, from PUBLISH to a subscriber

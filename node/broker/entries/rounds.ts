@@ -129,8 +129,12 @@ export class Rounds {
         );
         if (stale !== null) return stale;
       }
-      const isMissing = ({ key, use, makes, steps }: Job) =>
-        makes === true && !steps?.error && !errors.has(key) && findStream(session, key, use) === null;
+      const isMissing = ({ key, use, makes, steps, entry }: Job) =>
+        makes === true &&
+        (entry === undefined || session.broker.cluster.alarm === null) &&
+        !steps?.error &&
+        !errors.has(key) &&
+        findStream(session, key, use) === null;
       const missing = [...new Set(jobs.filter(isMissing).map(({ key }) => key))].slice(0, madeAtOnceMax);
       if (missing.length === 0 || !session.isOpen) break;
       const make = (key: string) =>
@@ -189,6 +193,7 @@ export class Rounds {
     const { cluster } = session.broker;
     const stream =
       steps?.error ?? (entry?.trim ? refusalOf(session, key, 'trim') : null) ?? findStream(session, key, use);
+    if (stream === null && makes && entry !== undefined && cluster.alarm !== null) return alarmed(cluster.alarm);
     if (stream === null) return (makes && errors.get(key)) || null;
     if (stream instanceof BrokerError) return stream;
     if (uid !== undefined && uid !== stream.uid) return null;

@@ -93,6 +93,9 @@ export function locate(
 ): Location | BrokerError {
   const { cluster } = session.broker;
   const { metadata } = cluster;
+  const namesLock = ({ kind }: ListRequest) => kind !== 'type' && isLockKind(kind);
+  if (!isInForce('entries', metadata.machineVersion) && requests.some(namesLock))
+    return new BrokerError('unavailable', notYetInForce('entries', 'a lock', metadata));
   if (!isInForce('lists', metadata.machineVersion))
     return new BrokerError('unavailable', notYetInForce('lists', 'a list', metadata));
   const first = requests[0]?.kind;
@@ -103,9 +106,7 @@ export function locate(
   const unknown = new Set<string>();
   for (const request of requests) {
     const { kind, keys } = request;
-    const isOfLock = kind !== 'type' && isLockKind(kind);
-    if (isOfLock && !isInForce('entries', metadata.machineVersion))
-      return new BrokerError('unavailable', notYetInForce('entries', 'a lock', metadata));
+    const isOfLock = namesLock(request);
     const refused =
       refusalOf(session, request) ?? ('values' in request && cluster.alarm !== null ? alarmed(cluster.alarm) : null);
     if (refused !== null) return refused;

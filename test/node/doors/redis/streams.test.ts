@@ -579,6 +579,22 @@ it('a user needs write to add, read to read, and configure to make, trim or dele
   expect(await user.take()).toEqual(refused(['XREAD']));
 });
 
+it('XADD is refused during a disk alarm and makes no stream, and consumers go on', async () => {
+  const mib = 1024 * 1024;
+  const { world, client } = await begin({
+    nodes: 1,
+    limits: { disk: { freeBytesMin: 4 * mib, reserveBytes: mib, checkMilliseconds: 100 } },
+  });
+  const ids = await fill(client, 1);
+  const { disk, cluster } = world.cluster.node(1);
+  disk.put('filler', Buffer.alloc(40 * mib));
+  disk.capacity = disk.usedBytes() + 2 * mib;
+  await world.until(() => cluster.alarm !== null);
+  const full = expect.stringMatching(/^-OOM/);
+  expect(await client.all('XADD s * a 1', 'XADD new * a 1', 'EXISTS new')).toEqual([full, full, 0]);
+  expect(idsOf(firstOf(await client.ask('XGROUP CREATE s g 0', take())))).toEqual(ids);
+});
+
 it('without a majority, commands get LOADING', async () => {
   const { world, client } = await begin();
   await client.ask('XGROUP CREATE s g $ MKSTREAM');
