@@ -84,7 +84,7 @@ export interface Location {
 }
 
 /** Where a session watches lists, and one of these. */
-export type Anchor = Pick<QueueRecord, 'shard' | 'name'>;
+export type Anchor = Pick<QueueRecord, 'shard' | 'name'> & { readonly keys?: ReadonlySet<string> };
 
 export function locate(
   session: SessionContext,
@@ -104,6 +104,8 @@ export function locate(
   let stranger: string | null = null;
   let lock: string | null = null;
   const unknown = new Set<string>();
+  if (first === 'check')
+    for (const key of watched?.keys ?? []) if (metadata.queue(session.vhost, key) === undefined) unknown.add(key);
   for (const request of requests) {
     const { kind, keys } = request;
     const isOfLock = namesLock(request);
@@ -115,7 +117,7 @@ export function locate(
       if (queue === undefined) {
         if (kind === 'push' || (kind === 'move' && key === keys[1])) missing.push(key);
         if (isOfLock) lock = key;
-        else if (kind === 'type' || kind === 'delete') unknown.add(key);
+        else if (kind === 'type' || kind === 'delete' || kind === 'watch') unknown.add(key);
         continue;
       }
       const why = unfitness(session, queue) ?? (isOfLock && queue.shard !== databaseShard(session) ? 'a queue' : null);

@@ -183,7 +183,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     if (!(location instanceof BrokerError)) {
       if (requests[0]!.kind === 'check' && this.#areWatchesLost()) this.#fail(1, null);
       else if (this.#isThrottled(first)) this.#rest(this.session.restMilliseconds);
-      else if (location.unlocked.length > 0 && isDivisible) this.#replaceFirst(divide(this.session, requests));
+      else if (location.unlocked.length > 0 && isDivisible === true) this.#replaceFirst(divide(this.session, requests));
       else if (location.unlocked.length > 0 && this.#probed !== first) this.#probeLocks(location.unlocked);
       else if (location.missing.length > 0) this.#makeLists(location);
       else if (this.session.broker.cluster.pipe(location.shard).isStalled)

@@ -97,6 +97,11 @@ it('a transaction or a move with a queue of another shard overlooks no lock, and
   expect(await client.ask('MULTI', `RPUSH ${queue} x`, 'DEL nothing', 'EXISTS none', 'EXEC')).toEqual([1, 0, 0]);
   expect(await client.ask('MULTI', `RPUSH ${queue} y`, 'DEL nothing k', 'EXEC')).toEqual(apart);
   expect(await client.ask('MULTI', `RPUSH ${queue} y`, 'GET k', 'EXEC')).toEqual(apart);
+  const push = ['MULTI', `RPUSH ${queue} y`, 'EXEC'];
+  expect(await client.all(`WATCH k ${queue}`, ...push)).toEqual([apart, '+OK', '+QUEUED', apart]);
+  await client.ask(`WATCH ${queue} free`);
+  await world.connect(2).ask('SET free t NX');
+  expect(await client.ask(...push)).toMatch(/^-CROSSSLOT .*'free'/);
   const moves = [`LMOVE ${queue} k LEFT LEFT`, `LMOVE ${queue} new LEFT LEFT`];
   expect(await client.all(...moves, `LLEN ${queue}`, 'GET k')).toEqual([apart, 'x', 0, 't']);
 });
