@@ -78,6 +78,12 @@ export const redisSettings = {
     64 * GiB,
     'the same for all clients of a process together, with a large body once for all; beyond it redis.write.buffer.bytes may wait for each',
   ),
+  'redis.replies.bytes.max': bytes(
+    512 * MiB,
+    1 * MiB,
+    64 * GiB,
+    'entries of streams that wait for all clients of a process; beyond it the connections with the oldest ones end',
+  ),
   'redis.command.bytes.max': bytes(
     32 * MiB,
     16 * KiB,

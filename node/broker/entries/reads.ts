@@ -38,6 +38,8 @@ const pieceSlackBytes = 256 * 1024;
 const bytesPerTurnMax = 4 * 1024 * 1024;
 const readBytes = 32 * 1024;
 const recordBytes = 512;
+const passedBytes = 64;
+const unpackedBytes = 4 * 1024;
 
 export const bytesOf = ({ message }: { readonly message: StoredMessage }): number =>
   message.bodyStart - message.keyStart + bodyBytesOf(message);
@@ -78,7 +80,15 @@ export class Reads {
 
   /** Resolves in a turn that has room for these records. */
   pace(records: readonly { readonly message: StoredMessage }[]): Promise<void> | undefined {
-    const bytes = readBytes + recordBytes * records.length + sumOf(records);
+    return this.#pace(readBytes + recordBytes * records.length + sumOf(records));
+  }
+
+  /** The same before records of Kafka's batches are passed over, and unpacked. */
+  paceUnpacking(passed: number, unpacked: number): Promise<void> | undefined {
+    return this.#pace(readBytes + passedBytes * Math.max(0, passed) + unpackedBytes * unpacked);
+  }
+
+  #pace(bytes: number): Promise<void> | undefined {
     if (this.#spent >= bytesPerTurnMax) return new Promise((resolve) => this.#waiting.push({ bytes, resolve }));
     this.#spend(bytes);
     return undefined;

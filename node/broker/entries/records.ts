@@ -3,7 +3,16 @@
 //
 // State owned: the size of the records so far.
 
-import type { EntryId, KnownTimes, QueueRecord, StreamPiece, StreamStart, Turns } from '../../../cluster/index.ts';
+import {
+  type EntryId,
+  isRecordBatch,
+  type KnownTimes,
+  offsetsOf,
+  type QueueRecord,
+  type StreamPiece,
+  type StreamStart,
+  type Turns,
+} from '../../../cluster/index.ts';
 import type { SessionContext } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import { recordsLost } from '../streams/lost.ts';
@@ -111,8 +120,19 @@ export class Records {
       if (piece === null) return;
       if (piece.next === from && mayEnd && from > first) return;
       if (piece.next === from) await this.#awaitRecord(from);
-      const slices = singles(piece, from, { queue: name, limits: options.batchLimits });
+      // A piece that others have read can begin earlier.
+      const records = piece.records.filter(
+        ({ offset, message }) => offset < next && offset + offsetsOf(message) > from,
+      );
+      const hasBatches = records.some(({ message }) => isRecordBatch(message));
+      const slices = singles({ records, next: piece.next }, from, {
+        queue: name,
+        limits: options.batchLimits,
+        until: next,
+      });
       for (let isLast = false; !isLast && from < next; ) {
+        if (hasBatches)
+          await this.#whileOpen(reads.paceUnpacking(from - records[0]!.offset, Math.min(next, piece.next) - from));
         const { value, done } = slices.next();
         const entries = value.records
           .filter(({ offset }) => offset >= from && offset < next)

@@ -26,6 +26,8 @@ export interface SinglesTerms {
   readonly limits: BatchLimits;
   /** The most that the reader can take. Absent: no limit. */
   readonly propertiesBytesMax?: number | undefined;
+  /** Records of batches from this offset on are left out. Absent: none is. */
+  readonly until?: number;
 }
 
 /** Yields slices of a piece, and returns the last one. Other clients should get a turn between two of them. */
@@ -36,6 +38,7 @@ export function* singles(piece: StreamPiece, from: StreamStart, terms: SinglesTe
   if (!piece.records.some(({ message }) => isRecordBatch(message))) return piece;
   let slice: Slice = { records: [], next: typeof from === 'number' ? from : 0, bytes: 0, items: 0 };
   for (const record of piece.records) {
+    if (record.offset >= (terms.until ?? piece.next)) break;
     if (!isRecordBatch(record.message)) {
       if (record.offset >= slice.next) slice.records.push(record);
       continue;
@@ -64,6 +67,7 @@ function fill(slice: Slice, { offset, time, message }: StreamRecord, body: Buffe
   for (const { scan } = stored; stored.next(); ) {
     const own = offset + stored.place;
     if (own < slice.next) continue;
+    if (terms.until !== undefined && own >= terms.until) return true;
     if (slice.items >= sliceItemsMax || (slice.items > 0 && slice.bytes + scan.bytes > sliceBytesMax)) {
       slice.next = own;
       return false;

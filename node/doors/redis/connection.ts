@@ -21,6 +21,7 @@ import { errorText, Refusal } from './errors.ts';
 import { Login, type LoginOwner, protocolName } from './login.ts';
 import { CommandReader } from './reader.ts';
 import { Replies, type RepliesOwner } from './replies.ts';
+import type { WaitingReply } from './reply-memory.ts';
 import type { Call, Client, Done, RedisService } from './service.ts';
 import { Subscriptions, type SubscriptionsOwner } from './subscriptions.ts';
 import { optionOf, type Words } from './words.ts';
@@ -59,6 +60,9 @@ export class RedisConnection
   #lastOfStreams: Call | null = null;
   readonly #behind = new Map<Call, ListTransaction[]>();
   #whenWritable: (() => void) | null = null;
+  /** Replies with entries that are not sent. The last so many belong to no write yet. */
+  readonly #waitingReplies: WaitingReply[] = [];
+  #unwrittenReplies = 0;
   #batchBytes = 0;
   /** Commands and their memory since the connection last waited. */
   #turnCommands = 0;
@@ -284,6 +288,15 @@ export class RedisConnection
     return this.writer;
   }
 
+  writeEntries(encoded: readonly Buffer[]): void {
+    if (this.#isEnding) return;
+    for (const bytes of encoded) this.writer.encoded(bytes);
+    const reply = this.#leaving === null ? this.service.replyMemory.add(this, encoded) : null;
+    if (reply === null) return;
+    this.#waitingReplies.push(reply);
+    this.#unwrittenReplies++;
+  }
+
   breakOff(reason: string): void {
     this.#close(reason);
     this.#endSession();
@@ -306,6 +319,16 @@ export class RedisConnection
   }
 
   #takeWhenSent(): (() => void) | undefined {
+    const [popsSent, replies] = [this.#takePopsSent(), this.#unwrittenReplies];
+    if (replies === 0) return popsSent;
+    this.#unwrittenReplies = 0;
+    return () => {
+      this.service.replyMemory.release(this.#waitingReplies.splice(0, replies));
+      popsSent?.();
+    };
+  }
+
+  #takePopsSent(): (() => void) | undefined {
     if (!this.#replies.hasPopped) return undefined;
     const sent = this.login.lists?.takeWhenSent();
     this.#replies.hasPopped = false;
@@ -458,6 +481,7 @@ export class RedisConnection
     if (this.#isEnding) return;
     this.#isEnding = true;
     this.#leaving?.close();
+    this.service.replyMemory.release(this.#waitingReplies.splice(0));
     this.login.end(() => this.#setLife('closed'));
   }
 

@@ -90,6 +90,7 @@ export function redisOptions(settings: Settings): RedisOptions {
     assemblyBytesMax: settings['redis.assembly.bytes.max'],
     subscriberBytesMax: settings['redis.subscriber.bytes.max'],
     subscribersBytesMax: settings['redis.subscribers.bytes.max'],
+    repliesBytesMax: settings['redis.replies.bytes.max'],
     backlogBytesMax: settings['redis.backlog.bytes.max'],
     lingerMilliseconds: settings['publish.deadline.milliseconds'],
   };

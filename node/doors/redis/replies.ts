@@ -84,9 +84,9 @@ export class Replies implements ListEvents {
 
   /** True if a call before the first wait has an effect that lasts without its client. */
   get hasChanges(): boolean {
-    for (const { requests, waitMilliseconds, begin } of this.#calls.slice(this.#first)) {
+    for (const { requests, waitMilliseconds, begin, onlyReads } of this.#calls.slice(this.#first)) {
       if (waitMilliseconds !== undefined) return false;
-      if (begin !== undefined || requests.some(({ kind }) => lasting.has(kind))) return true;
+      if ((begin !== undefined && !onlyReads) || requests.some(({ kind }) => lasting.has(kind))) return true;
     }
     return false;
   }

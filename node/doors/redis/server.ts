@@ -4,6 +4,7 @@ import { Counters } from '../../observe/statistics/connections.ts';
 import { Assembly } from '../listener/assembly.ts';
 import { Listener, type ListenerNode } from '../listener/listener.ts';
 import { RedisConnection } from './connection.ts';
+import { ReplyMemory } from './reply-memory.ts';
 import type { RedisOptions } from './service.ts';
 
 export function createRedisServer(options: RedisOptions, node: ListenerNode): Listener {
@@ -11,6 +12,7 @@ export function createRedisServer(options: RedisOptions, node: ListenerNode): Li
   const service = {
     options,
     assembly,
+    replyMemory: new ReplyMemory(options.repliesBytesMax),
     wall: () => node.clock.wall(),
     lastId: 0,
     leavingBytes: 0,

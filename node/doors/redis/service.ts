@@ -10,6 +10,7 @@ import type { BacklogService } from '../listener/backlog.ts';
 import type { NamelessOptions } from '../listener/credentials.ts';
 import type { ListenerOptions, SocketHost } from '../listener/protocol.ts';
 import type { WaitingService } from '../listener/waiting-memory.ts';
+import type { ReplyMemory } from './reply-memory.ts';
 import type { Subcommands, Words } from './words.ts';
 import type { ReplyWriter } from './writer.ts';
 
@@ -33,6 +34,7 @@ export interface RedisOptions extends ListenerOptions, NamelessOptions {
   readonly assemblyBytesMax: number;
   readonly subscriberBytesMax: number;
   readonly subscribersBytesMax: number;
+  readonly repliesBytesMax: number;
   /** Commands that are read ahead of a client that reads its replies; as many are carried out at a time. */
   readonly backlogBytesMax: number;
   /** Longest time that a connection whose socket has closed works on its last commands. */
@@ -42,6 +44,7 @@ export interface RedisOptions extends ListenerOptions, NamelessOptions {
 export interface RedisService extends BacklogService, WaitingService {
   readonly options: RedisOptions;
   readonly assembly: Assembly;
+  readonly replyMemory: ReplyMemory;
   lastId: number;
   /** Milliseconds since 1970. */
   wall(): number;
@@ -72,6 +75,8 @@ export interface Call extends ListTransaction {
   /** The streams whose entries it reads, and those whose entries it removes altogether. */
   readonly reads?: readonly string[];
   readonly empties?: readonly string[];
+  /** It has no effect but its reply. */
+  readonly onlyReads?: boolean;
   /** Returns why the user may not make such a call, or null. */
   refusal?(): BrokerError | null;
 }
@@ -97,6 +102,8 @@ export interface Client {
   /** A call has written a part of its reply. It must reset this. */
   isWriting: boolean;
   beginWriting(): ReplyWriter;
+  /** Writes entries in RESP, whose memory counts until they are sent. */
+  writeEntries(encoded: readonly Buffer[]): void;
   /** Ends the connection, because such a reply cannot be completed. */
   breakOff(reason: string): void;
   /** The first call waits for entries, and has got none: the connection may end meanwhile. */

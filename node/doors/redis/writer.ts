@@ -8,14 +8,7 @@ import type { StoredMessage } from '../../message/types.ts';
 import type { OutputBuffer } from '../listener/output-buffer.ts';
 
 /** A text or bytes are a bulk string. */
-export type Value =
-  | string
-  | Buffer
-  | number
-  | null
-  | readonly Value[]
-  | Map<string, Value>
-  | { readonly encoded: readonly Buffer[] };
+export type Value = string | Buffer | number | null | readonly Value[] | Map<string, Value>;
 
 export class ReplyWriter {
   version: 2 | 3 = 2;
@@ -38,7 +31,12 @@ export class ReplyWriter {
     this.#ascii(count === null && this.version === 3 ? '_\r\n' : `*${count ?? -1}\r\n`);
   }
 
-  /** So many names and their values must follow: in RESP2 each pair in an array of its own. */
+  /** So many names and their values must follow. */
+  map(count: number): void {
+    this.#ascii(this.version === 3 ? `%${count}\r\n` : `*${2 * count}\r\n`);
+  }
+
+  /** As `map`, but in RESP2 each pair in an array of its own. */
   pairs(count: number): void {
     this.#ascii(`${this.version === 3 ? '%' : '*'}${count}\r\n`);
   }
@@ -49,10 +47,9 @@ export class ReplyWriter {
     else if (typeof value === 'string') this.#bulk('$', Buffer.from(value));
     else if (Buffer.isBuffer(value)) this.#bulk('$', value);
     else if (value instanceof Map) {
-      this.#ascii(this.version === 3 ? `%${value.size}\r\n` : `*${2 * value.size}\r\n`);
+      this.map(value.size);
       for (const pair of value) for (const part of pair) this.value(part);
-    } else if ('encoded' in value) for (const bytes of value.encoded) this.encoded(bytes);
-    else {
+    } else {
       this.array(value.length);
       for (const item of value) this.value(item);
     }

@@ -112,13 +112,13 @@ export async function gather(
   const write = async () => {
     client.beginWriting();
     stream.delivered(count + left);
-    client.writer.value({ encoded: first.splice(0) });
+    client.writeEntries(first.splice(0));
     while (left > 0) {
       await whenWritable(client);
       const { value: piece } = await pieces.next();
       left -= piece?.entries.length ?? 0;
       if (piece?.left !== left) throw new Refusal('ERR entries were removed before their reply was written');
-      client.writer.value({ encoded: encodeEntries(piece.entries) });
+      client.writeEntries(encodeEntries(piece.entries));
     }
   };
   return { count: count + left, write };

@@ -127,16 +127,16 @@ const range = (isBackwards: boolean): Command => ({
       await entries.write();
       return written;
     });
-    return { ...call, reads: [key] };
+    return { ...call, reads: [key], onlyReads: true };
   },
 });
 
 /** How often XINFO STREAM begins again because the entries at its ends were trimmed. */
 const attemptsMax = 3;
 
-type Description = (stream: EntryStream, words: Words) => Promise<Write | null>;
+type Description = (stream: EntryStream, words: Words, client: Client) => Promise<Write | null>;
 
-const describeStream: Description = async (stream, [, option]) => {
+const describeStream: Description = async (stream, [, option], client) => {
   if (optionOf(option) === 'FULL')
     throw new Refusal('ERR Warren has no XINFO STREAM FULL: use XINFO GROUPS, XINFO CONSUMERS and XPENDING');
   if (option !== undefined)
@@ -156,21 +156,29 @@ const describeStream: Description = async (stream, [, option]) => {
     for await (const piece of stream.read(ends)) entries.push(...piece.entries);
     // Trimmed meanwhile.
     if (entries.length < ends.length && attempt < attemptsMax) continue;
-    const [oldest = null, newest = oldest] = entries.map((entry) => ({ encoded: encodeEntries([entry]) }));
-    return withValue(
-      new Map<string, Value>([
-        ['length', next - first],
-        ['radix-tree-keys', 0],
-        ['radix-tree-nodes', 0],
-        ['last-generated-id', idText(last)],
-        ['max-deleted-entry-id', idText(firstId)],
-        ['entries-added', next],
-        ['recorded-first-entry-id', idText(entries[0] === undefined ? firstId : [entries[0].time, entries[0].offset])],
-        ['groups', groups],
+    const [oldest, newest = oldest] = entries;
+    const figures = {
+      length: next - first,
+      'radix-tree-keys': 0,
+      'radix-tree-nodes': 0,
+      'last-generated-id': idText(last),
+      'max-deleted-entry-id': idText(firstId),
+      'entries-added': next,
+      'recorded-first-entry-id': idText(oldest === undefined ? firstId : [oldest.time, oldest.offset]),
+      groups,
+    };
+    return (writer) => {
+      writer.map(Object.keys(figures).length + 2);
+      for (const value of Object.entries(figures).flat()) writer.value(value);
+      for (const [name, entry] of [
         ['first-entry', oldest],
         ['last-entry', newest],
-      ]),
-    );
+      ] as const) {
+        writer.value(name);
+        if (entry === undefined) writer.value(null);
+        else client.writeEntries(encodeEntries([entry]));
+      }
+    };
   }
 };
 
@@ -204,7 +212,7 @@ function describe(words: Words, client: Client): Call {
   const [run, key] = [subcommandOf('XINFO', descriptions, words), keyOf(words[1])];
   return loneCall(client, { keys: [key], uses: ['read'] }, async (steps) => {
     const stream = await client.login.entries.open(key, 'read', false, steps);
-    const write = stream && (await run(stream, words.slice(1)));
+    const write = stream && (await run(stream, words.slice(1), client));
     if (write === null) throw new Refusal('ERR no such key');
     return write;
   });

@@ -6,6 +6,9 @@ import { streamBounds } from '../../../../cluster/machine/streams/bounds.ts';
 import { Ranges } from '../../../../cluster/machine/streams/ranges.ts';
 import { machineVersions, metadataVersions, shardVersions } from '../../../../cluster/machine/versions.ts';
 import type { ReadRecords } from '../../../../node/broker/api.ts';
+import type { Topic } from '../../../../node/broker/topics/api.ts';
+import { writeBatch } from '../../../../node/message/kafka-batch/batch.ts';
+import { RecordScan } from '../../../../node/message/kafka-batch/record-scan.ts';
 import { readStored } from '../../../../node/message/stored.ts';
 import { foreign } from '../../../support/door-world.ts';
 import { type RedisScript, RedisWorld } from '../../../support/redis-world.ts';
@@ -199,6 +202,47 @@ describe('entries', () => {
     world.connect(3).send(...Array(40).fill(['DEL s', 'LLEN k']).flat());
     const replies = await client.all(...Array(20).fill(['XADD s * a 1', 'XGROUP CREATE s g $ MKSTREAM']).flat());
     expect(replies.filter((reply) => !/^(\d+-\d+$|\+OK|-BUSYGROUP)/.test(reply as string))).toEqual([]);
+  });
+
+  it('that wait for slow clients have a common bound, at which the oldest reply goes', async () => {
+    const { world, client } = await begin({ settings: { 'redis.replies.bytes.max': 5 * 1024 * 1024 } });
+    const ids = await fill(client, 3, 1, '.'.repeat(2_000_000));
+    const slow = [ids[0], ids[1], ids[1], ids[2]].map((id) => ({ id, reader: world.connect() }));
+    for (let times = 0; times < 3; times++) expect(await world.connect().ask('XRANGE s - +')).toHaveLength(3);
+    for (const { id, reader } of slow) {
+      reader.stopReading();
+      reader.send(`XRANGE s ${id} ${id}`);
+      await world.run();
+    }
+    await world.run(3_000);
+    expect(slow.map(({ reader }) => reader.isClosed)).toEqual([true, false, false, false]);
+  });
+
+  it("of Kafka's batches are unpacked only as far as they are read", async () => {
+    const { world, client } = await begin();
+    await client.ask('XGROUP CREATE s g $ MKSTREAM');
+    const records = Array.from({ length: 3_000 }, (_, at) => ({
+      time: 1,
+      key: null,
+      value: Buffer.from(`${at}`),
+      headers: [],
+    }));
+    const { topics } = world.other().connection;
+    const [partition] = (topics.find('s', 'write') as Topic).partitions;
+    topics.append(partition!, writeBatch(records, 0), records.length, () => {});
+    await world.run();
+    const unpacking = vi.spyOn(RecordScan.prototype, 'content');
+    onTestFinished(() => unpacking.mockRestore());
+    const [id] = idsOf(await client.ask('XRANGE s - + COUNT 1'));
+    const middle = `${halvesOf(id!)[0]}-1500`;
+    expect(await client.ask(`XRANGE s ${middle} + COUNT 2`)).toEqual([
+      [middle, ['body', '1500']],
+      [expect.any(String), ['body', '1501']],
+    ]);
+    expect(unpacking.mock.calls.length).toBeLessThan(10);
+    expect(firstOf(await client.ask(take())).map(([, fields]) => fields![1])).toEqual(
+      records.map(({ value }) => `${value}`),
+    );
   });
 
   it('can have 16 MiB', async () => {
