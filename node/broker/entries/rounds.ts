@@ -26,12 +26,12 @@ export interface Job {
   readonly key: string;
   readonly use: EntryUse;
   readonly steps: Steps | null;
-  readonly makes?: boolean;
+  readonly makes?: boolean | undefined;
   /** Only this stream counts. */
-  readonly uid?: number;
+  readonly uid?: number | undefined;
   /** With neither of these, the job only finds its stream. */
-  readonly entry?: NewEntry;
-  readonly operation?: EntryOperation;
+  readonly entry?: NewEntry | undefined;
+  readonly operation?: EntryOperation | undefined;
 }
 
 /** Null: there is no such stream. */
@@ -65,7 +65,9 @@ export class Rounds {
 
   run(job: Job): Promise<Done> {
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ ...job, resolve, reject });
+      // No spreading: it is slow for objects of several shapes.
+      const { key, use, steps, makes, uid, entry, operation } = job;
+      this.#waiting.push({ key, use, steps, makes, uid, entry, operation, resolve, reject });
       if (this.#isBusy) return;
       this.#isBusy = true;
       // The door makes its further requests of this turn first.

@@ -6,7 +6,7 @@ import { BrokerError } from '../../base/errors.ts';
 import type { ListEvents, ListRequest } from '../../broker/lists/api.ts';
 import type { StoredMessage } from '../../message/types.ts';
 import { errorText, Refusal } from './errors.ts';
-import type { Call } from './service.ts';
+import type { Call, Company } from './service.ts';
 import type { ReplyWriter } from './writer.ts';
 
 const lasting = new Set<ListRequest['kind']>([
@@ -21,7 +21,6 @@ const lasting = new Set<ListRequest['kind']>([
   'prolong',
 ]);
 
-type Company = NonNullable<Call['company']>;
 const ofChannels: Company = { name: 'PUBLISH', key: null };
 
 export interface RepliesOwner {

@@ -50,6 +50,12 @@ export interface RedisService extends BacklogService, WaitingService {
   wall(): number;
 }
 
+/** Calls begin together if all have the same name, or all the same key. Null is never the same. */
+export interface Company {
+  readonly name: string | null;
+  readonly key: string | null;
+}
+
 /** A command whose arguments were read. */
 export interface Call extends ListTransaction {
   /**
@@ -66,8 +72,8 @@ export interface Call extends ListTransaction {
    * waits for `ready`.
    */
   begin?(ready: () => void): void;
-  /** Calls begin together if all have the same name, or all the same key. Null is never the same. Absent: the name of the calls on channels. */
-  readonly company?: { readonly name: string | null; readonly key: string | null };
+  /** Absent: that of the calls on channels. */
+  readonly company?: Company;
   /** The requests of later calls wait for its reply. */
   readonly isOfStreams?: true;
   /** Set in a transaction with streams, whose calls are carried out one by one. */

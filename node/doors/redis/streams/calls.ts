@@ -4,7 +4,7 @@ import type { EntryId } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { EntryPiece, EntryStream, EntryUse, Span, Steps } from '../../../broker/entries/api.ts';
 import { errorText, Refusal } from '../errors.ts';
-import type { Call, Client } from '../service.ts';
+import type { Call, Client, Company } from '../service.ts';
 import type { ReplyWriter } from '../writer.ts';
 import { encodeEntries } from './fields.ts';
 
@@ -17,11 +17,12 @@ export interface Uses {
 }
 
 /** `run` resolves with what writes its reply, or the end of it. */
-function callOf(client: Client, { keys, uses }: Uses, run: (call: Call) => Promise<Write>): Call {
+function callOf(client: Client, { keys, uses }: Uses, company: Company, run: (call: Call) => Promise<Write>): Call {
   let write: Write;
   return {
     requests: [],
     isOfStreams: true,
+    company,
     refusal() {
       let refused: BrokerError | null = null;
       for (const key of keys) for (const use of uses) refused ??= client.login.entries.refusal(key, use);
@@ -56,20 +57,14 @@ export const promptCall = (
   name: string,
   uses: Uses,
   run: (steps: Steps | null) => Promise<Write>,
-): Call => ({ ...callOf(client, uses, ({ steps }) => run(steps ?? null)), company: { name, key: uses.keys[0]! } });
+): Call => callOf(client, uses, { name, key: uses.keys[0]! }, ({ steps }) => run(steps ?? null));
 
 /** A call that begins when all earlier ones have their replies, and the socket has room. So it may write its reply in parts. */
-export const loneCall = (
-  client: Client,
-  uses: Uses,
-  run: (steps: Steps | null, call: Call) => Promise<Write>,
-): Call => ({
-  ...callOf(client, uses, async (call) => {
+export const loneCall = (client: Client, uses: Uses, run: (steps: Steps | null, call: Call) => Promise<Write>): Call =>
+  callOf(client, uses, { name: null, key: null }, async (call) => {
     await whenWritable(client);
     return run(call.steps ?? null, call);
-  }),
-  company: { name: null, key: null },
-});
+  });
 
 export const whenWritable = (client: Client): Promise<void> => new Promise((resolve) => client.whenWritable(resolve));
 
