@@ -1,24 +1,29 @@
 // What all of Redis's readers in this process share, so that many of them cost little memory and hold nobody up: the pieces that were read lately, a few
-// reads of each stream at a time, and the bytes of a turn.
+// reads of each stream at a time, the unpacking of Kafka's batches, and the bytes of a turn.
 //
 // State owned: these pieces, the turns of the streams that are being read, and the readers that wait for a later turn.
 
 import {
   type Clock,
   type Cluster,
+  isRecordBatch,
+  offsetsOf,
   type QueueRecord,
   type StreamAnswer,
   type StreamPiece,
   type StreamStart,
   Turns,
 } from '../../../cluster/index.ts';
+import type { BatchLimits } from '../../message/kafka-batch/batch.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
 import type { StoredMessage } from '../../message/types.ts';
+import { singles } from '../streams/singles.ts';
+import type { Span } from './api.ts';
 
 interface Owner {
   readonly cluster: Cluster;
   readonly clock: Clock;
-  readonly options: { readonly lists: { readonly deadlineMilliseconds: number } };
+  readonly options: { readonly lists: { readonly deadlineMilliseconds: number }; readonly batchLimits: BatchLimits };
 }
 
 interface Kept {
@@ -38,8 +43,8 @@ const pieceSlackBytes = 256 * 1024;
 const bytesPerTurnMax = 4 * 1024 * 1024;
 const readBytes = 32 * 1024;
 const recordBytes = 512;
-const passedBytes = 64;
-const unpackedBytes = 4 * 1024;
+/** Unpacking goes on in the next turn after this time. Nothing tells before how long a batch takes. */
+const unpackingMilliseconds = 5;
 
 export const bytesOf = ({ message }: { readonly message: StoredMessage }): number =>
   message.bodyStart - message.keyStart + bodyBytesOf(message);
@@ -47,11 +52,15 @@ export const bytesOf = ({ message }: { readonly message: StoredMessage }): numbe
 export const sumOf = (records: readonly { readonly message: StoredMessage }[]): number =>
   records.reduce((sum, record) => sum + bytesOf(record), 0);
 
+const hasBatches = (records: StreamPiece['records']): boolean => records.some(({ message }) => isRecordBatch(message));
+
 export class Reads {
   readonly #owner: Owner;
   /** The newest one first. */
   #kept: Kept[] = [];
   readonly #turns = new Map<number, { readonly turns: Turns; readers: number }>();
+  readonly #unpacking = new Turns(1);
+  #unpackingSpent = 0;
   #spent = 0;
   #waiting: { readonly bytes: number; readonly resolve: () => void }[] = [];
 
@@ -78,17 +87,33 @@ export class Reads {
     }
   }
 
+  /** Returns the piece, or if it has batches of Kafka in the span, their first records from there on as single ones. */
+  unpack({ uid, name }: QueueRecord, piece: StreamPiece, [from, until]: Span): StreamPiece | Promise<StreamPiece> {
+    const { clock, options } = this.#owner;
+    const records = piece.records.filter(({ offset, message }) => offset < until && offset + offsetsOf(message) > from);
+    if (!hasBatches(records)) return { records, next: piece.next };
+    return this.#unpacking.run(async () => {
+      const shared = this.#find(uid, from);
+      if (shared !== undefined && !hasBatches(shared.records)) return shared;
+      const began = clock.now();
+      const { value } = singles({ records, next: piece.next }, from, {
+        queue: name,
+        limits: options.batchLimits,
+        until,
+      }).next();
+      const unpacked = { records: value.records, next: Math.min(value.next, until) };
+      this.#keep(uid, from, unpacked);
+      this.#unpackingSpent += clock.now() - began;
+      if (this.#unpackingSpent < unpackingMilliseconds) return unpacked;
+      this.#unpackingSpent = 0;
+      await new Promise<void>((resolve) => clock.nextTurn(resolve));
+      return unpacked;
+    });
+  }
+
   /** Resolves in a turn that has room for these records. */
   pace(records: readonly { readonly message: StoredMessage }[]): Promise<void> | undefined {
-    return this.#pace(readBytes + recordBytes * records.length + sumOf(records));
-  }
-
-  /** The same before records of Kafka's batches are passed over, and unpacked. */
-  paceUnpacking(passed: number, unpacked: number): Promise<void> | undefined {
-    return this.#pace(readBytes + passedBytes * Math.max(0, passed) + unpackedBytes * unpacked);
-  }
-
-  #pace(bytes: number): Promise<void> | undefined {
+    const bytes = readBytes + recordBytes * records.length + sumOf(records);
     if (this.#spent >= bytesPerTurnMax) return new Promise((resolve) => this.#waiting.push({ bytes, resolve }));
     this.#spend(bytes);
     return undefined;
@@ -131,11 +156,12 @@ export class Reads {
       cluster.readStream(shard, uid, from, bytesMax, () => isWanted, done);
     });
     if (answer && answer.lostFrom === undefined && answer.records.length > 0 && typeof from === 'number')
-      this.#keep({ uid, from, piece: answer, bytes: pieceSlackBytes + sumOf(answer.records) });
+      this.#keep(uid, from, answer);
     return answer;
   }
 
-  #keep(kept: Kept): void {
+  #keep(uid: number, from: number, piece: StreamPiece): void {
+    const kept = { uid, from, piece, bytes: pieceSlackBytes + sumOf(piece.records) };
     if (this.#kept.length === 0) this.#owner.clock.after(keptMilliseconds, () => (this.#kept = []));
     let bytes = 0;
     this.#kept = [kept, ...this.#kept].filter((one) => (bytes += one.bytes) <= keptBytesMax || one === kept);

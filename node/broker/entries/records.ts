@@ -3,20 +3,10 @@
 //
 // State owned: the size of the records so far.
 
-import {
-  type EntryId,
-  isRecordBatch,
-  type KnownTimes,
-  offsetsOf,
-  type QueueRecord,
-  type StreamPiece,
-  type StreamStart,
-  type Turns,
-} from '../../../cluster/index.ts';
+import type { EntryId, KnownTimes, QueueRecord, StreamPiece, StreamStart, Turns } from '../../../cluster/index.ts';
 import type { SessionContext } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import { recordsLost } from '../streams/lost.ts';
-import { singles } from '../streams/singles.ts';
 import { unavailable } from '../topology/topology.ts';
 import type { Entry, EntryPiece, Span } from './api.ts';
 import { bytesOf, sumOf } from './reads.ts';
@@ -110,8 +100,7 @@ export class Records {
 
   /** Yields no empty slice. `mayEnd`: only the first offset is known to exist. */
   async *#slices(first: number, next: number, mayEnd = false): AsyncGenerator<Entry[], void> {
-    const { options, reads } = this.#session.broker;
-    const { name } = this.#queue;
+    const { reads } = this.#session.broker;
     for (let from = first; from < next; ) {
       const piece = await this.#read(
         from,
@@ -120,28 +109,15 @@ export class Records {
       if (piece === null) return;
       if (piece.next === from && mayEnd && from > first) return;
       if (piece.next === from) await this.#awaitRecord(from);
-      // A piece that others have read can begin earlier.
-      const records = piece.records.filter(
-        ({ offset, message }) => offset < next && offset + offsetsOf(message) > from,
-      );
-      const hasBatches = records.some(({ message }) => isRecordBatch(message));
-      const slices = singles({ records, next: piece.next }, from, {
-        queue: name,
-        limits: options.batchLimits,
-        until: next,
-      });
-      for (let isLast = false; !isLast && from < next; ) {
-        if (hasBatches)
-          await this.#whileOpen(reads.paceUnpacking(from - records[0]!.offset, Math.min(next, piece.next) - from));
-        const { value, done } = slices.next();
-        const entries = value.records
-          .filter(({ offset }) => offset >= from && offset < next)
-          .map(({ offset, time, message }) => ({ offset, time, message: shownMessage(message) }));
-        [from, isLast] = [value.next, done === true];
-        if (entries.length > 0) this.#recordBytes = bytesOf(entries.at(-1)!);
-        await this.#whileOpen(reads.pace(entries));
-        if (entries.length > 0) yield entries;
-      }
+      const { records, next: after } = await this.#whileOpen(reads.unpack(this.#queue, piece, [from, next]));
+      const entries = records
+        .filter(({ offset }) => offset >= from && offset < next)
+        .map(({ offset, time, message }) => ({ offset, time, message: shownMessage(message) }));
+      from = after;
+      await this.#whileOpen(reads.pace(entries));
+      if (entries.length === 0) continue;
+      this.#recordBytes = bytesOf(entries.at(-1)!);
+      yield entries;
     }
   }
 

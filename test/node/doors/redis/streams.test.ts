@@ -218,7 +218,7 @@ describe('entries', () => {
     expect(slow.map(({ reader }) => reader.isClosed)).toEqual([true, false, false, false]);
   });
 
-  it("of Kafka's batches are unpacked only as far as they are read", async () => {
+  it("of Kafka's batches are unpacked only as far as they are read, and once for all readers", async () => {
     const { world, client } = await begin();
     await client.ask('XGROUP CREATE s g $ MKSTREAM');
     const records = Array.from({ length: 3_000 }, (_, at) => ({
@@ -239,6 +239,8 @@ describe('entries', () => {
       [middle, ['body', '1500']],
       [expect.any(String), ['body', '1501']],
     ]);
+    const readers = Array.from({ length: 20 }, () => world.connect().send(`XRANGE s ${halvesOf(id!)[0]}-9 + COUNT 1`));
+    for (const reader of readers) expect(await reader.take()).toEqual([[[expect.any(String), ['body', '9']]]]);
     expect(unpacking.mock.calls.length).toBeLessThan(10);
     expect(firstOf(await client.ask(take())).map(([, fields]) => fields![1])).toEqual(
       records.map(({ value }) => `${value}`),
