@@ -58,7 +58,8 @@ export class Reads {
   readonly #owner: Owner;
   /** The newest one first. */
   #kept: Kept[] = [];
-  readonly #turns = new Map<number, { readonly turns: Turns; readers: number }>();
+  readonly #reading = new TurnsByStream(readsAtOnceMax);
+  readonly #unpackingOfStreams = new TurnsByStream(1);
   readonly #unpacking = new Turns(1);
   #unpackingSpent = 0;
   #spent = 0;
@@ -71,28 +72,23 @@ export class Reads {
   /** As `Streams.readStream`, but the piece may begin earlier. Undefined: no node has answered in time, or it is no longer wanted. */
   async read(queue: QueueRecord, from: StreamStart, bytesMax: number, isWanted: () => boolean) {
     const { uid } = queue;
-    const stream = this.#turns.get(uid) ?? { turns: new Turns(readsAtOnceMax), readers: 0 };
-    this.#turns.set(uid, stream);
-    stream.readers++;
-    try {
-      return (
-        this.#find(uid, from) ??
-        (await stream.turns.run(async () => {
-          if (!isWanted()) return undefined;
-          return this.#find(uid, from) ?? this.#readStream(queue, from, bytesMax);
-        }))
-      );
-    } finally {
-      if (--stream.readers === 0) this.#turns.delete(uid);
-    }
+    const read = async () =>
+      isWanted() ? (this.#find(uid, from) ?? this.#readStream(queue, from, bytesMax)) : undefined;
+    return this.#find(uid, from) ?? this.#reading.run(uid, read);
   }
 
-  /** Returns the piece, or if it has batches of Kafka in the span, their first records from there on as single ones. */
-  unpack({ uid, name }: QueueRecord, piece: StreamPiece, [from, until]: Span): StreamPiece | Promise<StreamPiece> {
+  /** Returns the piece, or if it has batches of Kafka in the span, their first records from there on as single ones. Undefined: no longer wanted. */
+  unpack(
+    { uid, name }: QueueRecord,
+    piece: StreamPiece,
+    [from, until]: Span,
+    isWanted: () => boolean,
+  ): StreamPiece | Promise<StreamPiece | undefined> {
     const { clock, options } = this.#owner;
     const records = piece.records.filter(({ offset, message }) => offset < until && offset + offsetsOf(message) > from);
     if (!hasBatches(records)) return { records, next: piece.next };
-    return this.#unpacking.run(async () => {
+    const unpack = async () => {
+      if (!isWanted()) return undefined;
       const shared = this.#find(uid, from);
       if (shared !== undefined && !hasBatches(shared.records)) return shared;
       const began = clock.now();
@@ -108,7 +104,9 @@ export class Reads {
       this.#unpackingSpent = 0;
       await new Promise<void>((resolve) => clock.nextTurn(resolve));
       return unpacked;
-    });
+    };
+    // Each stream has one place in the common line.
+    return this.#unpackingOfStreams.run(uid, () => this.#unpacking.run(unpack));
   }
 
   /** Resolves in a turn that has room for these records. */
@@ -165,5 +163,26 @@ export class Reads {
     if (this.#kept.length === 0) this.#owner.clock.after(keptMilliseconds, () => (this.#kept = []));
     let bytes = 0;
     this.#kept = [kept, ...this.#kept].filter((one) => (bytes += one.bytes) <= keptBytesMax || one === kept);
+  }
+}
+
+/** Lets a few tasks of each stream run at a time. */
+class TurnsByStream {
+  readonly #max: number;
+  readonly #streams = new Map<number, { readonly turns: Turns; tasks: number }>();
+
+  constructor(max: number) {
+    this.#max = max;
+  }
+
+  async run<T>(uid: number, task: () => Promise<T>): Promise<T> {
+    const stream = this.#streams.get(uid) ?? { turns: new Turns(this.#max), tasks: 0 };
+    this.#streams.set(uid, stream);
+    stream.tasks++;
+    try {
+      return await stream.turns.run(task);
+    } finally {
+      if (--stream.tasks === 0) this.#streams.delete(uid);
+    }
   }
 }

@@ -4,10 +4,10 @@
 // State owned: the size of the records so far.
 
 import type { EntryId, KnownTimes, QueueRecord, StreamPiece, StreamStart, Turns } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { SessionContext } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import { recordsLost } from '../streams/lost.ts';
-import { unavailable } from '../topology/topology.ts';
 import type { Entry, EntryPiece, Span } from './api.ts';
 import { bytesOf, sumOf } from './reads.ts';
 
@@ -19,6 +19,12 @@ const windowMax = 1_024;
 const timedBytesMax = 16 * 1024 * 1024;
 /** Times that a group gets beyond those it needs now, so that its next reads take one write each. With `redis.pending.reply.max` they fit into an operation. */
 const timedAhead = 1_024;
+
+const late = ({ name }: QueueRecord): BrokerError =>
+  new BrokerError(
+    'unavailable',
+    `entries of '${name}' were not read in time: the stream has too many readers, or no node with its records answers`,
+  );
 
 export class Records {
   readonly #session: SessionContext;
@@ -109,7 +115,9 @@ export class Records {
       if (piece === null) return;
       if (piece.next === from && mayEnd && from > first) return;
       if (piece.next === from) await this.#awaitRecord(from);
-      const { records, next: after } = await this.#whileOpen(reads.unpack(this.#queue, piece, [from, next]));
+      const { records, next: after } = await this.#inTime((isWanted) =>
+        reads.unpack(this.#queue, piece, [from, next], isWanted),
+      );
       const entries = records
         .filter(({ offset }) => offset >= from && offset < next)
         .map(({ offset, time, message }) => ({ offset, time, message: shownMessage(message) }));
@@ -123,15 +131,23 @@ export class Records {
 
   /** Null: the stream was deleted. */
   async #read(from: StreamStart, bytesMax: number): Promise<StreamPiece | null> {
-    const session = this.#session;
-    const { reads, clock, options } = session.broker;
-    const until = clock.now() + options.lists.deadlineMilliseconds;
-    const read = () => reads.read(this.#queue, from, bytesMax, () => session.isOpen && clock.now() < until);
-    const answer = await this.#whileOpen(this.#turns.run(read));
-    this.#check();
-    if (answer === undefined) throw unavailable(this.#queue);
+    const { reads } = this.#session.broker;
+    const answer = await this.#inTime((isWanted) =>
+      this.#turns.run(() => reads.read(this.#queue, from, bytesMax, isWanted)),
+    );
     if (answer?.lostFrom !== undefined) throw recordsLost(this.#queue, answer);
     return answer;
+  }
+
+  /** `step` resolves with undefined if it was given up. */
+  async #inTime<T>(step: (isWanted: () => boolean) => T | Promise<T | undefined>): Promise<T> {
+    const session = this.#session;
+    const { clock, options } = session.broker;
+    const until = clock.now() + options.lists.deadlineMilliseconds;
+    const value = await this.#whileOpen(step(() => session.isOpen && clock.now() < until));
+    this.#check();
+    if (value === undefined) throw late(this.#queue);
+    return value;
   }
 
   #awaitRecord(offset: number): Promise<void> {
@@ -140,7 +156,7 @@ export class Records {
     return new Promise((resolve, reject) => {
       const timer = clock.after(options.lists.deadlineMilliseconds, () => {
         stop();
-        if (this.#session.isOpen) reject(unavailable(this.#queue));
+        if (this.#session.isOpen) reject(late(this.#queue));
       });
       const stop = cluster.awaitStream(shard, uid, offset, () => {
         timer.cancel();

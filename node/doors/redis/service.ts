@@ -81,7 +81,7 @@ export interface Call extends ListTransaction {
   /** The streams whose entries it reads, and those whose entries it removes altogether. */
   readonly reads?: readonly string[];
   readonly empties?: readonly string[];
-  /** It has no effect but its reply. */
+  /** The call has no effect but its reply. */
   readonly onlyReads?: boolean;
   /** Returns why the user may not make such a call, or null. */
   refusal?(): BrokerError | null;

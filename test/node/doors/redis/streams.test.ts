@@ -247,6 +247,40 @@ describe('entries', () => {
     );
   });
 
+  it("of Kafka's batches are unpacked for one stream after the other, and for no client that has gone", async () => {
+    const { world, client } = await begin({ nodes: 1 });
+    const { topics } = world.other().connection;
+    const records = Array.from({ length: 100 }, () => ({ time: 1, key: null, value: Buffer.from('x'), headers: [] }));
+    for (const key of 'st') {
+      await client.ask(`XGROUP CREATE ${key} g $ MKSTREAM`);
+      topics.append(
+        (topics.find(key, 'write') as Topic).partitions[0]!,
+        writeBatch(records, 0),
+        records.length,
+        () => {},
+      );
+    }
+    const [time] = halvesOf(idsOf(await client.ask('XRANGE s - + COUNT 1'))[0]!);
+    // Each unpacking takes a turn, and each turn 100 ms.
+    const { clock } = world.brokers[1]!;
+    const { content } = RecordScan.prototype;
+    let late = 0;
+    const now = clock.now.bind(clock);
+    vi.spyOn(clock, 'now').mockImplementation(() => now() + late);
+    vi.spyOn(clock, 'nextTurn').mockImplementation((task) => void clock.after(100, task));
+    const unpacking = vi.spyOn(RecordScan.prototype, 'content').mockImplementation(function (this: RecordScan) {
+      late += 6;
+      return content.call(this);
+    });
+    onTestFinished(() => void vi.restoreAllMocks());
+    const busy = Array.from({ length: 50 }, (_, at) => world.connect().send(`XRANGE s ${time}-${at + 1} + COUNT 1`));
+    await world.run(200);
+    expect(await client.ask('XRANGE t - + COUNT 1')).toHaveLength(1);
+    for (const reader of busy) reader.close();
+    await world.run(6_000);
+    expect(unpacking.mock.calls.length).toBeLessThan(12);
+  });
+
   it('can have 16 MiB', async () => {
     const { client } = await begin();
     const large = Buffer.alloc(streamBounds.bodyBytesMax, 'x');
