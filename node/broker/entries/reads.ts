@@ -62,6 +62,8 @@ export class Reads {
   readonly #unpackingOfStreams = new TurnsByStream(1);
   readonly #unpacking = new Turns(1);
   #unpackingSpent = 0;
+  /** Streams that pause after a long unpacking. */
+  #resting = 0;
   #spent = 0;
   #waiting: { readonly bytes: number; readonly resolve: () => void }[] = [];
 
@@ -87,26 +89,32 @@ export class Reads {
     const { clock, options } = this.#owner;
     const records = piece.records.filter(({ offset, message }) => offset < until && offset + offsetsOf(message) > from);
     if (!hasBatches(records)) return { records, next: piece.next };
+    let milliseconds = 0;
     const unpack = async () => {
-      if (!isWanted()) return undefined;
-      const shared = this.#find(uid, from);
-      if (shared !== undefined && !hasBatches(shared.records)) return shared;
       const began = clock.now();
-      const { value } = singles({ records, next: piece.next }, from, {
-        queue: name,
-        limits: options.batchLimits,
-        until,
-      }).next();
+      const terms = { queue: name, limits: options.batchLimits, until };
+      const { value } = singles({ records, next: piece.next }, from, terms).next();
       const unpacked = { records: value.records, next: Math.min(value.next, until) };
       this.#keep(uid, from, unpacked);
-      this.#unpackingSpent += clock.now() - began;
+      milliseconds = clock.now() - began;
+      this.#unpackingSpent += milliseconds;
       if (this.#unpackingSpent < unpackingMilliseconds) return unpacked;
       this.#unpackingSpent = 0;
       await new Promise<void>((resolve) => clock.nextTurn(resolve));
       return unpacked;
     };
-    // Each stream has one place in the common line.
-    return this.#unpackingOfStreams.run(uid, () => this.#unpacking.run(unpack));
+    // Each stream has one place in the common line, and after a long unpacking leaves the others as much time.
+    return new Promise((resolve, reject) => {
+      const inTurn = async () => {
+        const shared = this.#find(uid, from);
+        if (shared !== undefined && !hasBatches(shared.records)) return resolve(shared);
+        resolve(isWanted() ? await this.#unpacking.run(unpack) : undefined);
+        if (milliseconds < unpackingMilliseconds) return;
+        await new Promise<void>((rested) => clock.after(milliseconds * ++this.#resting, rested));
+        this.#resting--;
+      };
+      this.#unpackingOfStreams.run(uid, inTurn).catch(reject);
+    });
   }
 
   /** Resolves in a turn that has room for these records. */

@@ -115,8 +115,9 @@ export class Records {
       if (piece === null) return;
       if (piece.next === from && mayEnd && from > first) return;
       if (piece.next === from) await this.#awaitRecord(from);
-      const { records, next: after } = await this.#inTime((isWanted) =>
-        reads.unpack(this.#queue, piece, [from, next], isWanted),
+      const { records, next: after } = await this.#inTime(() =>
+        // Without a deadline: a group may have given these entries out.
+        reads.unpack(this.#queue, piece, [from, next], () => this.#session.isOpen),
       );
       const entries = records
         .filter(({ offset }) => offset >= from && offset < next)

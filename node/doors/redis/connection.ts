@@ -283,6 +283,10 @@ export class RedisConnection
     this.#resumeWriting();
   }
 
+  get hasLeft(): boolean {
+    return this.#leaving !== null;
+  }
+
   beginWriting(): ReplyWriter {
     this.isWriting = true;
     return this.writer;

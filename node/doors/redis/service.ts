@@ -105,6 +105,8 @@ export interface Client {
   ask(calls: readonly Call[]): void;
   /** Calls `done` once the socket has room. One call at a time. */
   whenWritable(done: () => void): void;
+  /** The socket has closed, and the last commands are carried out. */
+  readonly hasLeft: boolean;
   /** A call has written a part of its reply. It must reset this. */
   isWriting: boolean;
   beginWriting(): ReplyWriter;

@@ -63,7 +63,7 @@ export const promptCall = (
 export const loneCall = (client: Client, uses: Uses, run: (steps: Steps | null, call: Call) => Promise<Write>): Call =>
   callOf(client, uses, { name: null, key: null }, async (call) => {
     await whenWritable(client);
-    return run(call.steps ?? null, call);
+    return call.onlyReads && client.hasLeft ? written : run(call.steps ?? null, call);
   });
 
 export const whenWritable = (client: Client): Promise<void> => new Promise((resolve) => client.whenWritable(resolve));

@@ -275,10 +275,18 @@ describe('entries', () => {
     onTestFinished(() => void vi.restoreAllMocks());
     const busy = Array.from({ length: 50 }, (_, at) => world.connect().send(`XRANGE s ${time}-${at + 1} + COUNT 1`));
     await world.run(200);
-    expect(await client.ask('XRANGE t - + COUNT 1')).toHaveLength(1);
+    const others = Array.from({ length: 30 }, () => world.connect().send('XRANGE t - + COUNT 1'));
+    for (const other of others) expect((await other.take())[0]).toHaveLength(1);
     for (const reader of busy) reader.close();
     await world.run(6_000);
     expect(unpacking.mock.calls.length).toBeLessThan(12);
+    unpacking.mockClear();
+    world
+      .connect()
+      .send('XLEN s', ...Array.from({ length: 20 }, (_, at) => `XRANGE s ${time}-${at + 60} + COUNT 1`), 'LPUSH k x')
+      .close();
+    await world.run(1_000);
+    expect([unpacking.mock.calls.length, await client.ask('LLEN k')]).toEqual([0, 1]);
   });
 
   it('can have 16 MiB', async () => {
