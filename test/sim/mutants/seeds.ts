@@ -165,9 +165,9 @@ export const seeds: Readonly<Record<string, number>> = {
   'group-repeats-its-last-entry': 3170,
   'snapshot-forgets-the-place-of-a-group': 3170,
   'snapshot-shares-pending-entries': 3170,
-  'resumed-answer-lacks-its-text': 3170,
+  'resumed-answer-lacks-its-text': 53,
   'times-of-records-are-shifted': 3170,
-  'claim-leaves-an-entry-idle': 3170,
+  'claim-leaves-an-entry-idle': 30,
   'waiting-consumer-is-not-woken': 3170,
   'any-token-releases-a-lock': 3170,
 };
