@@ -119,12 +119,11 @@ export class Records {
         // Without a deadline: a group may have given these entries out.
         reads.unpack(this.#queue, piece, [from, next], () => this.#session.isOpen),
       );
-      const entries = records
-        .filter(({ offset }) => offset >= from && offset < next)
-        .map(({ offset, time, message }) => ({ offset, time, message: shownMessage(message) }));
+      const wanted = records.filter(({ offset }) => offset >= from && offset < next);
       from = after;
-      await this.#whileOpen(reads.pace(entries));
-      if (entries.length === 0) continue;
+      await this.#whileOpen(reads.pace(wanted));
+      if (wanted.length === 0) continue;
+      const entries = wanted.map(({ offset, time, message }) => ({ offset, time, message: shownMessage(message) }));
       this.#recordBytes = bytesOf(entries.at(-1)!);
       yield entries;
     }

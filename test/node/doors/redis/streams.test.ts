@@ -289,6 +289,34 @@ describe('entries', () => {
     expect([unpacking.mock.calls.length, await client.ask('LLEN k')]).toEqual([0, 1]);
   });
 
+  it('are made ready for few of their readers in one turn', async () => {
+    const { world, client } = await begin({ nodes: 1 });
+    await client.ask('XGROUP CREATE s g $ MKSTREAM');
+    const readers = Array.from({ length: 6 }, () => world.connect().send('XREAD BLOCK 0 STREAMS s $'));
+    await world.run();
+    const { clock, reads } = world.brokers[1]!;
+    const unpack = reads.unpack.bind(reads);
+    const times = new Set<number>();
+    onTestFinished(() => void vi.restoreAllMocks());
+    vi.spyOn(clock, 'nextTurn').mockImplementation((task) => void clock.after(10, task));
+    // A reader takes the time of a record when it makes its entry.
+    vi.spyOn(reads, 'unpack').mockImplementation(async (...given) => {
+      const { records, next } = (await unpack(...given))!;
+      const last = Object.defineProperty({ ...records.at(-1)! }, 'time', { get: () => times.add(clock.now()).size });
+      return { records: records.with(-1, last), next };
+    });
+    const records = Array.from({ length: 9_000 }, () => ({ time: 1, key: null, value: Buffer.from('x'), headers: [] }));
+    const { topics } = world.other().connection;
+    topics.append(
+      (topics.find('s', 'write') as Topic).partitions[0]!,
+      writeBatch(records, 0),
+      records.length,
+      () => {},
+    );
+    for (const reader of readers) expect(firstOf((await reader.take())[0])).toHaveLength(records.length);
+    expect(times.size).toBe(readers.length);
+  });
+
   it('can have 16 MiB', async () => {
     const { client } = await begin();
     const large = Buffer.alloc(streamBounds.bodyBytesMax, 'x');
