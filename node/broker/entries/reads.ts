@@ -31,6 +31,7 @@ interface Kept {
   readonly from: number;
   readonly piece: StreamPiece;
   readonly bytes: number;
+  readonly hasBatches: boolean;
 }
 
 const readsAtOnceMax = 2;
@@ -43,6 +44,7 @@ const pieceSlackBytes = 256 * 1024;
 const bytesPerTurnMax = 4 * 1024 * 1024;
 const readBytes = 32 * 1024;
 const recordBytes = 512;
+const searchedBytes = 64;
 /** Unpacking goes on in the next turn after this time. Nothing tells before how long a batch takes. */
 const unpackingMilliseconds = 5;
 
@@ -75,8 +77,8 @@ export class Reads {
   async read(queue: QueueRecord, from: StreamStart, bytesMax: number, isWanted: () => boolean) {
     const { uid } = queue;
     const read = async () =>
-      isWanted() ? (this.#find(uid, from) ?? this.#readStream(queue, from, bytesMax)) : undefined;
-    return this.#find(uid, from) ?? this.#reading.run(uid, read);
+      isWanted() ? (this.#find(uid, from)?.piece ?? this.#readStream(queue, from, bytesMax)) : undefined;
+    return this.#find(uid, from)?.piece ?? this.#reading.run(uid, read);
   }
 
   /** Returns the piece, or if it has batches of Kafka in the span, their first records from there on as single ones. Undefined: no longer wanted. */
@@ -107,7 +109,7 @@ export class Reads {
     return new Promise((resolve, reject) => {
       const inTurn = async () => {
         const shared = this.#find(uid, from);
-        if (shared !== undefined && !hasBatches(shared.records)) return resolve(shared);
+        if (shared?.hasBatches === false) return resolve(shared.piece);
         resolve(isWanted() ? await this.#unpacking.run(unpack) : undefined);
         if (milliseconds < unpackingMilliseconds) return;
         await new Promise<void>((rested) => clock.after(milliseconds * ++this.#resting, rested));
@@ -119,7 +121,15 @@ export class Reads {
 
   /** Resolves in a turn that has room for these records. */
   pace(records: readonly { readonly message: StoredMessage }[]): Promise<void> | undefined {
-    const bytes = readBytes + recordBytes * records.length + sumOf(records);
+    return this.#pace(readBytes + recordBytes * records.length + sumOf(records));
+  }
+
+  /** Resolves in a turn that has room to look through the piece. Many readers can get it at once, so this does not look at its records. */
+  paceSearch({ records }: StreamPiece): Promise<void> | undefined {
+    return records.length === 0 ? undefined : this.#pace(searchedBytes * records.length);
+  }
+
+  #pace(bytes: number): Promise<void> | undefined {
     if (this.#spent >= bytesPerTurnMax) return new Promise((resolve) => this.#waiting.push({ bytes, resolve }));
     this.#spend(bytes);
     return undefined;
@@ -137,9 +147,9 @@ export class Reads {
     for (const { resolve } of this.#waiting.splice(0, count)) resolve();
   }
 
-  #find(uid: number, from: StreamStart): StreamPiece | undefined {
+  #find(uid: number, from: StreamStart): Kept | undefined {
     if (typeof from !== 'number') return undefined;
-    return this.#kept.find((kept) => kept.uid === uid && kept.from <= from && from < kept.piece.next)?.piece;
+    return this.#kept.find((kept) => kept.uid === uid && kept.from <= from && from < kept.piece.next);
   }
 
   async #readStream(
@@ -167,7 +177,13 @@ export class Reads {
   }
 
   #keep(uid: number, from: number, piece: StreamPiece): void {
-    const kept = { uid, from, piece, bytes: pieceSlackBytes + sumOf(piece.records) };
+    const kept = {
+      uid,
+      from,
+      piece,
+      bytes: pieceSlackBytes + sumOf(piece.records),
+      hasBatches: hasBatches(piece.records),
+    };
     if (this.#kept.length === 0) this.#owner.clock.after(keptMilliseconds, () => (this.#kept = []));
     let bytes = 0;
     this.#kept = [kept, ...this.#kept].filter((one) => (bytes += one.bytes) <= keptBytesMax || one === kept);

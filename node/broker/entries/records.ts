@@ -115,12 +115,14 @@ export class Records {
       if (piece === null) return;
       if (piece.next === from && mayEnd && from > first) return;
       if (piece.next === from) await this.#awaitRecord(from);
-      const { records, next: after } = await this.#inTime(() =>
+      await this.#whileOpen(reads.paceSearch(piece));
+      const unpacked = await this.#inTime(() =>
         // Without a deadline: a group may have given these entries out.
         reads.unpack(this.#queue, piece, [from, next], () => this.#session.isOpen),
       );
-      const wanted = records.filter(({ offset }) => offset >= from && offset < next);
-      from = after;
+      if (unpacked.records.length > piece.records.length) await this.#whileOpen(reads.paceSearch(unpacked));
+      const wanted = unpacked.records.filter(({ offset }) => offset >= from && offset < next);
+      from = unpacked.next;
       await this.#whileOpen(reads.pace(wanted));
       if (wanted.length === 0) continue;
       const entries = wanted.map(({ offset, time, message }) => ({ offset, time, message: shownMessage(message) }));

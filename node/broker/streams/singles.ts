@@ -89,7 +89,13 @@ function single(scan: RecordScan, time: Int64, { queue, limits, propertiesBytesM
   const omitted = scan.headerCount - headers.length;
   if (omitted > 0)
     headers.push([problemHeader, Buffer.from(`${omitted} headers are damaged, or beyond kafka.record.headers.max`)]);
-  return { ...messageOf({ time, key, value, headers }, queue, propertiesBytesMax), flags: 0 };
+  // No spreading: each message would get a shape of its own, which is ten times slower to read.
+  const { payload, keyStart, propertiesStart, bodyStart, bodyEnd, before } = messageOf(
+    { time, key, value, headers },
+    queue,
+    propertiesBytesMax,
+  );
+  return { payload, flags: 0, keyStart, propertiesStart, bodyStart, bodyEnd, before };
 }
 
 /** An earlier release has stored a damaged batch, or the limit was lowered since. Its reader gets the bytes, and hears why. */

@@ -292,11 +292,12 @@ describe('entries', () => {
   it('are made ready for few of their readers in one turn', async () => {
     const { world, client } = await begin({ nodes: 1 });
     await client.ask('XGROUP CREATE s g $ MKSTREAM');
-    const readers = Array.from({ length: 6 }, () => world.connect().send('XREAD BLOCK 0 STREAMS s $'));
+    const readers = Array.from({ length: 16 }, () => world.connect().send('XREAD BLOCK 0 STREAMS s $'));
     await world.run();
     const { clock, reads } = world.brokers[1]!;
     const unpack = reads.unpack.bind(reads);
     const times = new Set<number>();
+    const pace = vi.spyOn(reads, 'pace');
     onTestFinished(() => void vi.restoreAllMocks());
     vi.spyOn(clock, 'nextTurn').mockImplementation((task) => void clock.after(10, task));
     // A reader takes the time of a record when it makes its entry.
@@ -313,6 +314,9 @@ describe('entries', () => {
       records.length,
       () => {},
     );
+    const walked = () => pace.mock.calls.filter(([given]) => given.length > 0).length;
+    await world.until(() => walked() > 0);
+    expect(walked()).toBeLessThan(readers.length / 2);
     for (const reader of readers) expect(firstOf((await reader.take())[0])).toHaveLength(records.length);
     expect(times.size).toBe(readers.length);
   });
