@@ -5,6 +5,7 @@
 // Positions count from the front, from 0 on. Invariants: no chunk is empty; a chunk that an image holds (`shared`) is copied before a word changes;
 // no result depends on how the rows are spread over chunks. Rows with a place (`list-places.ts`) come first, in the order of their places.
 
+import { countWhile } from '../bisection.ts';
 import type { ByteReader, Steps } from '../bytes.ts';
 import { ChunkImage, type Rows, type Sections, type WriteRows, writtenAtOnceMax } from '../images.ts';
 import type { LiveCounts } from '../messages/live.ts';
@@ -360,17 +361,6 @@ function roomyCopy(chunk: Chunk, from: number, to: number): Chunk {
   const words = new Uint32Array(2 * (to - from));
   words.set(chunk.words.subarray(from, to));
   return { ...chunk, words, start: 0, end: to - from, shared: false };
-}
-
-/** How many of the numbers below `end` pass the test. Those that do must be the lowest. */
-function countWhile(end: number, test: (at: number) => boolean): number {
-  let [low, high] = [0, end];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (test(middle)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
 
 function writable(chunk: Chunk): Uint32Array {

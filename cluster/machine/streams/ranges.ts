@@ -5,6 +5,7 @@
 // Invariants: rows of a range ascend by uid and never change. A row counts while its stream exists and has neither removed nor replaced it (`counts`); a
 // range without such rows is removed.
 
+import { countWhile } from '../bisection.ts';
 import { assert } from './assert.ts';
 import type { Stream } from './stream.ts';
 
@@ -265,14 +266,7 @@ export class Ranges {
 
 /** The first number that is it: all those behind it are, too. */
 function firstOf(numbers: readonly number[], isIt: (number: number) => boolean): number | undefined {
-  let low = 0;
-  let high = numbers.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isIt(numbers[middle]!)) high = middle;
-    else low = middle + 1;
-  }
-  return numbers[low];
+  return numbers[countWhile(numbers.length, (at) => !isIt(numbers[at]!))];
 }
 
 export interface FoundPart {

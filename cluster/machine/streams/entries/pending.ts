@@ -2,6 +2,7 @@
 //
 // Invariants: rows ascend, and no chunk is empty. A snapshot shares the chunks of its time, so these are copied before they change.
 
+import { countWhile } from '../../bisection.ts';
 import type { ByteReader, Steps } from '../../bytes.ts';
 import { ListImage, type Sections } from '../../images.ts';
 import type { EntryId } from './command.ts';
@@ -127,12 +128,12 @@ export class Pending {
   #find(id: EntryId): [chunk: number, at: number, isThere: boolean] {
     const chunks = this.#chunks;
     if (chunks.length === 0) return [0, 0, false];
-    const chunk = firstOf(chunks.length - 1, (number) => {
+    const chunk = countWhile(chunks.length - 1, (number) => {
       const { rows } = chunks[number]!;
-      return compareAt(rows, rows.length - width, id) >= 0;
+      return compareAt(rows, rows.length - width, id) < 0;
     });
     const { rows } = chunks[chunk]!;
-    const at = width * firstOf(rows.length / width, (row) => compareAt(rows, row * width, id) >= 0);
+    const at = width * countWhile(rows.length / width, (row) => compareAt(rows, row * width, id) < 0);
     return [chunk, at, at < rows.length && compareAt(rows, at, id) === 0];
   }
 
@@ -144,15 +145,4 @@ export class Pending {
     const { rows, epoch } = this.#chunks[chunk]!;
     return epoch === this.#epoch ? rows : (this.#chunks[chunk] = { rows: [...rows], epoch: this.#epoch }).rows;
   }
-}
-
-/** The first number below `end` that is it, or `end`. All those behind it are, too. */
-function firstOf(end: number, isIt: (number: number) => boolean): number {
-  let [low, high] = [0, end];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isIt(middle)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }
