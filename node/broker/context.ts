@@ -111,7 +111,7 @@ export interface ListOptions {
   readonly waitingMax: number;
   /** Room in an entry for transactions, without their values. */
   readonly commandBytesMax: number;
-  /** Of one virtual host. */
+  /** A virtual host has this many locks at most. */
   readonly locksMax: number;
   readonly groupLimits: GroupLimits;
 }

@@ -28,7 +28,7 @@ const late = ({ name }: QueueRecord): BrokerError =>
 
 export class Records {
   readonly #session: SessionContext;
-  /** Of the session, whose commands can name many streams. */
+  /** The session shares these turns among its streams, because a command can name many. */
   readonly #turns: Turns;
   readonly #queue: QueueRecord;
   /** Throws if the user may no longer read. */

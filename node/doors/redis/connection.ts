@@ -55,7 +55,7 @@ export class RedisConnection
   readonly #commands = new Commands(this);
   /** Set once the socket has closed while commands were left. */
   #leaving: Backlog<Sender> | null = null;
-  /** Of the batch, not given to the broker yet. Those behind a call on streams wait for its reply. */
+  /** The broker has not got these transactions of the batch yet. Those behind a call on streams wait in `#behind` for its reply. */
   #transactions: (ListTransaction & Pick<Call, 'steps'>)[] = [];
   #lastOfStreams: Call | null = null;
   readonly #behind = new Map<Call, ListTransaction[]>();

@@ -25,7 +25,7 @@ export interface RedisOptions extends ListenerOptions, NamelessOptions {
   readonly keysMax: number;
   readonly pendingReplyMax: number;
   readonly entryBytesMax: number;
-  /** Of a lock. */
+  /** The token of a lock has this many bytes at most. */
   readonly tokenBytesMax: number;
   readonly transactionCommandsMax: number;
   readonly transactionBytesMax: number;

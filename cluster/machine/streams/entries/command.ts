@@ -22,9 +22,9 @@ export interface KnownTimes {
 
 /** The settings of the node that asks. */
 export interface GroupLimits {
-  /** Of one stream. */
+  /** A stream has this many groups at most. */
   readonly groups: number;
-  /** Of one group. */
+  /** A group has this many consumers and pending entries at most. */
   readonly consumers: number;
   readonly pending: number;
 }
