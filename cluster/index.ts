@@ -10,6 +10,7 @@ export { KeyHistory } from './leading/earlier-keys.ts';
 export { sparePath } from './log/spare-room.ts';
 export type { Durations } from './log/time-histogram.ts';
 export type { NewMessage } from './machine/batch-builder.ts';
+export { countWhile } from './machine/bisection.ts';
 export { encodeRoute } from './machine/carried-route.ts';
 export {
   CancelFlag,

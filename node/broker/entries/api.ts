@@ -44,6 +44,7 @@ export interface Entry {
 export type Span = readonly [first: number, next: number];
 
 export interface EntryPiece {
+  /** Other readers can get the same array. They are charged as if they shared its encoding. */
   readonly entries: readonly Entry[];
   /** Offsets of the spans that come after these entries. */
   readonly left: number;

@@ -1,12 +1,16 @@
-// What all of Redis's readers in this process share, so that many of them cost little memory and hold nobody up: the pieces that were read lately, a few
-// reads of each stream at a time, the unpacking of Kafka's batches, and the bytes of a turn.
+// What all of Redis's readers in this process share, so that many of them cost little and hold nobody up: the pieces that were read lately, the entries
+// made of them, and a few reads of each stream at a time.
 //
-// State owned: these pieces, the turns of the streams that are being read, and the readers that wait for a later turn.
+// State owned: these pieces, and the turns of the streams that are being read.
+//
+// Many readers can get one piece at once, so only a task of `FairShares` may look through its records.
 
 import {
   type Clock,
   type Cluster,
+  countWhile,
   isRecordBatch,
+  type LostRecords,
   offsetsOf,
   type QueueRecord,
   type StreamAnswer,
@@ -17,8 +21,10 @@ import {
 import type { BatchLimits } from '../../message/kafka-batch/batch.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
 import type { StoredMessage } from '../../message/types.ts';
+import { shownMessage } from '../hidden-headers.ts';
 import { singles } from '../streams/singles.ts';
-import type { Span } from './api.ts';
+import type { Entry, Span } from './api.ts';
+import { FairShares, type Outcome } from './fair-shares.ts';
 
 interface Owner {
   readonly cluster: Cluster;
@@ -26,12 +32,32 @@ interface Owner {
   readonly options: { readonly lists: { readonly deadlineMilliseconds: number }; readonly batchLimits: BatchLimits };
 }
 
+export interface Piece extends StreamPiece {
+  readonly bytes: number;
+  readonly hasBatches: boolean;
+  /** The entries that were last made of it, for further readers of that span. */
+  latest: { readonly span: Span; readonly slice: Slice; readonly bytes: number } | null;
+}
+
+export interface Slice {
+  readonly entries: readonly Entry[];
+  /** The offset to read next. */
+  readonly next: number;
+}
+
+export interface SliceRequest {
+  readonly queue: QueueRecord;
+  readonly piece: Piece;
+  readonly span: Span;
+  /** The reader passes the entries on as they are, so that their encoding can be shared too. */
+  readonly shares: boolean;
+  isWanted(): boolean;
+}
+
 interface Kept {
   readonly uid: number;
   readonly from: number;
-  readonly piece: StreamPiece;
-  readonly bytes: number;
-  readonly hasBatches: boolean;
+  readonly piece: Piece;
 }
 
 const readsAtOnceMax = 2;
@@ -40,13 +66,10 @@ const keptBytesMax = 36 * 1024 * 1024;
 const keptMilliseconds = 2_000;
 /** What a piece may keep alive beside its records (`held-records.ts`). */
 const pieceSlackBytes = 256 * 1024;
-/** Bytes that readers take in one turn. A read counts as `readBytes`, and a record as `recordBytes` more than its own. */
-const bytesPerTurnMax = 4 * 1024 * 1024;
-const readBytes = 32 * 1024;
-const recordBytes = 512;
-const searchedBytes = 64;
-/** Unpacking goes on in the next turn after this time. Nothing tells before how long a batch takes. */
-const unpackingMilliseconds = 5;
+/** What a record keeps alive beside its bytes: its objects, and its entry. */
+const recordSlackBytes = 256;
+/** For `FairShares`. `sharedEntry`: an entry that another reader has made. The last two are guesses: a batch is unpacked whole, and only its time tells. */
+const costs = { read: 32, entry: 1, sharedEntry: 1 / 8, byte: 1 / 1_024, unpacking: 250, packedByte: 1 / 16 };
 
 export const bytesOf = ({ message }: { readonly message: StoredMessage }): number =>
   message.bodyStart - message.keyStart + bodyBytesOf(message);
@@ -54,115 +77,70 @@ export const bytesOf = ({ message }: { readonly message: StoredMessage }): numbe
 export const sumOf = (records: readonly { readonly message: StoredMessage }[]): number =>
   records.reduce((sum, record) => sum + bytesOf(record), 0);
 
-const hasBatches = (records: StreamPiece['records']): boolean => records.some(({ message }) => isRecordBatch(message));
-
 export class Reads {
+  /** Reads that no node has answered in time. */
+  timeouts = 0;
   readonly #owner: Owner;
+  readonly #shares: FairShares;
   /** The newest one first. */
   #kept: Kept[] = [];
   readonly #reading = new TurnsByStream(readsAtOnceMax);
-  readonly #unpackingOfStreams = new TurnsByStream(1);
-  readonly #unpacking = new Turns(1);
-  #unpackingSpent = 0;
-  /** Streams that pause after a long unpacking. */
-  #resting = 0;
-  #spent = 0;
-  #waiting: { readonly bytes: number; readonly resolve: () => void }[] = [];
 
   constructor(owner: Owner) {
     this.#owner = owner;
+    this.#shares = new FairShares(owner);
   }
 
   /** As `Streams.readStream`, but the piece may begin earlier. Undefined: no node has answered in time, or it is no longer wanted. */
   async read(queue: QueueRecord, from: StreamStart, bytesMax: number, isWanted: () => boolean) {
     const { uid } = queue;
     const read = async () =>
-      isWanted() ? (this.#find(uid, from)?.piece ?? this.#readStream(queue, from, bytesMax)) : undefined;
-    return this.#find(uid, from)?.piece ?? this.#reading.run(uid, read);
+      isWanted() ? (this.#find(uid, from) ?? this.#readStream(queue, from, bytesMax)) : undefined;
+    return this.#find(uid, from) ?? this.#reading.run(uid, read);
   }
 
-  /** Returns the piece, or if it has batches of Kafka in the span, their first records from there on as single ones. Undefined: no longer wanted. */
-  unpack(
-    { uid, name }: QueueRecord,
-    piece: StreamPiece,
-    [from, until]: Span,
-    isWanted: () => boolean,
-  ): StreamPiece | Promise<StreamPiece | undefined> {
-    const { clock, options } = this.#owner;
-    const records = piece.records.filter(({ offset, message }) => offset < until && offset + offsetsOf(message) > from);
-    if (!hasBatches(records)) return { records, next: piece.next };
-    let milliseconds = 0;
-    const unpack = async () => {
-      const began = clock.now();
-      const terms = { queue: name, limits: options.batchLimits, until };
-      const { value } = singles({ records, next: piece.next }, from, terms).next();
-      const unpacked = { records: value.records, next: Math.min(value.next, until) };
-      this.#keep(uid, from, unpacked);
-      milliseconds = clock.now() - began;
-      this.#unpackingSpent += milliseconds;
-      if (this.#unpackingSpent < unpackingMilliseconds) return unpacked;
-      this.#unpackingSpent = 0;
-      await new Promise<void>((resolve) => clock.nextTurn(resolve));
-      return unpacked;
-    };
-    // Each stream has one place in the common line, and after a long unpacking leaves the others as much time.
-    return new Promise((resolve, reject) => {
-      const inTurn = async () => {
-        const shared = this.#find(uid, from);
-        if (shared?.hasBatches === false) return resolve(shared.piece);
-        resolve(isWanted() ? await this.#unpacking.run(unpack) : undefined);
-        if (milliseconds < unpackingMilliseconds) return;
-        await new Promise<void>((rested) => clock.after(milliseconds * ++this.#resting, rested));
-        this.#resting--;
-      };
-      this.#unpackingOfStreams.run(uid, inTurn).catch(reject);
+  /** Makes the first entries of the span that the piece has, in their turn. Undefined: they are no longer wanted. */
+  async slice(request: SliceRequest): Promise<Slice | undefined> {
+    const { queue, piece } = request;
+    if (piece.records.length === 0) return { entries: [], next: piece.next };
+    return this.#shares.run<Slice | undefined>(queue.uid, estimate(request), () => {
+      if (!request.isWanted()) return { value: undefined, cost: 0 };
+      const plain = piece.hasBatches ? this.#find(queue.uid, request.span[0], true) : piece;
+      return plain === undefined ? this.#unpack(request) : sliceOf(plain, request);
     });
   }
 
-  /** Resolves in a turn that has room for these records. */
-  pace(records: readonly { readonly message: StoredMessage }[]): Promise<void> | undefined {
-    return this.#pace(readBytes + recordBytes * records.length + sumOf(records));
+  #unpack(request: SliceRequest): Outcome<Slice> {
+    const { queue, piece, span } = request;
+    const { clock, options } = this.#owner;
+    const began = clock.now();
+    const terms = { queue: queue.name, limits: options.batchLimits, until: span[1] };
+    const { records, next } = singles({ records: recordsIn(piece, span), next: piece.next }, span[0], terms).next()
+      .value;
+    const plain = this.#keep(queue.uid, span[0], { records, next: Math.min(next, span[1]) });
+    return { milliseconds: clock.now() - began, ...sliceOf(plain, request) };
   }
 
-  /** Resolves in a turn that has room to look through the piece. Many readers can get it at once, so this does not look at its records. */
-  paceSearch({ records }: StreamPiece): Promise<void> | undefined {
-    return records.length === 0 ? undefined : this.#pace(searchedBytes * records.length);
-  }
-
-  #pace(bytes: number): Promise<void> | undefined {
-    if (this.#spent >= bytesPerTurnMax) return new Promise((resolve) => this.#waiting.push({ bytes, resolve }));
-    this.#spend(bytes);
-    return undefined;
-  }
-
-  #spend(bytes: number): void {
-    if (this.#spent === 0) this.#owner.clock.nextTurn(() => this.#beginTurn());
-    this.#spent += bytes;
-  }
-
-  #beginTurn(): void {
-    let count = 0;
-    for (this.#spent = 0; count < this.#waiting.length && this.#spent < bytesPerTurnMax; count++)
-      this.#spend(this.#waiting[count]!.bytes);
-    for (const { resolve } of this.#waiting.splice(0, count)) resolve();
-  }
-
-  #find(uid: number, from: StreamStart): Kept | undefined {
+  #find(uid: number, from: StreamStart, isPlain = false): Piece | undefined {
     if (typeof from !== 'number') return undefined;
-    return this.#kept.find((kept) => kept.uid === uid && kept.from <= from && from < kept.piece.next);
+    const fits = (kept: Kept) =>
+      kept.uid === uid && kept.from <= from && from < kept.piece.next && !(isPlain && kept.piece.hasBatches);
+    return this.#kept.find(fits)?.piece;
   }
 
   async #readStream(
     { shard, uid }: QueueRecord,
     from: StreamStart,
     bytesMax: number,
-  ): Promise<StreamAnswer | undefined> {
+  ): Promise<Piece | LostRecords | null | undefined> {
     const { cluster, clock, options } = this.#owner;
-    await this.pace([]);
+    // The wait in the stream's line also bounds the pieces that its readers hold.
+    await this.#shares.run(uid, costs.read, () => ({ value: null, cost: costs.read }));
     const answer = await new Promise<StreamAnswer | undefined>((resolve) => {
       let isWanted = true;
       const timer = clock.after(options.lists.deadlineMilliseconds, () => {
         isWanted = false;
+        this.timeouts++;
         resolve(undefined);
       });
       const done = (found: StreamAnswer) => {
@@ -171,23 +149,58 @@ export class Reads {
       };
       cluster.readStream(shard, uid, from, bytesMax, () => isWanted, done);
     });
-    if (answer && answer.lostFrom === undefined && answer.records.length > 0 && typeof from === 'number')
-      this.#keep(uid, from, answer);
-    return answer;
+    if (!answer || answer.lostFrom !== undefined) return answer;
+    return answer.records.length > 0 && typeof from === 'number' ? this.#keep(uid, from, answer) : pieceOf(answer);
   }
 
-  #keep(uid: number, from: number, piece: StreamPiece): void {
-    const kept = {
-      uid,
-      from,
-      piece,
-      bytes: pieceSlackBytes + sumOf(piece.records),
-      hasBatches: hasBatches(piece.records),
-    };
+  #keep(uid: number, from: number, read: StreamPiece): Piece {
+    const piece = pieceOf(read);
     if (this.#kept.length === 0) this.#owner.clock.after(keptMilliseconds, () => (this.#kept = []));
     let bytes = 0;
-    this.#kept = [kept, ...this.#kept].filter((one) => (bytes += one.bytes) <= keptBytesMax || one === kept);
+    this.#kept = [{ uid, from, piece }, ...this.#kept].filter(
+      (kept) => (bytes += heldBytesOf(kept.piece)) <= keptBytesMax || kept.piece === piece,
+    );
+    return piece;
   }
+}
+
+function pieceOf({ records, next }: StreamPiece): Piece {
+  const hasBatches = records.some(({ message }) => isRecordBatch(message));
+  return { records, next, bytes: sumOf(records), hasBatches, latest: null };
+}
+
+const heldBytesOf = ({ records, bytes }: Piece): number => pieceSlackBytes + bytes + recordSlackBytes * records.length;
+
+/** Takes all records of the piece for equally large. */
+function estimate({ piece, span: [from, until] }: SliceRequest): number {
+  const [count, offsets] = [Math.min(until, piece.next) - from, piece.next - piece.records[0]!.offset];
+  const unpacking = piece.hasBatches ? costs.unpacking + costs.packedByte * piece.bytes + costs.entry * offsets : 0;
+  return costs.read + count * (costs.entry + (costs.byte * piece.bytes) / offsets) + unpacking;
+}
+
+function recordsIn({ records }: Piece, [from, until]: Span): Piece['records'] {
+  const first = countWhile(records.length, (at) => records[at]!.offset + offsetsOf(records[at]!.message) <= from);
+  const end = countWhile(records.length, (at) => records[at]!.offset < until);
+  return records.slice(first, end);
+}
+
+/** The piece must have no batches. */
+function sliceOf(piece: Piece, { span: [from, wanted], shares }: SliceRequest): Outcome<Slice> {
+  const span: Span = [from, Math.min(wanted, piece.next)];
+  const isMade = shares && piece.latest?.span[0] === span[0] && piece.latest.span[1] === span[1];
+  const made = isMade ? piece.latest! : makeEntries(piece, span);
+  if (shares) piece.latest = made;
+  const entryCost = isMade ? costs.sharedEntry : costs.entry;
+  return { value: made.slice, cost: costs.read + entryCost * made.slice.entries.length + costs.byte * made.bytes };
+}
+
+function makeEntries(piece: Piece, span: Span): NonNullable<Piece['latest']> {
+  const entries = recordsIn(piece, span).map(({ offset, time, message }) => ({
+    offset,
+    time,
+    message: shownMessage(message),
+  }));
+  return { span, slice: { entries, next: span[1] }, bytes: sumOf(entries) };
 }
 
 /** Lets a few tasks of each stream run at a time. */

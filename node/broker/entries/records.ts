@@ -3,13 +3,14 @@
 //
 // State owned: the size of the records so far.
 
-import type { EntryId, KnownTimes, QueueRecord, StreamPiece, StreamStart, Turns } from '../../../cluster/index.ts';
+import type { EntryId, KnownTimes, QueueRecord, StreamStart, Turns } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { SessionContext } from '../context.ts';
-import { shownMessage } from '../hidden-headers.ts';
 import { recordsLost } from '../streams/lost.ts';
 import type { Entry, EntryPiece, Span } from './api.ts';
-import { bytesOf, sumOf } from './reads.ts';
+import { bytesOf, type Piece, sumOf } from './reads.ts';
+
+type Entries = readonly Entry[];
 
 const pieceBytesMin = 32 * 1024;
 const pieceBytesMax = 256 * 1024;
@@ -21,10 +22,7 @@ const timedBytesMax = 16 * 1024 * 1024;
 const timedAhead = 1_024;
 
 const late = ({ name }: QueueRecord): BrokerError =>
-  new BrokerError(
-    'unavailable',
-    `entries of '${name}' were not read in time: the stream has too many readers, or no node with its records answers`,
-  );
+  new BrokerError('unavailable', `entries of '${name}' were not read in time: no node with its records answers`);
 
 export class Records {
   readonly #session: SessionContext;
@@ -46,20 +44,20 @@ export class Records {
     let later = spans.reduce((sum, [first, next]) => sum + next - first, 0);
     for (const [first, next] of spans) {
       later -= next - first;
-      for await (const entries of this.#slices(first, next))
+      for await (const entries of this.#slices(first, next, { shares: true }))
         yield { entries, left: later + next - entries.at(-1)!.offset - 1 };
     }
   }
 
   async *backwards([first, next]: Span): AsyncGenerator<EntryPiece, void> {
     for (let [end, window] = [next, 4]; end > first; ) {
-      let entries: Entry[] = [];
+      let entries: Entries = [];
       for await (const slice of this.#slices(Math.max(first, end - window), end))
         entries = sumOf(entries) > 2 * pieceBytesMax ? slice : [...entries, ...slice];
       if (entries.length === 0) return;
       end = entries[0]!.offset;
       window = Math.min(4 * window, windowMax, Math.ceil(pieceBytesMax / this.#recordBytes));
-      yield { entries: entries.reverse(), left: end - first };
+      yield { entries: entries.toReversed(), left: end - first };
     }
   }
 
@@ -86,7 +84,7 @@ export class Records {
     let [first, next, bytes] = [-1, from, 0];
     // Other consumers may take the records meanwhile.
     const bytesMin = Math.min(timedBytesMax, pieceBytesMax * (2 ** attempt - 1));
-    for await (const entries of this.#slices(from, from + count + timedAhead, true)) {
+    for await (const entries of this.#slices(from, from + count + timedAhead, { mayEnd: true })) {
       for (const entry of entries) {
         if (first < 0) first = next = entry.offset;
         if (entry.offset !== next) return { from, first, runs };
@@ -104,9 +102,10 @@ export class Records {
     return undefined;
   }
 
-  /** Yields no empty slice. `mayEnd`: only the first offset is known to exist. */
-  async *#slices(first: number, next: number, mayEnd = false): AsyncGenerator<Entry[], void> {
+  /** Yields no empty slice. `mayEnd`: only the first offset is known to exist. `shares`: as in `SliceRequest`. */
+  async *#slices(first: number, next: number, { mayEnd = false, shares = false } = {}): AsyncGenerator<Entries, void> {
     const { reads } = this.#session.broker;
+    const isWanted = () => this.#session.isOpen;
     for (let from = first; from < next; ) {
       const piece = await this.#read(
         from,
@@ -115,38 +114,32 @@ export class Records {
       if (piece === null) return;
       if (piece.next === from && mayEnd && from > first) return;
       if (piece.next === from) await this.#awaitRecord(from);
-      await this.#whileOpen(reads.paceSearch(piece));
-      const unpacked = await this.#inTime(() =>
-        // Without a deadline: a group may have given these entries out.
-        reads.unpack(this.#queue, piece, [from, next], () => this.#session.isOpen),
+      const slice = await this.#result(
+        reads.slice({ queue: this.#queue, piece, span: [from, next], shares, isWanted }),
       );
-      if (unpacked.records.length > piece.records.length) await this.#whileOpen(reads.paceSearch(unpacked));
-      const wanted = unpacked.records.filter(({ offset }) => offset >= from && offset < next);
-      from = unpacked.next;
-      await this.#whileOpen(reads.pace(wanted));
-      if (wanted.length === 0) continue;
-      const entries = wanted.map(({ offset, time, message }) => ({ offset, time, message: shownMessage(message) }));
-      this.#recordBytes = bytesOf(entries.at(-1)!);
-      yield entries;
+      from = slice.next;
+      if (slice.entries.length === 0) continue;
+      this.#recordBytes = bytesOf(slice.entries.at(-1)!);
+      yield slice.entries;
     }
   }
 
   /** Null: the stream was deleted. */
-  async #read(from: StreamStart, bytesMax: number): Promise<StreamPiece | null> {
-    const { reads } = this.#session.broker;
-    const answer = await this.#inTime((isWanted) =>
-      this.#turns.run(() => reads.read(this.#queue, from, bytesMax, isWanted)),
-    );
+  async #read(from: StreamStart, bytesMax: number): Promise<Piece | null> {
+    const session = this.#session;
+    const { clock, options, reads } = session.broker;
+    const [until, timeouts] = [clock.now() + options.lists.deadlineMilliseconds, reads.timeouts];
+    // A group may have given these entries out, so a reader outwaits any line that moves.
+    const isWanted = () => session.isOpen && (clock.now() < until || reads.timeouts === timeouts);
+    const answer = await this.#result(this.#turns.run(() => reads.read(this.#queue, from, bytesMax, isWanted)));
     if (answer?.lostFrom !== undefined) throw recordsLost(this.#queue, answer);
     return answer;
   }
 
-  /** `step` resolves with undefined if it was given up. */
-  async #inTime<T>(step: (isWanted: () => boolean) => T | Promise<T | undefined>): Promise<T> {
-    const session = this.#session;
-    const { clock, options } = session.broker;
-    const until = clock.now() + options.lists.deadlineMilliseconds;
-    const value = await this.#whileOpen(step(() => session.isOpen && clock.now() < until));
+  /** `step` resolves with undefined if it was given up. Never settled once the session has ended. */
+  async #result<T>(step: Promise<T | undefined>): Promise<T> {
+    const value = await step;
+    if (!this.#session.isOpen) return new Promise(() => {});
     this.#check();
     if (value === undefined) throw late(this.#queue);
     return value;
@@ -165,10 +158,5 @@ export class Records {
         resolve();
       });
     });
-  }
-
-  async #whileOpen<T>(step: T | Promise<T>): Promise<T> {
-    const value = await step;
-    return this.#session.isOpen ? value : new Promise(() => {});
   }
 }

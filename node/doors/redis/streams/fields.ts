@@ -1,6 +1,6 @@
 // The fields of an entry as a message, and any message as an entry. The manual has the table.
 //
-// State owned: the properties that were last written, and last read.
+// State owned: the properties that were last written, and last read; and the encodings of entries that are still in memory.
 
 import { isUtf8 } from 'node:buffer';
 import type { Entry, NewEntry } from '../../../broker/entries/api.ts';
@@ -19,6 +19,7 @@ const lineEnd = Buffer.from('\r\n');
 /** Most streams have one name, so the last one is kept in both directions. */
 let written = { name: '', properties: propertiesOf('') };
 let read: { readonly properties: Buffer; readonly head: Buffer; readonly hasFields: boolean } | null = null;
+const encodings = new WeakMap<readonly Entry[], readonly Buffer[]>();
 
 function propertiesOf(name: string): Buffer {
   return encodeProperties({ headers: { [fieldHeader]: name }, deliveryMode: 2 });
@@ -35,8 +36,15 @@ export function messageOf(fields: Words): Pick<NewEntry, 'properties' | 'body'> 
   return { properties: written.properties, body: fields[1]! };
 }
 
-/** The entries in RESP, one after the other. Large bodies stay where they are, for all their readers; the rest is a copy that keeps nothing else in memory. */
-export function encodeEntries(entries: readonly Entry[]): Buffer[] {
+/** The entries in RESP, one after the other. All readers of one array share them. */
+export function encodeEntries(entries: readonly Entry[]): readonly Buffer[] {
+  const encoded = encodings.get(entries) ?? encode(entries);
+  encodings.set(entries, encoded);
+  return encoded;
+}
+
+/** Large bodies stay where they are; the rest is a copy that keeps nothing else in memory. */
+function encode(entries: readonly Entry[]): Buffer[] {
   const encoded: Buffer[] = [];
   let small: (Buffer | string)[] = [];
   for (const { time, offset, message } of entries) {

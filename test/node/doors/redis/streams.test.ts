@@ -6,9 +6,6 @@ import { streamBounds } from '../../../../cluster/machine/streams/bounds.ts';
 import { Ranges } from '../../../../cluster/machine/streams/ranges.ts';
 import { machineVersions, metadataVersions, shardVersions } from '../../../../cluster/machine/versions.ts';
 import type { ReadRecords } from '../../../../node/broker/api.ts';
-import type { Topic } from '../../../../node/broker/topics/api.ts';
-import { writeBatch } from '../../../../node/message/kafka-batch/batch.ts';
-import { RecordScan } from '../../../../node/message/kafka-batch/record-scan.ts';
 import { readStored } from '../../../../node/message/stored.ts';
 import { foreign } from '../../../support/door-world.ts';
 import { type RedisScript, RedisWorld } from '../../../support/redis-world.ts';
@@ -218,109 +215,6 @@ describe('entries', () => {
     expect(slow.map(({ reader }) => reader.isClosed)).toEqual([true, false, false, false]);
   });
 
-  it("of Kafka's batches are unpacked only as far as they are read, and once for all readers", async () => {
-    const { world, client } = await begin();
-    await client.ask('XGROUP CREATE s g $ MKSTREAM');
-    const records = Array.from({ length: 3_000 }, (_, at) => ({
-      time: 1,
-      key: null,
-      value: Buffer.from(`${at}`),
-      headers: [],
-    }));
-    const { topics } = world.other().connection;
-    const [partition] = (topics.find('s', 'write') as Topic).partitions;
-    topics.append(partition!, writeBatch(records, 0), records.length, () => {});
-    await world.run();
-    const unpacking = vi.spyOn(RecordScan.prototype, 'content');
-    onTestFinished(() => unpacking.mockRestore());
-    const [id] = idsOf(await client.ask('XRANGE s - + COUNT 1'));
-    const middle = `${halvesOf(id!)[0]}-1500`;
-    expect(await client.ask(`XRANGE s ${middle} + COUNT 2`)).toEqual([
-      [middle, ['body', '1500']],
-      [expect.any(String), ['body', '1501']],
-    ]);
-    const readers = Array.from({ length: 20 }, () => world.connect().send(`XRANGE s ${halvesOf(id!)[0]}-9 + COUNT 1`));
-    for (const reader of readers) expect(await reader.take()).toEqual([[[expect.any(String), ['body', '9']]]]);
-    expect(unpacking.mock.calls.length).toBeLessThan(10);
-    expect(firstOf(await client.ask(take())).map(([, fields]) => fields![1])).toEqual(
-      records.map(({ value }) => `${value}`),
-    );
-  });
-
-  it("of Kafka's batches are unpacked for one stream after the other, and for no client that has gone", async () => {
-    const { world, client } = await begin({ nodes: 1 });
-    const { topics } = world.other().connection;
-    const records = Array.from({ length: 100 }, () => ({ time: 1, key: null, value: Buffer.from('x'), headers: [] }));
-    for (const key of 'st') {
-      await client.ask(`XGROUP CREATE ${key} g $ MKSTREAM`);
-      topics.append(
-        (topics.find(key, 'write') as Topic).partitions[0]!,
-        writeBatch(records, 0),
-        records.length,
-        () => {},
-      );
-    }
-    const [time] = halvesOf(idsOf(await client.ask('XRANGE s - + COUNT 1'))[0]!);
-    // Each unpacking takes a turn, and each turn 100 ms.
-    const { clock } = world.brokers[1]!;
-    const { content } = RecordScan.prototype;
-    let late = 0;
-    const now = clock.now.bind(clock);
-    vi.spyOn(clock, 'now').mockImplementation(() => now() + late);
-    vi.spyOn(clock, 'nextTurn').mockImplementation((task) => void clock.after(100, task));
-    const unpacking = vi.spyOn(RecordScan.prototype, 'content').mockImplementation(function (this: RecordScan) {
-      late += 6;
-      return content.call(this);
-    });
-    onTestFinished(() => void vi.restoreAllMocks());
-    const busy = Array.from({ length: 50 }, (_, at) => world.connect().send(`XRANGE s ${time}-${at + 1} + COUNT 1`));
-    await world.run(200);
-    const others = Array.from({ length: 30 }, () => world.connect().send('XRANGE t - + COUNT 1'));
-    for (const other of others) expect((await other.take())[0]).toHaveLength(1);
-    for (const reader of busy) reader.close();
-    await world.run(6_000);
-    expect(unpacking.mock.calls.length).toBeLessThan(12);
-    unpacking.mockClear();
-    world
-      .connect()
-      .send('XLEN s', ...Array.from({ length: 20 }, (_, at) => `XRANGE s ${time}-${at + 60} + COUNT 1`), 'LPUSH k x')
-      .close();
-    await world.run(1_000);
-    expect([unpacking.mock.calls.length, await client.ask('LLEN k')]).toEqual([0, 1]);
-  });
-
-  it('are made ready for few of their readers in one turn', async () => {
-    const { world, client } = await begin({ nodes: 1 });
-    await client.ask('XGROUP CREATE s g $ MKSTREAM');
-    const readers = Array.from({ length: 16 }, () => world.connect().send('XREAD BLOCK 0 STREAMS s $'));
-    await world.run();
-    const { clock, reads } = world.brokers[1]!;
-    const unpack = reads.unpack.bind(reads);
-    const times = new Set<number>();
-    const pace = vi.spyOn(reads, 'pace');
-    onTestFinished(() => void vi.restoreAllMocks());
-    vi.spyOn(clock, 'nextTurn').mockImplementation((task) => void clock.after(10, task));
-    // A reader takes the time of a record when it makes its entry.
-    vi.spyOn(reads, 'unpack').mockImplementation(async (...given) => {
-      const { records, next } = (await unpack(...given))!;
-      const last = Object.defineProperty({ ...records.at(-1)! }, 'time', { get: () => times.add(clock.now()).size });
-      return { records: records.with(-1, last), next };
-    });
-    const records = Array.from({ length: 9_000 }, () => ({ time: 1, key: null, value: Buffer.from('x'), headers: [] }));
-    const { topics } = world.other().connection;
-    topics.append(
-      (topics.find('s', 'write') as Topic).partitions[0]!,
-      writeBatch(records, 0),
-      records.length,
-      () => {},
-    );
-    const walked = () => pace.mock.calls.filter(([given]) => given.length > 0).length;
-    await world.until(() => walked() > 0);
-    expect(walked()).toBeLessThan(readers.length / 2);
-    for (const reader of readers) expect(firstOf((await reader.take())[0])).toHaveLength(records.length);
-    expect(times.size).toBe(readers.length);
-  });
-
   it('can have 16 MiB', async () => {
     const { client } = await begin();
     const large = Buffer.alloc(streamBounds.bodyBytesMax, 'x');
@@ -489,24 +383,6 @@ describe('a reader that waits', () => {
     await fill(client, 99);
     await world.until(() => workers.every(({ replies }) => replies.length === 1), 500);
     expect(new Set(workers.flatMap(({ replies }) => idsOf(firstOf(replies[0])))).size).toBe(100);
-  });
-
-  it('shares a large entry with the others', async () => {
-    const { world, client } = await begin();
-    await client.ask('XGROUP CREATE s g $ MKSTREAM');
-    const written: Uint8Array[] = [];
-    const readers = Array.from({ length: 40 }, () => world.connect().send('XREAD BLOCK 0 STREAMS s $'));
-    for (const { socket } of readers) socket.write = (buffers) => written.push(...buffers) < 0;
-    const read = vi.spyOn(world.cluster.node(1).cluster, 'readStream');
-    await world.run();
-    const bytes = 4 * 1024 * 1024;
-    await client.ask(['XADD', 's', '*', 'a', Buffer.alloc(bytes)]);
-    await world.run(1_000);
-    const sum = (buffers: Iterable<{ byteLength: number }>) =>
-      [...buffers].reduce((all, one) => all + one.byteLength, 0);
-    expect(sum(written)).toBeGreaterThan(readers.length * bytes);
-    expect(sum(new Set(written.map(({ buffer }) => buffer)))).toBeLessThan(4 * bytes);
-    expect(read.mock.calls.length).toBeLessThan(3);
   });
 
   it('takes no entry once it has hung up', async () => {

@@ -1,0 +1,72 @@
+import { expect, it, vi } from 'vitest';
+import { FairShares } from '../../../../node/broker/entries/fair-shares.ts';
+import { createMemoryClock } from '../../../support/memory-clock.ts';
+
+/** A turn takes a millisecond. `ran`: the stream and the time of each task. */
+function begin() {
+  const clock = createMemoryClock();
+  vi.spyOn(clock, 'nextTurn').mockImplementation((task) => void clock.after(1, task));
+  const shares = new FairShares({ clock });
+  const ran: [uid: number, time: number][] = [];
+  const add = (uid: number, estimate: number, cost = estimate, milliseconds = 0) =>
+    shares.run(uid, estimate, () => ({ value: ran.push([uid, clock.now()]), cost, milliseconds }));
+  const countOf = (uid: number) => ran.filter(([own]) => own === uid).length;
+  return { clock, shares, ran, add, countOf };
+}
+
+it('a turn ends when its cost is spent, and the tasks of a stream keep their order', async () => {
+  const { clock, ran, add } = begin();
+  const places = Promise.all([3_000, 3_000, 10, 5_000, 10].map((cost) => add(1, cost)));
+  await clock.run(10);
+  expect(await places).toEqual([1, 2, 3, 4, 5]);
+  expect(ran.map(([, time]) => time)).toEqual([0, 0, 1, 1, 2]);
+});
+
+it('streams get about equal time, also if the estimates of one are too low', async () => {
+  const { clock, add, countOf } = begin();
+  for (let count = 0; count < 10_000; count++) void [add(1, 40, 4_000), add(2, 100)];
+  await clock.run(100);
+  const ratio = (countOf(1) * 4_000) / (countOf(2) * 100);
+  expect(ratio).toBeGreaterThan(1 / 3);
+  expect(ratio).toBeLessThan(3);
+});
+
+it('a small task passes the larger ones of other streams, also after some of these have taken long', async () => {
+  const { clock, ran, add } = begin();
+  for (let uid = 1; uid <= 100; uid++) void add(uid, 500, 0, 200);
+  await clock.run(20);
+  const before = ran.length;
+  void add(0, 40);
+  await clock.run(1);
+  expect(ran[before]).toEqual([0, 21]);
+});
+
+it('small tasks of ever new streams do not starve a large one', async () => {
+  const { clock, add, countOf } = begin();
+  void [add(1, 5_000), add(1, 20_000)];
+  let uid = 1;
+  for (let turn = 0; turn < 100 && countOf(1) < 2; turn++) {
+    for (let count = 0; count < 5; count++) void add(++uid, 1_000);
+    await clock.run(1);
+  }
+  expect(countOf(1)).toBe(2);
+});
+
+it.each([1, 10])('long steps of %i streams take half of the time', async (streams) => {
+  const { clock, ran, add } = begin();
+  // This clock stands during a step, so the steps of one stream are added to its pauses below.
+  for (let count = 0; count < 2_000; count++) void add(count % streams, 500, 0, 100);
+  await clock.run(100_000);
+  const share = (100 * ran.length) / (100_000 + (100 * ran.length) / streams);
+  expect(share).toBeGreaterThan(0.45);
+  expect(share).toBeLessThan(0.55);
+});
+
+it('a task that throws fails alone', async () => {
+  const { shares, add } = begin();
+  const failed = shares.run(1, 10, () => {
+    throw new Error('broken');
+  });
+  await expect(failed).rejects.toThrow('broken');
+  expect(await add(1, 10)).toBe(1);
+});
