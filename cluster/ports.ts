@@ -121,6 +121,8 @@ export interface Connection {
   pause(): void;
   resume(): void;
   close(): void;
+  /** After `close`: drops the bytes that are not sent yet, which frees their memory at once. */
+  discard?(): void;
   onData: (chunk: Buffer) => void;
   onDrain: () => void;
   onClose: (error: Error | null) => void;

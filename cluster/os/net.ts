@@ -305,6 +305,10 @@ export class OsConnection implements Connection {
     this.#endWriting();
   }
 
+  discard(): void {
+    this.#socket.destroy();
+  }
+
   /** Sends buffered data and a FIN, and discards further input: closing with unread bytes would reset the connection. */
   #endWriting(): void {
     if (this.#closing) return;

@@ -199,6 +199,11 @@ export class ClientSocket implements SocketHost {
     this.#endSocket();
   }
 
+  cutOff(): void {
+    this.destroy();
+    this.#socket.discard?.();
+  }
+
   // ---- exceptions
 
   attempt(task: () => void): void {

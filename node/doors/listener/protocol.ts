@@ -166,6 +166,8 @@ export interface SocketHost {
   resumeHandshake(): void;
   /** Gives the client the whole handshake timeout again. */
   restartHandshake(): void;
+  /** Closes the socket, and drops the bytes that wait for it. */
+  cutOff(): void;
   /** Logs and counts `error`, such as that of a refused login. */
   lifeChanged(life: ClientLife, error: BrokerError | null): void;
 }

@@ -306,6 +306,11 @@ export class RedisConnection
     this.#endSession();
   }
 
+  cutOff(reason: string): void {
+    this.breakOff(reason);
+    this.host.cutOff();
+  }
+
   setParked(isParked: boolean): void {
     this.#replies.isParked = isParked;
     if (isParked && this.#leaving !== null) this.#abort();

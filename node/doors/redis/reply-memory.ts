@@ -5,7 +5,8 @@
 import { referencedBytesMin } from '../../message/stored.ts';
 
 interface Owner {
-  breakOff(reason: string): void;
+  /** Ends the connection, and frees the bytes that wait for its socket. */
+  cutOff(reason: string): void;
 }
 
 export interface WaitingReply {
@@ -31,7 +32,7 @@ export class ReplyMemory {
     this.#count(reply, 1);
     for (const oldest of this.#replies) {
       if (this.#bytes <= this.#bytesMax) break;
-      if (oldest.owner !== owner) oldest.owner.breakOff('it reads its entries too slowly (redis.replies.bytes.max)');
+      if (oldest.owner !== owner) oldest.owner.cutOff('it reads its entries too slowly (redis.replies.bytes.max)');
     }
     this.#replies.add(reply);
     return reply;

@@ -246,6 +246,18 @@ describe('net: real', () => {
     expect(seen.sort()).toEqual(['127.0.0.1:', '[::1]:']);
   });
 
+  it('frees the unsent bytes of a closed connection that discards them', async () => {
+    const subject = { net: createNet({ ...limits, lingerMilliseconds: 60_000 }), until: untilTrue };
+    const { near, far } = await pair(subject);
+    far.connection.pause();
+    near.connection.write([Buffer.alloc(64 * 1024 * 1024)]);
+    near.connection.close();
+    expect(near.connection.bufferedBytes).toBeGreaterThan(0);
+    near.connection.discard!();
+    await subject.until(() => near.connection.bufferedBytes === 0);
+    await subject.until(() => near.closes.length === 1);
+  });
+
   it('reports a reset at once, with its error', async () => {
     const subject = subjects.real!();
     const server = createServer((socket) => void socket.once('data', () => socket.resetAndDestroy()));

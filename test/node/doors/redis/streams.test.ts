@@ -205,6 +205,7 @@ describe('entries', () => {
     const { world, client } = await begin({ settings: { 'redis.replies.bytes.max': 5 * 1024 * 1024 } });
     const ids = await fill(client, 3, 1, '.'.repeat(2_000_000));
     const slow = [ids[0], ids[1], ids[1], ids[2]].map((id) => ({ id, reader: world.connect() }));
+    const discards = slow.map(({ reader }) => (reader.socket.discard = vi.fn()));
     for (let times = 0; times < 3; times++) expect(await world.connect().ask('XRANGE s - +')).toHaveLength(3);
     for (const { id, reader } of slow) {
       reader.stopReading();
@@ -213,6 +214,8 @@ describe('entries', () => {
     }
     await world.run(3_000);
     expect(slow.map(({ reader }) => reader.isClosed)).toEqual([true, false, false, false]);
+    // A socket that is only closed keeps its bytes for a while.
+    expect(discards.map(({ mock }) => mock.calls.length)).toEqual([1, 0, 0, 0]);
   });
 
   it('can have 16 MiB', async () => {
