@@ -1,5 +1,7 @@
 // A set of texts in ascending order, in short arrays, so that a change moves few of them. PURE.
 
+import { countWhile } from '../bisection.ts';
+
 /** A longer array is split in halves. */
 const chunkLengthMax = 512;
 
@@ -31,23 +33,11 @@ export class SortedKeys {
   }
 
   #chunkFor(text: string): number {
-    return countWhile(this.#chunks, (chunk) => chunk[chunk.length - 1]! < text);
+    return countWhile(this.#chunks.length, (at) => this.#chunks[at]!.at(-1)! < text);
   }
 }
 
-const placeIn = (chunk: readonly string[], text: string): number => countWhile(chunk, (key) => key < text);
-
-/** Binary search: the items for which `isBefore` holds must come first. */
-function countWhile<T>(items: readonly T[], isBefore: (item: T) => boolean): number {
-  let low = 0;
-  let high = items.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isBefore(items[middle]!)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
+const placeIn = (chunk: readonly string[], text: string): number => countWhile(chunk.length, (at) => chunk[at]! < text);
 
 /** Digits of a stamp in base 36. */
 const timeDigits = 11;

@@ -77,8 +77,6 @@ export interface Awaited {
 }
 
 export interface BrokerEntries {
-  /** By the metadata here. */
-  isStream(key: string): boolean;
   refusal(key: string, use: EntryUse): BrokerError | null;
   /** Null: there is no stream. */
   add(key: string, entry: NewEntry, steps: Steps | null): Promise<EntryId | null>;

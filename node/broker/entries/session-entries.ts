@@ -16,7 +16,7 @@ import {
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { SessionContext } from '../context.ts';
-import { namesStream, wrongType } from '../lists/keys.ts';
+import { wrongType } from '../lists/keys.ts';
 import type {
   Awaited,
   BrokerEntries,
@@ -45,10 +45,6 @@ export class SessionEntries implements BrokerEntries {
     this.#session = session;
     this.waiting = new Waiting(session);
     this.#rounds = new Rounds(session);
-  }
-
-  isStream(key: string): boolean {
-    return namesStream(this.#session, key);
   }
 
   refusal(key: string, use: EntryUse): BrokerError | null {

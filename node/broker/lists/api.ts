@@ -79,6 +79,8 @@ export interface BrokerLists {
   run(transactions: readonly ListTransaction[]): void;
   /** Returns why the user may not make this request, or why one of its keys names no list; else null. */
   refusal(request: ListRequest): BrokerError | null;
+  /** True if the request is for a stream, by the metadata here. */
+  isOfStream(request: ListRequest): boolean;
   /** Up to `count` queues that the user may see and that are streams or can be lists, also empty ones. A search begins with the cursor 0, and ends when `next` is 0. */
   names(cursor: number, count: number): { readonly names: readonly string[]; readonly next: number };
   resume(): void;

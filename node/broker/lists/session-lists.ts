@@ -189,12 +189,12 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       else if (this.session.broker.cluster.pipe(location.shard).isStalled)
         this.#fail(1, shardUnavailable(location.shard));
       else this.#send(location.shard, this.#nextTransactions(location.shard));
-    } else if (location.code === 'wrong-type' && requests.every((one) => this.#isOfStream(one)))
+    } else if (location.code === 'wrong-type' && requests.every((one) => this.isOfStream(one)))
       this.#askStreams(requests);
     else if (
       isDivisible === true &&
       (location.code === 'cross-shard' ||
-        (location.code === 'wrong-type' && requests.some((one) => this.#isOfStream(one))))
+        (location.code === 'wrong-type' && requests.some((one) => this.isOfStream(one))))
     )
       this.#replaceFirst(divide(this.session, requests));
     else if (location.code === 'cross-shard' && requests[0]!.kind === 'pop' && requests[0]!.keys.length <= ownKeysMax)
@@ -227,7 +227,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     this.#send(databaseShard(this.session), [{ requests }]);
   }
 
-  #isOfStream({ kind, keys }: ListRequest): boolean {
+  isOfStream({ kind, keys }: ListRequest): boolean {
     return (kind === 'type' || kind === 'delete') && namesStream(this.session, keys[0]!);
   }
 

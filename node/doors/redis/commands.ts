@@ -152,7 +152,8 @@ export class Commands {
   #execute(calls: readonly Call[] | 'failed'): void {
     if (calls === 'failed') return this.#end(refused('EXECABORT Transaction discarded because of previous errors.'));
     if (this.#watches === 'lost') return this.#end({ requests: [], reply: (writer) => writer.array(null) });
-    if (calls.some((call) => call.isOfStreams || call.requests.some((request) => this.#isOfStream(request))))
+    const lists = this.#client.login.lists!;
+    if (calls.some((call) => call.isOfStreams || call.requests.some((request) => lists.isOfStream(request))))
       return this.#executeInSteps(calls);
     const covers = calls.length;
     const check: Call = {
@@ -163,10 +164,6 @@ export class Commands {
     this.#client.add(check, { requests: [check, ...calls].flatMap(({ requests }) => requests) });
     for (const call of calls) this.#client.add(call, null);
     this.reset();
-  }
-
-  #isOfStream({ kind, keys }: ListRequest): boolean {
-    return (kind === 'type' || kind === 'delete') && this.#client.login.entries.isStream(keys[0]!);
   }
 
   #executeInSteps(calls: readonly Call[]): void {
