@@ -354,7 +354,7 @@ class Parts implements NodeParts {
     });
     answerPeeks(cluster);
     answerReaderSums(broker);
-    answerGroups(broker);
+    answerGroups(broker, settings['question.answer.bytes.max']);
     answerCheckups(cluster, folder.path, readVersion());
     answerDrains(cluster, () => this.#doors.measures().connections, log);
   }

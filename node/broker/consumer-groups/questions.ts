@@ -61,14 +61,13 @@ interface Change {
   readonly offsets: CommittedOffsets | null;
 }
 
-/** Lets other nodes, and this one, ask about the groups of this node. */
-export function answerGroups(sources: LagSources): void {
+/** Lets other nodes, and this one, ask about the groups of this node. `bytesMax`: the limit of an answer. */
+export function answerGroups(sources: LagSources, bytesMax: number): void {
   const { cluster, consumerGroups } = sources;
   cluster.answer(listQuestion, async () => {
     const rows: ListedGroup[] = [];
     for await (const group of ownGroups(sources)) rows.push(listed(group));
-    if (rows.length > listedMax) rows.sort((a, b) => b.lag - a.lag).length = listedMax;
-    return rows;
+    return furthestBehind(rows, bytesMax);
   });
   cluster.answer(findQuestion, (body) => {
     const { vhost, name } = body as Pick<Change, 'vhost' | 'name'>;
@@ -102,6 +101,13 @@ export function answerGroups(sources: LagSources): void {
       else live.setOffsets(vhost, name, offsets, resolve);
     });
   });
+}
+
+/** Returns as many rows as one answer can have: a longer one would be dropped whole. */
+function furthestBehind(rows: ListedGroup[], bytesMax: number): ListedGroup[] {
+  let bytes = 1;
+  const first = rows.sort((a, b) => b.lag - a.lag).slice(0, listedMax);
+  return first.filter((row) => (bytes += Buffer.byteLength(JSON.stringify(row)) + 1) <= bytesMax);
 }
 
 const topicsMax = 100;

@@ -12,11 +12,12 @@ import { HttpWorld } from '../../../../support/http-world.ts';
 let world: HttpWorld;
 const coordinators: Coordinator[] = [];
 const records = 6;
+const answerBytesMax = 64 * 1024;
 
 beforeAll(async () => {
   world = await HttpWorld.start(3, 7, {}, 5);
   for (const broker of world.brokers) {
-    answerGroups(broker);
+    answerGroups(broker, answerBytesMax);
     const limits = { membersMax: 10, bytesMax: 1024 * 1024, delayMilliseconds: 0 };
     const unique = () => `${coordinators.length}`;
     const coordinator = new Coordinator({
@@ -326,4 +327,23 @@ test('a group of Redis is shown with its stream, its topic, and among all groups
   expect((await api('GET', 'topics/%2F/jobs?readers=true')).body.readers).toMatchObject([
     { protocol: 'redis', name: group, members: 1, lag },
   ]);
+});
+
+test('of more groups than an answer holds, those that are furthest behind are listed', async () => {
+  await api('PUT', 'queues/%2F/crowded', { durable: true, arguments: { 'x-queue-type': 'stream' } });
+  await world.ask('POST', 'crowded/messages', 'record');
+  const { cluster } = world.brokers[0]!;
+  const { shard, uid } = cluster.metadata.queue('/', 'crowded')!;
+  const limits = { groups: 1_000, consumers: 1, pending: 1 };
+  const create = (group: string, next: number) =>
+    cluster
+      .pipe(shard)
+      .entries(cluster, uid, { kind: 'create', group, limits, start: { last: [0, 0], next } }, () => {});
+  for (let number = 0; number < 400; number++) create(`${number}`.padEnd(255, '.'), 1);
+  create('behind', 0);
+  const list = async () => ((await api('GET', 'consumer-groups')).body as { name: string }[]).map(({ name }) => name);
+  await expect.poll(list, { timeout: 10_000 }).toContain('behind');
+  const { length } = (await list()).filter((name) => name.length === 255);
+  expect(length).toBeGreaterThan(100);
+  expect(length).toBeLessThan(answerBytesMax / 255);
 });
