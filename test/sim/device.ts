@@ -14,6 +14,8 @@ export class Device {
   isOpen = false;
   /** Rises with each attempt to connect, and with each end. */
   connection = 0;
+  /** The node of the latest attempt. */
+  node = 0;
   will: (() => NonNullable<IConnectPacket['will']>) | null = null;
   readonly #world: ClientWorld;
   readonly #name: string;
@@ -55,7 +57,8 @@ export class Device {
   #open(): void {
     const { random, trace } = this.#world;
     const nodes = this.#world.nodesToTry();
-    const host = hostOf(nodes[random.integer(nodes.length)]!);
+    this.node = nodes[random.integer(nodes.length)]!;
+    const host = hostOf(this.node);
     const attempt = this.connection;
     trace.line(this.#name, `connects to ${host}`);
     this.#silentPings = 0;

@@ -1,6 +1,7 @@
 // Clients of MQTT with QoS 2, for `subscribing.ts`: a publisher and a subscriber with lasting sessions, and a device whose connections have wills.
 //
 // The subscriber must get every number that has its PUBREC, once and in order. It must get the will of each connection that had its CONNACK, once.
+// A will that was given during a disk alarm may be lost, as the manual says.
 
 import type { Packet } from 'mqtt-packet';
 import { Device } from '../device.ts';
@@ -86,10 +87,19 @@ export class ExactlyOnce {
 
   #newMortal(): Device {
     const { world, name } = this.#context;
+    const hasAlarm = () => {
+      let has = false;
+      world.inProcess(device.node, ({ alarm }) => (has = alarm !== null));
+      return has;
+    };
+    let hadAlarm = false;
     const device: Device = new Device(world, `${name}-mortal`, true, ({ cmd }) => {
-      if (cmd === 'connack') this.#owed.add(`once/will ${device.connection}`);
+      if (cmd === 'connack' && !hadAlarm && !hasAlarm()) this.#owed.add(`once/will ${device.connection}`);
     });
-    device.will = () => ({ topic: 'once/will', payload: Buffer.from(`${device.connection}`), qos: 2 });
+    device.will = () => {
+      hadAlarm = hasAlarm();
+      return { topic: 'once/will', payload: Buffer.from(`${device.connection}`), qos: 2 };
+    };
     this.devices.push(device);
     return device;
   }
