@@ -88,4 +88,9 @@ export interface BrokerLists {
   takeWhenSent(): (() => void) | undefined;
   /** The client has gone. Its further requests do not wait, and popped elements return. */
   leave(): void;
+  /**
+   * Ends the present wait, which is answered only if it has got an element. The next transaction that may wait is not begun, nor is any behind it: then
+   * `stopped` is called.
+   */
+  stopWaiting(stopped: () => void): void;
 }

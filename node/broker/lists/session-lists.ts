@@ -74,6 +74,8 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   #watchedKeys = 0;
   /** The transaction whose time to wait runs, or is over. */
   #wait: { readonly transaction: ListTransaction; timer: Timer | null } | null = null;
+  /** Set by `stopWaiting`. */
+  #stopped: (() => void) | null = null;
 
   constructor(session: SessionContext, events: ListEvents) {
     this.session = session;
@@ -114,6 +116,11 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     this.resume();
   }
 
+  stopWaiting(stopped: () => void): void {
+    this.#stopped = stopped;
+    this.#interrupt();
+  }
+
   /** Ends a wait that the user's rights, or the places of its queues, no longer allow. */
   review(): void {
     if (this.#poller !== null && this.refusal(this.#waiting[0]!.requests[0]!) !== null) return this.#interrupt();
@@ -145,10 +152,20 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     this.#isProceeding = true;
     while (!this.#isBusy && this.#waiting.length > 0 && this.session.isOpen) {
       this.session.received();
-      if (this.session.gate.isShut) this.#awaitMetadata();
+      if (this.#isBarred(this.#waiting[0]!)) this.#stop();
+      else if (this.session.gate.isShut) this.#awaitMetadata();
       else this.#begin(this.#waiting[0]!);
     }
     this.#isProceeding = false;
+  }
+
+  #isBarred({ waitMilliseconds }: ListTransaction): boolean {
+    return this.#stopped !== null && waitMilliseconds !== undefined;
+  }
+
+  #stop(): void {
+    this.#isBusy = true;
+    this.#stopped!();
   }
 
   /** Nothing is sent until the returned function is called. If that gets an error, so many transactions fail. */
@@ -282,8 +299,8 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     let count = 1;
     for (; count < Math.min(waiting.length, this.#roundMax); count++) {
       const [last, next] = [waiting[count - 1]!, waiting[count]!];
-      if (last.waitMilliseconds !== undefined || isOfWatches(last) || isOfWatches(next) || this.#isThrottled(next))
-        break;
+      if (last.waitMilliseconds !== undefined || isOfWatches(last) || isOfWatches(next)) break;
+      if (this.#isThrottled(next) || this.#isBarred(next)) break;
       const location = this.#keysRefusal(next) ?? locate(this.session, next.requests, null);
       if (location instanceof BrokerError || location.shard !== shard) break;
       if (location.missing.length + location.unlocked.length > 0) break;

@@ -75,6 +75,8 @@ export class RedisConnection
   #unsentWrites = 0;
   #isProceeding = false;
   #isEnding = false;
+  /** The broker is ending the wait for an element. A move that was carried out meanwhile must get its reply. */
+  #isStopping = false;
 
   constructor(service: RedisService, host: SocketHost) {
     this.service = service;
@@ -123,8 +125,8 @@ export class RedisConnection
     if (this.#isAlive) this.#limitReading();
     const isDone = this.#replies.isEmpty && this.#alone === null && this.#reader.unreadBytes === 0;
     if (this.#leaving !== null && isDone) this.#abort();
-    if (this.life === 'closing' && (this.#replies.isEmpty || this.#replies.isWaiting) && !this.#hasUnsent)
-      this.#endSession();
+    const isIdle = this.#replies.isEmpty || (this.#isStopping ? this.#replies.isParked : this.#replies.isWaiting);
+    if (this.life === 'closing' && isIdle && !this.#hasUnsent) this.#endSession();
   }
 
   /** Begins a command that runs alone, or reads a batch. False if there is nothing to do now. */
@@ -428,8 +430,14 @@ export class RedisConnection
   }
 
   shutdown(error: BrokerError): void {
-    if (this.login.session?.isOpen) this.#close(null, error);
-    else this.#abort(error);
+    if (!this.login.session?.isOpen) return this.#abort(error);
+    if (!this.#isAlive) return;
+    this.#isStopping = true;
+    this.login.lists!.stopWaiting(() => {
+      this.#isStopping = false;
+      this.#proceed();
+    });
+    this.#close(null, error);
   }
 
   fail(error: BrokerError): void {

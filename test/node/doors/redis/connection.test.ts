@@ -165,6 +165,25 @@ describe('the end', () => {
     expect(await world.status('k')).toMatchObject({ ready: 1, unsettled: 0 });
     expect([client.replies, client.isClosed, waiting.isClosed]).toEqual([[2, 'a'], true, true]);
   });
+
+  it('of a node answers a blocking move that was carried out, and nothing behind one that waits', async () => {
+    const world = await RedisWorld.start();
+    const [busy, woken, waiting, other] = [world.connect(), world.connect(), world.connect(), world.connect(2)];
+    const move = (key: string) => `BLMOVE ${key} ${key}.working RIGHT LEFT 0`;
+    await busy.all('LPUSH a 1 2', 'LPUSH b 0', 'LPOP b', ...['a', 'b'].map((key) => `LPUSH ${key}.working 0`));
+    woken.send(move('b'));
+    waiting.send('LPUSH before x', move('c'), 'LPUSH behind x');
+    await world.run();
+    busy.socket.onData(Buffer.from(`LPUSH b 3\n${move('a')}\n${move('a')}\n`));
+    void world.listeners[1]!.close();
+    await world.run();
+    expect([busy, woken, waiting].map(({ replies, isClosed }) => [replies, isClosed])).toEqual([
+      [[1, '1'], true],
+      [['3'], true],
+      [[1], true],
+    ]);
+    expect(await other.all('LRANGE a 0 -1', 'LLEN a.working', 'LLEN b.working', 'LLEN behind')).toEqual([['2'], 2, 2, 0]);
+  });
 });
 
 it('answers LOADING until all nodes know lists', async () => {
