@@ -6,6 +6,7 @@
 
 import type { BrokerError } from '../../base/errors.ts';
 import type { StoredMessage } from '../../message/types.ts';
+import type { Reply } from '../api.ts';
 
 export type End = 'left' | 'right';
 
@@ -74,6 +75,11 @@ export interface ListEvents {
   readonly canTake: boolean;
 }
 
+export interface NamesPage {
+  readonly names: readonly string[];
+  readonly next: number;
+}
+
 export interface BrokerLists {
   /** Answers may come before this returns. */
   run(transactions: readonly ListTransaction[]): void;
@@ -82,7 +88,7 @@ export interface BrokerLists {
   /** True if the request is for a stream, by the metadata here. */
   isOfStream(request: ListRequest): boolean;
   /** Up to `count` queues that the user may see and that are streams or can be lists, also empty ones. A search begins with the cursor 0, and ends when `next` is 0. */
-  names(cursor: number, count: number): { readonly names: readonly string[]; readonly next: number };
+  names(cursor: number, count: number, reply: Reply<NamesPage>): void;
   resume(): void;
   /** Returns what to call once all items so far were sent; undefined: none of them was popped. Make these calls in order. */
   takeWhenSent(): (() => void) | undefined;

@@ -20,7 +20,7 @@ import type { SessionContext } from '../context.ts';
 import { databaseShard, isPassing, listArgument } from '../topology/list-queues.ts';
 import { declareQueue, deleteQueue } from '../topology/topology.ts';
 import { alarmed } from '../unavailable.ts';
-import type { BrokerLists, ListRequest, ListTransaction } from './api.ts';
+import type { ListRequest, ListTransaction, NamesPage } from './api.ts';
 
 const operations: { readonly [Kind in ListRequest['kind']]?: QueueOperation } = {
   pop: 'receive messages',
@@ -198,7 +198,7 @@ export function makeList(session: SessionContext, name: string, shard: number, r
 }
 
 /** The cursor is a uid. The names are ordered by their shards. */
-export function namesOf(session: SessionContext, cursor: number, count: number): ReturnType<BrokerLists['names']> {
+export function namesOf(session: SessionContext, cursor: number, count: number): NamesPage {
   const later: QueueRecord[] = [];
   for (const queue of session.broker.cluster.metadata.queues())
     if (queue.uid > cursor && queue.vhost === session.vhost) later.push(queue);

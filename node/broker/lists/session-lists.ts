@@ -11,7 +11,14 @@ import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { databaseShard } from '../topology/list-queues.ts';
 import { shardUnavailable } from '../unavailable.ts';
-import { type BrokerLists, KeyType, type ListEvents, type ListRequest, type ListTransaction } from './api.ts';
+import {
+  type BrokerLists,
+  KeyType,
+  type ListEvents,
+  type ListRequest,
+  type ListTransaction,
+  type NamesPage,
+} from './api.ts';
 import { ListCounts } from './counts.ts';
 import { encode } from './encoding.ts';
 import {
@@ -92,8 +99,9 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     return refusalOf(this.session, request);
   }
 
-  names(cursor: number, count: number): ReturnType<BrokerLists['names']> {
-    return namesOf(this.session, cursor, count);
+  names(cursor: number, count: number, reply: Reply<NamesPage>): void {
+    this.session.received();
+    whenFresh(this.session, reply, () => reply({ ok: true, value: namesOf(this.session, cursor, count) }));
   }
 
   resume(): void {

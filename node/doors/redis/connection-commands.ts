@@ -15,7 +15,7 @@ const patternsMax = 16;
 const longWeight = 256;
 
 const sections = {
-  Server: { redis_version: version, redis_mode: 'standalone', server_name: 'warren' },
+  Server: { redis_version: version, redis_mode: 'standalone', arch_bits: 64, server_name: 'warren' },
   Memory: { maxmemory: 0, maxmemory_policy: 'noeviction' },
   Persistence: { loading: 0, aof_enabled: 1 },
   Replication: { role: 'master' },

@@ -1,6 +1,6 @@
 // The commands on keys. A key exists while its queue has a ready message, or it names a stream or a lock. PURE, without state.
 
-import { KeyType, type ListRequest } from '../../broker/lists/api.ts';
+import { KeyType, type ListRequest, type NamesPage } from '../../broker/lists/api.ts';
 import { errorText, Refusal, syntaxError } from './errors.ts';
 import type { Call, Client, Command, Done } from './service.ts';
 import { globOf, integerOf, keyOf, optionOf, readOptions, type Words } from './words.ts';
@@ -36,7 +36,12 @@ interface Search {
 }
 
 function search(client: Client, cursor: number, terms: Search, done: Done, found: string[] = []): void {
-  const { names, next } = client.login.lists!.names(cursor, pageKeys);
+  client.login.lists!.names(cursor, pageKeys, (outcome) =>
+    outcome.ok ? searchPage(client, outcome.value, terms, done, found) : done(errorText(outcome.error)),
+  );
+}
+
+function searchPage(client: Client, { names, next }: NamesPage, terms: Search, done: Done, found: string[]): void {
   let problem: string | null = null;
   const callOf = (name: string): Call => ({
     requests: [{ kind: 'type', keys: [name] }],

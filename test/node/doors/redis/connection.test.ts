@@ -182,7 +182,12 @@ describe('the end', () => {
       [['3'], true],
       [[1], true],
     ]);
-    expect(await other.all('LRANGE a 0 -1', 'LLEN a.working', 'LLEN b.working', 'LLEN behind')).toEqual([['2'], 2, 2, 0]);
+    expect(await other.all('LRANGE a 0 -1', 'LLEN a.working', 'LLEN b.working', 'LLEN behind')).toEqual([
+      ['2'],
+      2,
+      2,
+      0,
+    ]);
   });
 });
 

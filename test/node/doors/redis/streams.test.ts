@@ -541,6 +541,17 @@ it('keys are streams or lists, and say so', async () => {
   ]);
 });
 
+it('a node that has stood still lists the keys that were made meanwhile', async () => {
+  const { world, client } = await begin();
+  const late = world.connect(3);
+  await late.ask('LPUSH earlier x');
+  world.cluster.pause(3);
+  expect(await client.ask('LPUSH later x')).toBe(1);
+  late.socket.onData(Buffer.from('KEYS *\n'));
+  world.cluster.resume(3);
+  expect(await late.take()).toEqual([['earlier', 'later']]);
+});
+
 it('a user needs write to add, read to read, and configure to make, trim or delete', async () => {
   const { world, client } = await begin();
   await client.ask('XGROUP CREATE s g $ MKSTREAM');
