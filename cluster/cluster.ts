@@ -13,7 +13,7 @@ import { isVolatileGroup, metadataGroup } from './machine/groups.ts';
 import type { PipeId, QueueStatus } from './machine/machine.ts';
 import { blockedLeaves } from './machine/metadata/blocked-leaves.ts';
 import { replicasWanted, wouldLeaveOneCopy } from './machine/metadata/copies.ts';
-import { leavesWith, nodesOf } from './machine/metadata/processes.ts';
+import { leavesWith, nodeNamesOf, nodesOf } from './machine/metadata/processes.ts';
 import { MemberRefusal, refusalText } from './machine/metadata/refusals.ts';
 import { lossesOf, type ZoneLoss } from './machine/metadata/zones.ts';
 import type { MemberState, MetadataCommand, MetadataView, NodeAddress } from './machine/metadata-types.ts';
@@ -496,7 +496,7 @@ class NodeCluster implements Cluster {
   }
   get alarm(): string | null {
     const { low } = this.#host.room;
-    return low.length === 0 ? null : `low on disk space: node ${low.join(', ')}`;
+    return low.length === 0 ? null : `low on disk space: node ${nodeNamesOf(this.metadata, low)}`;
   }
   get isFresh(): boolean {
     return this.#host.lease.isFresh;
@@ -564,7 +564,7 @@ class NodeCluster implements Cluster {
   }
   streamsAlarm(group: number): string | null {
     const nodes = this.#host.room.stoppingStreams(group);
-    return nodes.length === 0 ? null : `low on disk space for streams: node ${nodes.join(', ')}`;
+    return nodes.length === 0 ? null : `low on disk space for streams: node ${nodeNamesOf(this.metadata, nodes)}`;
   }
 
   ownQueues(): OwnQueues[] {

@@ -1,7 +1,7 @@
 // Nodes with several processes, each a member with a log of its own: they join, die together, are cut off together, and leave.
 
 import { describe, expect, test } from 'vitest';
-import { areApart, nodesOf } from '../../cluster/machine/metadata/processes.ts';
+import { areApart, nodeNamesOf, nodesOf } from '../../cluster/machine/metadata/processes.ts';
 import type { ClusterLimits } from '../../cluster/options.ts';
 import { MemoryCluster, type MemoryNode } from '../support/memory-cluster.ts';
 
@@ -107,4 +107,11 @@ describe('the processes of a node', () => {
     for (const node of [surplus, ...members[1]!])
       expect(cluster.node(node).fatal?.message).toContain('has left the cluster for good');
   });
+});
+
+test('an alarm names each node once, whichever of its processes are low on disk space', () => {
+  const members = () => ['a', 'a/2', 'b', 'b/2', 'c', 'd', 'e'].map((name, at) => ({ node: at + 1, name }));
+  const view = { members } as never;
+  expect(nodeNamesOf(view, [3, 4])).toBe('b');
+  expect(nodeNamesOf(view, [2, 3, 4, 5, 6, 7])).toBe('a, b, c and 2 more');
 });

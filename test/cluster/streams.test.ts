@@ -352,7 +352,7 @@ test('a disk that fills up stops the publishers of streams, and not those of que
   await cluster.clock.run(1_000);
   expect(cluster.node(1).cluster.status()).toMatchObject({ alarm: null, streams: { largest: { uid: stream.uid } } });
   const alarmOf = (group: number) => cluster.node(1).cluster.streamsAlarm(group);
-  expect([alarmOf(stream.group), alarmOf(1)]).toEqual([`low on disk space for streams: node ${node}`, null]);
+  expect([alarmOf(stream.group), alarmOf(1)]).toEqual([`low on disk space for streams: node n${node}`, null]);
   disk.capacity = Number.POSITIVE_INFINITY;
   await within(() => alarmOf(stream.group) === null, 'the end of the alarm');
 }, 60_000);

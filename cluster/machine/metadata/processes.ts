@@ -16,6 +16,16 @@ export function nodesOf(view: Pick<MetadataView, 'members'>): Nodes {
   return new Map(Array.from(view.members(), ({ node, described }) => [node, described?.processOf ?? node]));
 }
 
+/** Few, so that a text with them fits into a short string of AMQP. */
+const namesMax = 3;
+
+/** The names of the nodes that these members are processes of, for people. */
+export function nodeNamesOf(view: Pick<MetadataView, 'members'>, members: readonly number[]): string {
+  const known = new Map(Array.from(view.members(), ({ node, name }) => [node, nodeOfProcess(name)]));
+  const names = [...new Set(members.map((member) => known.get(member) ?? `${member}`))];
+  return names.slice(0, namesMax).join(', ') + (names.length > namesMax ? ` and ${names.length - namesMax} more` : '');
+}
+
 /** The node of each member. */
 export type Nodes = ReadonlyMap<number, number>;
 

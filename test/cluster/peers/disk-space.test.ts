@@ -46,7 +46,7 @@ describe('a disk with little free space', () => {
     expect(clients[2]!.paused).toBe(false);
     leave(cluster.node(2), mib / 2);
     expect(await cluster.until(() => cluster.nodes.every((row) => row.cluster.alarm !== null), 3_000)).toBe(true);
-    expect(cluster.node(1).cluster.alarm).toBe('low on disk space: node 2');
+    expect(cluster.node(1).cluster.alarm).toBe('low on disk space: node n2');
     expect(cluster.node(2).cluster.status().disk.room).toBe('low');
     // Clients that do not publish get no notification.
     expect(clients.map(({ paused, blocked }) => [paused, blocked])).toEqual([
@@ -55,7 +55,7 @@ describe('a disk with little free space', () => {
       [false, null],
     ]);
     for (const client of clients) client.publish('q', 'b');
-    for (const { paused, blocked } of clients) expect([paused, blocked]).toEqual([true, 'low on disk space: node 2']);
+    for (const { paused, blocked } of clients) expect([paused, blocked]).toEqual([true, 'low on disk space: node n2']);
     // These messages wait, or connections that publish once would fill the disk. All else continues: deliveries, acknowledgements, declarations, logins.
     const reader = new BrokerClient(brokers[2]!, cluster);
     await reader.consume('q');
@@ -99,7 +99,7 @@ test('that is small and fills between two checks pauses publishers before it is 
     client.publish('q', 'x'.repeat(100_000));
     await cluster.clock.run(1);
   }
-  expect(client.blocked).toBe('low on disk space: node 1');
+  expect(client.blocked).toBe('low on disk space: node n1');
   expect(published).toBeLessThan(400);
   expect(await cluster.until(() => client.confirmed.length >= published - 1, 10_000)).toBe(true);
   expect(cluster.node(1).fatal).toBeNull();

@@ -12,7 +12,7 @@ afterEach(() => {
 });
 
 const mib = 1024 * 1024;
-const reason = 'low on disk space for streams: node 2';
+const reason = 'low on disk space for streams: node n2';
 let broker: Broker;
 
 async function start(streams = defaultLimits.streams) {
