@@ -26,6 +26,8 @@ export interface GroupLag {
   readonly protocol: 'kafka' | 'amqp' | 'redis';
   /** Null for readers of AMQP and Redis: any node may have them. */
   readonly live: LiveGroup | null;
+  /** Only for a group of Redis: the most consumers that it has in one stream. */
+  readonly consumers?: number;
   /** When the group last changed, in milliseconds since 1970; 0: not known. */
   readonly changedAt: number;
   readonly partitions: readonly PartitionLag[];
@@ -110,11 +112,14 @@ export async function* ownGroups(sources: LagSources): AsyncGenerator<GroupLag> 
       const place = queue === undefined ? null : sources.topics.placeOf(queue.vhost, uid);
       if (status === undefined || queue === undefined || place === null) continue;
       const { vhost, name: stream } = queue;
-      for (const [protocol, name, offset] of placesOf(status)) {
+      for (const [protocol, name, offset, consumers] of placesOf(status)) {
         const key = `${protocol}\n${vhost}\n${name}`;
         const known = readers.get(key) ?? { vhost, name, protocol, live: null, changedAt: 0, partitions: [] };
         known.partitions.push({ ...place, stream, offset, first: status.first, end: status.next });
-        readers.set(key, known);
+        readers.set(
+          key,
+          consumers === null ? known : { ...known, consumers: Math.max(consumers, known.consumers ?? 0) },
+        );
       }
     }
   }
@@ -122,8 +127,8 @@ export async function* ownGroups(sources: LagSources): AsyncGenerator<GroupLag> 
 }
 
 const placesOf = ({ places, redisGroups = [] }: StreamStatus) => [
-  ...Object.entries(places).map(([name, offset]) => ['amqp', name, offset] as const),
-  ...redisGroups.map(({ name, next }) => ['redis', name, next] as const),
+  ...Object.entries(places).map(([name, offset]) => ['amqp', name, offset, null] as const),
+  ...redisGroups.map(({ name, next, consumers }) => ['redis', name, next, consumers] as const),
 ];
 
 /** Yields the consumer groups of this node that read some of these streams, each with those partitions only. */

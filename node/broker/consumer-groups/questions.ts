@@ -115,7 +115,7 @@ const topicsMax = 100;
 const listed = (group: GroupLag): ListedGroup => {
   const { vhost, name, protocol, changedAt, live, partitions } = group;
   const topics = [...new Set(partitions.map(({ topic }) => topic))].slice(0, topicsMax);
-  const [state, members] = [live?.state ?? null, live?.members.length ?? null];
+  const [state, members] = [live?.state ?? null, live?.members.length ?? group.consumers ?? null];
   const lags = { lag: lagOf(group), lagMax: lagMaxOf(group) };
   return { vhost, name, protocol, changedAt, state, members, topics, partitions: partitions.length, ...lags };
 };
@@ -220,5 +220,6 @@ function joined(first: ListedGroup, second: ListedGroup): ListedGroup {
   if (first.protocol === 'kafka') return first.changedAt >= second.changedAt ? first : second;
   const topics = [...new Set([...first.topics, ...second.topics])].sort();
   const lag = first.lag + second.lag;
-  return { ...first, topics, partitions: first.partitions + second.partitions, lag, lagMax: lag };
+  const members = first.members === null ? second.members : Math.max(first.members, second.members ?? 0);
+  return { ...first, members, topics, partitions: first.partitions + second.partitions, lag, lagMax: lag };
 }

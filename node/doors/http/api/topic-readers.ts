@@ -37,17 +37,18 @@ function redisGroups(
   { name: topic, partitions }: TopicState,
   statuses: readonly (StreamStatus | undefined)[],
 ): TopicReader[] {
-  const groups = new Map<string, { members: number; readonly places: PartitionLag[] }>();
+  const groups = new Map<string, { members: number; pending: number; readonly places: PartitionLag[] }>();
   for (const [at, { number: partition, stream }] of partitions.entries()) {
     const { first = 0, next: end = null, redisGroups = [] } = statuses[at] ?? {};
-    for (const { name, next: offset, consumers } of redisGroups) {
-      const group = groups.get(name) ?? groups.set(name, { members: 0, places: [] }).get(name)!;
+    for (const { name, next: offset, consumers, pending } of redisGroups) {
+      const group = groups.get(name) ?? groups.set(name, { members: 0, pending: 0, places: [] }).get(name)!;
       group.members = Math.max(group.members, consumers);
+      group.pending += pending;
       group.places.push({ topic, partition, stream: stream.name, offset, first, end });
     }
   }
-  return Array.from(groups, ([name, { members, places }]) => {
-    return { protocol: 'redis', name, state: null, members, ...describeLag(topicLagOf(places)) };
+  return Array.from(groups, ([name, { members, pending, places }]) => {
+    return { protocol: 'redis', name, state: null, members, pending, ...describeLag(topicLagOf(places)) };
   });
 }
 

@@ -23,8 +23,8 @@ export const lagText = (lag: number | null, most: number | null): string =>
 export const linkToRecord = (vhost: string, topic: string, partition: number, offset: number | null): string =>
   `${linkTo('topics', vhost, topic)}?partition=${partition}&from=${offset ?? 'first'}`;
 
-function stateOf({ protocol, state, members, connection, lag, lag_max: most }: TopicReader) {
-  if (protocol === 'redis') return counted(members ?? 0, 'consumer');
+function stateOf({ protocol, state, members, pending = 0, connection, lag, lag_max: most }: TopicReader) {
+  if (protocol === 'redis') return `${counted(members ?? 0, 'consumer')}, ${count(pending)} pending`;
   const isAway = protocol === 'kafka' ? members === 0 : connection === null;
   if (isAway) return html`<span class="tag lone">${protocol === 'kafka' ? 'No members' : 'Not connected'}</span>`;
   if (protocol === 'amqp') return 'Connected';

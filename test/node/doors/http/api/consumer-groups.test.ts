@@ -320,12 +320,12 @@ test('a group of Redis is shown with its stream, its topic, and among all groups
   const lag = records - 2;
   await expect
     .poll(async () => (await api('GET', 'consumer-groups')).body, { timeout: 10_000 })
-    .toContainEqual(expect.objectContaining({ name: group, protocol: 'redis', topics: ['jobs'], lag }));
+    .toContainEqual(expect.objectContaining({ name: group, protocol: 'redis', members: 1, topics: ['jobs'], lag }));
   for (const command of ['show workers', 'delete workers', 'reset workers --to earliest --topic jobs'])
     expect((await warren(`groups ${command}`)).errors, command).toContain('consumer group of Redis');
   expect((await warren('streams show jobs')).out).toMatch(/workers +4 +2 +Redis, 2 pending +1/);
   expect((await api('GET', 'topics/%2F/jobs?readers=true')).body.readers).toMatchObject([
-    { protocol: 'redis', name: group, members: 1, lag },
+    { protocol: 'redis', name: group, members: 1, pending: 2, lag },
   ]);
 });
 
