@@ -48,6 +48,8 @@ export interface EntryPiece {
   readonly entries: readonly Entry[];
   /** Offsets of the spans that come after these entries. */
   readonly left: number;
+  /** Very many readers of this process wait, so none should read ahead. */
+  readonly isCrowded: boolean;
 }
 
 export type StreamState = Omit<EntryAnswers['state'], 'places'> & {

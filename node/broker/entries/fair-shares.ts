@@ -1,12 +1,16 @@
-// Shares the time of one process among the streams that are being read, by weighted fair queueing (Demers, Keshav and Shenker, 1989). Each stream has a
-// line of tasks. The task that would end first if all lines got equal time runs next, so a small read passes the large ones of other streams.
+// Shares the time of one process among lines of tasks, by weighted fair queueing (Demers, Keshav and Shenker, 1989). The task that would end first if all
+// lines got equal time runs next, so a small task passes the large ones of other lines.
 //
-// State owned: the lines, and the cost of this turn. Invariant: while the turn has room, only paused lines have tasks.
+// A step that takes longer than a turn has held up all other work of the process. Lines with such steps then pause for as long; the others go on.
+//
+// State owned: the lines, the cost of this turn, and the pauses. Invariant: while the turn has room, only paused lines have tasks.
 
 import type { Clock } from '../../../cluster/index.ts';
 
 /** Costs are microseconds of a core, roughly. */
 const costPerTurnMax = 5_000;
+/** A longer step is mostly a standstill of the process. */
+const pauseMillisecondsMax = 1_000;
 
 export interface Outcome<T> {
   readonly value: T;
@@ -22,30 +26,31 @@ interface Task {
 }
 
 interface Line {
-  readonly uid: number;
+  readonly key: number;
+  /** Never empty. */
   readonly tasks: Task[];
   /** The virtual time at which its first task begins. */
   start: number;
-  isPaused: boolean;
 }
 
 export class FairShares {
   readonly #owner: { readonly clock: Clock };
-  /** By the stream's uid. A line has tasks, or is paused. */
   readonly #lines = new Map<number, Line>();
   /** What a line would have got that has always had tasks. */
   #virtualTime = 0;
   #spent = 0;
-  #pausedLines = 0;
+  /** Keys of the lines whose last task had a long step. They wait while `#pauses` is above 0. */
+  readonly #slow = new Set<number>();
+  #pauses = 0;
 
   constructor(owner: { readonly clock: Clock }) {
     this.#owner = owner;
   }
 
-  /** `estimate`: the expected cost, above 0; it only decides the order. `task` must not call this. */
-  run<T>(uid: number, estimate: number, task: () => Outcome<T>): Promise<T> {
-    const line = this.#lines.get(uid) ?? { uid, tasks: [], start: this.#virtualTime, isPaused: false };
-    this.#lines.set(uid, line);
+  /** `key`: of the line. `estimate`: the expected cost, above 0; it only decides the order. `task` must not call this. */
+  run<T>(key: number, estimate: number, task: () => Outcome<T>): Promise<T> {
+    const line = this.#lines.get(key) ?? { key, tasks: [], start: this.#virtualTime };
+    this.#lines.set(key, line);
     return new Promise((resolve, reject) => {
       const run = () => {
         try {
@@ -56,8 +61,7 @@ export class FairShares {
           reject(error);
         }
       };
-      line.tasks.push({ estimate, run });
-      if (!line.isPaused) this.#proceed();
+      if (line.tasks.push({ estimate, run }) === 1) this.#proceed();
     });
   }
 
@@ -66,15 +70,15 @@ export class FairShares {
       const line = this.#nextLine();
       if (line === null) return;
       line.tasks.shift()!.run();
-      this.#dropIfIdle(line);
+      if (line.tasks.length === 0) this.#lines.delete(line.key);
     }
   }
 
   #nextLine(): Line | null {
     let [next, end] = [null as Line | null, Number.POSITIVE_INFINITY];
     for (const line of this.#lines.values()) {
-      const own = line.isPaused ? end : line.start + line.tasks[0]!.estimate;
-      if (own >= end) continue;
+      const own = line.start + line.tasks[0]!.estimate;
+      if (own >= end || (this.#pauses > 0 && this.#slow.has(line.key))) continue;
       next = line;
       end = own;
     }
@@ -87,8 +91,9 @@ export class FairShares {
     this.#spent += sum;
     // Only its own line pays for a task that exceeds its estimate: later tasks must still pass those that wait.
     line.start = Math.min(line.start, this.#virtualTime) + sum;
-    this.#virtualTime += Math.min(sum, estimate) / (this.#lines.size - this.#pausedLines);
-    if (1_000 * milliseconds >= costPerTurnMax) this.#pause(line, milliseconds);
+    this.#virtualTime += Math.min(sum, estimate) / this.#lines.size;
+    if (1_000 * milliseconds < costPerTurnMax) this.#slow.delete(line.key);
+    else this.#pause(line, Math.min(milliseconds, pauseMillisecondsMax));
   }
 
   #beginTurn(): void {
@@ -96,19 +101,12 @@ export class FairShares {
     this.#proceed();
   }
 
-  /** All other work of the process has waited for this step. The pauses leave it half of the time, however many lines have such steps. */
-  #pause(line: Line, milliseconds: number): void {
-    line.isPaused = true;
-    this.#owner.clock.after(milliseconds * (2 * ++this.#pausedLines - 1), () => {
-      this.#pausedLines--;
-      line.isPaused = false;
-      line.start = this.#virtualTime;
-      this.#dropIfIdle(line);
+  #pause({ key }: Line, milliseconds: number): void {
+    this.#slow.add(key);
+    this.#pauses++;
+    this.#owner.clock.after(milliseconds, () => {
+      if (--this.#pauses === 0 && this.#lines.size === 0) this.#slow.clear();
       this.#proceed();
     });
-  }
-
-  #dropIfIdle({ uid, tasks, isPaused }: Line): void {
-    if (tasks.length === 0 && !isPaused) this.#lines.delete(uid);
   }
 }

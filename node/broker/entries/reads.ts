@@ -61,6 +61,7 @@ interface Kept {
 }
 
 const readsAtOnceMax = 2;
+const crowdMin = 128;
 /** Room for two of the largest records. */
 const keptBytesMax = 36 * 1024 * 1024;
 const keptMilliseconds = 2_000;
@@ -85,10 +86,17 @@ export class Reads {
   /** The newest one first. */
   #kept: Kept[] = [];
   readonly #reading = new TurnsByStream(readsAtOnceMax);
+  /** Readers that wait for a piece, or for its entries. */
+  #waiting = 0;
 
   constructor(owner: Owner) {
     this.#owner = owner;
     this.#shares = new FairShares(owner);
+  }
+
+  /** So many readers wait that each should hold little. */
+  get isCrowded(): boolean {
+    return this.#waiting >= crowdMin;
   }
 
   /** As `Streams.readStream`, but the piece may begin earlier. Undefined: no node has answered in time, or it is no longer wanted. */
@@ -96,18 +104,26 @@ export class Reads {
     const { uid } = queue;
     const read = async () =>
       isWanted() ? (this.#find(uid, from) ?? this.#readStream(queue, from, bytesMax)) : undefined;
-    return this.#find(uid, from) ?? this.#reading.run(uid, read);
+    return this.#find(uid, from) ?? this.#counted(this.#reading.run(uid, read));
   }
 
   /** Makes the first entries of the span that the piece has, in their turn. Undefined: they are no longer wanted. */
   async slice(request: SliceRequest): Promise<Slice | undefined> {
     const { queue, piece } = request;
     if (piece.records.length === 0) return { entries: [], next: piece.next };
-    return this.#shares.run<Slice | undefined>(queue.uid, estimate(request), () => {
+    const first = piece.records[firstIn(piece, request.span[0])];
+    const isPacked = first !== undefined && isRecordBatch(first.message);
+    const task = (): Outcome<Slice | undefined> => {
       if (!request.isWanted()) return { value: undefined, cost: 0 };
-      const plain = piece.hasBatches ? this.#find(queue.uid, request.span[0], true) : piece;
+      const plain = isPacked ? this.#find(queue.uid, request.span[0], true) : piece;
       return plain === undefined ? this.#unpack(request) : sliceOf(plain, request);
-    });
+    };
+    return this.#counted(this.#shares.run(lineOf(queue.uid, isPacked), estimate(request, isPacked), task));
+  }
+
+  #counted<T>(step: Promise<T>): Promise<T> {
+    this.#waiting++;
+    return step.finally(() => this.#waiting--);
   }
 
   #unpack(request: SliceRequest): Outcome<Slice> {
@@ -134,8 +150,7 @@ export class Reads {
     bytesMax: number,
   ): Promise<Piece | LostRecords | null | undefined> {
     const { cluster, clock, options } = this.#owner;
-    // The wait in the stream's line also bounds the pieces that its readers hold.
-    await this.#shares.run(uid, costs.read, () => ({ value: null, cost: costs.read }));
+    await this.#shares.run(lineOf(uid, false), costs.read, () => ({ value: null, cost: costs.read }));
     const answer = await new Promise<StreamAnswer | undefined>((resolve) => {
       let isWanted = true;
       const timer = clock.after(options.lists.deadlineMilliseconds, () => {
@@ -172,19 +187,25 @@ function pieceOf({ records, next }: StreamPiece): Piece {
 const heldBytesOf = ({ records, bytes }: Piece): number => pieceSlackBytes + bytes + recordSlackBytes * records.length;
 
 /** Takes all records of the piece for equally large. */
-function estimate({ piece, span: [from, until] }: SliceRequest): number {
+function estimate({ piece, span: [from, until] }: SliceRequest, isPacked: boolean): number {
   const [count, offsets] = [Math.min(until, piece.next) - from, piece.next - piece.records[0]!.offset];
-  const unpacking = piece.hasBatches ? costs.unpacking + costs.packedByte * piece.bytes + costs.entry * offsets : 0;
+  const unpacking = isPacked ? costs.unpacking + costs.packedByte * piece.bytes + costs.entry * offsets : 0;
   return costs.read + count * (costs.entry + (costs.byte * piece.bytes) / offsets) + unpacking;
 }
 
-function recordsIn({ records }: Piece, [from, until]: Span): Piece['records'] {
-  const first = countWhile(records.length, (at) => records[at]!.offset + offsetsOf(records[at]!.message) <= from);
-  const end = countWhile(records.length, (at) => records[at]!.offset < until);
-  return records.slice(first, end);
+/** A stream has a second line for its batches, so that its other reads do not wait for their unpacking. */
+const lineOf = (uid: number, isPacked: boolean): number => 2 * uid + Number(isPacked);
+
+/** The place of the record that has this offset, or of the next one. */
+const firstIn = ({ records }: Piece, from: number): number =>
+  countWhile(records.length, (at) => records[at]!.offset + offsetsOf(records[at]!.message) <= from);
+
+function recordsIn(piece: Piece, [from, until]: Span): Piece['records'] {
+  const end = countWhile(piece.records.length, (at) => piece.records[at]!.offset < until);
+  return piece.records.slice(firstIn(piece, from), end);
 }
 
-/** The piece must have no batches. */
+/** The slice ends before the first batch. */
 function sliceOf(piece: Piece, { span: [from, wanted], shares }: SliceRequest): Outcome<Slice> {
   const span: Span = [from, Math.min(wanted, piece.next)];
   const isMade = shares && piece.latest?.span[0] === span[0] && piece.latest.span[1] === span[1];
@@ -195,12 +216,16 @@ function sliceOf(piece: Piece, { span: [from, wanted], shares }: SliceRequest): 
 }
 
 function makeEntries(piece: Piece, span: Span): NonNullable<Piece['latest']> {
-  const entries = recordsIn(piece, span).map(({ offset, time, message }) => ({
-    offset,
-    time,
-    message: shownMessage(message),
-  }));
-  return { span, slice: { entries, next: span[1] }, bytes: sumOf(entries) };
+  const entries: Entry[] = [];
+  let next = span[1];
+  for (const { offset, time, message } of recordsIn(piece, span)) {
+    if (isRecordBatch(message)) {
+      next = offset;
+      break;
+    }
+    entries.push({ offset, time, message: shownMessage(message) });
+  }
+  return { span, slice: { entries, next }, bytes: sumOf(entries) };
 }
 
 /** Lets a few tasks of each stream run at a time. */

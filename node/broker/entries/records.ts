@@ -45,20 +45,36 @@ export class Records {
     for (const [first, next] of spans) {
       later -= next - first;
       for await (const entries of this.#slices(first, next, { shares: true }))
-        yield { entries, left: later + next - entries.at(-1)!.offset - 1 };
+        yield this.#pieceOf(entries, later + next - entries.at(-1)!.offset - 1);
     }
   }
 
   async *backwards([first, next]: Span): AsyncGenerator<EntryPiece, void> {
     for (let [end, window] = [next, 4]; end > first; ) {
-      let entries: Entries = [];
-      for await (const slice of this.#slices(Math.max(first, end - window), end))
-        entries = sumOf(entries) > 2 * pieceBytesMax ? slice : [...entries, ...slice];
+      const entries = await this.#firstOfWindow(Math.max(first, end - window), end);
       if (entries.length === 0) return;
+      if (entries.at(-1)!.offset < end - 1) {
+        window = Math.min(entries.length, window >> 1);
+        continue;
+      }
       end = entries[0]!.offset;
-      window = Math.min(4 * window, windowMax, Math.ceil(pieceBytesMax / this.#recordBytes));
-      yield { entries: entries.toReversed(), left: end - first };
+      window = Math.min(4 * window, windowMax, Math.ceil((pieceBytesMax * entries.length) / sumOf(entries)));
+      yield this.#pieceOf(entries.toReversed(), end - first);
     }
+  }
+
+  /** Stops early if the entries are too large for a piece. */
+  async #firstOfWindow(first: number, next: number): Promise<Entries> {
+    let entries: Entries = [];
+    for await (const slice of this.#slices(first, next)) {
+      entries = [...entries, ...slice];
+      if (sumOf(entries) > 2 * pieceBytesMax) break;
+    }
+    return entries;
+  }
+
+  #pieceOf(entries: Entries, left: number): EntryPiece {
+    return { entries, left, isCrowded: this.#session.broker.reads.isCrowded };
   }
 
   /** The offset of the first entry in the span that is not before the id; `next` if there is none. */
@@ -107,10 +123,8 @@ export class Records {
     const { reads } = this.#session.broker;
     const isWanted = () => this.#session.isOpen;
     for (let from = first; from < next; ) {
-      const piece = await this.#read(
-        from,
-        Math.min(pieceBytesMax, Math.max(pieceBytesMin, (next - from) * this.#recordBytes)),
-      );
+      const bytes = reads.isCrowded ? 0 : (next - from) * this.#recordBytes;
+      const piece = await this.#read(from, Math.min(pieceBytesMax, Math.max(pieceBytesMin, bytes)));
       if (piece === null) return;
       if (piece.next === from && mayEnd && from > first) return;
       if (piece.next === from) await this.#awaitRecord(from);

@@ -103,6 +103,7 @@ export async function gather(
       first.push(encoded);
       bytes += encoded.length;
     }
+    if (piece.isCrowded || client.hasLeft) break;
   }
   const write = async () => {
     client.beginWriting();
@@ -110,6 +111,7 @@ export async function gather(
     client.writeEntries(first.splice(0));
     while (left > 0) {
       await whenWritable(client);
+      if (client.hasLeft) return;
       const { value: piece } = await pieces.next();
       left -= piece?.entries.length ?? 0;
       if (piece?.left !== left) throw new Refusal('ERR entries were removed before their reply was written');

@@ -54,12 +54,19 @@ it('small tasks of ever new streams do not starve a large one', async () => {
 
 it.each([1, 10])('long steps of %i streams take half of the time', async (streams) => {
   const { clock, ran, add } = begin();
-  // This clock stands during a step, so the steps of one stream are added to its pauses below.
+  // This clock stands during a step, so the steps are added to the time below.
   for (let count = 0; count < 2_000; count++) void add(count % streams, 500, 0, 100);
   await clock.run(100_000);
-  const share = (100 * ran.length) / (100_000 + (100 * ran.length) / streams);
+  const share = (100 * ran.length) / (100_000 + 100 * ran.length);
   expect(share).toBeGreaterThan(0.45);
   expect(share).toBeLessThan(0.55);
+});
+
+it('a standstill during a step pauses its line for a second at most, and no other line', async () => {
+  const { clock, ran, add } = begin();
+  void [add(1, 500, 0, 60_000), add(1, 500), add(2, 500, 0, 1), add(2, 500, 0, 1)];
+  await clock.run(2_000);
+  expect(ran.map(String)).toEqual(['1,0', '2,1', '2,1', '1,1000']);
 });
 
 it('a task that throws fails alone', async () => {

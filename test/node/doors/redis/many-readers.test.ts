@@ -133,6 +133,25 @@ describe('a batch of Kafka', () => {
 });
 
 describe('a small read is answered at once', () => {
+  it('beside long unpackings of its own stream and of many others, and after their readers have left', async () => {
+    const keys = times(30, (at) => `s${at}`);
+    const { world, client, produce, send } = await begin(1, ...keys);
+    for (const key of keys) produce(key, 40_000 / keys.length);
+    await world.run();
+    slowUnpacking(world, 0.1);
+    const readers = keys.map((key) => send(`XRANGE ${key} - + COUNT 1000`).send(`XRANGE ${key} - +`));
+    await world.until(() => countServed(readers) === keys.length);
+    const readLatest = async () => {
+      const began = world.cluster.clock.now();
+      const id = await client.ask(`XADD ${keys.at(-1)} * a 1`);
+      expect(await client.ask(`XRANGE ${keys.at(-1)} ${id} +`)).toHaveLength(1);
+      return world.cluster.clock.now() - began;
+    };
+    expect(await readLatest()).toBeLessThan(50);
+    for (const reader of readers) reader.close();
+    expect(await readLatest()).toBeLessThan(50);
+  });
+
   it('beside many readers of another stream, of which a turn serves few', async () => {
     const { world, client, produce, send } = await begin(1, 's');
     await client.ask('XADD t * a 1');
@@ -157,6 +176,42 @@ describe('a small read is answered at once', () => {
     await world.until(() => countServed(readers) > 0);
     expect(await client.ask('XRANGE t - +')).toHaveLength(1);
     expect(countServed(readers)).toBeLessThan(8);
+  });
+});
+
+describe('a long reply', () => {
+  const add = (bytes: number) => ['XADD', 's', '*', 'a', Buffer.alloc(bytes)];
+
+  it('reads entries of very different sizes backwards about once', async () => {
+    const { world, client } = await begin(1, 's');
+    const ids = await client.all(...times(500, (at) => add(at < 150 ? 300_000 : 10)));
+    const slice = vi.spyOn(world.brokers[1]!.reads, 'slice');
+    expect(((await client.ask('XREVRANGE s + -')) as Entries).map(([id]) => id)).toEqual(ids.toReversed());
+    expect(slice.mock.calls.length).toBeLessThan(200);
+  });
+
+  it('is not read on for a client that has left, though its further commands count', async () => {
+    const { world, client, send } = await begin(1, 's');
+    await client.all(...times(50, () => add(300_000)));
+    const slice = vi.spyOn(world.brokers[1]!.reads, 'slice');
+    const reader = send('XRANGE s - +').send('LPUSH k x');
+    reader.stopReading();
+    await world.run();
+    const { length } = slice.mock.calls;
+    reader.close();
+    await world.run(1_000);
+    expect([slice.mock.calls.length - length, await client.ask('LLEN k')]).toEqual([0, 1]);
+  });
+
+  it('begins after a small piece while very many clients read, so that they hold little memory', async () => {
+    const { world, client, send } = await begin(1, 's');
+    const ids = await client.all(...times(3_000, () => add(1_024)));
+    slowTurns(world, 10);
+    const slice = vi.spyOn(world.brokers[1]!.reads, 'slice');
+    const readers = times(400, (at) => send(`XRANGE s ${ids[5 * at]} + COUNT 1000`));
+    for (const reader of readers) reader.stopReading();
+    await world.until(() => readers.filter(({ socket }) => socket.bufferedBytes > 0).length >= 100, 60_000);
+    expect(slice.mock.calls.length).toBeLessThan(2 * readers.length);
   });
 });
 
