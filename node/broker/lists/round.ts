@@ -15,14 +15,17 @@ import {
 import { BrokerError } from '../../base/errors.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
 import type { SessionContext } from '../context.ts';
+import { whenFresh } from '../fresh.ts';
 import { KeyType, type ListEvents, type ListRequest, type ListTransaction } from './api.ts';
 import { fingerprintOf, fingerprintOfStored, messagesOf } from './encoding.ts';
-import { wrongType } from './keys.ts';
+import { refusalOf, wrongType } from './keys.ts';
 import type { Link } from './link.ts';
 
 /** Why the further transactions of a round were not carried out. */
 export type Stop =
-  | { readonly kind: 'again' | 'woken' | 'unknown' }
+  | { readonly kind: 'again' | 'woken' }
+  /** `error`: for the client; absent: the shard does not answer. */
+  | { readonly kind: 'unknown'; readonly error?: BrokerError }
   | { readonly kind: 'unhashed'; readonly hashes: LearnedHash[] };
 
 export interface RoundOwner {
@@ -52,6 +55,8 @@ export class Round {
   #stage: 'values' | 'sent' | 'applied' | 'ended' = 'values';
   #isInterrupted = false;
   #isResting = false;
+  /** The user may have the elements that the wait has got. */
+  #isAllowed = false;
   /** The next request to answer, by its transaction and its place there. */
   #done = 0;
   #at = 0;
@@ -111,6 +116,7 @@ export class Round {
     if (this.#stage !== 'applied' || this.#isResting) return;
     for (let bytes = 0; !link.isClosed && link.hasAnswer && this.#owner.events.canTake; bytes += itemBytes) {
       if (bytes >= bytesPerTurnMax) return this.#rest();
+      if (this.#endsWait && !this.#checkRights()) return;
       const taken = this.#items > 0 ? this.#takeItem() : this.#takeNote();
       if (taken < 0) break;
       bytes += taken;
@@ -120,6 +126,32 @@ export class Round {
     link.settle();
     const isWaiting = this.#done === this.transactions.length - 1 && this.#items === 0 && !link.hasAnswer;
     if (this.#isLost && isWaiting) this.#end({ kind: 'unknown' });
+  }
+
+  /** The next answer has the elements of the wait, and is not checked yet. */
+  get #endsWait(): boolean {
+    if (this.#isAllowed || !this.command.waits || this.#done < this.transactions.length - 1) return false;
+    return this.#items === 0 && (this.link.note === ListNote.popped || this.link.note === ListNote.elements);
+  }
+
+  /** The user may have lost a right before the elements came, and a node that has stood still does not know that yet. True: the answer may go on at once. */
+  #checkRights(): boolean {
+    const { session } = this.#owner;
+    let isInCall = true;
+    const decide = (error: BrokerError | null) => {
+      [this.#isResting, this.#isAllowed] = [false, error === null];
+      if (error !== null) this.#end({ kind: 'unknown', error });
+      else if (!isInCall) this.link.goOn();
+    };
+    this.#isResting = true;
+    session.received();
+    whenFresh(
+      session,
+      (outcome) => decide(outcome.ok ? null : outcome.error),
+      () => decide(refusalOf(session, this.transactions.at(-1)!.requests[0]!)),
+    );
+    isInCall = false;
+    return this.#isAllowed;
   }
 
   #rest(): void {

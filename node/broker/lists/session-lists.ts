@@ -433,7 +433,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     const goOn = this.#pause(stop?.kind === 'unknown' ? transactions.length - done : 1);
     if (stop?.kind === 'unknown') {
       this.#retire(link);
-      return goOn(shardUnavailable(link.shard));
+      return goOn(stop.error ?? shardUnavailable(link.shard));
     }
     if (stop?.kind === 'woken' && this.#isOver(this.#waiting[0]!)) this.#fail(1, null);
     if (stop?.kind === 'again') this.#retry(goOn);

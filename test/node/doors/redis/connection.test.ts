@@ -102,6 +102,29 @@ describe('rights', () => {
     expect(await world.status('secret')).toMatchObject({ ready: 1 });
   });
 
+  it.each([
+    ['BRPOP k 0', 'clearPermission', ['job']],
+    ['BRPOP k 0', 'deleteUser', ['job']],
+    ['BLMOVE k working RIGHT LEFT 0', 'clearPermission', []],
+  ] as const)('that are withdrawn while its node stands still give %s no job: %s', async (command, kind, left) => {
+    // With this seed the node learns of the job first.
+    const world = await RedisWorld.start({ seed: 2 });
+    await world.change({ kind: 'setUser', name: 'u', tags: [] });
+    await world.change({ kind: 'setPermission', user: 'u', vhost: '/', configure: '.*', write: '.*', read: '.*' });
+    const [user, other] = [world.connect(2), world.connect(1)];
+    await user.all('AUTH u u', 'LPUSH k x', 'LPOP k');
+    user.send(command);
+    await world.run(5_000);
+    const { uid } = world.cluster.node(1).cluster.metadata.access.user('u')!;
+    world.cluster.pause(2);
+    await world.change(kind === 'deleteUser' ? { kind, uid } : { kind, user: 'u', vhost: '/' });
+    await other.ask('LPUSH k job');
+    world.cluster.resume(2);
+    await world.run(1_000);
+    expect(user.replies).toEqual([error('NOPERM')]);
+    expect(await other.ask('LRANGE k 0 -1')).toEqual(left);
+  });
+
   it('let a reader wait, until they are withdrawn', async () => {
     const { world, client, allow } = await limited('', '', '^own');
     expect(await client.all('LPUSH own x', 'RPOPLPUSH own own')).toEqual([error('NOPERM'), error('NOPERM')]);
@@ -164,6 +187,26 @@ describe('the end', () => {
     void world.listeners[1]!.close();
     expect(await world.status('k')).toMatchObject({ ready: 1, unsettled: 0 });
     expect([client.replies, client.isClosed, waiting.isClosed]).toEqual([[2, 'a'], true, true]);
+  });
+
+  it('of a node waits for no reader of a stream', async () => {
+    const world = await RedisWorld.start();
+    const reading = world.connect().send('XREAD BLOCK 0 STREAMS s $');
+    await world.run();
+    void world.listeners[1]!.close();
+    await world.run();
+    expect([reading.replies, reading.isClosed]).toEqual([[], true]);
+  });
+
+  it('of a node begins no blocking move behind the commands that it answers', async () => {
+    const world = await RedisWorld.start();
+    const [client, other] = [world.connect(), world.connect(2)];
+    await client.all('LPUSH k a', 'LPUSH working b');
+    // A WATCH is a round of its own.
+    client.socket.onData(Buffer.from('WATCH k\nLLEN k\nBLMOVE k working RIGHT LEFT 0\n'));
+    void world.listeners[1]!.close();
+    await world.run();
+    expect([client.replies, client.isClosed, await other.ask('LLEN k')]).toEqual([['+OK', 1], true, 1]);
   });
 
   it('of a node answers a blocking move that was carried out, and nothing behind one that waits', async () => {
