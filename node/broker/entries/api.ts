@@ -65,7 +65,7 @@ export interface EntryStream {
   /** The offset after its last entry. Costs no write, and may be out of date. */
   end(): Promise<number | null>;
   /** Reads entries that an answer has named, and leaves out those that were trimmed since. Backwards it takes one span. */
-  read(spans: readonly Span[], isBackwards?: boolean): AsyncGenerator<EntryPiece, void>;
+  read(spans: readonly Span[], isBackwards?: boolean): AsyncIterableIterator<EntryPiece>;
   /** Counts entries that the client gets. */
   delivered(count: number): void;
 }

@@ -3,14 +3,14 @@
 //
 // A step that takes longer than a turn has held up all other work of the process. Lines with such steps then pause for as long; the others go on.
 //
-// State owned: the lines, the cost of this turn, and the pauses. Invariant: while the turn has room, only paused lines have tasks.
+// State owned: the lines, the cost of this turn, measured costs, and the pauses. Invariant: while the turn has room, only paused lines have tasks.
 
 import type { Clock } from '../../../cluster/index.ts';
 
 /** Costs are microseconds of a core, roughly. */
 const costPerTurnMax = 5_000;
-/** A longer step is mostly a standstill of the process. */
-const pauseMillisecondsMax = 1_000;
+/** A longer step is mostly a standstill of the process, and counts as this. */
+const stepMillisecondsMax = 1_000;
 
 export interface Outcome<T> {
   readonly value: T;
@@ -39,8 +39,9 @@ export class FairShares {
   /** What a line would have got that has always had tasks. */
   #virtualTime = 0;
   #spent = 0;
-  /** Keys of the lines whose last task had a long step. They wait while `#pauses` is above 0. */
-  readonly #slow = new Set<number>();
+  /** By the key of a line, also of one that is empty now: the cost of its last task, if that was measured. It replaces the next estimate. */
+  readonly #measured = new Map<number, number>();
+  /** While this is above 0, lines wait whose last task took longer than a turn. */
   #pauses = 0;
 
   constructor(owner: { readonly clock: Clock }) {
@@ -77,36 +78,37 @@ export class FairShares {
   #nextLine(): Line | null {
     let [next, end] = [null as Line | null, Number.POSITIVE_INFINITY];
     for (const line of this.#lines.values()) {
-      const own = line.start + line.tasks[0]!.estimate;
-      if (own >= end || (this.#pauses > 0 && this.#slow.has(line.key))) continue;
+      const measured = this.#measured.get(line.key);
+      const own = line.start + (measured ?? line.tasks[0]!.estimate);
+      if (own >= end || (this.#pauses > 0 && (measured ?? 0) >= costPerTurnMax)) continue;
       next = line;
       end = own;
     }
     return next;
   }
 
-  #charge(line: Line, estimate: number, { cost, milliseconds = 0 }: Outcome<unknown>): void {
-    const sum = Math.max(1, cost + 1_000 * milliseconds);
-    if (this.#spent === 0) this.#owner.clock.nextTurn(() => this.#beginTurn());
+  #charge(line: Line, estimate: number, { cost, milliseconds }: Outcome<unknown>): void {
+    const { clock } = this.#owner;
+    const took = Math.min(milliseconds ?? 0, stepMillisecondsMax);
+    const sum = Math.max(1, cost + 1_000 * took);
+    if (this.#spent === 0) clock.nextTurn(() => this.#beginTurn());
     this.#spent += sum;
     // Only its own line pays for a task that exceeds its estimate: later tasks must still pass those that wait.
     line.start = Math.min(line.start, this.#virtualTime) + sum;
-    this.#virtualTime += Math.min(sum, estimate) / this.#lines.size;
-    if (1_000 * milliseconds < costPerTurnMax) this.#slow.delete(line.key);
-    else this.#pause(line, Math.min(milliseconds, pauseMillisecondsMax));
+    this.#virtualTime += Math.min(sum, this.#measured.get(line.key) ?? estimate) / this.#lines.size;
+    if (milliseconds === undefined) this.#measured.delete(line.key);
+    else this.#measured.set(line.key, sum);
+    if (1_000 * took < costPerTurnMax) return;
+    this.#pauses++;
+    clock.after(took, () => {
+      this.#pauses--;
+      this.#proceed();
+    });
   }
 
   #beginTurn(): void {
     this.#spent = 0;
+    if (this.#lines.size === 0 && this.#pauses === 0) this.#measured.clear();
     this.#proceed();
-  }
-
-  #pause({ key }: Line, milliseconds: number): void {
-    this.#slow.add(key);
-    this.#pauses++;
-    this.#owner.clock.after(milliseconds, () => {
-      if (--this.#pauses === 0 && this.#lines.size === 0) this.#slow.clear();
-      this.#proceed();
-    });
   }
 }

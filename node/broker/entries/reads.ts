@@ -35,6 +35,8 @@ interface Owner {
 export interface Piece extends StreamPiece {
   readonly bytes: number;
   readonly hasBatches: boolean;
+  /** Readers that wait for its unpacking. */
+  waiting: number;
   /** The entries that were last made of it, for further readers of that span. */
   latest: { readonly span: Span; readonly slice: Slice; readonly bytes: number } | null;
 }
@@ -88,6 +90,8 @@ export class Reads {
   readonly #reading = new TurnsByStream(readsAtOnceMax);
   /** Readers that wait for a piece, or for its entries. */
   #waiting = 0;
+  /** Of the pieces that wait for their unpacking. */
+  #packedBytes = 0;
 
   constructor(owner: Owner) {
     this.#owner = owner;
@@ -114,10 +118,12 @@ export class Reads {
     const first = piece.records[firstIn(piece, request.span[0])];
     const isPacked = first !== undefined && isRecordBatch(first.message);
     const task = (): Outcome<Slice | undefined> => {
+      if (isPacked && --piece.waiting === 0) this.#packedBytes -= piece.bytes;
       if (!request.isWanted()) return { value: undefined, cost: 0 };
       const plain = isPacked ? this.#find(queue.uid, request.span[0], true) : piece;
       return plain === undefined ? this.#unpack(request) : sliceOf(plain, request);
     };
+    if (isPacked && piece.waiting++ === 0) this.#packedBytes += piece.bytes;
     return this.#counted(this.#shares.run(lineOf(queue.uid, isPacked), estimate(request, isPacked), task));
   }
 
@@ -150,7 +156,11 @@ export class Reads {
     bytesMax: number,
   ): Promise<Piece | LostRecords | null | undefined> {
     const { cluster, clock, options } = this.#owner;
-    await this.#shares.run(lineOf(uid, false), costs.read, () => ({ value: null, cost: costs.read }));
+    // Reads that run far ahead of the unpacking would fill the memory, so they then wait behind it.
+    await this.#shares.run(lineOf(uid, this.#packedBytes > keptBytesMax), costs.read, () => ({
+      value: null,
+      cost: costs.read,
+    }));
     const answer = await new Promise<StreamAnswer | undefined>((resolve) => {
       let isWanted = true;
       const timer = clock.after(options.lists.deadlineMilliseconds, () => {
@@ -181,7 +191,7 @@ export class Reads {
 
 function pieceOf({ records, next }: StreamPiece): Piece {
   const hasBatches = records.some(({ message }) => isRecordBatch(message));
-  return { records, next, bytes: sumOf(records), hasBatches, latest: null };
+  return { records, next, bytes: sumOf(records), hasBatches, waiting: 0, latest: null };
 }
 
 const heldBytesOf = ({ records, bytes }: Piece): number => pieceSlackBytes + bytes + recordSlackBytes * records.length;

@@ -8,7 +8,7 @@ import { BrokerError } from '../../base/errors.ts';
 import type { SessionContext } from '../context.ts';
 import { recordsLost } from '../streams/lost.ts';
 import type { Entry, EntryPiece, Span } from './api.ts';
-import { bytesOf, type Piece, sumOf } from './reads.ts';
+import { bytesOf, type Piece, type Slice, type SliceRequest, sumOf } from './reads.ts';
 
 type Entries = readonly Entry[];
 
@@ -40,27 +40,38 @@ export class Records {
     this.#check = check;
   }
 
-  async *forwards(spans: readonly Span[]): AsyncGenerator<EntryPiece, void> {
-    let later = spans.reduce((sum, [first, next]) => sum + next - first, 0);
-    for (const [first, next] of spans) {
-      later -= next - first;
-      for await (const entries of this.#slices(first, next, { shares: true }))
-        yield this.#pieceOf(entries, later + next - entries.at(-1)!.offset - 1);
-    }
+  forwards(spans: readonly Span[]): AsyncIterableIterator<EntryPiece> {
+    let left = spans.reduce((sum, [first, next]) => sum + next - first, 0);
+    let [at, from] = [0, spans[0]?.[0] ?? 0];
+    return iterate(async () => {
+      while (at < spans.length) {
+        const next = spans[at]![1];
+        const slice = await this.#firstSlice(from, next, { shares: true });
+        const end = slice === null ? next : slice.entries.at(-1)!.offset + 1;
+        left -= end - from;
+        from = end < next ? end : (spans[++at]?.[0] ?? 0);
+        if (slice !== null) return this.#pieceOf(slice.entries, left);
+      }
+      return null;
+    });
   }
 
-  async *backwards([first, next]: Span): AsyncGenerator<EntryPiece, void> {
-    for (let [end, window] = [next, 4]; end > first; ) {
-      const entries = await this.#firstOfWindow(Math.max(first, end - window), end);
-      if (entries.length === 0) return;
-      if (entries.at(-1)!.offset < end - 1) {
-        window = Math.min(entries.length, window >> 1);
-        continue;
+  backwards([first, next]: Span): AsyncIterableIterator<EntryPiece> {
+    let [end, window] = [next, 4];
+    return iterate(async () => {
+      while (end > first) {
+        const entries = await this.#firstOfWindow(Math.max(first, end - window), end);
+        if (entries.length === 0) break;
+        if (entries.at(-1)!.offset < end - 1) {
+          window = Math.min(entries.length, window >> 1);
+          continue;
+        }
+        end = entries[0]!.offset;
+        window = Math.min(4 * window, windowMax, Math.ceil((pieceBytesMax * entries.length) / sumOf(entries)));
+        return this.#pieceOf(entries.toReversed(), end - first);
       }
-      end = entries[0]!.offset;
-      window = Math.min(4 * window, windowMax, Math.ceil((pieceBytesMax * entries.length) / sumOf(entries)));
-      yield this.#pieceOf(entries.toReversed(), end - first);
-    }
+      return null;
+    });
   }
 
   /** Stops early if the entries are too large for a piece. */
@@ -100,7 +111,7 @@ export class Records {
     let [first, next, bytes] = [-1, from, 0];
     // Other consumers may take the records meanwhile.
     const bytesMin = Math.min(timedBytesMax, pieceBytesMax * (2 ** attempt - 1));
-    for await (const entries of this.#slices(from, from + count + timedAhead, { mayEnd: true })) {
+    for await (const entries of this.#slices(from, from + count + timedAhead, true)) {
       for (const entry of entries) {
         if (first < 0) first = next = entry.offset;
         if (entry.offset !== next) return { from, first, runs };
@@ -114,28 +125,36 @@ export class Records {
   }
 
   async #firstIn(first: number, next: number): Promise<Entry | undefined> {
-    for await (const entries of this.#slices(first, Math.min(next, first + 1))) return entries[0];
-    return undefined;
+    return (await this.#firstSlice(first, Math.min(next, first + 1)))?.entries[0];
   }
 
-  /** Yields no empty slice. `mayEnd`: only the first offset is known to exist. `shares`: as in `SliceRequest`. */
-  async *#slices(first: number, next: number, { mayEnd = false, shares = false } = {}): AsyncGenerator<Entries, void> {
+  /** Yields no empty slice. `mayEnd`: only the first offset is known to exist. */
+  async *#slices(first: number, next: number, mayEnd = false): AsyncGenerator<Entries, void> {
+    for (let from = first; ; ) {
+      const slice = await this.#firstSlice(from, next, { knownUntil: mayEnd ? first + 1 : next });
+      if (slice === null) return;
+      from = slice.next;
+      yield slice.entries;
+    }
+  }
+
+  /** Null: no entry is left in the span. `knownUntil`: offsets from this one on may not exist yet. `shares`: as in `SliceRequest`. */
+  async #firstSlice(first: number, next: number, { knownUntil = next, shares = false } = {}): Promise<Slice | null> {
     const { reads } = this.#session.broker;
     const isWanted = () => this.#session.isOpen;
     for (let from = first; from < next; ) {
       const bytes = reads.isCrowded ? 0 : (next - from) * this.#recordBytes;
       const piece = await this.#read(from, Math.min(pieceBytesMax, Math.max(pieceBytesMin, bytes)));
-      if (piece === null) return;
-      if (piece.next === from && mayEnd && from > first) return;
+      if (piece === null || (piece.next === from && from >= knownUntil)) break;
       if (piece.next === from) await this.#awaitRecord(from);
-      const slice = await this.#result(
-        reads.slice({ queue: this.#queue, piece, span: [from, next], shares, isWanted }),
-      );
+      const request: SliceRequest = { queue: this.#queue, piece, span: [from, next], shares, isWanted };
+      const slice = await this.#result(reads.slice(request));
       from = slice.next;
       if (slice.entries.length === 0) continue;
       this.#recordBytes = bytesOf(slice.entries.at(-1)!);
-      yield slice.entries;
+      return slice;
     }
+    return null;
   }
 
   /** Null: the stream was deleted. */
@@ -173,4 +192,14 @@ export class Records {
       });
     });
   }
+}
+
+/** `step` resolves with null at the end. A generator would keep its last piece in memory for as long as its client reads nothing. */
+function iterate(step: () => Promise<EntryPiece | null>): AsyncIterableIterator<EntryPiece> {
+  return {
+    next: () => step().then((value) => (value === null ? { done: true, value: undefined } : { value })),
+    [Symbol.asyncIterator]() {
+      return this;
+    },
+  };
 }

@@ -91,7 +91,7 @@ export async function gather(
   spans: readonly Span[],
   isBackwards = false,
 ): Promise<Gathered> {
-  const pieces: AsyncGenerator<EntryPiece, void> = stream.read(spans, isBackwards);
+  const pieces: AsyncIterator<EntryPiece, undefined> = stream.read(spans, isBackwards);
   const first: Buffer[] = [];
   let [count, left, bytes] = [0, 0, 0];
   while (bytes < client.service.options.backlogBytesMax) {
@@ -105,6 +105,13 @@ export async function gather(
     }
     if (piece.isCrowded || client.hasLeft) break;
   }
+  // Apart from the loop, whose variables stay in memory while it waits for the socket.
+  const writePiece = async () => {
+    const { value: piece } = await pieces.next();
+    left -= piece?.entries.length ?? 0;
+    if (piece?.left !== left) throw new Refusal('ERR entries were removed before their reply was written');
+    client.writeEntries(encodeEntries(piece.entries));
+  };
   const write = async () => {
     client.beginWriting();
     stream.delivered(count + left);
@@ -112,10 +119,7 @@ export async function gather(
     while (left > 0) {
       await whenWritable(client);
       if (client.hasLeft) return;
-      const { value: piece } = await pieces.next();
-      left -= piece?.entries.length ?? 0;
-      if (piece?.left !== left) throw new Refusal('ERR entries were removed before their reply was written');
-      client.writeEntries(encodeEntries(piece.entries));
+      await writePiece();
     }
   };
   return { count: count + left, write };

@@ -31,6 +31,16 @@ it('streams get about equal time, also if the estimates of one are too low', asy
   expect(ratio).toBeLessThan(3);
 });
 
+it('streams of one reader each get about equal time, however wrong their estimates are', async () => {
+  const { clock, add, countOf } = begin();
+  const read = async (uid: number, estimate: number) => {
+    for (let count = 0; count < 1_000; count++) await add(uid, estimate, 0, 30);
+  };
+  void [read(1, 70_000), read(2, 400), read(3, 400), read(4, 400)];
+  await clock.run(6_000);
+  expect(countOf(1)).toBeGreaterThan(0.8 * countOf(2));
+});
+
 it('a small task passes the larger ones of other streams, also after some of these have taken long', async () => {
   const { clock, ran, add } = begin();
   for (let uid = 1; uid <= 100; uid++) void add(uid, 500, 0, 200);

@@ -1,5 +1,8 @@
 // Many readers of streams in one process, also of Kafka's batches: what they share, and that they hold up no others.
 
+import { setImmediate } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { Topic } from '../../../../node/broker/topics/api.ts';
 import { writeBatch } from '../../../../node/message/kafka-batch/batch.ts';
@@ -201,6 +204,51 @@ describe('a long reply', () => {
     reader.close();
     await world.run(1_000);
     expect([slice.mock.calls.length - length, await client.ask('LLEN k')]).toEqual([0, 1]);
+  });
+
+  it('keeps no records while it waits for its client', async () => {
+    const { world, client, send } = await begin(1, 's');
+    await client.all(...times(20, () => add(300_000)));
+    const { reads } = world.brokers[1]!;
+    const slice = reads.slice.bind(reads);
+    const seen: WeakRef<object>[] = [];
+    // A spy would keep them.
+    reads.slice = async (request) => {
+      const made = await slice(request);
+      seen.push(new WeakRef(request.piece), new WeakRef(made!.entries));
+      return made;
+    };
+    for (const command of ['XRANGE s - +', 'XREVRANGE s + -']) send(command).stopReading();
+    await world.run(5_000);
+    await setImmediate();
+    setFlagsFromString('--expose-gc');
+    runInNewContext('gc')();
+    expect(seen.length).toBeGreaterThan(8);
+    expect(seen.filter((one) => one.deref() !== undefined)).toHaveLength(0);
+  });
+
+  it('reads few large batches ahead of their unpacking', async () => {
+    const { world, client, send } = await begin(1, 's');
+    const { topics } = world.other().connection;
+    const records = times(2, () => ({ time: 1, key: null, value: Buffer.alloc(2_000_000), headers: [] }));
+    const [batch, count] = [writeBatch(records, 0), 24];
+    for (let at = 0; at < count; at++)
+      topics.append((topics.find('s', 'write') as Topic).partitions[0]!, batch, 2, () => {});
+    await world.run(1_000);
+    const ids = ((await client.ask('XRANGE s - +')) as Entries).map(([id]) => id);
+    await world.run(5_000);
+    const unpacking = slowUnpacking(world, 500);
+    const slice = vi.spyOn(world.brokers[1]!.reads, 'slice');
+    const readers = times(count, (at) => send(`XREAD COUNT 1 STREAMS s ${ids[2 * at]}`));
+    let ahead = 0;
+    await world.until(() => {
+      const held =
+        slice.mock.calls.length - slice.mock.settledResults.filter(({ type }) => type === 'fulfilled').length;
+      ahead = Math.max(ahead, held);
+      return countServed(readers) === count;
+    }, 120_000);
+    expect(unpacking).toHaveBeenCalled();
+    expect(ahead).toBeLessThan(count * 0.6);
   });
 
   it('begins after a small piece while very many clients read, so that they hold little memory', async () => {
