@@ -74,7 +74,12 @@ const group = {
 };
 const place = { topic: text, partition: integer };
 
-export const ListedGroup = v.object({ ...group, members: known, topics: texts, partitions: integer });
+export const ListedGroup = v.object({
+  ...group,
+  members: about(known, "for a group of Redis's clients: the most consumers in one of its streams"),
+  topics: texts,
+  partitions: integer,
+});
 export type ListedGroup = Shape<typeof ListedGroup>;
 
 export const GroupMember = v.object({ id: text, client: text, host: text, partitions: v.array(v.object(place)) });

@@ -103,11 +103,15 @@ export function answerGroups(sources: LagSources, bytesMax: number): void {
   });
 }
 
-/** Returns as many rows as one answer can have: a longer one would be dropped whole. */
-function furthestBehind(rows: ListedGroup[], bytesMax: number): ListedGroup[] {
+/** Returns as many rows as one answer can have: a longer one would be dropped whole. The virtual hosts take turns, so that none hides another. */
+export function furthestBehind(rows: ListedGroup[], bytesMax: number): ListedGroup[] {
   let bytes = 1;
-  const first = rows.sort((a, b) => b.lag - a.lag).slice(0, listedMax);
-  return first.filter((row) => (bytes += Buffer.byteLength(JSON.stringify(row)) + 1) <= bytesMax);
+  const counts = new Map<string, number>();
+  const ranked = rows
+    .sort((a, b) => b.lag - a.lag)
+    .map((row) => ({ row, rank: counts.set(row.vhost, (counts.get(row.vhost) ?? 0) + 1).get(row.vhost)! }));
+  const first = ranked.sort((a, b) => a.rank - b.rank).slice(0, listedMax);
+  return first.map(({ row }) => row).filter((row) => (bytes += Buffer.byteLength(JSON.stringify(row)) + 1) <= bytesMax);
 }
 
 const topicsMax = 100;

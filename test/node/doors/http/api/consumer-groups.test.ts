@@ -1,7 +1,12 @@
 // Consumer groups by HTTP: who is behind on which node's word, and where a group continues.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { answerGroups, GroupQuestions } from '../../../../../node/broker/consumer-groups/questions.ts';
+import {
+  answerGroups,
+  furthestBehind,
+  GroupQuestions,
+  type ListedGroup,
+} from '../../../../../node/broker/consumer-groups/questions.ts';
 import { answerReaderSums } from '../../../../../node/broker/reader-sums.ts';
 import { describeGroups, describeReaders, describeStream } from '../../../../../node/doors/http/api/stream-rows.ts';
 import { Coordinator } from '../../../../../node/doors/kafka/groups/coordinator.ts';
@@ -346,4 +351,10 @@ test('of more groups than an answer holds, those that are furthest behind are li
   const { length } = (await list()).filter((name) => name.length === 255);
   expect(length).toBeGreaterThan(100);
   expect(length).toBeLessThan(answerBytesMax / 255);
+});
+
+test('the groups of one virtual host hide none of another', () => {
+  const rows = [...Array.from({ length: 11_000 }, () => ({ vhost: '/', lag: 9 })), { vhost: 'calm', lag: 0 }];
+  for (const bytesMax of [1_000, 1_000_000])
+    expect(furthestBehind(rows as ListedGroup[], bytesMax)).toContainEqual({ vhost: 'calm', lag: 0 });
 });
