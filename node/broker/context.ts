@@ -202,6 +202,8 @@ export interface SessionContext {
   readonly isOpen: boolean;
   /** Set by the first exclusive queue. */
   ownsQueues: boolean;
+  /** The error if the user's token has expired. The session's end can come later: after a standstill of the process, or behind requests that it still answers. */
+  tokenRefusal(): BrokerError | null;
   /** Shuts the gate unless this node's metadata is fresh now. */
   received(): void;
   /** Holds an operation that needs the metadata, while the gate is shut. */

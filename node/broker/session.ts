@@ -143,6 +143,12 @@ export class ClientSession implements BrokerSession, SessionContext {
     else this.#expiry = clock.after(Math.min(rest, expiryMillisecondsMax), () => this.followExpiry());
   }
 
+  tokenRefusal(): BrokerError | null {
+    const { user, grant } = this.info.principal;
+    if (grant === undefined || grant.expiresAt > this.broker.clock.wall()) return null;
+    return new BrokerError('access-refused', `the token of user '${user}' has expired`);
+  }
+
   get topics(): BrokerTopics {
     this.#topics ??= new SessionTopics(this);
     return this.#topics;
@@ -184,7 +190,7 @@ export class ClientSession implements BrokerSession, SessionContext {
       };
     const counted: SubscriberEvents = {
       broadcast: (...given) => {
-        const isTaken = events.broadcast(...given);
+        const isTaken = this.tokenRefusal() === null && events.broadcast(...given);
         if (isTaken) this.traffic.broadcastDelivered();
         return isTaken;
       },

@@ -10,6 +10,7 @@ import {
 } from '../../cluster/index.ts';
 import type { MachineVersions } from '../../cluster/machine/versions.ts';
 import { type Logins, refusedLogin } from '../../node/access/logins.ts';
+import type { Grant } from '../../node/access/principal.ts';
 import type { Broker, BrokerOptions } from '../../node/broker/broker.ts';
 import { answerPeeks } from '../../node/broker/consume/peek.ts';
 import type { Listener, ListenerNode } from '../../node/doors/listener/listener.ts';
@@ -39,6 +40,8 @@ export class DoorWorld {
   readonly brokers: Broker[] = [];
   readonly listeners: Listener[] = [];
   readonly warnings: string[] = [];
+  /** What the user `token` may do. */
+  grant: Grant | null = null;
   readonly #terms: Terms;
   readonly #accept: Accept[] = [];
   readonly #open: OpenDoor;
@@ -69,6 +72,8 @@ export class DoorWorld {
     const logins: Logins = {
       login: (user, password, _address, reply) => {
         const uid = user === 'guest' ? null : cluster.metadata.access.user(user)?.uid;
+        const { grant } = this;
+        if (user === 'token' && grant !== null) return reply({ ok: true, value: { user, uid: 0, tags: [], grant } });
         const isRight = uid !== undefined && (password ?? user) === user;
         reply(isRight ? { ok: true, value: { user, uid, tags: [] } } : refusedLogin('wrong'));
       },

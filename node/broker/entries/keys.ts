@@ -17,9 +17,14 @@ const operations: Readonly<Record<Exclude<EntryUse, 'add'>, QueueOperation>> = {
   see: 'ask for one queue',
 };
 
-export const refusalOf = ({ rights }: SessionContext, key: string, use: EntryUse): BrokerError | null =>
-  reservedKey([key]) ??
-  (use === 'add' ? rights.refusal('publish messages', 'exchange', '') : rights.refusal(operations[use], 'queue', key));
+export function refusalOf(session: SessionContext, key: string, use: EntryUse): BrokerError | null {
+  const { rights } = session;
+  const early = reservedKey([key]) ?? session.tokenRefusal();
+  if (early !== null) return early;
+  return use === 'add'
+    ? rights.refusal('publish messages', 'exchange', '')
+    : rights.refusal(operations[use], 'queue', key);
+}
 
 /** Null: there is none. */
 export function findStream(session: SessionContext, key: string, use: EntryUse): QueueRecord | BrokerError | null {

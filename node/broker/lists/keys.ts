@@ -49,8 +49,8 @@ export function namesStream({ broker: { cluster }, vhost }: SessionContext, key:
 
 export function refusalOf(session: SessionContext, { kind, keys }: ListRequest): BrokerError | null {
   const { rights } = session;
-  const reserved = reservedKey(keys);
-  if (reserved !== null) return reserved;
+  const early = reservedKey(keys) ?? session.tokenRefusal();
+  if (early !== null) return early;
   if (kind === 'delete' && namesStream(session, keys[0]!))
     return rights.refusal('declare and delete queues', 'queue', keys[0]!);
   if (kind === 'push' || kind === 'pushIfThere') return rights.refusal('publish messages', 'exchange', '');

@@ -125,6 +125,30 @@ describe('rights', () => {
     expect(await other.ask('LRANGE k 0 -1')).toEqual(left);
   });
 
+  it.each([
+    [['BRPOP k 0', 'RPOP other'], 'LPUSH k secret'],
+    [['XREADGROUP GROUP g c BLOCK 0 STREAMS s >'], 'XADD s * a secret'],
+    [['SUBSCRIBE news'], 'PUBLISH news secret'],
+  ])('end with their token, also if its timer is late: %s', async (commands, change) => {
+    const world = await RedisWorld.start();
+    const { clock } = world.cluster;
+    const yes = () => true;
+    const allowsAll = { entersVhost: yes, allows: yes, allowsTopic: yes, topicKeys: () => null };
+    world.grant = { ...allowsAll, expiresAt: clock.wall() + 3_600_000 } as never;
+    const [user, other] = [world.connect(), world.connect(2)];
+    await other.all('LPUSH other secret', 'LPUSH k x', 'LPOP k', 'XGROUP CREATE s g $ MKSTREAM');
+    expect(await user.ask('AUTH token x')).toBe('+OK');
+    user.send(...commands);
+    await world.run();
+    Object.assign(world.grant!, { expiresAt: clock.wall() - 1_000 });
+    await other.ask(change);
+    await world.run();
+    expect(user.raw.join()).not.toContain('secret');
+    const refusals = user.replies.filter((reply) => /^-NOPERM .*expired/.test(`${reply}`));
+    expect(refusals).toHaveLength(change.startsWith('PUBLISH') ? 0 : commands.length);
+    expect(await other.all('LLEN k', 'LLEN other')).toEqual([change.startsWith('LPUSH') ? 1 : 0, 1]);
+  });
+
   it('let a reader wait, until they are withdrawn', async () => {
     const { world, client, allow } = await limited('', '', '^own');
     expect(await client.all('LPUSH own x', 'RPOPLPUSH own own')).toEqual([error('NOPERM'), error('NOPERM')]);
