@@ -202,7 +202,7 @@ export interface SessionContext {
   readonly isOpen: boolean;
   /** Set by the first exclusive queue. */
   ownsQueues: boolean;
-  /** The error if the user's token has expired. The session's end can come later: after a standstill of the process, or behind requests that it still answers. */
+  /** The error if the user's token expired a second ago or more. The session can outlast it after a standstill of the process, or a step of the clock. */
   tokenRefusal(): BrokerError | null;
   /** Shuts the gate unless this node's metadata is fresh now. */
   received(): void;

@@ -58,6 +58,12 @@ const expiryMillisecondsMax = 86_400_000;
 /** A session beyond its limits looks again after this time, because the limits may have changed. */
 const restMillisecondsMax = 1_000;
 
+/** Requests that a session has begun when its token expires get this long to end: a refusal after their effect would be a wrong answer. */
+const tokenGraceMilliseconds = 1_000;
+
+const tokenExpired = (code: 'access-refused' | 'connection-forced', user: string): BrokerError =>
+  new BrokerError(code, `the token of user '${user}' has expired`);
+
 export class ClientSession implements BrokerSession, SessionContext {
   readonly broker: BrokerContext & Subscribers & PubSubParts;
   readonly id: ConnectionId;
@@ -138,15 +144,14 @@ export class ClientSession implements BrokerSession, SessionContext {
     if (grant === undefined || this.#closed) return;
     const { clock } = this.broker;
     const rest = grant.expiresAt - clock.wall();
-    if (rest <= 0)
-      this.events.shutdown(new BrokerError('connection-forced', `the token of user '${user}' has expired`));
+    if (rest <= 0) this.events.shutdown(tokenExpired('connection-forced', user));
     else this.#expiry = clock.after(Math.min(rest, expiryMillisecondsMax), () => this.followExpiry());
   }
 
   tokenRefusal(): BrokerError | null {
     const { user, grant } = this.info.principal;
-    if (grant === undefined || grant.expiresAt > this.broker.clock.wall()) return null;
-    return new BrokerError('access-refused', `the token of user '${user}' has expired`);
+    if (grant === undefined || grant.expiresAt + tokenGraceMilliseconds > this.broker.clock.wall()) return null;
+    return tokenExpired('access-refused', user);
   }
 
   get topics(): BrokerTopics {
@@ -190,7 +195,13 @@ export class ClientSession implements BrokerSession, SessionContext {
       };
     const counted: SubscriberEvents = {
       broadcast: (...given) => {
-        const isTaken = this.tokenRefusal() === null && events.broadcast(...given);
+        const hasExpired = this.tokenRefusal() !== null;
+        // A renewal must not keep a subscriber that has missed this message.
+        if (hasExpired)
+          this.broker.clock.soon(
+            () => this.isOpen && this.events.shutdown(tokenExpired('connection-forced', this.info.principal.user)),
+          );
+        const isTaken = !hasExpired && events.broadcast(...given);
         if (isTaken) this.traffic.broadcastDelivered();
         return isTaken;
       },

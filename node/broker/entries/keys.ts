@@ -17,21 +17,16 @@ const operations: Readonly<Record<Exclude<EntryUse, 'add'>, QueueOperation>> = {
   see: 'ask for one queue',
 };
 
-export function refusalOf(session: SessionContext, key: string, use: EntryUse): BrokerError | null {
-  const { rights } = session;
-  const early = reservedKey([key]) ?? session.tokenRefusal();
-  if (early !== null) return early;
-  return use === 'add'
-    ? rights.refusal('publish messages', 'exchange', '')
-    : rights.refusal(operations[use], 'queue', key);
-}
+export const refusalOf = ({ rights }: SessionContext, key: string, use: EntryUse): BrokerError | null =>
+  reservedKey([key]) ??
+  (use === 'add' ? rights.refusal('publish messages', 'exchange', '') : rights.refusal(operations[use], 'queue', key));
 
 /** Null: there is none. */
 export function findStream(session: SessionContext, key: string, use: EntryUse): QueueRecord | BrokerError | null {
   const { metadata } = session.broker.cluster;
   if (!isInForce('entries', metadata.machineVersion))
     return new BrokerError('unavailable', notYetInForce('entries', 'a stream of Redis', metadata));
-  const refused = refusalOf(session, key, use);
+  const refused = session.tokenRefusal() ?? refusalOf(session, key, use);
   const queue = metadata.queue(session.vhost, key);
   if (refused !== null || queue === undefined) return refused;
   return isStream(metadata, queue.shard)

@@ -81,7 +81,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
 
   #proceed(): void {
     const session = this.#session;
-    for (; this.#nextTask < this.#tasks.length && session.isOpen; this.#tasks[this.#nextTask++]!.run()) {
+    for (; this.#nextTask < this.#tasks.length && session.isOpen; this.#run(this.#tasks[this.#nextTask++]!)) {
       session.received();
       if (session.gate.isShut)
         return whenFresh<never>(
@@ -97,6 +97,12 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
       if (wait > 0) return void session.broker.clock.after(wait, () => session.attempt(() => this.#proceed()));
     }
     this.#takeRest();
+  }
+
+  #run({ run, reply }: Task): void {
+    const error = this.#session.tokenRefusal();
+    if (error === null) run();
+    else reply({ ok: false, error });
   }
 
   /** Empties the tasks, and returns those that have not run. */

@@ -125,30 +125,6 @@ describe('rights', () => {
     expect(await other.ask('LRANGE k 0 -1')).toEqual(left);
   });
 
-  it.each([
-    [['BRPOP k 0', 'RPOP other'], 'LPUSH k secret'],
-    [['XREADGROUP GROUP g c BLOCK 0 STREAMS s >'], 'XADD s * a secret'],
-    [['SUBSCRIBE news'], 'PUBLISH news secret'],
-  ])('end with their token, also if its timer is late: %s', async (commands, change) => {
-    const world = await RedisWorld.start();
-    const { clock } = world.cluster;
-    const yes = () => true;
-    const allowsAll = { entersVhost: yes, allows: yes, allowsTopic: yes, topicKeys: () => null };
-    world.grant = { ...allowsAll, expiresAt: clock.wall() + 3_600_000 } as never;
-    const [user, other] = [world.connect(), world.connect(2)];
-    await other.all('LPUSH other secret', 'LPUSH k x', 'LPOP k', 'XGROUP CREATE s g $ MKSTREAM');
-    expect(await user.ask('AUTH token x')).toBe('+OK');
-    user.send(...commands);
-    await world.run();
-    Object.assign(world.grant!, { expiresAt: clock.wall() - 1_000 });
-    await other.ask(change);
-    await world.run();
-    expect(user.raw.join()).not.toContain('secret');
-    const refusals = user.replies.filter((reply) => /^-NOPERM .*expired/.test(`${reply}`));
-    expect(refusals).toHaveLength(change.startsWith('PUBLISH') ? 0 : commands.length);
-    expect(await other.all('LLEN k', 'LLEN other')).toEqual([change.startsWith('LPUSH') ? 1 : 0, 1]);
-  });
-
   it('let a reader wait, until they are withdrawn', async () => {
     const { world, client, allow } = await limited('', '', '^own');
     expect(await client.all('LPUSH own x', 'RPOPLPUSH own own')).toEqual([error('NOPERM'), error('NOPERM')]);
@@ -157,6 +133,68 @@ describe('rights', () => {
     expect(client.replies).toEqual([]);
     await allow({ read: '' });
     expect(await client.take()).toEqual([error('NOPERM')]);
+  });
+});
+
+describe('a token', () => {
+  async function begin() {
+    const world = await RedisWorld.start();
+    const { clock } = world.cluster;
+    const yes = () => true;
+    const allowsAll = { entersVhost: yes, allows: yes, allowsTopic: yes, topicKeys: () => null };
+    const grant = { ...allowsAll, expiresAt: clock.wall() + 3_600_000 };
+    world.grant = grant as never;
+    const [user, other] = [world.connect(), world.connect(2)];
+    await other.all('LPUSH other secret', 'LPUSH k x', 'LPOP k', 'XGROUP CREATE s g $ MKSTREAM');
+    expect(await user.ask('AUTH token x')).toBe('+OK');
+    // The session's timer does not notice this, as after a standstill or a step of the clock.
+    const expire = (millisecondsAgo: number) => void (grant.expiresAt = clock.wall() - millisecondsAgo);
+    return { world, user, other, expire };
+  }
+  const expired = error('NOPERM .*expired');
+
+  it.each([
+    [['BRPOP k 0', 'RPOP other', 'PUBLISH news x', 'PUBSUB CHANNELS'], 'LPUSH k secret', 1],
+    [['XREADGROUP GROUP g c BLOCK 0 STREAMS s >'], 'XADD s * a secret', 0],
+  ])('that has expired allows nothing, also before its session ends: %s', async (commands, change, left) => {
+    const { world, user, other, expire } = await begin();
+    user.send(...commands);
+    await world.run();
+    expire(1_000);
+    await other.ask(change);
+    await world.run();
+    expect(user.replies).toEqual(commands.map(() => expired));
+    expect(await other.all('LLEN k', 'LLEN other')).toEqual([left, 1]);
+  });
+
+  it('that has expired ends a subscriber at the first message that it misses', async () => {
+    const { world, user, other, expire } = await begin();
+    await user.ask('SUBSCRIBE news');
+    expire(1_000);
+    await other.ask('PUBLISH news secret');
+    await world.run();
+    expect([user.replies, user.isClosed]).toEqual([[], true]);
+  });
+
+  it('that has just expired lets a move and a transaction end', async () => {
+    const { user, expire } = await begin();
+    expire(0);
+    const replies = await user.all('BLMOVE other k LEFT LEFT 0', 'MULTI', 'XADD s * a 1', 'XADD t * a 1', 'EXEC');
+    expect([replies[0], replies[4]]).toEqual(['secret', [expect.stringMatching(/-0$/), expect.stringMatching(/-0$/)]]);
+  });
+
+  it('that expires while entries are read, which a group has given out, loses none', async () => {
+    const { world, user, other, expire } = await begin();
+    await other.ask('XADD s * a 1');
+    const { reads } = world.brokers[1]!;
+    const slice = reads.slice.bind(reads);
+    reads.slice = (request) => {
+      if (request.shares) expire(5_000);
+      return slice(request);
+    };
+    expect(await user.ask('XREADGROUP GROUP g c NOACK STREAMS s >')).toEqual([
+      ['s', [[expect.anything(), ['a', '1']]]],
+    ]);
   });
 });
 
