@@ -1,3 +1,5 @@
+// The order and the pauses in which the tasks of several lines run.
+
 import { expect, it, vi } from 'vitest';
 import { FairShares } from '../../../../node/broker/entries/fair-shares.ts';
 import { createMemoryClock } from '../../../support/memory-clock.ts';
