@@ -160,7 +160,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'watch-compares-only-lengths': 36,
   'watch-ends-with-the-next-command': 36,
   'unsent-element-does-not-return': 36,
-  'ended-node-keeps-its-elements': 39,
+  'ended-node-keeps-its-elements': 130,
   'sent-element-returns': 36,
   'group-repeats-its-last-entry': 3170,
   'snapshot-forgets-the-place-of-a-group': 3170,
