@@ -13,8 +13,10 @@ import { unnamedProduct, warrenProduct } from './products.ts';
 import { bytes, count, median, milliseconds, type ProgressLine, tableText } from './report.ts';
 import { warmUp } from './warm-up.ts';
 
-/** The suite touches no other key. */
+/** The suite touches no other keys. */
 const key = `bench-${randomUUID()}`;
+/** A list keeps its name for a while after its last element. */
+const streamKey = `${key}-stream`;
 /** After this time a BRPOP counts as waiting. */
 const settleMilliseconds = 10;
 
@@ -90,7 +92,7 @@ function trialsOf({ size, messages, window, publishers, consumers }: Options): R
   const push = ['LPUSH', key, 'x'.repeat(size ?? 1_024)];
   const [sized, depth] = [bytes(push[2]!.length), window ?? 100];
   const load = ['-n', `${messages ?? 100_000}`, '-P', `${depth}`, '-c', `${publishers ?? 1}`];
-  const add = ['XADD', key, '*', 'data', push[2]!];
+  const add = ['XADD', streamKey, '*', 'data', push[2]!];
   const publish = ['PUBLISH', key, push[2]!];
   const copies = (subscribers: number, usual: number): Trial => ({
     titles: [`copies of PUBLISH, ${sized}, ${count(depth)} in a pipeline, to ${count(subscribers)}`],
@@ -135,7 +137,7 @@ function trialsOf({ size, messages, window, publishers, consumers }: Options): R
       titles: [`from XADD to a waiting XREADGROUP, ${sized}`],
       unit: 'ms',
       async run(url, socket) {
-        await socket.ask(['XGROUP', 'CREATE', key, 'bench', '$', 'MKSTREAM']);
+        await socket.ask(['XGROUP', 'CREATE', streamKey, 'bench', '$', 'MKSTREAM']);
         return [
           await wake(
             url,
@@ -171,7 +173,7 @@ async function measure(
 ): Promise<RedisLine[]> {
   const runAt = async (url: string) => {
     const socket = await connectRedis(url);
-    return run(url, socket).finally(() => socket.ask(['DEL', key]).finally(socket.close));
+    return run(url, socket).finally(() => socket.ask(['DEL', key, streamKey]).finally(socket.close));
   };
   for (const { name, url } of sides) {
     const cost = () => runAt(url).then(([figure]) => (unit === 'ms' ? figure! : 1 / figure!));
@@ -217,18 +219,18 @@ const take = (...options: readonly Word[]) => [
   'worker',
   ...options,
   'STREAMS',
-  key,
+  streamKey,
   '>',
 ];
 
 /** Reads and acknowledges the whole stream. Returns the entries a second. */
 async function work(socket: RedisSocket, atOnce: number): Promise<number> {
-  await socket.ask(['XGROUP', 'CREATE', key, 'bench', 0]);
+  await socket.ask(['XGROUP', 'CREATE', streamKey, 'bench', 0]);
   const began = performance.now();
   for (let done = 0; ; ) {
     const streams = (await socket.ask(take('COUNT', atOnce))) as [string, [id: string][]][] | null;
     if (streams === null) return (1_000 * done) / (performance.now() - began);
-    done += (await socket.ask(['XACK', key, 'bench', ...streams[0]![1].map(([id]) => id)])) as number;
+    done += (await socket.ask(['XACK', streamKey, 'bench', ...streams[0]![1].map(([id]) => id)])) as number;
   }
 }
 
