@@ -5,8 +5,8 @@
 // single pop can name lists of several shards: it tries them in turn.
 
 import type { BrokerError } from '../../base/errors.ts';
+import type { Reply } from '../../base/outcome.ts';
 import type { StoredMessage } from '../../message/types.ts';
-import type { Reply } from '../api.ts';
 
 export type End = 'left' | 'right';
 
