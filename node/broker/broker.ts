@@ -43,7 +43,7 @@ import { Audiences } from './pubsub/audiences.ts';
 import { Census } from './pubsub/census.ts';
 import { Pacer } from './pubsub/pacer.ts';
 import { Surveys } from './pubsub/surveys.ts';
-import { ClientSession } from './session.ts';
+import { ClientSession, tokenExpired } from './session.ts';
 import { Broadcasts } from './subscriptions/broadcasts.ts';
 import { Claims } from './subscriptions/claims.ts';
 import { Hub } from './subscriptions/hub.ts';
@@ -235,7 +235,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     if (refused !== null || !isOnTrial) this.#noteSession(info, refused);
     if (refused !== null) return { ok: false, error: refused };
     if (grant !== undefined && grant.expiresAt <= this.clock.wall())
-      return { ok: false, error: new BrokerError('not-allowed', `the token of user '${user}' has expired`) };
+      return { ok: false, error: tokenExpired('not-allowed', user) };
     this.#sessionsOpened++;
     this.#sessions.add(session);
     if (isOnTrial) this.#onTrial.add(session);

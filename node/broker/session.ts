@@ -61,7 +61,7 @@ const restMillisecondsMax = 1_000;
 /** Requests that a session has begun when its token expires get this long to end: a refusal after their effect would be a wrong answer. */
 const tokenGraceMilliseconds = 1_000;
 
-const tokenExpired = (code: 'access-refused' | 'connection-forced', user: string): BrokerError =>
+export const tokenExpired = (code: 'access-refused' | 'connection-forced' | 'not-allowed', user: string): BrokerError =>
   new BrokerError(code, `the token of user '${user}' has expired`);
 
 export class ClientSession implements BrokerSession, SessionContext {
