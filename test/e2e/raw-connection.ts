@@ -43,6 +43,7 @@ export class RawConnection {
   static async opened(url: string): Promise<RawConnection> {
     const connection = await RawConnection.connect(url);
     await connection.logIn('guest', 'guest');
+    await connection.expectMethod(method.connectionTune);
     connection.write(openFrames('/'));
     await connection.expectMethod(method.connectionOpenOk);
     connection.write(methodFrame(1, method.channelOpen, shortString('')));
