@@ -120,7 +120,8 @@ export interface Connection {
   /** Stops reading, or resumes it: backpressure towards the sender. */
   pause(): void;
   resume(): void;
-  close(): void;
+  /** `lingerMilliseconds`: the other side gets at least this long to read the rest and close its end. */
+  close(lingerMilliseconds?: number): void;
   /** After `close`: drops the bytes that are not sent yet, which frees their memory at once. */
   discard?(): void;
   onData: (chunk: Buffer) => void;

@@ -253,7 +253,7 @@ export class OsConnection implements Connection {
     });
     // The other side will send no more. This is reported at once, though buffered data may still be sent.
     socket.on('end', () => {
-      this.#endWriting();
+      this.#endWriting(this.#lingerMilliseconds);
       this.#tellClosed();
     });
     socket.on('close', () => {
@@ -301,8 +301,8 @@ export class OsConnection implements Connection {
     if (!this.#closing) this.#socket.resume();
   }
 
-  close(): void {
-    this.#endWriting();
+  close(lingerMilliseconds = 0): void {
+    this.#endWriting(Math.max(lingerMilliseconds, this.#lingerMilliseconds));
   }
 
   discard(): void {
@@ -310,10 +310,10 @@ export class OsConnection implements Connection {
   }
 
   /** Sends buffered data and a FIN, and discards further input: closing with unread bytes would reset the connection. */
-  #endWriting(): void {
+  #endWriting(lingerMilliseconds: number): void {
     if (this.#closing) return;
     this.#closing = true;
-    this.#linger = setTimeout(() => this.#socket.destroy(), this.#lingerMilliseconds);
+    this.#linger = setTimeout(() => this.#socket.destroy(), lingerMilliseconds);
     this.#socket.end();
     this.#socket.resume();
   }

@@ -25,6 +25,12 @@ export const redisSettings = {
   ),
   'redis.connections.max': common(integer(20_000, 1, 1_000_000, 'Redis connections to this node')),
   'redis.waiting.max': integer(10_000, 1, 1_000_000, 'clients of a process that wait in BRPOP or a similar command'),
+  'redis.drain.milliseconds': integer(
+    60_000,
+    0,
+    3_600_000,
+    'time for a Redis client to read its last elements or entries when the node ends its connection, or any replies after QUIT',
+  ),
   'redis.list.idle.milliseconds': integer(
     60_000,
     1_000,

@@ -91,6 +91,7 @@ export class ClientSocket implements SocketHost {
   #deadline: Timer | null = null;
   #handshakeMilliseconds = 0;
   #handshakeSince = 0;
+  #closingSince = 0;
   #heartbeat: Timer | null = null;
   #tickMilliseconds = 0;
   #silentTicks = 0;
@@ -181,7 +182,7 @@ export class ClientSocket implements SocketHost {
     return { ...facts, protocol, ...arrival, ...addresses, ...figures, channelCount, isHeld };
   }
 
-  /** Asks the client to disconnect; the socket is closed within `closeMilliseconds`. */
+  /** Asks the client to disconnect; the socket is closed within `closeMilliseconds`, or the protocol's `drainMilliseconds`. */
   close(error: BrokerError): void {
     const { life } = this.#connection;
     this.attempt(() => {
@@ -202,6 +203,11 @@ export class ClientSocket implements SocketHost {
   cutOff(): void {
     this.destroy();
     this.#socket.discard?.();
+  }
+
+  /** Cuts off a client that has more than `closeMilliseconds` for its last replies. */
+  stopDraining(): void {
+    if (this.#connection.drainMilliseconds) this.cutOff();
   }
 
   // ---- exceptions
@@ -321,7 +327,7 @@ export class ClientSocket implements SocketHost {
     }
     if (this.#connection.life !== 'closed') return;
     if (this.#connection.wasAnswered) this.#awaitClientClose();
-    else this.#endSocket();
+    else this.#endSocket(this.#drainMillisecondsLeft);
   }
 
   #drained(): void {
@@ -371,7 +377,17 @@ export class ClientSocket implements SocketHost {
     this.destroy();
   }
 
+  get #drainMillisecondsLeft(): number {
+    return Math.max(0, this.#closingSince + (this.#connection.drainMilliseconds ?? 0) - this.#host.clock.now());
+  }
+
+  #closeWithin(milliseconds: number): void {
+    this.#deadline = this.after(milliseconds, () => this.#closeTimedOut());
+  }
+
   #closeTimedOut(): void {
+    const left = Math.floor(this.#drainMillisecondsLeft);
+    if (left > 0) return this.#closeWithin(left);
     this.#connection.answerClose();
     if (this.#connection.life !== 'closed') this.destroy();
   }
@@ -457,7 +473,8 @@ export class ClientSocket implements SocketHost {
       case 'closing':
         this.#cancelDeadline();
         if (!this.#socketOpen) return;
-        this.#deadline = this.after(this.#host.options.closeMilliseconds, () => this.#closeTimedOut());
+        this.#closingSince = this.#host.clock.now();
+        this.#closeWithin(this.#host.options.closeMilliseconds);
         if (this.#paused.size > 0) this.#socket.resume();
         return;
       case 'closed':
@@ -498,10 +515,10 @@ export class ClientSocket implements SocketHost {
     this.#sending?.cancel();
   }
 
-  #endSocket(): void {
+  #endSocket(lingerMilliseconds = 0): void {
     if (!this.#socketOpen) return;
     this.#socketOpen = false;
     this.#stopTimers();
-    this.#socket.close();
+    this.#socket.close(lingerMilliseconds);
   }
 }

@@ -117,11 +117,15 @@ export class Listener implements ClientSocketHost {
   /** Resolves when all clients have gone. Each has a timeout of its own; a socket that does not even close is not waited for. */
   #whenEmpty(): Promise<void> {
     return new Promise((resolve) => {
+      const draining = this.clock.after(this.options.closeMilliseconds, () => {
+        for (const client of [...this.#clients]) client.stopDraining();
+      });
       const deadline = this.clock.after(2 * this.options.closeMilliseconds, () => {
         this.#onEmpty = null;
         resolve();
       });
       this.#onEmpty = () => {
+        draining.cancel();
         deadline.cancel();
         resolve();
       };

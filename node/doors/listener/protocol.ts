@@ -104,6 +104,11 @@ export interface ProtocolConnection {
   readonly wasAnswered: boolean;
   /** The send timeout does not count now: the protocol bounds what waits, and nobody else waits for it. */
   readonly mayStall?: boolean;
+  /**
+   * Time from `closing` on in which the client can read replies that it cannot ask for again. The socket stays open meanwhile: a write to a closed socket
+   * resets the connection, which drops unread bytes. Absent or 0: `closeMilliseconds` applies, as it does when the node stops.
+   */
+  readonly drainMilliseconds?: number;
   push(chunk: Buffer): void;
   /** The turn ends: writes everything gathered to the output. */
   flush(): void;

@@ -75,6 +75,10 @@ export class RedisConnection
   #unsentWrites = 0;
   #isProceeding = false;
   #isEnding = false;
+  /** The client has got entries, or has sent QUIT. */
+  #mustDrain = false;
+  /** The session has ended with unsent pops. Their elements return, so they should not arrive. */
+  #hasReturned = false;
   /** The broker is ending the wait for an element. A move that was carried out meanwhile must get its reply. */
   #isStopping = false;
 
@@ -296,6 +300,7 @@ export class RedisConnection
 
   writeEntries(encoded: readonly Buffer[]): void {
     if (this.#isEnding) return;
+    this.#mustDrain = true;
     for (const bytes of encoded) this.writer.encoded(bytes);
     const reply = this.#leaving === null ? this.service.replyMemory.add(this, encoded) : null;
     if (reply === null) return;
@@ -425,7 +430,14 @@ export class RedisConnection
 
   // ---- the end
 
+  get drainMilliseconds(): number {
+    return (this.#mustDrain || this.#replies.hasTaken) && !this.#hasReturned
+      ? this.service.options.drainMilliseconds
+      : 0;
+  }
+
   quit(): void {
+    this.#mustDrain ||= this.life === 'running';
     this.#close(null);
   }
 
@@ -457,6 +469,7 @@ export class RedisConnection
 
   lost(error: BrokerError | null): void {
     this.subscriptions?.close();
+    this.service.replyMemory.release(this.#waitingReplies.splice(0));
     if (this.#leaving !== null && error === null) return;
     const hasMore = this.#reader.unreadBytes > 0 || this.#alone !== null;
     if (error !== null || !this.#isAlive || this.#replies.isWaiting || !(hasMore || this.#replies.hasChanges))
@@ -497,8 +510,8 @@ export class RedisConnection
   #endSession(): void {
     if (this.#isEnding) return;
     this.#isEnding = true;
+    this.#hasReturned = this.#hasUnsent;
     this.#leaving?.close();
-    this.service.replyMemory.release(this.#waitingReplies.splice(0));
     this.login.end(() => this.#setLife('closed'));
   }
 

@@ -71,6 +71,7 @@ export function redisOptions(settings: Settings): RedisOptions {
     connectionsMax: settings['redis.connections.max'],
     handshakeMilliseconds: settings['amqp.handshake.milliseconds'],
     closeMilliseconds: settings['amqp.close.milliseconds'],
+    drainMilliseconds: settings['redis.drain.milliseconds'],
     sendTimeoutMilliseconds: settings['amqp.send.timeout.milliseconds'],
     socketBufferBytesMax: settings['redis.write.buffer.bytes'],
     vhost: settings['redis.vhost'] || settings['default.vhost'],

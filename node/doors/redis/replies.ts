@@ -37,6 +37,8 @@ export interface RepliesOwner {
 export class Replies implements ListEvents {
   /** Set when a popped element is written. */
   hasPopped = false;
+  /** Set by the first element that a pop or a move has taken. */
+  hasTaken = false;
   /** Set while a call on streams waits for entries. */
   isParked = false;
   readonly #owner: RepliesOwner;
@@ -120,7 +122,9 @@ export class Replies implements ListEvents {
     const call = this.#calls[this.#first]!;
     if (typeof item === 'number' || Buffer.isBuffer(item)) this.#owner.writer.value(item);
     else this.#owner.writer.body(item);
-    this.hasPopped ||= call.requests[0]!.kind === 'pop';
+    const { kind } = call.requests[0]!;
+    this.hasPopped ||= kind === 'pop';
+    this.hasTaken ||= kind === 'pop' || kind === 'move';
     if (--this.#items === 0) this.#next(call);
   }
 

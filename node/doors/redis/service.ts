@@ -39,6 +39,7 @@ export interface RedisOptions extends ListenerOptions, NamelessOptions {
   readonly backlogBytesMax: number;
   /** Longest time that a connection whose socket has closed works on its last commands. */
   readonly lingerMilliseconds: number;
+  readonly drainMilliseconds: number;
 }
 
 export interface RedisService extends BacklogService, WaitingService {

@@ -1,6 +1,6 @@
 // Logins, rights, databases, framing and the end of a Redis connection.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { metadataVersions, shardVersions } from '../../../../cluster/machine/versions.ts';
 import { commandNames } from '../../../../node/doors/redis/commands.ts';
 import { redisDoor } from '../../../../node/doors/redis/door.ts';
@@ -249,6 +249,35 @@ describe('the end', () => {
     void world.listeners[1]!.close();
     expect(await world.status('k')).toMatchObject({ ready: 1, unsettled: 0 });
     expect([client.replies, client.isClosed, waiting.isClosed]).toEqual([[2, 'a'], true, true]);
+  });
+
+  it('of a connection whose pop stays unread comes after redis.drain.milliseconds, and returns the element', async () => {
+    const world = await RedisWorld.start({ nodes: 1, settings: { 'redis.drain.milliseconds': 10_000 } });
+    const client = world.connect();
+    const close = vi.spyOn(client.socket, 'close');
+    await client.ask('RPUSH k a');
+    client.stopReading();
+    client.send('LPOP k').write(Buffer.from('*x\r\n'));
+    await world.run(9_000);
+    expect(await world.status('k')).toMatchObject({ ready: 0, unsettled: 1 });
+    await world.run(1_000);
+    expect(await world.status('k')).toMatchObject({ ready: 1, unsettled: 0 });
+    expect(close.mock.calls).toEqual([[0]]);
+  });
+
+  it.each([
+    ['QUIT', false],
+    ['RPUSH k a\n*x', false],
+    ['RPUSH k a\nQUIT', true],
+    ['RPUSH k a\nRPOPLPUSH k j\n*x', true],
+    ['XADD s * a 1\nXRANGE s - +\n*x', true],
+  ])('of a socket waits only for a client with a login and replies that it may miss: %j', async (lines, waits) => {
+    const world = await RedisWorld.start({ nodes: 1 });
+    const client = world.connect();
+    const close = vi.spyOn(client.socket, 'close');
+    client.write(Buffer.from(`${lines}\r\n`));
+    await world.until(() => client.isClosed);
+    expect(close.mock.calls[0]![0]! > 0).toBe(waits);
   });
 
   it('of a node waits for no reader of a stream', async () => {

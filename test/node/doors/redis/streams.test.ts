@@ -5,6 +5,7 @@ import { defaultLimits } from '../../../../cluster/index.ts';
 import { streamBounds } from '../../../../cluster/machine/streams/bounds.ts';
 import { Ranges } from '../../../../cluster/machine/streams/ranges.ts';
 import { machineVersions, metadataVersions, shardVersions } from '../../../../cluster/machine/versions.ts';
+import { BrokerError } from '../../../../node/base/errors.ts';
 import type { ReadRecords } from '../../../../node/broker/api.ts';
 import { readStored } from '../../../../node/message/stored.ts';
 import { foreign } from '../../../support/door-world.ts';
@@ -216,6 +217,21 @@ describe('entries', () => {
     expect(slow.map(({ reader }) => reader.isClosed)).toEqual([true, false, false, false]);
     // A socket that is only closed keeps its bytes for a while.
     expect(discards.map(({ mock }) => mock.calls.length)).toEqual([1, 0, 0, 0]);
+  });
+
+  it('count for that bound until the socket of an ended connection has closed', async () => {
+    const { world, client } = await begin({ settings: { 'redis.replies.bytes.max': 3 * 1024 * 1024 } });
+    const [first, second] = await fill(client, 2, 1, '.'.repeat(2_000_000));
+    const reader = world.connect();
+    const { close, discard } = Object.assign(reader.socket, { close: vi.fn(), discard: vi.fn() });
+    reader.stopReading();
+    reader.send(`XRANGE s ${first} ${first}`);
+    await world.run();
+    [...world.listeners[1]!.clients].at(-1)!.close(new BrokerError('connection-forced', 'by an operator'));
+    await world.until(() => close.mock.calls.length > 0);
+    expect(discard).not.toHaveBeenCalled();
+    await world.connect().ask(`XRANGE s ${second} ${second}`);
+    expect(discard).toHaveBeenCalledOnce();
   });
 
   it('can have 16 MiB', async () => {

@@ -1,0 +1,94 @@
+// Connections of Redis's clients that Warren ends while replies are unread. Only real sockets show it: a write to a closed one resets the connection,
+// and the system then drops what it has not delivered.
+
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { freePorts } from '../../chaos/free-ports.ts';
+import { LocalCluster } from '../../chaos/local-cluster.ts';
+import { encodeCommand, type Reply, replyReader } from '../support/resp.ts';
+import { connectRedis, type RedisSocket } from '../support/resp-socket.ts';
+
+const closeMilliseconds = 6_000;
+let cluster: LocalCluster;
+let port: number;
+let other: RedisSocket;
+
+beforeAll(async () => {
+  [port] = (await freePorts(1)) as [number];
+  const settings = { 'redis.port': `${port}`, 'amqp.close.milliseconds': `${closeMilliseconds}` };
+  cluster = await LocalCluster.start({ nodes: 1, settings });
+  other = await connectRedis(`redis://127.0.0.1:${port}`);
+});
+afterAll(async () => {
+  other?.close();
+  await cluster?.stop();
+});
+
+const jobs = [...'0123456789'];
+
+/** Stores the jobs, and asks for them without reading. `finish` writes first, and then returns the jobs that arrive. */
+async function beginWorker(key: string, store: string, bytes: number, ...commands: string[]) {
+  for (const job of jobs) await other.ask([...store.split(' '), `job ${job}`.padEnd(bytes)]);
+  const socket = connect({ host: '127.0.0.1', port, allowHalfOpen: true }).on('error', () => {});
+  socket.write(encodeCommand(`CLIENT SETNAME ${key}`));
+  await once(socket, 'data');
+  socket.pause().write(Buffer.concat(commands.map(encodeCommand)));
+  await expect.poll(() => socket.readableLength).toBeGreaterThan(0);
+  return async function finish() {
+    const replies: Reply[] = [];
+    const read = replyReader((reply) => replies.push(reply));
+    const ended = new Promise((resolve) => socket.once('end', resolve).once('close', resolve));
+    socket.write(encodeCommand('PING'));
+    await sleep(100);
+    socket.on('data', read).resume();
+    await ended;
+    socket.destroy();
+    return replies.join().match(/(?<=job )\d/g);
+  };
+}
+
+async function closeByOperator(key: string): Promise<void> {
+  const url = `${cluster.nodes[0]!.http}/api/connections`;
+  const headers = { authorization: `Basic ${btoa('guest:guest')}` };
+  const all = (await (await fetch(url, { headers })).json()) as { name: string; user_provided_name?: string }[];
+  const { name } = all.find((one) => one.user_provided_name === key)!;
+  expect((await fetch(`${url}/${encodeURIComponent(name)}`, { method: 'DELETE', headers })).status).toBe(204);
+}
+
+describe.concurrent.each([
+  ['that the system has taken', 100_000],
+  ['that wait in the node', 2_000_000],
+])('a busy worker gets each job once from replies %s', (_, bytes) => {
+  const work = () => sleep(closeMilliseconds + 2_000);
+
+  it('after an operator has closed its connection', async () => {
+    const key = `closed-${bytes}`;
+    const finish = await beginWorker(key, `LPUSH ${key}`, bytes, ...jobs.map(() => `RPOP ${key}`));
+    await closeByOperator(key);
+    await work();
+    expect([await finish(), await other.ask(`LLEN ${key}`)]).toEqual([jobs, 0]);
+  });
+
+  it('after its QUIT, also of a stream', async () => {
+    const key = `quit-${bytes}`;
+    await other.ask(`XGROUP CREATE ${key} g $ MKSTREAM`);
+    const read = `XREADGROUP GROUP g c NOACK COUNT 1 STREAMS ${key} >`;
+    const finish = await beginWorker(key, `XADD ${key} * a`, bytes, ...jobs.map(() => read), 'QUIT');
+    await work();
+    expect(await finish()).toEqual(jobs);
+  });
+});
+
+it('a node that stops waits amqp.close.milliseconds for busy workers, and no longer', async () => {
+  const finish = await beginWorker('late', 'LPUSH late', 100_000, 'RPOP late 10');
+  const finishLater = await beginWorker('later', 'LPUSH later', 100_000, 'RPOP later 10', 'QUIT');
+  const { child } = cluster.nodes[0]!;
+  const stopped = cluster.nodes[0]!.kill('SIGTERM');
+  await sleep(2_000);
+  expect(await finish()).toEqual(jobs);
+  await stopped;
+  expect(child!.exitCode).toBe(0);
+  await finishLater();
+});
