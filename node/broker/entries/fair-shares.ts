@@ -2,6 +2,7 @@
 // lines got equal time runs next, so a small task passes the large ones of other lines.
 //
 // A step that takes longer than a turn has held up all other work of the process. Lines with such steps then pause for as long; the others go on.
+// Caches and garbage collection make the next step of such a slow line unpredictable, so slow lines take turns by the time that they have used.
 //
 // State owned: the lines, the cost of this turn, measured costs, and the pauses. Invariant: while the turn has room, only paused lines have tasks.
 
@@ -33,6 +34,14 @@ interface Line {
   start: number;
 }
 
+interface Measure {
+  readonly cost: number;
+  /** The virtual time of the slow lines when the task ran. */
+  readonly slowTime: number;
+}
+
+const isSlow = (last: Measure | undefined): boolean => last !== undefined && last.cost >= costPerTurnMax;
+
 export class FairShares {
   readonly #owner: { readonly clock: Clock };
   readonly #lines = new Map<number, Line>();
@@ -40,8 +49,10 @@ export class FairShares {
   #virtualTime = 0;
   #spent = 0;
   /** By the key of a line, also of one that is empty now: the cost of its last task, if that was measured. It replaces the next estimate. */
-  readonly #measured = new Map<number, number>();
-  /** While this is above 0, lines wait whose last task took longer than a turn. */
+  readonly #measured = new Map<number, Measure>();
+  /** The virtual time among slow lines. Only the one that is due first competes with the other lines. */
+  #slowTime = 0;
+  /** While this is above 0, slow lines wait. */
   #pauses = 0;
 
   constructor(owner: { readonly clock: Clock }) {
@@ -76,15 +87,31 @@ export class FairShares {
   }
 
   #nextLine(): Line | null {
+    const slow = this.#pauses > 0 ? null : this.#nextSlowLine();
     let [next, end] = [null as Line | null, Number.POSITIVE_INFINITY];
     for (const line of this.#lines.values()) {
       const measured = this.#measured.get(line.key);
-      const own = line.start + (measured ?? line.tasks[0]!.estimate);
-      if (own >= end || (this.#pauses > 0 && (measured ?? 0) >= costPerTurnMax)) continue;
+      const own = line.start + (measured?.cost ?? line.tasks[0]!.estimate);
+      if (own >= end || (isSlow(measured) && line.key !== slow?.key)) continue;
       next = line;
       end = own;
     }
+    if (slow !== null && next?.key === slow.key) this.#slowTime = Math.max(this.#slowTime, slow.due);
     return next;
+  }
+
+  /** A step counts at most as the mean of the slow lines, so that no line waits for more than about two rounds. */
+  #nextSlowLine(): { readonly key: number; readonly due: number } | null {
+    const slow: [key: number, Measure][] = [];
+    for (const key of this.#lines.keys()) {
+      const measured = this.#measured.get(key);
+      if (isSlow(measured)) slow.push([key, measured!]);
+    }
+    if (slow.length === 0) return null;
+    const mean = slow.reduce((sum, [, { cost }]) => sum + cost, 0) / slow.length;
+    return slow
+      .map(([key, { cost, slowTime }]) => ({ key, due: slowTime + Math.min(cost, mean) }))
+      .reduce((first, other) => (other.due < first.due ? other : first));
   }
 
   #charge(line: Line, estimate: number, { cost, milliseconds }: Outcome<unknown>): void {
@@ -95,9 +122,9 @@ export class FairShares {
     this.#spent += sum;
     // Only its own line pays for a task that exceeds its estimate: later tasks must still pass those that wait.
     line.start = Math.min(line.start, this.#virtualTime) + sum;
-    this.#virtualTime += Math.min(sum, this.#measured.get(line.key) ?? estimate) / this.#lines.size;
+    this.#virtualTime += Math.min(sum, this.#measured.get(line.key)?.cost ?? estimate) / this.#lines.size;
     if (milliseconds === undefined) this.#measured.delete(line.key);
-    else this.#measured.set(line.key, sum);
+    else this.#measured.set(line.key, { cost: sum, slowTime: this.#slowTime });
     if (1_000 * took < costPerTurnMax) return;
     this.#pauses++;
     clock.after(took, () => {

@@ -43,6 +43,34 @@ it('streams of one reader each get about equal time, however wrong their estimat
   expect(countOf(1)).toBeGreaterThan(0.8 * countOf(2));
 });
 
+it.each<[string, (uid: number, step: number) => number]>([
+  ['every second step of the others is short', (uid, step) => (uid > 0 && step % 2 === 1 ? 0.1 : 30)],
+  ['its first step was far longer than usual', (uid, step) => (uid === 0 && step === 0 ? 300 : 30)],
+  ['one of its own steps was far longer than usual', (uid, step) => (uid === 0 && step === 2 ? 300 : 30)],
+])('a stream with long steps waits two rounds at most, also if %s', async (_, millisecondsOf) => {
+  const { clock, add } = begin();
+  const streams = 20;
+  const longSteps: number[] = [];
+  const read = async (uid: number) => {
+    for (let step = 0; step < 40; step++) {
+      await add(uid, 500, 0, millisecondsOf(uid, step));
+      if (millisecondsOf(uid, step) > 1) longSteps.push(uid);
+    }
+  };
+  for (let uid = 0; uid < streams; uid++) void read(uid);
+  await clock.run(60_000);
+  const places = longSteps.flatMap((uid, at) => (uid === 0 ? [at] : []));
+  expect(places).toHaveLength(40);
+  expect(Math.max(...places.slice(1).map((at, before) => at - places[before]!))).toBeLessThanOrEqual(2 * streams);
+});
+
+it('a stream whose long steps are shorter than those of others gets more of them', async () => {
+  const { clock, add, countOf } = begin();
+  for (let count = 0; count < 2_000; count++) void [add(1, 500, 0, 10), add(2, 500, 0, 200), add(3, 500, 0, 200)];
+  await clock.run(20_000);
+  expect(countOf(1)).toBeGreaterThan(10 * countOf(2));
+});
+
 it('a small task passes the larger ones of other streams, also after some of these have taken long', async () => {
   const { clock, ran, add } = begin();
   for (let uid = 1; uid <= 100; uid++) void add(uid, 500, 0, 200);
