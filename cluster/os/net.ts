@@ -253,6 +253,8 @@ export class OsConnection implements Connection {
     });
     // The other side will send no more. This is reported at once, though buffered data may still be sent.
     socket.on('end', () => {
+      // The owner of a closed connection counts its buffered bytes until they are gone.
+      if (this.#closing && socket.writableLength > 0) return;
       this.#endWriting(this.#lingerMilliseconds);
       this.#tellClosed();
     });

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { createServer } from 'node:net';
+import { createConnection, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
@@ -256,6 +256,23 @@ describe('net: real', () => {
     near.connection.discard!();
     await subject.until(() => near.connection.bufferedBytes === 0);
     await subject.until(() => near.closes.length === 1);
+  });
+
+  it('reports the end of a closed connection only when it holds no bytes, though the other side has ended first', async () => {
+    let near: Probe | null = null;
+    const listener = await createNet(limits).listen({ host: '127.0.0.1', port: 0 }, (connection) => {
+      near = watch(connection);
+      connection.write([Buffer.alloc(64 * 1024 * 1024)]);
+      connection.close(60_000);
+    });
+    const far = createConnection({ host: '127.0.0.1', port: listener.port }).end();
+    await once(far, 'readable');
+    await new Promise((resolve) => setTimeout(resolve, 2 * limits.lingerMilliseconds));
+    expect(near!.closes).toEqual([]);
+    await once(far.resume(), 'close');
+    expect(far.bytesRead).toBe(64 * 1024 * 1024);
+    await untilTrue(() => near!.closes.length === 1);
+    await listener.close();
   });
 
   it('reports a reset at once, with its error', async () => {
