@@ -50,7 +50,7 @@ export class FairShares {
   #spent = 0;
   /** By the key of a line, also of one that is empty now: the cost of its last task, if that was measured. It replaces the next estimate. */
   readonly #measured = new Map<number, Measure>();
-  /** The virtual time among slow lines. Only the one that is due first competes with the other lines. */
+  /** The virtual time among slow lines. It decides which of them gets a turn that any of them has won. */
   #slowTime = 0;
   /** While this is above 0, slow lines wait. */
   #pauses = 0;
@@ -87,31 +87,28 @@ export class FairShares {
   }
 
   #nextLine(): Line | null {
-    const slow = this.#pauses > 0 ? null : this.#nextSlowLine();
     let [next, end] = [null as Line | null, Number.POSITIVE_INFINITY];
     for (const line of this.#lines.values()) {
       const measured = this.#measured.get(line.key);
       const own = line.start + (measured?.cost ?? line.tasks[0]!.estimate);
-      if (own >= end || (isSlow(measured) && line.key !== slow?.key)) continue;
+      if (own >= end || (this.#pauses > 0 && isSlow(measured))) continue;
       next = line;
       end = own;
     }
-    if (slow !== null && next?.key === slow.key) this.#slowTime = Math.max(this.#slowTime, slow.due);
-    return next;
+    return next !== null && isSlow(this.#measured.get(next.key)) ? this.#nextSlowLine() : next;
   }
 
   /** A step counts at most as the mean of the slow lines, so that no line waits for more than about two rounds. */
-  #nextSlowLine(): { readonly key: number; readonly due: number } | null {
-    const slow: [key: number, Measure][] = [];
-    for (const key of this.#lines.keys()) {
-      const measured = this.#measured.get(key);
-      if (isSlow(measured)) slow.push([key, measured!]);
-    }
-    if (slow.length === 0) return null;
-    const mean = slow.reduce((sum, [, { cost }]) => sum + cost, 0) / slow.length;
-    return slow
-      .map(([key, { cost, slowTime }]) => ({ key, due: slowTime + Math.min(cost, mean) }))
-      .reduce((first, other) => (other.due < first.due ? other : first));
+  #nextSlowLine(): Line {
+    const slow = [...this.#lines.values()].filter(({ key }) => isSlow(this.#measured.get(key)));
+    const lastOf = ({ key }: Line) => this.#measured.get(key)!;
+    const mean = slow.reduce((sum, line) => sum + lastOf(line).cost, 0) / slow.length;
+    const costOf = (line: Line) => Math.min(lastOf(line).cost, mean);
+    const dueOf = (line: Line) => lastOf(line).slowTime + costOf(line);
+    const next = slow.reduce((first, line) => (dueOf(line) < dueOf(first) ? line : first));
+    // A jump to the due time would put a cheap line behind all that are due with this one. Without any jump, lines that were just served could pass them.
+    this.#slowTime = Math.max(this.#slowTime + costOf(next) / slow.length, dueOf(next) - costOf(next) / 2);
+    return next;
   }
 
   #charge(line: Line, estimate: number, { cost, milliseconds }: Outcome<unknown>): void {

@@ -71,6 +71,19 @@ it('a stream whose long steps are shorter than those of others gets more of them
   expect(countOf(1)).toBeGreaterThan(10 * countOf(2));
 });
 
+it('a stream with long steps does not wait for a slower one that waits behind many quick ones', async () => {
+  const { clock, ran, add } = begin();
+  for (let count = 0; count < 1_000; count++) {
+    void [add(1, 500, 0, 6), add(2, 500, 0, 100)];
+    for (let uid = 3; uid < 63; uid++) void add(uid, 1_000);
+  }
+  await clock.run(5_000);
+  const places = ran.flatMap(([uid], at) => (uid === 1 ? [at] : []));
+  expect(places.length).toBeGreaterThan(20);
+  // 360 quick tasks are due for each of its steps, and 500 run during a pause.
+  expect(Math.max(...places.slice(1).map((at, before) => at - places[before]!))).toBeLessThan(1_500);
+});
+
 it('a small task passes the larger ones of other streams, also after some of these have taken long', async () => {
   const { clock, ran, add } = begin();
   for (let uid = 1; uid <= 100; uid++) void add(uid, 500, 0, 200);
