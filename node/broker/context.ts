@@ -202,8 +202,8 @@ export interface SessionContext {
   readonly isOpen: boolean;
   /** Set by the first exclusive queue. */
   ownsQueues: boolean;
-  /** The error if the user's token expired a second ago or more. The session can outlast it after a standstill of the process, or a step of the clock. */
-  tokenRefusal(): BrokerError | null;
+  /** The error of `refuseRequests`, or of a token that expired a second ago or more. The session can outlast its token after a standstill of the process, or a step of the clock. */
+  lateRefusal(): BrokerError | null;
   /** Shuts the gate unless this node's metadata is fresh now. */
   received(): void;
   /** Holds an operation that needs the metadata, while the gate is shut. */

@@ -99,6 +99,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   #rest: Timer | null = null;
   /** Ends the session with the token of its user. */
   #expiry: Timer | null = null;
+  #refusal: BrokerError | null = null;
 
   constructor(
     broker: BrokerContext & Subscribers & PubSubParts,
@@ -148,7 +149,15 @@ export class ClientSession implements BrokerSession, SessionContext {
     else this.#expiry = clock.after(Math.min(rest, expiryMillisecondsMax), () => this.followExpiry());
   }
 
-  tokenRefusal(): BrokerError | null {
+  refuseRequests(error: BrokerError): void {
+    this.#refusal = error;
+  }
+
+  lateRefusal(): BrokerError | null {
+    return this.#tokenRefusal() ?? this.#refusal;
+  }
+
+  #tokenRefusal(): BrokerError | null {
     const { user, grant } = this.info.principal;
     if (grant === undefined || grant.expiresAt + tokenGraceMilliseconds > this.broker.clock.wall()) return null;
     return tokenExpired('access-refused', user);
@@ -195,7 +204,7 @@ export class ClientSession implements BrokerSession, SessionContext {
       };
     const counted: SubscriberEvents = {
       broadcast: (...given) => {
-        const hasExpired = this.tokenRefusal() !== null;
+        const hasExpired = this.#tokenRefusal() !== null;
         // A renewal must not keep a subscriber that has missed this message.
         if (hasExpired)
           this.broker.clock.soon(

@@ -25,6 +25,12 @@ export const redisSettings = {
   ),
   'redis.connections.max': common(integer(20_000, 1, 1_000_000, 'Redis connections to this node')),
   'redis.waiting.max': integer(10_000, 1, 1_000_000, 'clients of a process that wait in BRPOP or a similar command'),
+  'redis.worker.timeout.milliseconds': integer(
+    1_800_000,
+    0,
+    86_400_000,
+    'replaces a shorter amqp.send.timeout.milliseconds for a Redis client that has popped or moved elements, or read entries',
+  ),
   'redis.drain.milliseconds': integer(
     60_000,
     0,

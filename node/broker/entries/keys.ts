@@ -26,12 +26,12 @@ export function findStream(session: SessionContext, key: string, use: EntryUse):
   const { metadata } = session.broker.cluster;
   if (!isInForce('entries', metadata.machineVersion))
     return new BrokerError('unavailable', notYetInForce('entries', 'a stream of Redis', metadata));
-  const refused = session.tokenRefusal() ?? refusalOf(session, key, use);
+  const refused = session.lateRefusal() ?? refusalOf(session, key, use);
   const queue = metadata.queue(session.vhost, key);
   if (refused !== null || queue === undefined) return refused;
   return isStream(metadata, queue.shard)
     ? queue
-    : wrongType(key, 'a queue, as a list is until a while after its last element');
+    : wrongType(key, 'a queue, or a list that was emptied lately: give the stream another name');
 }
 
 export function makeStream(session: SessionContext, name: string, reply: Reply<unknown>): void {

@@ -49,7 +49,7 @@ export function namesStream({ broker: { cluster }, vhost }: SessionContext, key:
 
 export function refusalOf(session: SessionContext, { kind, keys }: ListRequest): BrokerError | null {
   const { rights } = session;
-  const early = reservedKey(keys) ?? session.tokenRefusal();
+  const early = reservedKey(keys) ?? session.lateRefusal();
   if (early !== null) return early;
   if (kind === 'delete' && namesStream(session, keys[0]!))
     return rights.refusal('declare and delete queues', 'queue', keys[0]!);

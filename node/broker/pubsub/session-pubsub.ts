@@ -100,7 +100,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
   }
 
   #run({ run, reply }: Task): void {
-    const error = this.#session.tokenRefusal();
+    const error = this.#session.lateRefusal();
     if (error === null) run();
     else reply({ ok: false, error });
   }

@@ -387,7 +387,10 @@ export class ClientSocket implements SocketHost {
 
   #closeTimedOut(): void {
     const left = Math.floor(this.#drainMillisecondsLeft);
-    if (left > 0) return this.#closeWithin(left);
+    if (left > 0) {
+      this.#closeWithin(left);
+      return this.#connection.beginDrain?.();
+    }
     this.#connection.answerClose();
     if (this.#connection.life !== 'closed') this.destroy();
   }
@@ -443,8 +446,9 @@ export class ClientSocket implements SocketHost {
     const isIdle = bufferedBytes > 0 && progress === this.#progress && this.#connection.mayStall !== true;
     this.#idleLooks = isIdle ? this.#idleLooks + 1 : 0;
     if (bufferedBytes === 0) return;
-    if (this.#idleLooks < looksPerTimeout) return this.#watchSending();
-    const { sendTimeoutMilliseconds: milliseconds } = this.#host.options;
+    const { sendTimeoutMilliseconds: usual } = this.#host.options;
+    const milliseconds = Math.max(usual, this.#connection.sendTimeoutMilliseconds ?? 0);
+    if (this.#idleLooks * usual < looksPerTimeout * milliseconds) return this.#watchSending();
     this.#host.log.warn(
       { remoteAddress: this.remoteAddress, milliseconds, bufferedBytes },
       'client reads no data and is disconnected',

@@ -104,6 +104,8 @@ export interface ProtocolConnection {
   readonly wasAnswered: boolean;
   /** The send timeout does not count now: the protocol bounds what waits, and nobody else waits for it. */
   readonly mayStall?: boolean;
+  /** Replaces a shorter send timeout of the listener, for a client that would lose unread replies. */
+  readonly sendTimeoutMilliseconds?: number;
   /**
    * Time from `closing` on in which the client can read replies that it cannot ask for again. The socket stays open meanwhile: a write to a closed socket
    * resets the connection, which drops unread bytes. Absent or 0: `closeMilliseconds` applies, as it does when the node stops.
@@ -120,6 +122,8 @@ export interface ProtocolConnection {
   shutdown(error: BrokerError): void;
   /** The handshake timeout is over. True: the protocol either ends the connection or calls `restartHandshake`. Absent or false: the socket is closed. */
   handshakeTimedOut?(): boolean;
+  /** `closeMilliseconds` are over, and `drainMilliseconds` are not: begins no further request. */
+  beginDrain?(): void;
   /** Closing takes too long: sends the answer now if the client waits for one. */
   answerClose(): void;
   /** The socket has closed, or must be closed: gives up a pending login, and closes the broker's sessions. */

@@ -75,8 +75,9 @@ export class RedisConnection
   #unsentWrites = 0;
   #isProceeding = false;
   #isEnding = false;
-  /** The client has got entries, or has sent QUIT. */
-  #mustDrain = false;
+  #hasEntries = false;
+  /** The client has sent QUIT after a login. */
+  #hasQuit = false;
   /** The session has ended with unsent pops. Their elements return, so they should not arrive. */
   #hasReturned = false;
   /** The broker is ending the wait for an element. A move that was carried out meanwhile must get its reply. */
@@ -300,7 +301,7 @@ export class RedisConnection
 
   writeEntries(encoded: readonly Buffer[]): void {
     if (this.#isEnding) return;
-    this.#mustDrain = true;
+    this.#hasEntries = true;
     for (const bytes of encoded) this.writer.encoded(bytes);
     const reply = this.#leaving === null ? this.service.replyMemory.add(this, encoded) : null;
     if (reply === null) return;
@@ -430,14 +431,22 @@ export class RedisConnection
 
   // ---- the end
 
+  get #isWorker(): boolean {
+    return this.#hasEntries || this.#replies.hasTaken;
+  }
+  get sendTimeoutMilliseconds(): number {
+    return this.#isWorker ? this.service.options.workerTimeoutMilliseconds : 0;
+  }
   get drainMilliseconds(): number {
-    return (this.#mustDrain || this.#replies.hasTaken) && !this.#hasReturned
-      ? this.service.options.drainMilliseconds
-      : 0;
+    return (this.#isWorker || this.#hasQuit) && !this.#hasReturned ? this.service.options.drainMilliseconds : 0;
+  }
+
+  beginDrain(): void {
+    this.login.refuseRequests(new BrokerError('connection-forced', 'the connection is closing: connect again'));
   }
 
   quit(): void {
-    this.#mustDrain ||= this.life === 'running';
+    this.#hasQuit = this.life === 'running';
     this.#close(null);
   }
 

@@ -73,6 +73,7 @@ export function redisOptions(settings: Settings): RedisOptions {
     closeMilliseconds: settings['amqp.close.milliseconds'],
     drainMilliseconds: settings['redis.drain.milliseconds'],
     sendTimeoutMilliseconds: settings['amqp.send.timeout.milliseconds'],
+    workerTimeoutMilliseconds: settings['redis.worker.timeout.milliseconds'],
     socketBufferBytesMax: settings['redis.write.buffer.bytes'],
     vhost: settings['redis.vhost'] || settings['default.vhost'],
     defaultUser: settings['default.user'],

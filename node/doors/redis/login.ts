@@ -170,4 +170,8 @@ export class Login implements ClientLogin {
     if (session === null) done();
     else session.close(done);
   }
+
+  refuseRequests(error: BrokerError): void {
+    for (const session of [this.session, this.#home]) session?.refuseRequests(error);
+  }
 }

@@ -40,6 +40,7 @@ export interface RedisOptions extends ListenerOptions, NamelessOptions {
   /** Longest time that a connection whose socket has closed works on its last commands. */
   readonly lingerMilliseconds: number;
   readonly drainMilliseconds: number;
+  readonly workerTimeoutMilliseconds: number;
 }
 
 export interface RedisService extends BacklogService, WaitingService {

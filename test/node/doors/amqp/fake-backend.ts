@@ -177,6 +177,7 @@ export class FakeConnection implements BrokerSession {
   received(): void {
     this.chunks++;
   }
+  refuseRequests(): void {}
   renew(): null {
     return null;
   }

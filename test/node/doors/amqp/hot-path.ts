@@ -74,6 +74,7 @@ const backend: BrokerApi = {
         return channelBackend;
       },
       renew: () => null,
+      refuseRequests() {},
       received() {},
       isBusy: false,
       isStoppedByAlarm: false,

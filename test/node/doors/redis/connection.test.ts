@@ -2,6 +2,7 @@
 
 import { describe, expect, it, vi } from 'vitest';
 import { metadataVersions, shardVersions } from '../../../../cluster/machine/versions.ts';
+import { BrokerError } from '../../../../node/base/errors.ts';
 import { commandNames } from '../../../../node/doors/redis/commands.ts';
 import { redisDoor } from '../../../../node/doors/redis/door.ts';
 import { CommandReader } from '../../../../node/doors/redis/reader.ts';
@@ -263,6 +264,25 @@ describe('the end', () => {
     await world.run(1_000);
     expect(await world.status('k')).toMatchObject({ ready: 1, unsettled: 0 });
     expect(close.mock.calls).toEqual([[0]]);
+  });
+
+  it.each([0, 1])('of a connection begins no command while its client reads late, in database %i', async (database) => {
+    const world = await RedisWorld.start({ nodes: 1 });
+    await world.change({ kind: 'setVhost', name: '1' });
+    const [other, client] = [world.connect(), world.connect()];
+    for (const one of [other, client]) await one.ask(`SELECT ${database}`, 'PUBLISH news x');
+    const job = 'x'.repeat(2_000_000);
+    await other.all(['RPUSH', 'k', job, job], 'XADD s * a 1', 'RPUSH j a');
+    const further = ['XRANGE s - +', 'RPOP j', 'XADD s * a 2', 'PUBLISH news x', 'DEL s'];
+    client.send('LPOP k 2', ...further).stopReading();
+    await world.run();
+    [...world.listeners[1]!.clients].at(-1)!.close(new BrokerError('connection-forced', 'by an operator'));
+    await world.run(3_000);
+    client.readAgain();
+    const [popped, ...refused] = await client.take(1 + further.length);
+    expect(popped).toHaveLength(2);
+    expect(refused).toEqual(further.map(() => error('LOADING .*closing')));
+    expect(await other.all('LLEN k', 'LLEN j', 'XLEN s')).toEqual([0, 1, 1]);
   });
 
   it.each([
