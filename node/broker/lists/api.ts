@@ -90,7 +90,7 @@ export interface BrokerLists {
   /** Up to `count` queues that the user may see and that are streams or can be lists, also empty ones. A search begins with the cursor 0, and ends when `next` is 0. */
   names(cursor: number, count: number, reply: Reply<NamesPage>): void;
   resume(): void;
-  /** Returns what to call once all items so far were sent; undefined: none of them was popped. Make these calls in order. */
+  /** Returns what to call once all items so far were sent; undefined: no popped element waits for that. Make these calls in order. */
   takeWhenSent(): (() => void) | undefined;
   /** The client has gone. Its further requests do not wait, and popped elements return. */
   leave(): void;

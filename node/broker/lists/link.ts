@@ -4,7 +4,8 @@
 //
 // State owned: the answers that have arrived, one read, and which popped elements are not sent yet.
 //
-// Invariant: no popped element is accepted before its socket has sent it.
+// Invariant: no popped element is accepted before its socket has sent it. It also waits for the rest of its reply, up to `answersToldMax` answers:
+// clients discard a reply that is cut, but the shard tells further answers only when earlier ones are settled.
 
 import {
   answersToldMax,
@@ -38,9 +39,11 @@ export class Link {
   #nextSettled = 1;
   /** The last element that was taken. Notes keep nothing in the log, so they are settled only on the side. */
   #lastElement = 0;
-  /** For each write of the socket that has not ended, and then for the next one: its first popped element. */
+  /** For each write of the socket that has not ended, and then for the next one: the first popped element that waits for it. */
   readonly #unsent: number[] = [];
   #isInNextWrite = false;
+  /** The first popped element of the reply that is being taken; 0: none. */
+  #firstOfReply = 0;
   /** The next elements, the last one first; null: they are being read. */
   #read: (MessageView | null)[] | null = [];
 
@@ -120,8 +123,10 @@ export class Link {
       this.#lastElement = this.#nextTaken;
       this.#read?.pop();
     }
-    if (isPopped && !this.#isInNextWrite) this.#unsent.push(this.#nextTaken);
-    this.#isInNextWrite ||= isPopped;
+    if (isPopped) {
+      this.#firstOfReply ||= this.#nextTaken;
+      this.#awaitNextWrite();
+    }
     this.#nextTaken++;
     this.#at += fields;
     if (this.hasAnswer && this.#at < fields * answersToldMax) return;
@@ -129,7 +134,24 @@ export class Link {
     this.#at = 0;
   }
 
-  /** A write of the socket begins. True if it has popped elements: then call `sent` at its end. */
+  /** All answers of a transaction are taken. */
+  endReply(): void {
+    if (this.#firstOfReply > 0) this.#awaitNextWrite();
+    this.#firstOfReply = 0;
+  }
+
+  #awaitNextWrite(): void {
+    if (!this.#isInNextWrite) this.#unsent.push(this.#firstHeld);
+    this.#isInNextWrite = true;
+  }
+
+  /** The first answer that must not be accepted, even if all writes have ended. */
+  get #firstHeld(): number {
+    const first = this.#firstOfReply;
+    return first > 0 && this.#nextTaken - first < answersToldMax ? first : this.#nextTaken;
+  }
+
+  /** A write of the socket begins. True if popped elements wait for it: then call `sent` at its end. */
   beginWrite(): boolean {
     const hasPopped = this.#isInNextWrite;
     this.#isInNextWrite = false;
@@ -148,7 +170,7 @@ export class Link {
   /** Accepts what was taken and need not return. `isOnTheSide`: a command follows, so it costs no entry. */
   settle(isOnTheSide = false): void {
     const isNeeded = this.#lastElement >= this.#nextSettled || this.nextLease - this.#nextSettled >= answersToldMax;
-    if (isOnTheSide || isNeeded) this.#settleBefore(this.#unsent[0] ?? this.#nextTaken, SettleOperation.accept);
+    if (isOnTheSide || isNeeded) this.#settleBefore(this.#unsent[0] ?? this.#firstHeld, SettleOperation.accept);
   }
 
   /** Returns the popped elements that were not sent. */

@@ -35,7 +35,7 @@ export interface RepliesOwner {
 }
 
 export class Replies implements ListEvents {
-  /** Set when a popped element is written. */
+  /** Set when a popped element is written, until the socket has got the end of its reply. */
   hasPopped = false;
   /** Set by the first element that a pop or a move has taken. */
   hasTaken = false;

@@ -1,6 +1,7 @@
 // Lists with several clients and nodes. `interop/redis-twin.test.ts` has the replies to one client.
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { answersToldMax } from '../../../../cluster/index.ts';
 import { Lists } from '../../../../cluster/machine/lists/lists.ts';
 import { RedisWorld } from '../../../support/redis-world.ts';
 
@@ -118,6 +119,48 @@ describe('popped elements', () => {
     }
     expect(await world.status('k')).toMatchObject({ unsettled: 0 });
     expect(await world.connect().ask('LRANGE k 0 -1')).toEqual(left);
+  });
+
+  it.each([
+    [['LPOP k 9']],
+    [['MULTI', ...Array(9).fill('LPOP k'), 'EXEC']],
+    [['MULTI', 'LPOP k', 'LRANGE k 0 -1', 'EXEC']],
+  ])('return together, wherever their reply is cut: %j', async (commands) => {
+    const world = await RedisWorld.start({ nodes: 1, settings: { 'redis.write.buffer.bytes': 65_536 } });
+    await world.connect().ask(['RPUSH', 'k', ...numbers(9).map((one) => `${one}`.padEnd(100_000))]);
+    for (let sent = 1; sent < 9; sent++) {
+      const client = world.connect();
+      const { write } = client.socket;
+      let large = 0;
+      client.socket.write = (buffers, done) => {
+        if (Buffer.concat(buffers).length > 100_000 && ++large > sent) client.stopReading();
+        return write(buffers, done);
+      };
+      client.send(...commands);
+      await world.until(() => large > sent);
+      await world.run();
+      client.close();
+      expect(await world.status('k')).toMatchObject({ ready: 9, unsettled: 0 });
+    }
+  });
+
+  it('hold up no transaction that has more answers than a node is told', async () => {
+    const world = await RedisWorld.start({ nodes: 1 });
+    const client = world.connect();
+    const exists = ['EXISTS', ...Array(answersToldMax + 1).fill('k')];
+    expect(await client.ask('RPUSH k a b', 'MULTI', 'LPOP k', exists, 'EXEC')).toEqual(['a', answersToldMax + 1]);
+    expect(await world.status('k')).toMatchObject({ ready: 1, unsettled: 0 });
+  });
+
+  it('wait for a busy worker for redis.worker.timeout.milliseconds, and other replies for the send timeout', async () => {
+    const world = await RedisWorld.start({ nodes: 1, settings: { 'redis.worker.timeout.milliseconds': 90_000 } });
+    await world.connect().ask('RPUSH k a');
+    const clients = ['LPOP k', 'LLEN k'].map((command) => world.connect().send(command));
+    for (const client of clients) client.stopReading();
+    await world.run(89_000);
+    expect(clients.map(({ isClosed }) => isClosed)).toEqual([false, true]);
+    await world.run(2_000);
+    expect(await world.status('k')).toMatchObject({ ready: 1, unsettled: 0 });
   });
 
   it('return at once if only reads follow before their client hangs up', async () => {
