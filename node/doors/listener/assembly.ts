@@ -49,6 +49,11 @@ export class Assembly {
     else if (change < 0 && (this.#turn !== null || this.#waiting.size > 0)) this.#relieve(sender);
   }
 
+  /** True if connections wait for memory, and this one holds much of it. */
+  isInTheWay(sender: Sender): boolean {
+    return this.#waiting.size > 0 && sender.heldBytes > smallBytes;
+  }
+
   #restrain(sender: Sender): void {
     if (sender.heldBytes <= smallBytes || sender === this.#turn || this.#waiting.has(sender)) return;
     if (this.#turn === null) return this.#give(sender);

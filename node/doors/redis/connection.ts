@@ -435,7 +435,10 @@ export class RedisConnection
     return this.#hasEntries || this.#replies.hasTaken;
   }
   get sendTimeoutMilliseconds(): number {
-    return this.#isWorker ? this.service.options.workerTimeoutMilliseconds : 0;
+    const { options, assembly } = this.service;
+    // A client that reads only after it has written its pipeline cannot finish one that is too long.
+    const holdsTooMuch = this.#reader.unreadBytes > options.pipelineBytesMax || assembly.isInTheWay(this);
+    return this.#isWorker && !holdsTooMuch ? options.workerTimeoutMilliseconds : 0;
   }
   get drainMilliseconds(): number {
     return (this.#isWorker || this.#hasQuit) && !this.#hasReturned ? this.service.options.drainMilliseconds : 0;
