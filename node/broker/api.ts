@@ -112,7 +112,7 @@ export interface SessionEvents {
 export interface BrokerSession {
   /** The client has logged in again, with a new token. Returns the reason of a refusal, or null. */
   renew(principal: Principal): BrokerError | null;
-  /** Requests to lists, entries and Redis's channels get this error from now on. Those that have begun still get their answers. */
+  /** Requests to lists, entries and Redis's channels get this error from now on. Those that have begun still get their answers, unless they may wait. */
   refuseRequests(error: BrokerError): void;
   /** Bytes have arrived and will be read now. Requests until the next call come from these or earlier bytes. */
   received(): void;

@@ -73,6 +73,8 @@ export interface ListEvents {
   item(item: StoredMessage | number | Buffer): void;
   /** False while the socket's buffer is full; the door then calls `resume`. */
   readonly canTake: boolean;
+  /** The reply with the last answers is not whole yet, so the client could not use its elements. */
+  readonly isInListReply: boolean;
 }
 
 export interface NamesPage {

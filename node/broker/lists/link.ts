@@ -134,7 +134,7 @@ export class Link {
     this.#at = 0;
   }
 
-  /** All answers of a transaction are taken. */
+  /** The reply with the last answers is whole. */
   endReply(): void {
     if (this.#firstOfReply > 0) this.#awaitNextWrite();
     this.#firstOfReply = 0;
@@ -159,7 +159,7 @@ export class Link {
   }
 
   get hasUnsent(): boolean {
-    return this.#unsent.length > 0;
+    return this.#unsent.length > 0 || this.#firstOfReply > 0;
   }
 
   sent(): void {
@@ -176,7 +176,7 @@ export class Link {
   /** Returns the popped elements that were not sent. */
   returnUnsent(): void {
     this.settle(true);
-    this.#unsent.length = 0;
+    this.#unsent.length = this.#firstOfReply = 0;
     this.#isInNextWrite = false;
     this.#settleBefore(this.#nextTaken, SettleOperation.release);
   }

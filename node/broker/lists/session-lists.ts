@@ -109,7 +109,10 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   }
 
   takeWhenSent(): (() => void) | undefined {
-    const links = this.#openLinks().filter((link) => link.beginWrite());
+    const open = this.#openLinks();
+    // A reply can end after its last answer, such as with a PUBLISH in a transaction.
+    if (!this.events.isInListReply) for (const link of open) link.endReply();
+    const links = open.filter((link) => link.beginWrite());
     if (links.length === 0) return undefined;
     return () => {
       if (this.hasLeft) return;

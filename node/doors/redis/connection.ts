@@ -348,7 +348,7 @@ export class RedisConnection
   #takePopsSent(): (() => void) | undefined {
     if (!this.#replies.hasPopped) return undefined;
     const sent = this.login.lists?.takeWhenSent();
-    this.#replies.hasPopped = this.#replies.isInReply;
+    this.#replies.hasPopped = this.#replies.isInListReply;
     this.#unsentWrites++;
     return () =>
       this.host.attempt(() => {

@@ -75,7 +75,10 @@ export class Replies implements ListEvents {
   }
   /** A reply is written in part. */
   get isInReply(): boolean {
-    return this.#items > 0 || this.#first < this.#coveredUntil || this.#calls[this.#first]?.steps !== undefined;
+    return this.isInListReply || this.#calls[this.#first]?.steps !== undefined;
+  }
+  get isInListReply(): boolean {
+    return this.#items > 0 || this.#first < this.#coveredUntil;
   }
   /** The first call may be waiting for an element. */
   get isWaiting(): boolean {

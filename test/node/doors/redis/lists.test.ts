@@ -3,7 +3,9 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { answersToldMax } from '../../../../cluster/index.ts';
 import { Lists } from '../../../../cluster/machine/lists/lists.ts';
+import { SessionPubSub } from '../../../../node/broker/pubsub/session-pubsub.ts';
 import { RedisWorld } from '../../../support/redis-world.ts';
+import { encodeCommand } from '../../../support/resp.ts';
 
 const numbers = (count: number) => Array.from({ length: count }, (_, at) => `${at}`);
 
@@ -144,6 +146,29 @@ describe('popped elements', () => {
     }
   });
 
+  it.each([
+    ['hangs up', 1],
+    ['stays', 0],
+  ])('wait for the PUBLISH that ends their transaction, whose client %s', async (how, ready) => {
+    const world = await RedisWorld.start();
+    const client = world.connect();
+    await client.ask('RPUSH k a');
+    await world.connect(2).ask('SUBSCRIBE news');
+    const { publish } = SessionPubSub.prototype;
+    const late = vi.spyOn(SessionPubSub.prototype, 'publish').mockImplementation(function (
+      this: SessionPubSub,
+      ...given
+    ) {
+      world.cluster.clock.after(500, () => publish.apply(this, given));
+    });
+    onTestFinished(() => late.mockRestore());
+    client.send('MULTI', 'LPOP k', 'PUBLISH news x', 'EXEC');
+    expect(await world.status('k')).toMatchObject({ ready: 0, unsettled: 1 });
+    if (how === 'hangs up') client.close();
+    await world.run(1_000);
+    expect(await world.status('k')).toMatchObject({ ready, unsettled: 0 });
+  });
+
   it('hold up no transaction that has more answers than a node is told', async () => {
     const world = await RedisWorld.start({ nodes: 1 });
     const client = world.connect();
@@ -162,6 +187,23 @@ describe('popped elements', () => {
     await world.run(2_000);
     expect(await world.status('k')).toMatchObject({ ready: 1, unsettled: 0 });
   });
+
+  it.each(['redis.pipeline.bytes.max', 'redis.assembly.bytes.max'])(
+    'wait only for the send timeout if the commands of their worker exceed %s',
+    async (setting) => {
+      const world = await RedisWorld.start({ nodes: 1, settings: { [setting]: 1024 * 1024 } });
+      const [worker, other] = [world.connect(), world.connect()];
+      const push = encodeCommand(['RPUSH', 'k', 'x'.repeat(600_000)]);
+      await other.write(push, push).take(2);
+      worker.send('LPOP k 2').stopReading();
+      await world.run();
+      worker.write(push, push, push);
+      await world.run();
+      other.write(push.subarray(0, 400_000), push.subarray(400_000));
+      await world.run(31_000);
+      expect([worker.isClosed, other.replies]).toEqual([true, [expect.any(Number)]]);
+    },
+  );
 
   it('return at once if only reads follow before their client hangs up', async () => {
     const world = await RedisWorld.start({ nodes: 1 });
