@@ -46,6 +46,8 @@ interface Token {
 /** Values or answers of one turn, each counted with `itemBytes` beside its own. */
 const bytesPerTurnMax = 4 * 1024 * 1024;
 const itemBytes = 1024;
+/** Between two checks whether this node still belongs to the majority. */
+const staleMilliseconds = 20;
 
 export class Round {
   readonly link: Link;
@@ -114,9 +116,13 @@ export class Round {
   pump(): void {
     const { link } = this;
     if (this.#stage !== 'applied' || this.#isResting) return;
+    let isFresh = false;
     for (let bytes = 0; !link.isClosed && link.hasAnswer && this.#owner.events.canTake; bytes += itemBytes) {
       if (bytes >= bytesPerTurnMax) return this.#rest();
       if (this.#endsWait && !this.#checkRights()) return;
+      // The others may have given up this node, and returned its popped elements.
+      if (this.#list >= 0 && !(isFresh ||= this.#owner.session.broker.cluster.isFresh))
+        return this.#rest(staleMilliseconds);
       const taken = this.#items > 0 ? this.#takeItem() : this.#takeNote();
       if (taken < 0) break;
       bytes += taken;
@@ -155,13 +161,17 @@ export class Round {
     return this.#isAllowed;
   }
 
-  #rest(): void {
+  /** 0: until the next turn. */
+  #rest(milliseconds = 0): void {
+    const { clock } = this.#owner.session.broker;
     this.#isResting = true;
     this.link.settle();
-    this.#owner.session.broker.clock.nextTurn(() => {
+    const resume = () => {
       this.#isResting = false;
       this.link.goOn();
-    });
+    };
+    if (milliseconds === 0) clock.nextTurn(resume);
+    else clock.after(milliseconds, resume);
   }
 
   #end(stop: Stop | null): void {

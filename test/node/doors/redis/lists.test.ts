@@ -169,6 +169,26 @@ describe('popped elements', () => {
     expect(await world.status('k')).toMatchObject({ ready, unsettled: 0 });
   });
 
+  it.each([
+    ['has been given up', [1], 0, 3],
+    ['finds its majority again', [2, 3], 1, 0],
+  ])('are not sent by a node without a majority, which then %s', async (_, paused, replies, ready) => {
+    const world = await RedisWorld.start();
+    const client = world.connect();
+    await client.ask(['RPUSH', 'k', ...Array(3).fill('x'.repeat(300_000))]);
+    client.send('LPOP k 3').stopReading();
+    await world.run();
+    for (const node of paused) world.cluster.pause(node);
+    await world.run(20_000);
+    client.readAgain();
+    await world.run();
+    expect(client.replies).toHaveLength(0);
+    for (const node of paused) world.cluster.resume(node);
+    await world.run(5_000);
+    expect(client.replies).toHaveLength(replies);
+    expect(await world.status('k')).toMatchObject({ ready, unsettled: 0 });
+  });
+
   it('hold up no transaction that has more answers than a node is told', async () => {
     const world = await RedisWorld.start({ nodes: 1 });
     const client = world.connect();
