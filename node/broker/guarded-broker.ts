@@ -148,9 +148,6 @@ const guardReply =
 const guardListEvents = (events: ListEvents, compartment: Compartment): ListEvents => ({
   answered: (answer, items, list) => compartment.run(() => events.answered(answer, items, list)),
   item: (item) => compartment.run(() => events.item(item)),
-  get isInListReply() {
-    return events.isInListReply;
-  },
   get canTake() {
     return !compartment.hasFailed && events.canTake;
   },

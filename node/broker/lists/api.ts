@@ -73,8 +73,6 @@ export interface ListEvents {
   item(item: StoredMessage | number | Buffer): void;
   /** False while the socket's buffer is full; the door then calls `resume`. */
   readonly canTake: boolean;
-  /** The reply with the last answers is not whole yet, so the client could not use its elements. */
-  readonly isInListReply: boolean;
 }
 
 export interface NamesPage {
@@ -92,6 +90,8 @@ export interface BrokerLists {
   /** Up to `count` queues that the user may see and that are streams or can be lists, also empty ones. A search begins with the cursor 0, and ends when `next` is 0. */
   names(cursor: number, count: number, reply: Reply<NamesPage>): void;
   resume(): void;
+  /** Call this at the end of each reply with popped elements, before further answers come. A client cannot use a part, so they return together. */
+  endReply(): void;
   /** Returns what to call once all items so far were sent; undefined: no popped element waits for that. Make these calls in order. */
   takeWhenSent(): (() => void) | undefined;
   /** The client has gone. Its further requests do not wait, and popped elements return. */

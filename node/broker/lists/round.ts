@@ -126,7 +126,6 @@ export class Round {
       const taken = this.#items > 0 ? this.#takeItem() : this.#takeNote();
       if (taken < 0) break;
       bytes += taken;
-      if (!this.#owner.events.isInListReply) link.endReply();
       if (this.#items === 0 && (this.#stop !== null || this.#done === this.transactions.length))
         return this.#end(this.#stop);
     }

@@ -108,11 +108,13 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     this.#round?.pump();
   }
 
+  endReply(): void {
+    for (const link of this.#links.values()) link.endReply();
+    for (const link of this.#retired) link.endReply();
+  }
+
   takeWhenSent(): (() => void) | undefined {
-    const open = this.#openLinks();
-    // A reply can end after its last answer, such as with a PUBLISH in a transaction.
-    if (!this.events.isInListReply) for (const link of open) link.endReply();
-    const links = open.filter((link) => link.beginWrite());
+    const links = this.#openLinks().filter((link) => link.beginWrite());
     if (links.length === 0) return undefined;
     return () => {
       if (this.hasLeft) return;

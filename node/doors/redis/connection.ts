@@ -285,6 +285,10 @@ export class RedisConnection
     if (this.#replies.isEmpty || this.#replies.isWaiting) this.#proceed();
   }
 
+  popped(): void {
+    this.login.lists?.endReply();
+  }
+
   whenWritable(done: () => void): void {
     this.#whenWritable = done;
     this.#resumeWriting();
@@ -348,7 +352,7 @@ export class RedisConnection
   #takePopsSent(): (() => void) | undefined {
     if (!this.#replies.hasPopped) return undefined;
     const sent = this.login.lists?.takeWhenSent();
-    this.#replies.hasPopped = this.#replies.isInListReply;
+    this.#replies.hasPopped = this.#replies.isInPop;
     this.#unsentWrites++;
     return () =>
       this.host.attempt(() => {

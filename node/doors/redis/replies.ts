@@ -28,6 +28,8 @@ export interface RepliesOwner {
   readonly canTake: boolean;
   /** The broker has answered a call. */
   replied(call: Call): void;
+  /** A reply with popped elements is whole. */
+  popped(): void;
   /** A call on streams has its reply, or is left out. */
   passed(call: Call): void;
   /** `canTake` was false because of a call that had begun. */
@@ -37,6 +39,8 @@ export interface RepliesOwner {
 export class Replies implements ListEvents {
   /** Set when a popped element is written, until the socket has got the end of its reply. */
   hasPopped = false;
+  /** The reply that is written in part has a popped element. */
+  isInPop = false;
   /** Set by the first element that a pop or a move has taken. */
   hasTaken = false;
   /** Set while a call on streams waits for entries. */
@@ -75,10 +79,7 @@ export class Replies implements ListEvents {
   }
   /** A reply is written in part. */
   get isInReply(): boolean {
-    return this.isInListReply || this.#calls[this.#first]?.steps !== undefined;
-  }
-  get isInListReply(): boolean {
-    return this.#items > 0 || this.#first < this.#coveredUntil;
+    return this.#items > 0 || this.#first < this.#coveredUntil || this.#calls[this.#first]?.steps !== undefined;
   }
   /** The first call may be waiting for an element. */
   get isWaiting(): boolean {
@@ -126,7 +127,7 @@ export class Replies implements ListEvents {
     if (typeof item === 'number' || Buffer.isBuffer(item)) this.#owner.writer.value(item);
     else this.#owner.writer.body(item);
     const { kind } = call.requests[0]!;
-    this.hasPopped ||= kind === 'pop';
+    if (kind === 'pop') this.hasPopped = this.isInPop = true;
     this.hasTaken ||= kind === 'pop' || kind === 'move';
     if (--this.#items === 0) this.#next(call);
   }
@@ -135,8 +136,16 @@ export class Replies implements ListEvents {
     this.#answered = this.#positive = 0;
     this.#error = null;
     this.#first++;
-    this.#writeLocal();
+    this.#advance();
     this.#owner.replied(call);
+  }
+
+  /** Writes what follows an answered call, which can end its transaction. */
+  #advance(): void {
+    this.#writeLocal();
+    if (!this.isInPop || this.#first < this.#coveredUntil) return;
+    this.isInPop = false;
+    this.#owner.popped();
   }
 
   #writeLocal(): void {
@@ -189,7 +198,7 @@ export class Replies implements ListEvents {
     this.#unready.delete(call);
     if (!this.#isHeld || call !== this.#calls[this.#first]) return;
     this.#isHeld = false;
-    this.#writeLocal();
+    this.#advance();
     // Each may be held again, behind a further call.
     for (const answer of this.#early.splice(0)) this.answered(answer, 0, 0);
     this.#owner.replied(call);

@@ -189,6 +189,46 @@ describe('popped elements', () => {
     expect(await world.status('k')).toMatchObject({ ready, unsettled: 0 });
   });
 
+  const shapes = [
+    'LPOP k',
+    'LPOP k 2',
+    'BLPOP k 0',
+    'LRANGE other 0 -1',
+    'MULTI,LPOP k,PUBLISH news x,EXEC',
+    'MULTI,LPOP k,PUBLISH news x,LPOP k,PING,EXEC',
+    'MULTI,LPOP k,LRANGE other 0 -1,EXEC',
+    'MULTI,XRANGE s - +,XLEN s,EXEC',
+  ];
+  it.each(shapes)(
+    'are final exactly if their whole reply was sent, after each write of %s and any other',
+    async (first) => {
+      const world = await RedisWorld.start({ nodes: 1, settings: { 'redis.write.buffer.bytes': 16_384 } });
+      const [other, large] = [world.connect(), '.'.repeat(20_000)];
+      await world.connect().ask('SUBSCRIBE news');
+      await other.all(`RPUSH other ${large} ${large}`, `XADD s * a ${large}`);
+      for (const second of shapes) {
+        const commands = `${first},${second},${first}`.split(',');
+        for (let writes = 0, isWhole = false; !isWhole; writes++) {
+          await other.all('DEL k', ['RPUSH', 'k', ...Array(6).fill(`job${large}`)]);
+          const client = world.connect();
+          const { write } = client.socket;
+          let left = writes;
+          client.socket.write = (buffers, done) => {
+            if (left-- === 0) client.stopReading();
+            return write(buffers, done);
+          };
+          client.send(...commands);
+          await world.run();
+          client.close();
+          const taken = client.raw.join().split('job').length - 1;
+          expect(await world.status('k'), `${commands}: ${writes}`).toMatchObject({ ready: 6 - taken, unsettled: 0 });
+          isWhole = left >= 0;
+          if (isWhole) expect(client.replies).toHaveLength(commands.length);
+        }
+      }
+    },
+  );
+
   it('hold up no transaction that has more answers than a node is told', async () => {
     const world = await RedisWorld.start({ nodes: 1 });
     const client = world.connect();

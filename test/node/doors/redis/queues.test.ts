@@ -532,7 +532,7 @@ describe('the queue of an empty list', () => {
 
   it('stays after a SEND of STOMP', async () => {
     const world = await StompWorld.start({ nodes: 1 });
-    const lists = world.other().connection.openLists({ answered() {}, item() {}, canTake: true, isInListReply: false });
+    const lists = world.other().connection.openLists({ answered() {}, item() {}, canTake: true });
     lists.run([{ requests: [{ kind: 'move', keys: ['none', 'k'], end: 'left', to: 'left' }] }]);
     await world.run();
     const { metadata } = world.cluster.node(1).cluster;
