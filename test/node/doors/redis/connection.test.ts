@@ -300,6 +300,18 @@ describe('the end', () => {
     expect(close.mock.calls[0]![0]! > 0).toBe(waits);
   });
 
+  it('of a node waits amqp.close.milliseconds for a worker that does not read, and returns its element', async () => {
+    const world = await RedisWorld.start({ nodes: 1 });
+    const client = world.connect();
+    client.send('RPUSH k a', 'LPOP k').stopReading();
+    await world.run();
+    void world.listeners[1]!.close();
+    await world.run(2_900);
+    expect(client.isClosed).toBe(false);
+    await world.run(200);
+    expect([client.isClosed, await world.status('k')]).toMatchObject([true, { ready: 1, unsettled: 0 }]);
+  });
+
   it('of a node waits for no reader of a stream', async () => {
     const world = await RedisWorld.start();
     const reading = world.connect().send('XREAD BLOCK 0 STREAMS s $');
