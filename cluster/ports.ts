@@ -126,6 +126,8 @@ export interface Connection {
   discard?(): void;
   onData: (chunk: Buffer) => void;
   onDrain: () => void;
+  /** The other side sends no more while bytes wait for it. `onClose` follows at once; after a `close` in here, when they are sent or dropped. */
+  onEnd?: () => void;
   onClose: (error: Error | null) => void;
 }
 

@@ -220,6 +220,7 @@ export class OsConnection implements Connection {
   readonly proof: PeerProof | null;
   onData: (chunk: Buffer) => void = () => {};
   onDrain: () => void = () => {};
+  onEnd: () => void = () => {};
   onClose: (error: Error | null) => void = () => {};
   readonly #socket: Socket;
   readonly #highWaterBytes: number;
@@ -253,6 +254,7 @@ export class OsConnection implements Connection {
     });
     // The other side will send no more. This is reported at once, though buffered data may still be sent.
     socket.on('end', () => {
+      if (!this.#closing && socket.writableLength > 0) this.onEnd();
       // The owner of a closed connection counts its buffered bytes until they are gone.
       if (this.#closing && socket.writableLength > 0) return;
       this.#endWriting(this.#lingerMilliseconds);

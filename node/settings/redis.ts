@@ -35,7 +35,7 @@ export const redisSettings = {
     60_000,
     0,
     3_600_000,
-    'time for a Redis client to read its last elements or entries when the node ends its connection, or any replies after QUIT',
+    'time for a Redis client to read its last elements or entries when either side ends the connection, or any replies after QUIT',
   ),
   'redis.list.idle.milliseconds': integer(
     60_000,

@@ -1,8 +1,8 @@
-// Connections of Redis's clients that Warren ends while replies are unread. Only real sockets show it: a write to a closed one resets the connection,
+// Connections of Redis's clients that end while replies are unread. Only real sockets show it: a write to a closed one resets the connection,
 // and the system then drops what it has not delivered.
 
 import { once } from 'node:events';
-import { connect } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
@@ -28,24 +28,36 @@ afterAll(async () => {
 
 const jobs = [...'0123456789'];
 
-/** Stores the jobs, and asks for them without reading. `finish` writes first, and then returns the jobs that arrive. */
-async function beginWorker(key: string, store: string, bytes: number, ...commands: string[]) {
+/** Stores the jobs, and asks for them without reading. */
+async function askForJobs(key: string, store: string, bytes: number, ...commands: string[]) {
   for (const job of jobs) await other.ask([...store.split(' '), `job ${job}`.padEnd(bytes)]);
   const socket = connect({ host: '127.0.0.1', port, allowHalfOpen: true }).on('error', () => {});
   socket.write(encodeCommand(`CLIENT SETNAME ${key}`));
   await once(socket, 'data');
   socket.pause().write(Buffer.concat(commands.map(encodeCommand)));
   await expect.poll(() => socket.readableLength).toBeGreaterThan(0);
-  return async function finish() {
-    const replies: Reply[] = [];
-    const read = replyReader((reply) => replies.push(reply));
-    const ended = new Promise((resolve) => socket.once('end', resolve).once('close', resolve));
+  return socket;
+}
+
+const jobsIn = (reply: Reply): string[] => `${reply}`.match(/(?<=job )\d/g) ?? [];
+
+async function readJobs(socket: Socket): Promise<string[]> {
+  const replies: Reply[] = [];
+  const read = replyReader((reply) => replies.push(reply));
+  const ended = new Promise((resolve) => socket.once('end', resolve).once('close', resolve));
+  await sleep(100);
+  socket.on('data', read).resume();
+  await ended;
+  socket.destroy();
+  return jobsIn(replies);
+}
+
+/** `finish` writes first, and then returns the jobs that arrive. */
+async function beginWorker(...terms: Parameters<typeof askForJobs>) {
+  const socket = await askForJobs(...terms);
+  return function finish() {
     socket.write(encodeCommand('PING'));
-    await sleep(100);
-    socket.on('data', read).resume();
-    await ended;
-    socket.destroy();
-    return replies.join().match(/(?<=job )\d/g);
+    return readJobs(socket);
   };
 }
 
@@ -81,6 +93,31 @@ describe.concurrent.each([
     const finish = await beginWorker(key, `XADD ${key} * a`, bytes, ...jobs.map(() => read), 'QUIT');
     await work();
     expect(await finish()).toEqual(jobs);
+  });
+});
+
+describe.concurrent('a worker that closes the sending half of its socket', () => {
+  async function popAndEnd(key: string, ...further: string[]): Promise<Socket> {
+    const socket = await askForJobs(key, `LPUSH ${key}`, 2_000_000, ...jobs.map(() => `RPOP ${key}`), ...further);
+    await sleep(1_000);
+    return socket.end();
+  }
+
+  it.for([0, 2_000])('and reads after %i ms gets a job or leaves it, never both', async (milliseconds, { expect }) => {
+    const key = `half-${milliseconds}`;
+    const socket = await popAndEnd(key, `LPUSH ${key}-log done`, 'BRPOP none 0', `LPUSH ${key}-log late`);
+    await sleep(milliseconds);
+    const got = await readJobs(socket);
+    await expect.poll(() => other.ask(`LRANGE ${key}-log 0 -1`), { timeout: 10_000 }).toEqual(['done']);
+    await expect.poll(() => other.ask(`LLEN ${key}`), { timeout: 10_000 }).toBeGreaterThan(0);
+    expect([...got, ...jobsIn(await other.ask(`RPOP ${key} 10`))]).toEqual(jobs);
+  });
+
+  it('and then the other half leaves the jobs that wait in the node at once', async ({ expect }) => {
+    const socket = await popAndEnd('both');
+    await sleep(200);
+    socket.destroy();
+    await expect.poll(() => other.ask('LLEN both'), { timeout: 10_000 }).toBeGreaterThan(5);
   });
 });
 

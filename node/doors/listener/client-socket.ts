@@ -116,6 +116,8 @@ export class ClientSocket implements SocketHost {
   /** Reply bytes given to the socket since it last drained. */
   #replyBytes = 0;
   #socketOpen = true;
+  /** See `ProtocolConnection.halfClosed`. */
+  #isHalfClosed = false;
   /** The client has its answer and should close the socket. */
   #isLeft = false;
   /** True once the connection was counted as open. */
@@ -140,6 +142,7 @@ export class ClientSocket implements SocketHost {
     socket.paceWrites?.();
     socket.onData = (chunk) => this.attempt(() => this.#received(chunk));
     socket.onDrain = () => this.attempt(() => this.#drained());
+    socket.onEnd = () => this.attempt(() => this.#halfClosed());
     socket.onClose = (error) => (this.#deferred > 0 ? this.#defer(() => this.#closed(error)) : this.#closed(error));
   }
 
@@ -340,6 +343,7 @@ export class ClientSocket implements SocketHost {
   #measureRoom(bufferedBytes: number): void {
     const { output } = this.#connection;
     output.room = this.#host.options.socketBufferBytesMax - bufferedBytes;
+    if (this.#isHalfClosed) output.room = Math.min(0, output.room);
     if (output.room <= 0) this.#wasFull = true;
     const stuffed = this.isStuffed;
     this.setPaused('replies', stuffed);
@@ -494,6 +498,16 @@ export class ClientSocket implements SocketHost {
     this.#deadline = null;
   }
 
+  /** Such a client may still read, so the protocol must learn how its writes end. */
+  #halfClosed(): void {
+    const { drainMilliseconds } = this.#connection;
+    if (!drainMilliseconds) return;
+    this.#isHalfClosed = true;
+    this.#socket.close(drainMilliseconds);
+    this.#measureRoom(this.#socket.bufferedBytes);
+    this.#connection.halfClosed?.();
+  }
+
   #closed(error: Error | null): void {
     if (error !== null)
       this.#host.log.debug({ remoteAddress: this.remoteAddress, error: error.message }, 'socket failed');
@@ -524,5 +538,6 @@ export class ClientSocket implements SocketHost {
     this.#socketOpen = false;
     this.#stopTimers();
     this.#socket.close(lingerMilliseconds);
+    if (this.#isHalfClosed && lingerMilliseconds === 0) this.#socket.discard?.();
   }
 }

@@ -124,6 +124,8 @@ export interface ProtocolConnection {
   handshakeTimedOut?(): boolean;
   /** `closeMilliseconds` are over, and `drainMilliseconds` are not: begins no further request. */
   beginDrain?(): void;
+  /** The client sends no more, and has `drainMilliseconds` for the writes that have begun. Nothing else is sent, and `lost` follows. */
+  halfClosed?(): void;
   /** Closing takes too long: sends the answer now if the client waits for one. */
   answerClose(): void;
   /** The socket has closed, or must be closed: gives up a pending login, and closes the broker's sessions. */

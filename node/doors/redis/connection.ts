@@ -82,6 +82,7 @@ export class RedisConnection
   #hasReturned = false;
   /** The broker is ending the wait for an element. A move that was carried out meanwhile must get its reply. */
   #isStopping = false;
+  #isHalfClosed = false;
 
   constructor(service: RedisService, host: SocketHost) {
     this.service = service;
@@ -127,6 +128,11 @@ export class RedisConnection
     this.#isProceeding = true;
     while (this.#isAlive && this.#replies.isEmpty && this.#step()) this.#submit();
     this.#isProceeding = false;
+    // A wait must take nothing that cannot be sent.
+    if (this.#isHalfClosed && this.#replies.isWaiting) {
+      this.beginDrain();
+      this.#close(null);
+    }
     if (this.#isAlive) this.#limitReading();
     const isDone = this.#replies.isEmpty && this.#alone === null && this.#reader.unreadBytes === 0;
     if (this.#leaving !== null && isDone) this.#abort();
@@ -371,7 +377,7 @@ export class RedisConnection
     return this.subscriptions !== null && this.writer.version === 2 && this.subscriptions.size > 0;
   }
   get isListening(): boolean {
-    return this.#isAlive && this.#leaving === null;
+    return this.#isAlive && this.#leaving === null && !this.#isHalfClosed;
   }
   get mayStall(): boolean {
     return this.isListening && !this.#hasUnsent && this.#replies.isEmpty && this.subscriptions?.mayStall === true;
@@ -450,6 +456,12 @@ export class RedisConnection
 
   beginDrain(): void {
     this.login.refuseRequests(new BrokerError('connection-forced', 'the connection is closing: connect again'));
+  }
+
+  halfClosed(): void {
+    this.#isHalfClosed = true;
+    if (!this.#isStopping) this.login.lists?.stopWaiting(() => {});
+    this.#proceed();
   }
 
   quit(): void {
