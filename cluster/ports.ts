@@ -126,8 +126,8 @@ export interface Connection {
   discard?(): void;
   onData: (chunk: Buffer) => void;
   onDrain: () => void;
-  /** The other side sends no more while bytes wait for it. `onClose` follows at once; after a `close` in here, when they are sent or dropped. */
-  onEnd?: () => void;
+  /** The other side sends no more. True: writes go on until `close`, and `onClose` waits for them. False or absent: `onClose` follows at once. */
+  onEnd?: () => boolean;
   onClose: (error: Error | null) => void;
 }
 

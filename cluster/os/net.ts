@@ -220,7 +220,7 @@ export class OsConnection implements Connection {
   readonly proof: PeerProof | null;
   onData: (chunk: Buffer) => void = () => {};
   onDrain: () => void = () => {};
-  onEnd: () => void = () => {};
+  onEnd: () => boolean = () => false;
   onClose: (error: Error | null) => void = () => {};
   readonly #socket: Socket;
   readonly #highWaterBytes: number;
@@ -252,9 +252,10 @@ export class OsConnection implements Connection {
     socket.on('error', (error) => {
       this.#error ??= error;
     });
-    // The other side will send no more. This is reported at once, though buffered data may still be sent.
+    socket.allowHalfOpen = true;
+    // The other side will send no more. Usually this is reported as the close, though buffered data may still be sent.
     socket.on('end', () => {
-      if (!this.#closing && socket.writableLength > 0) this.onEnd();
+      if (!this.#closing && this.onEnd()) return;
       // The owner of a closed connection counts its buffered bytes until they are gone.
       if (this.#closing && socket.writableLength > 0) return;
       this.#endWriting(this.#lingerMilliseconds);

@@ -35,7 +35,7 @@ async function askForJobs(key: string, store: string, bytes: number, ...commands
   socket.write(encodeCommand(`CLIENT SETNAME ${key}`));
   await once(socket, 'data');
   socket.pause().write(Buffer.concat(commands.map(encodeCommand)));
-  await expect.poll(() => socket.readableLength).toBeGreaterThan(0);
+  await vi.waitUntil(() => socket.readableLength > 0, 30_000);
   return socket;
 }
 
@@ -113,12 +113,49 @@ describe.concurrent('a worker that closes the sending half of its socket', () =>
     expect([...got, ...jobsIn(await other.ask(`RPOP ${key} 10`))]).toEqual(jobs);
   });
 
+  it.for([
+    'BLMOVE KEY KEY-taken RIGHT LEFT 0',
+    'LMOVE KEY KEY-taken RIGHT LEFT,LLEN KEY,RPOPLPUSH KEY KEY-taken',
+    'MULTI,LMOVE KEY KEY-taken RIGHT LEFT,PUBLISH news x,EXEC',
+    'XREADGROUP GROUP g c NOACK COUNT 1 BLOCK 0 STREAMS KEY >',
+    'MULTI,XREADGROUP GROUP g c NOACK COUNT 1 STREAMS KEY >,XLEN KEY,EXEC',
+  ])('gets what it has taken by %s, and does not wait for more', async (commands, { expect }) => {
+    const key = commands.replace(/\W/g, '');
+    const isStream = commands.includes('XREADGROUP');
+    if (isStream) await other.ask(`XGROUP CREATE ${key} g $ MKSTREAM`);
+    for (const job of jobs) await other.ask([...(isStream ? ['XADD', key, '*', 'a'] : ['LPUSH', key]), `job ${job}`]);
+    const got: string[] = [];
+    for (let worker = 0; worker < jobs.length + 2; worker++) {
+      const socket = connect({ host: '127.0.0.1', port, allowHalfOpen: true });
+      socket.write(encodeCommand('LLEN none'));
+      await once(socket, 'data');
+      socket.pause().end(Buffer.concat(commands.replaceAll('KEY', key).split(',').map(encodeCommand)));
+      got.push(...(await readJobs(socket)));
+    }
+    const left = await other.ask(isStream ? `XREADGROUP GROUP g d STREAMS ${key} >` : `RPOP ${key} 10`);
+    expect([...got, ...jobsIn(left)]).toEqual(jobs);
+  });
+
   it('and then the other half leaves the jobs that wait in the node at once', async ({ expect }) => {
     const socket = await popAndEnd('both');
     await sleep(200);
     socket.destroy();
     await expect.poll(() => other.ask('LLEN both'), { timeout: 10_000 }).toBeGreaterThan(5);
   });
+});
+
+it('a node that stops makes the last pops of a socket final, which has closed by then', async () => {
+  const socket = await askForJobs('last', 'LPUSH last', 2_000_000, ...jobs.map(() => 'RPOP last'));
+  await sleep(1_000);
+  socket.end();
+  const stopped = cluster.nodes[0]!.kill('SIGTERM');
+  await sleep(500);
+  const got = await readJobs(socket);
+  await stopped;
+  await cluster.nodes[0]!.start();
+  other = await vi.waitFor(() => connectRedis(`redis://127.0.0.1:${port}`), 30_000);
+  await expect.poll(() => other.ask('LLEN last'), { timeout: 30_000 }).toBeGreaterThan(0);
+  expect([...got, ...jobsIn(await other.ask('RPOP last 10'))]).toEqual(jobs);
 });
 
 it('a node that stops waits for a busy worker', async () => {

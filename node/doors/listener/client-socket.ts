@@ -38,6 +38,7 @@ export interface ClientSocketHost {
   readonly open: OpenProtocol;
   readonly flushes: Flushes;
   readonly handshakes: Handshakes;
+  /** The socket has closed. Called again when `isLeaving` may have ended. */
   ended(client: ClientSocket): void;
 }
 
@@ -116,8 +117,10 @@ export class ClientSocket implements SocketHost {
   /** Reply bytes given to the socket since it last drained. */
   #replyBytes = 0;
   #socketOpen = true;
-  /** See `ProtocolConnection.halfClosed`. */
-  #isHalfClosed = false;
+  #isGone = false;
+  /** The timeout of a socket that stays after `ProtocolConnection.halfClosed`. */
+  #halfClose: Timer | null = null;
+  #hasEndedWriting = false;
   /** The client has its answer and should close the socket. */
   #isLeft = false;
   /** True once the connection was counted as open. */
@@ -142,7 +145,7 @@ export class ClientSocket implements SocketHost {
     socket.paceWrites?.();
     socket.onData = (chunk) => this.attempt(() => this.#received(chunk));
     socket.onDrain = () => this.attempt(() => this.#drained());
-    socket.onEnd = () => this.attempt(() => this.#halfClosed());
+    socket.onEnd = () => this.#halfClosed();
     socket.onClose = (error) => (this.#deferred > 0 ? this.#defer(() => this.#closed(error)) : this.#closed(error));
   }
 
@@ -235,6 +238,7 @@ export class ClientSocket implements SocketHost {
     }
     this.#guarded.closeSessions();
     this.#endSocket();
+    if (this.#isGone) this.#host.ended(this);
   }
 
   // ---- in
@@ -343,7 +347,7 @@ export class ClientSocket implements SocketHost {
   #measureRoom(bufferedBytes: number): void {
     const { output } = this.#connection;
     output.room = this.#host.options.socketBufferBytesMax - bufferedBytes;
-    if (this.#isHalfClosed) output.room = Math.min(0, output.room);
+    if (this.#hasEndedWriting) output.room = Math.min(0, output.room);
     if (output.room <= 0) this.#wasFull = true;
     const stuffed = this.isStuffed;
     this.setPaused('replies', stuffed);
@@ -488,6 +492,7 @@ export class ClientSocket implements SocketHost {
       case 'closed':
         // Write the waiting bytes first.
         this.wake();
+        if (this.#isGone) this.#host.ended(this);
         return;
       default:
     }
@@ -498,14 +503,27 @@ export class ClientSocket implements SocketHost {
     this.#deadline = null;
   }
 
-  /** Such a client may still read, so the protocol must learn how its writes end. */
-  #halfClosed(): void {
-    const { drainMilliseconds } = this.#connection;
-    if (!drainMilliseconds) return;
-    this.#isHalfClosed = true;
-    this.#socket.close(drainMilliseconds);
+  #halfClosed(): boolean {
+    const connection = this.#connection;
+    this.attempt(() => {
+      if (!connection.halfClosed?.(this.#socket.bufferedBytes + connection.output.bytes > 0)) return;
+      this.#halfClose = this.after(connection.drainMilliseconds ?? 0, () => this.cutOff());
+      this.wake();
+    });
+    return this.#halfClose !== null;
+  }
+
+  endWriting(): void {
+    if (this.#hasEndedWriting) return;
+    this.#hasEndedWriting = true;
+    this.#socket.close(this.#connection.drainMilliseconds);
     this.#measureRoom(this.#socket.bufferedBytes);
-    this.#connection.halfClosed?.();
+  }
+
+  /** The socket has closed, and the protocol's work goes on. */
+  get isLeaving(): boolean {
+    const { outlivesSocket = false, life } = this.#connection;
+    return outlivesSocket && this.#isGone && life !== 'closed' && !this.#compartment.hasFailed;
   }
 
   #closed(error: Error | null): void {
@@ -514,6 +532,7 @@ export class ClientSocket implements SocketHost {
     this.#socketOpen = false;
     this.#stopTimers();
     this.attempt(() => this.#connection.lost(null));
+    this.#isGone = true;
     this.#host.ended(this);
   }
 
@@ -531,6 +550,7 @@ export class ClientSocket implements SocketHost {
     this.#cancelDeadline();
     this.#heartbeat?.cancel();
     this.#sending?.cancel();
+    this.#halfClose?.cancel();
   }
 
   #endSocket(lingerMilliseconds = 0): void {
@@ -538,6 +558,6 @@ export class ClientSocket implements SocketHost {
     this.#socketOpen = false;
     this.#stopTimers();
     this.#socket.close(lingerMilliseconds);
-    if (this.#isHalfClosed && lingerMilliseconds === 0) this.#socket.discard?.();
+    if (this.#halfClose !== null && lingerMilliseconds === 0) this.#socket.discard?.();
   }
 }

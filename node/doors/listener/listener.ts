@@ -37,6 +37,7 @@ export class Listener implements ClientSocketHost {
   readonly handshakes: Handshakes;
   #listening: Listening[] = [];
   readonly #clients = new Set<ClientSocket>();
+  readonly #leaving = new Set<ClientSocket>();
   #lastNumber = 0;
   #isClosing = false;
   #onEmpty: (() => void) | null = null;
@@ -110,7 +111,7 @@ export class Listener implements ClientSocketHost {
     this.#isClosing = true;
     const accepting = this.stopAccepting();
     for (const client of [...this.#clients]) client.close(new StopError());
-    if (this.#clients.size > 0) await this.#whenEmpty();
+    if (this.#clients.size + this.#leaving.size > 0) await this.#whenEmpty();
     await accepting;
   }
 
@@ -134,6 +135,8 @@ export class Listener implements ClientSocketHost {
 
   ended(client: ClientSocket): void {
     this.#clients.delete(client);
-    if (this.#clients.size === 0) this.#onEmpty?.();
+    if (client.isLeaving) this.#leaving.add(client);
+    else this.#leaving.delete(client);
+    if (this.#clients.size + this.#leaving.size === 0) this.#onEmpty?.();
   }
 }

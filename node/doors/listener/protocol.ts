@@ -111,6 +111,8 @@ export interface ProtocolConnection {
    * resets the connection, which drops unread bytes. Absent or 0: `closeMilliseconds` applies, as it does when the node stops.
    */
   readonly drainMilliseconds?: number;
+  /** Work goes on after `lost`, until the life is `closed`. A node that stops waits for it. */
+  readonly outlivesSocket?: boolean;
   push(chunk: Buffer): void;
   /** The turn ends: writes everything gathered to the output. */
   flush(): void;
@@ -124,8 +126,11 @@ export interface ProtocolConnection {
   handshakeTimedOut?(): boolean;
   /** `closeMilliseconds` are over, and `drainMilliseconds` are not: begins no further request. */
   beginDrain?(): void;
-  /** The client sends no more, and has `drainMilliseconds` for the writes that have begun. Nothing else is sent, and `lost` follows. */
-  halfClosed?(): void;
+  /**
+   * The client sends no more, but may still read. `isSending`: bytes wait for it. True: the socket stays until `SocketHost.endWriting`, and for
+   * `drainMilliseconds` at most. False or absent: `lost` follows at once.
+   */
+  halfClosed?(isSending: boolean): boolean;
   /** Closing takes too long: sends the answer now if the client waits for one. */
   answerClose(): void;
   /** The socket has closed, or must be closed: gives up a pending login, and closes the broker's sessions. */
@@ -177,6 +182,8 @@ export interface SocketHost {
   resumeHandshake(): void;
   /** Gives the client the whole handshake timeout again. */
   restartHandshake(): void;
+  /** After `halfClosed`: sends nothing but the writes that have begun. `lost` follows when they have ended or failed. */
+  endWriting(): void;
   /** Closes the socket, and drops the bytes that wait for it. */
   cutOff(): void;
   /** Logs and counts `error`, such as that of a refused login. */

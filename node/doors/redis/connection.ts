@@ -46,6 +46,7 @@ export class RedisConnection
   readonly login: Login;
   readonly channelCount = 0;
   readonly wasAnswered = false;
+  readonly outlivesSocket = true;
   life: ClientLife = 'opening';
   heldBytes = 0;
   isWriting = false;
@@ -80,8 +81,8 @@ export class RedisConnection
   #hasQuit = false;
   /** The session has ended with unsent pops. Their elements return, so they should not arrive. */
   #hasReturned = false;
-  /** The broker is ending the wait for an element. A move that was carried out meanwhile must get its reply. */
-  #isStopping = false;
+  /** `stopping`: the broker is ending the wait for an element. A move that was carried out meanwhile must get its reply. */
+  #waits: 'allowed' | 'stopping' | 'stopped' = 'allowed';
   #isHalfClosed = false;
 
   constructor(service: RedisService, host: SocketHost) {
@@ -129,15 +130,20 @@ export class RedisConnection
     while (this.#isAlive && this.#replies.isEmpty && this.#step()) this.#submit();
     this.#isProceeding = false;
     // A wait must take nothing that cannot be sent.
-    if (this.#isHalfClosed && this.#replies.isWaiting) {
+    if (this.#isHalfClosed && this.#replies.isWaiting && this.#isIdle) {
       this.beginDrain();
       this.#close(null);
+      this.host.wake();
     }
     if (this.#isAlive) this.#limitReading();
     const isDone = this.#replies.isEmpty && this.#alone === null && this.#reader.unreadBytes === 0;
     if (this.#leaving !== null && isDone) this.#abort();
-    const isIdle = this.#replies.isEmpty || (this.#isStopping ? this.#replies.isParked : this.#replies.isWaiting);
-    if (this.life === 'closing' && isIdle && !this.#hasUnsent) this.#endSession();
+    if (this.life === 'closing' && this.#isIdle && !this.#hasUnsent) this.#endSession();
+  }
+
+  /** No reply is under way. */
+  get #isIdle(): boolean {
+    return this.#replies.isEmpty || (this.#waits === 'stopping' ? this.#replies.isParked : this.#replies.isWaiting);
   }
 
   /** Begins a command that runs alone, or reads a batch. False if there is nothing to do now. */
@@ -303,6 +309,9 @@ export class RedisConnection
   get hasLeft(): boolean {
     return this.#leaving !== null;
   }
+  get hasHungUp(): boolean {
+    return this.hasLeft || this.#isHalfClosed;
+  }
 
   beginWriting(): ReplyWriter {
     this.isWriting = true;
@@ -377,7 +386,7 @@ export class RedisConnection
     return this.subscriptions !== null && this.writer.version === 2 && this.subscriptions.size > 0;
   }
   get isListening(): boolean {
-    return this.#isAlive && this.#leaving === null && !this.#isHalfClosed;
+    return this.#isAlive && !this.hasHungUp;
   }
   get mayStall(): boolean {
     return this.isListening && !this.#hasUnsent && this.#replies.isEmpty && this.subscriptions?.mayStall === true;
@@ -397,7 +406,7 @@ export class RedisConnection
     else {
       this.#namelessCommands = 0;
       this.#commands.sessionChanged();
-      if (this.#leaving !== null) this.login.lists!.leave();
+      if (this.hasHungUp) this.login.lists!.leave();
       if (this.life === 'opening') this.#setLife('running');
     }
   }
@@ -414,6 +423,7 @@ export class RedisConnection
   flush(): void {
     this.subscriptions?.measure();
     if (this.#isAlive && !this.output.hasRoom) this.#limitReading();
+    if (this.#isHalfClosed) this.#flushHalfClosed();
   }
   heartbeat(): void {}
   drained(): void {
@@ -442,7 +452,7 @@ export class RedisConnection
   // ---- the end
 
   get #isWorker(): boolean {
-    return this.#hasEntries || this.#replies.hasTaken;
+    return this.#hasEntries || this.#replies.hasTaken || this.#isHalfClosed;
   }
   get sendTimeoutMilliseconds(): number {
     const { options, assembly } = this.service;
@@ -458,10 +468,34 @@ export class RedisConnection
     this.login.refuseRequests(new BrokerError('connection-forced', 'the connection is closing: connect again'));
   }
 
-  halfClosed(): void {
+  /** Commands that are not read yet may be moves. */
+  get #mayTake(): boolean {
+    return this.#replies.isTaking || (this.#isWorker && this.#reader.unreadBytes > 0);
+  }
+
+  halfClosed(isSending: boolean): boolean {
+    if (!this.#mayTake && !(isSending && this.#isWorker)) return false;
     this.#isHalfClosed = true;
-    if (!this.#isStopping) this.login.lists?.stopWaiting(() => {});
+    this.#stopWaits();
     this.#proceed();
+    return true;
+  }
+
+  /** A client that may have gone gets the replies that it cannot ask for again, but no popped element: that would be final. */
+  #flushHalfClosed(): void {
+    if (this.#replies.hasPopped) return this.host.endWriting();
+    if (this.#mayTake && !this.#isIdle) return;
+    if (this.output.bytes > 0) this.host.wake();
+    else this.host.endWriting();
+  }
+
+  #stopWaits(): void {
+    if (this.#waits !== 'allowed' || this.login.lists === null) return;
+    this.#waits = 'stopping';
+    this.login.lists.stopWaiting(() => {
+      this.#waits = 'stopped';
+      this.#proceed();
+    });
   }
 
   quit(): void {
@@ -472,11 +506,7 @@ export class RedisConnection
   shutdown(error: BrokerError): void {
     if (!this.login.session?.isOpen) return this.#abort(error);
     if (!this.#isAlive) return;
-    this.#isStopping = true;
-    this.login.lists!.stopWaiting(() => {
-      this.#isStopping = false;
-      this.#proceed();
-    });
+    this.#stopWaits();
     this.#close(null, error);
   }
 

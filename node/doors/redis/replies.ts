@@ -96,6 +96,14 @@ export class Replies implements ListEvents {
     return false;
   }
 
+  /** True if a call takes a job that does not return when its reply is lost. */
+  get isTaking(): boolean {
+    const isMove = ({ requests }: Call) => requests[0]?.kind === 'move';
+    const isInTransaction = this.hasTaken && this.#first < this.#coveredUntil;
+    const { takesEntries, steps } = this.#calls[this.#first] ?? {};
+    return isInTransaction || takesEntries || steps !== undefined || this.#calls.findLastIndex(isMove) >= this.#first;
+  }
+
   add(call: Call): void {
     if (this.#calls.push(call) === 1) this.#writeLocal();
     else if (this.#isHeld) this.#begin();

@@ -85,6 +85,8 @@ export interface Call extends ListTransaction {
   readonly empties?: readonly string[];
   /** The call has no effect but its reply. */
   readonly onlyReads?: boolean;
+  /** The call takes entries from a group, which other consumers then do not get. */
+  readonly takesEntries?: boolean;
   /** Returns why the user may not make such a call, or null. */
   refusal?(): BrokerError | null;
 }
@@ -109,6 +111,8 @@ export interface Client {
   whenWritable(done: () => void): void;
   /** The socket has closed, and the last commands are carried out. */
   readonly hasLeft: boolean;
+  /** The client has closed its socket, or the sending half: TCP does not tell which. */
+  readonly hasHungUp: boolean;
   /** A call has written a part of its reply. It must reset this. */
   isWriting: boolean;
   beginWriting(): ReplyWriter;

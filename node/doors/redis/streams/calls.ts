@@ -63,6 +63,8 @@ export const promptCall = (
 export const loneCall = (client: Client, uses: Uses, run: (steps: Steps | null, call: Call) => Promise<Write>): Call =>
   callOf(client, uses, { name: null, key: null }, async (call) => {
     await whenWritable(client);
+    if (call.takesEntries && client.hasHungUp)
+      throw new Refusal('ERR no entries were read, because the client has closed its connection: end it with QUIT');
     return call.onlyReads && client.hasLeft ? written : run(call.steps ?? null, call);
   });
 

@@ -59,7 +59,8 @@ const reading = (isOfGroup: boolean): Command => ({
       throw new Refusal('ERR the command names the same streams too often');
     const run = (steps: Steps | null, call: Call) =>
       read({ client, ...terms }, sources, steps, call.waitMilliseconds ?? 0);
-    return { ...loneCall(client, { keys, uses: ['read'] }, run), waitMilliseconds, reads: keys, onlyReads: !isOfGroup };
+    const call = loneCall(client, { keys, uses: ['read'] }, run);
+    return { ...call, waitMilliseconds, reads: keys, onlyReads: !isOfGroup, takesEntries: isOfGroup };
   },
 });
 
