@@ -114,6 +114,8 @@ export interface BrokerSession {
   renew(principal: Principal): BrokerError | null;
   /** Requests to lists, entries and Redis's channels get this error from now on. Those that have begun still get their answers, unless they may wait. */
   refuseRequests(error: BrokerError): void;
+  /** The client has hung up, and may connect again: the session no longer counts for the limits of its user and virtual host. */
+  stopCounting(): void;
   /** Bytes have arrived and will be read now. Requests until the next call come from these or earlier bytes. */
   received(): void;
   /** Other clients wait for this node: a client that sends much at once should pause now and then. */

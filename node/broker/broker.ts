@@ -104,8 +104,8 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   /** Logins that wait until the metadata is fresh. */
   readonly #waitingLogins: { readonly run: () => void; readonly refuse: () => void }[] = [];
   #accessVersion = -1;
-  /** Sessions beyond a limit of connections, which may replace another one. They are not counted. */
-  readonly #onTrial = new Set<ClientSession>();
+  /** Sessions beyond a limit of connections, which may replace another one, and those whose client has hung up. */
+  readonly #uncounted = new Set<ClientSession>();
   #nextConsumer = 1;
   #nextConnection = 1;
   #sessionsOpened = 0;
@@ -238,7 +238,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
       return { ok: false, error: tokenExpired('not-allowed', user) };
     this.#sessionsOpened++;
     this.#sessions.add(session);
-    if (isOnTrial) this.#onTrial.add(session);
+    if (isOnTrial) this.#uncounted.add(session);
     else this.#countSession(session, 1);
     session.followExpiry();
     // The first requests may have come with the bytes that opened the session.
@@ -247,14 +247,14 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   }
 
   admit(session: ClientSession, reply: Reply<void>): void {
-    if (!this.#onTrial.has(session)) return reply({ ok: true, value: undefined });
+    if (!this.#uncounted.has(session)) return reply({ ok: true, value: undefined });
     const { principal, vhost } = session.info;
     const decide = () => {
       const error = this.counts.refusal(principal.user, vhost);
       if (!session.isOpen) return;
       this.#noteSession(session.info, error);
       if (error !== null) return reply({ ok: false, error });
-      this.#onTrial.delete(session);
+      this.#uncounted.delete(session);
       this.#countSession(session, 1);
       reply({ ok: true, value: undefined });
     };
@@ -415,9 +415,14 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   channelDirty(channel: ChannelContext): void {
     this.#dirty.add(channel);
   }
+  stopCounting(session: ClientSession): void {
+    if (!this.#sessions.has(session) || this.#uncounted.has(session)) return;
+    this.#uncounted.add(session);
+    this.#countSession(session, -1);
+  }
   sessionClosed(session: ClientSession, lingers: boolean): void {
     this.tallies.ownerGone(session);
-    if (this.#sessions.delete(session) && !this.#onTrial.delete(session)) this.#countSession(session, -1);
+    if (this.#sessions.delete(session) && !this.#uncounted.delete(session)) this.#countSession(session, -1);
     if (lingers) this.#lingering.add(session);
   }
 }

@@ -187,6 +187,7 @@ export interface BrokerContext {
   admit(session: SessionContext, reply: Reply<void>): void;
   /** `lingers`: the session has publishes that wait for the metadata. */
   sessionClosed(session: SessionContext, lingers: boolean): void;
+  stopCounting(session: SessionContext): void;
 }
 
 /** A session, as its channels see it. */

@@ -153,6 +153,10 @@ export class ClientSession implements BrokerSession, SessionContext {
     this.#refusal = error;
   }
 
+  stopCounting(): void {
+    this.broker.stopCounting(this);
+  }
+
   lateRefusal(): BrokerError | null {
     return this.#tokenRefusal() ?? this.#refusal;
   }

@@ -116,6 +116,7 @@ describe.concurrent('a worker that closes the sending half of its socket', () =>
   it.for([
     'BLMOVE KEY KEY-taken RIGHT LEFT 0',
     'LMOVE KEY KEY-taken RIGHT LEFT,LLEN KEY,RPOPLPUSH KEY KEY-taken',
+    'LMOVE KEY KEY-taken RIGHT LEFT,KEYS none,RPOPLPUSH KEY KEY-taken',
     'MULTI,LMOVE KEY KEY-taken RIGHT LEFT,PUBLISH news x,EXEC',
     'XREADGROUP GROUP g c NOACK COUNT 1 BLOCK 0 STREAMS KEY >',
     'MULTI,XREADGROUP GROUP g c NOACK COUNT 1 STREAMS KEY >,XLEN KEY,EXEC',
@@ -129,7 +130,7 @@ describe.concurrent('a worker that closes the sending half of its socket', () =>
       const socket = connect({ host: '127.0.0.1', port, allowHalfOpen: true });
       socket.write(encodeCommand('LLEN none'));
       await once(socket, 'data');
-      socket.pause().end(Buffer.concat(commands.replaceAll('KEY', key).split(',').map(encodeCommand)));
+      socket.pause().end(Buffer.concat(commands.replace(/KEY\b/g, key).split(',').map(encodeCommand)));
       got.push(...(await readJobs(socket)));
     }
     const left = await other.ask(isStream ? `XREADGROUP GROUP g d STREAMS ${key} >` : `RPOP ${key} 10`);

@@ -46,7 +46,6 @@ export class RedisConnection
   readonly login: Login;
   readonly channelCount = 0;
   readonly wasAnswered = false;
-  readonly outlivesSocket = true;
   life: ClientLife = 'opening';
   heldBytes = 0;
   isWriting = false;
@@ -133,8 +132,8 @@ export class RedisConnection
     if (this.#isHalfClosed && this.#replies.isWaiting && this.#isIdle) {
       this.beginDrain();
       this.#close(null);
-      this.host.wake();
     }
+    if (this.#isHalfClosed) this.host.wake();
     if (this.#isAlive) this.#limitReading();
     const isDone = this.#replies.isEmpty && this.#alone === null && this.#reader.unreadBytes === 0;
     if (this.#leaving !== null && isDone) this.#abort();
@@ -406,7 +405,9 @@ export class RedisConnection
     else {
       this.#namelessCommands = 0;
       this.#commands.sessionChanged();
-      if (this.hasHungUp) this.login.lists!.leave();
+      this.#waits = 'allowed';
+      if (this.hasLeft) this.login.lists!.leave();
+      else if (this.#isHalfClosed) this.#stopWaits();
       if (this.life === 'opening') this.#setLife('running');
     }
   }
@@ -460,6 +461,9 @@ export class RedisConnection
     const holdsTooMuch = this.#reader.unreadBytes > options.pipelineBytesMax || assembly.isInTheWay(this);
     return this.#isWorker && !holdsTooMuch ? options.workerTimeoutMilliseconds : 0;
   }
+  get outlivesSocket(): boolean {
+    return this.#replies.hasTaken || this.hasLeft;
+  }
   get drainMilliseconds(): number {
     return (this.#isWorker || this.#hasQuit) && !this.#hasReturned ? this.service.options.drainMilliseconds : 0;
   }
@@ -468,14 +472,15 @@ export class RedisConnection
     this.login.refuseRequests(new BrokerError('connection-forced', 'the connection is closing: connect again'));
   }
 
-  /** Commands that are not read yet may be moves. */
-  get #mayTake(): boolean {
-    return this.#replies.isTaking || (this.#isWorker && this.#reader.unreadBytes > 0);
+  get #hasMoreCommands(): boolean {
+    return this.#isAlive && (this.#reader.unreadBytes > 0 || this.#alone !== null);
   }
 
   halfClosed(isSending: boolean): boolean {
-    if (!this.#mayTake && !(isSending && this.#isWorker)) return false;
+    // Commands that have not begun may be moves.
+    if (!this.#replies.isTaking && !(this.#isWorker && (isSending || this.#hasMoreCommands))) return false;
     this.#isHalfClosed = true;
+    this.login.stopCounting();
     this.#stopWaits();
     this.#proceed();
     return true;
@@ -484,7 +489,7 @@ export class RedisConnection
   /** A client that may have gone gets the replies that it cannot ask for again, but no popped element: that would be final. */
   #flushHalfClosed(): void {
     if (this.#replies.hasPopped) return this.host.endWriting();
-    if (this.#mayTake && !this.#isIdle) return;
+    if (this.#hasMoreCommands || (this.#replies.isTaking && !this.#isIdle)) return;
     if (this.output.bytes > 0) this.host.wake();
     else this.host.endWriting();
   }
@@ -529,9 +534,8 @@ export class RedisConnection
     this.subscriptions?.close();
     this.service.replyMemory.release(this.#waitingReplies.splice(0));
     if (this.#leaving !== null && error === null) return;
-    const hasMore = this.#reader.unreadBytes > 0 || this.#alone !== null;
-    if (error !== null || !this.#isAlive || this.#replies.isWaiting || !(hasMore || this.#replies.hasChanges))
-      return this.#abort();
+    const hasWork = this.#hasMoreCommands || this.#replies.hasChanges;
+    if (error !== null || !this.#isAlive || this.#replies.isWaiting || !hasWork) return this.#abort();
     this.#leaving = new Backlog(this.service, this.host);
     this.#leaving.add(this);
     this.#leaving.leave('redis.assembly.bytes.max', (why) =>

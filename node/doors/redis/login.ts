@@ -171,6 +171,10 @@ export class Login implements ClientLogin {
     else session.close(done);
   }
 
+  stopCounting(): void {
+    for (const session of [this.session, this.#home]) session?.stopCounting();
+  }
+
   refuseRequests(error: BrokerError): void {
     for (const session of [this.session, this.#home]) session?.refuseRequests(error);
   }

@@ -64,7 +64,7 @@ export const loneCall = (client: Client, uses: Uses, run: (steps: Steps | null, 
   callOf(client, uses, { name: null, key: null }, async (call) => {
     await whenWritable(client);
     if (call.takesEntries && client.hasHungUp)
-      throw new Refusal('ERR no entries were read, because the client has closed its connection: end it with QUIT');
+      throw new Refusal('ERR no entries were read, because the client has hung up: wait for the replies first');
     return call.onlyReads && client.hasLeft ? written : run(call.steps ?? null, call);
   });
 

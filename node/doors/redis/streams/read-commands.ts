@@ -60,7 +60,8 @@ const reading = (isOfGroup: boolean): Command => ({
     const run = (steps: Steps | null, call: Call) =>
       read({ client, ...terms }, sources, steps, call.waitMilliseconds ?? 0);
     const call = loneCall(client, { keys, uses: ['read'] }, run);
-    return { ...call, waitMilliseconds, reads: keys, onlyReads: !isOfGroup, takesEntries: isOfGroup };
+    const takesEntries = isOfGroup && sources.some(({ after }) => after === null);
+    return { ...call, waitMilliseconds, reads: keys, onlyReads: !isOfGroup, takesEntries };
   },
 });
 

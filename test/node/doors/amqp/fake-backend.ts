@@ -178,6 +178,7 @@ export class FakeConnection implements BrokerSession {
     this.chunks++;
   }
   refuseRequests(): void {}
+  stopCounting(): void {}
   renew(): null {
     return null;
   }

@@ -75,6 +75,7 @@ const backend: BrokerApi = {
       },
       renew: () => null,
       refuseRequests() {},
+      stopCounting() {},
       received() {},
       isBusy: false,
       isStoppedByAlarm: false,

@@ -1,4 +1,4 @@
-// A worker that closes the sending half of its socket while a popped element waits in it.
+// A worker that closes the sending half of its socket while it has jobs under way.
 
 import { expect, it, vi } from 'vitest';
 import { RedisWorld } from '../../../support/redis-world.ts';
@@ -65,4 +65,31 @@ it('does not send the element once a stop of the node has returned it', async ()
   await world.run(4_000);
   expect(await world.status('k')).toMatchObject({ ready: 3, unsettled: 0 });
   expect(socket.discard).toHaveBeenCalled();
+});
+
+it('leaves its place under a limit of connections at once', async () => {
+  const world = await RedisWorld.start({ nodes: 1 });
+  const client = world.connect().send('BLMOVE j m LEFT LEFT 0');
+  await world.run();
+  const count = vi.spyOn(world.brokers[1]!.counts, 'count');
+  const left = [
+    ['users', 'guest', -1],
+    ['vhosts', '/', -1],
+  ];
+  expect([client.socket.onEnd!(), count.mock.calls]).toEqual([true, left]);
+  await world.run();
+  expect([client.isClosed, count.mock.calls]).toEqual([true, left]);
+});
+
+it('reads its pending entries, and does not pass a wait in another database', async () => {
+  const world = await RedisWorld.start({ nodes: 1 });
+  await world.change({ kind: 'setVhost', name: '1' });
+  const client = world.connect();
+  await client.all('XGROUP CREATE s g $ MKSTREAM', 'RPUSH j a');
+  const commands = ['RPOPLPUSH j m', 'XREADGROUP GROUP g c STREAMS s 0', 'SELECT 1', 'BLPOP k 0', 'RPUSH log late'];
+  client.socket.onData(Buffer.from(`${commands.join('\n')}\n`));
+  client.socket.onEnd!();
+  await world.run(1_000);
+  expect([client.isClosed, client.replies]).toEqual([true, ['a', [['s', []]], '+OK']]);
+  expect(await world.connect().ask('SELECT 1', 'LLEN log')).toBe(0);
 });
