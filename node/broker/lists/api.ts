@@ -92,6 +92,8 @@ export interface BrokerLists {
   resume(): void;
   /** Call this at the end of each reply with popped elements, before further answers come. A client cannot use a part, so they return together. */
   endReply(): void;
+  /** If a reply with popped elements is written in part, its end is never sent: no more of them become final. */
+  cutReply(): void;
   /** Returns what to call once all items so far were sent; undefined: no popped element waits for that. Make these calls in order. */
   takeWhenSent(): (() => void) | undefined;
   /** The client has gone. Its further requests do not wait, and popped elements return. */

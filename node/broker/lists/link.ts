@@ -44,6 +44,8 @@ export class Link {
   #isInNextWrite = false;
   /** The first popped element of the reply that is being taken; 0: none. */
   #firstOfReply = 0;
+  /** The first popped element of a reply whose end is never sent. */
+  #firstCut = Number.POSITIVE_INFINITY;
   /** The next elements, the last one first; null: they are being read. */
   #read: (MessageView | null)[] | null = [];
 
@@ -140,6 +142,10 @@ export class Link {
     this.#firstOfReply = 0;
   }
 
+  cutReply(): void {
+    if (this.#firstOfReply > 0) this.#firstCut = this.#firstOfReply;
+  }
+
   #awaitNextWrite(): void {
     if (!this.#isInNextWrite) this.#unsent.push(this.#firstHeld);
     this.#isInNextWrite = true;
@@ -170,13 +176,15 @@ export class Link {
   /** Accepts what was taken and need not return. `isOnTheSide`: a command follows, so it costs no entry. */
   settle(isOnTheSide = false): void {
     const isNeeded = this.#lastElement >= this.#nextSettled || this.nextLease - this.#nextSettled >= answersToldMax;
-    if (isOnTheSide || isNeeded) this.#settleBefore(this.#unsent[0] ?? this.#firstHeld, SettleOperation.accept);
+    const end = Math.min(this.#unsent[0] ?? this.#firstHeld, this.#firstCut);
+    if (isOnTheSide || isNeeded) this.#settleBefore(end, SettleOperation.accept);
   }
 
   /** Returns the popped elements that were not sent. */
   returnUnsent(): void {
     this.settle(true);
     this.#unsent.length = this.#firstOfReply = 0;
+    this.#firstCut = Number.POSITIVE_INFINITY;
     this.#isInNextWrite = false;
     this.#settleBefore(this.#nextTaken, SettleOperation.release);
   }

@@ -113,6 +113,10 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     for (const link of this.#retired) link.endReply();
   }
 
+  cutReply(): void {
+    for (const link of this.#openLinks()) link.cutReply();
+  }
+
   takeWhenSent(): (() => void) | undefined {
     const links = this.#openLinks().filter((link) => link.beginWrite());
     if (links.length === 0) return undefined;

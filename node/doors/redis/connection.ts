@@ -481,6 +481,7 @@ export class RedisConnection
     if (!this.#replies.isTaking && !(this.#isWorker && (isSending || this.#hasMoreCommands))) return false;
     this.#isHalfClosed = true;
     this.login.stopCounting();
+    this.login.lists?.cutReply();
     this.#stopWaits();
     this.#proceed();
     return true;

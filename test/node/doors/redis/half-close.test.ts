@@ -93,3 +93,16 @@ it('reads its pending entries, and does not pass a wait in another database', as
   expect([client.isClosed, client.replies]).toEqual([true, ['a', [['s', []]], '+OK']]);
   expect(await world.connect().ask('SELECT 1', 'LLEN log')).toBe(0);
 });
+
+it('leaves all elements of a long reply whose first part was being sent', async () => {
+  const world = await RedisWorld.start({ nodes: 1 });
+  const client = world.connect();
+  await client.ask(['RPUSH', 'k', ...Array.from({ length: 20_000 }, () => 'a')]);
+  client.send('LPOP k 20000').stopReading();
+  await world.run();
+  Object.assign(client.socket, { close() {}, write: () => false }).onEnd!();
+  await world.run();
+  client.readAgain();
+  client.socket.onClose(null);
+  expect(await world.status('k')).toMatchObject({ ready: 20_000, unsettled: 0 });
+});
