@@ -85,3 +85,10 @@ export const refusedLogin = (user: string, remoteAddress: string, { detail: reas
   remoteAddress,
   reason,
 });
+
+/** A user or a virtual host has as many connections as it may. */
+export class ConnectionLimitError extends BrokerError {
+  constructor(detail: string) {
+    super('not-allowed', detail);
+  }
+}

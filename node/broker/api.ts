@@ -94,6 +94,8 @@ export interface SessionInfo {
   readonly topics?: { readonly clientId: string; keyOf(text: string): string; patternIn?(bindingKey: string): string };
   /** The door calls `BrokerSubscriber.claim` before all else. The session may then open at a limit of connections, since it may replace another one. */
   readonly claimsName?: boolean;
+  /** For a connection with several sessions: those with the same object count once for each user and virtual host. */
+  readonly connection?: object;
 }
 
 export interface SessionEvents {

@@ -229,7 +229,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     }
     const session = new ClientSession(this, this.newConnectionId(), vhost.uid, info, events);
     const { user, grant, isImporting } = info.principal;
-    const beyond = isImporting ? null : this.counts.refusal(user, info.vhost);
+    const beyond = isImporting ? null : this.counts.refusal(user, info.vhost, info.connection);
     const isOnTrial = beyond !== null && info.claimsName === true && this.counts.mayReplace(user, info.vhost);
     const refused = session.rights.vhostRefusal() ?? (isOnTrial ? null : beyond);
     if (refused !== null || !isOnTrial) this.#noteSession(info, refused);
@@ -328,8 +328,8 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
 
   #countSession({ info }: ClientSession, change: 1 | -1): void {
     if (info.principal.isImporting) return;
-    this.counts.count('users', info.principal.user, change);
-    this.counts.count('vhosts', info.vhost, change);
+    this.counts.countSession('users', info.principal.user, change, info.connection);
+    this.counts.countSession('vhosts', info.vhost, change, info.connection);
   }
 
   /** Ends the sessions of deleted users and virtual hosts, and what users receive without the permission. */

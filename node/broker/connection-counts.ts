@@ -4,7 +4,7 @@
 // State owned: this node's counts, and the last answers of the other nodes.
 
 import type { Clock, Cluster } from '../../cluster/index.ts';
-import { BrokerError } from '../base/errors.ts';
+import { BrokerError, ConnectionLimitError } from '../base/errors.ts';
 
 const question = 'connection-counts';
 const roundMilliseconds = 1_000;
@@ -16,10 +16,19 @@ interface Told {
   readonly vhosts: readonly (readonly [name: string, count: number])[];
 }
 
+function add(counts: Counts, name: string, change: number): number {
+  const count = (counts.get(name) ?? 0) + change;
+  if (count === 0) counts.delete(name);
+  else counts.set(name, count);
+  return count;
+}
+
 export class ConnectionCounts {
   readonly #cluster: Cluster;
   readonly #clock: Clock;
   readonly #own: Readonly<Record<keyof Told, Counts>> = { users: new Map(), channels: new Map(), vhosts: new Map() };
+  /** Sessions of each `SessionInfo.connection`, by kind and name. */
+  readonly #sessions = new WeakMap<object, Counts>();
   #others: Told[] = [];
   #isAsking = false;
   /** Called after the next round that begins. */
@@ -41,25 +50,29 @@ export class ConnectionCounts {
 
   /** `change`: 1 for an opened one, -1 for a closed one. */
   count(kind: keyof Told, name: string, change: 1 | -1): void {
-    const counts = this.#own[kind];
-    const count = (counts.get(name) ?? 0) + change;
-    if (count === 0) counts.delete(name);
-    else counts.set(name, count);
+    add(this.#own[kind], name, change);
   }
 
-  /** Returns the reason why no further connection may open, or null. */
-  refusal(user: string, vhost: string): BrokerError | null {
+  countSession(kind: 'users' | 'vhosts', name: string, change: 1 | -1, connection?: object): void {
+    if (connection === undefined) return this.count(kind, name, change);
+    const sessions = this.#sessions.get(connection) ?? new Map();
+    this.#sessions.set(connection, sessions);
+    if (add(sessions, `${kind} ${name}`, change) === (change === 1 ? 1 : 0)) this.count(kind, name, change);
+  }
+
+  /** Returns the reason why no further connection may open, or null. `connection` keeps the places that it has. */
+  refusal(user: string, vhost: string, connection?: object): BrokerError | null {
+    const own = connection && this.#sessions.get(connection);
     const { metadata } = this.#cluster;
     const ofUser = metadata.access.user(user)?.limits['max-connections'];
-    if (this.#isReached('users', user, ofUser))
-      return new BrokerError(
-        'not-allowed',
+    if (!own?.has(`users ${user}`) && this.#isReached('users', user, ofUser))
+      return new ConnectionLimitError(
         `connection refused for user '${user}': user connection limit (${ofUser}) is reached`,
       );
     const ofVhost = metadata.vhost(vhost)?.limits['max-connections'];
-    if (!this.#isReached('vhosts', vhost, ofVhost)) return null;
+    if (own?.has(`vhosts ${vhost}`) || !this.#isReached('vhosts', vhost, ofVhost)) return null;
     const what = `access to vhost '${vhost}' refused for user '${user}'`;
-    return new BrokerError('not-allowed', `${what}: connection limit (${ofVhost}) is reached`);
+    return new ConnectionLimitError(`${what}: connection limit (${ofVhost}) is reached`);
   }
 
   /** True if the user has a connection, and would get another one in its place. */

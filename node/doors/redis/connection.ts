@@ -542,6 +542,7 @@ export class RedisConnection
     this.#leaving.leave('redis.assembly.bytes.max', (why) =>
       this.#abort(new BrokerError('resource-error', `the last commands of a client that has left are dropped: ${why}`)),
     );
+    this.login.stopCounting();
     this.login.lists?.leave();
     this.#resumeWriting();
     this.#proceed();

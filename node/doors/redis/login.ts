@@ -4,7 +4,7 @@
 //
 // State owned: the user, the sessions, and a login that is being checked. Invariant: a client whose password was refused never goes on as guest.
 
-import { BrokerError } from '../../base/errors.ts';
+import { BrokerError, ConnectionLimitError } from '../../base/errors.ts';
 import type { BrokerSession, Outcome, Principal, SessionEvents } from '../../broker/api.ts';
 import type { BrokerEntries } from '../../broker/entries/api.ts';
 import type { BrokerLists, ListEvents } from '../../broker/lists/api.ts';
@@ -112,7 +112,8 @@ export class Login implements ClientLogin {
 
   select(database: number): string | null {
     const error = database === this.database ? null : this.#open(this.identity!, database);
-    if (error?.code !== 'not-allowed' || database === 0) return error && errorText(error);
+    if (error?.code !== 'not-allowed' || database === 0 || error instanceof ConnectionLimitError)
+      return error && errorText(error);
     return `ERR DB index is out of range: ${error.detail}. Database ${database} is the virtual host '${database}', which "warren vhosts add ${database}" makes`;
   }
 
@@ -136,7 +137,7 @@ export class Login implements ClientLogin {
   #openSession(principal: Principal, vhost: string): Outcome<BrokerSession> {
     const { broker, remoteAddress } = this.#owner.host;
     return broker.openSession(
-      { principal, vhost, protocol: protocolName, remoteAddress, clientProperties: {} },
+      { principal, vhost, protocol: protocolName, remoteAddress, clientProperties: {}, connection: this },
       this.#owner,
     );
   }

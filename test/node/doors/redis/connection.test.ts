@@ -403,3 +403,36 @@ it('splits a long inline command only after the login', async () => {
     error('NOAUTH'),
   ]);
 });
+
+describe('under a limit of connections', () => {
+  async function allow(value: number) {
+    const { world, client } = await limited('.*', '.*', '.*');
+    await world.change({ kind: 'setVhost', name: '1' });
+    await world.change({ kind: 'setPermission', user: 'u', vhost: '1', configure: '.*', write: '.*', read: '.*' });
+    await world.change({ kind: 'setUserLimit', user: 'u', name: 'max-connections', value });
+    return { world, client, logIn: () => world.connect().ask('AUTH u u') };
+  }
+
+  it('a connection counts once for its user, whichever databases it uses', async () => {
+    const { world, client, logIn } = await allow(1);
+    expect(await client.all('SELECT 1', 'PUBLISH c x', 'SELECT 0', 'SELECT 1')).toEqual(['+OK', 0, '+OK', '+OK']);
+    await world.change({ kind: 'setUserLimit', user: 'u', name: 'max-connections', value: 2 });
+    expect([await logIn(), await logIn()]).toEqual(['+OK', error('ERR .*limit')]);
+    await client.ask('QUIT');
+    expect([await logIn(), await logIn()]).toEqual(['+OK', error('ERR .*limit')]);
+  });
+
+  it('it keeps its place in a virtual host as another user, and gets none in a full one', async () => {
+    const { world, client } = await allow(1);
+    await world.change({ kind: 'setVhostLimit', vhost: '/', name: 'max-connections', value: 2 });
+    await world.change({ kind: 'setVhostLimit', vhost: '1', name: 'max-connections', value: 0 });
+    expect(await client.all('SELECT 1', 'AUTH guest guest')).toEqual([error('ERR .*is reached$'), '+OK']);
+  });
+
+  it('a client that has not waited for its push can connect again', async () => {
+    const { world, client } = await allow(1);
+    client.socket.onData(encodeCommand('RPUSH k a'));
+    client.socket.onClose(null);
+    expect(world.brokers[1]!.counts.refusal('u', '/')).toBeNull();
+  });
+});
