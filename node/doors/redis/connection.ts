@@ -480,7 +480,8 @@ export class RedisConnection
     // Commands that have not begun may be moves.
     if (!this.#replies.isTaking && !(this.#isWorker && (isSending || this.#hasMoreCommands))) return false;
     this.#isHalfClosed = true;
-    this.login.stopCounting();
+    // Further commands may need its place, for a SELECT.
+    if (!this.#hasMoreCommands) this.login.stopCounting();
     this.login.lists?.cutReply();
     this.#stopWaits();
     this.#proceed();
@@ -542,7 +543,6 @@ export class RedisConnection
     this.#leaving.leave('redis.assembly.bytes.max', (why) =>
       this.#abort(new BrokerError('resource-error', `the last commands of a client that has left are dropped: ${why}`)),
     );
-    this.login.stopCounting();
     this.login.lists?.leave();
     this.#resumeWriting();
     this.#proceed();

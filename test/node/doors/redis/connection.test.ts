@@ -429,10 +429,12 @@ describe('under a limit of connections', () => {
     expect(await client.all('SELECT 1', 'AUTH guest guest')).toEqual([error('ERR .*is reached$'), '+OK']);
   });
 
-  it('a client that has not waited for its push can connect again', async () => {
+  it('a client that has left keeps its place until its pushes are stored', async () => {
     const { world, client } = await allow(1);
     client.socket.onData(encodeCommand('RPUSH k a'));
     client.socket.onClose(null);
+    expect(world.brokers[1]!.counts.refusal('u', '/')).not.toBeNull();
+    expect(await world.status('k')).toMatchObject({ ready: 1 });
     expect(world.brokers[1]!.counts.refusal('u', '/')).toBeNull();
   });
 });
