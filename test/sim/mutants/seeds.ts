@@ -167,7 +167,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'snapshot-shares-pending-entries': 3170,
   'resumed-answer-lacks-its-text': 53,
   'times-of-records-are-shifted': 3170,
-  'claim-leaves-an-entry-idle': 30,
+  'claim-leaves-an-entry-idle': 53,
   'waiting-consumer-is-not-woken': 3170,
   'any-token-releases-a-lock': 3170,
 };
