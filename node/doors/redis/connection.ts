@@ -135,8 +135,7 @@ export class RedisConnection
     }
     if (this.#isHalfClosed) this.host.wake();
     if (this.#isAlive) this.#limitReading();
-    const isDone = this.#replies.isEmpty && this.#alone === null && this.#reader.unreadBytes === 0;
-    if (this.#leaving !== null && isDone) this.#abort();
+    if (this.hasLeft && this.#replies.isEmpty && !this.#hasMoreCommands) this.#abort();
     if (this.life === 'closing' && this.#isIdle && !this.#hasUnsent) this.#endSession();
   }
 

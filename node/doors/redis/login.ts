@@ -173,10 +173,10 @@ export class Login implements ClientLogin {
   }
 
   stopCounting(): void {
-    for (const session of [this.session, this.#home]) session?.stopCounting();
+    for (const session of this.#sessions) session.stopCounting();
   }
 
   refuseRequests(error: BrokerError): void {
-    for (const session of [this.session, this.#home]) session?.refuseRequests(error);
+    for (const session of this.#sessions) session.refuseRequests(error);
   }
 }
