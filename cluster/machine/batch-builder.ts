@@ -314,6 +314,10 @@ export class BatchBuilder {
   addEntries(stream: number, json: string): number {
     return this.#jsonOfStream(CommandKind.entries, stream, json);
   }
+  /** `json`: a `TransactionCommand`. */
+  addTransaction(stream: number, json: string): number {
+    return this.#jsonOfStream(CommandKind.transaction, stream, json);
+  }
   #jsonOfStream(kind: CommandKind, stream: number, json: string): number {
     const ordinal = this.#json(kind, 12, json);
     this.#bytes.writeUInt32LE(stream, this.#offsets[ordinal]! + 8);

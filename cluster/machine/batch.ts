@@ -14,7 +14,6 @@ import { dataViewOf, readU32, readU64 } from './bytes.ts';
 import {
   CommandKind,
   commandBytes,
-  holdsMessage,
   largeMessageBytes,
   PublishFlag,
   publishLayout,
@@ -118,16 +117,6 @@ export function remainsOf(payload: Buffer, ordinals: Iterable<number>): Buffer {
     bytes += piece.to - piece.from;
   }
   return bytes > (payload.length * 7) / 8 ? payload : encodeRemains(payload, pieces);
-}
-
-/** True if a well-formed batch contains messages or parts of one. */
-export function hasMessages(payload: Buffer): boolean {
-  const { commandCount } = readBatchHeader(payload);
-  for (let ordinal = 0; ordinal < commandCount; ordinal++) {
-    const kind = payload[commandOffset(payload, ordinal)];
-    if (holdsMessage(kind) || kind === CommandKind.part) return true;
-  }
-  return false;
 }
 
 /** Why a batch is malformed, or null. Linear in the number of commands; never throws. */

@@ -61,6 +61,8 @@ export const CommandKind = {
   list: 27,
   /** An operation of Redis's clients on a stream (`EntryOperation` as JSON). Only in stream groups. Since machine version 24. */
   entries: 28,
+  /** A step of one of Kafka's transactions (`TransactionCommand` as JSON). Only in stream groups. Since machine version 25. */
+  transaction: 29,
 } as const;
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 
@@ -180,8 +182,10 @@ export const ResultCode = {
   oldEpoch: 18,
   /** Batch for a stream: its producer is new, and no place to remember it is free. */
   tooManyProducers: 19,
-  /** `entries`: the result has the answer as its `text`. Since machine version 24. */
+  /** `entries`, `transaction`: the result has the answer as its `text`. Since machine version 24. */
   answered: 20,
+  /** Batch or offsets: they belong to no open transaction of their producer and epoch. Since machine version 25. */
+  notOpen: 21,
 } as const;
 export type ResultCode = (typeof ResultCode)[keyof typeof ResultCode];
 
@@ -266,6 +270,7 @@ const fixedBytes: Record<CommandKind, number> = {
   26: valueBytes,
   27: 8,
   28: 12,
+  29: 12,
 };
 /** Bytes of a receiver's lease time, which follows its tag. */
 const leaseBytes = 4;
@@ -307,6 +312,7 @@ export function commandBytes(view: DataView, offset: number, end: number): numbe
     case CommandKind.redrive:
     case CommandKind.route:
     case CommandKind.session:
+    case CommandKind.transaction:
       return fixed + view.getUint32(offset + 4, true);
     default:
       return fixed;
@@ -462,7 +468,7 @@ export const readPlace = (payload: Buffer, at: number) => {
     name: payload.toString('utf8', nameAt, nameAt + payload[at + 1]!),
   };
 };
-/** The stream of a `consumerGroup` or `entries` command. `readJson` reads the rest. */
+/** The stream of a `consumerGroup`, `entries` or `transaction` command. `readJson` reads the rest. */
 export const readGroupStream = (payload: Buffer, at: number): number => payload.readUInt32LE(at + 8);
 export const readTrim = (payload: Buffer, at: number) => ({
   stream: payload.readUInt32LE(at + 4),

@@ -91,6 +91,7 @@ export const shardVersions: readonly StoreBounds[] = [
   twentySecondStoreBounds,
   twentyThirdStoreBounds,
   twentyFourthStoreBounds,
+  twentyFourthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -130,6 +131,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   eighteenthMetadataRules,
   eighteenthMetadataRules,
   twentySecondMetadataRules,
+  twentyThirdMetadataRules,
   twentyThirdMetadataRules,
   twentyThirdMetadataRules,
 ];
@@ -204,6 +206,8 @@ export const since = {
   lists: 23,
   /** `CommandKind.entries`, `ResultCode.answered`, the time in `ResultCode.placed` of streams, and the operations on locks in `CommandKind.list`. */
   entries: 24,
+  /** `CommandKind.transaction`, transactional batches, markers, pending offsets, and questions about records beyond the stable offset. */
+  transactions: 25,
 } as const;
 export type Novelty = keyof typeof since;
 

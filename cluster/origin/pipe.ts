@@ -48,6 +48,7 @@ import type { Fingerprint } from '../machine/queue/elements.ts';
 import type { SessionCommand } from '../machine/shard/sessions.ts';
 import type { GroupCommand } from '../machine/streams/consumer-groups.ts';
 import type { EntryOperation } from '../machine/streams/entries/command.ts';
+import type { TransactionCommand } from '../machine/streams/transactions/command.ts';
 import type { BatchReply } from '../peers/wire.ts';
 import { isOfLargeMessages, Lane, type OpenBatch, openBatch, splitBody } from './lanes.ts';
 import { abandon, addToRuns, plainOk } from './outcomes.ts';
@@ -367,6 +368,10 @@ export class Pipe {
   entries(source: Source, stream: number, operation: EntryOperation, reply: CommandReply): void {
     const json = JSON.stringify(operation);
     this.#command(this.#laneOf(source), source, (builder) => builder.addEntries(stream, json), reply);
+  }
+  transaction(source: Source, stream: number, command: TransactionCommand, reply: CommandReply): void {
+    const json = JSON.stringify(command);
+    this.#command(this.#laneOf(source), source, (builder) => builder.addTransaction(stream, json), reply);
   }
   /** Sends a row of another group's outbox, see `addTransfer`. Rows stay in order. */
   transfer(row: TransferRow, reply: CommandReply): void {

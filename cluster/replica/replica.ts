@@ -20,7 +20,6 @@ import {
   batchHeaderBytes,
   checkBatch,
   commandCountOf,
-  hasMessages,
   hasSmallMessage,
   OriginKind,
   readBatchHeader,
@@ -28,6 +27,7 @@ import {
 import type { Machine, Restoring } from '../machine/machine.ts';
 import type { ClusterLimits } from '../options.ts';
 import type { BatchAnswer } from '../peers/wire.ts';
+import { needsRoom } from './needs-room.ts';
 import { Snapshots } from './snapshots.ts';
 import { StateHashes } from './state-hashes.ts';
 
@@ -321,7 +321,7 @@ export class Replica {
       };
     if (header.sequence < expected.next) return true; // seen before
     if (header.sequence > expected.next) return this.#refuse(header, from, 'expected', expected.next);
-    if (!this.#host.hasRoom(this) && hasMessages(payload)) return this.#refuse(header, from, 'full');
+    if (!this.#host.hasRoom(this) && needsRoom(payload)) return this.#refuse(header, from, 'full');
     if (this.#host.prepare(this, header) === 'wait') return false;
     if (!this.propose(payload, checksum))
       return this.#refuse(header, from, this.raft.role === 'leader' ? 'full' : 'notLeader');

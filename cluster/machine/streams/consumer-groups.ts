@@ -9,6 +9,8 @@
 import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
 import { ResultCode } from '../commands.ts';
 import { isInForce } from '../versions.ts';
+import { isProducerEpoch, type ProducerEpoch } from './transactions/command.ts';
+import { PendingOffsets } from './transactions/pending-offsets.ts';
 
 /** What coordinators ask for. */
 export type GroupCommand =
@@ -32,6 +34,8 @@ export type GroupCommand =
       readonly version: number;
       /** Negative offsets, and epochs, since `groupDetails`. Without an epoch it is −1. */
       readonly offsets: readonly (readonly [stream: number, offset: number, note: string, epoch?: number])[];
+      /** The offsets count once this producer's open transaction commits. Since `transactions`. */
+      readonly transaction?: ProducerEpoch & { readonly rowsMax: number };
     }
   | {
       readonly kind: 'drop';
@@ -88,6 +92,8 @@ export const groupsMax = 10_000;
 export const offsetsMax = 100_000;
 
 export class ConsumerGroups {
+  /** A group stays for as long as it has any. */
+  readonly pending = new PendingOffsets();
   readonly #groups = new Map<string, Group>();
   /** The first version of the latest coordinator that saved a group. Earlier ones can save none any more, so they bring back no deleted group. */
   #versionMin = 0;
@@ -125,13 +131,27 @@ export class ConsumerGroups {
       group.members = command.members;
       group.protocolType = command.protocolType ?? '';
     } else {
-      if (group.offsets.size + command.offsets.length > offsetsMax) return ResultCode.rejected;
-      for (const [stream, offset, note, epoch = -1] of command.offsets)
-        group.offsets.set(stream, { offset, note, epoch });
+      const { offsets, transaction } = command;
+      const pending = this.pending.of(name)?.size ?? 0;
+      if (group.offsets.size + pending + offsets.length > offsetsMax) return ResultCode.rejected;
+      for (const [stream, offset, note, epoch = -1] of offsets)
+        if (transaction === undefined) {
+          if (pending > 0) this.pending.drop(name, stream);
+          group.offsets.set(stream, { offset, note, epoch });
+        } else this.pending.add({ producer: transaction.producer, group: name, stream, offset, note, epoch });
     }
     group.changedAt = now;
     this.#groups.set(name, group);
     return ResultCode.ok;
+  }
+
+  /** A marker counts under any version of a group: the coordinator has checked the member when the offsets came. */
+  endTransaction(producer: string, commits: boolean, now: number): void {
+    for (const { group: name, stream, offset, note, epoch } of this.pending.end(producer, commits)) {
+      const group = this.#groups.get(name)!;
+      group.offsets.set(stream, { offset, note, epoch });
+      group.changedAt = now;
+    }
   }
 
   #drop(group: Group | undefined, command: GroupCommand & { kind: 'drop' }): ResultCode {
@@ -139,10 +159,14 @@ export class ConsumerGroups {
     if (group === undefined) return ResultCode.notFound;
     if (version !== group.version) return ResultCode.inequivalent;
     if (streams !== null) {
-      for (const stream of streams) group.offsets.delete(stream);
+      for (const stream of streams) {
+        group.offsets.delete(stream);
+        this.pending.drop(name, stream);
+      }
       return ResultCode.ok;
     }
-    if (group.members !== null || group.changedAt > unchangedSince) return ResultCode.inUse;
+    if (group.members !== null || group.changedAt > unchangedSince || this.pending.of(name) !== undefined)
+      return ResultCode.inUse;
     this.#groups.delete(name);
     return ResultCode.ok;
   }
@@ -209,6 +233,7 @@ export function parseGroupCommand(json: string, machineVersion: number): GroupCo
   // Earlier versions ignore fields that they do not know.
   if (!hasDetails) delete value.protocolType;
   const { kind, generation, members, protocolType = '', offsets, streams } = value;
+  if (value.transaction !== undefined && !isTransaction(value.transaction)) return null;
   const isGeneration = (isCount(generation) || generation === -1) && (!hasDetails || isInt32(generation));
   const isValid =
     kind === 'save'
@@ -225,6 +250,9 @@ export function parseGroupCommand(json: string, machineVersion: number): GroupCo
           (streams === null || (Array.isArray(streams) && streams.every(isCount)));
   return isValid ? (value as unknown as GroupCommand) : null;
 }
+
+const isTransaction = (value: unknown): boolean =>
+  isProducerEpoch(value) && isCount((value as { readonly rowsMax?: unknown }).rowsMax);
 
 const isOffset = (entry: unknown, hasDetails: boolean): boolean =>
   Array.isArray(entry) &&

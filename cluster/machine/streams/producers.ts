@@ -32,6 +32,14 @@ export interface Forgetting {
   readonly forgottenMax: number;
 }
 
+/** A producer, and its last batch. */
+export interface KnownProducer {
+  readonly producer: string;
+  readonly epoch: number;
+  readonly lastSequence: number;
+  readonly lastTime: number;
+}
+
 export class Producers {
   /** Rows by id. */
   readonly #known = new Map<string, string>();
@@ -46,6 +54,18 @@ export class Producers {
 
   has(producer: string): boolean {
     return this.#known.has(producer);
+  }
+
+  /** The producer that was silent longest comes first. */
+  ids(): Iterable<string> {
+    return this.#known.keys();
+  }
+
+  describe(producer: string): KnownProducer | undefined {
+    const last = this.#load(producer) - batchBytes;
+    if (last < 0) return undefined;
+    const lastSequence = (row.readInt32LE(last) + readU32(row, last + 4) - 1) % sequences;
+    return { producer, epoch: row.readInt32LE(layout.epoch), lastSequence, lastTime: readU64(row, layout.time) };
   }
 
   /** Returns the offset of the batch that this one repeats, or a `Verdict`. */

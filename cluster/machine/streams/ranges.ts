@@ -171,6 +171,7 @@ export class Ranges {
       'a closed part reaches into later records',
     );
     stream.first = Math.max(stream.first, endOf(part));
+    stream.participant?.forgetAborted(stream.first);
     stream.bytes -= part.bytes;
     stream.firstTime = part.lastTime;
     if (clean === undefined) stream.firstRange = this.#next(stream.uid, stream.firstRange + 1);
@@ -190,6 +191,7 @@ export class Ranges {
       if (number !== (isClean ? ranges[from + i] : next)) return false;
       if (!isClean) next = this.#next(uid, next + 1);
     }
+    stream.participant?.forgetAborted(endOf(this.#partIn(uid, replaced.at(-1)!)!));
     for (const number of replaced) {
       stream.bytes -= this.#partIn(uid, number)!.bytes;
       this.#release(this.get(number)!);
@@ -217,6 +219,7 @@ export class Ranges {
       this.dropOldest(stream);
     }
     stream.first = offset;
+    stream.participant?.forgetAborted(offset);
   }
 
   /** Removes all closed parts of a deleted stream. */

@@ -10,16 +10,27 @@
 
 import type { MessageView } from '../message-view.ts';
 
+export const batchKey = Buffer.of(2);
 export const batchKeyBytes = 1;
 export const batchHeadBytes = 61;
 /** Records of a batch for each of its bytes: the best compression of empty records stays below. The bound keeps the offsets of a range in 32 bits. */
 export const recordsPerByteMax = 16;
 
-const lastDeltaAt = 23;
-const producerAt = 43;
-const epochAt = 51;
-const sequenceAt = 53;
-const recordsAt = 57;
+export const batchLayout = {
+  length: 8,
+  leaderEpoch: 12,
+  magic: 16,
+  crc: 17,
+  attributes: 21,
+  lastDelta: 23,
+  firstTime: 27,
+  highestTime: 35,
+  producer: 43,
+  epoch: 51,
+  sequence: 53,
+  records: 57,
+} as const;
+export const batchAttribute = { codec: 7, appendTime: 8, transactional: 16, control: 32 } as const;
 
 /** What the machine reads of a batch. */
 export interface BatchClaim {
@@ -29,6 +40,9 @@ export interface BatchClaim {
   readonly epoch: number;
   /** Sequence of the first record. */
   readonly sequence: number;
+  readonly isTransactional: boolean;
+  /** The batch is the marker of a transaction. No client can send one. */
+  readonly isControl: boolean;
 }
 
 /** True for a stored batch, false for a single message. */
@@ -39,19 +53,30 @@ export const isRecordBatch = ({
 
 /** Offsets that a stored message takes. In a compacted stream some of them may have no record. */
 export const offsetsOf = (message: Pick<MessageView, 'payload' | 'keyStart' | 'propertiesStart'>): number =>
-  isRecordBatch(message) ? message.payload.readInt32BE(message.propertiesStart + lastDeltaAt) + 1 : 1;
+  isRecordBatch(message) ? message.payload.readInt32BE(message.propertiesStart + batchLayout.lastDelta) + 1 : 1;
+
+/** The attributes of a stored batch; 0 for a single message. */
+export const attributesOf = (message: Pick<MessageView, 'payload' | 'keyStart' | 'propertiesStart'>): number =>
+  isRecordBatch(message) ? message.payload.readInt16BE(message.propertiesStart + batchLayout.attributes) : 0;
+
+/** The producer's id in the head at `at`, as 8 bytes of latin1. */
+export const producerAt = (payload: Buffer, at: number): string =>
+  payload.toString('latin1', at + batchLayout.producer, at + batchLayout.epoch);
 
 /** Reads the head of a producer's batch at `at`. Null: it has more records than its `bytes` can hold, or none, or its offsets have gaps. */
 export function readClaim(payload: Buffer, at: number, bytes: number): BatchClaim | null {
-  const records = payload.readInt32BE(at + recordsAt);
+  const records = payload.readInt32BE(at + batchLayout.records);
   if (records < 1 || records > bytes * recordsPerByteMax) return null;
-  if (payload.readInt32BE(at + lastDeltaAt) !== records - 1) return null;
+  if (payload.readInt32BE(at + batchLayout.lastDelta) !== records - 1) return null;
   // Only −1 stands for no producer, and ids have 63 bits.
-  const hasProducer = payload[at + producerAt]! < 0x80;
+  const hasProducer = payload[at + batchLayout.producer]! < 0x80;
+  const attributes = hasProducer ? payload.readInt16BE(at + batchLayout.attributes) : 0;
   return {
     records,
-    producer: hasProducer ? payload.toString('latin1', at + producerAt, at + epochAt) : null,
-    epoch: payload.readInt16BE(at + epochAt),
-    sequence: payload.readInt32BE(at + sequenceAt),
+    producer: hasProducer ? producerAt(payload, at) : null,
+    epoch: payload.readInt16BE(at + batchLayout.epoch),
+    sequence: payload.readInt32BE(at + batchLayout.sequence),
+    isTransactional: (attributes & batchAttribute.transactional) !== 0,
+    isControl: (attributes & batchAttribute.control) !== 0,
   };
 }

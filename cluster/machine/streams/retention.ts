@@ -35,6 +35,12 @@ export class Retention {
     this.#isSweeping = true;
   }
 
+  /** A stream has something to forget at this time. */
+  expect(time: number): void {
+    if (this.#isSweeping) this.#soonest = Math.min(this.#soonest, time);
+    else this.#next = Math.min(this.#next, time);
+  }
+
   /** Returns the number of parts removed. */
   work(streams: Iterable<Stream>, ranges: Ranges, now: number, bounds: StreamBounds): number {
     if (now >= this.#next) this.begin();
@@ -49,6 +55,8 @@ export class Retention {
       }
       if (stream.trimmed !== null) this.#soonest = Math.min(this.#soonest, removeTrimmed(stream, ranges, now, bounds));
       if (stream.repeats !== null) this.#soonest = Math.min(this.#soonest, forgetRepeats(stream, now));
+      if (stream.slot !== null) this.#soonest = Math.min(this.#soonest, stream.slot.forgetIdle(now));
+      if (stream.participant !== null) this.#soonest = Math.min(this.#soonest, stream.participant.forgetEnded(now));
       const oldest = stream.limits.age === never ? undefined : ranges.oldest(stream);
       if (oldest !== undefined) this.#soonest = Math.min(this.#soonest, oldest.lastTime + stream.limits.age + 1);
       this.#passed = stream.uid;

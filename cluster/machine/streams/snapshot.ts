@@ -12,6 +12,7 @@ import type { OpenRange } from './open-range.ts';
 import { Producers } from './producers.ts';
 import { ClosedRange, Ranges } from './ranges.ts';
 import { rowWords, Stream } from './stream.ts';
+import { captureTransactions, type Transactions } from './transactions/transactions.ts';
 import { readTrimmed, writeTrimmed } from './trimming.ts';
 
 const never = Number.POSITIVE_INFINITY;
@@ -35,6 +36,7 @@ export function snapshotOf(
     if (!isInForce('entries', version)) continue;
     writeTrimmed(writer, stream.trimmed);
     captureGroups(sections, stream.redisGroups);
+    if (isInForce('transactions', version)) captureTransactions(sections, stream);
   }
   const open = range.serialise(writer);
   sections.close();
@@ -83,12 +85,17 @@ function* writeRows(
   }
 }
 
+interface Tables {
+  readonly streams: Map<number, Stream>;
+  readonly range: OpenRange;
+  readonly ranges: Ranges;
+  readonly transactions: Transactions;
+}
+
 /** Restores into empty tables. */
 export function* restoreTables(
   reader: ByteReader,
-  streams: Map<number, Stream>,
-  range: OpenRange,
-  ranges: Ranges,
+  { streams, range, ranges, transactions }: Tables,
   version: number,
 ): Steps {
   for (let left = reader.u32(); left > 0; left--) {
@@ -104,6 +111,7 @@ export function* restoreTables(
     if (!isInForce('entries', version)) continue;
     stream.trimmed = readTrimmed(reader);
     stream.redisGroups = yield* restoreGroups(reader);
+    if (isInForce('transactions', version)) yield* transactions.restore(reader, stream);
   }
   yield* range.restore(reader, (uid) => streams.get(uid));
   const last = reader.u32();

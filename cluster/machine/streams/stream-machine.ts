@@ -1,7 +1,7 @@
 // The state machine of a group of streams. PURE and deterministic: the same entries give the same state on every replica.
 //
 //   entry -> checkBatch
-//     of a node:    -> PipeTable.admit -> its publishes, parts, places and operations of Redis's clients, in order -> results, batchApplied
+//     of a node:    -> PipeTable.admit -> its publishes, parts, places, steps of transactions and operations of Redis's clients, in order -> results, batchApplied
 //     of the leader -> changes of the metadata, a range to close; none at all: a tick
 //   -> the open range is closed if it is full -> retention
 //
@@ -46,31 +46,30 @@ import type {
   Restoring,
   SnapshotPieces,
 } from '../machine.ts';
-import { Inbox, type Refusal } from '../messages/outbox.ts';
+import type { Refusal } from '../messages/outbox.ts';
 import type { PartPlace } from '../messages/parts.ts';
 import type { ShardChange } from '../metadata-types.ts';
-import { PipeTable } from '../pipes.ts';
 import { restoreAtOnce, restoreInSteps } from '../restoring.ts';
 import { eachChange } from '../shard/changes.ts';
 import type { ShardTotals } from '../shard/shard.ts';
 import { isInForce } from '../versions.ts';
 import { Watchers } from '../watchers.ts';
 import { assert } from './assert.ts';
+import { type Placed, placeBatch } from './batches.ts';
 import { type StreamBounds, streamBounds } from './bounds.ts';
-import { applyCompaction, forgetCompacted, type Offer, parseCompaction, Rewriting } from './compaction.ts';
+import { applyCompaction, forgetCompacted, type Offer, parseCompaction } from './compaction.ts';
 import { ConsumerGroups, parseGroupCommand } from './consumer-groups.ts';
 import { parseEntryOperation } from './entries/command.ts';
-import { Entries } from './entries/entries.ts';
 import { limitsOf } from './limits.ts';
-import { type ClosedRecords, type LogRange, OpenRange, type PlacedHead } from './open-range.ts';
-import { type BodyStart, RecordParts } from './parts.ts';
-import { forgettingByTime, ProducerPlaces } from './producer-places.ts';
-import { type Forgetting, Producers, Verdict } from './producers.ts';
-import { type ClosedRange, type RangePart, Ranges } from './ranges.ts';
+import type { ClosedRecords, LogRange, PlacedHead } from './open-range.ts';
+import type { BodyStart } from './parts.ts';
+import type { ClosedRange, RangePart, Ranges } from './ranges.ts';
 import { batchHeadBytes, batchKeyBytes, readClaim } from './record-batch.ts';
-import { Retention } from './retention.ts';
 import { restoreTables, snapshotOf } from './snapshot.ts';
+import { State } from './state.ts';
 import { type OpenPart, Stream } from './stream.ts';
+import { parseTransactionCommand } from './transactions/command.ts';
+import type { Transactions } from './transactions/transactions.ts';
 
 const snapshotMagic = 0x54535257;
 const snapshotVersion = 1;
@@ -95,14 +94,14 @@ export interface StreamsRestoring extends Restoring {
 export class StreamMachine implements Machine {
   readonly group: number;
   readonly #bounds: StreamBounds;
-  /** How streams forget producers before machine version 12. */
-  readonly #forgettingByCount: Forgetting;
   /** The latest machine version that this code knows. */
   readonly #knownVersion: number;
   #appliedIndex = 0;
   #version = 1;
   #metadataVersion = 0;
   #now = 0;
+  /** Of the entry that is being applied. */
+  #term = 0;
   #hash = 0;
   #work = 0;
   #malformed = 0;
@@ -111,7 +110,7 @@ export class StreamMachine implements Machine {
   /** Closed ranges that are not copied yet, oldest first. */
   readonly #closed: ClosedRecords[] = [];
   #isFull = false;
-  /** Bytes of the operations on entries since the first record of the open range, as far as this process has applied them. */
+  /** Bytes of the operations on entries and transactions since the first record of the open range, as far as this process has applied them. */
   #operationBytes = 0;
   /** While a closed range waits, nothing is applied beyond this `fill`. The replica sets it as its copying goes on. */
   fillMax = Number.POSITIVE_INFINITY;
@@ -125,7 +124,6 @@ export class StreamMachine implements Machine {
     this.group = group;
     this.#knownVersion = knownVersion;
     this.#bounds = bounds;
-    this.#forgettingByCount = { countMax: bounds.producersMax, forgottenMax: Number.POSITIVE_INFINITY };
     this.#state = new State(bounds);
   }
 
@@ -160,6 +158,7 @@ export class StreamMachine implements Machine {
       );
     this.#version = Math.max(this.#version, machineVersion);
     this.#appliedIndex = index;
+    this.#term = entry.term;
     this.#now = Math.max(this.#now, stamp);
     const { range, retention, streams, ranges, entries } = this.#state;
     entries.begin();
@@ -198,6 +197,9 @@ export class StreamMachine implements Machine {
   }
   get ranges(): Ranges {
     return this.#state.ranges;
+  }
+  get transactions(): Pick<Transactions, 'open' | 'ending' | 'streams'> {
+    return this.#state.transactions;
   }
 
   /** Where the record with this offset is, or the first one after it. Undefined: the stream has none from there on. */
@@ -422,7 +424,7 @@ export class StreamMachine implements Machine {
     state.parts.restore(reader);
     state.retention.restore(reader);
     state.rewriting.restore(reader);
-    yield* restoreTables(reader, state.streams, state.range, state.ranges, version);
+    yield* restoreTables(reader, state, version);
     state.producerPlaces.restored(state.streams.values());
     for (const stream of state.streams.values()) state.entries.count(stream, 1);
     yield* reader.end();
@@ -515,6 +517,7 @@ export class StreamMachine implements Machine {
       streams.delete(uid);
       this.#state.producerPlaces.deleted(stream);
       this.#state.entries.count(stream, -1);
+      this.#state.transactions.deleted(stream);
       range.forget(stream);
       ranges.dropAll(stream);
       forgetCompacted(this.#state, uid);
@@ -553,7 +556,7 @@ export class StreamMachine implements Machine {
   /** A text is the JSON of an answer. */
   #applyNodeCommand(batch: NodeBatch, ordinal: number, at: number): ResultCode | Placed | string {
     const { node, index, payload, view } = batch;
-    const { parts, ranges, streams } = this.#state;
+    const { parts, ranges, streams, transactions } = this.#state;
     switch (view.getUint8(at) as CommandKind) {
       case CommandKind.publish:
         return this.#publish(batch, ordinal, at);
@@ -588,6 +591,8 @@ export class StreamMachine implements Machine {
         const command = parseGroupCommand(readJson(payload, at), this.#version);
         if (command === null) return ResultCode.refused;
         if (stream === undefined) return ResultCode.noQueue;
+        const refusal = transactions.offsetsRefusal(stream, command);
+        if (refusal !== ResultCode.ok) return refusal;
         stream.groups ??= new ConsumerGroups();
         const code = stream.groups.apply(command, this.#now);
         this.#fold(stream.groups.size);
@@ -603,6 +608,16 @@ export class StreamMachine implements Machine {
         const answer = this.#state.entries.apply(stream, ranges, operation, this.#now);
         if (trimmed === null && stream.trimmed !== null) this.#state.retention.begin();
         return answer;
+      }
+      case CommandKind.transaction: {
+        const stream = streams.get(readGroupStream(payload, at));
+        const command = isInForce('transactions', this.#version)
+          ? parseTransactionCommand(readJson(payload, at))
+          : null;
+        if (command === null) return ResultCode.refused;
+        if (this.#state.range.from > 0) this.#operationBytes += commandBytes(view, at, payload.length);
+        if (stream === undefined) return ResultCode.noQueue;
+        return JSON.stringify(transactions.apply(stream, command, this.#term, this.#now));
       }
       case CommandKind.cancel:
         // A node writes this entry to learn that it is up to date (`Pipe.whenUpToDate`).
@@ -698,63 +713,23 @@ export class StreamMachine implements Machine {
     content: Buffer,
     start: BodyStart | null,
   ): ResultCode | Placed {
-    const { parts, streams, range, producerPlaces } = this.#state;
+    const { parts, streams, range } = this.#state;
     const stream = streams.get(uid);
     if (stream === undefined) return ResultCode.noQueue;
     const claim =
       head.propertiesBytes === batchHeadBytes
         ? readClaim(content, batchKeyBytes, head.beforeBytes + content.length)
         : null;
-    const known = claim === null ? Verdict.outOfOrder : (stream.producers?.judge(claim) ?? Verdict.append);
-    if (claim === null || known !== Verdict.append) {
+    const result =
+      claim === null ? ResultCode.refused : placeBatch(this.#state, stream, claim, content, this.#version, this.#now);
+    if (typeof result === 'number' || result.isRepeat) {
       range.refusals++;
-      if (claim === null) return ResultCode.refused;
-      if (known >= 0) return { offset: known, isRepeat: true };
-      return known === Verdict.oldEpoch ? ResultCode.oldEpoch : ResultCode.outOfOrder;
+      return result;
     }
-    const borrows = isInForce('borrowedProducers', this.#version);
-    if (borrows && !producerPlaces.admit(stream, claim, this.#now)) {
-      range.refusals++;
-      return ResultCode.tooManyProducers;
-    }
-    const offset = stream.next;
-    range.append(stream, index, ordinal, head, content, start, claim.records);
+    range.append(stream, index, ordinal, head, content, start, claim!.records);
     this.#fold(stream.open!.sum);
     if (start !== null) parts.join(index, ordinal, start);
-    const forgetting = borrows ? forgettingByTime : this.#forgettingByCount;
-    if (claim.producer !== null) (stream.producers ??= new Producers()).remember(claim, offset, this.#now, forgetting);
-    return { offset, isRepeat: false };
-  }
-}
-
-/** All that a snapshot replaces at once. */
-class State {
-  readonly streams = new Map<number, Stream>();
-  readonly range = new OpenRange();
-  readonly ranges = new Ranges();
-  readonly retention = new Retention();
-  readonly rewriting = new Rewriting();
-  readonly inbox = new Inbox();
-  readonly entries: Entries;
-  readonly parts: RecordParts;
-  readonly pipes: PipeTable;
-  readonly producerPlaces: ProducerPlaces;
-
-  constructor(bounds: StreamBounds) {
-    this.parts = new RecordParts(bounds.bodyBytesMax);
-    this.entries = new Entries(bounds);
-    this.producerPlaces = new ProducerPlaces(bounds);
-    this.pipes = new PipeTable((origin) => this.parts.drop(origin.id));
-  }
-
-  neededParts(range: ClosedRange | undefined): Map<number, RangePart> {
-    const needed = new Map<number, RangePart>();
-    for (let slot = 0; range !== undefined && slot < range.length; slot++) {
-      const part = range.part(slot);
-      const stream = this.streams.get(part.uid);
-      if (stream !== undefined && Ranges.counts(range, part, stream)) needed.set(part.uid, part);
-    }
-    return needed;
+    return result;
   }
 }
 
@@ -774,11 +749,6 @@ const asQueue = ({ uid, first, next, bytes }: Stream): QueueStatus => ({
   bytes,
 });
 
-/** The publisher asked for the place of its record, or of the earlier one that it repeats. */
-interface Placed {
-  readonly offset: number;
-  readonly isRepeat: boolean;
-}
 const codeOf = ({ isRepeat }: Placed): ResultCode => (isRepeat ? ResultCode.repeated : ResultCode.placed);
 
 const noStart = { bytes: 0, sum: 0 };

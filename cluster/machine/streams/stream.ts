@@ -11,6 +11,9 @@ import type { RedisGroup } from './entries/group.ts';
 import type { Extent } from './extents.ts';
 import type { StreamLimits } from './limits.ts';
 import type { Producers } from './producers.ts';
+import type { Decided } from './transactions/aborted.ts';
+import type { Participant } from './transactions/participant.ts';
+import type { TransactionSlot } from './transactions/slot.ts';
 
 /** Words of a row: entry (from the first one of the range), ordinal and count, offset (from the first one of the part), time (from that of the range). */
 export const rowWords = 4;
@@ -116,6 +119,12 @@ export class Stream {
   producers: Producers | null = null;
   /** When a new producer was last refused, and the lowest refused sequence of the latest ones (`producer-places.ts`); null: none was lately. */
   refusedProducers: { readonly at: number; readonly sequences: Map<string, number> } | null = null;
+  /** Transactional ids that are kept with it; null: it never had one. */
+  slot: TransactionSlot | null = null;
+  /** Null: no transaction has named it. */
+  participant: Participant | null = null;
+  /** A transaction was opened here, so offsets may belong to markers and aborted records. */
+  isTransactional = false;
   /** The closed range that was read last: the next read begins to search there. Not part of the state. */
   lastRead = 0;
   /** Readers here wait for its next record. Not part of the state. */
@@ -124,6 +133,20 @@ export class Stream {
   constructor(uid: number, limits: StreamLimits) {
     this.uid = uid;
     this.limits = limits;
+  }
+
+  /** No record before this offset is in an open transaction. Retention does not wait for transactions. */
+  get stable(): number {
+    return this.participant === null
+      ? this.next
+      : Math.max(this.first, Math.min(this.participant.firstOpen, this.next));
+  }
+  get decided(): Decided {
+    return { stable: this.stable, aborted: this.participant?.aborted ?? [] };
+  }
+  /** Where a reader of the last record begins. */
+  get last(): number {
+    return Math.max(this.first, Math.min(this.participant?.lastBefore(this.next) ?? this.next - 1, this.stable));
   }
 
   /** The offset of the record with this deduplication id; -1: none that counts has it. */

@@ -65,9 +65,9 @@ const rows: readonly Row[] = [
     name: 'young-producer-is-forgotten',
     pitfall: 'streams',
     mistake: 'a stream forgets a producer that may still repeat, to remember another one',
-    file: 'cluster/machine/streams/stream-machine.ts',
-    find: 'borrows ? forgettingByTime : this.#forgettingByCount',
-    replace: 'this.#forgettingByCount',
+    file: 'cluster/machine/streams/batches.ts',
+    find: 'borrows ? forgettingByTime : forgettingByCount(bounds)',
+    replace: 'forgettingByCount(bounds)',
   },
   {
     name: 'offset-of-a-group-moves-back',

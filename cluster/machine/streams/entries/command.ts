@@ -6,7 +6,8 @@
 // An entry is a record, and its id is its time and its offset. Both ascend, so ids have the order of the records. Answers name entries, and the node
 // reads them.
 
-import { isCount, isListOf, parseObject } from '../../metadata/checks.ts';
+import { isCount, isListOf } from '../../metadata/checks.ts';
+import { isFlag, optional, parseByKind, shaped, type Test } from '../shapes.ts';
 
 export type EntryId = readonly [time: number, offset: number];
 
@@ -149,7 +150,7 @@ export interface EntryAnswers {
 /** Why an operation was not carried out. */
 export type Obstacle =
   /** `again`: the entry has done enough. `tooLong`: the answer would be. */
-  | { readonly obstacle: 'noGroup' | 'compacted' | 'again' | 'tooLong' }
+  | { readonly obstacle: 'noGroup' | 'compacted' | 'transactional' | 'again' | 'tooLong' }
   /** `all`: the streams of the Raft group have too much together. */
   | { readonly obstacle: 'full'; readonly of: keyof GroupLimits | 'all' }
   /** The machine does not know the times of the records from this offset on. */
@@ -163,24 +164,10 @@ export const isPrompt = (kind: EntryKind): boolean => kind === 'state' || kind =
 /** Entries that one operation can name or get. */
 const entriesPerOperationMax = 16_384;
 
-type Test = (value: unknown) => boolean;
-
-const isFlag: Test = (value) => typeof value === 'boolean';
 const isName: Test = (value) => typeof value === 'string' && value.length <= 255;
 const isId: Test = (value) => isListOf(value, isCount) && value.length === 2;
 const areIds: Test = (value) => isListOf(value, isId) && value.length <= entriesPerOperationMax;
 const isFew: Test = (value) => isCount(value) && value <= entriesPerOperationMax + 1;
-const optional =
-  (test: Test): Test =>
-  (value) =>
-    value === undefined || test(value);
-const shaped = (tests: Readonly<Record<string, Test>>): Test => {
-  const fields = Object.entries(tests);
-  return (value) =>
-    typeof value === 'object' &&
-    value !== null &&
-    fields.every(([name, test]) => test((value as Record<string, unknown>)[name]));
-};
 
 const group = isName;
 const limits = shaped({ groups: isCount, consumers: isCount, pending: isCount });
@@ -215,8 +202,4 @@ const shapes: { readonly [Kind in EntryKind]: Test } = {
 };
 
 /** Null if the text is no operation that this machine knows. */
-export function parseEntryOperation(json: string): EntryOperation | null {
-  const value = parseObject(json);
-  const isKnown = typeof value?.kind === 'string' && Object.hasOwn(shapes, value.kind);
-  return isKnown && shapes[value.kind as EntryKind](value) ? (value as EntryOperation) : null;
-}
+export const parseEntryOperation = (json: string): EntryOperation | null => parseByKind(json, shapes);

@@ -45,6 +45,7 @@ export class Entries {
     // Offsets would not count the entries.
     if (stream.limits.compaction !== null || stream.compacted.ranges.length > 0)
       return textOf({ obstacle: 'compacted' });
+    if (stream.isTransactional) return textOf({ obstacle: 'transactional' });
     const run: Run = {
       stream,
       ranges,

@@ -1,0 +1,132 @@
+// What one stream knows of the transactions that it takes part in. `command.ts` has their path. PURE.
+//
+// State owned: the open transaction of each producer, the number of its last ended one, and the aborted transactions whose markers the stream has.
+//
+// Invariant: an aborted row stays for as long as any of its records, and goes with its marker. Clients take a row without a marker for one without an end.
+
+import type { ByteReader, Steps } from '../../bytes.ts';
+import type { Sections } from '../../images.ts';
+import { type AbortedRow, countBefore } from './aborted.ts';
+import type { ProducerEpoch, TransactionCommand } from './command.ts';
+import { captureRows, restoreRows } from './json-rows.ts';
+import type { Marker } from './marker.ts';
+
+export type OpenTransaction = Omit<TransactionCommand<'open'>, 'kind' | 'rowsMax'>;
+
+/** The offsets of the first and the last record of an open transaction. */
+type Span = readonly [first: number, last: number];
+
+const never = Number.POSITIVE_INFINITY;
+
+export class Participant {
+  /** By producer, as the next two. */
+  readonly #open = new Map<string, OpenTransaction>();
+  /** The lowest first offset comes first. */
+  readonly #spans = new Map<string, Span>();
+  /** The one that ended longest ago comes first. */
+  readonly #ended = new Map<string, number>();
+  /** Rows are added in place, and removed by a copy: a read in flight keeps the rows of its records. */
+  #aborted: AbortedRow[] = [];
+  /** The offset after the last transactional batch or marker. */
+  #end = 0;
+  /** The last record before `#end` that is committed, or in no transaction. */
+  #last = 0;
+
+  get rows(): number {
+    return this.#open.size + this.#ended.size + this.#aborted.length;
+  }
+  get aborted(): readonly AbortedRow[] {
+    return this.#aborted;
+  }
+  /** The offset of the first record of an open transaction; infinite: there is none. */
+  get firstOpen(): number {
+    for (const [first] of this.#spans.values()) return first;
+    return never;
+  }
+
+  /** The offset of the last record that is committed, or in no transaction. `next`: that of the stream. */
+  lastBefore(next: number): number {
+    return next > this.#end ? next - 1 : this.#last;
+  }
+  transactions(): Iterable<OpenTransaction> {
+    return this.#open.values();
+  }
+  transactionOf(producer: string): OpenTransaction | undefined {
+    return this.#open.get(producer);
+  }
+  /** The first offset of the producer's open transaction; -1: it has no records here. */
+  firstOf(producer: string): number {
+    return this.#spans.get(producer)?.[0] ?? -1;
+  }
+  isOpenFor({ producer, epoch }: ProducerEpoch): boolean {
+    return this.#open.get(producer)?.epoch === epoch;
+  }
+
+  /** False: the transaction has ended, or another one of its producer is open. */
+  open({ producer, epoch, number, slot, isFirst }: OpenTransaction, now: number): boolean {
+    const known = this.#open.get(producer);
+    if (known !== undefined) return known.number === number;
+    if (number <= now || number <= (this.#ended.get(producer) ?? 0)) return false;
+    this.#open.set(producer, { producer, epoch, number, slot, isFirst });
+    return true;
+  }
+
+  /** The producer's open transaction has got the offsets [first, next). */
+  wrote(producer: string, first: number, next: number): void {
+    this.#spans.set(producer, [this.#spans.get(producer)?.[0] ?? first, next - 1]);
+    this.#take(first, next);
+  }
+
+  /** `written`: the transaction has records here, and the caller must append the marker at `offset`. `absent`: it was not open. */
+  mark({ producer, number, commits }: Marker, offset: number): 'written' | 'empty' | 'absent' {
+    const ended = Math.max(number, this.#ended.get(producer) ?? 0);
+    this.#ended.delete(producer);
+    this.#ended.set(producer, ended);
+    const open = this.#open.get(producer);
+    if (open?.number !== number) return 'absent';
+    const span = this.#spans.get(producer);
+    this.#open.delete(producer);
+    if (span === undefined) return 'empty';
+    this.#spans.delete(producer);
+    this.#take(offset, offset + 1);
+    if (commits) this.#last = Math.max(this.#last, span[1]);
+    else this.#aborted.push([producer, span[0], offset, Math.min(this.firstOpen, offset + 1)]);
+    return 'written';
+  }
+
+  #take(first: number, next: number): void {
+    this.#last = this.lastBefore(first);
+    this.#end = next;
+  }
+
+  /** No aborted record is left before this offset. */
+  forgetAborted(offset: number): void {
+    const count = countBefore(this.#aborted, offset);
+    if (count > 0) this.#aborted = this.#aborted.slice(count);
+  }
+
+  /** Forgets ended transactions that can no longer be opened. Returns when that must be done again. */
+  forgetEnded(now: number): number {
+    for (const [producer, number] of this.#ended) {
+      if (number > now) return number;
+      this.#ended.delete(producer);
+    }
+    return never;
+  }
+
+  capture(sections: Sections): void {
+    for (const offset of [this.#end, this.#last]) sections.bytes.u64(offset);
+    captureRows(sections, this.#open.values());
+    captureRows(sections, this.#spans);
+    captureRows(sections, this.#ended);
+    captureRows(sections, this.#aborted);
+  }
+
+  *restore(reader: ByteReader): Steps {
+    [this.#end, this.#last] = [reader.u64(), reader.u64()];
+    yield* restoreRows<OpenTransaction>(reader, (row) => this.#open.set(row.producer, row));
+    yield* restoreRows<[string, Span]>(reader, (row) => this.#spans.set(...row));
+    yield* restoreRows<[string, number]>(reader, (row) => this.#ended.set(...row));
+    yield* restoreRows<AbortedRow>(reader, (row) => this.#aborted.push(row));
+  }
+}
