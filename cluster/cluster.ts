@@ -2,11 +2,10 @@
 
 import { Background } from './background/background.ts';
 import { steadyDisk } from './background/steady-disk.ts';
-import { Conversion, type EncryptionStatus } from './encryption/conversion.ts';
+import { Conversion } from './encryption/conversion.ts';
 import { openEncryption } from './encryption/node-key.ts';
 import { Host } from './host/host.ts';
-import { type DeadLetterCounts, owesSomething } from './leading/outbox-driver.ts';
-import type { Durations } from './log/time-histogram.ts';
+import { owesSomething } from './leading/outbox-driver.ts';
 import type { Log } from './log/types.ts';
 import { ResultCode } from './machine/commands.ts';
 import { isVolatileGroup, metadataGroup } from './machine/groups.ts';
@@ -15,15 +14,17 @@ import { blockedLeaves } from './machine/metadata/blocked-leaves.ts';
 import { replicasWanted, wouldLeaveOneCopy } from './machine/metadata/copies.ts';
 import { leavesWith, nodeNamesOf, nodesOf } from './machine/metadata/processes.ts';
 import { MemberRefusal, refusalText } from './machine/metadata/refusals.ts';
-import { lossesOf, type ZoneLoss } from './machine/metadata/zones.ts';
-import type { MemberState, MetadataCommand, MetadataView, NodeAddress } from './machine/metadata-types.ts';
+import { lossesOf } from './machine/metadata/zones.ts';
+import type { MetadataCommand, MetadataView, NodeAddress } from './machine/metadata-types.ts';
 import type { WaitingMessage } from './machine/queue/fifo.ts';
 import type { LastValuePage, LastValueSearch } from './machine/queue/last-values.ts';
 import type { Place } from './machine/queue/queue.ts';
 import type { WaitingPage } from './machine/queue/waiting-pages.ts';
-import type { ShardMachine, ShardTotals } from './machine/shard/shard.ts';
+import type { ShardMachine } from './machine/shard/shard.ts';
 import type { ConsumerGroups } from './machine/streams/consumer-groups.ts';
+import type { Stream } from './machine/streams/stream.ts';
 import { StreamMachine } from './machine/streams/stream-machine.ts';
+import type { Transaction } from './machine/streams/transactions/slot.ts';
 import { isInForce, notYetInForce } from './machine/versions.ts';
 import { Door, joinRefusalText } from './membership/joining.ts';
 import { openNodeLog } from './node-log.ts';
@@ -39,200 +40,21 @@ import type { Feed } from './remote-reads/feed.ts';
 import type { LatestStatus } from './remote-reads/feeds.ts';
 import type { MessageViews } from './remote-reads/messages.ts';
 import { lostGroupsMark } from './replica/lost-groups.ts';
-import type { StreamAnswer, StreamStart, StreamStatus, Streams, TimeAnswer, TimeQuestion } from './streams/api.ts';
-import type { StreamGap } from './streams/missing-ranges.ts';
+import type { ClusterMeasures, ClusterStatus, OwnQueues } from './status.ts';
+import type {
+  Isolation,
+  ReadManner,
+  StreamAnswer,
+  StreamStart,
+  StreamStatus,
+  Streams,
+  TimeAnswer,
+  TimeQuestion,
+} from './streams/api.ts';
 import { Segments } from './streams/segments.ts';
 import { isStream } from './streams/stream-service.ts';
 import { createTransport } from './transport/transport.ts';
 import type { TransportEvents } from './transport/types.ts';
-
-export interface GroupStatus {
-  readonly group: number;
-  readonly name: string;
-  readonly role: string;
-  /** Node number of the leader; 0 if unknown. */
-  readonly leader: number;
-  readonly term: number;
-  readonly commit: number;
-  readonly applied: number;
-  readonly lastIndex: number;
-  readonly snapshotIndex: number;
-  /** For each other replica, how many entries it lacks. Only the leader knows that. */
-  readonly lag: readonly {
-    readonly node: number;
-    readonly match: number;
-    readonly behind: number;
-    /** The replica does not vote in the group. */
-    readonly learns: boolean;
-  }[];
-  /** Why this replica halted; null if it works. */
-  readonly halted: string | null;
-  /**
-   * The replica lacks something that it should have: it lost entries, and does not vote until it has them again; or records of streams are being copied from other
-   * nodes.
-   */
-  readonly repairing: boolean;
-  /** The replica has not yet applied what was committed while its node was down. The node's clients wait for that. */
-  readonly catchingUp: boolean;
-  /** The replica's files are damaged, or were damaged and it still lacks entries. */
-  readonly damaged: boolean;
-  /** Why a damaged replica is not being rebuilt yet; null if it is, or is not damaged. */
-  readonly waitsFor: string | null;
-  /** Other nodes that report their replica of this group as damaged or incomplete. */
-  readonly damagedOn: readonly number[];
-}
-
-/** Measurements besides the status: sums since the start of the process, and present values. */
-export interface ClusterMeasures {
-  /** Elections this node started, and elections it won. */
-  readonly elections: { readonly begun: number; readonly won: number };
-  /** Time until writes were durable. */
-  readonly writeTimes: Durations;
-  /** Time until publishes were confirmed, measured for the first one of each batch. */
-  readonly confirmTimes: Durations;
-  /** Requests of this node's sessions that are not applied yet: their bytes, and the age of the oldest. */
-  readonly unapplied: { readonly bytes: number; readonly milliseconds: number };
-  readonly deadLetters: Readonly<DeadLetterCounts>;
-  /** Copies of broadcasts for other processes that did not take them. */
-  readonly broadcastsDropped: number;
-  /** Numbers of each group's queues, as the replicas here know them; volatile groups are combined. */
-  readonly queues: readonly {
-    readonly group: string;
-    readonly queues: number;
-    readonly ready: number;
-    readonly unsettled: number;
-    /** Delayed messages that are not due yet. */
-    readonly delayed: number;
-    readonly departing: number;
-    readonly consumers: number;
-    readonly bytes: number;
-    readonly lastValues: number;
-  }[];
-  /** Streams by group. */
-  readonly streams: readonly {
-    readonly group: string;
-    readonly streams: number;
-    readonly records: number;
-    readonly bytes: number;
-  }[];
-}
-
-/** Queues of one group, for statistics. */
-export interface OwnQueues {
-  readonly group: number;
-  /** True: the group's queues are streams, and `ready` counts their records. */
-  readonly areStreams: boolean;
-  /** Index of the last applied entry. */
-  readonly applied: number;
-  /** The stamp that an entry made now would get, in milliseconds since 1970. */
-  readonly now: number;
-  /** May be read over several turns: queues that are created or deleted meanwhile may be missing. */
-  readonly queues: Iterable<QueueStatus>;
-  /** Sums of the numbers of these queues. */
-  totals(): ShardTotals;
-  /** Index of the entry with the first ready message of a queue; 0 if there is none. */
-  headOf(uid: number): number;
-}
-
-export interface ClusterStatus {
-  readonly clusterName: string;
-  readonly clusterId: string;
-  readonly node: number;
-  readonly name: string;
-  readonly incarnation: number;
-  readonly ready: boolean;
-  /** This node leads nothing, for maintenance (`drain`). */
-  readonly drained: boolean;
-  /** True if this node runs alone, because all others are lost for good (`ClusterOptions.isRescue`). */
-  readonly isRescue: boolean;
-  /** The nodes of the cluster, by number. */
-  readonly nodes: readonly {
-    readonly node: number;
-    readonly name: string;
-    readonly state: MemberState;
-    readonly up: boolean;
-    readonly peer: string;
-    readonly incarnation: number;
-    readonly uuid: string;
-    readonly pid: number;
-    readonly amqp: string;
-    readonly http: string;
-    /** '': none, or not known yet. */
-    readonly zone: string;
-    /** Where clients find each door, by its scheme; empty until the node has described itself. */
-    readonly doors: Readonly<Record<string, string>>;
-    /** The number of the node's first process, which is this one if the node has one process. */
-    readonly processOf: number;
-    /** Why this node refuses the other one's certificate. Absent: it does not. */
-    readonly certificateProblem?: string;
-  }[];
-  /** Nodes and processes that cannot leave now, because no other one can take their replicas. All by name. */
-  readonly blockedLeaves: readonly {
-    readonly name: string;
-    readonly shards: number;
-    /** These cannot be reached, or have low disks, and could take the replicas otherwise. */
-    readonly down: readonly string[];
-    readonly low: readonly string[];
-  }[];
-  readonly zones: {
-    /** Zones whose loss would stop shards, or the metadata. */
-    readonly losses: readonly ZoneLoss[];
-    /** Why this node's own zone does not count yet; null: it does, or there is none. */
-    readonly waitsFor: string | null;
-    /** Nodes that get no new replicas, because their disks are low. */
-    readonly low: readonly number[];
-  };
-  /** The nodes of each shard, and its target nodes; `target` is null if no move is in progress. */
-  readonly placements: readonly {
-    readonly group: number;
-    readonly voters: readonly number[];
-    readonly target: readonly number[] | null;
-    /** Node number of the leader; 0 if unknown. */
-    readonly leader: number;
-  }[];
-  /** The replicas that each shard should have. It has fewer after nodes have left, and until new ones have their copies. */
-  readonly replicasWanted: number;
-  readonly groups: readonly GroupStatus[];
-  readonly log: {
-    readonly files: number;
-    readonly bytes: number;
-    readonly cachedBytes: number;
-    /** Live bytes in files behind the compaction points, as far as known. */
-    readonly liveBytes: number;
-    /** The upper bound for `bytes`. */
-    readonly boundBytes: number;
-    /** Bytes appended since the start of the process. */
-    readonly appendedBytes: number;
-    /** Bytes rewritten by compaction since the start of the process. */
-    readonly rewrittenBytes: number;
-    readonly syncs: number;
-    /** Complete passes over all sealed files to find damage. */
-    readonly scrubPasses: number;
-    /** Bytes read to find damage in sealed files. */
-    readonly scrubbedBytes: number;
-    /** Damaged files that were set aside. They may be examined and deleted. */
-    readonly setAside: readonly string[];
-  };
-  /** Whether messages are encrypted on the disk of this node. */
-  readonly encryption: EncryptionStatus;
-  readonly disk: {
-    readonly room: 'ok' | 'low' | 'full';
-    readonly free: number | null;
-    readonly total: number | null;
-    /** Below this many free bytes publishers are paused; null if not known yet. */
-    readonly lowBytes: number | null;
-  };
-  /** Why publishers are paused; null if they are not. */
-  readonly alarm: string | null;
-  readonly streams: {
-    /** Nodes whose disks are so full that streams with a replica there take no records. Publishers to queues do not wait yet. */
-    readonly refusedBy: readonly number[];
-    /** The largest stream with a replica on this node; null: there is none. */
-    readonly largest: { readonly uid: number; readonly bytes: number } | null;
-    /** Records that replicas on this node lack, and could not copy from other nodes: the first hundred gaps. */
-    readonly gaps: readonly StreamGap[];
-  };
-}
 
 /** A node with an empty data folder that asks to join the cluster. */
 export interface JoinRequest {
@@ -299,6 +121,10 @@ export interface Cluster extends Streams {
   ledTerm(group: number): number;
   /** The consumer groups of Kafka's clients that a stream keeps, by this node's replica. Undefined: there are none, or no replica. */
   consumerGroups(group: number, stream: number): ConsumerGroups | undefined;
+  /** What a stream keeps of Kafka's producers and transactions, by this node's replica. Undefined: there is no replica, or it lacks the stream. */
+  producerTables(group: number, stream: number): Pick<Stream, 'slot' | 'participant' | 'producers'> | undefined;
+  /** Calls `done` once this node, as the leader of its slot, has written all markers of a decided transaction. Returns a function that stops the waiting. */
+  whenMarked(transaction: Transaction, done: () => void): () => void;
   /** True if this node reaches the other one, and it is not about to stop. */
   isUp(node: number): boolean;
   /** Like `alarm`, for one group alone: a disk has no room for more records of its streams. Null for any group of queues. */
@@ -556,8 +382,14 @@ class NodeCluster implements Cluster {
     return replica?.leads === true ? replica.raft.status().term : 0;
   }
   consumerGroups(group: number, stream: number): ConsumerGroups | undefined {
+    return this.producerTables(group, stream)?.groups ?? undefined;
+  }
+  producerTables(group: number, stream: number): Stream | undefined {
     const machine = this.#host.groups.get(group)?.machine;
-    return machine instanceof StreamMachine ? (machine.stream(stream)?.groups ?? undefined) : undefined;
+    return machine instanceof StreamMachine ? machine.stream(stream) : undefined;
+  }
+  whenMarked(transaction: Transaction, done: () => void): () => void {
+    return this.#host.streams.transactions.whenMarked(transaction, done);
   }
   isUp(node: number): boolean {
     return node === this.node || !this.#host.isInDoubt(node);
@@ -629,15 +461,15 @@ class NodeCluster implements Cluster {
     bytesMax: number,
     isWanted: () => boolean,
     done: (answer: StreamAnswer) => void,
-    borrows?: boolean,
+    manner?: ReadManner,
   ): void {
-    this.#host.streams.readStream(group, uid, from, bytesMax, isWanted, done, borrows);
+    this.#host.streams.readStream(group, uid, from, bytesMax, isWanted, done, manner);
   }
   searchStream(owner: object, question: TimeQuestion, isWanted: () => boolean): Promise<TimeAnswer> {
     return this.#host.streams.searchStream(owner, question, isWanted);
   }
-  awaitStream(group: number, uid: number, from: number, readable: () => void): () => void {
-    return this.#host.streams.awaitStream(group, uid, from, readable);
+  awaitStream(group: number, uid: number, from: number, readable: () => void, isolation?: Isolation): () => void {
+    return this.#host.streams.awaitStream(group, uid, from, readable, isolation);
   }
   storeStreamPlace(group: number, uid: number, name: string, next: number): void {
     this.#host.streams.storeStreamPlace(group, uid, name, next);

@@ -1,7 +1,7 @@
 // The interface of the cluster: the only file that node/ may import.
 
 export { crc32, crc32c } from './checksums/sums.ts';
-export type { Cluster, ClusterMeasures, ClusterStatus, GroupStatus, JoinRequest, OwnQueues } from './cluster.ts';
+export type { Cluster, JoinRequest } from './cluster.ts';
 export { openCluster } from './cluster.ts';
 export { EncryptionError } from './encryption/errors.ts';
 export { type EncryptionKeys, findNodeKey, nodeKeyPaths } from './encryption/node-key.ts';
@@ -109,6 +109,7 @@ export {
   type GroupCommand,
   nextVersion,
   type StoredGroup,
+  type StoredOffset,
 } from './machine/streams/consumer-groups.ts';
 export type {
   EntryAnswer,
@@ -121,7 +122,27 @@ export type {
   Obstacle,
 } from './machine/streams/entries/command.ts';
 export { parseMaxAge } from './machine/streams/limits.ts';
-export { batchHeadBytes, isRecordBatch, offsetsOf, recordsPerByteMax } from './machine/streams/record-batch.ts';
+export type { KnownProducer } from './machine/streams/producers.ts';
+export {
+  batchAttribute,
+  batchHeadBytes,
+  batchKey,
+  batchLayout,
+  isRecordBatch,
+  offsetsOf,
+  readClaim,
+  recordsPerByteMax,
+} from './machine/streams/record-batch.ts';
+export type { AbortedRow } from './machine/streams/transactions/aborted.ts';
+export {
+  epochMax,
+  type ProducerEpoch,
+  type ProducerState,
+  type TransactionAnswer,
+  type TransactionCommand,
+  type TransactionProblem,
+} from './machine/streams/transactions/command.ts';
+export type { Transaction, TransactionalId } from './machine/streams/transactions/slot.ts';
 export { isInForce, type Novelty, notYetInForce } from './machine/versions.ts';
 export { type Format, type Formation, FormationError, formCluster, parseFormat } from './membership/formation.ts';
 export { type Joining, joinCluster, type Membership, parseMembership } from './membership/joining.ts';
@@ -168,7 +189,9 @@ export type { MissingReason } from './questions/asker.ts';
 export type { Answers, AskOptions } from './questions/questions.ts';
 export type { Feed } from './remote-reads/feed.ts';
 export type { MessageViews } from './remote-reads/messages.ts';
+export type { ClusterMeasures, ClusterStatus, GroupStatus, OwnQueues } from './status.ts';
 export type {
+  Isolation,
   LostRecords,
   StreamAnswer,
   StreamPiece,

@@ -18,12 +18,26 @@
 // `group` is the `shard` of the queue record. All of this works on every node, with or without a replica of the group.
 
 import type { MessageView } from '../machine/message-view.ts';
+import type { AbortedRow } from '../machine/streams/transactions/aborted.ts';
 
 /**
  * Where to begin: an offset; the first record; the last record; after the last record; or the first record not older than a time (milliseconds since
  * 1970). If retention has removed the named record, reading begins with the first that is left. An offset beyond the end waits for that record.
  */
 export type StreamStart = number | 'first' | 'last' | 'next' | { readonly time: number };
+
+/**
+ * What a reader sees of Kafka's transactions. `committed`: records up to the first open transaction, without markers and aborted ones. `stable`: up to
+ * there with both, and `StreamPiece.aborted`. `all`: every record.
+ */
+export type Isolation = 'committed' | 'stable' | 'all';
+
+export interface ReadManner {
+  /** Absent: `committed`. */
+  readonly isolation?: Isolation;
+  /** The answer may have `giveBack`. */
+  readonly borrows?: boolean;
+}
 
 /** A message, or a batch of Kafka's format with several offsets (`offsetsOf`). */
 export interface StreamRecord {
@@ -37,12 +51,14 @@ export interface StreamRecord {
 
 export interface StreamPiece {
   /**
-   * Without gaps, by ascending offsets. Empty, if `next` was asked for: there is no record from there on yet. Empty otherwise: the reader's start is at
+   * By ascending offsets. Empty, if `next` was asked for: there is no record from there on yet. Empty otherwise: the reader continues at
    * `next`, which may lie within a batch.
    */
   readonly records: readonly StreamRecord[];
   /** The offset to read or wait for next. */
   readonly next: number;
+  /** The aborted transactions that overlap the records, by their first offsets. Absent: the stream has no transactions. */
+  readonly aborted?: readonly AbortedRow[];
   /**
    * Only for a reader that borrows: lets later reads overwrite the records. Call it once nothing can read their bytes any more, not even a socket. It is
    * harmless to call it twice, or never.
@@ -68,6 +84,9 @@ export interface StreamStatus {
   readonly first: number;
   /** The offset that the next record gets. */
   readonly next: number;
+  /** Only for a stream with transactions: the first offset of an open one, or else `next`; and where a reader of the last record begins. */
+  readonly stable?: number;
+  readonly last?: number;
   /** Bytes of its records: properties, bodies and a few bytes for each. */
   readonly bytes: number;
   /** Times of the first and the last record, in milliseconds since 1970; null if it has none. The first one may be that of an earlier record. */
@@ -111,7 +130,7 @@ export interface Streams {
   streamStatus(group: number, uid: number, done: (status: StreamStatus | undefined) => void): void;
   /**
    * Records from `from` on, until they have about `bytesMax` bytes together; at least one if there is one. The request is repeated until it is answered, or
-   * `isWanted` returns false. `done` may be called before this returns, and is called once. `borrows`: the answer may have `giveBack`.
+   * `isWanted` returns false. `done` may be called before this returns, and is called once.
    */
   readStream(
     group: number,
@@ -120,7 +139,7 @@ export interface Streams {
     bytesMax: number,
     isWanted: () => boolean,
     done: (answer: StreamAnswer) => void,
-    borrows?: boolean,
+    manner?: ReadManner,
   ): void;
   /** Finds a record by its own time. A few searches of one `owner` run at a time, and each ends with null once `isWanted` returns false. */
   searchStream(owner: object, question: TimeQuestion, isWanted: () => boolean): Promise<TimeAnswer>;
@@ -128,7 +147,7 @@ export interface Streams {
    * Calls `readable` once, in a later turn, when the stream has a record at `from` or beyond, or was deleted; it may also be called without reason. So
    * read again, and wait again if there is nothing. Returns a function that stops the waiting.
    */
-  awaitStream(group: number, uid: number, from: number, readable: () => void): () => void;
+  awaitStream(group: number, uid: number, from: number, readable: () => void, isolation?: Isolation): () => void;
   /**
    * Stores that a named reader has acknowledged everything before offset `next`. Places of a reader that come faster than once a second are joined, and the last
    * one counts. A place never moves backwards by an older request. At most 255 bytes of name. To begin anew, a reader names an offset in `readStream`.

@@ -5,6 +5,8 @@
 // The machine has the steps of each range (`../machine/streams/compaction.ts`). A range takes the place of others once all replicas that answer have copied
 // it, and a majority has. So nothing depends on how this code reads and writes records.
 //
+// A pass ends before the first open transaction. It removes aborted records and markers, so a clean range needs no aborted rows.
+//
 // State owned: the running pass, one at a time, pauses after failures, and since when offered ranges wait for their copies. A pass that ends early has only removed what later
 // records replace; another one begins anew.
 
@@ -13,8 +15,9 @@ import type { LeaderBatches } from '../leading/leader-batches.ts';
 import { assert } from '../machine/streams/assert.ts';
 import type { CompactionCommand } from '../machine/streams/compaction.ts';
 import { endOf, type FoundPart, type RangePart } from '../machine/streams/ranges.ts';
-import { offsetsOf } from '../machine/streams/record-batch.ts';
+import { attributesOf, batchAttribute, offsetsOf } from '../machine/streams/record-batch.ts';
 import type { Stream } from '../machine/streams/stream.ts';
+import { abortedIn, committedFilter, type Decided } from '../machine/streams/transactions/aborted.ts';
 import type { CompactionLimits, ReportEvent, ReportFailure } from '../options.ts';
 import { type Clock, isDiskFailure, isWithoutRoom } from '../ports.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -62,9 +65,14 @@ interface Pass {
   readonly uid: number;
   /** The stream's next offset when the pass began. */
   readonly next: number;
+  /** The stream's transactions at that time. */
+  readonly decided: Decided;
   /** Offsets that the pass has read beyond the end of the last one. It reads each of them twice. */
   dirtyRead: number;
 }
+
+/** As `Rewriter.add` takes them. */
+type ReadRecords = (record: StreamRecord, isCommitted: boolean) => readonly KeyedRecord[] | null;
 
 export class Compactor {
   readonly #context: CompactorContext;
@@ -142,7 +150,14 @@ export class Compactor {
         const dirty = this.#dirtyBytes(replica, stream, now);
         if (dirty <= most || this.#setbacks.isPaused(`${stream.uid}`)) continue;
         most = dirty;
-        best = { replica, term: replica.group.raft.term, uid: stream.uid, next: stream.next, dirtyRead: 0 };
+        best = {
+          replica,
+          term: replica.group.raft.term,
+          uid: stream.uid,
+          next: stream.next,
+          decided: stream.decided,
+          dirtyRead: 0,
+        };
       }
     }
     return best;
@@ -159,7 +174,7 @@ export class Compactor {
       isWhole &&= this.#isHere(replica, range);
       if (!isWhole && endOf(part) <= compacted.end) return 0;
       all += part.bytes;
-      const isDirty = isWhole && endOf(part) > compacted.end;
+      const isDirty = isWhole && endOf(part) > compacted.end && endOf(part) <= stream.stable;
       if (isDirty && part.lastTime + limits.compaction.after <= now) dirty += part.bytes;
     }
     if (dirty > 0 && dirty >= this.#context.limits.dirtyShare * all) return dirty;
@@ -175,7 +190,7 @@ export class Compactor {
     const end = await this.#gather(pass, compacted.end, keys);
     const goneTo = tombstonesTo(this.#streamOf(pass), group.stamp());
     // Kafka's clients read until they are behind the last offset. So the last record stays, until another pass finds later ones.
-    const last = this.#streamOf(pass).next - 1;
+    const last = pass.decided.stable - 1;
     let [hasTombstones, hasUnreadable] = [false, false];
     const stays = ({ key, offset, isTombstone }: KeyedRecord): boolean => {
       if (key === null) return true;
@@ -185,7 +200,8 @@ export class Compactor {
       hasTombstones ||= isTombstone;
       return true;
     };
-    const read = (record: StreamRecord): readonly KeyedRecord[] | null => {
+    const read: ReadRecords = (record, isCommitted) => {
+      if (!isCommitted) return record.offset === last && isMarker(record) ? null : [];
       const records = this.#context.format.read(record);
       hasUnreadable ||= records === null;
       return records;
@@ -215,10 +231,12 @@ export class Compactor {
     let end = from;
     for (const { range, part } of [...machine.ranges.partsOf(stream)]) {
       if (endOf(part) <= end) continue;
+      if (endOf(part) > pass.decided.stable) break;
       const after = stream.limits.compaction?.after ?? Number.POSITIVE_INFINITY;
       if (part.lastTime + after > group.stamp() || !this.#isHere(pass.replica, range)) break;
       let fullAt = -1;
-      await this.#each(pass, { range, part }, Math.max(end, part.first), (record) => {
+      await this.#each(pass, { range, part }, Math.max(end, part.first), (record, isCommitted) => {
+        if (!isCommitted) return true;
         for (const { key, offset } of this.#context.format.read(record) ?? [])
           if (fullAt < 0 && key !== null && offset >= end && !keys.add(key, offset)) fullAt = offset;
         return fullAt < 0;
@@ -241,6 +259,7 @@ export class Compactor {
     let bytes = 0;
     for (const found of pass.replica.machine.ranges.partsOf(this.#streamOf(pass))) {
       if (endOf(found.part) <= from) continue;
+      if (endOf(found.part) > pass.decided.stable) break;
       bytes += found.part.bytes;
       const offsets = endOf(found.part) - (parts[0]?.part.first ?? found.part.first);
       const isFull = bytes > rangeBytesMax || parts.length === partsMax || offsets > rangeOffsetsMax;
@@ -258,7 +277,7 @@ export class Compactor {
   async #replace(
     pass: Pass,
     parts: readonly FoundPart[],
-    read: (record: StreamRecord) => readonly KeyedRecord[] | null,
+    read: ReadRecords,
     stays: (record: KeyedRecord) => boolean,
   ): Promise<void> {
     const { segments, format } = this.#context;
@@ -272,7 +291,9 @@ export class Compactor {
     await segments.write(id, async (filler) => {
       const rewriter = new Rewriter(format, pass.uid, stays, filler);
       for (const old of parts)
-        await this.#each(pass, old, old.part.first, (record) => rewriter.add(record, read(record)));
+        await this.#each(pass, old, old.part.first, (record, isCommitted) =>
+          rewriter.add(record, read(record, isCommitted)),
+        );
       part = rewriter.end();
       assert(part === null || isWithin(part, parts), 'a clean range has offsets outside of those that it replaces');
       removed = rewriter.removed;
@@ -327,11 +348,12 @@ export class Compactor {
     pass: Pass,
     { range, part }: FoundPart,
     first: number,
-    visit: (record: StreamRecord) => boolean | Promise<void>,
+    visit: (record: StreamRecord, isCommitted: boolean) => boolean | Promise<void>,
   ): Promise<void> {
     const { background, segments } = this.#context;
     const work = background.begin();
     const id = { group: pass.replica.group.id, range };
+    const isCommitted = committedFilter(abortedIn(pass.decided.aborted, part.first, endOf(part)));
     for (let next = first; ; ) {
       const records = await segments.read(id, pass.uid, next, 0, readBytes);
       if (records === null) throw new Interrupted();
@@ -342,7 +364,7 @@ export class Compactor {
           'compaction has not read all records of a part',
         );
       for (const record of records) {
-        const isWanted = visit(record);
+        const isWanted = visit(record, isCommitted(record));
         if (isWanted === false) return;
         if (isWanted !== true) await isWanted;
       }
@@ -355,6 +377,8 @@ export class Compactor {
     }
   }
 }
+
+const isMarker = ({ message }: StreamRecord): boolean => (attributesOf(message) & batchAttribute.control) !== 0;
 
 const isWithin = (clean: Pick<RangePart, 'first' | 'count'>, replaced: readonly FoundPart[]): boolean =>
   clean.first >= replaced[0]!.part.first && endOf(clean) <= endOf(replaced.at(-1)!.part);

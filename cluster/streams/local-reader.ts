@@ -16,9 +16,11 @@ import type { ReportEvent } from '../options.ts';
 import type { MessageViews } from '../remote-reads/messages.ts';
 import type { LostRecords, StreamAnswer, StreamRecord, StreamStart, StreamStatus } from './api.ts';
 import { HeldRecords } from './held-records.ts';
+import { stablePart } from './isolation.ts';
 import type { Loan } from './read-buffers.ts';
 import type { SegmentId } from './segment-format.ts';
 import type { Segments } from './segments.ts';
+import type { ReadQuestion } from './stream-wire.ts';
 
 export interface LocalReaderContext {
   readonly log: Pick<Log, 'read'>;
@@ -68,33 +70,32 @@ export class LocalReader {
   }
 
   /** With a `loan`, records from a segment lie in its memory, and the answer has `giveBack`. */
-  read(
-    group: number,
-    uid: number,
-    from: StreamStart,
-    bytesMax: number,
-    done: Done,
-    loan?: Loan,
-    attempts = attemptsMax,
-  ): void {
+  read(group: number, question: ReadQuestion, done: Done, loan?: Loan, attempts = attemptsMax): void {
+    const { kind, uid, from, bytesMax } = question;
     const stream = this.#find(group, uid);
     if (stream === undefined) return done(null);
     if (stream === 'unknown' || attempts === 0) return done('unknown');
     const machine = this.#context.machine(group)!;
-    const { first, next } = stream;
+    const { next } = stream;
+    // Taken now, because compaction may remove aborted rows while their records are being read.
+    const decided = kind === 'read' && stream.isTransactional ? stream.decided : null;
     const time = typeof from === 'object' ? from.time : 0;
-    const offset = offsetOf(from, first, next);
+    const offset = offsetOf(from, stream);
+    if (decided !== null && offset >= decided.stable && time === 0) return done({ records: [], next: offset });
     const place = typeof from === 'object' ? machine.findTime(stream, time) : machine.findOffset(stream, offset);
     // Offsets from there on may be without records.
     if (place === undefined) return done({ records: [], next: Math.max(offset, next) });
-    const again = () => this.read(group, uid, from, bytesMax, done, loan, attempts - 1);
+    const again = () => this.read(group, question, done, loan, attempts - 1);
     const lent = loan && place.kind === 'segment' ? { giveBack: loan.giveBack } : null;
     const take = (records: readonly StreamRecord[] | 'again' | 'unknown') => {
       if (records === 'again') again();
       else if (records === 'unknown') done('unknown');
       // The reader asks again by the offset, so that it knows where to cut a batch.
       else if (from !== offset && (records[0]?.offset ?? offset) < offset) done({ records: [], next: offset });
-      else done({ records, next: records.length === 0 ? offset : endOf(records[records.length - 1]!), ...lent });
+      else {
+        const piece = { records, next: records.length === 0 ? offset : endOf(records[records.length - 1]!), ...lent };
+        done(decided === null ? piece : stablePart(piece, offset, decided));
+      }
     };
     if (place.kind === 'log')
       return this.#readLog(group, uid, place, Math.max(offset, place.part.first), time, bytesMax, take);
@@ -225,10 +226,10 @@ export class LocalReader {
 /** The offset after a record. */
 const endOf = ({ offset, message }: StreamRecord): number => offset + offsetsOf(message);
 
-const offsetOf = (from: StreamStart, first: number, next: number): number => {
-  if (typeof from === 'number') return Math.max(from, first);
-  if (from === 'next') return next;
-  return from === 'last' ? Math.max(first, next - 1) : first;
+const offsetOf = (from: StreamStart, stream: Stream): number => {
+  if (typeof from === 'number') return Math.max(from, stream.first);
+  if (from === 'next') return stream.stable;
+  return from === 'last' ? stream.last : stream.first;
 };
 
 /** The next rows, as long as their entries are close to each other. */
@@ -249,6 +250,7 @@ export function statusOf(stream: Stream): StreamStatus {
     uid,
     first,
     next,
+    ...(stream.isTransactional && { stable: stream.stable, last: stream.last }),
     bytes,
     firstTime: hasRecords ? firstTime : null,
     lastTime: hasRecords ? lastTime : null,

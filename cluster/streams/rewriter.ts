@@ -36,7 +36,7 @@ export class Rewriter {
     this.#filler = filler;
   }
 
-  /** `records`: those of the message; null: they cannot be read, and stay. */
+  /** `records`: those of the message; null: it stays as it is. */
   async add(record: StreamRecord, records: readonly KeyedRecord[] | null): Promise<void> {
     const left = records?.filter(this.#stays) ?? null;
     if (records !== null && left !== null) this.removed += records.length - left.length;

@@ -6,6 +6,7 @@
 //   wholeness.ts      which replicas have all records            loads.ts   how full groups are
 //   compactor.ts      removes records that later ones replace      salvage.ts   saves ranges from a log that a snapshot replaces
 //   time-search.ts    finds records by their own times             time-index.ts   knows which ones a search need not read
+//   transaction-driver.ts   ends Kafka's transactions              isolation.ts    what readers see of them
 //
 // State owned: places of named readers until they are sent.
 
@@ -16,6 +17,7 @@ import type { Machine, Restoring } from '../machine/machine.ts';
 import { streamsKind } from '../machine/metadata/group-table.ts';
 import type { MetadataView } from '../machine/metadata-types.ts';
 import { StreamMachine, type StreamsRestoring } from '../machine/streams/stream-machine.ts';
+import { isInForce } from '../machine/versions.ts';
 import type { ClusterLimits } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
 import type { Clock, Timer } from '../ports.ts';
@@ -23,9 +25,19 @@ import type { Questions } from '../questions/questions.ts';
 import { type Attempt, closeAttempt, nextSource } from '../remote-reads/attempts.ts';
 import type { Replica } from '../replica/replica.ts';
 import { Answerer, type AnswererContext } from './answerer.ts';
-import type { StreamAnswer, StreamStart, StreamStatus, Streams, TimeAnswer, TimeQuestion } from './api.ts';
+import type {
+  Isolation,
+  ReadManner,
+  StreamAnswer,
+  StreamStart,
+  StreamStatus,
+  Streams,
+  TimeAnswer,
+  TimeQuestion,
+} from './api.ts';
 import { Asker, type AskerContext } from './asker.ts';
 import { Compactor } from './compactor.ts';
+import { committedPart } from './isolation.ts';
 import { Keeper, type KeeperContext } from './keeper.ts';
 import { Loads } from './loads.ts';
 import { LocalReader, type LocalReaderContext } from './local-reader.ts';
@@ -38,6 +50,7 @@ import type { StreamReplica } from './stream-replica.ts';
 import { decodePiece, decodeQuestion, encodePiece, type StreamQuestion } from './stream-wire.ts';
 import { type Stretch, type StretchQuestion, TimeIndex } from './time-index.ts';
 import { TimeSearches } from './time-search.ts';
+import { TransactionDriver } from './transaction-driver.ts';
 import { Waiters } from './waiters.ts';
 import { Wholeness } from './wholeness.ts';
 
@@ -85,6 +98,7 @@ interface Place {
 }
 
 export class StreamService implements Streams {
+  readonly transactions: TransactionDriver;
   readonly #context: StreamServiceContext;
   readonly #reader: LocalReader;
   readonly #asker: Asker;
@@ -126,9 +140,9 @@ export class StreamService implements Streams {
       clock,
       machine,
       exists,
-      askElsewhere: (group, uid, from, told) =>
-        this.#asker.ask(group, { kind: 'await', uid, from }, () => true, told, awaitMilliseconds),
+      askElsewhere: (group, question, told) => this.#asker.ask(group, question, () => true, told, awaitMilliseconds),
     });
+    this.transactions = new TransactionDriver({ clock, metadata: context.metadata, exists, pipe: context.pipe });
     this.#wholeness = new Wholeness({
       node: context.node,
       lookMilliseconds: limits.balanceMilliseconds,
@@ -237,12 +251,19 @@ export class StreamService implements Streams {
     bytesMax: number,
     isWanted: () => boolean,
     done: (answer: StreamAnswer) => void,
-    borrows = false,
+    { isolation = 'committed', borrows = false }: ReadManner = {},
   ): void {
+    const question = { kind: this.#seesAll(isolation) ? 'readAll' : 'read', uid, from, bytesMax } as const;
     const here = (answer: (found: StreamAnswer | 'unknown') => void) =>
       // Each attempt has its own loan: an earlier one may still be reading when a later one answers.
-      this.#reader.read(group, uid, from, bytesMax, answer, borrows ? this.#context.buffers.lend() : undefined);
-    this.#findOut(group, { kind: 'read', uid, from, bytesMax }, isWanted, here, decodePiece, done);
+      this.#reader.read(group, question, answer, borrows ? this.#context.buffers.lend() : undefined);
+    const take = isolation === 'committed' ? (answer: StreamAnswer) => done(committedPart(answer)) : done;
+    this.#findOut(group, question, isWanted, here, decodePiece, take);
+  }
+
+  /** Without transactions all records are stable, and an older node knows no other question. */
+  #seesAll(isolation: Isolation): boolean {
+    return isolation === 'all' && isInForce('transactions', this.#context.metadata.machineVersion);
   }
 
   /** Asks the replica here and other nodes in turn, until one can tell or `isWanted` returns false. */
@@ -314,8 +335,14 @@ export class StreamService implements Streams {
     return null;
   }
 
-  awaitStream(group: number, uid: number, from: number, readable: () => void): () => void {
-    return this.#waiters.wait(group, uid, from, readable);
+  awaitStream(
+    group: number,
+    uid: number,
+    from: number,
+    readable: () => void,
+    isolation: Isolation = 'committed',
+  ): () => void {
+    return this.#waiters.wait(group, { kind: this.#seesAll(isolation) ? 'awaitAll' : 'await', uid, from }, readable);
   }
 
   storeStreamPlace(group: number, uid: number, name: string, next: number): void {
@@ -331,6 +358,8 @@ export class StreamService implements Streams {
   applied(group: Replica): void {
     if (!(group.machine instanceof StreamMachine)) return;
     this.#waiters.applied(group.id);
+    if (group.machine.transactions.ending.size > 0 && group.leads)
+      this.transactions.mark({ group, machine: group.machine });
     if (group.machine.closed.length > 0) this.#keeper.copy();
   }
 
@@ -370,6 +399,7 @@ export class StreamService implements Streams {
     for (const replica of led) this.#closeOld(replica);
     this.#loads.drive(led, this.#groupsToPlan());
     this.#compactor?.drive(led);
+    this.transactions.drive(led);
   }
 
   #trimBuffers(): void {
@@ -480,10 +510,10 @@ export class StreamService implements Streams {
   #answer(group: number, question: StreamQuestion, done: (pieces: readonly Buffer[] | null) => void): void {
     const { limits, segments, groups } = this.#context;
     switch (question.kind) {
+      case 'readAll':
       case 'read': {
-        const { uid, from, bytesMax } = question;
-        const bytes = Math.min(bytesMax, limits.feed.answerBytesMax);
-        return this.#reader.read(group, uid, from, bytes, (piece) =>
+        const bytesMax = Math.min(question.bytesMax, limits.feed.answerBytesMax);
+        return this.#reader.read(group, { ...question, bytesMax }, (piece) =>
           done(piece === 'unknown' ? null : encodePiece(piece)),
         );
       }
@@ -491,9 +521,10 @@ export class StreamService implements Streams {
         const status = this.#reader.status(group, question.uid);
         return done(status === 'unknown' ? null : [Buffer.from(JSON.stringify(status ?? null))]);
       }
+      case 'awaitAll':
       case 'await': {
         if (groups.get(group)?.isReadable !== true) return done(null);
-        const stop = this.#waiters.wait(group, question.uid, question.from, () => done(nothing));
+        const stop = this.#waiters.wait(group, question, () => done(nothing));
         // By then the node asks again.
         this.#context.clock.after(awaitMilliseconds, stop);
         return;

@@ -3,21 +3,24 @@
 //   question   u64 request, u32 group, u8 kind, then
 //              read: u32 uid, u8 start, u64 its value, u32 bytes    status: u32 uid    await: u32 uid, u64 offset
 //              bytes: u32 range, u64 place, u32 length              holds: u32 range, u64 1: the segment is read first
-//              whole, loads: nothing
+//              whole, loads: nothing                                readAll, awaitAll: as read and await (`since.transactions`)
 //   answer     u64 request, u32 number of the frame, u8 state, then a part of the answer's bytes
 //
-// Answer to `read`: u8 0: u64 next offset, blocks of records as in a segment; 1: the stream was deleted; 2: records are lost, u64 the offset after them, u64 the first one.
+// Answer to `read`: u8 0: u64 next offset, blocks of records as in a segment; 1: the stream was deleted; 2: records are lost, u64 the offset after them, u64 the first one;
+// 3: as 0, with u32 bytes and the JSON of the aborted transactions before the blocks.
 // To `status`: JSON. To `bytes`: those of a segment. To `holds`: u8 1: the node has the segment. To `whole`: u64 index, or nothing if records are missing. To `loads`: JSON.
 // To `await`: nothing.
 
+import { ByteWriter } from '../machine/bytes.ts';
 import { readU64, viewOf, writeU64 } from '../peers/wire.ts';
 import type { StreamAnswer, StreamRecord, StreamStart } from './api.ts';
 import { BlockWriter, readBlock } from './segment-format.ts';
 
 export type StreamQuestion =
-  | { readonly kind: 'read'; readonly uid: number; readonly from: StreamStart; readonly bytesMax: number }
+  /** `read` and `await` end at the first open transaction. */
+  | { readonly kind: 'read' | 'readAll'; readonly uid: number; readonly from: StreamStart; readonly bytesMax: number }
   | { readonly kind: 'status'; readonly uid: number }
-  | { readonly kind: 'await'; readonly uid: number; readonly from: number }
+  | { readonly kind: 'await' | 'awaitAll'; readonly uid: number; readonly from: number }
   | { readonly kind: 'bytes'; readonly range: number; readonly at: number; readonly length: number }
   /** Does the node have the segment of this range? */
   | { readonly kind: 'holds'; readonly range: number; readonly isChecked: boolean }
@@ -26,7 +29,10 @@ export type StreamQuestion =
   /** How full are the groups that the node leads? The question names any of them. */
   | { readonly kind: 'loads' };
 
-const kinds = ['read', 'status', 'await', 'bytes', 'whole', 'loads', 'holds'] as const;
+export type ReadQuestion = Extract<StreamQuestion, { readonly kind: 'read' | 'readAll' }>;
+export type AwaitQuestion = Extract<StreamQuestion, { readonly kind: 'await' | 'awaitAll' }>;
+
+const kinds = ['read', 'status', 'await', 'bytes', 'whole', 'loads', 'holds', 'readAll', 'awaitAll'] as const;
 const starts = ['offset', 'first', 'last', 'next', 'time'] as const;
 const headBytes = 13;
 const questionBytes = headBytes + 17;
@@ -38,6 +44,7 @@ export function encodeQuestion(request: number, group: number, question: StreamQ
   view.setUint32(8, group, true);
   view.setUint8(12, kinds.indexOf(question.kind));
   switch (question.kind) {
+    case 'readAll':
     case 'read': {
       const { uid, from, bytesMax } = question;
       const start = typeof from === 'number' ? 'offset' : typeof from === 'object' ? 'time' : from;
@@ -50,6 +57,7 @@ export function encodeQuestion(request: number, group: number, question: StreamQ
     case 'status':
       view.setUint32(13, question.uid, true);
       break;
+    case 'awaitAll':
     case 'await':
       view.setUint32(13, question.uid, true);
       writeU64(view, question.from, 17);
@@ -88,6 +96,7 @@ export function decodeQuestion(frame: Buffer): ReceivedQuestion | null {
 function decodeBody(kind: (typeof kinds)[number], view: DataView): StreamQuestion | null {
   const number = view.getUint32(13, true);
   switch (kind) {
+    case 'readAll':
     case 'read': {
       const start = starts[view.getUint8(17)];
       if (start === undefined) return null;
@@ -97,6 +106,7 @@ function decodeBody(kind: (typeof kinds)[number], view: DataView): StreamQuestio
     }
     case 'status':
       return { kind, uid: number };
+    case 'awaitAll':
     case 'await':
       return { kind, uid: number, from: readU64(view, 17) };
     case 'bytes':
@@ -137,7 +147,7 @@ export function decodeAnswer(frame: Buffer): AnswerFrame | null {
 }
 
 const pieceHeadBytes = 9;
-const answerKinds = { piece: 0, deleted: 1, lost: 2 } as const;
+const answerKinds = { piece: 0, deleted: 1, lost: 2, withAborted: 3 } as const;
 
 export function encodePiece(answer: StreamAnswer): Buffer[] {
   if (answer === null) return [Buffer.of(answerKinds.deleted)];
@@ -149,7 +159,7 @@ export function encodePiece(answer: StreamAnswer): Buffer[] {
     writeU64(viewOf(first), answer.lostFrom, 0);
     return [head, first];
   }
-  const { records } = answer;
+  const { records, aborted } = answer;
   const blocks = new BlockWriter(0);
   if (records.length > 0) blocks.begin(0, records[0]!.offset);
   for (const { offset, message, time } of records) {
@@ -157,7 +167,11 @@ export function encodePiece(answer: StreamAnswer): Buffer[] {
     blocks.add(message, time);
   }
   blocks.endBlock();
-  return [head, ...blocks.take()];
+  if (aborted === undefined) return [head, ...blocks.take()];
+  head[0] = answerKinds.withAborted;
+  const writer = new ByteWriter();
+  writer.text(JSON.stringify(aborted));
+  return [head, ...writer.pieces(), ...blocks.take()];
 }
 
 /** Throws if the bytes are damaged. */
@@ -166,6 +180,9 @@ export function decodePiece(bytes: Buffer): StreamAnswer {
   const next = readU64(viewOf(bytes), 1);
   if (bytes[0] === answerKinds.lost) return { lostFrom: readU64(viewOf(bytes), pieceHeadBytes), next };
   const records: StreamRecord[] = [];
-  for (let at = pieceHeadBytes; at < bytes.length; ) at = readBlock(bytes, at, 0, (record) => records.push(record));
-  return { records, next };
+  const hasAborted = bytes[0] === answerKinds.withAborted;
+  const blocksAt = pieceHeadBytes + (hasAborted ? 4 + bytes.readUInt32LE(pieceHeadBytes) : 0);
+  for (let at = blocksAt; at < bytes.length; ) at = readBlock(bytes, at, 0, (record) => records.push(record));
+  if (!hasAborted) return { records, next };
+  return { records, next, aborted: JSON.parse(bytes.toString('utf8', pieceHeadBytes + 4, blocksAt)) };
 }

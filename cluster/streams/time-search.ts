@@ -162,7 +162,9 @@ class Search {
         else resolve(null);
       };
       watch();
-      this.#step(() => readStream(group, uid, from, bytesMax, this.#isOpen, resolve)).catch(reject);
+      this.#step(() => readStream(group, uid, from, bytesMax, this.#isOpen, resolve, { isolation: 'all' })).catch(
+        reject,
+      );
     }).finally(() => timer?.cancel());
   }
 

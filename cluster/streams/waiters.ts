@@ -6,6 +6,7 @@
 
 import type { StreamMachine } from '../machine/streams/stream-machine.ts';
 import type { Clock } from '../ports.ts';
+import type { AwaitQuestion } from './stream-wire.ts';
 
 export interface WaitersContext {
   readonly clock: Pick<Clock, 'soon'>;
@@ -13,12 +14,10 @@ export interface WaitersContext {
   machine(group: number): StreamMachine | undefined;
   exists(uid: number): boolean;
   /** Asks another node to tell when the stream has a record there. Returns a function that gives it up. */
-  askElsewhere(group: number, uid: number, from: number, told: () => void): () => void;
+  askElsewhere(group: number, question: AwaitQuestion, told: () => void): () => void;
 }
 
-interface Waiter {
-  readonly uid: number;
-  readonly from: number;
+interface Waiter extends AwaitQuestion {
   readonly readable: () => void;
   /** Another node was asked. */
   giveUp: (() => void) | null;
@@ -34,8 +33,8 @@ export class Waiters {
     this.#context = context;
   }
 
-  wait(group: number, uid: number, from: number, readable: () => void): () => void {
-    const waiter: Waiter = { uid, from, readable, giveUp: null };
+  wait(group: number, { kind, uid, from }: AwaitQuestion, readable: () => void): () => void {
+    const waiter: Waiter = { kind, uid, from, readable, giveUp: null };
     let streams = this.#groups.get(group);
     if (streams === undefined) this.#groups.set(group, (streams = new Map()));
     let waiters = streams.get(uid);
@@ -46,11 +45,11 @@ export class Waiters {
   }
 
   #begin(group: number, waiter: Waiter): void {
-    const { uid, from } = waiter;
+    const { kind, uid, from } = waiter;
     const { machine: machineOf, exists, askElsewhere } = this.#context;
     const machine = machineOf(group);
     if (machine === undefined) {
-      waiter.giveUp = askElsewhere(group, uid, from, () => this.#call(group, waiter));
+      waiter.giveUp = askElsewhere(group, waiter, () => this.#call(group, waiter));
       return;
     }
     const stream = machine.stream(uid);
@@ -58,7 +57,8 @@ export class Waiters {
       const early = this.#early.get(group);
       if (early === undefined) this.#early.set(group, new Set([waiter]));
       else early.add(waiter);
-    } else if (stream === undefined || stream.next > from) this.#call(group, waiter);
+    } else if (stream === undefined || (kind === 'await' ? stream.stable : stream.next) > from)
+      this.#call(group, waiter);
     else stream.isAwaited = true;
   }
 

@@ -77,7 +77,8 @@ export class SessionEntries implements BrokerEntries {
           cluster.streamStatus(
             stream.shard,
             stream.uid,
-            (status) => this.#session.isOpen && resolve(status?.next ?? null),
+            // The machine refuses a stream with transactions, so the caller must ask there.
+            (status) => this.#session.isOpen && resolve(status?.stable === undefined ? (status?.next ?? null) : null),
           ),
         ),
       read: (spans, isBackwards) => (isBackwards ? records.backwards(spans[0]!) : records.forwards(spans)),
@@ -144,6 +145,7 @@ export class SessionEntries implements BrokerEntries {
 
 function errorOf(key: string, obstacle: Obstacle, { groups, consumers, pending }: GroupLimits): BrokerError {
   if (obstacle.obstacle === 'compacted') return wrongType(key, 'a compacted stream');
+  if (obstacle.obstacle === 'transactional') return wrongType(key, "a stream with Kafka's transactions");
   if (obstacle.obstacle !== 'full')
     return new BrokerError('content-too-large', 'the answer would be too long: ask for fewer');
   const texts = {

@@ -53,8 +53,8 @@ async function stateOf(step: Step, stream: QueueRecord): Promise<StreamStatus> {
 async function enter(step: Step, stream: QueueRecord): Promise<void> {
   const { session, position, request } = step;
   const { uid, shard: group } = stream;
-  const { first, next } = await stateOf(step, stream);
-  Object.assign(position, { uid, offset: first, end: next });
+  const { first, next, stable = next } = await stateOf(step, stream);
+  Object.assign(position, { uid, offset: first, end: stable });
   const target = request.criteria.since;
   if (target === null) return;
   const found = await step.wait<TimeAnswer>((done, isWanted) =>

@@ -140,11 +140,15 @@ export class StreamReader {
   settle(first: number, count: number): void {
     for (let offset = first - 1; offset < first - 1 + count; offset++) this.#held.delete(offset);
     const { tally } = this;
-    const { cluster, tallies } = this.#broker;
+    const { tallies } = this.#broker;
     tally.acknowledged += count;
     if (!tally.isListed) tallies.listConsumer(tally);
-    const { shard, uid } = this.queue;
-    if (this.#terms.name !== null) cluster.storeStreamPlace(shard, uid, this.#terms.name, this.acknowledgedTo!);
+    this.#storePlace();
+  }
+
+  #storePlace(): void {
+    const { name, queue } = this.#terms;
+    if (name !== null) this.#broker.cluster.storeStreamPlace(queue.shard, queue.uid, name, this.acknowledgedTo!);
   }
 
   close(): void {
@@ -216,7 +220,10 @@ export class StreamReader {
   #wait(next: number): void {
     const { shard, uid } = this.queue;
     this.#from = next;
-    this.#next ??= next;
+    // Markers and aborted records need no acknowledgement, and must not count as lag.
+    const hasSkipped = this.#next !== null && next > this.#next;
+    this.#next = next;
+    if (hasSkipped) this.#storePlace();
     this.#stopWaiting = this.#broker.cluster.awaitStream(shard, uid, next, () => {
       this.#stopWaiting = null;
       this.#isReading = false;

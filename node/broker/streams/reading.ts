@@ -24,6 +24,8 @@ export function readRecords(session: SessionContext, request: ReadRequest, reply
   const { cluster, clock, options, tallies } = session.broker;
   const found: ReadRecord[] = [];
   let bytes = 0;
+  /** The offset after the last piece with nothing but markers and aborted records. */
+  let skippedTo: number | null = null;
   let isOver = false;
   let isWaiting = false;
   let stopWaiting: (() => void) | null = null;
@@ -37,7 +39,7 @@ export function readRecords(session: SessionContext, request: ReadRequest, reply
   };
   const fail = (error: BrokerError) => end({ ok: false, error });
   const answer = (next: number) => end({ ok: true, value: { records: found, next } });
-  const afterFound = () => (found.length === 0 ? null : found.at(-1)!.offset + 1);
+  const afterFound = () => (found.length === 0 ? skippedTo : found.at(-1)!.offset + 1);
 
   const startTimeout = (queue: QueueRecord) => {
     timer?.cancel();
@@ -58,6 +60,7 @@ export function readRecords(session: SessionContext, request: ReadRequest, reply
     // The client first gets what comes before the lost records.
     if (whole.lostFrom !== undefined)
       return found.length > 0 ? answer(whole.lostFrom) : fail(recordsLost(queue, whole));
+    if (whole.records.length === 0 && whole.aborted !== undefined) skippedTo = whole.next;
     const terms = { queue: queue.name, limits: options.batchLimits, propertiesBytesMax: request.propertiesBytesMax };
     takeSlice(queue, from, singles(whole, from, terms));
   };

@@ -60,8 +60,11 @@ export function findStart(
   unlessStored(() => upToDate(() => unlessStored(begin)));
 }
 
-function offsetOf(start: StreamStart, { first, next }: StreamStatus): number | { readonly time: number } {
+function offsetOf(
+  start: StreamStart,
+  { first, next, stable = next, last = next - 1 }: StreamStatus,
+): number | { readonly time: number } {
   if (start === 'first') return first;
-  if (start === 'last') return Math.max(first, next - 1);
-  return start === 'next' ? next : start;
+  if (start === 'last') return Math.max(first, last);
+  return start === 'next' ? stable : start;
 }

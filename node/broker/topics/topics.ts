@@ -200,7 +200,7 @@ export class SessionTopics implements BrokerTopics {
       answer === null || answer.lostFrom !== undefined
         ? reply(answer)
         : reply(answer.records.map(recordOf), answer.giveBack);
-    this.#session.broker.cluster.readStream(group, uid, from, bytesMax, () => isWanted, take, true);
+    this.#session.broker.cluster.readStream(group, uid, from, bytesMax, () => isWanted, take, { borrows: true });
     return () => {
       isWanted = false;
     };

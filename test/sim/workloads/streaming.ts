@@ -283,7 +283,7 @@ class Reader {
             if (isCurrent()) this.#read(attempt);
           });
         },
-        true,
+        { borrows: true },
       );
     });
   }

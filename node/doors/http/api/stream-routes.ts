@@ -114,7 +114,7 @@ async function readStart({ admin }: Context, queue: QueueRecord, text: string): 
   if (typeof place !== 'number' || (place >= 0 && timeHint(place) === null)) return place;
   const status = await admin.streamStatus(queue);
   if (status === undefined) throw new BrokerError('unavailable', `stream '${queue.name}' does not answer: try again`);
-  if (place < 0) return Math.max(status.first, status.next + place);
+  if (place < 0) return Math.max(status.first, (status.last === undefined ? status.next : status.last + 1) + place);
   // This replica may be behind the one that gave the client its offset, but not by half of all records.
   checkOffset(place, 2 * status.next, what);
   return place;
