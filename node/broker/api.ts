@@ -20,6 +20,7 @@ import type { BrokerPubSub } from './pubsub/api.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
 import type { BrokerSubscriber, SubscriberEvents } from './subscriptions/api.ts';
 import type { BrokerTopics, TopicChange, TopicChanged } from './topics/api.ts';
+import type { BrokerTransactions } from './transactions/api.ts';
 
 export type {
   Arguments,
@@ -50,6 +51,7 @@ export interface BrokerApi {
   readonly clusterId: string;
   /** False until the upgrade to this release is finished. */
   readonly hasTopicIds: boolean;
+  readonly hasTransactions: boolean;
   /** Where consumer groups of Kafka's clients are kept. */
   readonly consumerGroups: GroupStore;
   /** Rises before a call changes what clients share: the commands for the cluster, and the tables of sessions and consumers. */
@@ -128,6 +130,7 @@ export interface BrokerSession {
   readonly isOpen: boolean;
   /** Streams as the topics of Kafka's clients. */
   readonly topics: BrokerTopics;
+  readonly transactions: BrokerTransactions;
   /** Streams as Redis's clients know them. */
   readonly entries: BrokerEntries;
   openChannel(events: ChannelEvents): BrokerChannel;

@@ -8,6 +8,7 @@ import {
   type Cluster,
   type ConnectionId,
   type Feed,
+  isInForce,
   type NewLease,
   type Random,
   SettleOperation,
@@ -195,6 +196,10 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
 
   get hasTopicIds(): boolean {
     return this.cluster.metadata.topics.hasRecords;
+  }
+
+  get hasTransactions(): boolean {
+    return isInForce('transactions', this.cluster.metadata.machineVersion);
   }
 
   hasUser(name: string): boolean {

@@ -28,6 +28,7 @@ import type {
 } from './api.ts';
 import type { ConnectionCounts } from './connection-counts.ts';
 import type { Deliveries } from './consume/deliveries.ts';
+import type { GroupStore } from './consumer-groups/api.ts';
 import type { Lines } from './entries/lines.ts';
 import type { Reads } from './entries/reads.ts';
 import type { Retries } from './entries/retries.ts';
@@ -176,6 +177,7 @@ export interface BrokerContext {
   readonly rates: PublishRates;
   readonly topics: TopicTable;
   readonly producerIds: ProducerIds;
+  readonly consumerGroups: GroupStore;
   /** Bounded by `alarmBytesMax`. */
   bytesHeldByAlarms: number;
   newConsumerNumber(): number;

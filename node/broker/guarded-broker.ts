@@ -28,6 +28,7 @@ import type { BrokerEntries } from './entries/api.ts';
 import type { ListEvents } from './lists/api.ts';
 import type { SubscriberEvents } from './subscriptions/api.ts';
 import type { BrokerTopics } from './topics/api.ts';
+import type { BrokerTransactions } from './transactions/api.ts';
 
 type Method = (...values: unknown[]) => unknown;
 
@@ -69,6 +70,8 @@ export class GuardedBroker {
     const inner = opened.value;
     let topics: BrokerTopics | undefined;
     const guardTopics = () => (topics ??= this.#guard(inner.topics));
+    let transactions: BrokerTransactions | undefined;
+    const guardTransactions = () => (transactions ??= this.#guard(inner.transactions));
     let entries: BrokerEntries | undefined;
     const guardEntries = () => (entries ??= this.#guard(inner.entries));
     const session = this.#guard(inner, {
@@ -78,6 +81,9 @@ export class GuardedBroker {
       openLists: (told) => this.#guard(inner.openLists(guardListEvents(told, compartment))),
       get topics() {
         return guardTopics();
+      },
+      get transactions() {
+        return guardTransactions();
       },
       get entries() {
         return guardEntries();

@@ -51,6 +51,8 @@ import { SessionSubscriber, type Subscribers } from './subscriptions/subscriber.
 import type { BrokerTopics } from './topics/api.ts';
 import { SessionTopics } from './topics/topics.ts';
 import type { Traffic } from './traffic.ts';
+import type { BrokerTransactions } from './transactions/api.ts';
+import { SessionTransactions } from './transactions/session-transactions.ts';
 import { alarmed } from './unavailable.ts';
 
 /** Timers cannot be longer than some 24 days. */
@@ -170,6 +172,10 @@ export class ClientSession implements BrokerSession, SessionContext {
   get topics(): BrokerTopics {
     this.#topics ??= new SessionTopics(this);
     return this.#topics;
+  }
+
+  get transactions(): BrokerTransactions {
+    return new SessionTransactions(this);
   }
 
   get entries(): BrokerEntries {

@@ -25,6 +25,8 @@ export const counterparts: ReadonlyMap<string, Key> = new Map<string, Key>([
   ['offsets.topic.replication.factor', 'replication'],
   ['group.initial.rebalance.delay.ms', 'kafka.group.delay.milliseconds'],
   ['group.max.size', 'kafka.group.members.max'],
+  ['transaction.max.timeout.ms', 'kafka.transaction.milliseconds.max'],
+  ['transaction.state.log.replication.factor', 'replication'],
   ['socket.request.max.bytes', 'kafka.request.bytes.max'],
   ['fetch.max.bytes', 'kafka.fetch.bytes.max'],
   ['max.connections', 'kafka.connections.max'],

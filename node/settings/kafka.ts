@@ -137,6 +137,26 @@ export const kafkaSettings = {
     10_000,
     'assignment strategies that a member of a consumer group may offer; a client with more is disconnected',
   ),
+  'kafka.transaction.milliseconds.max': integer(
+    900_000,
+    1_000,
+    7 * 24 * 3600 * 1000,
+    'longest transaction.timeout.ms of a Kafka producer; readers of committed records wait behind an open transaction',
+  ),
+  'kafka.transaction.ids.max': integer(
+    160_000,
+    16,
+    1_600_000,
+    'transactional ids of a virtual host, a sixteenth in each slot; a further one replaces the one that was unused longest',
+  ),
+  'kafka.transaction.id.bytes.max': integer(512, 64, 32_767, 'longest transactional id'),
+  'kafka.transaction.partitions.max': integer(10_000, 1, 50_000, 'partitions and consumer groups in one transaction'),
+  'kafka.transaction.rows.max': integer(
+    1_000_000,
+    1_000,
+    10_000_000,
+    'open and aborted transactions, counted in each of their partitions, and pending offsets that the streams of one Raft group keep; each takes about 150 bytes of memory',
+  ),
   'kafka.partitions': integer(1, 1, 1_000, 'partitions of a topic whose client does not say how many'),
   'kafka.retention.milliseconds': integer(
     7 * 24 * 3600 * 1000,

@@ -155,10 +155,10 @@ const zones: readonly Zone[] = [
     modules: 'computing',
     globals: 'pure',
   },
-  // The part of the broker that every door may import. That of Redis's streams has promises.
+  // The part of the broker that every door may import. Those of Redis's streams and Kafka's transactions have promises.
   {
     name: 'api',
-    files: /^node\/broker\/entries\/api\.ts$/,
+    files: /^node\/broker\/(entries|transactions)\/api\.ts$/,
     imports: [],
     types: ['message', 'errors', 'cluster/index'],
     modules: 'none',

@@ -87,6 +87,22 @@ export function rawBatch(
   return batch;
 }
 
+/** A value `key=…` has that key. */
+export function transactionalBatch(
+  values: readonly string[],
+  producer: bigint,
+  epoch: number,
+  sequence: number,
+): Buffer {
+  const records = values.map((value, place) => rawRecord({ value, place, key: /^(\w+)=/.exec(value)?.[1] ?? null }));
+  const batch = rawBatch(Buffer.concat(records), values.length, { producer });
+  batch.writeInt16BE(16, 21);
+  batch.writeInt16BE(epoch, 51);
+  batch.writeInt32BE(sequence, 53);
+  batch.writeUInt32BE(crc32c(batch, 21), 17);
+  return batch;
+}
+
 export const threeValues = [0, 1, 2].map((number) => `value ${number} `.repeat(20));
 export const threeRecords = (placeOf = (number: number) => number): Buffer =>
   Buffer.concat(threeValues.map((value, number) => rawRecord({ value, place: placeOf(number) })));

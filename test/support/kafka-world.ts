@@ -28,6 +28,14 @@ const listening = {
   socketBufferBytesMax: 1024 * 1024,
 };
 
+export const transactionLimits = {
+  millisecondsMax: 900_000,
+  idsMax: 160_000,
+  idBytesMax: 512,
+  partitionsMax: 10_000,
+  rowsMax: 1_000_000,
+};
+
 const addressOf = (node: number): string => `n${node}.example:9092`;
 
 export class KafkaWorld {
@@ -80,6 +88,7 @@ export class KafkaWorld {
         addresses: { kafka: addressOf(row.node) },
         outsidePort: 0,
         groups: { membersMax: 10, bytesMax: 1024 * 1024, delayMilliseconds: 0 },
+        transactions: transactionLimits,
         ...given,
       };
       const ports = { clock: createClock(), random: createRandom() };

@@ -3,7 +3,7 @@
 // Each virtual host has a fixed number of slots, and the name of a group decides which one it is in. A slot is a stream, so the cluster has placed it for ever, and
 // the node that leads it coordinates its groups.
 
-import type { ConsumerGroups, GroupCommand, StoredGroup } from '../../../cluster/index.ts';
+import type { ConsumerGroups, GroupCommand, StoredOffset } from '../../../cluster/index.ts';
 
 export type { ConsumerGroups, GroupCommand, StoredGroup } from '../../../cluster/index.ts';
 
@@ -15,10 +15,10 @@ export interface GroupSlot {
 }
 
 /**
- * The outcome of a command. `outdated`: another coordinator, or another generation of members, has come since. `in-use`: the group has members. `full`: there are
- * too many groups or offsets. `too-large`: the command is. `unknown`: it may be stored all the same.
+ * The outcome of a command. `outdated`: another coordinator, or another generation of members, has come since. `in-use`: the group has members or pending offsets. `full`: there are
+ * too many groups or offsets. `too-large`: the command is. `unknown`: it may be stored all the same. `not-open`: the offsets' transaction is not.
  */
-export type GroupOutcome = 'stored' | 'outdated' | 'in-use' | 'full' | 'too-large' | 'gone' | 'unknown';
+export type GroupOutcome = 'stored' | 'outdated' | 'in-use' | 'full' | 'too-large' | 'gone' | 'unknown' | 'not-open';
 
 /** A member of a group, and what it reads. */
 export interface GroupMember {
@@ -51,7 +51,10 @@ export interface LiveGroups {
 
 export type CommittedOffsets = Extract<GroupCommand, { readonly kind: 'commit' }>['offsets'];
 
-export type GroupOffsets = StoredGroup['offsets'];
+export type OffsetsTransaction = NonNullable<Extract<GroupCommand, { readonly kind: 'commit' }>['transaction']>;
+
+/** By the uid of the stream. `isPending`: an open transaction may replace the offset, or store the first one. */
+export type GroupOffsets = ReadonlyMap<number, Partial<StoredOffset> & { readonly isPending?: true }>;
 /**
  * Null: no coordinator has answered. `ask-coordinator`: the client must ask there itself, because a node runs an older release, or the name or the offsets are
  * too large for a question.
@@ -71,6 +74,8 @@ export interface GroupStore {
    * many queues.
    */
   slotOf(vhost: string, name: string, done: (slot: GroupSlot | 'no-room' | null) => void): void;
+  /** The slot of a group or a transactional id, if it was made. */
+  knownSlotOf(vhost: string, name: string): GroupSlot | null;
   /** The slots of a virtual host, as far as there are any. */
   slots(vhost: string): readonly GroupSlot[];
   /** The node that coordinates the groups of a slot; 0: none at the moment. */

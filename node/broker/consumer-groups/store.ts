@@ -15,7 +15,7 @@ import type {
 } from './api.ts';
 
 /** Slots of a virtual host. A group stays in its slot for ever, so their number never changes. */
-const slotsPerVhost = 16;
+export const slotsPerVhost = 16;
 const nameOf = (slot: number): string => `${groupSlotPrefix}${slot}`;
 
 const offsetsQuestion = 'offsets of a consumer group';
@@ -26,6 +26,7 @@ const outcomes: ReadonlyMap<number, GroupOutcome> = new Map([
   // A new leader may not know yet which machine version is in force.
   [ResultCode.refused, 'outdated'],
   [ResultCode.inUse, 'in-use'],
+  [ResultCode.notOpen, 'not-open'],
   [ResultCode.rejected, 'full'],
 ]);
 
@@ -62,15 +63,18 @@ export class ClusterGroupStore implements GroupStore {
   }
 
   slotOf(vhost: string, name: string, done: (slot: GroupSlot | 'no-room' | null) => void): void {
-    const number = crc32(name) % slotsPerVhost;
-    const known = this.#slot(vhost, number);
+    const known = this.knownSlotOf(vhost, name);
     if (known !== null) return done(known);
     let making = this.#making.get(vhost);
     if (making === undefined) {
       making = this.#make(vhost).finally(() => this.#making.delete(vhost));
       this.#making.set(vhost, making);
     }
-    void making.then((problem) => done(this.#slot(vhost, number) ?? problem));
+    void making.then((problem) => done(this.knownSlotOf(vhost, name) ?? problem));
+  }
+
+  knownSlotOf(vhost: string, name: string): GroupSlot | null {
+    return this.#slot(vhost, crc32(name) % slotsPerVhost);
   }
 
   slots(vhost: string): readonly GroupSlot[] {

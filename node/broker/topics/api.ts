@@ -6,7 +6,15 @@
 // Every node serves every partition: it passes batches on to the leader, and reads from its own replica or another node. Clients save a hop if they ask the
 // leader, whom `TopicPartition.leader` names.
 
-import type { Arguments, LostRecords, TimeAnswer, TimeTarget, TopicSettings } from '../../../cluster/index.ts';
+import type {
+  AbortedRow,
+  Arguments,
+  Isolation,
+  LostRecords,
+  TimeAnswer,
+  TimeTarget,
+  TopicSettings,
+} from '../../../cluster/index.ts';
 import type { BrokerError } from '../../base/errors.ts';
 import type { StoredMessage } from '../../message/types.ts';
 
@@ -118,11 +126,16 @@ export type TopicUse = 'see' | 'write' | 'read' | 'configure';
 
 /** What a read finds. Null: the stream was deleted. */
 export type ReadAnswer = readonly TopicRecord[] | LostRecords | null;
+/** What comes with the records of a read, as in `StreamPiece`. */
+export interface ReadExtras {
+  readonly giveBack?: () => void;
+  readonly aborted?: readonly AbortedRow[];
+}
 export const isLost = (answer: ReadAnswer): answer is LostRecords => answer !== null && 'lostFrom' in answer;
 
 /**
  * The outcome of a batch. `out-of-order`: earlier records of its producer are missing. `old-epoch`: the producer has begun again since. `no-room`, `no-majority`:
- * the batch was not stored, and a later attempt may succeed. `unknown`: it may be stored all the same.
+ * the batch was not stored, and a later attempt may succeed. `unknown`: it may be stored all the same. `not-open`: it is in no open transaction, and must be.
  */
 export type Appended =
   | { readonly kind: 'stored'; readonly offset: number }
@@ -130,6 +143,7 @@ export type Appended =
       readonly kind:
         | 'out-of-order'
         | 'old-epoch'
+        | 'not-open'
         | 'too-many-producers'
         | 'no-room'
         | 'no-majority'
@@ -142,6 +156,8 @@ export interface PartitionState {
   /** Offset of the first record that is left, and of the next one to come. */
   readonly first: number;
   readonly next: number;
+  /** No record before this offset is in an open transaction. Absent: `next`. */
+  readonly stable?: number;
   readonly bytes: number;
 }
 
@@ -209,18 +225,18 @@ export interface BrokerTopics {
   ): () => void;
   /**
    * Reads records from an offset on, until they have about `bytesMax` bytes; at least one if there is one. Returns a function that gives up.
-   * `giveBack` lets later reads overwrite the records (`StreamPiece.giveBack`).
    */
   read(
     partition: TopicPartition,
     from: number,
     bytesMax: number,
-    reply: (answer: ReadAnswer, giveBack?: () => void) => void,
+    isolation: Isolation,
+    reply: (answer: ReadAnswer, extras?: ReadExtras) => void,
   ): () => void;
   /** Counts records that the client gets. A door may read the same ones several times before it answers. */
   delivered(partition: TopicPartition, records: number): void;
   /** Calls `readable` once when there may be a record at this offset. Returns a function that stops the waiting. */
-  wait(partition: TopicPartition, from: number, readable: () => void): () => void;
+  wait(partition: TopicPartition, from: number, isolation: Isolation, readable: () => void): () => void;
   batchRules(topic: Topic): BatchRules;
   /** All of Kafka's settings of a topic. */
   settings(topic: Topic): readonly ShownSetting[];

@@ -2,13 +2,11 @@
 //
 // State owned: batches without an outcome, by their tags.
 
-import { batchHeadBytes, type ConfirmTarget, noExtras, ResultCode } from '../../../cluster/index.ts';
+import { batchHeadBytes, batchKey, type ConfirmTarget, noExtras, ResultCode } from '../../../cluster/index.ts';
 import type { SessionContext } from '../context.ts';
 import type { RouteTally } from '../tallies.ts';
 import type { Appended, TopicPartition } from './api.ts';
 
-/** A key of one byte marks a batch: the number of its format. */
-const batchKey = Buffer.from([2]);
 const noExpiration = 0xffff_ffff;
 const extras = { ...noExtras, tellsPlace: true };
 
@@ -103,6 +101,7 @@ export class Appending {
 
 function refusalOf(code: ResultCode): Appended {
   if (code === ResultCode.outOfOrder) return { kind: 'out-of-order' };
+  if (code === ResultCode.notOpen) return { kind: 'not-open' };
   if (code === ResultCode.tooManyProducers) return { kind: 'too-many-producers' };
   return { kind: code === ResultCode.oldEpoch ? 'old-epoch' : 'refused' };
 }

@@ -3,6 +3,7 @@
 // State owned: that of `appending.ts`. Rights are checked when a topic is looked up, so the door looks it up for each request.
 
 import {
+  type Isolation,
   isRecordBatch,
   kafkaDefaults,
   offsetsOf,
@@ -28,6 +29,7 @@ import type {
   NewTopic,
   PartitionState,
   ReadAnswer,
+  ReadExtras,
   ShownSetting,
   Topic,
   TopicNode,
@@ -193,14 +195,16 @@ export class SessionTopics implements BrokerTopics {
     { group, uid }: TopicPartition,
     from: number,
     bytesMax: number,
-    reply: (answer: ReadAnswer, giveBack?: () => void) => void,
+    isolation: Isolation,
+    reply: (answer: ReadAnswer, extras?: ReadExtras) => void,
   ): () => void {
     let isWanted = true;
     const take = (answer: StreamAnswer) =>
-      answer === null || answer.lostFrom !== undefined
-        ? reply(answer)
-        : reply(answer.records.map(recordOf), answer.giveBack);
-    this.#session.broker.cluster.readStream(group, uid, from, bytesMax, () => isWanted, take, { borrows: true });
+      answer === null || answer.lostFrom !== undefined ? reply(answer) : reply(answer.records.map(recordOf), answer);
+    this.#session.broker.cluster.readStream(group, uid, from, bytesMax, () => isWanted, take, {
+      isolation,
+      borrows: true,
+    });
     return () => {
       isWanted = false;
     };
@@ -210,8 +214,8 @@ export class SessionTopics implements BrokerTopics {
     this.#session.broker.tallies.read(this.#session.traffic, uid, records);
   }
 
-  wait({ group, uid }: TopicPartition, from: number, readable: () => void): () => void {
-    return this.#session.broker.cluster.awaitStream(group, uid, from, readable);
+  wait({ group, uid }: TopicPartition, from: number, isolation: Isolation, readable: () => void): () => void {
+    return this.#session.broker.cluster.awaitStream(group, uid, from, readable, isolation);
   }
 
   batchRules({ settings }: Topic): BatchRules {

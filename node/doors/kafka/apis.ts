@@ -24,8 +24,20 @@ import {
 } from './requests/groups.ts';
 import { answerCluster, answerMetadata } from './requests/metadata.ts';
 import { answerDeleteRecords, answerListOffsets } from './requests/offsets.ts';
-import { answerInitProducerId, answerProduce } from './requests/producing.ts';
+import { answerProduce } from './requests/producing.ts';
 import { answerAlterReassignments, answerElectLeaders, answerListReassignments } from './requests/replicas.ts';
+import {
+  answerDescribeProducers,
+  answerDescribeTransactions,
+  answerListTransactions,
+} from './requests/transaction-lists.ts';
+import {
+  answerAddOffsets,
+  answerAddPartitions,
+  answerEndTxn,
+  answerInitProducerId,
+  answerTxnOffsetCommit,
+} from './requests/transactions.ts';
 import { createAcls, deleteAcls } from './schemas/acls.ts';
 import type { Api } from './schemas/api.ts';
 import { describeCluster, findCoordinator, metadata } from './schemas/connecting.ts';
@@ -53,6 +65,15 @@ import {
   describeLogDirs,
   incrementalAlterConfigs,
 } from './schemas/topics.ts';
+import {
+  addOffsetsToTxn,
+  addPartitionsToTxn,
+  describeProducers,
+  describeTransactions,
+  endTxn,
+  listTransactions,
+  txnOffsetCommit,
+} from './schemas/transactions.ts';
 
 /** An operation, its handler, and its answer if the handler fails. */
 export interface Served<Q = never, A = unknown> {
@@ -83,6 +104,13 @@ export const operations = {
   DeleteTopics: served(deleteTopics, answerDeleteTopics, refuse.deleteTopics),
   DeleteRecords: served(deleteRecords, answerDeleteRecords, refuse.deleteRecords),
   InitProducerId: served(initProducerId, answerInitProducerId, refuse.initProducerId),
+  AddPartitionsToTxn: served(addPartitionsToTxn, answerAddPartitions, refuse.addPartitionsToTxn),
+  AddOffsetsToTxn: served(addOffsetsToTxn, answerAddOffsets, refuse.addOffsetsToTxn),
+  EndTxn: served(endTxn, answerEndTxn, refuse.endTxn),
+  TxnOffsetCommit: served(txnOffsetCommit, answerTxnOffsetCommit, refuse.txnOffsetCommit),
+  DescribeProducers: served(describeProducers, answerDescribeProducers, refuse.describeProducers),
+  DescribeTransactions: served(describeTransactions, answerDescribeTransactions, refuse.describeTransactions),
+  ListTransactions: served(listTransactions, answerListTransactions, refuse.listTransactions),
   DescribeAcls: served(describeAcls, answerDescribeAcls, refuse.describeAcls),
   CreateAcls: served(createAcls, answerCreateAcls, refuse.createAcls),
   DeleteAcls: served(deleteAcls, answerDeleteAcls, refuse.deleteAcls),
@@ -102,17 +130,3 @@ export const operations = {
 export const operationsByKey: ReadonlyMap<number, Served> = new Map(
   Object.values(operations).map((operation) => [operation.api.key, operation]),
 );
-
-/**
- * The last versions of release 0.2, by key, where this release has later ones. Only these are announced until an upgrade is finished: topics have no ids before,
- * and some clients send every node what one node has announced. Clients that do not ask get the later versions all the same.
- */
-export const earlierLastVersions: ReadonlyMap<number, number> = new Map([
-  [produce.key, 9],
-  [fetchRecords.key, 12],
-  [metadata.key, 9],
-  [joinGroup.key, 7],
-  [leaveGroup.key, 4],
-  [listGroups.key, 4],
-  [initProducerId.key, 4],
-]);

@@ -1,12 +1,16 @@
 // What the handlers of requests need of a client's connection.
 
-import type { Timer } from '../../../cluster/index.ts';
+import type { Clock, Timer } from '../../../cluster/index.ts';
 import type { BrokerChannel, Reply } from '../../broker/api.ts';
 import type { BrokerTopics } from '../../broker/topics/api.ts';
+import type { BrokerTransactions, TransactionLimits } from '../../broker/transactions/api.ts';
 import type { BatchLimits } from '../../message/kafka-batch/batch.ts';
+import type { Assembly } from '../listener/assembly.ts';
 import type { GroupLimits } from './groups/api.ts';
 import type { Coordinator } from './groups/coordinator.ts';
 import type { Api } from './schemas/api.ts';
+import type { LateEnds } from './transactions/late-ends.ts';
+import type { TransactionSteps } from './transactions/steps.ts';
 import type { Turns } from './turns.ts';
 
 /** All clients of a port are told where the nodes have the same port. */
@@ -32,6 +36,7 @@ export interface KafkaOptions extends BatchLimits {
   /** How long the topics that clients make keep their records, unless they have a setting; -1: for ever. */
   readonly retentionMilliseconds: number;
   readonly groups: GroupLimits;
+  readonly transactions: TransactionLimits & { readonly millisecondsMax: number; readonly idBytesMax: number };
   readonly createsTopics: boolean;
   /** Whether clients may log in by the token of an OAuth 2 provider. */
   readonly takesTokens?: boolean;
@@ -41,6 +46,19 @@ export interface KafkaOptions extends BatchLimits {
   readonly addresses: Readonly<Record<string, string>>;
   /** The port for clients outside of the nodes' network; 0: none. */
   readonly outsidePort: number;
+}
+
+/** What the clients of a door share. */
+export interface KafkaService {
+  readonly options: KafkaOptions;
+  readonly coordinator: Coordinator;
+  readonly assembly: Assembly;
+  readonly lateEnds: LateEnds;
+  /** Returns a text that nobody can guess. */
+  unique(): string;
+  /** Addresses that the log has reported. */
+  readonly unreachable: Set<string>;
+  readonly clock: Clock;
 }
 
 /** A client that has logged in. */
@@ -54,6 +72,8 @@ export interface KafkaClient {
   readonly isLocal: boolean;
   readonly topics: BrokerTopics;
   readonly coordinator: Coordinator;
+  readonly transactions: BrokerTransactions;
+  readonly steps: TransactionSteps;
   readonly turns: Turns;
   readonly vhost: string;
   /** What the client calls itself, and where it is. */
@@ -66,6 +86,8 @@ export interface KafkaClient {
   after(milliseconds: number, task: () => void): Timer;
   /** The client is told an address that only programs on that node's machine can reach. */
   reportUnreachable(node: number, address: string): void;
+  /** The log gets the first such reason of each connection. */
+  reportRefusedTransaction(id: string, reason: string): void;
   /** Calls `task` if the client has gone, or goes before the returned function was called. */
   onGone(task: () => void): () => void;
 }

@@ -13,8 +13,15 @@ import { isLoopbackHost, placeOf } from '../../base/hosts.ts';
 import type { BrokerApi, BrokerChannel, BrokerSession, ChannelEvents, Reply } from '../../broker/api.ts';
 import type { Assembly, Sender } from '../listener/assembly.ts';
 import type { ClientLife, ConnectionFacts, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
-import { earlierLastVersions, operationsByKey, type Served } from './apis.ts';
-import { type DoorName, EndConnection, type KafkaClient, type KafkaOptions, type WhenSent } from './client.ts';
+import { operationsByKey, type Served } from './apis.ts';
+import {
+  type DoorName,
+  EndConnection,
+  type KafkaClient,
+  type KafkaOptions,
+  type KafkaService,
+  type WhenSent,
+} from './client.ts';
 import { codeOf, ErrorCode } from './errors.ts';
 import { Frames } from './frames.ts';
 import type { Coordinator } from './groups/coordinator.ts';
@@ -24,7 +31,9 @@ import { AnswerOutput } from './output.ts';
 import { type Api, noPause } from './schemas/api.ts';
 import { apiVersions, saslAuthenticate, saslHandshake } from './schemas/connecting.ts';
 import { produce } from './schemas/records.ts';
+import { TransactionSteps } from './transactions/steps.ts';
 import { Turns } from './turns.ts';
+import { announced, connecting } from './versions.ts';
 import { Malformed, MessageReader } from './wire/reader.ts';
 import { writeInSteps } from './wire/steps.ts';
 import { MessageWriter } from './wire/writer.ts';
@@ -36,26 +45,12 @@ const togetherMax = 64;
 /** A Produce that waits looks again after this time, because the limits may have changed. */
 const restMillisecondsMax = 1_000;
 
-const connecting: readonly Api<never, never>[] = [apiVersions, saslHandshake, saslAuthenticate] as never;
-
 interface Head {
   readonly key: number;
   readonly version: number;
   readonly number: number;
   readonly bytes: number;
   readonly reader: MessageReader;
-}
-
-/** What the clients of a door share. */
-export interface KafkaService {
-  readonly options: KafkaOptions;
-  readonly coordinator: Coordinator;
-  readonly assembly: Assembly;
-  /** Returns a text that nobody can guess. */
-  unique(): string;
-  /** Addresses that the log has reported. */
-  readonly unreachable: Set<string>;
-  readonly clock: Clock;
 }
 
 /** A request without an answer, or an answer behind such a request. */
@@ -70,6 +65,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   readonly output = new AnswerOutput();
   readonly options: KafkaOptions;
   readonly coordinator: Coordinator;
+  readonly steps: TransactionSteps;
   readonly turns: Turns;
   readonly door: DoorName;
   readonly wasAnswered = false;
@@ -96,6 +92,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   #requestsBeforeLogin = 0;
   #isLoggingIn = false;
   #hasProduced = false;
+  #hasReported = false;
   /** The first Produce waits for the limits of its user or virtual host. */
   #isResting = false;
   #giveUpLogin: () => void = () => {};
@@ -104,13 +101,17 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   #channel: BrokerChannel | null = null;
   readonly #goneTasks = new Set<() => void>();
 
-  constructor({ options, coordinator, assembly, unique, clock, unreachable }: KafkaService, host: SocketHost) {
+  constructor(
+    { options, coordinator, assembly, unique, clock, unreachable, lateEnds }: KafkaService,
+    host: SocketHost,
+  ) {
     this.options = options;
     this.#frames.bytesMax += options.tokenBytesMax ?? 0;
     this.coordinator = coordinator;
     this.#assembly = assembly;
     this.#unique = unique;
     this.#clock = clock;
+    this.steps = new TransactionSteps(() => this.transactions, options.transactions, lateEnds);
     this.turns = new Turns(clock);
     this.#unreachable = unreachable;
     const isOutside = host.localAddress.endsWith(`:${options.outsidePort}`);
@@ -150,6 +151,13 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
       { node, address },
       "a Kafka client on another machine was told an address that it cannot reach: set that node's kafka.address",
     );
+  }
+  reportRefusedTransaction(id: string, reason: string): void {
+    if (!this.#hasReported) this.#host.warn({ id, reason }, 'a transaction of a Kafka client is refused');
+    this.#hasReported = true;
+  }
+  get transactions() {
+    return this.#session!.transactions;
   }
   get topics() {
     return this.#session!.topics;
@@ -369,16 +377,9 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
   }
 
   #answerVersions(errorCode: ErrorCode, version: number, number: number): void {
-    const all = [...connecting, ...Array.from(operationsByKey.values(), ({ api }) => api)];
-    const earlier = this.#broker.hasTopicIds ? null : earlierLastVersions;
-    const apiKeys = all.map(({ key, versions: [first, last] }) => ({
-      apiKey: key,
-      minVersion: first,
-      maxVersion: earlier?.get(key) ?? last,
-    }));
-    apiKeys.sort((a, b) => a.apiKey - b.apiKey);
     const head = { key: apiVersions.key, version, number } as Head;
-    this.#reply(head, apiVersions as Api<never, unknown>, { errorCode, apiKeys, throttleTimeMs: noPause });
+    const answer = { errorCode, ...announced(this.#broker, version), throttleTimeMs: noPause };
+    this.#reply(head, apiVersions as Api<never, unknown>, answer);
   }
 
   // ---- login

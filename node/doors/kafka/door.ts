@@ -38,7 +38,14 @@ export const kafkaDoor: ConnectionDoor = {
   kind: 'connections',
   name: 'Kafka',
   rights: {
-    'publish messages': ['Produce'],
+    'publish messages': [
+      'Produce',
+      'AddPartitionsToTxn',
+      'AddOffsetsToTxn',
+      'EndTxn',
+      'DescribeTransactions',
+      'ListTransactions',
+    ],
     'receive messages': [
       'Fetch',
       'JoinGroup',
@@ -46,12 +53,14 @@ export const kafkaDoor: ConnectionDoor = {
       'Heartbeat',
       'LeaveGroup',
       'OffsetCommit',
+      'TxnOffsetCommit',
       'OffsetFetch',
       'DescribeGroups',
       'ListGroups',
       'DeleteGroups',
       'OffsetDelete',
       'FindCoordinator',
+      'DescribeProducers',
     ],
     'ask for one queue': [
       'Metadata',
@@ -109,6 +118,13 @@ export const kafkaDoor: ConnectionDoor = {
         // One entry carries a command, beside others.
         bytesMax: Math.min(settings['kafka.group.bytes.max'], settings['peer.frame.bytes.max'] / 4),
         delayMilliseconds: settings['kafka.group.delay.milliseconds'],
+      },
+      transactions: {
+        millisecondsMax: settings['kafka.transaction.milliseconds.max'],
+        idsMax: settings['kafka.transaction.ids.max'],
+        idBytesMax: settings['kafka.transaction.id.bytes.max'],
+        partitionsMax: settings['kafka.transaction.partitions.max'],
+        rowsMax: settings['kafka.transaction.rows.max'],
       },
       addresses: ownAddresses(portsOf(settings), node.host),
       outsidePort: settings['kafka.outside.address'] === '' ? 0 : settings['kafka.outside.port'],

@@ -13,6 +13,7 @@ export const ErrorCode = {
   requestTimedOut: 7,
   messageTooLarge: 10,
   offsetMetadataTooLarge: 12,
+  coordinatorLoadInProgress: 14,
   coordinatorNotAvailable: 15,
   notCoordinator: 16,
   invalidTopic: 17,
@@ -41,8 +42,13 @@ export const ErrorCode = {
   policyViolation: 44,
   outOfOrderSequence: 45,
   invalidProducerEpoch: 47,
+  invalidTxnState: 48,
+  invalidProducerIdMapping: 49,
+  invalidTransactionTimeout: 50,
+  concurrentTransactions: 51,
   transactionalIdAuthorizationFailed: 53,
   securityDisabled: 54,
+  operationNotAttempted: 55,
   saslAuthenticationFailed: 58,
   nonEmptyGroup: 68,
   groupIdNotFound: 69,
@@ -54,7 +60,10 @@ export const ErrorCode = {
   noReassignmentInProgress: 85,
   groupSubscribedToTopic: 86,
   invalidRecord: 87,
+  unstableOffsetCommit: 88,
+  producerFenced: 90,
   unknownTopicId: 100,
+  transactionalIdNotFound: 105,
 } as const;
 export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode];
 
@@ -83,7 +92,3 @@ export function codeOf({ code }: BrokerError): ErrorCode {
       return ErrorCode.requestTimedOut;
   }
 }
-
-/** Why transactions are refused. Clients end at once, and some show the text. */
-export const noTransactions =
-  'Warren has no transactions for Kafka clients yet: leave out transactional.id. An idempotent producer still stores each record once.';

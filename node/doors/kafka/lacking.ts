@@ -2,7 +2,7 @@
 
 import type { Served } from './apis.ts';
 import { ErrorCode } from './errors.ts';
-import { forIndexes, forPartitions } from './refusals.ts';
+import { forIndexes } from './refusals.ts';
 import { type Api, noPause } from './schemas/api.ts';
 import * as foreign from './schemas/foreign.ts';
 import * as messages from './schemas/lacking.ts';
@@ -13,7 +13,6 @@ const refused = <Q, A>(api: Api<Q, A>, answer: (request: Q) => NoInfer<A>): [num
 ];
 
 const throttleTimeMs = noPause;
-const transactional = { errorCode: ErrorCode.transactionalIdAuthorizationFailed };
 const unsupported = { errorCode: ErrorCode.unsupportedVersion };
 const explained = {
   ...unsupported,
@@ -29,19 +28,6 @@ export const lackingByKey: ReadonlyMap<number, Served> = new Map([
       partitions: partitions.map(({ partition }) => ({ partition, ...unsupported, leaderEpoch: -1, endOffset: -1 })),
     })),
   })),
-  refused(messages.addPartitionsToTxn, ({ v3AndBelowTopics }) => ({
-    throttleTimeMs,
-    resultsByTopicV3AndBelow: v3AndBelowTopics.map(({ name, partitions }) => ({
-      name,
-      resultsByPartition: partitions.map((partitionIndex) => ({
-        partitionIndex,
-        partitionErrorCode: transactional.errorCode,
-      })),
-    })),
-  })),
-  refused(messages.addOffsetsToTxn, () => ({ throttleTimeMs, ...transactional })),
-  refused(messages.endTxn, () => ({ throttleTimeMs, ...transactional, producerId: -1n, producerEpoch: -1 })),
-  refused(messages.txnOffsetCommit, ({ topics }) => ({ throttleTimeMs, topics: forPartitions(topics, transactional) })),
   refused(foreign.writeTxnMarkers, ({ markers }) => ({
     markers: markers.map(({ producerId, topics }) => ({ producerId, topics: forIndexes(topics, unsupported) })),
   })),
@@ -63,5 +49,4 @@ export const lackingByKey: ReadonlyMap<number, Served> = new Map([
   refused(foreign.alterUserScramCredentials, ({ deletions, upsertions }) => ({
     results: [...deletions, ...upsertions].map(({ name }) => ({ user: name, ...explained })),
   })),
-  refused(foreign.describeProducers, ({ topics }) => ({ topics: forIndexes(topics, explained) })),
 ]);

@@ -11,6 +11,7 @@ import type * as groups from './schemas/groups.ts';
 import type * as records from './schemas/records.ts';
 import type * as replicas from './schemas/replicas.ts';
 import type * as topics from './schemas/topics.ts';
+import type * as transactions from './schemas/transactions.ts';
 
 export interface Refusal {
   readonly errorCode: ErrorCode;
@@ -77,11 +78,49 @@ export const deleteRecords: RefuserOf<typeof records.deleteRecords> = (request, 
   throttleTimeMs,
   topics: forPartitions(request.topics, { errorCode, lowWatermark: -1 }),
 });
-export const initProducerId: RefuserOf<typeof records.initProducerId> = (_, { errorCode }) => ({
+
+// ---- transactions
+
+export const withoutProducer = ({ errorCode }: Pick<Refusal, 'errorCode'>) => ({
   throttleTimeMs,
   errorCode,
   producerId: -1n,
   producerEpoch: -1,
+});
+export const initProducerId: RefuserOf<typeof records.initProducerId> = (_, refusal) => withoutProducer(refusal);
+export const endTxn: RefuserOf<typeof transactions.endTxn> = (_, refusal) => withoutProducer(refusal);
+export const addOffsetsToTxn: RefuserOf<typeof transactions.addOffsetsToTxn> = (_, { errorCode }) => ({
+  throttleTimeMs,
+  errorCode,
+});
+export const addPartitionsToTxn: RefuserOf<typeof transactions.addPartitionsToTxn> = (request, { errorCode }) => ({
+  throttleTimeMs,
+  resultsByTopicV3AndBelow: request.v3AndBelowTopics.map(({ name, partitions }) => ({
+    name,
+    resultsByPartition: partitions.map((partitionIndex) => ({ partitionIndex, partitionErrorCode: errorCode })),
+  })),
+});
+export const txnOffsetCommit: RefuserOf<typeof transactions.txnOffsetCommit> = (request, { errorCode }) => ({
+  throttleTimeMs,
+  topics: forPartitions(request.topics, { errorCode }),
+});
+export const describeProducers: RefuserOf<typeof transactions.describeProducers> = (request, refusal) => ({
+  throttleTimeMs,
+  topics: forIndexes(request.topics, { ...refusal, activeProducers: [] }),
+});
+export const undescribed = (transactionalId: string, errorCode: ErrorCode) => ({
+  ...{ errorCode, transactionalId, transactionState: '', transactionTimeoutMs: 0, transactionStartTimeMs: 0 },
+  ...{ producerId: 0n, producerEpoch: 0, topics: [] },
+});
+export const describeTransactions: RefuserOf<typeof transactions.describeTransactions> = (request, { errorCode }) => ({
+  throttleTimeMs,
+  transactionStates: request.transactionalIds.map((id) => undescribed(id, errorCode)),
+});
+export const listTransactions: RefuserOf<typeof transactions.listTransactions> = (_, { errorCode }) => ({
+  throttleTimeMs,
+  errorCode,
+  unknownStateFilters: [],
+  transactionStates: [],
 });
 
 // ---- nodes

@@ -8,6 +8,7 @@ import type { ListenerOptions } from '../listener/protocol.ts';
 import type { KafkaOptions } from './client.ts';
 import { KafkaConnection } from './connection.ts';
 import { Coordinator } from './groups/coordinator.ts';
+import { LateEnds } from './transactions/late-ends.ts';
 
 const protocol = 'kafka';
 
@@ -22,6 +23,6 @@ export function createKafkaServer(
   broker.consumerGroups.serve(coordinator);
   const assembly = new Assembly(options.requestsBytesMax, 'kafka.requests.bytes.max');
   const unreachable = new Set<string>();
-  const service = { options, coordinator, assembly, unique, unreachable, clock };
+  const service = { options, coordinator, assembly, unique, unreachable, clock, lateEnds: new LateEnds() };
   return new Listener(protocol, options, node, new Counters(), (host) => new KafkaConnection(service, host));
 }

@@ -5,26 +5,18 @@
 // unless the topic asks for the time of appending.
 
 import { gzipSync } from 'node:zlib';
-import { batchHeadBytes, crc32c, recordsPerByteMax } from '../../../cluster/index.ts';
+import {
+  batchLayout as at,
+  batchAttribute as attribute,
+  batchHeadBytes,
+  crc32c,
+  recordsPerByteMax,
+} from '../../../cluster/index.ts';
 import { type Header, RecordScan } from './record-scan.ts';
 import { type Codec, codecs, unpack } from './unpack.ts';
 import { add64, type Int64, int64Of, signedBytes, writeSigned } from './varints.ts';
 
-const at = {
-  length: 8,
-  epoch: 12,
-  magic: 16,
-  crc: 17,
-  attributes: 21,
-  lastDelta: 23,
-  firstTime: 27,
-  highestTime: 35,
-  producer: 43,
-  sequence: 53,
-  records: 57,
-} as const;
 const magic = 2;
-const attribute = { codec: 7, appendTime: 8, transactional: 16, control: 32 } as const;
 /** Bytes of offset and length, which the length does not count. */
 const uncounted = 12;
 
@@ -46,7 +38,6 @@ export type BatchProblem =
   | 'corrupt'
   | 'old-format'
   | 'invalid'
-  | 'transactional'
   | 'packing'
   | 'too-large'
   | 'too-many'
@@ -94,10 +85,9 @@ function headProblem(bytes: Buffer): BatchProblem | null {
   if (crc32c(bytes, at.attributes, length) !== bytes.readUInt32BE(at.crc)) return 'corrupt';
   const attributes = bytes.readInt16BE(at.attributes);
   const records = bytes.readInt32BE(at.records);
-  if ((attributes & attribute.transactional) !== 0) return 'transactional';
   const hasProducer = bytes.readInt8(at.producer) >= 0;
   const isValid =
-    (!hasProducer || bytes.readInt32BE(at.sequence) >= 0) &&
+    (hasProducer ? bytes.readInt32BE(at.sequence) >= 0 : !isTransactional(bytes)) &&
     length === bytes.length &&
     (attributes & attribute.control) === 0 &&
     (attributes & attribute.codec) < codecs.length &&
@@ -145,6 +135,9 @@ const timeAt = (head: Buffer, start: number): Int64 => int64Of(head.readBigInt64
 
 /** Number of records of a batch whose head begins at `start`. */
 export const recordsIn = (head: Buffer, start = 0): number => head.readInt32BE(start + at.records);
+
+export const isTransactional = (batch: Buffer): boolean =>
+  (batch.readInt16BE(at.attributes) & attribute.transactional) !== 0;
 
 const codecOf = (head: Buffer, start: number): Codec =>
   codecs[head.readInt16BE(start + at.attributes) & attribute.codec] ?? 'none';
@@ -259,7 +252,7 @@ function encodeHeaders(headers: WrittenRecord['headers']): Buffer {
 /** Sets what the broker decides: the first offset, and the leader's epoch, which is always 0 here. */
 export function writePlace(batch: Buffer, start: number, offset: number): void {
   batch.writeBigInt64BE(BigInt(offset), start);
-  batch.writeInt32BE(0, start + at.epoch);
+  batch.writeInt32BE(0, start + at.leaderEpoch);
 }
 
 const sizedBytes = (bytes: Buffer | null): number =>

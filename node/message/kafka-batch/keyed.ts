@@ -1,6 +1,12 @@
 // Records with their keys, as compaction needs them: those of Kafka's batches, and messages of other clients with the header `x-kafka-key`.
 
-import { batchHeadBytes, isRecordBatch, type KeyedRecord, type RecordFormat } from '../../../cluster/index.ts';
+import {
+  batchHeadBytes,
+  batchKey,
+  isRecordBatch,
+  type KeyedRecord,
+  type RecordFormat,
+} from '../../../cluster/index.ts';
 import { bodyBytesOf, bodyOf } from '../stored.ts';
 import {
   type BatchLimits,
@@ -20,9 +26,6 @@ interface Content {
   /** The record was in a compressed batch. */
   readonly isPacked: boolean;
 }
-
-/** The format of batches that are written: the key of their message. */
-const batchKey = Buffer.from([2]);
 
 /** Batches beyond the limits are not unpacked, and stay as they are. */
 export const createRecordFormat = (limits: BatchLimits): RecordFormat => ({

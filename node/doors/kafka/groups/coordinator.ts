@@ -14,6 +14,7 @@ import type {
   GroupStore,
   LiveGroup,
   LiveGroups,
+  OffsetsTransaction,
   StoredGroup,
   ToldOffsets,
 } from '../../../broker/consumer-groups/api.ts';
@@ -62,6 +63,8 @@ export interface Found {
   readonly group: Group;
   /** As it is stored. Undefined: nothing is. */
   readonly stored: StoredGroup | undefined;
+  /** By uid: the streams whose offsets are in open transactions. */
+  readonly pending: ReadonlyMap<number, unknown> | undefined;
 }
 
 export class Coordinator implements LiveGroups {
@@ -77,12 +80,12 @@ export class Coordinator implements LiveGroups {
 
   /** The node that coordinates a group; 0: none at the moment. `no-room`: the virtual host may not have so many queues. */
   async coordinatorOf(vhost: string, name: string): Promise<number | 'no-room'> {
-    const slot = await this.#slotOf(vhost, name);
+    const slot = await this.slotOf(vhost, name);
     if (slot === 'no-room') return slot;
     return slot === null ? 0 : this.#context.store.coordinatorOf(slot);
   }
 
-  #slotOf(vhost: string, name: string): Promise<GroupSlot | 'no-room' | null> {
+  slotOf(vhost: string, name: string): Promise<GroupSlot | 'no-room' | null> {
     return new Promise((resolve) => this.#context.store.slotOf(vhost, name, resolve));
   }
 
@@ -90,7 +93,7 @@ export class Coordinator implements LiveGroups {
   async find(vhost: string, name: string, isFresh = false): Promise<Found | ErrorCode> {
     const { store } = this.#context;
     if (name === '') return ErrorCode.invalidGroupId;
-    const slot = await this.#slotOf(vhost, name);
+    const slot = await this.slotOf(vhost, name);
     if (slot === null || slot === 'no-room') return ErrorCode.coordinatorNotAvailable;
     if (store.termOf(slot) === 0) return ErrorCode.notCoordinator;
     if (isFresh && !(await new Promise<boolean>((resolve) => store.whenUpToDate(slot, resolve))))
@@ -99,12 +102,13 @@ export class Coordinator implements LiveGroups {
     if (term === 0) return ErrorCode.notCoordinator;
     const key = keyOf(vhost, name);
     const held = this.#groups.get(key);
-    const stored = store.groupsOf(slot)?.get(name);
-    if (held?.term === term) return { slot, group: held.group, stored };
+    const groups = store.groupsOf(slot);
+    const [stored, pending] = [groups?.get(name), groups?.pending.of(name)];
+    if (held?.term === term) return { slot, group: held.group, stored, pending };
     held?.group.dissolve();
     const group = this.#open(slot, term, name, stored);
     this.#timer ??= this.#context.clock.after(tickMilliseconds, () => this.#tick());
-    return { slot, group, stored };
+    return { slot, group, stored, pending };
   }
 
   #open(slot: GroupSlot, term: number, name: string, stored: StoredGroup | undefined): Group {
@@ -151,7 +155,7 @@ export class Coordinator implements LiveGroups {
 
   /** Asks the node that coordinates a group for its offsets. Null: none answers within this time. */
   async askOffsets(vhost: string, name: string, milliseconds: number): Promise<GroupOffsets | ErrorCode | null> {
-    const slot = await this.#slotOf(vhost, name);
+    const slot = await this.slotOf(vhost, name);
     if (slot === 'no-room') return ErrorCode.coordinatorNotAvailable;
     if (slot === null) return null;
     const { store } = this.#context;
@@ -160,12 +164,23 @@ export class Coordinator implements LiveGroups {
   }
 
   /** Stores offsets for a group that was just found. */
-  commit({ slot, group }: Found, name: string, offsets: CommittedOffsets): Promise<GroupOutcome> {
+  commit(
+    { slot, group }: Found,
+    name: string,
+    offsets: CommittedOffsets,
+    transaction?: OffsetsTransaction,
+  ): Promise<GroupOutcome> {
     const held = this.#groups.get(keyOf(slot.vhost, name));
     if (held?.group !== group) return Promise.resolve('outdated');
     // Both are stored in this order, or neither is.
     if (!held.isClaimed) held.claim();
-    const command = { kind: 'commit', name, version: held.version, offsets } as const;
+    const command = {
+      kind: 'commit',
+      name,
+      version: held.version,
+      offsets,
+      ...(transaction && { transaction }),
+    } as const;
     return !held.isClaimed || this.#isTooLarge(command) ? Promise.resolve('too-large') : this.#change(slot, command);
   }
 
@@ -257,7 +272,7 @@ export class Coordinator implements LiveGroups {
       const offsets = offsetsOf(found);
       // An answer to another node is encoded at once, which would hold up other clients.
       let length = 0;
-      for (const { note } of offsets.values()) length += note.length;
+      for (const { note = '' } of offsets.values()) length += note.length;
       return length > this.#context.limits.bytesMax ? 'ask-coordinator' : offsets;
     });
     void this.#contained(vhost, name, read, null).then(reply);
@@ -300,7 +315,13 @@ export class Coordinator implements LiveGroups {
   }
 }
 
-export const offsetsOf = ({ stored }: Found): GroupOffsets => stored?.offsets ?? new Map();
+export function offsetsOf({ stored, pending }: Found): GroupOffsets {
+  const offsets: GroupOffsets = stored?.offsets ?? new Map();
+  if (pending === undefined) return offsets;
+  const marked = new Map(offsets);
+  for (const uid of pending.keys()) marked.set(uid, { ...offsets.get(uid), isPending: true });
+  return marked;
+}
 
 const liveGroup = (group: Group): LiveGroup => ({
   state: group.phase,

@@ -354,15 +354,15 @@ export class Group {
     return this.phase === 'PreparingRebalance' ? ErrorCode.rebalanceInProgress : ErrorCode.none;
   }
 
-  /** Returns the error of a commit by this member, or `none`. */
-  commitProblem(name: MemberName, generation: number): ErrorCode {
+  /** Returns the error of a commit by this member, or `none`. A transaction needs no member, and can commit during a rebalance. */
+  commitProblem(name: MemberName, generation: number, isTransactional = false): ErrorCode {
     if (generation < 0 && name.member === '' && name.instance === null)
-      return this.phase === 'Empty' ? ErrorCode.none : ErrorCode.unknownMemberId;
+      return this.phase === 'Empty' || isTransactional ? ErrorCode.none : ErrorCode.unknownMemberId;
     const member = this.#present(name, generation);
     if (typeof member === 'number') return member;
     member.deadline = this.#context.now() + member.sessionMilliseconds;
     // Members commit as they let go of their partitions, but not before they know the new ones.
-    return this.phase === 'CompletingRebalance' ? ErrorCode.rebalanceInProgress : ErrorCode.none;
+    return this.phase === 'CompletingRebalance' && !isTransactional ? ErrorCode.rebalanceInProgress : ErrorCode.none;
   }
 
   leave({ member: id, instance }: MemberName): ErrorCode {

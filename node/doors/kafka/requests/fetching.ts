@@ -7,19 +7,22 @@
 //
 // State owned: that of one request.
 
+import type { AbortedRow, Isolation } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import {
   isLost,
   type PartitionState,
   type ReadAnswer,
+  type ReadExtras,
   type Topic,
   type TopicPartition,
   type TopicRecord,
 } from '../../../broker/topics/api.ts';
+import { producerNumber } from '../../../message/kafka-batch/producer.ts';
 import type { HandlerOf, KafkaClient, WhenSent } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../schemas/api.ts';
-import { fetchByIdSince, type fetchRecords } from '../schemas/records.ts';
+import { fetchByIdSince, type fetchRecords, readCommitted } from '../schemas/records.ts';
 import type { ValueOf } from '../wire/types.ts';
 import { catchingUp } from './catching-up.ts';
 import { packRecords } from './fetched-records.ts';
@@ -32,8 +35,6 @@ type PartitionRequest = Request['topics'][number]['partitions'][number];
 
 /** Longest wait that a client may ask for. */
 const waitMillisecondsMax = 60_000;
-/** The client's offsets are the same after records of aborted transactions were left out: there are none. */
-const committed = 1;
 /** Epochs of requests that name all their partitions: they want no session or a new one, whatever the id. This node has no sessions. */
 const fullEpochs = [-1, 0];
 
@@ -66,6 +67,8 @@ class Fetching {
   readonly #client: KafkaClient;
   readonly #request: Request;
   readonly #bytesMax: number;
+  /** A client that reads committed records drops the aborted ones itself. It would not get past a long run of them if they were left out. */
+  readonly #isolation: Isolation;
   readonly #wanted: Wanted[] = [];
   readonly #whenUpToDate: (group: number) => Promise<boolean>;
   #bytes = 0;
@@ -76,6 +79,7 @@ class Fetching {
   constructor(client: KafkaClient, request: Request) {
     this.#client = client;
     this.#request = request;
+    this.#isolation = request.isolationLevel === readCommitted ? 'stable' : 'all';
     this.#whenUpToDate = catchingUp(client);
     this.#bytesMax = Math.max(1, Math.min(request.maxBytes, client.options.fetchBytesMax));
   }
@@ -155,14 +159,15 @@ class Fetching {
   #empty(
     partitionIndex: number,
     errorCode: ErrorCode,
-    { first, next }: Pick<PartitionState, 'first' | 'next'> = unknown,
+    { first, next, stable = next }: Omit<PartitionState, 'bytes'> = unknown,
+    aborted: readonly AbortedRow[] = [],
   ) {
-    const abortedTransactions = this.#request.isolationLevel === committed ? [] : null;
+    const abortedTransactions = this.#isolation === 'all' ? null : aborted.map(abortedTransaction);
     return {
       partitionIndex,
       errorCode,
       highWatermark: next,
-      lastStableOffset: next,
+      lastStableOffset: stable,
       logStartOffset: first,
       abortedTransactions,
       preferredReadReplica: -1,
@@ -172,19 +177,22 @@ class Fetching {
 
   async #read(wanted: Wanted): Promise<void> {
     const { request, place } = wanted;
-    const [found, giveBack] = await new Promise<[ReadAnswer, Wanted['giveBack']?]>((resolve) => {
-      if (wanted.count === 0 && this.#bytes >= this.#bytesMax) return resolve([[]]);
-      const giveUp = this.#client.topics.read(
-        place,
-        request.fetchOffset,
-        Math.max(1, this.#bytesLeftFor(wanted)),
-        (...read) => resolve(read),
-      );
-      this.#giveUp = () => {
-        giveUp();
-        resolve([[]]);
-      };
-    });
+    const [found, { giveBack, aborted } = {}] = await new Promise<[ReadAnswer, (ReadExtras | undefined)?]>(
+      (resolve) => {
+        if (wanted.count === 0 && this.#bytes >= this.#bytesMax) return resolve([[]]);
+        const giveUp = this.#client.topics.read(
+          place,
+          request.fetchOffset,
+          Math.max(1, this.#bytesLeftFor(wanted)),
+          this.#isolation,
+          (...read) => resolve(read),
+        );
+        this.#giveUp = () => {
+          giveUp();
+          resolve([[]]);
+        };
+      },
+    );
     // Read the state afterwards: the end must not lie before the records.
     const state = await this.#stateFor(wanted);
     const problem = this.#problemOf(wanted, found, state);
@@ -196,15 +204,21 @@ class Fetching {
     const { pieces, bytes, count, nextBytes, sharesMemory } = packRecords(sent, bytesMax, needsOne);
     // A read that is half full may end before a batch that would not fit: waiting adds nothing then.
     const last = sent.at(-1);
-    const isFull = last !== undefined && last.offset + last.count < state!.next && 2 * bytes >= bytesMax;
+    const empty = this.#empty(request.partition, problem, state ?? unknown, count > 0 ? aborted : []);
+    const isFull = last !== undefined && last.offset + last.count < this.#endOf(empty) && 2 * bytes >= bytesMax;
     const taken = count === 0 ? nextBytes : Math.max(bytes, isFull ? bytesMax : Math.min(bytes + nextBytes, bytesMax));
     this.#bytes += taken - wanted.bytes;
     wanted.bytes = taken;
     wanted.count = count;
-    wanted.answer = { ...this.#empty(request.partition, problem, state ?? unknown), records: pieces };
+    wanted.answer = { ...empty, records: pieces };
     // A fetch may wait for long, and must not keep memory that its limit does not count.
     wanted.giveBack = sharesMemory ? giveBack : undefined;
     if (!sharesMemory) giveBack?.();
+  }
+
+  /** The offset after the last record that the client can get. */
+  #endOf({ highWatermark, lastStableOffset }: PartitionAnswer): number {
+    return this.#isolation === 'all' ? highWatermark : lastStableOffset;
   }
 
   #bytesLeftFor({ request, bytes }: Wanted): number {
@@ -243,10 +257,10 @@ class Fetching {
       const timer = this.#client.after(milliseconds, end);
       this.#giveUp = end;
       const listen = (wanted: Wanted) => {
-        const from = Math.max(wanted.request.fetchOffset, wanted.answer.highWatermark);
+        const from = Math.max(wanted.request.fetchOffset, this.#endOf(wanted.answer));
         stops.set(
           wanted,
-          topics.wait(wanted.place, from, () => void readAgain(wanted).catch(fail)),
+          topics.wait(wanted.place, from, this.#isolation, () => void readAgain(wanted).catch(fail)),
         );
       };
       const readAgain = async (wanted: Wanted) => {
@@ -268,3 +282,8 @@ class Fetching {
 }
 
 const unknown = { first: -1, next: -1 };
+
+const abortedTransaction = ([producer, firstOffset]: AbortedRow) => ({
+  producerId: producerNumber(producer),
+  firstOffset,
+});

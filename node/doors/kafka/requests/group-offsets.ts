@@ -1,26 +1,36 @@
 // Stores, tells and deletes the offsets of consumer groups. Only the coordinator changes them, but any node tells them.
 
 import { BrokerError } from '../../../base/errors.ts';
-import type { CommittedOffsets, GroupOffsets } from '../../../broker/consumer-groups/api.ts';
+import type { CommittedOffsets, GroupOffsets, OffsetsTransaction } from '../../../broker/consumer-groups/api.ts';
 import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { ofConsumers } from '../groups/assignment.ts';
 import { offsetsOf } from '../groups/coordinator.ts';
 import { noPause } from '../schemas/api.ts';
 import type { offsetCommit, offsetDelete, offsetFetch } from '../schemas/groups.ts';
+import type { txnOffsetCommit } from '../schemas/transactions.ts';
+import type { ValueOf } from '../wire/types.ts';
 import { awaitNextLook, errorOf, groupFor, memberNameOf } from './groups.ts';
 import { mapTopics } from './lists.ts';
 
 const noteLengthMax = 4096;
 
-export const answerOffsetCommit: HandlerOf<typeof offsetCommit> = async (client, request) => {
+type Commit = Omit<ValueOf<(typeof txnOffsetCommit)['request']>, 'transactionalId' | 'producerId' | 'producerEpoch'>;
+
+export const answerOffsetCommit: HandlerOf<typeof offsetCommit> = (client, request) => commitOffsets(client, request);
+
+/** Null: the group's slot does not have the transaction open. */
+export async function commitOffsets(client: KafkaClient, request: Commit, transaction?: OffsetsTransaction) {
   const { groupId: name, generationIdOrMemberEpoch: generation, topics } = request;
   // Other requests must not change the group between the check of the member and its commit.
   const named = await mapTopics(client, topics, 'read', (_, topic) =>
     topic instanceof BrokerError ? codeOf(topic) : topic,
   );
   const found = await groupFor(client, name);
-  const problem = typeof found === 'number' ? found : found.group.commitProblem(memberNameOf(request), generation);
+  const problem =
+    typeof found === 'number'
+      ? found
+      : found.group.commitProblem(memberNameOf(request), generation, transaction !== undefined);
   const { keepsDetails } = client.coordinator;
   const offsets: CommittedOffsets[number][] = [];
   const answers = topics.map((asked, at) => {
@@ -41,14 +51,16 @@ export const answerOffsetCommit: HandlerOf<typeof offsetCommit> = async (client,
     return { name: asked.name, partitions };
   });
   if (typeof found === 'number' || offsets.length === 0) return { throttleTimeMs: noPause, topics: answers };
-  const error = errorOf[await client.coordinator.commit(found, name, offsets)];
+  const outcome = await client.coordinator.commit(found, name, offsets, transaction);
+  if (outcome === 'not-open') return null;
+  const error = errorOf[outcome];
   const whole = (one: { readonly partitionIndex: number; readonly errorCode: ErrorCode }) =>
     one.errorCode === ErrorCode.none ? { ...one, errorCode: error } : one;
   return {
     throttleTimeMs: noPause,
     topics: answers.map((topic) => ({ ...topic, partitions: topic.partitions.map(whole) })),
   };
-};
+}
 
 export const answerOffsetFetch: HandlerOf<typeof offsetFetch> = async (client, request, version) => {
   const asked = version < 8 ? [{ groupId: request.groupId, topics: request.topics }] : request.groups;
@@ -57,7 +69,7 @@ export const answerOffsetFetch: HandlerOf<typeof offsetFetch> = async (client, r
     return { group: groupId, topics, offsets: typeof found === 'number' ? found : offsetsOf(found) };
   });
   await askCoordinators(client, groups);
-  const answers = await client.turns.map(groups, (group) => describeOffsets(client, group));
+  const answers = await client.turns.map(groups, (group) => describeOffsets(client, group, request.requireStable));
   return {
     throttleTimeMs: noPause,
     topics: answers[0]?.topics ?? [],
@@ -105,11 +117,14 @@ async function askCoordinators(client: KafkaClient, groups: readonly FetchedGrou
   }
 }
 
-async function describeOffsets(client: KafkaClient, { group, topics, offsets }: FetchedGroup) {
+async function describeOffsets(client: KafkaClient, { group, topics, offsets }: FetchedGroup, mustBeStable: boolean) {
   const [error, stored] = typeof offsets === 'number' ? [offsets, null] : [ErrorCode.none, offsets];
   const committed = (uid: number | undefined, partitionIndex: number) => {
-    const { offset = -1, epoch = -1, note = '' } = (uid === undefined ? undefined : stored?.get(uid)) ?? {};
-    return { partitionIndex, committedOffset: offset, committedLeaderEpoch: epoch, metadata: note, errorCode: error };
+    const found = (uid === undefined ? undefined : stored?.get(uid)) ?? {};
+    const isUnstable = mustBeStable && found.isPending === true;
+    const { offset = -1, epoch = -1, note = '' } = isUnstable ? {} : found;
+    const errorCode = isUnstable ? ErrorCode.unstableOffsetCommit : error;
+    return { partitionIndex, committedOffset: offset, committedLeaderEpoch: epoch, metadata: note, errorCode };
   };
   if (topics !== null) {
     const named = await mapTopics(client, topics, 'see', ({ name, partitionIndexes }, topic) => {
@@ -119,9 +134,9 @@ async function describeOffsets(client: KafkaClient, { group, topics, offsets }: 
     return { groupId: group, errorCode: error, topics: named };
   }
   const all = new Map<string, ReturnType<typeof committed>[]>();
-  for (const uid of stored?.keys() ?? []) {
+  for (const [uid, { offset }] of stored ?? []) {
     const place = client.topics.placeOf(uid);
-    if (place === null) continue;
+    if (place === null || offset === undefined) continue;
     const partitions = all.get(place.topic) ?? [];
     partitions.push(committed(uid, place.partition));
     all.set(place.topic, partitions);

@@ -2,9 +2,10 @@
 
 import type { GroupOutcome } from '../../../broker/consumer-groups/api.ts';
 import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
-import { ErrorCode, noTransactions } from '../errors.ts';
+import { ErrorCode } from '../errors.ts';
 import type { Joined, MemberName, Synced } from '../groups/api.ts';
 import type { Found } from '../groups/coordinator.ts';
+import type { Refusal } from '../refusals.ts';
 import { noPause, operationsUnknown } from '../schemas/api.ts';
 import type { findCoordinator } from '../schemas/connecting.ts';
 import type {
@@ -16,6 +17,7 @@ import type {
   listGroups,
   syncGroup,
 } from '../schemas/groups.ts';
+import { idRefusal } from '../transactions/problems.ts';
 import { brokersFor } from './brokers.ts';
 
 const ofTransactions = 1;
@@ -23,7 +25,8 @@ const lookMilliseconds = 50;
 /** READ, DELETE and DESCRIBE, as bits by their numbers in ACLs: the right to read a group's name allows all three. */
 const groupOperations = (1 << 3) | (1 << 6) | (1 << 8);
 const firstWithNullProtocol = 7;
-const noRoom = 'consumer groups need 16 streams in the virtual host: delete some queues, or raise its limit max-queues';
+const noRoom =
+  'consumer groups and transactions need 16 streams in the virtual host: delete some queues, or raise its limit max-queues';
 
 /** Finds a group for its client, or the error. `isFresh`: what was stored before may not be missing. */
 export async function groupFor(client: KafkaClient, name: string, isFresh = false): Promise<Found | ErrorCode> {
@@ -35,6 +38,11 @@ export async function groupFor(client: KafkaClient, name: string, isFresh = fals
 export const awaitNextLook = (client: KafkaClient): Promise<void> =>
   new Promise((resolve) => void client.after(lookMilliseconds, resolve));
 
+function nameRefusal(client: KafkaClient, group: string): Refusal | null {
+  const refused = client.topics.groupRefusal(group);
+  return refused && { errorCode: ErrorCode.groupAuthorizationFailed, errorMessage: refused.detail };
+}
+
 export const answerCoordinator: HandlerOf<typeof findCoordinator> = async (
   client,
   { key, keyType, coordinatorKeys },
@@ -42,11 +50,8 @@ export const answerCoordinator: HandlerOf<typeof findCoordinator> = async (
 ) => {
   const find = async (name: string) => {
     const nowhere = { key: name, nodeId: -1, host: '', port: -1, rack: null };
-    if (keyType === ofTransactions)
-      return { ...nowhere, errorCode: ErrorCode.transactionalIdAuthorizationFailed, errorMessage: noTransactions };
-    const refused = client.topics.groupRefusal(name);
-    if (refused !== null)
-      return { ...nowhere, errorCode: ErrorCode.groupAuthorizationFailed, errorMessage: refused.detail };
+    const refused = keyType === ofTransactions ? idRefusal(client, name) : nameRefusal(client, name);
+    if (refused !== null) return { ...nowhere, ...refused };
     const node = await client.coordinator.coordinatorOf(client.vhost, name);
     if (node === 'no-room') return { ...nowhere, errorCode: ErrorCode.policyViolation, errorMessage: noRoom };
     const broker = brokersFor(client).find((one) => one.nodeId === node);
@@ -54,7 +59,7 @@ export const answerCoordinator: HandlerOf<typeof findCoordinator> = async (
     return {
       ...nowhere,
       errorCode: ErrorCode.coordinatorNotAvailable,
-      errorMessage: 'no node coordinates the group at the moment',
+      errorMessage: 'no node coordinates the group or transactional id at the moment',
     };
   };
   const names = version < 4 ? [key] : coordinatorKeys;
@@ -168,6 +173,7 @@ export const errorOf: Readonly<Record<GroupOutcome, ErrorCode>> = {
   'too-large': ErrorCode.invalidCommitOffsetSize,
   gone: ErrorCode.groupIdNotFound,
   unknown: ErrorCode.coordinatorNotAvailable,
+  'not-open': ErrorCode.invalidTxnState,
 };
 
 export const answerDescribeGroups: HandlerOf<typeof describeGroups> = async (

@@ -37,6 +37,8 @@ export function nodeSettings(client: KafkaClient): ShownSetting[] {
     'num.partitions': options.partitions,
     'offsets.topic.replication.factor': topics.replicas,
     'socket.request.max.bytes': options.requestBytesMax,
+    'transaction.max.timeout.ms': options.transactions.millisecondsMax,
+    'transaction.state.log.replication.factor': topics.replicas,
   };
   const own = Object.entries(values).map(([name, value]): ShownSetting => {
     const kind = typeof value === 'number' ? 'int' : typeof value === 'string' ? 'text' : 'boolean';

@@ -7,7 +7,7 @@ import type { Int64 } from '../../../message/kafka-batch/varints.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../schemas/api.ts';
-import type { deleteRecords, listOffsets } from '../schemas/records.ts';
+import { type deleteRecords, type listOffsets, readCommitted } from '../schemas/records.ts';
 import { catchingUp } from './catching-up.ts';
 import { mapTopics } from './lists.ts';
 
@@ -20,7 +20,7 @@ interface Found {
 }
 const none: Found = { offset: -1, time: -1 };
 
-export const answerListOffsets: HandlerOf<typeof listOffsets> = async (client, { topics }) => {
+export const answerListOffsets: HandlerOf<typeof listOffsets> = async (client, { topics, isolationLevel }) => {
   const whenUpToDate = catchingUp(client);
   const answers = mapTopics(client, topics, 'see', async ({ name, partitions }, topic) => {
     const found = partitions.map(async ({ partitionIndex, timestamp }) => {
@@ -37,7 +37,7 @@ export const answerListOffsets: HandlerOf<typeof listOffsets> = async (client, {
       const place = topic.partitions[partitionIndex];
       if (place === undefined) return answer(ErrorCode.unknownTopicOrPartition, none);
       const isKnown = timestamp === Place.first || (await whenUpToDate(place.group));
-      const offset = isKnown ? await find(client, place, timestamp) : null;
+      const offset = isKnown ? await find(client, place, timestamp, isolationLevel === readCommitted) : null;
       return offset === null ? answer(ErrorCode.leaderNotAvailable, none) : answer(ErrorCode.none, offset);
     });
     return { name, partitions: await Promise.all(found) };
@@ -76,15 +76,21 @@ const stateOf = (client: KafkaClient, place: TopicPartition): Promise<PartitionS
   new Promise((resolve) => client.topics.state(place, resolve));
 
 /** Null: no node can tell at the moment. */
-async function find(client: KafkaClient, place: TopicPartition, time: number): Promise<Found | null> {
+async function find(
+  client: KafkaClient,
+  place: TopicPartition,
+  time: number,
+  isCommitted: boolean,
+): Promise<Found | null> {
   const state = await stateOf(client, place);
   if (state === null) return null;
   if (time === Place.first) return { offset: state.first, time: -1 };
-  if (time === Place.next) return { offset: state.next, time: -1 };
+  const next = isCommitted ? (state.stable ?? state.next) : state.next;
+  if (time === Place.next) return { offset: next, time: -1 };
   const target = time === Place.highestTime ? 'highest' : time;
   let forget = () => {};
   const found = await new Promise<TimeAnswer>((resolve) => {
-    forget = client.onGone(client.topics.findTime(place, state, target, resolve));
+    forget = client.onGone(client.topics.findTime(place, { ...state, next }, target, resolve));
   });
   forget();
   if (found === null) return null;

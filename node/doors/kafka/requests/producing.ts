@@ -2,12 +2,20 @@
 
 import { BrokerError } from '../../../base/errors.ts';
 import type { Appended, Topic, TopicPartition } from '../../../broker/topics/api.ts';
-import { type BatchProblem, findBatchFault, recordsIn, writeAppendTime } from '../../../message/kafka-batch/batch.ts';
+import {
+  type BatchProblem,
+  findBatchFault,
+  isTransactional,
+  recordsIn,
+  writeAppendTime,
+} from '../../../message/kafka-batch/batch.ts';
+import { producerOfBatch } from '../../../message/kafka-batch/producer.ts';
 import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
-import { codeOf, ErrorCode, noTransactions } from '../errors.ts';
+import { codeOf, ErrorCode } from '../errors.ts';
 import type { Refusal } from '../refusals.ts';
-import { noPause } from '../schemas/api.ts';
-import { type initProducerId, type produce, produceSince } from '../schemas/records.ts';
+import { type produce, produceSince } from '../schemas/records.ts';
+import { ownEpochSince } from '../schemas/transactions.ts';
+import { idRefusal, isPassing, refusalOf } from '../transactions/problems.ts';
 import { mapTopics } from './lists.ts';
 
 interface Stored {
@@ -18,6 +26,11 @@ interface Stored {
 /** `record`: the number of the record that is the reason. */
 type Refused = Refusal & { readonly record?: number | null };
 
+interface Transactional {
+  readonly id: string;
+  readonly isOwnEpoch: boolean;
+}
+
 const problems: Readonly<Record<BatchProblem, Refusal>> = {
   corrupt: { errorCode: ErrorCode.corruptMessage, errorMessage: 'the batch does not match its checksum' },
   'old-format': {
@@ -25,7 +38,6 @@ const problems: Readonly<Record<BatchProblem, Refusal>> = {
     errorMessage: 'the records have the format of Kafka before 0.11: use a newer client',
   },
   invalid: { errorCode: ErrorCode.invalidRecord, errorMessage: 'the batch contradicts itself' },
-  transactional: { errorCode: ErrorCode.transactionalIdAuthorizationFailed, errorMessage: noTransactions },
   packing: {
     errorCode: ErrorCode.invalidRecord,
     errorMessage: 'the records cannot be unpacked with the codec that their batch names',
@@ -65,6 +77,10 @@ const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> =
     errorMessage: 'earlier records of this producer are missing',
   },
   'old-epoch': { errorCode: ErrorCode.invalidProducerEpoch, errorMessage: 'the producer has begun again since' },
+  'not-open': {
+    errorCode: ErrorCode.invalidTxnState,
+    errorMessage: 'the producer has an open transaction, and the batch is in none',
+  },
   'too-many-producers': {
     errorCode: ErrorCode.notEnoughReplicas,
     errorMessage: 'too many idempotent producers have written in the last 15 minutes: use each producer for longer',
@@ -83,18 +99,17 @@ const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> =
 const messageLengthMax = 500;
 
 export const answerProduce: HandlerOf<typeof produce> = async (client, request, version) => {
-  const { transactionalId, acks, topicData } = request;
+  const { transactionalId: id, acks, topicData } = request;
+  const transactional = id === null ? null : { id, isOwnEpoch: version >= ownEpochSince.produce };
   const refusal: Refusal | null =
     version < produceSince
       ? { errorCode: ErrorCode.unsupportedVersion, errorMessage: 'this version of the request is too old' }
-      : transactionalId !== null
-        ? problems.transactional
-        : acks < -1 || acks > 1
-          ? { errorCode: ErrorCode.invalidRequiredAcks, errorMessage: `acks must be all, 0 or 1, and not ${acks}` }
-          : null;
+      : acks < -1 || acks > 1
+        ? { errorCode: ErrorCode.invalidRequiredAcks, errorMessage: `acks must be all, 0 or 1, and not ${acks}` }
+        : transactional && idRefusal(client, transactional.id);
   const answers = await mapTopics(client, topicData, 'write', async ({ name, partitionData }, topic) => {
     const stored = client.turns.map(partitionData, async ({ index, records }) => {
-      const outcome: Refused | Stored = refusal ?? (await store(client, topic, index, records));
+      const outcome: Refused | Stored = refusal ?? (await store(client, topic, index, records, transactional));
       const isStored = 'offset' in outcome;
       const record = isStored ? null : (outcome.record ?? null);
       return {
@@ -127,6 +142,7 @@ function store(
   topic: Topic | BrokerError,
   number: number,
   records: Buffer | null,
+  transactional: Transactional | null,
 ): Promise<Refusal | Stored> | Refused {
   if (topic instanceof BrokerError)
     return { errorCode: codeOf(topic), errorMessage: topic.detail.slice(0, messageLengthMax) };
@@ -149,7 +165,13 @@ function store(
   const fault = findBatchFault(records, client.options, { needsKeys, times });
   if (fault !== null) return { ...problems[fault.problem], record: fault.record };
   if (hasAppendTime) writeAppendTime(records, now);
-  return append(client, partition, records, hasAppendTime ? now : -1);
+  const appendTime = hasAppendTime ? now : -1;
+  if (!isTransactional(records)) return append(client, partition, records, appendTime);
+  if (transactional !== null) return appendInTransaction(client, transactional, partition, records, appendTime);
+  return {
+    errorCode: ErrorCode.transactionalIdAuthorizationFailed,
+    errorMessage: 'the batch is transactional, and its request has no transactional id',
+  };
 }
 
 const append = ({ topics }: KafkaClient, partition: TopicPartition, batch: Buffer, appendTime: number) =>
@@ -159,12 +181,19 @@ const append = ({ topics }: KafkaClient, partition: TopicPartition, batch: Buffe
     ),
   );
 
-export const answerInitProducerId: HandlerOf<typeof initProducerId> = ({ topics }, { transactionalId }) =>
-  transactionalId === null
-    ? { throttleTimeMs: noPause, errorCode: ErrorCode.none, producerId: topics.newProducer(), producerEpoch: 0 }
-    : {
-        throttleTimeMs: noPause,
-        errorCode: ErrorCode.transactionalIdAuthorizationFailed,
-        producerId: -1n,
-        producerEpoch: -1,
-      };
+async function appendInTransaction(
+  client: KafkaClient,
+  { id, isOwnEpoch }: Transactional,
+  partition: TopicPartition,
+  batch: Buffer,
+  appendTime: number,
+): Promise<Refusal | Stored> {
+  const outcome = await client.steps.write({ id, ...producerOfBatch(batch) }, partition, isOwnEpoch, async () => {
+    const stored = await append(client, partition, batch, appendTime);
+    return stored === outcomes['not-open'] ? null : stored;
+  });
+  if (typeof outcome !== 'string') return outcome;
+  const refusal = refusalOf(client, id, outcome);
+  // Clients know no errors of coordinators in this answer.
+  return isPassing(outcome) ? { ...refusal, errorCode: ErrorCode.notEnoughReplicas } : refusal;
+}

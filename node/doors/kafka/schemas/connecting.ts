@@ -17,6 +17,7 @@ import {
   text,
   until,
   uuid,
+  withTags,
 } from '../wire/types.ts';
 import { api, never, noPause, operationsUnknown } from './api.ts';
 
@@ -25,11 +26,18 @@ export const apiVersions = api(
   [0, 4],
   3,
   struct({ clientSoftwareName: since(3, text, ''), clientSoftwareVersion: since(3, text, '') }),
-  struct({
-    errorCode: int16,
-    apiKeys: array(struct({ apiKey: int16, minVersion: int16, maxVersion: int16 })),
-    throttleTimeMs: since(1, int32, noPause),
-  }),
+  withTags(
+    {
+      errorCode: int16,
+      apiKeys: array(struct({ apiKey: int16, minVersion: int16, maxVersion: int16 })),
+      throttleTimeMs: since(1, int32, noPause),
+    },
+    {
+      supportedFeatures: array(struct({ name: text, minVersion: int16, maxVersion: int16 })),
+      finalizedFeaturesEpoch: int64,
+      finalizedFeatures: array(struct({ name: text, maxVersionLevel: int16, minVersionLevel: int16 })),
+    },
+  ),
 );
 
 export const saslHandshake = api(

@@ -98,12 +98,6 @@ export const refusedWhole = {
   }),
   UpdateFeatures: whole(57, [0, 2], 0, { ...refusal, results: until(1, none, undefined) }),
   UnregisterBroker: whole(64, [0, 0], 0, refusal),
-  ListTransactions: whole(66, [0, 2], 0, {
-    throttleTimeMs,
-    errorCode,
-    unknownStateFilters: none,
-    transactionStates: none,
-  }),
   ConsumerGroupHeartbeat: whole(68, [0, 1], 0, heartbeat),
   GetTelemetrySubscriptions: whole(71, [0, 0], 0, {
     ...{ throttleTimeMs, errorCode, clientInstanceId: noId, subscriptionId: zero, acceptedCompressionTypes: none },
@@ -173,11 +167,6 @@ const byGroup = ['groups', 'groupId'] as const;
 const describedGroup = { ...group, assignorName: noText, members: none, authorizedOperations: operations };
 
 export const refusedByName = {
-  DescribeTransactions: named(65, 0, names, ['transactionStates', 'transactionalId'], {
-    ...{ errorCode, transactionalId: text, transactionState: noText },
-    ...{ transactionTimeoutMs: zero, transactionStartTimeMs: noNumber },
-    ...{ producerId: noNumber, producerEpoch: always(int16, -1), topics: none },
-  }),
   ConsumerGroupDescribe: named(69, 1, names, byGroup, describedGroup),
   DescribeTopicPartitions: named(
     75,
@@ -260,17 +249,4 @@ export const alterUserScramCredentials = api(
     upsertions: array(struct({ ...credential, iterations: int32, salt: bytes, saltedPassword: bytes })),
   }),
   struct({ throttleTimeMs, results: array(struct({ user: text, ...told })) }),
-);
-
-export const describeProducers = api(
-  61,
-  [0, 0],
-  0,
-  struct({ topics: askedTopics }),
-  struct({
-    throttleTimeMs,
-    topics: array(
-      struct({ name: text, partitions: array(struct({ partitionIndex: int32, ...told, activeProducers: none })) }),
-    ),
-  }),
 );

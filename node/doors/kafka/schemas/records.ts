@@ -26,7 +26,7 @@ export const produceSince = 3;
 
 export const produce = api(
   0,
-  [0, 11],
+  [0, 12],
   9,
   struct({
     transactionalId: since(produceSince, nullableText, null),
@@ -54,6 +54,9 @@ export const produce = api(
     throttleTimeMs: since(1, int32, noPause),
   }),
 );
+
+/** The `isolationLevel` of a client that reads committed records only. */
+export const readCommitted = 1;
 
 export const fetchByIdSince = 13;
 const fetchedTopic = { topic: until(fetchByIdSince - 1, text, ''), topicId: since(fetchByIdSince, uuid, undefined) };

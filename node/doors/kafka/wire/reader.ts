@@ -76,13 +76,13 @@ export class MessageReader {
     return count;
   }
 
-  /** Passes over the tagged fields at the end of a structure: this node needs none of them. */
-  tags(): void {
+  /** Passes over the tagged fields at the end of a structure. `read` returns true for those that it has read. */
+  tags(read?: (tag: number) => boolean): void {
     if (!this.isFlexible) return;
     for (let left = this.#varint(); left > 0; left--) {
       this.#countItems(1);
-      this.#varint();
-      this.#step(this.#varint());
+      const [tag, bytes] = [this.#varint(), this.#varint()];
+      if (!read?.(tag)) this.#step(bytes);
     }
   }
 

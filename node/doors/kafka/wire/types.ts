@@ -155,3 +155,30 @@ export function struct<const F extends { readonly [name: string]: unknown }>(fie
     shape: { kind: 'struct', fields: entries },
   };
 }
+
+/** As `struct`, with optional fields whose tags count from 0. */
+export function withTags<const F extends object, const G extends object>(
+  fields: F,
+  tagged: G,
+): Type<Values<F> & Partial<Values<G>>> {
+  const [entries, tags] = [Object.entries(fields as Fields), Object.entries(tagged as Fields)];
+  return {
+    read: (reader) => {
+      const value = Object.fromEntries(entries.map(([name, type]) => [name, type.read(reader)]));
+      reader.tags((tag) => {
+        const [name, type] = tags[tag] ?? [];
+        if (type !== undefined) value[name!] = type.read(reader);
+        return type !== undefined;
+      });
+      return value as Values<F> & Partial<Values<G>>;
+    },
+    write: (writer, given) => {
+      const value = given as Record<string, never>;
+      for (const [name, type] of entries) type.write(writer, value[name]!);
+      if (!writer.isFlexible) return;
+      writer.tagged(
+        tags.flatMap(([name, type], tag) => (name in value ? [[tag, (inner) => type.write(inner, value[name]!)]] : [])),
+      );
+    },
+  };
+}

@@ -68,6 +68,19 @@ export class MessageWriter {
     if (this.isFlexible) this.#varint(0);
   }
 
+  /** Tagged fields of a flexible version, by ascending tags. */
+  tagged(fields: readonly (readonly [tag: number, write: (writer: MessageWriter) => void])[]): void {
+    this.#varint(fields.length);
+    for (const [tag, write] of fields) {
+      const inner = new MessageWriter(this.version, true);
+      write(inner);
+      const bytes = Buffer.concat(inner.finish()).subarray(4);
+      this.#varint(tag);
+      this.#varint(bytes.length);
+      this.bytes(bytes);
+    }
+  }
+
   /** Returns the whole answer. Nothing may be written afterwards. */
   finish(): Buffer[] {
     this.#close();

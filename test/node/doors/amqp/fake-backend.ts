@@ -60,6 +60,7 @@ export function storedMessage(publication: Publication, properties: Buffer, body
 
 export class FakeBackend implements BrokerApi {
   readonly hasTopicIds = true;
+  readonly hasTransactions = true;
   readonly clusterId = 'fake';
   readonly changes = 0;
   readonly consumerGroups = {} as never;
@@ -159,6 +160,7 @@ export class FakeConnection implements BrokerSession {
   isStoppedByAlarm = false;
   readonly isOpen = true;
   readonly topics = {} as never;
+  readonly transactions = {} as never;
   readonly openSubscriber = {} as never;
   readonly openLists = {} as never;
   readonly entries = {} as never;

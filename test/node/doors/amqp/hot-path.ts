@@ -56,6 +56,7 @@ const channelBackend: BrokerChannel = {
 };
 const backend: BrokerApi = {
   hasTopicIds: true,
+  hasTransactions: true,
   consumerGroups: {} as never,
   clusterId: 'fake',
   changes: 0,
@@ -81,6 +82,7 @@ const backend: BrokerApi = {
       isStoppedByAlarm: false,
       isOpen: true,
       topics: {} as never,
+      transactions: {} as never,
       openSubscriber: no,
       openLists: no,
       entries: null as never,

@@ -88,7 +88,7 @@ describe('every operation', () => {
     for (const version of [0, 1, 2, 3, 4]) {
       const client = world.connect();
       const answer = await client.ask(apiVersions, version, { clientSoftwareName: 'test', clientSoftwareVersion: '1' });
-      expect(answer).toEqual({ errorCode: 0, apiKeys: expected, throttleTimeMs: 0 });
+      expect(answer).toMatchObject({ errorCode: 0, apiKeys: expected, throttleTimeMs: 0 });
     }
     const later = world.connect();
     const frame = later.frame();
@@ -134,13 +134,14 @@ const blank = new Proxy({} as Record<string, unknown>, {
         'coordinatorKeys',
       ],
       ...['groups', 'groupsNames', 'statesFilter', 'typesFilter', 'protocols', 'members', 'assignments'],
+      ...['v3AndBelowTopics', 'transactionalIds', 'stateFilters', 'producerIdFilters'],
     ];
     if ([...lists, 'creations', 'filters'].includes(String(name))) return [];
     const filters = ['resourceNameFilter', 'principalFilter', 'hostFilter'];
-    if ([...filters, 'transactionalId', 'groupInstanceId', 'protocolName', 'reason'].includes(String(name)))
-      return null;
+    if ([...filters, 'groupInstanceId', 'protocolName', 'reason'].includes(String(name))) return null;
     if (['key', 'rackId', 'groupId', 'memberId', 'protocolType'].includes(String(name))) return '';
-    return name === 'acks' ? 1 : name === 'producerId' ? -1n : 0;
+    if (/transactionalId$/i.test(String(name))) return '';
+    return name === 'acks' ? 1 : /producerId$/i.test(String(name)) ? -1n : 0;
   },
 });
 
@@ -509,9 +510,11 @@ describe('bad input', () => {
     ['no records', null, ErrorCode.invalidRecord],
     ['a wrong checksum', Buffer.concat([batch.subarray(0, -1), Buffer.from('y')]), ErrorCode.corruptMessage],
     ['two batches', Buffer.concat([batch, batch]), ErrorCode.invalidRecord],
+    ['a transaction without a producer', spoilt((bytes) => bytes.writeInt16BE(16, 21)), ErrorCode.invalidRecord],
+    ['a marker', spoilt((bytes) => bytes.fill(0, 43, 57).writeInt16BE(48, 21)), ErrorCode.invalidRecord],
     [
-      'records of a transaction',
-      spoilt((bytes) => bytes.writeInt16BE(16, 21)),
+      'a transaction without its id',
+      spoilt((bytes) => bytes.fill(0, 43, 57).writeInt16BE(16, 21)),
       ErrorCode.transactionalIdAuthorizationFailed,
     ],
   ])('%s is refused by its number', async (_, bytes, error) => {

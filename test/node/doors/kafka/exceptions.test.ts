@@ -50,7 +50,7 @@ test('each operation answers an exception with error −1 in each version, and t
     for (let version = api.versions[0]; version <= api.versions[1]; version++) {
       const answer = await client.ask(api, version, sampleOf(api, version));
       const text = JSON.stringify(answer, (_, value) => (typeof value === 'bigint' ? `${value}` : value));
-      expect(text, `${name} in version ${version}`).toContain('"errorCode":-1');
+      expect(text, `${name} in version ${version}`).toMatch(/errorCode":-1\b/i);
       expect(caught()).toEqual(['planted']);
     }
   }

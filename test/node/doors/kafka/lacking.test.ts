@@ -75,28 +75,6 @@ test('no partition needs an election', async () => {
   });
 });
 
-test.each([0, 3])('the steps of a transaction are refused with 53 in version %i', async (version) => {
-  const added = await client.ask(lacking.addPartitionsToTxn, version, {
-    ...{ v3AndBelowTransactionalId: 'x', v3AndBelowProducerId: 1n, v3AndBelowProducerEpoch: 0 },
-    v3AndBelowTopics: [{ name: 't', partitions: [0, 1] }],
-  });
-  const topics = [
-    {
-      name: 't',
-      partitions: [{ partitionIndex: 0, committedOffset: 1, committedLeaderEpoch: -1, committedMetadata: null }],
-    },
-  ];
-  const producer = { transactionalId: 'x', producerId: 1n, producerEpoch: 0 };
-  const member = { groupId: 'g', generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null };
-  const committed = await client.ask(lacking.txnOffsetCommit, version, { ...producer, ...member, topics });
-  const errors = added!.resultsByTopicV3AndBelow.map(({ resultsByPartition }) =>
-    resultsByPartition.map(({ partitionErrorCode }) => partitionErrorCode),
-  );
-  expect([errors, errorsOf(committed!.topics)]).toEqual([[[53, 53]], [[53]]]);
-  for (const api of [lacking.addOffsetsToTxn, lacking.endTxn])
-    expect(await client.ask(api, version, null)).toMatchObject({ errorCode: 53 });
-});
-
 test('other operations that are not announced are refused with 35', async () => {
   const topics = [{ topic: 't', partitions: [{ partition: 0, currentLeaderEpoch: -1, leaderEpoch: 0 }] }];
   const epochs = await client.ask(lacking.offsetForLeaderEpoch, 4, { replicaId: -1, topics });

@@ -65,7 +65,7 @@ test.each([
   ['invalid', changed((batch) => batch.writeInt32BE(2 ** 30 - 1, batch.writeInt32BE(2 ** 30, 57) && 23))],
   // A producer without a sequence: its further batches would be taken for repeats.
   ['invalid', changed((batch) => batch.writeBigInt64BE(0n, 43))],
-  ['transactional', changed((batch) => batch.writeInt16BE(16, 21))],
+  ['invalid', changed((batch) => batch.writeInt16BE(16, 21))],
 ] as const)('a batch is refused as %s', (problem, batch) => {
   expect(batchProblem(batch, testLimits, false)).toBe(problem);
 });

@@ -20,6 +20,7 @@ function coordinatorOf(groups: ConsumerGroups, term: number) {
     keepsDetails: true,
     serve() {},
     askOffsets() {},
+    knownSlotOf: () => null,
     slotOf: (_vhost, _name, done) => done(slot),
     slots: () => [slot],
     coordinatorOf: () => 1,

@@ -1,0 +1,52 @@
+// Kafka's errors for the problems of transactions.
+
+import type { Problem } from '../../../broker/transactions/api.ts';
+import type { KafkaClient } from '../client.ts';
+import { ErrorCode } from '../errors.ts';
+import type { Refusal } from '../refusals.ts';
+
+const limit = ErrorCode.policyViolation;
+
+const errors: Readonly<Record<Problem, readonly [ErrorCode, string]>> = {
+  'unknown-producer': [ErrorCode.invalidProducerIdMapping, 'the transactional id is not known with this producer id'],
+  fenced: [
+    ErrorCode.invalidProducerEpoch,
+    'a newer producer has this transactional id, or the transaction has timed out or was aborted by an administrator',
+  ],
+  invalid: [ErrorCode.invalidTxnState, 'the partition is in no open transaction of this producer'],
+  busy: [ErrorCode.concurrentTransactions, 'the previous transaction is still ending'],
+  'not-coordinator': [ErrorCode.notCoordinator, 'another node coordinates the transactional id'],
+  unavailable: [ErrorCode.coordinatorNotAvailable, 'the transaction has no majority of its replicas at the moment'],
+  'too-many-ids': [limit, 'too many transactions are open: raise kafka.transaction.ids.max'],
+  'too-many-partitions': [limit, 'the transaction has too many partitions: raise kafka.transaction.partitions.max'],
+  'too-many-rows': [
+    limit,
+    'the streams keep too many open and aborted transactions: delete old records, or raise kafka.transaction.rows.max',
+  ],
+  'redis-groups': [
+    limit,
+    'a stream with consumer groups of Redis takes no transactions: XGROUP DESTROY removes a group',
+  ],
+};
+
+/** Most answers have no place for the text, so the node's log gets that of a limit. `knowsFenced`: the request's version has error 90. */
+export function refusalOf(client: KafkaClient, id: string, problem: Problem, knowsFenced = false): Refusal {
+  const [errorCode, errorMessage] = errors[problem];
+  if (errorCode === limit) client.reportRefusedTransaction(id, errorMessage);
+  return { errorCode: problem === 'fenced' && knowsFenced ? ErrorCode.producerFenced : errorCode, errorMessage };
+}
+
+/** True if the client should send the same request again. */
+export const isPassing = (problem: Problem): boolean => problem === 'busy' || problem === 'unavailable';
+
+/** Why the client cannot use this transactional id, or null. */
+export function idRefusal({ transactions, options }: KafkaClient, id: string): Refusal | null {
+  const { idBytesMax } = options.transactions;
+  if (id === '' || Buffer.byteLength(id) > idBytesMax)
+    return {
+      errorCode: ErrorCode.invalidRequest,
+      errorMessage: `a transactional id must have 1 to ${idBytesMax} bytes (kafka.transaction.id.bytes.max)`,
+    };
+  const refused = transactions.refusal(id);
+  return refused && { errorCode: ErrorCode.transactionalIdAuthorizationFailed, errorMessage: refused.detail };
+}

@@ -1,0 +1,18 @@
+// The ids of producers, between Kafka's protocol and the machines. PURE.
+
+import { type ProducerEpoch, readClaim } from '../../../cluster/index.ts';
+
+/** An id as the machines have it: 8 bytes of latin1. */
+export function producerText(id: bigint): string {
+  const bytes = Buffer.allocUnsafe(8);
+  bytes.writeBigInt64BE(id);
+  return bytes.toString('latin1');
+}
+
+export const producerNumber = (text: string): bigint => Buffer.from(text, 'latin1').readBigInt64BE();
+
+/** The producer of a checked transactional batch. */
+export function producerOfBatch(batch: Buffer): ProducerEpoch {
+  const { producer, epoch } = readClaim(batch, 0, batch.length)!;
+  return { producer: producer!, epoch };
+}
