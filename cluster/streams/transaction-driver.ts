@@ -62,7 +62,7 @@ export class TransactionDriver {
   /** Sends the markers that are due in a group which this node leads. */
   mark({ group, machine }: StreamReplica): void {
     let left = sentAtOnceMax;
-    for (const [transaction, commits] of machine.transactions.ending) {
+    for (const [transaction, marker] of machine.transactions.ending) {
       const marking = this.#markingOf(transaction);
       if (marking.unconfirmed === 0) this.#finish(transaction, marking);
       for (const uid of marking.unsent) {
@@ -70,7 +70,7 @@ export class TransactionDriver {
           if (!isMarked) marking.unsent.add(uid);
           else if (--marking.unconfirmed === 0) this.#finish(transaction, marking);
         };
-        if (!this.#sendMarker(uid, { ...transaction, commits }, group.stamp(), confirmed)) continue;
+        if (!this.#sendMarker(uid, marker, group.stamp(), confirmed)) continue;
         marking.unsent.delete(uid);
         if (--left === 0) return;
       }
@@ -120,8 +120,8 @@ export class TransactionDriver {
     let left = orphansAtOnceMax;
     for (const { uid, participant } of machine.transactions.streams)
       for (const open of participant?.transactions() ?? []) {
-        const { producer, number, slot } = open;
-        if (number > now) continue;
+        const { producer, number, slot, overdueAt } = open;
+        if (overdueAt + orphanLookMilliseconds > now) continue;
         const abort = () => this.#sendMarker(uid, { ...open, commits: false }, now, () => {});
         const isSent = this.#context.exists(slot)
           ? this.#ask(open, { kind: 'find', producer, number }, (answer) => answer === notFound && abort())

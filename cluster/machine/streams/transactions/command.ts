@@ -6,8 +6,8 @@
 //   slot:          init ──► add ──────────────────────► end or revoke: the decision ──────────► done
 //   participant:             └─► open ──► records, offsets            └─► marker (`marker.ts`) ──┘
 //
-// The number of a transaction is a time after its deadline, and ascends for each producer. A participant remembers an ended transaction until
-// that time, and opens none after it. So `open` and markers may come twice, late and in any order.
+// A slot counts each `add` as a step, and a transaction has the number of its first one. `open` names its step, a marker the last step of its
+// transaction, and a participant opens nothing up to a marked step. So both may come twice, late and in any order, whatever the clocks of the groups say.
 
 import { isCount, isListOf } from '../../metadata/checks.ts';
 import { isFlag, optional, parseByKind, shaped, type Test } from '../shapes.ts';
@@ -55,9 +55,8 @@ interface Commands {
   /** Only answers `invalid` unless markers of this transaction are still to come. */
   readonly find: { readonly producer: string; readonly number: number };
   /** For a participant. `isFirst`: no earlier transaction had this epoch, so its sequences begin at 0. */
-  readonly open: ProducerEpoch & {
+  readonly open: ProducerState & {
     readonly slot: number;
-    readonly number: number;
     readonly isFirst: boolean;
     readonly rowsMax: number;
   };
@@ -83,9 +82,12 @@ export type TransactionProblem =
   /** Redis's consumer groups count on offsets without gaps. */
   | 'redis-groups';
 
-/** The producer after the command, and the number of its latest transaction. */
+/** The producer after the command, and the number and the last step of its latest transaction. */
 export interface ProducerState extends ProducerEpoch {
   readonly number: number;
+  readonly step: number;
+  /** Milliseconds that a transaction may take. */
+  readonly timeout: number;
 }
 
 export type TransactionAnswer = ProducerState | TransactionProblem;
@@ -110,7 +112,15 @@ const shapes: { readonly [Kind in keyof Commands]: Test } = {
   done: shaped({ id, number }),
   check: shaped({ id, ...ofEpoch }),
   find: shaped({ producer, number }),
-  open: shaped({ ...ofEpoch, slot: isSmall, number, isFirst: isFlag, rowsMax: isCount }),
+  open: shaped({
+    ...ofEpoch,
+    slot: isSmall,
+    number,
+    step: isCount,
+    timeout: isSmall,
+    isFirst: isFlag,
+    rowsMax: isCount,
+  }),
 };
 
 /** Null if the text is no command that this machine knows. */

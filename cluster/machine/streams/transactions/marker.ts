@@ -1,13 +1,16 @@
 // The marker that ends a transaction in a participant: a publish of one of Kafka's control batches. PURE, without state.
 //
-// The place of the base offset holds the number of the transaction. The checksum does not cover it, and a Fetch overwrites it.
+// The places of the base offset and the leader's epoch hold step and slot. The checksum does not cover them, and a Fetch overwrites them.
 
 import { crc32c } from '../../../checksums/sums.ts';
 import type { NewMessage } from '../../batch-builder.ts';
 import { batchLayout as at, batchAttribute, batchHeadBytes, batchKey, batchKeyBytes } from '../record-batch.ts';
-import type { ProducerState } from './command.ts';
+import type { ProducerEpoch } from './command.ts';
 
-export interface Marker extends ProducerState {
+export interface Marker extends ProducerEpoch {
+  /** Uid of the slot, and the last step of the transaction there. */
+  readonly slot: number;
+  readonly step: number;
   readonly commits: boolean;
 }
 
@@ -16,9 +19,10 @@ const record = Buffer.of(32, 0, 0, 0, 8, 0, 0, 0, 0, 12, 0, 0, 0, 0, 0, 0, 0);
 const typeAt = batchHeadBytes + 8;
 const markerBytes = batchHeadBytes + record.length;
 
-export function markerMessage({ producer, epoch, number, commits }: Marker, time: number): NewMessage {
+export function markerMessage({ producer, epoch, slot, step, commits }: Marker, time: number): NewMessage {
   const batch = Buffer.alloc(markerBytes);
-  batch.writeBigInt64BE(BigInt(number));
+  batch.writeBigInt64BE(BigInt(step));
+  batch.writeUInt32BE(slot, at.leaderEpoch);
   batch.writeInt32BE(markerBytes - at.leaderEpoch, at.length);
   batchKey.copy(batch, at.magic);
   batch.writeInt16BE(batchAttribute.transactional | batchAttribute.control, at.attributes);
@@ -39,8 +43,9 @@ export function markerMessage({ producer, epoch, number, commits }: Marker, time
 }
 
 /** `content`: key, head and body of a control batch. Null: it is no marker. */
-export function readMarker(content: Buffer): Pick<Marker, 'number' | 'commits'> | null {
+export function readMarker(content: Buffer): Pick<Marker, 'slot' | 'step' | 'commits'> | null {
   if (content.length !== batchKeyBytes + markerBytes) return null;
-  const number = Number(content.readBigUInt64BE(batchKeyBytes));
-  return Number.isSafeInteger(number) ? { number, commits: content[batchKeyBytes + typeAt] === 1 } : null;
+  const step = Number(content.readBigUInt64BE(batchKeyBytes));
+  const slot = content.readUInt32BE(batchKeyBytes + at.leaderEpoch);
+  return Number.isSafeInteger(step) ? { slot, step, commits: content[batchKeyBytes + typeAt] === 1 } : null;
 }

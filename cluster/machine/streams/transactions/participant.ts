@@ -1,6 +1,6 @@
 // What one stream knows of the transactions that it takes part in. `command.ts` has their path. PURE.
 //
-// State owned: the open transaction of each producer, the number of its last ended one, and the aborted transactions whose markers the stream has.
+// State owned: the open transaction of each producer, the steps that have ended, and the aborted transactions whose markers the stream has.
 //
 // Invariant: an aborted row stays for as long as any of its records, and goes with its marker. Clients take a row without a marker for one without an end.
 
@@ -11,7 +11,15 @@ import type { ProducerEpoch, TransactionCommand } from './command.ts';
 import { captureRows, restoreRows } from './json-rows.ts';
 import type { Marker } from './marker.ts';
 
-export type OpenTransaction = Omit<TransactionCommand<'open'>, 'kind' | 'rowsMax'>;
+export interface OpenTransaction extends Omit<TransactionCommand<'open'>, 'kind' | 'rowsMax' | 'timeout'> {
+  /** The slot should have ended the transaction by this time. */
+  readonly overdueAt: number;
+}
+
+type Ended = readonly [slot: number, step: number, until: number];
+
+/** A producer's ended step is kept for so long. Then it counts for all producers of its slot, whose `open` is rarely as late. */
+export const endedMilliseconds = 30_000;
 
 /** The offsets of the first and the last record of an open transaction. */
 type Span = readonly [first: number, last: number];
@@ -24,7 +32,9 @@ export class Participant {
   /** The lowest first offset comes first. */
   readonly #spans = new Map<string, Span>();
   /** The one that ended longest ago comes first. */
-  readonly #ended = new Map<string, number>();
+  readonly #ended = new Map<string, Ended>();
+  /** By slot: the highest step that `#ended` no longer has. */
+  readonly #forgotten = new Map<number, number>();
   /** Rows are added in place, and removed by a copy: a read in flight keeps the rows of its records. */
   #aborted: AbortedRow[] = [];
   /** The offset after the last transactional batch or marker. */
@@ -62,12 +72,12 @@ export class Participant {
     return this.#open.get(producer)?.epoch === epoch;
   }
 
-  /** False: the transaction has ended, or another one of its producer is open. */
-  open({ producer, epoch, number, slot, isFirst }: OpenTransaction, now: number): boolean {
+  /** False: the transaction may have ended, or another one of its producer is open. */
+  open({ producer, epoch, number, step, timeout, slot, isFirst }: TransactionCommand<'open'>, now: number): boolean {
     const known = this.#open.get(producer);
     if (known !== undefined) return known.number === number;
-    if (number <= now || number <= (this.#ended.get(producer) ?? 0)) return false;
-    this.#open.set(producer, { producer, epoch, number, slot, isFirst });
+    if (step <= Math.max(this.#endedStep(producer), this.#forgotten.get(slot) ?? 0)) return false;
+    this.#open.set(producer, { producer, epoch, number, step, slot, isFirst, overdueAt: now + timeout });
     return true;
   }
 
@@ -78,12 +88,12 @@ export class Participant {
   }
 
   /** `written`: the transaction has records here, and the caller must append the marker at `offset`. `absent`: it was not open. */
-  mark({ producer, number, commits }: Marker, offset: number): 'written' | 'empty' | 'absent' {
-    const ended = Math.max(number, this.#ended.get(producer) ?? 0);
+  mark({ producer, slot, step, commits }: Marker, offset: number, now: number): 'written' | 'empty' | 'absent' {
+    const ended: Ended = [slot, Math.max(step, this.#endedStep(producer)), now + endedMilliseconds];
     this.#ended.delete(producer);
     this.#ended.set(producer, ended);
     const open = this.#open.get(producer);
-    if (open?.number !== number) return 'absent';
+    if (open === undefined || open.step > step) return 'absent';
     const span = this.#spans.get(producer);
     this.#open.delete(producer);
     if (span === undefined) return 'empty';
@@ -92,6 +102,10 @@ export class Participant {
     if (commits) this.#last = Math.max(this.#last, span[1]);
     else this.#aborted.push([producer, span[0], offset, Math.min(this.firstOpen, offset + 1)]);
     return 'written';
+  }
+
+  #endedStep(producer: string): number {
+    return this.#ended.get(producer)?.[1] ?? 0;
   }
 
   #take(first: number, next: number): void {
@@ -105,10 +119,11 @@ export class Participant {
     if (count > 0) this.#aborted = this.#aborted.slice(count);
   }
 
-  /** Forgets ended transactions that can no longer be opened. Returns when that must be done again. */
+  /** Forgets the producers of transactions that have ended a while ago. Returns when that must be done again. */
   forgetEnded(now: number): number {
-    for (const [producer, number] of this.#ended) {
-      if (number > now) return number;
+    for (const [producer, [slot, step, until]] of this.#ended) {
+      if (until > now) return until;
+      this.#forgotten.set(slot, Math.max(step, this.#forgotten.get(slot) ?? 0));
       this.#ended.delete(producer);
     }
     return never;
@@ -119,6 +134,7 @@ export class Participant {
     captureRows(sections, this.#open.values());
     captureRows(sections, this.#spans);
     captureRows(sections, this.#ended);
+    captureRows(sections, this.#forgotten);
     captureRows(sections, this.#aborted);
   }
 
@@ -126,7 +142,8 @@ export class Participant {
     [this.#end, this.#last] = [reader.u64(), reader.u64()];
     yield* restoreRows<OpenTransaction>(reader, (row) => this.#open.set(row.producer, row));
     yield* restoreRows<[string, Span]>(reader, (row) => this.#spans.set(...row));
-    yield* restoreRows<[string, number]>(reader, (row) => this.#ended.set(...row));
+    yield* restoreRows<[string, Ended]>(reader, (row) => this.#ended.set(...row));
+    yield* restoreRows<[number, number]>(reader, (row) => this.#forgotten.set(...row));
     yield* restoreRows<AbortedRow>(reader, (row) => this.#aborted.push(row));
   }
 }

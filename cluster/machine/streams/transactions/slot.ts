@@ -1,7 +1,7 @@
 // The transactional ids of one slot: who their producers are, and how their transactions end. `command.ts` has the path of a transaction. The
 // numbers here are rules of machine version 25. PURE.
 //
-// State owned: a row for each id, the one that changed longest ago first; the transactions whose markers are not all written.
+// State owned: the last step; a row for each id, the one that changed longest ago first; the transactions whose markers are not all written.
 //
 // Invariants: an id has one unfinished transaction at most. Its outcome is set once, and no command changes the id until it is done.
 
@@ -16,12 +16,12 @@ import {
   type TransactionProblem,
 } from './command.ts';
 import { captureRows, restoreRows } from './json-rows.ts';
+import type { Marker } from './marker.ts';
 
 export interface TransactionalId extends ProducerState {
   readonly id: string;
   /** What the producer had before it raised its own epoch, and names if it repeats that request. */
   readonly previous: ProducerEpoch | null;
-  readonly timeout: number;
   /** The outcome of the latest transaction; null: it is open, or the producer has had none. */
   readonly commits: boolean | null;
   /** The latest transaction was aborted without its producer, which must begin another epoch. */
@@ -30,8 +30,9 @@ export interface TransactionalId extends ProducerState {
 }
 
 /** One object stands for a transaction from its beginning until it is done, unless the state is restored. */
-export interface Transaction extends ProducerState {
+export interface Transaction extends ProducerEpoch {
   readonly id: string;
+  readonly number: number;
   /** Uid of the slot. */
   readonly slot: number;
   readonly beganAt: number;
@@ -43,12 +44,11 @@ export interface Transaction extends ProducerState {
 /** The unfinished transactions of all slots of a Raft group. They follow from the slots. */
 export interface Unfinished {
   readonly open: Set<Transaction>;
-  /** With their outcomes: true for a commit. */
-  readonly ending: Map<Transaction, boolean>;
+  readonly ending: Map<Transaction, Marker>;
 }
 
-/** The clock of a participant's group may be so far ahead of the slot's. */
-const skewMilliseconds = 60_000;
+/** Steps keep up with the time, so that they also ascend after a slot has lost entries in a rescue. */
+const stepsPerMillisecond = 100;
 /** An unused id is forgotten after this time, as in Kafka. */
 export const idleMilliseconds = 7 * 24 * 3600 * 1000;
 
@@ -61,6 +61,7 @@ const nextEpoch = ({ producer, epoch }: ProducerEpoch, spare: string): ProducerE
 export class TransactionSlot {
   /** Participants of all unfinished transactions. */
   rows = 0;
+  #step = 0;
   readonly #uid: number;
   readonly #unfinished: Unfinished;
   readonly #ids = new Map<string, TransactionalId>();
@@ -84,7 +85,7 @@ export class TransactionSlot {
     const begun = { id, timeout, isRevoked: false, changedAt: now };
     if (row === undefined) {
       if (this.#ids.size >= idsMax && !this.#forgetOldest()) return 'too-many-ids';
-      return this.#store({ ...begun, producer: spare, epoch: 0, number: 0, previous: null, commits: null });
+      return this.#store({ ...begun, producer: spare, epoch: 0, number: 0, step: 0, previous: null, commits: null });
     }
     const isRepeat = held !== undefined && isSame(row.previous, held);
     if (held !== undefined && !isRepeat && !isSame(row, held)) return 'fenced';
@@ -104,23 +105,28 @@ export class TransactionSlot {
     if (this.#isEnding(row)) return 'busy';
     const known = this.#transactions.get(row.id);
     const added = new Set(command.streams.filter((uid) => !known?.streams.has(uid)));
-    if (added.size === 0) return row;
-    if (added.size + (known?.streams.size ?? 0) > command.streamsMax) return 'too-many-partitions';
-    if (!hasRoom) return 'too-many-rows';
-    const transaction = known ?? this.#begin(row, now);
-    for (const uid of added) transaction.streams.add(uid);
+    if (command.streams.length === 0) return row;
+    if (added.size > 0 && added.size + (known?.streams.size ?? 0) > command.streamsMax) return 'too-many-partitions';
+    if (added.size > 0 && !hasRoom) return 'too-many-rows';
+    this.#step = Math.max(this.#step + 1, now * stepsPerMillisecond);
+    const { streams, number } = known ?? this.#begin(row, now);
+    for (const uid of added) streams.add(uid);
     this.rows += added.size;
-    return transaction;
+    return this.#store({ ...row, number, step: this.#step, commits: null, changedAt: now });
   }
 
-  #begin(row: TransactionalId, now: number): Transaction {
-    const { id, producer, epoch } = row;
-    const deadline = now + row.timeout;
-    const number = Math.max(row.number + 1, deadline + skewMilliseconds);
-    const streams = new Set<number>();
-    const transaction = { id, slot: this.#uid, producer, epoch, number, beganAt: now, deadline, streams };
+  #begin({ id, producer, epoch, timeout }: TransactionalId, now: number): Transaction {
+    const times = { beganAt: now, deadline: now + timeout };
+    const transaction = {
+      id,
+      slot: this.#uid,
+      producer,
+      epoch,
+      number: this.#step,
+      ...times,
+      streams: new Set<number>(),
+    };
     this.#transactions.set(id, transaction);
-    this.#store({ ...row, number, commits: null, changedAt: now });
     return transaction;
   }
 
@@ -168,7 +174,8 @@ export class TransactionSlot {
   }
 
   find({ producer, number }: TransactionCommand<'find'>): TransactionAnswer {
-    for (const one of this.#transactions.values()) if (one.producer === producer && one.number === number) return one;
+    for (const one of this.#transactions.values())
+      if (one.producer === producer && one.number === number) return this.#ids.get(one.id)!;
     return 'invalid';
   }
 
@@ -207,7 +214,7 @@ export class TransactionSlot {
     const { open, ending } = this.#unfinished;
     open.delete(transaction);
     if (row.commits === null) open.add(transaction);
-    else ending.set(transaction, row.commits);
+    else ending.set(transaction, { ...epochOf(transaction), slot: this.#uid, step: row.step, commits: row.commits });
     return row;
   }
 
@@ -219,12 +226,14 @@ export class TransactionSlot {
   }
 
   capture(sections: Sections): void {
+    sections.bytes.u64(this.#step);
     const copies = Array.from(this.#transactions.values(), (one) => ({ ...one, streams: [...one.streams] }));
     captureRows(sections, copies);
     captureRows(sections, this.#ids.values());
   }
 
   *restore(reader: ByteReader): Steps {
+    this.#step = reader.u64();
     yield* restoreRows<Transaction & { streams: number[] }>(reader, (one) => {
       this.#transactions.set(one.id, { ...one, streams: new Set(one.streams) });
       this.rows += one.streams.length;

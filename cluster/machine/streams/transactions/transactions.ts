@@ -12,7 +12,7 @@ import type { Retention } from '../retention.ts';
 import type { Stream } from '../stream.ts';
 import type { TransactionAnswer, TransactionCommand } from './command.ts';
 import type { Marker } from './marker.ts';
-import { Participant } from './participant.ts';
+import { endedMilliseconds, Participant } from './participant.ts';
 import { rowsOf } from './pending-offsets.ts';
 import { idleMilliseconds, type Transaction, TransactionSlot, type Unfinished } from './slot.ts';
 
@@ -24,7 +24,7 @@ const rowsIn = ({ participant, slot, groups }: Stream): number =>
 
 export class Transactions implements Unfinished {
   readonly open = new Set<Transaction>();
-  readonly ending = new Map<Transaction, boolean>();
+  readonly ending = new Map<Transaction, Marker>();
   readonly streams = new Set<Stream>();
   readonly #retention: Retention;
 
@@ -37,7 +37,8 @@ export class Transactions implements Unfinished {
     if ('term' in command && command.term !== term) return 'not-coordinator';
     const answer = command.kind === 'open' ? this.#open(stream, command, now) : this.#decide(stream, command, now);
     if (typeof answer === 'string') return answer;
-    return { producer: answer.producer, epoch: answer.epoch, number: answer.number };
+    const { producer, epoch, number, step, timeout } = answer;
+    return { producer, epoch, number, step, timeout };
   }
 
   #decide(stream: Stream, command: Exclude<TransactionCommand, { kind: 'open' }>, now: number): TransactionAnswer {
@@ -95,9 +96,9 @@ export class Transactions implements Unfinished {
 
   /** Ends a transaction in a participant. True: the caller must append the marker. */
   mark(stream: Stream, marker: Marker, now: number): boolean {
-    const outcome = this.#participantOf(stream).mark(marker, stream.next);
+    const outcome = this.#participantOf(stream).mark(marker, stream.next, now);
     if (outcome !== 'absent') stream.groups?.endTransaction(marker.producer, marker.commits, now);
-    this.#retention.expect(Math.max(marker.number, now));
+    this.#retention.expect(now + endedMilliseconds);
     return outcome === 'written';
   }
 
