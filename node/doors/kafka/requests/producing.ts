@@ -15,7 +15,7 @@ import { codeOf, ErrorCode } from '../errors.ts';
 import type { Refusal } from '../refusals.ts';
 import { type produce, produceSince } from '../schemas/records.ts';
 import { ownEpochSince } from '../schemas/transactions.ts';
-import { idRefusal, isPassing, refusalOf } from '../transactions/problems.ts';
+import { idRefusal, writeRefusalOf } from '../transactions/problems.ts';
 import { mapTopics } from './lists.ts';
 
 interface Stored {
@@ -28,8 +28,11 @@ type Refused = Refusal & { readonly record?: number | null };
 
 interface Transactional {
   readonly id: string;
-  readonly isOwnEpoch: boolean;
+  /** Of the request. */
+  readonly version: number;
 }
+
+const abortableSince = 11;
 
 const problems: Readonly<Record<BatchProblem, Refusal>> = {
   corrupt: { errorCode: ErrorCode.corruptMessage, errorMessage: 'the batch does not match its checksum' },
@@ -100,7 +103,7 @@ const messageLengthMax = 500;
 
 export const answerProduce: HandlerOf<typeof produce> = async (client, request, version) => {
   const { transactionalId: id, acks, topicData } = request;
-  const transactional = id === null ? null : { id, isOwnEpoch: version >= ownEpochSince.produce };
+  const transactional = id === null ? null : { id, version };
   const refusal: Refusal | null =
     version < produceSince
       ? { errorCode: ErrorCode.unsupportedVersion, errorMessage: 'this version of the request is too old' }
@@ -183,17 +186,16 @@ const append = ({ topics }: KafkaClient, partition: TopicPartition, batch: Buffe
 
 async function appendInTransaction(
   client: KafkaClient,
-  { id, isOwnEpoch }: Transactional,
+  { id, version }: Transactional,
   partition: TopicPartition,
   batch: Buffer,
   appendTime: number,
 ): Promise<Refusal | Stored> {
+  const isOwnEpoch = version >= ownEpochSince.produce;
   const outcome = await client.steps.write({ id, ...producerOfBatch(batch) }, partition, isOwnEpoch, async () => {
     const stored = await append(client, partition, batch, appendTime);
     return stored === outcomes['not-open'] ? null : stored;
   });
   if (typeof outcome !== 'string') return outcome;
-  const refusal = refusalOf(client, id, outcome);
-  // Clients know no errors of coordinators in this answer.
-  return isPassing(outcome) ? { ...refusal, errorCode: ErrorCode.notEnoughReplicas } : refusal;
+  return writeRefusalOf(client, id, outcome, ErrorCode.notEnoughReplicas, version >= abortableSince);
 }

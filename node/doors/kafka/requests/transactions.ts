@@ -16,12 +16,14 @@ import {
   ownEpochSince,
   type txnOffsetCommit,
 } from '../schemas/transactions.ts';
-import { idRefusal, isPassing, refusalOf } from '../transactions/problems.ts';
+import { idRefusal, refusalOf, writeRefusalOf } from '../transactions/problems.ts';
 import { commitOffsets } from './group-offsets.ts';
 import { mapTopics } from './lists.ts';
 
 /** The first versions with error 90. */
 const fencedSince = { initProducerId: 4, others: 2 };
+/** The first version of TxnOffsetCommit with error 120. */
+const abortableSince = 4;
 
 const producerOf = (id: string, producerId: bigint, epoch: number): TransactionalProducer => ({
   id,
@@ -116,18 +118,22 @@ export const answerAddOffsets: HandlerOf<typeof addOffsetsToTxn> = async (client
 
 /** This request is for the coordinator of the group. */
 export const answerTxnOffsetCommit: HandlerOf<typeof txnOffsetCommit> = async (client, request, version) => {
-  const refuseAll = (errorCode: ErrorCode) => refuse.txnOffsetCommit(request, { errorCode, errorMessage: '' });
   const owner = producerOf(request.transactionalId, request.producerId, request.producerEpoch);
   const slot = await participantFor(client, owner.id, request.groupId);
-  if (typeof slot === 'number') return refuseAll(slot);
+  if (typeof slot === 'number') return refuse.txnOffsetCommit(request, { errorCode: slot, errorMessage: '' });
   const transaction = { producer: owner.producer, epoch: owner.epoch, rowsMax: client.options.transactions.rowsMax };
   const answer = await client.steps.write(owner, slot, version >= ownEpochSince.txnOffsetCommit, () =>
     commitOffsets(client, request, transaction),
   );
   if (typeof answer !== 'string') return answer;
-  return refuseAll(
-    isPassing(answer) ? ErrorCode.coordinatorNotAvailable : refusalOf(client, owner.id, answer).errorCode,
+  const refusal = writeRefusalOf(
+    client,
+    owner.id,
+    answer,
+    ErrorCode.coordinatorNotAvailable,
+    version >= abortableSince,
   );
+  return refuse.txnOffsetCommit(request, refusal);
 };
 
 export const answerEndTxn: HandlerOf<typeof endTxn> = async (client, request, version) => {

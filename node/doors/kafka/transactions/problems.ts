@@ -36,8 +36,18 @@ export function refusalOf(client: KafkaClient, id: string, problem: Problem, kno
   return { errorCode: problem === 'fenced' && knowsFenced ? ErrorCode.producerFenced : errorCode, errorMessage };
 }
 
-/** True if the client should send the same request again. */
-export const isPassing = (problem: Problem): boolean => problem === 'busy' || problem === 'unavailable';
+/** For records and offsets. `passing`: the error at which clients repeat this request. `knowsAbortable`: its version has error 120. */
+export function writeRefusalOf(
+  client: KafkaClient,
+  id: string,
+  problem: Problem,
+  passing: ErrorCode,
+  knowsAbortable: boolean,
+): Refusal {
+  const refusal = refusalOf(client, id, problem);
+  if (problem === 'busy' || problem === 'unavailable') return { ...refusal, errorCode: passing };
+  return problem === 'invalid' && knowsAbortable ? { ...refusal, errorCode: ErrorCode.transactionAbortable } : refusal;
+}
 
 /** Why the client cannot use this transactional id, or null. */
 export function idRefusal({ transactions, options }: KafkaClient, id: string): Refusal | null {

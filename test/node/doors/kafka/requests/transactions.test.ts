@@ -202,7 +202,7 @@ test('in version 1 records and offsets are refused unless their participant was 
     await a.produce(topic, 0, ['a']),
     await a.sendOffset(topic, topic, 1, undefined, false),
     await a.end(true),
-  ]).toEqual([48, 48, 48]);
+  ]).toEqual([120, 48, 48]);
   await expectValues(topic, [], { isolationLevel: 0 });
 });
 
