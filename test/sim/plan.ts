@@ -16,6 +16,7 @@ import { compacting } from './workloads/compacting.ts';
 import { declaring } from './workloads/declaring.ts';
 import { delaying } from './workloads/delaying.ts';
 import { entries } from './workloads/entries.ts';
+import { exactlyOnce } from './workloads/exactly-once.ts';
 import { grouping } from './workloads/grouping.ts';
 import { interrupting } from './workloads/interrupting.ts';
 import { leasing } from './workloads/leasing.ts';
@@ -101,6 +102,8 @@ const subscribingSeeds = 8;
 const listsSeeds = 8;
 /** The same for Redis's streams and locks. */
 const entriesSeeds = 8;
+/** The same for Kafka's transactions. */
+const exactlyOnceSeeds = 8;
 const rareWorkloads = [transactions, repeating, redriving];
 
 export function planOf(options: SeedOptions): Plan {
@@ -148,6 +151,11 @@ export function planOf(options: SeedOptions): Plan {
   if (!hasTopics && forEntries.integer(entriesSeeds) === 0) {
     if (!chosen.includes(streaming)) versions = withStreams(versions, forEntries);
     chosen.push(entries);
+  }
+  const forKafka = createMemoryRandom(Math.imul(options.seed, 0x6935_dacd));
+  if (!hasTopics && forKafka.integer(exactlyOnceSeeds) === 0) {
+    if (versions.streams === undefined) versions = withStreams(versions, forKafka);
+    chosen.push(exactlyOnce);
   }
   return {
     upgradeMilliseconds: hasTopics ? forTopics.integer(Math.floor(busyMilliseconds / 2)) : null,

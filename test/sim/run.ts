@@ -96,6 +96,7 @@ class Run {
       encrypted: plan.encrypted,
       clocksAgree: plan.workloads.some(({ clocksAgree }) => clocksAgree),
       timeIsSteady: plan.workloads.some(({ timeIsSteady }) => timeIsSteady),
+      hasKafka: plan.workloads.some(({ needsKafka }) => needsKafka),
       hasReserves: plan.workloads.some(({ needsReserves }) => needsReserves),
       trace,
       watcher: {

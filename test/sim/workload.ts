@@ -58,6 +58,8 @@ export interface Workload {
   readonly timeIsSteady?: boolean;
   /** It has quick workers. Without such a workload nodes keep no reserves, so that consumers get first deliveries in order. */
   readonly needsReserves?: boolean;
+  /** It has clients of Kafka. Without such a workload nodes lack their door. */
+  readonly needsKafka?: boolean;
   start(context: WorkloadContext): RunningWorkload;
 }
 

@@ -31,6 +31,8 @@ import { segmentsFolder } from '../../cluster/streams/segments.ts';
 import type { BrokerApi } from '../../node/broker/api.ts';
 import { Broker } from '../../node/broker/broker.ts';
 import { createAmqpServer } from '../../node/doors/amqp/server.ts';
+import { kafkaOptions } from '../../node/doors/kafka/door.ts';
+import { createKafkaServer } from '../../node/doors/kafka/server.ts';
 import { mqttOptions } from '../../node/doors/mqtt/door.ts';
 import { createMqttServer } from '../../node/doors/mqtt/server.ts';
 import { redisOptions } from '../../node/doors/redis/door.ts';
@@ -52,6 +54,7 @@ import { amqpPort, type ClientWorld, hostOf, type SentPop } from './actor.ts';
 import { mqttPort } from './device.ts';
 import type { FaultTarget, NodeState } from './faults/target.ts';
 import { Invariants } from './invariants.ts';
+import { kafkaPort } from './kafka-sockets.ts';
 import type { Machine, NodeProcess } from './machine.ts';
 import { Marks, markLog } from './marks.ts';
 import { Membership } from './membership.ts';
@@ -80,6 +83,8 @@ export interface WorldOptions {
   readonly timeIsSteady?: boolean;
   /** See `ClientWorld`. Default: false. */
   readonly hasReserves?: boolean;
+  /** Nodes have the door for Kafka's clients. Default: false. */
+  readonly hasKafka?: boolean;
   readonly trace: Trace;
   readonly watcher: Watcher;
 }
@@ -490,6 +495,11 @@ export class World implements FaultTarget, ClientWorld {
       process.amqp.listen({ host, port: amqpPort }, ports.net),
       createMqttServer(mqtt, { ...ports, broker, bulkhead, log }).listen({ host, port: mqttPort }, ports.net),
       createRedisServer(redis, { ...ports, broker, bulkhead, log }).listen({ host, port: redisPort }, ports.net),
+      this.#options.hasKafka &&
+        createKafkaServer(stretched(kafkaOptions(defaultSettings(), host)), { ...ports, broker, bulkhead, log }).listen(
+          { host, port: kafkaPort },
+          ports.net,
+        ),
     ]);
     process.isServing = true;
     this.trace.line(hostOf(machine.node), 'serves clients');
@@ -631,6 +641,7 @@ export class World implements FaultTarget, ClientWorld {
       address: addressOf(node),
       secret,
       recordFormat,
+      ...(this.#options.hasKafka && { doors: { kafka: `${hostOf(machine.node)}:${kafkaPort}` } }),
       readHeaders,
       withDeath,
       encryption: { key: this.#keyOf(machine), oldKey: null },

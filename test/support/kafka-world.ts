@@ -1,5 +1,6 @@
 // A cluster in memory whose nodes have the door for Kafka's clients, and a client that sends exactly what a test wants.
 
+import { EventEmitter } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { groupKinds } from '../../cluster/machine/kinds.ts';
 import type { MachineVersions } from '../../cluster/machine/versions.ts';
@@ -176,6 +177,21 @@ export class KafkaSpeaker {
   end(): void {
     this.#socket.destroy();
   }
+}
+
+/** A speaker on a connection in memory. Pass what arrives to `receive`, and null at the end. */
+export function speakerInMemory(write: (bytes: Buffer) => void, close: () => void) {
+  const receive = (bytes: Buffer | null): void => {
+    if (socket.destroyed) return;
+    socket.destroyed = bytes === null;
+    socket.emit(bytes === null ? 'close' : 'data', bytes);
+  };
+  const destroy = () => {
+    close();
+    receive(null);
+  };
+  const socket = Object.assign(new EventEmitter(), { destroyed: false, write, destroy });
+  return { speaker: new KafkaSpeaker(socket as unknown as Socket), receive };
 }
 
 export function requestOf<Q>(api: Api<Q, never> | Api<Q>, version: number, request: Q, number: number): Buffer {

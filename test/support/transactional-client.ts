@@ -20,6 +20,9 @@ export class TransactionalClient {
   producerEpoch = -1;
   /** By topic and partition. */
   readonly sequences = new Map<string, number>();
+  /** The node that is asked for coordinators, and gets the records. */
+  home = 1;
+  pause = (): Promise<void> => sleep(20);
   readonly id: string;
   readonly version: 1 | 2;
   readonly #connect: (node: number) => KafkaSpeaker;
@@ -48,7 +51,7 @@ export class TransactionalClient {
 
   async coordinator(group?: string): Promise<number> {
     const asked = { key: group ?? this.id, keyType: group === undefined ? 1 : 0, coordinatorKeys: [] };
-    return Math.max(1, (await this.at(1).ask(findCoordinator, 3, asked))!.nodeId);
+    return Math.max(1, (await this.at(this.home).ask(findCoordinator, 3, asked))!.nodeId);
   }
 
   /** Asks again, as clients do, while the coordinator changes. */
@@ -59,7 +62,7 @@ export class TransactionalClient {
     errorOf: (answer: A) => number,
     group?: string,
   ) {
-    for (let left = 100; left > 0; left--, await sleep(20)) {
+    for (let left = 100; left > 0; left--, await this.pause()) {
       const answer = await this.at(await this.coordinator(group)).ask(api, version, request);
       if (answer === null) this.reconnect();
       else if (![14, 15, 16, 51].includes(errorOf(answer))) return errorOf(answer);
@@ -94,7 +97,7 @@ export class TransactionalClient {
   }
 
   /** Sends a batch, and adds no partition. A value `key=…` has that key. */
-  async produce(name: string, index: number, values: readonly string[], node = 1): Promise<number> {
+  async produce(name: string, index: number, values: readonly string[], node = this.home): Promise<number> {
     const sequence = this.sequences.get(`${name}-${index}`) ?? 0;
     this.sequences.set(`${name}-${index}`, sequence + values.length);
     const records = transactionalBatch(values, this.producerId, this.producerEpoch, sequence);
@@ -134,7 +137,7 @@ export class TransactionalClient {
 
 /** One Fetch. `values` lacks what a client drops: markers, and the batches of the aborted transactions that the answer lists. */
 export async function fetchOnce(
-  speaker: KafkaSpeaker,
+  speaker: Pick<KafkaSpeaker, 'ask'>,
   topic: string,
   { partition = 0, fetchOffset = 0, isolationLevel = 1, maxWaitMs = 0 } = {},
 ) {
@@ -157,5 +160,10 @@ export async function fetchOnce(
       ? []
       : readBatch(batch)!.map(({ value }) => `${value}`);
   });
-  return { ...found, values };
+  const last = splitBatches(found.records).at(-1);
+  return {
+    ...found,
+    values,
+    next: last === undefined ? fetchOffset : Number(last.readBigInt64BE(0)) + last.readInt32BE(23) + 1,
+  };
 }

@@ -34,6 +34,43 @@ const portsOf = (settings: Settings): DoorPort[] => [
   },
 ];
 
+export const kafkaOptions = (settings: Settings, host: string) => ({
+  connectionsMax: settings['kafka.connections.max'],
+  handshakeMilliseconds: settings['kafka.handshake.milliseconds'],
+  closeMilliseconds: settings['amqp.close.milliseconds'],
+  sendTimeoutMilliseconds: settings['kafka.send.timeout.milliseconds'],
+  socketBufferBytesMax: settings['amqp.write.buffer.bytes'],
+  requestBytesMax: settings['kafka.request.bytes.max'],
+  requestItemsMax: settings['kafka.request.items.max'],
+  requestPartitionsMax: settings['kafka.request.partitions.max'],
+  handshakeRequestsMax: settings['kafka.handshake.requests.max'],
+  groupProtocolsMax: settings['kafka.group.protocols.max'],
+  coordinatorMilliseconds: settings['kafka.coordinator.milliseconds'],
+  requestsBytesMax: settings['kafka.requests.bytes.max'],
+  fetchBytesMax: settings['kafka.fetch.bytes.max'],
+  ...batchLimits(settings),
+  partitions: settings['kafka.partitions'],
+  retentionMilliseconds: settings['kafka.retention.milliseconds'] || -1,
+  createsTopics: settings['kafka.auto.create'] === 'on',
+  takesTokens: settings['auth.backends'].includes('oauth2'),
+  tokenBytesMax: tokenBytesMax(settings),
+  groups: {
+    membersMax: settings['kafka.group.members.max'],
+    // One entry carries a command, beside others.
+    bytesMax: Math.min(settings['kafka.group.bytes.max'], settings['peer.frame.bytes.max'] / 4),
+    delayMilliseconds: settings['kafka.group.delay.milliseconds'],
+  },
+  transactions: {
+    millisecondsMax: settings['kafka.transaction.milliseconds.max'],
+    idsMax: settings['kafka.transaction.ids.max'],
+    idBytesMax: settings['kafka.transaction.id.bytes.max'],
+    partitionsMax: settings['kafka.transaction.partitions.max'],
+    rowsMax: settings['kafka.transaction.rows.max'],
+  },
+  addresses: ownAddresses(portsOf(settings), host),
+  outsidePort: settings['kafka.outside.address'] === '' ? 0 : settings['kafka.outside.port'],
+});
+
 export const kafkaDoor: ConnectionDoor = {
   kind: 'connections',
   name: 'Kafka',
@@ -93,42 +130,6 @@ export const kafkaDoor: ConnectionDoor = {
   ports: portsOf,
   async open(settings, node) {
     const { createKafkaServer } = await import('./server.ts');
-    const options = {
-      connectionsMax: settings['kafka.connections.max'],
-      handshakeMilliseconds: settings['kafka.handshake.milliseconds'],
-      closeMilliseconds: settings['amqp.close.milliseconds'],
-      sendTimeoutMilliseconds: settings['kafka.send.timeout.milliseconds'],
-      socketBufferBytesMax: settings['amqp.write.buffer.bytes'],
-      requestBytesMax: settings['kafka.request.bytes.max'],
-      requestItemsMax: settings['kafka.request.items.max'],
-      requestPartitionsMax: settings['kafka.request.partitions.max'],
-      handshakeRequestsMax: settings['kafka.handshake.requests.max'],
-      groupProtocolsMax: settings['kafka.group.protocols.max'],
-      coordinatorMilliseconds: settings['kafka.coordinator.milliseconds'],
-      requestsBytesMax: settings['kafka.requests.bytes.max'],
-      fetchBytesMax: settings['kafka.fetch.bytes.max'],
-      ...batchLimits(settings),
-      partitions: settings['kafka.partitions'],
-      retentionMilliseconds: settings['kafka.retention.milliseconds'] || -1,
-      createsTopics: settings['kafka.auto.create'] === 'on',
-      takesTokens: settings['auth.backends'].includes('oauth2'),
-      tokenBytesMax: tokenBytesMax(settings),
-      groups: {
-        membersMax: settings['kafka.group.members.max'],
-        // One entry carries a command, beside others.
-        bytesMax: Math.min(settings['kafka.group.bytes.max'], settings['peer.frame.bytes.max'] / 4),
-        delayMilliseconds: settings['kafka.group.delay.milliseconds'],
-      },
-      transactions: {
-        millisecondsMax: settings['kafka.transaction.milliseconds.max'],
-        idsMax: settings['kafka.transaction.ids.max'],
-        idBytesMax: settings['kafka.transaction.id.bytes.max'],
-        partitionsMax: settings['kafka.transaction.partitions.max'],
-        rowsMax: settings['kafka.transaction.rows.max'],
-      },
-      addresses: ownAddresses(portsOf(settings), node.host),
-      outsidePort: settings['kafka.outside.address'] === '' ? 0 : settings['kafka.outside.port'],
-    };
-    return createKafkaServer(options, node);
+    return createKafkaServer(kafkaOptions(settings, node.host), node);
   },
 };

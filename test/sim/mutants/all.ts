@@ -11,6 +11,7 @@ import { seeds } from './seeds.ts';
 import { streamMutants, streamNoMutants } from './streams.ts';
 import { subscriptionMutants } from './subscriptions.ts';
 import { topicMutants } from './topics.ts';
+import { transactionMutants } from './transactions.ts';
 
 export const mutants: readonly Mutant[] = [
   ...raftMutants,
@@ -22,6 +23,7 @@ export const mutants: readonly Mutant[] = [
   ...subscriptionMutants,
   ...listMutants,
   ...entryMutants,
+  ...transactionMutants,
 ].map((mutant) => {
   const seed = seeds[mutant.name];
   return seed === undefined ? mutant : { ...mutant, seed };
