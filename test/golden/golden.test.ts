@@ -88,7 +88,8 @@ async function load(cluster: MemoryCluster, version: number, { node, disk }: Mem
       await disk.makeFolder(dirname(path) === '.' ? '' : dirname(path));
       await put(disk, path, bytes);
     }
-    for (const folder of ['', 'log', 'snapshots']) await disk.syncFolder(folder);
+    for (const folder of new Set(disk.paths().map(({ path }) => dirname(path))))
+      await disk.syncFolder(folder === '.' ? '' : folder);
   });
 }
 

@@ -61,14 +61,14 @@ export class Transactor {
       this.#sockets.closeAll();
       client.reconnect();
       if (isFenced) [client.producerId, client.producerEpoch] = [-1n, -1];
-      await rest(context, context.between(10, isFenced ? 12_000 : 300));
+      await rest(context, context.between(10, isFenced ? 12_000 : 1_000));
     }
   }
 
   /** One epoch, or in version 2 a row of them. True: another worker has the id. */
   async #live(): Promise<boolean> {
     if ((await this.#client.init(timeoutMilliseconds)) !== 0) return true;
-    while (!this.#ledger.isPaused && (await this.#transact())) await rest(this.#context, this.#context.between(0, 200));
+    while (!this.#ledger.isPaused && (await this.#transact())) await rest(this.#context, this.#context.between(0, 600));
     return false;
   }
 

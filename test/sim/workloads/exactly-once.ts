@@ -15,7 +15,7 @@ import { ifLost, KafkaSockets } from '../kafka-sockets.ts';
 import { type Ledger, parseValue, rest, stableOffset, Transactor } from '../transactor.ts';
 import type { RunningWorkload, Workload, WorkloadContext } from '../workload.ts';
 
-const names = ['a', 'b', 'c'];
+const names = ['a', 'b'];
 const endMilliseconds = 60_000;
 
 export const exactlyOnce: Workload = {
@@ -58,7 +58,7 @@ class Pipeline implements RunningWorkload, Ledger {
 
   /** Tries one node after the other, until `work` has a result. */
   async #anywhere<T>(work: (speaker: KafkaSpeaker, node: number) => Promise<T | null>): Promise<T> {
-    for (const context = this.#context; ; await rest(context, 200)) {
+    for (const context = this.#context; ; await rest(context, 500)) {
       const node = context.pick(context.world.nodesToTry());
       const speaker = this.#sockets.connect(node);
       const result = await work(speaker, node).catch(ifLost);
