@@ -106,6 +106,11 @@ const ofStreams = [
   fixed('consumer groups that one Raft group stores', groupsMax),
   set('members of a consumer group', 'kafka.group.members.max'),
   fixed('committed offsets of a consumer group', offsetsMax),
+  set("milliseconds of one of Kafka's transactions", 'kafka.transaction.milliseconds.max'),
+  set('partitions of a transaction', 'kafka.transaction.partitions.max'),
+  set('transactional ids of a virtual host', 'kafka.transaction.ids.max'),
+  set('bytes of a transactional id', 'kafka.transaction.id.bytes.max'),
+  set('rows of open and aborted transactions in a Raft group', 'kafka.transaction.rows.max'),
 ];
 
 const ofCluster = [
