@@ -14,7 +14,9 @@ import type { Place } from './sessions.ts';
 
 export const transactionsFolder = join(root, 'test/golden/streams/transactions');
 
-export const startWorld = () => RedisWorld.start({ nodes: 1, limits: goldenLimits });
+const snapshotEveryEntries = 100;
+
+export const startWorld = () => RedisWorld.start({ nodes: 1, limits: { ...goldenLimits, snapshotEveryEntries } });
 
 const versions = { snapshot: 2, log: 1 } as const;
 
@@ -27,8 +29,7 @@ export async function writeTransactions(kafka: KafkaDoors, place: Place): Promis
     deepStrictEqual([await client.send(name, 0, fate), await client.sendOffset(name, name, offset)], [0, 0]);
     if (fate !== 'open') deepStrictEqual(await client.end(fate === 'committed'), 0);
   }
-  if (place === 'snapshot')
-    for (let left = goldenLimits.snapshotEveryEntries!; left > 0; left--) await client.add(name, 0);
+  if (place === 'snapshot') for (let left = snapshotEveryEntries / 2; left > 0; left--) await client.add(name, 0);
 }
 
 export async function checkTransactions(kafka: KafkaDoors, place: Place): Promise<void> {
