@@ -56,8 +56,14 @@ export async function readerSums(
 }
 
 /** Records from `offset` on that can still be read: retention may have removed some, and a new stream of that name may be shorter. */
-export const recordsFrom = (offset: number, { first, next }: Pick<StreamStatus, 'first' | 'next'>): number =>
-  Math.max(0, next - Math.max(first, offset));
+export function recordsFrom(
+  offset: number,
+  { first, next, stable, last = next }: Pick<StreamStatus, 'first' | 'next' | 'stable' | 'last'>,
+): number {
+  // Only markers and aborted records follow, and many clients commit no offset beyond those.
+  if (stable === next && offset > last) return 0;
+  return Math.max(0, next - Math.max(first, offset));
+}
 
 /** Records that the slowest reader has not acknowledged, counting named readers that are not connected, and Redis's groups. Null: there is no reader. */
 export function behindOf(status: StreamStatus, sum: ReaderSum | undefined): number | null {

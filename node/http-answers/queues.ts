@@ -79,6 +79,11 @@ export const Queue = v.object({
     // Only streams have these.
     ...{ topic: text, partition: integer, retention: Retention, first_offset: integer, next_offset: integer },
     ...{ first_time: v.nullable(time), last_time: v.nullable(time) },
+    stable_offset: about(
+      integer,
+      'of a stream with transactions: where the first open one begins, or else `next_offset`',
+    ),
+    last_offset: about(integer, 'of a stream with transactions: where a reader of `last` begins'),
     behind: about(known, 'the lag of the slowest reader of a stream'),
     consumer_details: about(v.array(Consumer), 'not in lists'),
     readers: about(v.array(StreamReader), 'of a stream, the slowest one first; not in lists'),

@@ -8,7 +8,7 @@ import type { TopicTable } from '../topics/table.ts';
 import type { LiveGroup, StoredGroup } from './api.ts';
 import type { ClusterGroupStore } from './store.ts';
 
-export interface PartitionLag {
+export interface PartitionLag extends Pick<StreamStatus, 'stable' | 'last'> {
   readonly topic: string;
   readonly partition: number;
   readonly stream: string;
@@ -39,9 +39,16 @@ export interface LagSources {
   readonly consumerGroups: ClusterGroupStore;
 }
 
+/** `status` undefined: no node of the stream answers. */
+export function endsOf(status: StreamStatus | undefined): Pick<PartitionLag, 'first' | 'end' | 'stable' | 'last'> {
+  if (status === undefined) return { end: null };
+  const { first, next: end, stable, last = end } = status;
+  return stable === undefined ? { first, end } : { first, end, stable, last };
+}
+
 /** Records of a partition that a group has not read, and still can; null: unknown. */
-export const behind = ({ offset, first = 0, end }: PartitionLag): number | null =>
-  offset === null || end === null ? null : recordsFrom(offset, { first, next: end });
+export const behind = ({ offset, first = 0, end, ...place }: PartitionLag): number | null =>
+  offset === null || end === null ? null : recordsFrom(offset, { ...place, first, next: end });
 
 /** As `behind`, if the group begins at the first record where it has no offset. Only its members know whether it does. */
 export const behindAtMost = (place: PartitionLag): number | null => behind({ ...place, offset: place.offset ?? 0 });
@@ -115,7 +122,7 @@ export async function* ownGroups(sources: LagSources): AsyncGenerator<GroupLag> 
       for (const [protocol, name, offset, consumers] of placesOf(status)) {
         const key = `${protocol}\n${vhost}\n${name}`;
         const known = readers.get(key) ?? { vhost, name, protocol, live: null, changedAt: 0, partitions: [] };
-        known.partitions.push({ ...place, stream, offset, first: status.first, end: status.next });
+        known.partitions.push({ ...place, stream, offset, ...endsOf(status) });
         readers.set(
           key,
           consumers === null ? known : { ...known, consumers: Math.max(consumers, known.consumers ?? 0) },
@@ -170,14 +177,7 @@ export async function ownGroup(
       if (place === null) return [];
       const stream = cluster.metadata.queueByUid(uid)!.name;
       const status = await statuses.of(uid);
-      return [
-        {
-          ...place,
-          stream,
-          offset,
-          ...(status === undefined ? { end: null } : { first: status.first, end: status.next }),
-        },
-      ];
+      return [{ ...place, stream, offset, ...endsOf(status) }];
     }),
   );
   const inOrder = partitions.flat().sort((a, b) => compare(a.topic, b.topic) || a.partition - b.partition);

@@ -27,7 +27,7 @@ export async function searchStreams(step: Step, streams: readonly QueueRecord[])
     const ofShards = new Map(streams.map((stream) => [stream.shard, stream]));
     for (const [shard, stream] of ofShards) if (!(await step.catchUp(shard))) throw unavailable(stream);
     const states = await Promise.all(streams.map((stream) => stateOf(step, stream)));
-    position.total = states.reduce((sum, { first, next }) => sum + next - first, 0);
+    position.total = states.reduce((sum, { first, next, stable = next }) => sum + stable - first, 0);
   }
   while (position.partition < streams.length) {
     const stream = streams[position.partition]!;

@@ -2,7 +2,7 @@
 //
 // State owned: the groups of the last sample, and how the lag of each has changed.
 
-import { behind, type GroupLag, lagOf } from '../../broker/consumer-groups/lags.ts';
+import { behind, type GroupLag, lagOf, type PartitionLag } from '../../broker/consumer-groups/lags.ts';
 import type { Finding } from './counts.ts';
 import { grows, intervalsJudged, noPace } from './depths.ts';
 import { count, type FindingLimits } from './findings.ts';
@@ -92,6 +92,7 @@ export function findingOfGroup({ group, lag, pace, growsSince }: Course): Findin
   const topics = [...new Set(partitions.map(({ topic }) => topic))];
   const who = protocol === 'amqp' ? `Reader ${name}` : `Consumer group ${name}`;
   const where = topics.length === 1 ? `topic ${topics[0]}` : count(topics.length, 'topic');
+  const held = partitions.reduce((sum, place) => sum + heldOf(place), 0);
   return {
     severity: 'warning',
     kind: members === 0 ? 'group-without-members' : 'group-falls-behind',
@@ -109,5 +110,14 @@ export function findingOfGroup({ group, lag, pace, growsSince }: Course): Findin
         : protocol === 'redis' || partitions.length > (members ?? 1)
           ? 'make its consumers faster, or start more of them'
           : 'make its consumers faster; more of them help only with more partitions',
+    ...(members !== 0 &&
+      held > lag / 2 && {
+        cause: `an open transaction holds back ${count(held, 'record')}`,
+        hint: 'check its producer: `warren transactions` names it',
+      }),
   };
 }
+
+/** Records from the first open transaction on. A group that is past it does not wait for commits. */
+const heldOf = ({ offset, stable, end }: PartitionLag): number =>
+  offset === null || stable === undefined || offset > stable ? 0 : end! - stable;

@@ -80,6 +80,8 @@ export function groupRoutes(context: Context): Route[] {
           const outcome = await groups.remove(names.vhost, names.group);
           const other = outcome === 'gone' ? await ofRedis(context, names.vhost, names.group) : null;
           if (other !== null) throw other;
+          if (outcome === 'in-use' && (await groups.find(names.vhost, names.group))?.live?.state === 'Empty')
+            throw hasPending(names.group);
           checkOutcome(outcome, names.group, names.vhost);
           topics.noteGroup('deleteGroup', names.group);
           return done;
@@ -112,6 +114,11 @@ async function ofRedis({ admin, options }: Context, vhost: string, name: string)
 
 const noAnswer = (name: string) =>
   new BrokerError('unavailable', `a node that may coordinate group '${name}' does not answer`);
+const hasPending = (name: string) =>
+  new BrokerError(
+    'precondition-failed',
+    `consumer group '${name}' has offsets in an open transaction: wait for its end, or abort it ("warren transactions")`,
+  );
 const noGroup = (name: string, vhost: string) =>
   new BrokerError('not-found', `no consumer group '${name}' in vhost '${vhost}'`);
 
@@ -286,9 +293,10 @@ async function offsetOf(topics: BrokerTopics, place: TopicPartition, target: Tar
     ? await new Promise<Parameters<Parameters<BrokerTopics['state']>[1]>[0]>((resolve) => topics.state(place, resolve))
     : null;
   if (state === null) throw new BrokerError('unavailable', `stream '${place.stream}' does not answer: try again`);
-  const { first, next } = state;
+  const { first, next, stable = next } = state;
   if (target === 'first') return first;
-  if (target === 'next') return next;
+  // A reader that began within an open transaction would get only a part of it.
+  if (target === 'next') return stable;
   if (typeof target === 'number') return Math.min(next, Math.max(first, target));
   const found = await new Promise<TimeAnswer>((resolve) => void topics.findTime(place, state, target.time, resolve));
   if (found === null)

@@ -49,6 +49,8 @@ const statusFields: ReadonlySet<string> = new Set([
   'head_message_timestamp',
   'first_offset',
   'next_offset',
+  'stable_offset',
+  'last_offset',
   'first_time',
   'last_time',
   'behind',

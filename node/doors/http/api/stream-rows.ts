@@ -12,7 +12,7 @@ export type QueueState = Pick<Queue, 'state'> & Partial<Queue>;
 /** Fields of a stream in lists. Times are milliseconds since 1970; null: the stream has no records. */
 export function describeStream(status: StreamStatus | undefined, readers: ReaderSum | undefined): QueueState {
   if (status === undefined) return { state: 'down' };
-  const { first, next, bytes, firstTime, lastTime } = status;
+  const { first, next, stable, last, bytes, firstTime, lastTime } = status;
   const records = next - first;
   return {
     state: 'running',
@@ -23,6 +23,7 @@ export function describeStream(status: StreamStatus | undefined, readers: Reader
     consumers: readers?.count ?? 0,
     first_offset: first,
     next_offset: next,
+    ...(stable !== undefined && { stable_offset: stable, last_offset: last }),
     first_time: firstTime,
     last_time: lastTime,
     behind: behindOf(status, readers),

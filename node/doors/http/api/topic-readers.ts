@@ -1,7 +1,7 @@
 // The readers of a topic, by any protocol: consumer groups, named readers and other consumers, each with its lag over all partitions.
 
 import type { StreamStatus, TopicState } from '../../../../cluster/index.ts';
-import { type PartitionLag, type TopicLag, topicLagOf } from '../../../broker/consumer-groups/lags.ts';
+import { endsOf, type PartitionLag, type TopicLag, topicLagOf } from '../../../broker/consumer-groups/lags.ts';
 import type { GroupQuestions } from '../../../broker/consumer-groups/questions.ts';
 import type { Consumer, TopicReader } from '../../../http-answers/index.ts';
 import { consumersOfTopic } from './client-routes.ts';
@@ -72,7 +72,7 @@ async function amqpReaders(
   for (const [at, { number: partition, stream }] of topic.partitions.entries()) {
     if (turns.isOver) await turns.next();
     const status = statuses[at];
-    const ends = status === undefined ? { end: null } : { first: status.first, end: status.next };
+    const ends = endsOf(status);
     const add = (name: string, offset: number | null, channel: AmqpReader['channel']) => {
       const reader = readers.get(name) ?? { channel, places: [] };
       reader.channel ??= channel;

@@ -77,3 +77,16 @@ test('removed records, and partitions without an offset, are no lag', async () =
   await watching.sample(each([{ ...groupOf('late', 1, []), partitions }]), interval);
   expect(watching.series().map(({ lag }) => lag)).toEqual([10, 5]);
 });
+
+test('a group that waits behind an open transaction is not told to read faster', async () => {
+  const findings = await watch(20, (sample) =>
+    [10, 9].map((stable) => {
+      const group = groupOf(`stable at ${stable}`, 1, [sample * 50]);
+      return { ...group, partitions: group.partitions.map((place) => ({ ...place, stable })) };
+    }),
+  );
+  expect(findings.map(({ cause }) => cause)).toEqual([
+    'an open transaction holds back 1000 records',
+    'more records come than it reads; 1000 records wait',
+  ]);
+});
