@@ -214,6 +214,8 @@ export const operations = {
         'GET consumer-groups',
         'GET consumer-groups/:vhost',
         'GET consumer-groups/:vhost/:group',
+        'GET transactions',
+        'GET transactions/:vhost',
         'GET mqtt-sessions',
         'GET mqtt-sessions/:vhost',
         'GET mqtt-sessions/:vhost/:client',
@@ -233,6 +235,7 @@ export const operations = {
         'topics show',
         'groups list',
         'groups show',
+        'transactions list',
         'exchanges list',
         'bindings list',
         'redrive status',
@@ -247,6 +250,10 @@ export const operations = {
       api: ['POST consumer-groups/:vhost/:group/offsets', 'DELETE consumer-groups/:vhost/:group'],
       cli: ['groups reset', 'groups delete'],
     },
+  }),
+  'abort the transaction of a Kafka producer': change({
+    who: 'administrator',
+    requests: { api: ['POST transactions/:vhost/abort'], cli: ['transactions abort'] },
   }),
 
   // -- connections --

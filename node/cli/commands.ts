@@ -263,6 +263,35 @@ export const commands: Readonly<Record<string, Command>> = {
     ],
     load: async () => (await import('./commands/groups.ts')).groups,
   },
+  transactions: {
+    group: 'look',
+    about: "lists and aborts open transactions of Kafka's producers",
+    asksNode: true,
+    actions: {
+      list: {
+        words: '',
+        about: 'shows transactions that are open or ending, the oldest first',
+        flags: { vhost: onlyVhost, topic: { value: 'TOPIC', about: 'only those that write to this topic' }, limit },
+      },
+      abort: {
+        words: 'ID',
+        about: 'discards the records and offsets of an open transaction; its producer gets an error',
+        flags: {
+          vhost,
+          number: {
+            value: 'NUMBER',
+            about: 'only the transaction with this number in the list; default: the one that is open now',
+          },
+        },
+      },
+    },
+    examples: [
+      ['transactions --topic orders', 'what the readers of a topic wait for'],
+      ['transactions abort billing-1', 'if this producer is gone for good'],
+    ],
+    notes: ['A producer that commits after a restart, as Flink does, loses the records of an aborted transaction.'],
+    load: async () => (await import('./commands/transactions.ts')).transactions,
+  },
   exchanges: {
     group: 'look',
     about: 'lists, declares and deletes exchanges',

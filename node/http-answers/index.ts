@@ -10,3 +10,4 @@ export * from './messages.ts';
 export * from './mqtt.ts';
 export * from './queues.ts';
 export * from './topics.ts';
+export * from './transactions.ts';

@@ -52,6 +52,10 @@ export const Topic = v.object({
   effective_settings: settings,
   streams: v.array(Queue),
   ...optional({
+    held_records: about(
+      integer,
+      'of a topic with transactions: the offsets from the first open one on, in all partitions',
+    ),
     readers: about(v.array(TopicReader), 'the slowest one first'),
     readers_complete: about(flag, 'false: a node that may know more groups does not answer'),
     history: v.object({

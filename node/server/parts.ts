@@ -37,6 +37,7 @@ import { answerGroups } from '../broker/consumer-groups/questions.ts';
 import { guardSessions } from '../broker/guarded-broker.ts';
 import { answerReaderSums } from '../broker/reader-sums.ts';
 import { SharedClients } from '../broker/shared-clients.ts';
+import { answerTransactions } from '../broker/transactions/questions.ts';
 import { clusterLimits, type JoinConfig, type NodeConfig, type Settings } from '../config/config.ts';
 import { doorAddresses } from '../doors/addresses.ts';
 import { defaultAmqpOptions } from '../doors/amqp/options.ts';
@@ -355,6 +356,7 @@ class Parts implements NodeParts {
     answerPeeks(cluster);
     answerReaderSums(broker);
     answerGroups(broker, settings['question.answer.bytes.max']);
+    answerTransactions(cluster, settings['question.answer.bytes.max']);
     answerCheckups(cluster, folder.path, readVersion());
     answerDrains(cluster, () => this.#doors.measures().connections, log);
   }

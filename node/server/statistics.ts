@@ -47,6 +47,7 @@ export function createStatistics(
       queueMilliseconds: settings['findings.queue.milliseconds'],
       queueMessages: settings['findings.queue.messages'],
       errorMilliseconds: settings['findings.error.milliseconds'],
+      transactionMilliseconds: settings['findings.transaction.milliseconds'],
       seriesMax: settings['statistics.lags.max'],
       historiesMax: settings['statistics.histories.max'],
       topicHistoriesMax: settings['statistics.topic.histories.max'],

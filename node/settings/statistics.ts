@@ -39,4 +39,10 @@ export const statisticsSettings = {
     1_000_000_000,
     'ready messages below which a queue is no finding, and records below which the lag of a group is none',
   ),
+  'findings.transaction.milliseconds': integer(
+    60_000,
+    100,
+    7 * 86_400_000,
+    'a transaction of a Kafka producer that is open, or ending, for this time is listed as a finding',
+  ),
 } as const satisfies Table;

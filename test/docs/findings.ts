@@ -3,6 +3,7 @@
 import type { ClusterStatus, MetadataView, QueueRecord, TopicState } from '../../cluster/index.ts';
 import type { GroupLag } from '../../node/broker/consumer-groups/lags.ts';
 import { queueCounts, type Sums } from '../../node/broker/tallies.ts';
+import type { Unfinished } from '../../node/broker/transactions/unfinished.ts';
 import type { KnownProcess } from '../../node/observe/node-health.ts';
 import type { Figures } from '../../node/observe/statistics/cluster-statistics.ts';
 import { type Condition, certificateConditions, conditionsOf } from '../../node/observe/statistics/conditions.ts';
@@ -19,6 +20,7 @@ import {
   findingsOfGaps,
 } from '../../node/observe/statistics/stream-findings.ts';
 import { TopicFindings } from '../../node/observe/statistics/topic-findings.ts';
+import { findingsOfTransactions } from '../../node/observe/statistics/transaction-findings.ts';
 import { upgradeConditions } from '../../node/observe/statistics/upgrade.ts';
 import { pageWith, tableOf } from './marked-tables.ts';
 
@@ -78,9 +80,11 @@ function ofStreams(): (Condition | null)[] {
   const gaps = [[], [2]].map((mayHave) => ({ uid: 1, first: 100, next: 200, mayHave }));
   const status = statusWith({ streams: { refusedBy: [1], gaps } });
   const withGap = { name: 'prices', partitions: [partitionOf(0), partitionOf(2)] };
+  const unfinished = (state: string) => partly<Unfinished>({ state, since: 0, transaction: { id: 'billing-1' } });
   return [
     behind(['one']),
     behind([]),
+    ...findingsOfTransactions(['open', 'committing'].map(unfinished), 0, 0),
     findingOfFullStreams(status, events),
     findingOfProducers(events),
     ...findingsOfGaps(status, () => events),

@@ -31,6 +31,7 @@ import { GroupQuestions } from '../consumer-groups/questions.ts';
 import { takesWhole } from '../publish/whole-commits.ts';
 import { type ReaderSum, readerSums } from '../reader-sums.ts';
 import type { TopicPartition } from '../topics/api.ts';
+import { TransactionQuestions } from '../transactions/questions.ts';
 import { type Drain, type DrainedNode, drain } from './drain.ts';
 import { moveReader, placeOfReader, type ReaderMove } from './reader-moves.ts';
 
@@ -44,6 +45,7 @@ export class Administration {
   readonly changes: Changes;
   /** Consumer groups and named readers of all nodes. */
   readonly groups: GroupQuestions;
+  readonly transactions: TransactionQuestions;
 
   /** `askMilliseconds`: timeout for the answers of other nodes. */
   constructor(cluster: Cluster, broker: BrokerApi, changes: Changes, askMilliseconds: number) {
@@ -52,6 +54,7 @@ export class Administration {
     this.#askMilliseconds = askMilliseconds;
     this.changes = changes;
     this.groups = new GroupQuestions(cluster, askMilliseconds);
+    this.transactions = new TransactionQuestions(cluster, askMilliseconds);
   }
 
   /** This node's copy. */

@@ -18,6 +18,18 @@ import type {
 export const slotsPerVhost = 16;
 const nameOf = (slot: number): string => `${groupSlotPrefix}${slot}`;
 
+function slotAt({ metadata }: Cluster, vhost: string, number: number): GroupSlot | null {
+  const queue = metadata.queue(vhost, nameOf(number));
+  return queue === undefined ? null : { vhost, stream: queue.uid, group: queue.shard };
+}
+
+/** The slot of a group or a transactional id; null: it is not made yet. */
+export const slotOfName = (cluster: Cluster, vhost: string, name: string): GroupSlot | null =>
+  slotAt(cluster, vhost, crc32(name) % slotsPerVhost);
+
+export const slotsOf = (cluster: Cluster, vhost: string): GroupSlot[] =>
+  Array.from({ length: slotsPerVhost }, (_, number) => slotAt(cluster, vhost, number)).filter((slot) => slot !== null);
+
 const offsetsQuestion = 'offsets of a consumer group';
 
 const outcomes: ReadonlyMap<number, GroupOutcome> = new Map([
@@ -74,18 +86,11 @@ export class ClusterGroupStore implements GroupStore {
   }
 
   knownSlotOf(vhost: string, name: string): GroupSlot | null {
-    return this.#slot(vhost, crc32(name) % slotsPerVhost);
+    return slotOfName(this.#cluster, vhost, name);
   }
 
   slots(vhost: string): readonly GroupSlot[] {
-    return Array.from({ length: slotsPerVhost }, (_, number) => this.#slot(vhost, number)).filter(
-      (slot) => slot !== null,
-    );
-  }
-
-  #slot(vhost: string, number: number): GroupSlot | null {
-    const queue = this.#cluster.metadata.queue(vhost, nameOf(number));
-    return queue === undefined ? null : { vhost, stream: queue.uid, group: queue.shard };
+    return slotsOf(this.#cluster, vhost);
   }
 
   async #make(vhost: string): Promise<'no-room' | null> {
@@ -100,7 +105,7 @@ export class ClusterGroupStore implements GroupStore {
         ),
       );
     const numbers = Array.from({ length: slotsPerVhost }, (_, number) => number);
-    const [first, ...others] = numbers.filter((number) => this.#slot(vhost, number) === null);
+    const [first, ...others] = numbers.filter((number) => slotAt(this.#cluster, vhost, number) === null);
     // Clients ask again and again, so find out with one whether there is room.
     const problem = first === undefined ? null : await make(first);
     if (problem !== null) return problem;

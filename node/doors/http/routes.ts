@@ -28,6 +28,7 @@ import { statisticsRoutes } from './api/statistics-routes.ts';
 import { streamRoutes } from './api/stream-routes.ts';
 import { toolRoutes } from './api/tool-routes.ts';
 import { topicRoutes } from './api/topic-routes.ts';
+import { transactionRoutes } from './api/transaction-routes.ts';
 import { vhostRoutes } from './api/vhost-routes.ts';
 import { definitionRoutes } from './definitions/routes.ts';
 import type { PublishLimits } from './messages/publish-routes.ts';
@@ -59,6 +60,7 @@ export function apiRoutes(context: Context, { clients, publishLimits, sealer, pl
       topicRoutes,
       findRoutes,
       groupRoutes,
+      transactionRoutes,
       mqttSessionRoutes,
       exchangeRoutes,
       bindingRoutes,

@@ -46,6 +46,7 @@ export function renderMetrics(
   if (measures.statistics) {
     writeFindings(out, measures.statistics);
     writeLags(out, measures.statistics);
+    writeTransactions(out, measures.statistics);
     writeRabbitmq(out, measures, measures.statistics, endpoint, channels);
   }
   return out.text();
@@ -67,6 +68,19 @@ function writeLags(out: Exposition, { groups }: NodeStatistics): void {
     'warren_consumer_group_lag',
     'Records of a partition that a consumer group, or a named reader, has not read. The node that coordinates the group reports it.',
     groups.series().map(({ lag, ...labels }): Sample => [labels, lag]),
+  );
+}
+
+function writeTransactions(out: Exposition, statistics: NodeStatistics): void {
+  const { open, ending, oldestSeconds } = statistics.transactions();
+  out.gauge('warren_kafka_transactions', 'Transactions that this node coordinates, by state: open or ending.', [
+    [{ state: 'open' }, open],
+    [{ state: 'ending' }, ending],
+  ]);
+  out.gauge(
+    'warren_kafka_transaction_oldest_seconds',
+    'Age of the oldest open or ending transaction that this node coordinates; 0 if there is none.',
+    [[{}, oldestSeconds]],
   );
 }
 

@@ -21,6 +21,7 @@ import type { GroupLag } from '../../broker/consumer-groups/lags.ts';
 import type { StreamLag } from '../../broker/reader-sums.ts';
 import type { Sums, Tallies } from '../../broker/tallies.ts';
 import type { Traffic } from '../../broker/traffic.ts';
+import { ownTransactions } from '../../broker/transactions/unfinished.ts';
 import { Conditions, certificateConditions, conditionsOf } from './conditions.ts';
 import type { Endpoint, ListenerMeasures } from './connections.ts';
 import { GroupWatch } from './consumer-group-watch.ts';
@@ -49,6 +50,7 @@ import { Returning } from './returning.ts';
 import { findingOfFullStreams, findingOfProducers, findingsOfGaps } from './stream-findings.ts';
 import { TopicFindings } from './topic-findings.ts';
 import { TopicHistories, type TopicLine, topicHistoryQuestion } from './topic-histories.ts';
+import { findingsOfTransactions } from './transaction-findings.ts';
 import { upgradeConditions } from './upgrade.ts';
 
 export interface StatisticsOptions {
@@ -59,6 +61,8 @@ export interface StatisticsOptions {
   readonly queueMessages: number;
   /** How long an internal error is a finding. */
   readonly errorMilliseconds: number;
+  /** How long a transaction must be open, or ending, to be a finding. */
+  readonly transactionMilliseconds: number;
   /** Partitions of consumer groups that metrics show. */
   readonly seriesMax: number;
   /** Queues whose samples are kept for charts. */
@@ -197,8 +201,8 @@ export class NodeStatistics {
   }
 
   /**
-   * Returns the queues whose messages this node's clients return again and again, the stream that fills this node's disk, streams that lack records, and
-   * groups that fall behind.
+   * Returns the queues whose messages this node's clients return again and again, the stream that fills this node's disk, streams that lack records,
+   * groups that fall behind, and long transactions.
    */
   #queueFindings(status: ClusterStatus): readonly Finding[] {
     const { cluster, clock } = this.#sources;
@@ -211,7 +215,8 @@ export class NodeStatistics {
     const crowded = isRefusing ? findingOfProducers(queueOf(refused.uid)) : null;
     const ofStreams = [...[full, crowded].filter((one) => one !== null), ...findingsOfGaps(status, queueOf)];
     this.#ofStreams.update([...ofStreams, ...this.#ofTopics.look(cluster.metadata)], now);
-    return [...this.#returning.findings(now, queueOf), ...this.#ofStreams.all, ...this.groups.findings(now)];
+    const long = findingsOfTransactions(ownTransactions(cluster), now, this.#options.transactionMilliseconds);
+    return [...this.#returning.findings(now, queueOf), ...this.#ofStreams.all, ...this.groups.findings(now), ...long];
   }
 
   /** `after`: includes only samples later than this, in milliseconds since 1970. */
@@ -364,6 +369,15 @@ export class NodeStatistics {
         const queue = metadata.queueByUid(status.uid);
         if (queue !== undefined) yield { queue, isStream, status, depth: this.depths.get(status.uid) };
       }
+  }
+
+  /** The unfinished transactions that this node coordinates. */
+  transactions(): { readonly open: number; readonly ending: number; readonly oldestSeconds: number } {
+    const now = this.#sources.clock.wall();
+    const all = ownTransactions(this.#sources.cluster);
+    const open = all.filter(({ state }) => state === 'open').length;
+    const oldestSeconds = Math.max(0, now - (all[0]?.transaction.beganAt ?? now)) / 1000;
+    return { open, ending: all.length - open, oldestSeconds };
   }
 
   /** Streams with readers at this node. */

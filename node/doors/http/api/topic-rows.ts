@@ -82,8 +82,10 @@ export async function showTopic(
     for (const row of rows) streams.push({ ...row, partition: wanted[streams.length]!.number });
   const found = query.readers ? await readersOf(context, groups, topic, statuses) : null;
   const times = statuses.flatMap((status) => (status && status.next > status.first ? (status.firstTime ?? []) : []));
+  const held = statuses.flatMap((status) => (status?.stable === undefined ? [] : status.next - status.stable));
   return {
     ...describeTopic(context, topic, statuses),
+    ...(held.length > 0 && { held_records: held.reduce((a, b) => a + b) }),
     first_time: times.length === 0 ? null : times.reduce((a, b) => Math.min(a, b)),
     effective_settings: Object.fromEntries(shown.map(({ name, value }) => [name, value])),
     streams,

@@ -122,6 +122,7 @@ beforeAll(async () => {
       seriesMax: 100,
       topicHistoriesMax: 1,
       errorMilliseconds: 60_000,
+      transactionMilliseconds: 60_000,
       queueMilliseconds: 60_000,
       release: '0',
       rabbitmqVersion: '4',

@@ -16,6 +16,7 @@ function linkOf({ kind: rule, object }: Finding): readonly [title: string, link:
   const { kind, name, vhost = '/', topic } = object;
   if (topic !== undefined) return ['Open topic', linkTo('topics', vhost, topic)];
   if (rule === 'topics-not-listed') return ['Open topics', linkTo('topics')];
+  if (kind === 'transaction') return ['Show transactions', linkTo('transactions')];
   if (kind === 'queue') return ['Open queue', linkTo('queues', vhost, name)];
   return kind === 'group' ? ['Open group', linkTo('groups', vhost, name)] : ['Open nodes', linkTo('nodes')];
 }

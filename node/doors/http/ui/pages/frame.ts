@@ -26,6 +26,7 @@ import { type Route, route } from './router.ts';
 import { useStore } from './store.ts';
 import { TopicPage } from './topic.ts';
 import { TopicsPage } from './topics.ts';
+import { TransactionsPage } from './transactions.ts';
 
 interface Place {
   readonly page: string;
@@ -44,6 +45,7 @@ const places: readonly Place[] = [
   { page: 'topics', title: 'Topics' },
   { page: 'exchanges', title: 'Exchanges', total: 'exchanges', isRest: true },
   { page: 'groups', title: 'Consumer groups', isRest: true },
+  { page: 'transactions', title: 'Transactions', isRest: true, protocol: 'kafka' },
   { page: 'connections', title: 'Connections', total: 'connections', isRest: true },
   { page: 'mqtt-sessions', title: 'MQTT sessions', isRest: true, protocol: 'mqtt' },
   { page: 'dead-letters', title: 'Dead letters', isRest: true },
@@ -67,6 +69,7 @@ function pageOf(current: Route): ComponentType<{ route: Route }> {
     connections: ConnectionsPage,
     'dead-letters': DeadLettersPage,
     nodes: NodesPage,
+    transactions: TransactionsPage,
   };
   return Object.hasOwn(pages, page) ? pages[page]! : OverviewPage;
 }

@@ -17,6 +17,7 @@ import { linkTo, type Route, setQuery } from './router.ts';
 import { type Column, Table } from './table.ts';
 import { addPartitions, changeRetention, deleteTopic, isUnused } from './topic-changes.ts';
 import { lagText, readerKey, readerName, type ShownTopic, TopicReaders } from './topic-readers.ts';
+import { HeldRecords } from './transactions.ts';
 
 const partitionsShown = 20;
 const chartSeconds = 600;
@@ -43,6 +44,7 @@ export function TopicPage({ route }: { route: Route }) {
         ${!topic.plain && html`<button class="btn" onClick=${() => addPartitions(topic)}>Add partitions…</button>`}</div></div>
       <p class="muted">Virtual host ${vhost}, ${topic.plain ? 'a plain stream' : counted(topic.partitions, 'partition')}</p></div>
     <${FindingsOfTopic} vhost=${vhost} name=${topic.name} />
+    <${HeldRecords} topic=${topic} />
     <${Summary} topic=${topic} at=${answer.at} />
     <${Charts} topic=${topic} at=${answer.at} />
     <${TopicReaders} topic=${topic} />

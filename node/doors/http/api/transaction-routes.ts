@@ -1,0 +1,79 @@
+// Routes for Kafka's transactions that are open or ending.
+
+import { visibleVhosts } from '../../../access/roles.ts';
+import { listedMax, type TransactionList } from '../../../broker/transactions/questions.ts';
+import { Transactions } from '../../../http-answers/index.ts';
+import * as f from '../../http-kit/fields.ts';
+import { done, ok, type Route, route, whenDone } from '../../http-kit/routes.ts';
+import { badRequest } from '../../http-kit/values.ts';
+import type { Context } from './context.ts';
+
+/** The longest string of Kafka's protocol. */
+const idBytesMax = 32_767;
+
+const listing = {
+  query: {
+    id: f.optional(f.about(f.text, 'only that of this transactional id')),
+    topic: f.optional(f.about(f.text, 'only those with a partition of this topic')),
+    limit: f.optional(f.numeric(f.wholeNumber(1, listedMax)), 100),
+  },
+  answers: { 200: Transactions },
+};
+
+const abortBody = f.exactObject({
+  id: f.about(f.text, 'the transactional id'),
+  number: f.about(f.wholeNumber(1), 'from the list, so that no later transaction is aborted'),
+});
+
+export function transactionRoutes({ admin }: Context): Route[] {
+  return [
+    route(
+      'GET',
+      'transactions',
+      { about: "Kafka's transactions that are open or ending, the oldest first", ...listing },
+      async ({ query: { id, topic, limit }, principal }) =>
+        ok(
+          describeList(
+            await admin.transactions.list({ id, topic, limit }, visibleVhosts(admin.metadata.access, principal)),
+          ),
+        ),
+    ),
+    route(
+      'GET',
+      'transactions/:vhost',
+      { about: 'open and ending transactions of a virtual host', ...listing },
+      async ({ query: { id, topic, limit } }, { vhost }) =>
+        ok(describeList(await admin.transactions.list({ id, topic, limit, vhost: admin.vhost(vhost) }))),
+    ),
+    route(
+      'POST',
+      'transactions/:vhost/abort',
+      {
+        about:
+          'aborts an open transaction, as its timeout would. 400: it is decided, or the id has another one; 404: the id has none',
+        body: abortBody,
+        answers: whenDone,
+      },
+      async (request, { vhost }) => {
+        const { id, number } = await request.body();
+        if (Buffer.byteLength(id) > idBytesMax) throw badRequest(`id has more than ${idBytesMax} bytes`);
+        const error = await admin.transactions.abort(admin.vhost(vhost), id, number);
+        const result = error?.detail ?? 'ok';
+        admin.changes.note(request, { event: 'abortTransaction', vhost, object: id, result, details: { number } });
+        if (error !== null) throw error;
+        return done;
+      },
+    ),
+  ];
+}
+
+const describeList = ({ items, count, isComplete }: TransactionList): Transactions => ({
+  items: items.map(({ vhost, id, number, state, deadline, topics, partitions, ...row }) => ({
+    ...{ vhost, id, number, state, began_at: row.beganAt, deadline },
+    age_seconds: Math.max(0, Math.floor((Date.now() - row.beganAt) / 1000)),
+    ...{ producer_id: row.producerId, producer_epoch: row.epoch },
+    ...{ topics, partitions, has_offsets: row.hasOffsets },
+  })),
+  total_count: count,
+  complete: isComplete,
+});
