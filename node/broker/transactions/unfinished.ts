@@ -21,7 +21,7 @@ export function ownTransactions(cluster: Cluster, vhosts: Iterable<string> = clu
         const row = describeId(cluster, slot, transaction.id);
         if (typeof row === 'string') break;
         const state = row.commits === null ? 'open' : row.commits ? 'committing' : 'aborting';
-        found.push({ vhost, transaction, state, since: row.changedAt });
+        found.push({ vhost, transaction, state, since: state === 'open' ? transaction.beganAt : row.changedAt });
       }
   return found.sort((a, b) => a.transaction.beganAt - b.transaction.beganAt);
 }

@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest';
 import type { StreamStart, StreamStatus } from '../../../../cluster/index.ts';
 import type { ReadRecords } from '../../../../node/broker/api.ts';
+import { ownTransactions } from '../../../../node/broker/transactions/unfinished.ts';
 import {
   describeProducers,
   describeTransactions,
@@ -166,3 +167,12 @@ test.each([1, 2] as const)(
     expect(await read()).toEqual(['a@0', 2]);
   },
 );
+
+test('a transaction counts as open since its beginning, not since its last partition', async () => {
+  const { world, producer } = await begin();
+  await producer.send('t', 0, 'a');
+  await world.run(5_000);
+  await producer.sendOffset('g', 't', 1);
+  const [open] = world.cluster.nodes.flatMap(({ cluster }) => ownTransactions(cluster));
+  expect(open!.since).toBe(open!.transaction.beganAt);
+});
