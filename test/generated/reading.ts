@@ -45,7 +45,7 @@ export async function readEverything(bench: Bench): Promise<Map<string, number>>
 async function readByHttp(bench: Bench, { vhost, name, type }: Queue) {
   const path = `/api/queues/${encodeURIComponent(vhost)}/${encodeURIComponent(name)}/messages?count=${messagesMax}`;
   let [count, end] = [0, 0];
-  for (let offset = 'first'; ; offset = String(end)) {
+  for (let offset = 'first'; ; ) {
     const page = type === 'stream' ? `${path}&offset=${offset}` : path;
     const { status, headers, text } = await whenAvailable(() => bench.ask('GET', page));
     // The queue may have expired, or belong to a connection.
@@ -53,7 +53,9 @@ async function readByHttp(bench: Bench, { vhost, name, type }: Queue) {
     if (!Array.isArray(messages) || messages.length === 0) return { count, end };
     count += messages.length;
     if (type !== 'stream') return { count, end };
-    end = Number(headers.get('x-next-offset'));
+    // Markers and aborted records may follow the last record.
+    end = messages.at(-1).offset + 1;
+    offset = headers.get('x-next-offset')!;
   }
 }
 

@@ -58,4 +58,4 @@ const hasError = (value: unknown): boolean =>
   typeof value === 'object' &&
   value !== null &&
   !Buffer.isBuffer(value) &&
-  (Boolean(Object(value).errorCode) || Object.values(value).some(hasError));
+  (Boolean(Object(value).errorCode ?? Object(value).partitionErrorCode) || Object.values(value).some(hasError));

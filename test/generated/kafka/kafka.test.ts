@@ -1,23 +1,27 @@
 // Generated requests for every operation and version of Kafka's door: with boundary values, damaged, and with long lists.
 
 import { gzipSync } from 'node:zlib';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { openConnection } from '../../../chaos/client.ts';
 import type { Api } from '../../../node/doors/kafka/schemas/api.ts';
+import { offsetFetch } from '../../../node/doors/kafka/schemas/groups.ts';
 import { defaultSettings } from '../../../node/settings/index.ts';
 import { rawBatch, rawRecord } from '../../support/batches.ts';
 import { type KafkaSpeaker, requestOf } from '../../support/kafka-world.ts';
 import { testSeed } from '../../support/seed.ts';
+import { fetchOnce } from '../../support/transactional-client.ts';
 import { afterwards } from '../afterwards.ts';
 import { useBench } from '../bench.ts';
 import { Dice, show } from '../dice.ts';
 import { type Call, type Caller, call, connect, type Outcome } from './caller.ts';
 import { apis, generate, listsOf, type Scale, scaledPrefix, type Terms, versionsOf } from './requests.ts';
-import { deleteAll, setScene } from './scene.ts';
+import { deleteAll, type Scene, setScene, speak } from './scene.ts';
+import { forTransactions, protocolOf, type Step, states, withProducer } from './transactions.ts';
 
 const oddRounds = 3;
 /** Each round takes one list, so that other seeds take the others. */
 const scaledRounds = 3;
+const requestsPerState = 20;
 const widePartitions = 50;
 const bench = useBench({ 'kafka.request.partitions.max': `${widePartitions}` });
 
@@ -25,6 +29,8 @@ const bench = useBench({ 'kafka.request.partitions.max': `${widePartitions}` });
 const waiting = /^(Fetch|JoinGroup|SyncGroup|Produce)$/;
 /** These need a group without members. */
 const forEmptyGroups = /Delete/;
+/** These act otherwise beside a transaction. */
+const besideTransactions = /^(InitProducerId|Produce|Fetch|ListOffsets|Offset\w+|DeleteGroups|DeleteRecords)$/;
 const patienceMilliseconds = 10;
 
 function createCall(name: string, api: Api, terms: Terms): Call & { readonly describe: () => string } {
@@ -48,12 +54,20 @@ const send = (port: number, caller: Caller, request: ReturnType<typeof createCal
     async () => call(await connect(port, caller), request),
   );
 
+/** Retries, because an election may be in progress. */
+const addProducer = (scene: Scene, history: readonly Step[] = states['open again'], protocol: 1 | 2 = 1) =>
+  vi.waitFor(() => withProducer(scene, history, protocol), { timeout: 60_000 });
+/** Takes a topic of its own, because an open transaction hides later records from the readers of the last test. */
+const leaveOpen = async () => addProducer(await setScene(bench(), 'left-open', 2, true));
+
 it('no request with boundary values or damage harms a node', async () => {
   const dice = new Dice(testSeed);
   const accepted = new Map(apis.map(([name]) => [name, 0]));
   let [oddSent, oddAccepted] = [0, 0];
   for (const [name, api] of apis) {
-    const known = await setScene(bench(), `topic-${dice.below(3)}`, 2, !forEmptyGroups.test(name));
+    const known = forTransactions.test(name)
+      ? await leaveOpen()
+      : await setScene(bench(), `topic-${dice.below(3)}`, 2, !forEmptyGroups.test(name));
     for (const version of versionsOf(api)) {
       const outcome = await send(known.port, 'guest', createCall(name, api, { dice, known, version, oddness: 0 }));
       if (outcome === 'accepted') accepted.set(name, accepted.get(name)! + 1);
@@ -74,6 +88,48 @@ it('no request with boundary values or damage harms a node', async () => {
   expect(oddAccepted).toBeGreaterThan(oddSent / 10);
 });
 
+it('no request in any state of a transaction harms a node, or keeps the next producer from ending it', async () => {
+  const dice = new Dice(testSeed);
+  const chosen = apis.filter(([name]) => forTransactions.test(name) || besideTransactions.test(name));
+  const writes: Outcome[] = [];
+  for (const protocol of [1, 2] as const)
+    for (const [state, history] of Object.entries(states)) {
+      const scene = await setScene(bench(), 'ended', 2, dice.chance(0.5));
+      const known = await addProducer(scene, history, protocol);
+      for (let round = 0; round < requestsPerState; round++) {
+        const [name, api] = dice.pick(chosen);
+        const fitting = versionsOf(api).filter((version) => protocolOf(name, version) === protocol);
+        const version = dice.pick(fitting.length > 0 && dice.chance(0.8) ? fitting : versionsOf(api));
+        const request = createCall(name, api, { dice, known, version, oddness: dice.pick([0, 0.1, 0.2]) });
+        const describe = () => `after ${state} in version ${protocol}: ${request.describe()}`;
+        const outcome = await send(known.port, 'anonymous', { ...request, describe });
+        if (/Txn|^Produce/.test(name)) writes.push(outcome);
+      }
+      await vi.waitFor(() => expectNothingOpen(known), { timeout: 60_000 });
+    }
+  expect(writes.filter((outcome) => outcome === 'accepted').length).toBeGreaterThan(writes.length / 10);
+});
+
+/** Starts a new producer with the scene's transactional id. */
+async function expectNothingOpen(scene: Scene): Promise<void> {
+  const { port, topics, group } = await withProducer(scene, states.new, 1);
+  await speak(port, async (speaker) => {
+    for (const partition of [0, 1]) {
+      const { highWatermark } = await fetchOnce(speaker, topics[0]!, { partition });
+      const end = await fetchOnce(speaker, topics[0]!, { partition, fetchOffset: highWatermark });
+      expect(end).toMatchObject({ errorCode: 0, lastStableOffset: highWatermark });
+    }
+    const asked = [{ name: topics[0]!, partitionIndexes: [0, 1] }];
+    const offsets = await speaker.ask(offsetFetch, 7, {
+      groupId: group,
+      topics: asked,
+      groups: [],
+      requireStable: true,
+    });
+    expect(offsets).toMatchObject({ errorCode: 0, topics: [{ partitions: [{ errorCode: 0 }, { errorCode: 0 }] }] });
+  });
+}
+
 it('no request with a list of the greatest length harms a node', async () => {
   const dice = new Dice(testSeed);
   const itemsMax = defaultSettings()['kafka.request.items.max'];
@@ -87,7 +143,8 @@ it('no request with a list of the greatest length harms a node', async () => {
   for (let round = 0; round < scaledRounds; round++) {
     const path = paths.splice(dice.below(paths.length), 1)[0]!;
     const { name, api, version, items } = dice.pick(lists.filter((list) => list.path === path));
-    const known = await setScene(bench(), `${scaledPrefix}wide`, widePartitions, !forEmptyGroups.test(name));
+    const scene = await setScene(bench(), `${scaledPrefix}wide`, widePartitions, !forEmptyGroups.test(name));
+    const known = forTransactions.test(name) ? await addProducer(scene) : scene;
     const names = dice.pick(['distinct', 'distinct', 'repeated', 'repeated', 'long'] as const);
     const scale: Scale = { path, names, count: names === 'long' ? 100 : Math.floor((itemsMax - 10) / items) };
     const request = createCall(name, api, { dice, known, version, oddness: 0, scale });
@@ -120,9 +177,13 @@ it('readers by AMQP that wait within a large batch do not each hold it', async (
 
 it('no request harms a node without a majority', async () => {
   const dice = new Dice(testSeed);
-  const known = await setScene(bench(), 'topic-0', 2, true);
+  const plain = await setScene(bench(), 'topic-0', 2, true);
+  const open = await leaveOpen();
   const requests = apis.flatMap(([name, api]) =>
-    versionsOf(api).map((version) => createCall(name, api, { dice, known, version, oddness: dice.pick([0, 0.1]) })),
+    versionsOf(api).map((version) => {
+      const known = forTransactions.test(name) || (besideTransactions.test(name) && dice.chance(0.5)) ? open : plain;
+      return createCall(name, api, { dice, known, version, oddness: dice.pick([0, 0.1]) });
+    }),
   );
   // A node without a majority lets no further client in.
   const speakers: KafkaSpeaker[] = [];

@@ -6,7 +6,15 @@ import { operations } from '../../../node/doors/kafka/apis.ts';
 import type { Api } from '../../../node/doors/kafka/schemas/api.ts';
 import { apiVersions, saslAuthenticate, saslHandshake } from '../../../node/doors/kafka/schemas/connecting.ts';
 import * as wire from '../../../node/doors/kafka/wire/types.ts';
-import { rawBatch, rawRecord, sized, unusualBatches, varint, wrongBatches } from '../../support/batches.ts';
+import {
+  rawBatch,
+  rawRecord,
+  sized,
+  transactionalBatch,
+  unusualBatches,
+  varint,
+  wrongBatches,
+} from '../../support/batches.ts';
 import type { Dice } from '../dice.ts';
 
 export const apis = [
@@ -17,6 +25,14 @@ export const apis = [
 export const versionsOf = ({ versions: [first, last] }: Api): number[] =>
   Array.from({ length: last - first + 1 }, (_, place) => first + place);
 
+export interface Producer {
+  readonly transactionalId: string;
+  readonly producerId: bigint;
+  readonly producerEpoch: number;
+  /** The next one in partition 0 of the first topic. */
+  readonly sequence: number;
+}
+
 /** What exists in the cluster. */
 export interface Known {
   readonly topics: readonly string[];
@@ -25,6 +41,8 @@ export interface Known {
   readonly group: string;
   readonly member: string;
   readonly generation: number;
+  /** With it, ordinary requests write in its transaction, and read what is committed. */
+  readonly producer?: Producer;
 }
 
 /** A list that gets `count` entries. Each `long` name has the most bytes that a text may have. */
@@ -78,8 +96,19 @@ const ordinary: readonly (readonly [path: RegExp, value: (terms: Terms) => unkno
   [/\.count$/, () => 3],
   [/\.allowAutoTopicCreation$/, () => true],
   [/\.records$/, createBatch],
+  [/transactionalIds?$/i, ({ known }) => known.producer?.transactionalId],
+  [/producerId(Filters)?$/i, ({ known }) => known.producer?.producerId],
+  [/producerEpoch$/i, (terms) => terms.known.producer && near(terms.known.producer.producerEpoch, terms)],
+  [/\.(isolationLevel|requireStable|keyType)$/, ({ known }) => known.producer && 1],
+  [/\.transactionTimeoutMs$/, () => 600_000],
+  [/\.committed$/, ({ dice }) => dice.chance(0.5)],
+  [/\.stateFilters$/, () => 'Ongoing'],
+  [/\.durationFilter$/, () => -1],
   [/\.mechanism$/, ({ dice }) => dice.pick(['PLAIN', 'SCRAM-SHA-256'])],
 ];
+
+/** Late and repeated requests miss a number by little. */
+const near = (value: number, { dice, oddness }: Terms) => value + (dice.chance(oddness) ? dice.pick([-1, 1]) : 0);
 
 const namingField = /^(\.(name|topic|resourceName(Filter)?|groupId|memberId|partition(Index)?|index))?$/;
 
@@ -113,7 +142,7 @@ export function generate(type: wire.Type<unknown>, path: string, terms: Terms, p
   if (isOdd) return boundaryValue(type, dice, mayBeNull);
   // The first field of an entry names it.
   if (place >= 0 && namingField.test(path.slice(scale!.path.length))) {
-    if (type !== wire.nullableText) return place;
+    if (type !== wire.nullableText) return type === wire.id64 ? BigInt(place) : place;
     return `${scaledPrefix}${place}`.padEnd(scale!.names === 'long' ? wire.textBytesMax : 0, 'n');
   }
   const value = ordinaryValue(path, terms);
@@ -160,7 +189,14 @@ function boundaryValue(type: wire.Type<unknown>, dice: Dice, mayBeNull: boolean)
 const plainBatch = rawBatch(rawRecord({ key: 'key', value: 'value' }), 1);
 
 /** Odd batches have a right checksum, so that their records are looked at. */
-function createBatch({ dice, oddness }: Terms): Buffer {
+function createBatch(terms: Terms): Buffer {
+  const { dice, oddness, known } = terms;
+  if (known.producer !== undefined && !dice.chance(oddness)) {
+    const { producerId, producerEpoch, sequence } = known.producer;
+    const field = (value: number, bits: number) =>
+      dice.chance(oddness) ? Number(dice.boundary(bits)) : near(value, terms);
+    return transactionalBatch(['a', 'b'], producerId, field(producerEpoch, 16), field(sequence, 32));
+  }
   if (oddness === 0) return plainBatch;
   if (dice.chance(0.15)) return dice.pick(Object.values({ ...unusualBatches, ...wrongBatches }));
   const text = () => (dice.chance(0.2) ? null : dice.chance(0.3) ? `${dice.boundary(64)}` : dice.oddText(70_000));

@@ -110,7 +110,7 @@ export const deleteAll = (bench: Bench, prefix: string): Promise<void> =>
 const insist = <T>(port: number, task: (speaker: KafkaSpeaker) => Promise<T>): Promise<T> =>
   vi.waitFor(() => speak(port, task), { timeout: 60_000 });
 
-function speak<T>(port: number, task: (speaker: KafkaSpeaker) => Promise<T>): Promise<T> {
+export function speak<T>(port: number, task: (speaker: KafkaSpeaker) => Promise<T>): Promise<T> {
   const speaker = new KafkaSpeaker(port);
   return task(speaker).finally(() => speaker.end());
 }
