@@ -88,6 +88,8 @@ export class KafkaBrokers {
       'default.replication.factor': count,
       'min.insync.replicas': Math.floor(count / 2) + 1,
       'offsets.topic.replication.factor': count,
+      'transaction.state.log.replication.factor': count,
+      'transaction.state.log.min.isr': Math.floor(count / 2) + 1,
       'group.initial.rebalance.delay.ms': 0,
       ...given,
     };

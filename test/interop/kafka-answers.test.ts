@@ -11,10 +11,11 @@ import { createTopics } from '../../node/doors/kafka/schemas/topics.ts';
 import { classPath, KafkaBrokers } from '../bench/kafka-brokers.ts';
 import { Dice } from '../generated/dice.ts';
 import { generate } from '../generated/kafka/requests.ts';
-import { type Scene, setScene } from '../generated/kafka/scene.ts';
-import { rawBatch, rawRecord, threeRecords } from '../support/batches.ts';
-import { KafkaSpeaker } from '../support/kafka-world.ts';
-import { type Case, cases, rules } from './kafka-brokers/cases.ts';
+import { type Scene, setScene, speak } from '../generated/kafka/scene.ts';
+import { describeId, protocolOf, states, withProducer } from '../generated/kafka/transactions.ts';
+import { rawBatch, rawRecord, splitBatches, threeRecords } from '../support/batches.ts';
+import { type Case, plainCases, rules } from './kafka-brokers/cases.ts';
+import { transactionCases } from './kafka-brokers/transaction-cases.ts';
 import { isMissing, source, useHarness } from './programs.ts';
 
 /** The first cell of a row in the manual, and the differences that it stands for: `CASE PATH: WARREN, KAFKA`. */
@@ -25,7 +26,7 @@ const differences: readonly (readonly [row: string, pattern: RegExp])[] = [
   ['several wrong records in a batch', /^Produce .*\.recordErrors: 1 entries, 2 entries$/],
   ['fetch sessions', /^Fetch .*\(new session\) \.sessionId: 0, /],
   ['a request with a later leader epoch', /^Fetch .*\(later epoch\) .*\.errorCode: 0, 75$/],
-  ["a member's commit to a group that does not exist", /^OffsetCommit .*\(unknown group\) .*\.errorCode: 25, 22$/],
+  ["a member's commit to a group that does not exist", /^(Txn)?OffsetCommit .*unknown group\) .*\.errorCode: 25, 22$/],
   [
     'a commit with an empty group id; with an offset of 2^53 or more',
     /^OffsetCommit .*\(empty group id\) .*\.errorCode: 24, 22$/,
@@ -51,15 +52,46 @@ const differences: readonly (readonly [row: string, pattern: RegExp])[] = [
     /\.configs\.(errors\.deadletterqueue\.group\.enable|max\.decompressed\.message\.bytes|remote\.copy\.lag\.(bytes|ms)): undefined, an answer$/,
   ],
   ['sizes in DescribeLogDirs', /^DescribeLogDirs .*\.(partitionSize: \d+|totalBytes: -1|usableBytes: -1), \d+$/],
+  ['InitProducerId while a transaction is open', /^InitProducerId 5 \((added|open).*\.errorCode: (0|90), 51$/],
+  [
+    'a transaction that has timed out',
+    /\(expired.*\.producerEpoch: (0, 1|1, 2)$|^EndTxn 5 \(expired, commit\) \.errorCode: 90, 48$/,
+  ],
+  ['AddPartitionsToTxn without partitions', /\(new, no topics\) \.stateAfter: Empty, Ongoing$/],
+  [
+    'a partition that a transaction has added and not written to',
+    /\(expired\) .*\.((highWatermark|lastStableOffset): 3, 4|records: 1 entries, 2 entries|activeProducers: 0 entries, 1 entries)$/,
+  ],
+  [
+    'the time in the answer to a repeated batch, with `CreateTime`',
+    /^Produce .*, repeat\) .*\.logAppendTimeMs: -1, 1000$/,
+  ],
+  ['DeleteGroups while a transaction has offsets of the group', /^DeleteGroups 2 \(open\) .*\.errorCode: 68, 0$/],
+  ['DescribeProducers', /^DescribeProducers .*\.(coordinatorEpoch: -1, 0|lastTimestamp: NOW, 1000)$/],
+  [
+    "the marker of a fenced producer's transaction",
+    /^(Fetch|DescribeProducers) \d+ \(fenced\) .*\.((producerEpoch|epoch): 0, 1|lastSequence: 1, -1)$/,
+  ],
+  ['DescribeTransactions', /^DescribeTransactions .*\.(topics: 1 entries, 2 entries|transactionStartTimeMs: -1, NOW)$/],
+  [
+    'ListTransactions with a duration',
+    /^ListTransactions 1 \((new|committed), (an hour|any time)\) .*: 0 entries, 1 entries$/,
+  ],
+  [
+    'a first batch whose sequence is not 0, by Produce 12 after AddPartitionsToTxn',
+    /^Produce 12 \(added, gap\) .*\.errorCode: 0, 45$/,
+  ],
 ];
 
 /** Fields with times, addresses or texts for people. */
 const uncompared = /\.(errorMessage|batchIndexErrorMessage|host|clientHost|port|clusterId|logDir|documentation)$/;
 /** Fields that count beside an error. */
 const besideError =
-  /^(errorCode|name|topic|resourceName|topicId|partitionIndex|partitionId|index|groupId|recordErrors)$/;
+  /^(errorCode|name|topic|resourceName|topicId|partitionIndex|partitionId|index|groupId|recordErrors|stateAfter)$/;
 /** Fixed, because the table of differences is about these requests. */
 const seed = 48;
+const began = Date.now();
+const cases = [...plainCases, ...transactionCases];
 
 describe.skipIf(isMissing("Kafka's broker", { command: 'javap', args: [...classPath, 'kafka.Kafka'] }))(
   'Warren',
@@ -73,6 +105,8 @@ describe.skipIf(isMissing("Kafka's broker", { command: 'javap', args: [...classP
         1,
         {
           'offsets.topic.num.partitions': 1,
+          'transaction.state.log.num.partitions': 1,
+          'transaction.abort.timed.out.transaction.cleanup.interval.ms': 100,
           'log.cleaner.enable': 'false',
           // The records of the scenes are old, and must stay.
           'log.initial.task.delay.ms': 3_600_000,
@@ -90,8 +124,8 @@ describe.skipIf(isMissing("Kafka's broker", { command: 'javap', args: [...classP
     test("refuses each operation that it lacks with an error that Kafka's classes read", async () => {
       const args = [...classPath, source('kafka-brokers/Lacking.java'), `${port}`];
       const lines = (await promisify(execFile)('java', args)).stdout.trim().split('\n');
-      expect(lines.filter((line) => !/^\w+ \d+: (35|53)$/.test(line))).toEqual([]);
-      expect(lines).toEqual(expect.arrayContaining(['EndTxn 5: 53', 'DescribeProducers 0: 35']));
+      expect(lines.filter((line) => !/^\w+ \d+: 35$/.test(line))).toEqual([]);
+      expect(lines).toEqual(expect.arrayContaining(['WriteTxnMarkers 1: 35']));
     });
   },
 );
@@ -104,12 +138,14 @@ test('each difference from Kafka is a row of the manual', () => {
 /** Each case has its own topic and group, so that no answer depends on how fast a broker applies an earlier change. */
 async function answersOf(kafkaPort: number): Promise<unknown[]> {
   // Kafka makes its coordinator at the first use. A scene that waits for it repeats its batch.
-  await setScene({ kafkaPort }, 'first', 1, true, undefined, 60_000);
+  const early = await setScene({ kafkaPort }, 'first', 1, true, undefined, 60_000);
   // Kafka takes its first ids of producers from the controller, and refuses requests meanwhile.
   const producer = { transactionalId: null, transactionTimeoutMs: 0, producerId: -1n, producerEpoch: -1 };
   await expect
     .poll(() => speak(kafkaPort, (speaker) => speaker.ask(initProducerId, 0, producer)))
     .toMatchObject({ errorCode: 0 });
+  // Kafka makes the coordinator of transactions at its first use too.
+  await expect.poll(() => withProducer(early, states.committed, 1)).toBeDefined();
   const answers: unknown[] = [];
   for (let first = 0; first < cases.length; first += 20) {
     const some = cases.slice(first, first + 20);
@@ -119,7 +155,7 @@ async function answersOf(kafkaPort: number): Promise<unknown[]> {
   return answers;
 }
 
-async function sceneOf({ title, operation }: Case, kafkaPort: number, name: string): Promise<Scene> {
+async function sceneOf({ title, operation, version, history }: Case, kafkaPort: number, name: string): Promise<Scene> {
   const isRuled = title.includes('ruled');
   if (isRuled) {
     const settings = Object.entries(rules).map(([key, value]) => ({ name: key, value }));
@@ -128,11 +164,18 @@ async function sceneOf({ title, operation }: Case, kafkaPort: number, name: stri
       speaker.ask(createTopics, 7, { topics, timeoutMs: 30_000, validateOnly: false }),
     );
   }
-  const batch = isRuled ? rawBatch(rawRecord({ key: 'k' }), 1, { time: Date.now() }) : rawBatch(threeRecords(), 3);
-  return setScene({ kafkaPort }, name, 1, !operation.includes('Delete'), batch, 60_000);
+  // After old records a marker begins a new segment in Kafka, and a Fetch reads one segment.
+  const head = history && operation === 'Fetch' ? { time: began } : {};
+  const batch = isRuled
+    ? rawBatch(rawRecord({ key: 'k' }), 1, { time: Date.now() })
+    : rawBatch(threeRecords(), 3, head);
+  const scene = await setScene({ kafkaPort }, name, 1, !operation.includes('Delete'), batch, 60_000);
+  return history === undefined ? scene : withProducer(scene, history, protocolOf(operation, version));
 }
 
-async function ask({ operation, api, version, given: fields }: Case, known: Scene): Promise<unknown> {
+async function ask({ operation, api, version, given: fields, mistake }: Case, scene: Scene): Promise<unknown> {
+  const { producer } = scene;
+  const known = producer ? { ...scene, producer: { ...producer, ...mistake?.(producer) } } : scene;
   const own = Object.entries(fields).map(([path, value]) => [path, value === 'TOPIC_ID' ? known.id : value]);
   const given = {
     'CreateTopics.topics.name': `new-${known.topics[0]}`,
@@ -141,13 +184,22 @@ async function ask({ operation, api, version, given: fields }: Case, known: Scen
   };
   const request = generate(api.request, operation, { dice: new Dice(seed), known, version, oddness: 0, given });
   const answer = await speak(known.port, (speaker) => speaker.ask(api, version, request));
+  const stateAfter =
+    producer && (await speak(known.port, (speaker) => describeId(speaker, producer.transactionalId))).transactionState;
   const names = new Map<unknown, string>([
+    [known.producer?.transactionalId, 'TRANSACTIONAL_ID'],
     [known.group, 'GROUP'],
     [known.member || null, 'MEMBER'],
     [known.id, 'TOPIC_ID'],
   ]);
   const replace = (key: string, value: unknown) => {
-    if (typeof value === 'bigint') return value < 0 ? `${value}` : 'PRODUCER';
+    if (typeof value === 'bigint')
+      return value < 0 ? `${value}` : value === producer?.producerId ? 'PRODUCER' : 'OTHER_ID';
+    if (producer && key === 'records') return splitBatches(value as Buffer[]).map(describeBatch);
+    if (producer && typeof value === 'number' && value >= began) return 'NOW';
+    if (key === 'resultsByPartition') return Object.fromEntries((value as object[]).map(Object.values));
+    if (key === 'transactionStates')
+      return (value as { transactionalId: string }[]).filter(({ transactionalId }) => names.has(transactionalId));
     if (Object(value).type === 'Buffer') return Buffer.from(Object(value).data).toString('hex');
     // The list has the groups of all cases.
     if (operation === 'ListGroups' && key === 'groups')
@@ -156,12 +208,13 @@ async function ask({ operation, api, version, given: fields }: Case, known: Scen
     if (typeof value !== 'string' || value === '') return value;
     return names.get(value) ?? (key === 'topicId' || key === 'memberId' ? 'OTHER_ID' : value);
   };
-  return answer === null ? 'disconnected' : JSON.parse(JSON.stringify(answer, replace));
+  return answer === null ? 'disconnected' : JSON.parse(JSON.stringify({ ...Object(answer), stateAfter }, replace));
 }
 
-function speak<T>(port: number, task: (speaker: KafkaSpeaker) => Promise<T>): Promise<T> {
-  const speaker = new KafkaSpeaker(port);
-  return task(speaker).finally(() => speaker.end());
+/** The producer's id and a marker's time differ, and so does the checksum. */
+function describeBatch(batch: Buffer) {
+  const head = Buffer.from(batch.subarray(0, 61)).fill(0, 17, 21).fill(0, 27, 53);
+  return { head: head.toString('hex'), epoch: batch.readInt16BE(51), body: batch.toString('hex', 61) };
 }
 
 function* compare(ours: unknown, theirs: unknown, path: string): Generator<string> {

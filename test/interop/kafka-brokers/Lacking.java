@@ -20,9 +20,7 @@ public class Lacking {
     for (ApiKeys key : new TreeSet<>(ApiKeys.brokerApis())) {
       // Only brokers send the state of share groups.
       if (announced.apiKeys().find(key.id) != null || key.name.contains("ShareGroupState")) continue;
-      // Later versions of this one are for brokers.
-      short last = key == ApiKeys.ADD_PARTITIONS_TO_TXN ? 3 : key.latestVersion();
-      for (short version = key.oldestVersion(); version <= last; version++) {
+      for (short version = key.oldestVersion(); version <= key.latestVersion(); version++) {
         String answer = ask(key, version, filled(key.messageType.newRequest())).toString();
         var errors = Pattern.compile("rrorCode=([1-9]\\d*)").matcher(answer).results().map(found -> found.group(1));
         System.out.println(key.name + " " + version + ": " + String.join(" ", errors.distinct().toList()));
@@ -36,7 +34,7 @@ public class Lacking {
     for (Field field : message.getClass().getDeclaredFields()) {
       field.setAccessible(true);
       if (Modifier.isStatic(field.getModifiers()) || !(field.get(message) instanceof Collection list)) continue;
-      if (field.getName().matches("transactions|producerIdFilters|resourceTypes")) continue;
+      if (field.getName().equals("resourceTypes")) continue;
       Type listType = list instanceof List ? field.getGenericType() : field.getType().getGenericSuperclass();
       var element = (Class<?>) ((ParameterizedType) listType).getActualTypeArguments()[0];
       if (element == String.class) list.add("a");

@@ -2,7 +2,8 @@
 
 import { operations } from '../../../node/doors/kafka/apis.ts';
 import type { Api } from '../../../node/doors/kafka/schemas/api.ts';
-import { versionsOf } from '../../generated/kafka/requests.ts';
+import { type Producer, versionsOf } from '../../generated/kafka/requests.ts';
+import { forTransactions, type Step } from '../../generated/kafka/transactions.ts';
 import { rawBatch, rawRecord } from '../../support/batches.ts';
 
 export interface Case {
@@ -12,17 +13,20 @@ export interface Case {
   readonly version: number;
   /** By the paths of the fields, which begin with the operation. */
   readonly given: Readonly<Record<string, unknown>>;
+  /** The steps of a transactional producer before the request. */
+  readonly history?: readonly Step[];
+  readonly mistake?: (producer: Producer) => Partial<Producer>;
 }
 
-type Fields = Readonly<Record<string, unknown>>;
-type Operation = keyof typeof operations;
+export type Fields = Readonly<Record<string, unknown>>;
+export type Operation = keyof typeof operations;
 
 const unknownId = 'ab'.repeat(16);
-const nowhere = {
+export const nowhere = {
   'unknown topic': { 'topics.name': 'unknown' },
   'unknown partition': { 'topics.partitions.partitionIndex': 7 },
 };
-const strangers = { 'unknown group': { groupId: 'unknown' }, 'unknown member': { memberId: 'unknown' } };
+export const strangers = { 'unknown group': { groupId: 'unknown' }, 'unknown member': { memberId: 'unknown' } };
 const outdated = { ...strangers, 'old generation': { generationId: 0 }, 'empty group id': { groupId: '' } };
 const setting = (list: string, name: string, value: string) => ({
   [`${list}.configs.name`]: name,
@@ -225,16 +229,26 @@ export const rules = {
   'message.timestamp.before.max.ms': '3600000',
 };
 
-export const cases: readonly Case[] = Object.entries(operations).flatMap(([operation, { api }]) => {
-  const caseOf = (version: number, variant: string, fields: Fields): Case => {
-    const all = Object.entries({ ...usual[operation as Operation], ...fields });
-    const given = Object.fromEntries(all.map(([path, value]) => [`${operation}.${path}`, value]));
-    return { title: `${operation} ${version} (${variant})`, operation, api: api as Api, version, given };
+export function caseOf(operation: Operation, version: number, variant: string, fields: Fields): Case {
+  const all = Object.entries({ ...usual[operation], ...fields });
+  const given = Object.fromEntries(all.map(([path, value]) => [`${operation}.${path}`, value]));
+  return {
+    title: `${operation} ${version} (${variant})`,
+    operation,
+    api: operations[operation].api as Api,
+    version,
+    given,
   };
-  return [
-    ...versionsOf(api as Api).map((version) => caseOf(version, 'ordinary', {})),
-    ...Object.entries(variants[operation as Operation] ?? {}).map(([variant, fields]) =>
-      caseOf(api.versions[1], variant, fields),
-    ),
-  ];
-});
+}
+
+export const plainCases: readonly Case[] = (Object.keys(operations) as Operation[])
+  .filter((operation) => !forTransactions.test(operation))
+  .flatMap((operation) => {
+    const api = operations[operation].api as Api;
+    return [
+      ...versionsOf(api).map((version) => caseOf(operation, version, 'ordinary', {})),
+      ...Object.entries(variants[operation] ?? {}).map(([variant, fields]) =>
+        caseOf(operation, api.versions[1], variant, fields),
+      ),
+    ];
+  });
