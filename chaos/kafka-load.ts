@@ -12,7 +12,8 @@ import type { Violation } from '../test/history/violations.ts';
 import type { History } from '../test/history.ts';
 import { bodyOf, isBodyOf } from './bodies.ts';
 import { GroupJudge } from './group-judge.ts';
-import type { DrainReport, Load } from './load.ts';
+import { type DrainReport, type Load, until } from './load.ts';
+import { TransactionLoad } from './transaction-load.ts';
 
 export interface KafkaLoadOptions {
   /** HOST:PORT of each node. */
@@ -25,12 +26,12 @@ export interface KafkaLoadOptions {
   readonly rate: number;
   /** Returns false to pause the producers. */
   readonly mayPublish: () => boolean;
+  readonly hasTransactions: boolean;
 }
 
 const tickMilliseconds = 10;
 /** Records that a producer sends at once. */
 const sentMax = 100;
-const endMillisecondsMax = 60_000;
 /** A client tries again for as long as a run takes. */
 const retry = { retries: 1_000, initialRetryTime: 50, maxRetryTime: 500 };
 const session = {
@@ -47,6 +48,7 @@ export class KafkaLoad implements Load {
   readonly #history: History;
   readonly #kafka: Kafka;
   readonly #judge: GroupJudge;
+  readonly #transactions: TransactionLoad | null;
   readonly #sockets = new Set<Socket>();
   readonly #members: Consumer[] = [];
   #producing: readonly Promise<number>[] = [];
@@ -56,6 +58,7 @@ export class KafkaLoad implements Load {
   static async start(options: KafkaLoadOptions, history: History): Promise<KafkaLoad> {
     const load = new KafkaLoad(options, history);
     await load.#declare();
+    await load.#transactions?.start();
     await Promise.all(options.brokers.map((_, i) => load.#join(`member-${i + 1}`)));
     load.#producing = Array.from({ length: options.publishers }, (_, i) => load.#produce(i));
     return load;
@@ -78,6 +81,9 @@ export class KafkaLoad implements Load {
       logLevel: logLevel.NOTHING,
       socketFactory,
     });
+    this.#transactions = options.hasTransactions
+      ? new TransactionLoad(this.#kafka, options.run, options.partitions, session)
+      : null;
   }
 
   #open(host: string, port: number, onConnect: () => void): Socket {
@@ -104,8 +110,12 @@ export class KafkaLoad implements Load {
     return Array.from({ length: this.#options.partitions }, (_, partition) => partition);
   }
 
+  get #topics() {
+    const input = { topic: this.#options.run, numPartitions: this.#options.partitions };
+    return this.#transactions === null ? [input] : [input, this.#transactions.output];
+  }
+
   async #declare(): Promise<void> {
-    const { run, partitions } = this.#options;
     const history = this.#history;
     history.open('setup', 0);
     const traits = { lasting: true, drops: false, deadLetterTo: null };
@@ -114,7 +124,7 @@ export class KafkaLoad implements Load {
     );
     const admin = this.#kafka.admin();
     await admin.connect();
-    await admin.createTopics({ topics: [{ topic: run, numPartitions: partitions }] });
+    await admin.createTopics({ topics: this.#topics });
     await admin.disconnect();
     for (const place of places) history.answer(place, 'ok');
     history.end('setup', true);
@@ -158,6 +168,7 @@ export class KafkaLoad implements Load {
         );
         for (const { place } of own) this.#history.outcome(place, isStored ? 'confirmed' : 'unknown');
         if (!isStored) unanswered += own.length;
+        else for (const { id } of own) this.#transactions?.judge.stored(id);
       });
       await Promise.all(sending);
       sent += due;
@@ -184,9 +195,10 @@ export class KafkaLoad implements Load {
       autoCommit: false,
       eachBatch: async ({ batch, resolveOffset, heartbeat, isRunning, isStale }) => {
         const { partition } = batch;
-        for (const { offset } of batch.messages) {
+        for (const { offset, key } of batch.messages) {
           if (!isRunning() || isStale()) return;
           this.#judge.read(member, partition, Number(offset));
+          this.#transactions?.take(partition, Number(offset), `${key}`);
           resolveOffset(offset);
         }
         const next = `${Number(batch.lastOffset()) + 1}`;
@@ -199,7 +211,11 @@ export class KafkaLoad implements Load {
 
   async stop(): Promise<void> {
     this.#isStopping = true;
-    await Promise.all([...this.#producing, ...this.#members.map((member) => member.disconnect())]);
+    await Promise.all([
+      ...this.#producing,
+      ...this.#members.map((member) => member.disconnect()),
+      this.#transactions?.stop(),
+    ]);
   }
 
   /** Stops the producers, waits until the group has read everything, and reads all of it once more. */
@@ -216,11 +232,16 @@ export class KafkaLoad implements Load {
     const isRead = await until(() => this.#judge.hasAll(ends), signal);
     await Promise.all(this.#members.map((member) => member.disconnect()));
     const isAllRead = await this.#readAll(ends, signal);
-    const violations: readonly Violation[] = this.#judge.violations;
+    const unjudged = isRead ? await this.#transactions?.finish(this.#options.brokers, signal) : null;
+    await this.#transactions?.stop();
+    const violations: readonly Violation[] = [
+      ...this.#judge.violations,
+      ...(this.#transactions?.judge.violations ?? []),
+    ];
     const incomplete = !isRead
       ? 'the consumer group did not come to the end of the topic'
       : isAllRead
-        ? null
+        ? (unjudged ?? null)
         : 'the topic could not be read to its end';
     return { unanswered, leftovers: [], incomplete, violations };
   }
@@ -263,16 +284,7 @@ export class KafkaLoad implements Load {
   async remove(): Promise<void> {
     const admin = this.#kafka.admin();
     await admin.connect();
-    await admin.deleteTopics({ topics: [this.#options.run] });
+    await admin.deleteTopics({ topics: this.#topics.map(({ topic }) => topic) });
     await admin.disconnect();
   }
-}
-
-async function until(isIt: () => boolean, signal?: AbortSignal): Promise<boolean> {
-  const deadline = performance.now() + endMillisecondsMax;
-  while (!isIt()) {
-    if (signal?.aborted === true || performance.now() > deadline) return false;
-    await sleep(5 * tickMilliseconds);
-  }
-  return true;
 }

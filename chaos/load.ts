@@ -1,5 +1,6 @@
 // What a run needs of its load, whatever protocol that speaks, and several loads as one.
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Violation } from '../test/history/violations.ts';
 
 export interface DrainReport {
@@ -49,4 +50,17 @@ export function joinLoads(loads: readonly Load[]): Load {
       await Promise.all(loads.map((load) => load.remove()));
     },
   };
+}
+
+const endMillisecondsMax = 60_000;
+const pollMilliseconds = 50;
+
+/** Waits for a step of a drain. False: the time is over, or the run was interrupted. */
+export async function until(isIt: () => boolean | Promise<boolean>, signal?: AbortSignal): Promise<boolean> {
+  const deadline = performance.now() + endMillisecondsMax;
+  while (!(await isIt())) {
+    if (signal?.aborted === true || performance.now() > deadline) return false;
+    await sleep(pollMilliseconds);
+  }
+  return true;
 }

@@ -66,7 +66,8 @@ acknowledgement. Writes a report.
   --protocol LIST    what the clients speak: amqp (default), kafka or mqtt; amqp,mqtt runs both loads at once. Kafka and MQTT need the
                      local target
   --qos 1|2          of MQTT's publishers and subscribers; default 1. With 2 no message may come twice
-  --features LIST    features that queues use: ${features.join(', ')}
+  --features LIST    what the load uses: ${features.join(', ')}. The last needs --protocol kafka:
+                     workers copy each record to a second topic, exactly once
   --toxiproxy WHICH  the Toxiproxy that breaks links: embedded, path (toxiproxy-server on the PATH), /the/program, or the URL
                      of a running one; default: TOXIPROXY_URL, else the one on the PATH, else embedded
   --out FOLDER       for report.html, report.json, junit.xml and the ledgers; default ${defaults.out}
@@ -175,7 +176,10 @@ function readProtocols({ protocol, target, features: wanted }: Values): Protocol
   if (known.length < names.length || (known.length > 1 && known.includes('kafka')))
     throw new Error(`--protocol = "${protocol}": must be one of ${protocols.join(', ')}, or amqp,mqtt for both`);
   if (protocol !== 'amqp' && target !== 'local') throw new Error(`--protocol = "${protocol}": needs --target local`);
-  if (!known.includes('amqp') && wanted !== '')
+  const used = readFeatures(wanted);
+  if (used.includes('transactions') && protocol !== 'kafka')
+    throw new Error(`--features = "${wanted}": transactions need --protocol kafka`);
+  if (!known.includes('amqp') && used.some((name) => name !== 'transactions'))
     throw new Error(`--features = "${wanted}": are those of queues, and need --protocol amqp`);
   return known;
 }

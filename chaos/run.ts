@@ -327,7 +327,9 @@ class ScenarioRun {
       return Workload.start({ ...load, ...addresses, ...queues, ...consuming, retry: true }, this.#history);
     }
     const brokers = nodes.flatMap((node) => node[protocol] ?? []);
-    if (protocol === 'kafka') return KafkaLoad.start({ ...load, brokers, partitions: queuesCount }, this.#history);
+    const hasTransactions = features.includes('transactions');
+    if (protocol === 'kafka')
+      return KafkaLoad.start({ ...load, brokers, partitions: queuesCount, hasTransactions }, this.#history);
     const run = `${share.run}-mqtt`;
     return MqttLoad.start({ ...load, run, brokers, topics: namesOf(run), qos }, this.#history);
   }

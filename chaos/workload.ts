@@ -15,9 +15,9 @@ import { StreamLoad } from './stream-load.ts';
 
 /**
  * Features that queues can use. `delay`: messages wait in a separate queue until they expire into the next one. `streams`: there is also a stream, which
- * readers at every node replay.
+ * readers at every node replay. `transactions` is for Kafka's load alone.
  */
-export const features = ['dlx', 'ttl', 'delay', 'priorities', 'streams'] as const;
+export const features = ['dlx', 'ttl', 'delay', 'priorities', 'streams', 'transactions'] as const;
 export type Feature = (typeof features)[number];
 
 export interface WorkloadOptions {

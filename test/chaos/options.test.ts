@@ -39,6 +39,8 @@ test.each([
   ['--protocol kafka,mqtt', 'must be one of'],
   ['--protocol mqtt --target compose', 'needs --target local'],
   ['--protocol mqtt --features dlx', 'need --protocol amqp'],
+  ['--features transactions', 'need --protocol kafka'],
+  ['--protocol kafka --features transactions,dlx', 'need --protocol amqp'],
 ])('%s is refused', (flags, error) => {
   expect(parseChaosFlags(flags.split(' '))).toEqual({ ok: false, error: expect.stringContaining(error) });
 });

@@ -21,8 +21,8 @@ describe.runIf(process.env.CI || isLong)('at length', () => {
   );
 
   test(
-    "Kafka's producers and a consumer group, while leaders die",
-    () => expectCleanRun('kill-leader', { protocols: ['kafka'] }),
+    "Kafka's producers, a consumer group and workers with transactions, while leaders die",
+    () => expectCleanRun('kill-leader', { protocols: ['kafka'], features: ['transactions'] }),
     scenarioMilliseconds,
   );
 });

@@ -76,7 +76,7 @@ function* chaosTrials(draw: Draw): Generator<Trial, void> {
     [
       ...protocols.map((name) => `--protocol ${name}`),
       '--protocol mqtt --qos 2',
-      ...features.map((name) => `--features ${name}`),
+      ...features.map((name) => `${name === 'transactions' ? '--protocol kafka ' : ''}--features ${name}`),
     ],
     draw,
   );
