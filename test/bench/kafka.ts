@@ -10,6 +10,7 @@ import kafkajs, { type Kafka } from 'kafkajs';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster } from '../../chaos/local-cluster.ts';
 import { checkJars, classPath, KafkaBrokers, kafkaProduct } from './kafka-brokers.ts';
+import { JavaProducer, type TransactionWork } from './kafka-transactions.ts';
 import { type KafkaTarget, type LeanRates, leanText, leanWorks, measureLean, warmByLean } from './lean.ts';
 import { chosenTrials, type Options } from './options.ts';
 import { residentMegabytes } from './process-usage.ts';
@@ -17,13 +18,14 @@ import { processorMicroseconds } from './processor-time.ts';
 import { warrenProduct } from './products.ts';
 import { count, median, milliseconds, type ProgressLine, tableText } from './report.ts';
 import { kafkaSide, measureWarm, type SteadyWaits, steadyText } from './steady.ts';
-import { calmDisk } from './warm-up.ts';
+import { calmDisk, warmUp } from './warm-up.ts';
 
 const recordsDefault = 500_000;
 /** The tools take paths that the lean client has not warmed: an idempotent producer, and a consumer group. So a shorter run comes first. */
 const firstRunShare = 0.4;
 const steadySecondsDefault = 15;
-const trials = ['tools', 'lean', 'steady', 'synced', 'idle', 'death'] as const;
+const transactionSecondsDefault = 4;
+const trials = ['tools', 'lean', 'steady', 'synced', 'idle', 'death', 'transactions'] as const;
 const rateTrials = ['tools', 'lean', 'steady'];
 type Trial = (typeof trials)[number];
 const recordBytes = 1_024;
@@ -42,7 +44,7 @@ interface Side extends KafkaTarget {
 type TopicSettings = Readonly<Record<string, string>>;
 
 /** What is measured of each side. Rates are records a second. */
-const figures = {
+const generalFigures = {
   small: 'produce, batches of 16 KiB',
   memory: 'memory of a node meanwhile',
   large: 'produce, batches of 256 KiB',
@@ -50,6 +52,14 @@ const figures = {
   death: 'longest wait after kill -9 of the leader',
   idle: 'idle: 1,000 partitions, 200 consumers',
 } as const;
+const transactionFigures = {
+  serial: 'transactions of 10 records, one after the other',
+  plain: 'records without transactions',
+  periodic: 'records with a commit after each 100 ms',
+  share: 'rate with transactions to the rate without',
+  coordinator: 'longest transaction after kill -9 of the coordinator',
+} as const;
+const figures = { ...generalFigures, ...transactionFigures };
 type Figure = keyof typeof figures;
 const units: Readonly<Record<Figure, (value: number) => string>> = {
   small: (value) => `${count(value)}/s`,
@@ -58,6 +68,11 @@ const units: Readonly<Record<Figure, (value: number) => string>> = {
   fetch: (value) => `${count(value)}/s`,
   death: (value) => `${milliseconds(value)} ms`,
   idle: (value) => `${value.toFixed(1)} % of a core`,
+  serial: (value) => `${count(value)}/s`,
+  plain: (value) => `${count(value)}/s`,
+  periodic: (value) => `${count(value)}/s`,
+  share: (value) => `${value.toFixed(2)} ×`,
+  coordinator: (value) => `${milliseconds(value)} ms`,
 };
 
 type Figures = Partial<Record<Figure, number>>;
@@ -99,6 +114,12 @@ export async function measureKafka(options: Options, progress: ProgressLine): Pr
         if (wants('idle')) found.idle = await idling(clientOf(side), side.pids);
         if (wants('death')) found.death = await killing(clientOf(side), side.pids);
       });
+  if (wants('transactions'))
+    await withSides([startWarren, startKafka], (sides) => {
+      const turns = [warren, plain].map((runs, at) => ({ side: sides[at]!, runs }));
+      const producer = new JavaProducer();
+      return measureTransactions(producer, turns, options, progress).finally(() => producer.stop());
+    });
   const sides = [
     { name: warrenProduct, runs: warren },
     { name: `${kafkaProduct()} as it comes`, runs: plain },
@@ -179,11 +200,50 @@ async function runTools({ side, settings }: Turn, suffix: string, records: numbe
   const memory = median(side.pids.map(residentMegabytes));
   const large = await produce(topics[1], 256 * kib);
   const rest = settings ? {} : { memory, fetch: await fetching(side.servers, topics[1], records) };
+  await deleteTopics(client, topics);
+  return { small, large, ...rest };
+}
+
+/** Kills a node of each side at the end, once. */
+async function measureTransactions(
+  producer: JavaProducer,
+  turns: readonly Turn[],
+  options: Options,
+  progress: ProgressLine,
+): Promise<void> {
+  let topics = 0;
+  const measure = async (work: TransactionWork, side: Side) => {
+    const topic = `transactions-${++topics}`;
+    await createTopic(clientOf(side), topic, 3, {});
+    await calmDisk();
+    const found = await producer.measure(work, side, topic, options.seconds ?? transactionSecondsDefault);
+    if (work !== 'coordinator') await deleteTopics(clientOf(side), [topic]);
+    return found;
+  };
+  for (const { side } of turns)
+    for (const work of ['periodic', 'serial'] as const) {
+      const cost = async () => 1 / (await measure(work, side));
+      await warmUp(`transactions · ${side.name} · ${work}`, progress, cost, options.warmUpSeconds ?? undefined);
+    }
+  for (let run = 0; run < options.runs; run++)
+    for (const { side, runs } of turns) {
+      const [label, found] = [`transactions · ${side.name} · run ${run + 1}/${options.runs}`, runs[run]!];
+      progress.show(label);
+      for (const work of ['serial', 'plain', 'periodic'] as const) found[work] = await measure(work, side);
+      found.share = found.periodic! / found.plain!;
+      progress.done(`${label}: ${units.serial(found.serial!)}, and ${units.share(found.share)} the records`);
+    }
+  for (const { side, runs } of turns) {
+    progress.show(`transactions · ${side.name} · kill -9 of the coordinator`);
+    runs[0]!.coordinator = await measure('coordinator', side);
+  }
+}
+
+async function deleteTopics(client: Kafka, topics: readonly string[]): Promise<void> {
   const admin = client.admin();
   await admin.connect();
   await admin.deleteTopics({ topics: [...topics], timeout: topicMillisecondsMax });
   await admin.disconnect();
-  return { small, large, ...rest };
 }
 
 async function createTopic(
@@ -301,8 +361,9 @@ async function killing(client: Kafka, pids: readonly number[]): Promise<number> 
   return longest;
 }
 
-export function kafkaText({ records, sides, lean, steady }: KafkaCosts): string {
-  const names = (Object.keys(figures) as Figure[]).filter((figure) => figure in sides[0]!.runs[0]!);
+/** Null: none of these figures was measured. */
+function figuresText(title: string, wanted: object, sides: KafkaCosts['sides']): string | null {
+  const names = (Object.keys(wanted) as Figure[]).filter((figure) => figure in sides[0]!.runs[0]!);
   const rows = names.map((figure) => {
     const of = sides.map(({ runs }) => {
       const values = runs.flatMap((run) => run[figure] ?? []);
@@ -311,7 +372,18 @@ export function kafkaText({ records, sides, lean, steady }: KafkaCosts): string 
     return [figures[figure], ...of];
   });
   const header = ['work', ...sides.map(({ name }) => name)];
-  const byTools = `Kafka’s tools and kafkajs: ${count(records)} records of 1 KiB, acks=all, six partitions\n${tableText(header, rows)}`;
-  const parts = ['three nodes each', rows.length > 0 && byTools, lean && leanText(lean), steady && steadyText(steady)];
+  return rows.length === 0 ? null : `${title}\n${tableText(header, rows)}`;
+}
+
+export function kafkaText({ records, sides, lean, steady }: KafkaCosts): string {
+  const byTools = `Kafka’s tools and kafkajs: ${count(records)} records of 1 KiB, acks=all, six partitions`;
+  const byProducer = 'Kafka’s producer for Java: records of 1 KiB, three partitions';
+  const parts = [
+    'three nodes each',
+    figuresText(byTools, generalFigures, sides),
+    figuresText(byProducer, transactionFigures, sides.slice(0, 2)),
+    lean && leanText(lean),
+    steady && steadyText(steady),
+  ];
   return parts.filter(Boolean).join('\n\n');
 }

@@ -93,6 +93,8 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
                 synced  Kafka's tools also produce to a Kafka that syncs each write
                 idle    what an idle cluster costs
                 death   the longest wait after the death of a leader
+                transactions  on clusters of their own, five minutes: small transactions, records with and without transactions,
+                        each for --seconds (default 4) after a --warm-up (default 30); then one death of the coordinator
                 rates   short for tools,lean,steady: some minutes, where all take half an hour
               Both sides are started once and measured in turn; only idle and death start each side alone, for each run
   doors       MQTT and STOMP at --url and --against (mqtt://user:password@host:port, stomp://user:password@host:port/vhost); without
