@@ -13,8 +13,6 @@ import { until } from './load.ts';
 import { TransactionJudge } from './transaction-judge.ts';
 import { TransactionWorker } from './transaction-worker.ts';
 
-/** No two workers share a partition: kafkajs shows aborted records if a Fetch begins within two aborted transactions. */
-const targetsPerWorker = 2;
 const lastKey = 'last';
 const answerMillisecondsMax = 5_000;
 
@@ -32,7 +30,7 @@ export class TransactionLoad {
     this.#kafka = kafka;
     this.#input = input;
     this.#session = session;
-    this.output = { topic: `${input}-output`, numPartitions: partitions * targetsPerWorker };
+    this.output = { topic: `${input}-output`, numPartitions: partitions };
   }
 
   get #partitions(): number[] {
@@ -43,8 +41,9 @@ export class TransactionLoad {
   async start(): Promise<void> {
     this.#unreadLive = await this.#read('live-reader');
     const topics = { input: this.#input, output: this.output.topic };
-    for (const free = this.#partitions; free.length > 0; ) {
-      const share = { partition: this.#workers.length, targets: free.splice(0, targetsPerWorker) };
+    for (const partition of this.#partitions) {
+      // Neighbours share a partition, so that their transactions overlap there.
+      const share = { partition, targets: [partition, (partition + 1) % this.output.numPartitions] };
       this.#workers.push(new TransactionWorker(this.#kafka, this.judge, { ...topics, ...share }));
     }
   }

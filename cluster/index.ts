@@ -124,12 +124,14 @@ export type {
 export { parseMaxAge } from './machine/streams/limits.ts';
 export type { KnownProducer } from './machine/streams/producers.ts';
 export {
+  attributesOf,
   batchAttribute,
   batchHeadBytes,
   batchKey,
   batchLayout,
   isRecordBatch,
   offsetsOf,
+  producerAt,
   readClaim,
   recordsPerByteMax,
 } from './machine/streams/record-batch.ts';

@@ -1,8 +1,10 @@
 // Turns the records of one partition into the batches of an answer to Fetch, as far as they fit. PURE.
 
+import type { AbortedRow } from '../../../../cluster/index.ts';
 import type { TopicRecord } from '../../../broker/topics/api.ts';
 import { type KafkaRecord, writeBatch, writePlace } from '../../../message/kafka-batch/batch.ts';
 import { recordOf } from '../../../message/kafka-batch/mapping.ts';
+import { producerNumber, transactionalProducerOf } from '../../../message/kafka-batch/producer.ts';
 import { addedBytesMax } from '../../../message/kafka-batch/sizes.ts';
 
 export interface PackedRecords {
@@ -72,6 +74,22 @@ export function packRecords(records: readonly TopicRecord[], bytesMax: number, n
   const copy = Buffer.allocUnsafeSlow(bytes);
   pieces.reduce((at, piece) => at + piece.copy(copy, at), 0);
   return { pieces: [copy], bytes, count, nextBytes, sharesMemory: false };
+}
+
+/**
+ * kafkajs takes one row of this list for each record, and would show aborted records if several transactions have begun by the first one. Then each
+ * is listed from its first batch among the records.
+ */
+export function listAborted(rows: readonly AbortedRow[], records: readonly TopicRecord[]) {
+  const listed = (producer: string, firstOffset: number) => ({ producerId: producerNumber(producer), firstOffset });
+  const begun = new Set(rows.flatMap(([producer, first]) => (first <= records[0]!.offset ? [producer] : [])));
+  if (begun.size < 2) return rows.map(([producer, first]) => listed(producer, first));
+  const list = rows.slice(begun.size).map(([producer, first]) => listed(producer, first));
+  for (const { offset, message } of records) {
+    const producer = transactionalProducerOf(message);
+    if (producer !== null && begun.delete(producer)) list.push(listed(producer, offset));
+  }
+  return list.sort((a, b) => a.firstOffset - b.firstOffset);
 }
 
 function piecesOfBatch({ offset, message }: TopicRecord): Buffer[] {

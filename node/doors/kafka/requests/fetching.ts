@@ -7,7 +7,7 @@
 //
 // State owned: that of one request.
 
-import type { AbortedRow, Isolation } from '../../../../cluster/index.ts';
+import type { Isolation } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import {
   isLost,
@@ -18,14 +18,13 @@ import {
   type TopicPartition,
   type TopicRecord,
 } from '../../../broker/topics/api.ts';
-import { producerNumber } from '../../../message/kafka-batch/producer.ts';
 import type { HandlerOf, KafkaClient, WhenSent } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { noPause } from '../schemas/api.ts';
 import { fetchByIdSince, type fetchRecords, readCommitted } from '../schemas/records.ts';
 import type { ValueOf } from '../wire/types.ts';
 import { catchingUp } from './catching-up.ts';
-import { packRecords } from './fetched-records.ts';
+import { listAborted, packRecords } from './fetched-records.ts';
 import { mapTopics, mapTopicsById } from './lists.ts';
 
 type Request = ValueOf<(typeof fetchRecords)['request']>;
@@ -160,9 +159,9 @@ class Fetching {
     partitionIndex: number,
     errorCode: ErrorCode,
     { first, next, stable = next }: Omit<PartitionState, 'bytes'> = unknown,
-    aborted: readonly AbortedRow[] = [],
+    aborted: PartitionAnswer['abortedTransactions'] = [],
   ) {
-    const abortedTransactions = this.#isolation === 'all' ? null : aborted.map(abortedTransaction);
+    const abortedTransactions = this.#isolation === 'all' ? null : aborted;
     return {
       partitionIndex,
       errorCode,
@@ -177,7 +176,7 @@ class Fetching {
 
   async #read(wanted: Wanted): Promise<void> {
     const { request, place } = wanted;
-    const [found, { giveBack, aborted } = {}] = await new Promise<[ReadAnswer, (ReadExtras | undefined)?]>(
+    const [found, { giveBack, aborted = [] } = {}] = await new Promise<[ReadAnswer, (ReadExtras | undefined)?]>(
       (resolve) => {
         if (wanted.count === 0 && this.#bytes >= this.#bytesMax) return resolve([[]]);
         const giveUp = this.#client.topics.read(
@@ -204,7 +203,12 @@ class Fetching {
     const { pieces, bytes, count, nextBytes, sharesMemory } = packRecords(sent, bytesMax, needsOne);
     // A read that is half full may end before a batch that would not fit: waiting adds nothing then.
     const last = sent.at(-1);
-    const empty = this.#empty(request.partition, problem, state ?? unknown, count > 0 ? aborted : []);
+    const empty = this.#empty(
+      request.partition,
+      problem,
+      state ?? unknown,
+      count > 0 ? listAborted(aborted, sent) : [],
+    );
     const isFull = last !== undefined && last.offset + last.count < this.#endOf(empty) && 2 * bytes >= bytesMax;
     const taken = count === 0 ? nextBytes : Math.max(bytes, isFull ? bytesMax : Math.min(bytes + nextBytes, bytesMax));
     this.#bytes += taken - wanted.bytes;
@@ -282,8 +286,3 @@ class Fetching {
 }
 
 const unknown = { first: -1, next: -1 };
-
-const abortedTransaction = ([producer, firstOffset]: AbortedRow) => ({
-  producerId: producerNumber(producer),
-  firstOffset,
-});

@@ -1,5 +1,6 @@
 // Transactions through Kafka's door, in both versions of the protocol. Two of the five nodes have no replica of a partition.
 
+import { createRequire } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { apiVersions } from '../../../../../node/doors/kafka/schemas/connecting.ts';
@@ -12,6 +13,7 @@ import {
   endTxn,
   listTransactions,
 } from '../../../../../node/doors/kafka/schemas/transactions.ts';
+import { readBatch, splitBatches } from '../../../../support/batches.ts';
 import { type KafkaSpeaker, KafkaWorld, transactionLimits } from '../../../../support/kafka-world.ts';
 import { fetchOnce, TransactionalClient } from '../../../../support/transactional-client.ts';
 
@@ -241,4 +243,23 @@ test("Kafka's tools see an open transaction, its partitions and its first offset
     lastSequence: 1,
     currentTxnStartOffset: 0,
   });
+});
+
+test('kafkajs drops the aborted records of a Fetch that begins within several transactions', async () => {
+  const filter = createRequire(import.meta.url)('kafkajs/src/consumer/filterAbortedMessages.js');
+  const [topic, a, b, c] = [await newTopic(), await producer(1), await producer(1), await producer(1)];
+  for (const one of [a, b, c, c, b]) await one.send(topic, 0, 'aborted');
+  for (const one of [c, b, a]) await one.end(false);
+  expect([await c.send(topic, 0, 'committed'), await c.end(true)]).toEqual([0, 0]);
+  for (let fetchOffset = 0; fetchOffset < 9; fetchOffset++) {
+    await expectValues(topic, ['committed'], { fetchOffset });
+    const { records, abortedTransactions } = await fetchOnce(readers[0]!, topic, { fetchOffset });
+    const messages = splitBatches(records).map((batch) => ({
+      ...readBatch(batch)![0]!,
+      offset: `${batch.readBigInt64BE(0)}`,
+      batchContext: { producerId: batch.readBigInt64BE(43), inTransaction: true },
+    }));
+    const left: typeof messages = filter({ messages, abortedTransactions });
+    expect(left.filter(({ key }) => key === null).map(({ value }) => `${value}`)).toEqual(['committed']);
+  }
 });
