@@ -77,11 +77,12 @@ export class LocalReader {
     if (stream === 'unknown' || attempts === 0) return done('unknown');
     const machine = this.#context.machine(group)!;
     const { next } = stream;
-    // Taken now, because compaction may remove aborted rows while their records are being read.
-    const decided = kind === 'read' && stream.isTransactional ? stream.decided : null;
+    // Taken now: during the read compaction may remove aborted rows, and the stream may get its first transaction.
+    const decided = kind === 'read' ? stream.decided : null;
     const time = typeof from === 'object' ? from.time : 0;
     const offset = offsetOf(from, stream);
-    if (decided !== null && offset >= decided.stable && time === 0) return done({ records: [], next: offset });
+    if (decided !== null && offset >= decided.stable && typeof from !== 'object')
+      return done({ records: [], next: offset });
     const place = typeof from === 'object' ? machine.findTime(stream, time) : machine.findOffset(stream, offset);
     // Offsets from there on may be without records.
     if (place === undefined) return done({ records: [], next: Math.max(offset, next) });
@@ -94,7 +95,7 @@ export class LocalReader {
       else if (from !== offset && (records[0]?.offset ?? offset) < offset) done({ records: [], next: offset });
       else {
         const piece = { records, next: records.length === 0 ? offset : endOf(records[records.length - 1]!), ...lent };
-        done(decided === null ? piece : stablePart(piece, offset, decided));
+        done(decided === null || !stream.isTransactional ? piece : stablePart(piece, offset, decided));
       }
     };
     if (place.kind === 'log')
