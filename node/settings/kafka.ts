@@ -150,12 +150,17 @@ export const kafkaSettings = {
     'transactional ids of a virtual host, a sixteenth in each slot; a further one replaces the one that was unused longest',
   ),
   'kafka.transaction.id.bytes.max': integer(512, 64, 32_767, 'longest transactional id'),
-  'kafka.transaction.partitions.max': integer(10_000, 1, 50_000, 'partitions and consumer groups in one transaction'),
+  'kafka.transaction.partitions.max': integer(
+    10_000,
+    1,
+    50_000,
+    'partitions that one transaction writes to; also its offsets for a consumer group',
+  ),
   'kafka.transaction.rows.max': integer(
     1_000_000,
     1_000,
     10_000_000,
-    'open and aborted transactions, counted in each of their partitions, and pending offsets that the streams of one Raft group keep; each takes about 150 bytes of memory',
+    'rows for open and aborted transactions, one in each of their partitions, and for pending offsets in the streams of one Raft group; a row takes about 150 bytes of memory',
   ),
   'kafka.partitions': integer(1, 1, 1_000, 'partitions of a topic whose client does not say how many'),
   'kafka.retention.milliseconds': integer(

@@ -13,7 +13,7 @@ import {
 import { readBatch, splitBatches, transactionalBatch } from './batches.ts';
 import type { KafkaSpeaker } from './kafka-world.ts';
 
-const noMember = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null };
+const noMember = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null as string | null };
 
 export class TransactionalClient {
   producerId = -1n;

@@ -9,6 +9,7 @@
 import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
 import { ResultCode } from '../commands.ts';
 import { isInForce } from '../versions.ts';
+import { shaped } from './shapes.ts';
 import { isProducerEpoch, type ProducerEpoch } from './transactions/command.ts';
 import { PendingOffsets } from './transactions/pending-offsets.ts';
 
@@ -35,7 +36,7 @@ export type GroupCommand =
       /** Negative offsets, and epochs, since `groupDetails`. Without an epoch it is −1. */
       readonly offsets: readonly (readonly [stream: number, offset: number, note: string, epoch?: number])[];
       /** The offsets count once this producer's open transaction commits. Since `transactions`. */
-      readonly transaction?: ProducerEpoch & { readonly rowsMax: number };
+      readonly transaction?: ProducerEpoch & { readonly rowsMax: number; readonly offsetsMax: number };
     }
   | {
       readonly kind: 'drop';
@@ -251,8 +252,8 @@ export function parseGroupCommand(json: string, machineVersion: number): GroupCo
   return isValid ? (value as unknown as GroupCommand) : null;
 }
 
-const isTransaction = (value: unknown): boolean =>
-  isProducerEpoch(value) && isCount((value as { readonly rowsMax?: unknown }).rowsMax);
+const hasLimits = shaped({ rowsMax: isCount, offsetsMax: isCount });
+const isTransaction = (value: unknown): boolean => isProducerEpoch(value) && hasLimits(value);
 
 const isOffset = (entry: unknown, hasDetails: boolean): boolean =>
   Array.isArray(entry) &&

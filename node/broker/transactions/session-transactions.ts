@@ -61,7 +61,7 @@ export class SessionTransactions implements BrokerTransactions {
     isOwnEpoch: boolean,
   ): Promise<Added | Problem> {
     const { slot, term } = this.#find(id);
-    if (slot === null) return 'unknown-producer';
+    if (slot === null) return 'unavailable';
     if (term === 0 && !isOwnEpoch) return 'not-coordinator';
     if (participants.length > streamsMax) return 'too-many-partitions';
     const streams = participants.map(({ uid }) => uid);
@@ -84,7 +84,7 @@ export class SessionTransactions implements BrokerTransactions {
 
   async check({ id, producer, epoch }: TransactionalProducer): Promise<Problem | null> {
     const { slot } = this.#find(id);
-    const answer = slot === null ? 'unknown-producer' : await this.#send(slot, { kind: 'check', id, producer, epoch });
+    const answer = slot === null ? 'unavailable' : await this.#send(slot, { kind: 'check', id, producer, epoch });
     return typeof answer === 'string' ? answer : null;
   }
 
@@ -120,7 +120,7 @@ export class SessionTransactions implements BrokerTransactions {
     return [...found.values()];
   }
 
-  /** `term` 0: this node does not lead the slot. */
+  /** `slot` null: the metadata here may be behind. `term` 0: this node does not lead the slot. */
   #find(id: string): { readonly slot: GroupSlot | null; readonly term: number } {
     const { consumerGroups: store } = this.#session.broker;
     const slot = store.knownSlotOf(this.#session.vhost, id);

@@ -17,9 +17,9 @@ export interface PendingOffset {
   readonly epoch: number;
 }
 
-/** Each row of a snapshot has both texts. */
+/** An offset takes as much memory as several other rows. A snapshot has both texts with it, in up to six bytes a character. */
 export const rowsOf = ({ group, note }: Pick<PendingOffset, 'group' | 'note'>): number =>
-  1 + Math.floor((group.length + note.length) / 128);
+  4 + Math.floor((group.length + note.length) / 32);
 
 export class PendingOffsets {
   /** The sum of `rowsOf`. */
@@ -32,6 +32,14 @@ export class PendingOffsets {
   /** By the uid of the stream. Undefined: the group has none. */
   of(group: string): ReadonlyMap<number, unknown> | undefined {
     return this.#byPlace.get(group);
+  }
+
+  /** How many offsets the producer has once it has committed some for these streams. */
+  countWith(producer: string, group: string, streams: readonly number[]): number {
+    const known = this.#byPlace.get(group);
+    return (
+      (this.#byProducer.get(producer)?.size ?? 0) + streams.filter((uid) => !known?.get(uid)?.has(producer)).length
+    );
   }
 
   add(row: PendingOffset): void {

@@ -16,7 +16,7 @@ import { endedMilliseconds, Participant } from './participant.ts';
 import { rowsOf } from './pending-offsets.ts';
 import { idleMilliseconds, type Transaction, TransactionSlot, type Unfinished } from './slot.ts';
 
-/** A stream may have so many rows whatever the others have. */
+/** A stream may have so many rows, or an equal share of all, whatever the others have. */
 const ownRows = 256;
 
 const rowsIn = ({ participant, slot, groups }: Stream): number =>
@@ -90,6 +90,9 @@ export class Transactions implements Unfinished {
     if (command.kind !== 'commit' || command.transaction === undefined) return ResultCode.ok;
     const { name: group, offsets, transaction } = command;
     if (!stream.participant?.isOpenFor(transaction)) return ResultCode.notOpen;
+    const streams = offsets.map(([uid]) => uid);
+    const count = stream.groups?.pending.countWith(transaction.producer, group, streams) ?? streams.length;
+    if (count > transaction.offsetsMax) return ResultCode.rejected;
     const rows = offsets.reduce((sum, [, , note]) => sum + rowsOf({ group, note }), 0);
     return this.#hasRoom(stream, rows, transaction.rowsMax) ? ResultCode.ok : ResultCode.rejected;
   }
@@ -108,7 +111,7 @@ export class Transactions implements Unfinished {
   }
 
   #hasRoom(stream: Stream, added: number, rowsMax: number): boolean {
-    if (rowsIn(stream) + added <= ownRows) return true;
+    if (rowsIn(stream) + added <= Math.max(ownRows, rowsMax / (this.streams.size || 1))) return true;
     let rows = added;
     for (const other of this.streams) rows += rowsIn(other);
     return rows <= rowsMax;

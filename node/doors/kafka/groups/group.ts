@@ -356,8 +356,9 @@ export class Group {
 
   /** Returns the error of a commit by this member, or `none`. A transaction needs no member, and can commit during a rebalance. */
   commitProblem(name: MemberName, generation: number, isTransactional = false): ErrorCode {
+    if (generation < 0 && this.phase === 'Empty') return ErrorCode.none;
     if (generation < 0 && name.member === '' && name.instance === null)
-      return this.phase === 'Empty' || isTransactional ? ErrorCode.none : ErrorCode.unknownMemberId;
+      return isTransactional ? ErrorCode.none : ErrorCode.unknownMemberId;
     const member = this.#present(name, generation);
     if (typeof member === 'number') return member;
     member.deadline = this.#context.now() + member.sessionMilliseconds;

@@ -121,7 +121,8 @@ export const answerTxnOffsetCommit: HandlerOf<typeof txnOffsetCommit> = async (c
   const owner = producerOf(request.transactionalId, request.producerId, request.producerEpoch);
   const slot = await participantFor(client, owner.id, request.groupId);
   if (typeof slot === 'number') return refuse.txnOffsetCommit(request, { errorCode: slot, errorMessage: '' });
-  const transaction = { producer: owner.producer, epoch: owner.epoch, rowsMax: client.options.transactions.rowsMax };
+  const { rowsMax, partitionsMax: offsetsMax } = client.options.transactions;
+  const transaction = { producer: owner.producer, epoch: owner.epoch, rowsMax, offsetsMax };
   const answer = await client.steps.write(owner, slot, version >= ownEpochSince.txnOffsetCommit, () =>
     commitOffsets(client, request, transaction),
   );

@@ -19,7 +19,7 @@ const [slot, partition] = [1, 2];
 const [a, b, c] = ['aaaaaaaa', 'bbbbbbb\xff', 'ccccccc\0'] as const;
 const usual = {
   ...{ id: 'id', producer: a, epoch: 0, timeout: 1_000, spare: a, streams: [partition] },
-  ...{ slot, isFirst: false, idsMax: 2, streamsMax: 9, rowsMax: 1_000 },
+  ...{ slot, isFirst: false, idsMax: 2, streamsMax: 9, offsetsMax: 3, rowsMax: 1_000 },
 };
 
 function begin(version: number = since.transactions) {
@@ -168,6 +168,32 @@ describe('a participant', () => {
     expect([step, open(step, a, { rowsMax: 300 })]).toEqual([300, 'too-many-rows']);
     send((builder) => builder.addTrim(partition, 201));
     expect([state().decided.aborted[0], open(step, a, { rowsMax: 300 })]).toEqual([[a, 200, 201, 202], 'open']);
+  });
+
+  test('bounds the offsets of a transaction, and leaves other streams their share of the rows', () => {
+    const { open, ask, send } = begin();
+    const commit = (name: string, ...uids: number[]) => {
+      const command = {
+        kind: 'commit',
+        name,
+        version: 0,
+        offsets: uids.map((uid) => [uid, 0, '']),
+        transaction: usual,
+      };
+      return send((builder) => builder.addConsumerGroup(partition, JSON.stringify(command)));
+    };
+    const [long, { ok, rejected }] = ['g'.repeat(30_000), ResultCode];
+    open(1);
+    expect([commit(long, 1, 2), commit(long, 1), commit('g', 1, 2), commit('g', 1, 2), commit('g', 3)]).toEqual([
+      rejected,
+      ok,
+      ok,
+      ok,
+      rejected,
+    ]);
+    ask('init');
+    const add = (length: number) => ask('add', { streams: Array.from({ length }, (_, uid) => uid), streamsMax: 999 });
+    expect([add(501), add(500)]).toMatchObject(['too-many-rows', { epoch: 0 }]);
   });
 
   test('lists exactly the aborted transactions that overlap a span', () => {

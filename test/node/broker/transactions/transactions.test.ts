@@ -1,7 +1,8 @@
 // Kafka's transactions beside the rest of the broker: other readers, rights, a full disk, a lost slot.
 
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { StreamStart, StreamStatus } from '../../../../cluster/index.ts';
+import { Store } from '../../../../cluster/log/store.ts';
 import type { ReadRecords } from '../../../../node/broker/api.ts';
 import { ownTransactions } from '../../../../node/broker/transactions/unfinished.ts';
 import {
@@ -175,4 +176,39 @@ test('a transaction counts as open since its beginning, not since its last parti
   await producer.sendOffset('g', 't', 1);
   const [open] = world.cluster.nodes.flatMap(({ cluster }) => ownTransactions(cluster));
   expect(open!.since).toBe(open!.transaction.beganAt);
+});
+
+test("a read in flight gets no record of its stream's first transaction", async () => {
+  const { world, producer, other } = await begin();
+  other.publish('t-0', 'plain');
+  await world.run();
+  const { cluster } = world.cluster.node(1);
+  const { shard, uid } = cluster.metadata.queue('/', 't-0')!;
+  const { read } = Store.prototype;
+  let resume = () => {};
+  const slow = vi.spyOn(Store.prototype, 'read').mockImplementation(function (this: Store, ...asked) {
+    resume = () => read.apply(this, asked);
+  });
+  const answer = new Promise((done) => cluster.readStream(shard, uid, 0, 1e6, () => true, done));
+  slow.mockRestore();
+  await producer.send('t', 0, 'open');
+  resume();
+  await world.run();
+  expect(await answer).toMatchObject({ records: [{ offset: 0 }], next: 1 });
+});
+
+test.each([1, 2] as const)(
+  'a node that does not know the slots yet lets a producer of version %i retry',
+  async (version) => {
+    const kafka = await kafkaIn(await RedisWorld.start({ nodes: 1 }));
+    await kafka.makeTopic('t');
+    const producer = Object.assign(kafka.producer('id', version), { producerId: 1n, producerEpoch: 0 });
+    expect(await producer.produce('t', 0, ['a'])).toBe(19);
+  },
+);
+
+test('a consumer with an instance id commits to a group that it has not joined', async () => {
+  const { producer } = await begin();
+  const assigned = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: 'pod-1' };
+  expect(await producer.sendOffset('g', 't', 1, assigned)).toBe(0);
 });
