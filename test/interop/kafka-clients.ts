@@ -1,7 +1,10 @@
-// Programs with clients of Kafka. Each takes the nodes' addresses and a name, and asks for `kill 1`, `start 1` while it writes, and `kill 2`, `start 2` while it reads.
+// Programs with clients of Kafka.
 
 import { execFileSync } from 'node:child_process';
-import { join } from 'node:path';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { onTestFinished } from 'vitest';
 import { type Command, cacheFolder, isMissing, source } from './programs.ts';
 
 export const kafkaRoundLines = ['created', 'produced', 'consumed', 'continued', 'deleted'];
@@ -12,12 +15,15 @@ export const hasClass = (folder: string, name: string) => ({
   args: ['-cp', classPathOf(folder), name],
 });
 
+/** The results of checks, which several programs share. */
+const absences = new Map<string, boolean>();
+
 /** `check` succeeds if the client is installed. `prepare` returns the command of its program. */
-const client = (name: string, check: Command, prepare: () => Command) => ({
-  name,
-  isAbsent: isMissing(name, check),
-  prepare,
-});
+function client(name: string, check: Command, prepare: () => Command) {
+  const key = JSON.stringify(check);
+  if (!absences.has(key)) absences.set(key, isMissing(name, check));
+  return { name, isAbsent: absences.get(key)!, prepare };
+}
 
 const python = join(cacheFolder, 'python', 'bin', 'python');
 const inPython = (name: string, module: string, file: string) =>
@@ -36,11 +42,29 @@ const inGo = (name: string, folder: string) =>
     return { command: program, args: [] };
   });
 
-const inJava = (name: string, folder: string) =>
+const inJava = (name: string, folder: string, file = 'java/KafkaRound.java') =>
   client(name, hasClass(folder, 'org.apache.kafka.clients.admin.Admin'), () => ({
     command: 'java',
-    args: ['-cp', classPathOf(folder), source('java/KafkaRound.java')],
+    args: ['-cp', classPathOf(folder), source(file)],
   }));
+
+/** For a program that needs KafkaOutput.java: Java 17 runs only single files from their source. */
+const compiled = (name: string, folder: string, file: string) =>
+  client(name, hasClass(folder, 'org.apache.kafka.clients.admin.Admin'), () => {
+    const classes = mkdtempSync(join(tmpdir(), 'warren-kafka-'));
+    onTestFinished(() => rmSync(classes, { recursive: true, force: true, maxRetries: 3 }));
+    const path = ['-cp', `${classPathOf(folder)}:${classes}`];
+    execFileSync('javac', ['-proc:none', ...path, '-d', classes, source(file), source('java/KafkaOutput.java')], {
+      stdio: 'pipe',
+    });
+    const flags = [
+      '-Xmx256m',
+      '-XX:+UseSerialGC',
+      `-Djava.io.tmpdir=${classes}`,
+      '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn',
+    ];
+    return { command: 'java', args: [...flags, ...path, basename(file, '.java')] };
+  });
 
 const packages = join(cacheFolder, 'kafka');
 // @platformatic/kafka needs Node.js 22.22 or later.
@@ -54,13 +78,17 @@ const laterNode = join(
 );
 const platformatic = join(packages, 'node_modules', '@platformatic', 'kafka', 'dist', 'index.js');
 
+const inKafkajs = (file: string) =>
+  client('kafkajs', { command: 'ls', args: [join(packages, 'node_modules', 'kafkajs')] }, () => ({
+    command: process.execPath,
+    args: [source(`kafka/${file}`), packages],
+  }));
+
+/** Each takes the nodes' addresses and a name, and asks for `kill 1`, `start 1` while it writes, and `kill 2`, `start 2` while it reads. */
 export const kafkaClients = [
   inPython('confluent-kafka, on librdkafka', 'confluent_kafka', 'confluent_round.py'),
   inPython('kafka-python', 'kafka', 'kafka_round.py'),
-  client('kafkajs', { command: 'ls', args: [join(packages, 'node_modules', 'kafkajs')] }, () => ({
-    command: process.execPath,
-    args: [source('kafka/kafkajs-round.js'), packages],
-  })),
+  inKafkajs('kafkajs-round.js'),
   client(
     '@platformatic/kafka',
     { command: laterNode, args: ['-e', `import(${JSON.stringify(platformatic)})`] },
@@ -73,4 +101,25 @@ export const kafkaClients = [
   inGo('Sarama', 'sarama'),
   inJava('Java 3.9', 'java'),
   inJava('Java 4.4', 'kafka-jvm'),
+];
+
+/** kafka-transactions.test.ts describes these programs. */
+export const kafkaTransformers = [
+  inPython('librdkafka', 'confluent_kafka', 'confluent_transform.py'),
+  inKafkajs('kafkajs-transform.js'),
+  inGo('franz-go', 'kafka-transform'),
+  inGo('Sarama', 'sarama-transform'),
+  compiled('Java 3.9', 'java', 'java/KafkaTransform.java'),
+  compiled('Java 4.4', 'kafka-jvm', 'java/KafkaTransform.java'),
+  compiled('Streams', 'kafka-jvm', 'kafka-jvm/StreamsTransform.java'),
+  compiled('Spring', 'spring-kafka', 'spring-kafka/SpringTransform.java'),
+];
+
+/**
+ * Each takes the nodes' addresses and a topic. It commits "first", aborts "second", commits "third", and prints "ended" or its error.
+ * `version`: as in `transaction.version`.
+ */
+export const transactionalProducers = [
+  { ...inPython('librdkafka', 'confluent_kafka', 'confluent_ends.py'), version: 1 },
+  { ...inJava('Java 4.4', 'kafka-jvm', 'java/KafkaEnds.java'), version: 2 },
 ];

@@ -102,6 +102,8 @@ export interface Harness {
   start(command: Command): Program;
   /** Kills the node of this index by `kill -9`; it is restarted after the test. */
   kill(index: number): Promise<void>;
+  /** Restarts the killed nodes. */
+  repair(): Promise<void>;
   /** Runs the command with two further arguments, the URLs (comma separated) and a unique name, and checks the whole sequence. */
   round(command: Command): Promise<void>;
 }
@@ -121,7 +123,7 @@ export function useHarness(options: LocalClusterOptions = {}): () => Harness {
     const program = start({ ...command, args: [...command.args, nodes.urls().join(','), uniqueName('round')] });
     expect(await program.finished()).toEqual(roundLines);
   };
-  return () => ({ urls: nodes.urls(), http: nodes.http(), start, kill: nodes.kill, round });
+  return () => ({ urls: nodes.urls(), http: nodes.http(), start, kill: nodes.kill, repair: nodes.repair, round });
 }
 
 interface Nodes {

@@ -15,6 +15,7 @@ class Tools {
   static final Map<String, String> CLASSES = Map.of(
       "kafka-topics", "TopicCommand",
       "kafka-configs", "ConfigCommand",
+      "kafka-transactions", "TransactionsCommand",
       "kafka-get-offsets", "GetOffsetShell",
       "kafka-console-producer", "ConsoleProducer",
       "kafka-console-consumer", "consumer.ConsoleConsumer",
@@ -45,7 +46,7 @@ class Tools {
     System.setIn(new ByteArrayInputStream((parts.length < 2 ? "" : parts[1].replace("\\n", "\n")).getBytes()));
     List<String> words = new ArrayList<>(List.of(parts[0].split(" ")));
     String tool = words.remove(0);
-    words.addAll(connection);
+    words.addAll(0, connection);
     ending = new CompletableFuture<>();
     Thread thread = new Thread(() -> call(tool, words));
     thread.setDaemon(true);

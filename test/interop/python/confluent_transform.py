@@ -1,0 +1,84 @@
+"""Reads, transforms and writes in transactions with librdkafka. kafka-transactions.test.ts describes the arguments and the output."""
+
+import itertools
+import os
+import sys
+import threading
+import time
+from concurrent import futures
+
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
+
+servers, source, name = sys.argv[1:]
+common = {"bootstrap.servers": servers, "reconnect.backoff.max.ms": 1000}
+reading = {**common, "isolation.level": "read_committed", "enable.auto.commit": False, "auto.offset.reset": "earliest"}
+reading["fetch.wait.max.ms"] = 100
+
+
+def say(line):
+    os.write(1, f"{line}\n".encode())
+
+
+def read_output():
+    reader = Consumer({**reading, "group.id": f"{name}-reader"})
+    reader.assign([TopicPartition(name, partition, OFFSET_BEGINNING) for partition in range(3)])
+    while True:
+        record = reader.poll()
+        if not record.error():
+            say(f"read {record.partition()} {record.value().decode()}")
+
+
+def create_producer():
+    created = Producer({**common, "transactional.id": name})
+    created.init_transactions()
+    return created
+
+
+def transform(records, commits):
+    producer.begin_transaction()
+    for record in records:
+        producer.produce(name, (b"out-" if commits else b"aborted-") + record.value(), partition=record.partition())
+    producer.flush()
+    ends = {record.partition(): record.offset() + 1 for record in records}
+    offsets = [TopicPartition(source, *end) for end in ends.items()]
+    # The call may hang past any timeout when the group's coordinator has died (bugs 5511 and 5456 of librdkafka), so a thread makes it.
+    futures.ThreadPoolExecutor(1).submit(producer.send_offsets_to_transaction, offsets, consumer.consumer_group_metadata()).result(5)
+    if commits:
+        producer.commit_transaction()
+    return commits
+
+
+def rewind():
+    while True:
+        try:
+            committed = consumer.committed(consumer.assignment(), 10)
+            for place in committed:
+                if place.error:
+                    raise KafkaException(place.error)
+                consumer.seek(TopicPartition(source, place.partition, max(place.offset, 0)))
+            return
+        except KafkaException as error:
+            say(f"error {error}")
+            time.sleep(0.2)
+
+
+threading.Thread(target=read_output, daemon=True).start()
+producer = create_producer()
+consumer = Consumer({**reading, "group.id": name, "session.timeout.ms": 10000})
+consumer.subscribe([source])
+numbers = itertools.count()
+while True:
+    records = [record for record in consumer.consume(100, 0.05) if not record.error()]
+    try:
+        if not records or transform(records, next(numbers) % 5 != 0):
+            continue
+        producer.abort_transaction()
+    except futures.TimeoutError:
+        say("error send_offsets_to_transaction hangs")
+        producer = create_producer()
+    except KafkaException as error:
+        if not error.args[0].txn_requires_abort():
+            raise
+        say(f"error {error}")
+        producer.abort_transaction()
+    rewind()
