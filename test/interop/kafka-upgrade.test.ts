@@ -1,4 +1,5 @@
 // Clients of Kafka stay connected while a cluster of release 0.2 is upgraded: they begin with one new node, and topics get their ids while they read.
+// Transactions are refused until the upgrade is finished.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,14 +12,17 @@ import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, packageFolder } from '../../chaos/local-cluster.ts';
 import { buildReleased, isReleaseMissing, streamsCommit } from '../e2e/released.ts';
 import { runLine } from '../support/command-line.ts';
+import { KafkaSpeaker } from '../support/kafka-world.ts';
+import { fetchOnce } from '../support/transactional-client.ts';
 import { uniqueName } from './brokers.ts';
-import { kafkaClients, kafkaRoundLines } from './kafka-clients.ts';
+import { kafkaClients, kafkaRoundLines, transactionalProducers } from './kafka-clients.ts';
 import type { Command } from './programs.ts';
 
 const clients = kafkaClients.filter(({ isAbsent }) => !isAbsent);
+const producers = transactionalProducers.filter(({ isAbsent }) => !isAbsent);
 
 test.skipIf(isReleaseMissing(streamsCommit))(
-  'clients of Kafka work through an upgrade that brings ids of topics',
+  'clients of Kafka work through an upgrade that brings ids of topics and transactions',
   { timeout: 400_000 },
   async () => {
     const folder = mkdtempSync(join(tmpdir(), 'warren-released-'));
@@ -49,9 +53,21 @@ test.skipIf(isReleaseMissing(streamsCommit))(
     await restartUpgraded(1);
     const servers = ports.slice(0, 3).map((port) => `127.0.0.1:${port}`);
     const programs = commands.map((command) => start(command, [servers.join(), uniqueName('upgrade')]));
+    const transact = () =>
+      Promise.all(
+        producers.map(({ prepare, version }) => start(prepare(), [servers.join(), `transactions${version}`]).finish()),
+      );
+    /** Only librdkafka shows the node's reason. */
+    async function expectRefusal(reason: RegExp): Promise<void> {
+      for (const [at, [line]] of (await transact()).entries()) {
+        expect(line).toContain('Transactional Id authorization failed');
+        if (producers[at]!.name === 'librdkafka') expect(line).toMatch(reason);
+      }
+    }
     const steps = {
-      'kill 1': async () => {},
-      'start 1': () => restartUpgraded(2, 3),
+      // A node of either release may answer.
+      'kill 1': () => expectRefusal(/has no transactions|a transaction is available once/),
+      'start 1': () => restartUpgraded(2, 3).then(() => expectRefusal(/"warren upgrade finish" ends it/)),
       // Afterwards a client has connections that were told the earlier versions, and one that was told the later ones.
       'kill 2': () => warren('upgrade finish').then(() => restartUpgraded(2)),
       'start 2': async () => {},
@@ -63,6 +79,11 @@ test.skipIf(isReleaseMissing(streamsCommit))(
     }
     for (const [at, program] of programs.entries())
       expect(await program.finish(), clients[at]!.name).toEqual(kafkaRoundLines);
+    expect(await transact()).toEqual(producers.map(() => ['ended']));
+    for (const { name, version } of producers) {
+      const read = async () => (await fetchOnce(new KafkaSpeaker(ports[0]!), `transactions${version}`)).values;
+      await expect.poll(read, { message: name }).toEqual(['first', 'third']);
+    }
   },
 );
 
