@@ -60,6 +60,8 @@ export class Replicas {
   readonly #former = new Map<number, Former>();
   /** Later groups in the log whose kind the metadata here does not name yet. */
   readonly #found = new Map<number, RecoveredGroup>();
+  /** The kinds of later groups. A replica needs its kind also while the metadata here is being rebuilt, and after its group was dropped. */
+  readonly #kinds = new Map<number, string | undefined>();
   readonly #lost: LostGroups;
   /** Replicas that the log of streams may have forgotten; null: that log is not open, or this process created it. */
   readonly #lostStreams: LostGroups | null;
@@ -172,7 +174,8 @@ export class Replicas {
 
   #kindOf(id: number): GroupKind {
     const isFirst = id <= this.#context.options.limits.shards || isVolatileGroup(id);
-    const name = isFirst ? queuesKind : this.metadata.placement(id)?.kind;
+    const name = isFirst ? queuesKind : (this.metadata.placement(id)?.kind ?? this.#kinds.get(id));
+    if (!isFirst) this.#kinds.set(id, name);
     const kind = (this.#context.options.groupKinds ?? groupKinds)[name ?? ''];
     if (kind === undefined) throw new Error(`group ${id} is of an unknown kind: ${name ?? 'it was dropped'}`);
     return kind;
