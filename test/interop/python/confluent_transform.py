@@ -5,7 +5,6 @@ import os
 import sys
 import threading
 import time
-from concurrent import futures
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
 
@@ -28,12 +27,6 @@ def read_output():
             say(f"read {record.partition()} {record.value().decode()}")
 
 
-def create_producer():
-    created = Producer({**common, "transactional.id": name})
-    created.init_transactions()
-    return created
-
-
 def transform(records, commits):
     producer.begin_transaction()
     for record in records:
@@ -41,8 +34,7 @@ def transform(records, commits):
     producer.flush()
     ends = {record.partition(): record.offset() + 1 for record in records}
     offsets = [TopicPartition(source, *end) for end in ends.items()]
-    # The call may hang past any timeout when the group's coordinator has died (bugs 5511 and 5456 of librdkafka), so a thread makes it.
-    futures.ThreadPoolExecutor(1).submit(producer.send_offsets_to_transaction, offsets, consumer.consumer_group_metadata()).result(5)
+    producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata())
     if commits:
         producer.commit_transaction()
     return commits
@@ -63,7 +55,9 @@ def rewind():
 
 
 threading.Thread(target=read_output, daemon=True).start()
-producer = create_producer()
+# The manual has the reason for the idle time.
+producer = Producer({**common, "transactional.id": name, "connections.max.idle.ms": 5000})
+producer.init_transactions()
 consumer = Consumer({**reading, "group.id": name, "session.timeout.ms": 10000})
 consumer.subscribe([source])
 numbers = itertools.count()
@@ -73,9 +67,6 @@ while True:
         if not records or transform(records, next(numbers) % 5 != 0):
             continue
         producer.abort_transaction()
-    except futures.TimeoutError:
-        say("error send_offsets_to_transaction hangs")
-        producer = create_producer()
     except KafkaException as error:
         if not error.args[0].txn_requires_abort():
             raise
