@@ -83,7 +83,7 @@ export class Transactor {
     const values = inputs.map((input) =>
       `${client.id}${input % 40}=${client.id}:${input}:${attempt}:`.padEnd(100, '.'),
     );
-    if (context.oneIn(8)) return this.#overtake(values);
+    if (context.oneIn(6)) return context.oneIn(4) ? this.#straggle(values) : this.#overtake(values);
     for (const topic of topics) {
       if ((await client.send(topic, 0, ...values)) !== 0) return false;
       await this.#late?.().catch(ifLost);
@@ -112,19 +112,34 @@ export class Transactor {
     return client.end(committed);
   }
 
+  /** Sends the second batch of a transaction after a new epoch has aborted it. */
+  async #straggle(values: readonly string[]): Promise<false> {
+    const [client, topic] = [this.#client, this.#context.pick(this.#ledger.topics)];
+    await client.send(topic, 0, ...values);
+    const zombie = this.#zombie(1);
+    await client.init(timeoutMilliseconds);
+    await zombie.produce(topic, 0, values, client.home);
+    return false;
+  }
+
+  #zombie(version: 1 | 2): TransactionalClient {
+    const { id, producerId, producerEpoch, sequences } = this.#client;
+    const zombie = new TransactionalClient((node) => this.#sockets.connect(node), id, version);
+    return Object.assign(zombie, { producerId, producerEpoch, sequences: new Map(sequences) });
+  }
+
   /** Begins a new epoch while records of the old one are in flight. */
   async #overtake(values: readonly string[]): Promise<false> {
     const [context, client] = [this.#context, this.#client];
-    const zombie = new TransactionalClient((node) => this.#sockets.connect(node), client.id, 2);
-    Object.assign(zombie, { producerId: client.producerId, producerEpoch: client.producerEpoch });
+    const zombie = this.#zombie(2);
     const sent = context.world
       .nodesToTry()
       .slice(0, 5)
       .map(async (node) => {
-        await rest(context, context.between(0, 30));
+        await rest(context, context.between(0, 3));
         await zombie.produce(context.pick(this.#ledger.topics), 0, values, node).catch(ifLost);
       });
-    await rest(context, context.between(0, 30));
+    await rest(context, context.between(0, 3));
     await Promise.all([client.init(timeoutMilliseconds).catch(ifLost), ...sent]);
     return false;
   }

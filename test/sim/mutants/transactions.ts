@@ -121,5 +121,5 @@ export const transactionMutants: readonly Mutant[] = rows.map((row) => ({
   pitfall: 'kafka-transactions',
   simulation: 'cluster',
   workloads: ['exactly-once'],
-  seedsMax: 300,
+  seedsMax: 600,
 }));
