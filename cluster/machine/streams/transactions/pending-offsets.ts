@@ -34,17 +34,17 @@ export class PendingOffsets {
     return this.#byPlace.get(group);
   }
 
-  /** How many offsets the producer has once it has committed some for these streams. */
-  countWith(producer: string, group: string, streams: readonly number[]): number {
-    const known = this.#byPlace.get(group);
-    return (
-      (this.#byProducer.get(producer)?.size ?? 0) + streams.filter((uid) => !known?.get(uid)?.has(producer)).length
-    );
+  countOf(producer: string): number {
+    return this.#byProducer.get(producer)?.size ?? 0;
+  }
+
+  find(producer: string, group: string, stream: number): PendingOffset | undefined {
+    return this.#byPlace.get(group)?.get(stream)?.get(producer);
   }
 
   add(row: PendingOffset): void {
     const { producer, group, stream } = row;
-    const earlier = this.#byPlace.get(group)?.get(stream)?.get(producer);
+    const earlier = this.find(producer, group, stream);
     if (earlier !== undefined) this.#remove(earlier);
     const streams = this.#byPlace.get(group) ?? new Map<number, Map<string, PendingOffset>>();
     this.#byPlace.set(group, streams.set(stream, (streams.get(stream) ?? new Map()).set(producer, row)));

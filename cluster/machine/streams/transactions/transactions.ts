@@ -90,11 +90,16 @@ export class Transactions implements Unfinished {
     if (command.kind !== 'commit' || command.transaction === undefined) return ResultCode.ok;
     const { name: group, offsets, transaction } = command;
     if (!stream.participant?.isOpenFor(transaction)) return ResultCode.notOpen;
-    const streams = offsets.map(([uid]) => uid);
-    const count = stream.groups?.pending.countWith(transaction.producer, group, streams) ?? streams.length;
-    if (count > transaction.offsetsMax) return ResultCode.rejected;
-    const rows = offsets.reduce((sum, [, , note]) => sum + rowsOf({ group, note }), 0);
-    return this.#hasRoom(stream, rows, transaction.rowsMax) ? ResultCode.ok : ResultCode.rejected;
+    const { producer, offsetsMax, rowsMax } = transaction;
+    const pending = stream.groups?.pending;
+    let [count, rows] = [pending?.countOf(producer) ?? 0, 0];
+    for (const [uid, , note] of offsets) {
+      const replaced = pending?.find(producer, group, uid);
+      if (replaced === undefined) count++;
+      rows += Math.max(0, rowsOf({ group, note }) - (replaced === undefined ? 0 : rowsOf(replaced)));
+    }
+    const fits = rows === 0 || (count <= offsetsMax && this.#hasRoom(stream, rows, rowsMax));
+    return fits ? ResultCode.ok : ResultCode.rejected;
   }
 
   /** Ends a transaction in a participant. True: the caller must append the marker. */

@@ -18,12 +18,15 @@ import {
 } from '../schemas/transactions.ts';
 import { idRefusal, refusalOf, writeRefusalOf } from '../transactions/problems.ts';
 import { commitOffsets } from './group-offsets.ts';
+import { errorOf } from './groups.ts';
 import { mapTopics } from './lists.ts';
 
 /** The first versions with error 90. */
 const fencedSince = { initProducerId: 4, others: 2 };
 /** The first version of TxnOffsetCommit with error 120. */
 const abortableSince = 4;
+const tooManyOffsets =
+  'there are too many offsets: see kafka.transaction.partitions.max and kafka.transaction.rows.max';
 
 const producerOf = (id: string, producerId: bigint, epoch: number): TransactionalProducer => ({
   id,
@@ -126,7 +129,11 @@ export const answerTxnOffsetCommit: HandlerOf<typeof txnOffsetCommit> = async (c
   const answer = await client.steps.write(owner, slot, version >= ownEpochSince.txnOffsetCommit, () =>
     commitOffsets(client, request, transaction),
   );
-  if (typeof answer !== 'string') return answer;
+  if (typeof answer !== 'string') {
+    if (answer.topics.some(({ partitions }) => partitions.some(({ errorCode }) => errorCode === errorOf.full)))
+      client.reportRefusedTransaction(owner.id, tooManyOffsets);
+    return answer;
+  }
   const refusal = writeRefusalOf(
     client,
     owner.id,

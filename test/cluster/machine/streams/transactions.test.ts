@@ -191,6 +191,7 @@ describe('a participant', () => {
       ok,
       rejected,
     ]);
+    expect(commit(long, 1)).toBe(ok);
     ask('init');
     const add = (length: number) => ask('add', { streams: Array.from({ length }, (_, uid) => uid), streamsMax: 999 });
     expect([add(501), add(500)]).toMatchObject(['too-many-rows', { epoch: 0 }]);
