@@ -2,6 +2,7 @@
 // It also aborts, outlasts its timeout, vanishes, and lets requests come late. Workers with one name fence each other.
 
 import { offsetFetch } from '../../node/doors/kafka/schemas/groups.ts';
+import { initProducerId } from '../../node/doors/kafka/schemas/records.ts';
 import { endTxn } from '../../node/doors/kafka/schemas/transactions.ts';
 import type { KafkaSpeaker } from '../support/kafka-world.ts';
 import { TransactionalClient } from '../support/transactional-client.ts';
@@ -11,7 +12,7 @@ import type { WorkloadContext } from './workload.ts';
 export interface Ledger {
   /** The offsets of groups are those of the first topic. */
   readonly topics: readonly string[];
-  /** By the number of an attempt. `open`: no commit was asked for. */
+  /** By the number of an attempt. `open`: no commit was asked for, or the only one was refused. */
   readonly attempts: ('open' | 'asked' | 'committed')[];
   readonly problems: string[];
   isPaused: boolean;
@@ -19,6 +20,7 @@ export interface Ledger {
 
 const timeoutMilliseconds = 3_000;
 const unstable = 88;
+const fenced = 90;
 
 export function parseValue(value: string) {
   const [key, name, input, attempt] = value.split(/[=:]/);
@@ -94,6 +96,7 @@ export class Transactor {
     const isHidden = context.oneIn(4) && (await readOffset()).errorCode === 0;
     if (context.oneIn(6)) await rest(context, context.between(0, timeoutMilliseconds / 2));
     if (this.#ledger.isPaused || context.oneIn(20)) return false;
+    if (context.oneIn(8)) return this.#contest(attempt);
     const committed = !context.oneIn(4);
     if (committed) attempts[attempt] = 'asked';
     if ((await this.#end(committed)) !== 0) return false;
@@ -110,6 +113,30 @@ export class Transactor {
       client.reconnect();
     }
     return client.end(committed);
+  }
+
+  /** Commits while a new producer takes the id. */
+  async #contest(attempt: number): Promise<false> {
+    const [client, { attempts }] = [this.#client, this.#ledger];
+    const node = await client.coordinator();
+    const rival = this.#sockets.connect(node);
+    const init = {
+      transactionalId: null,
+      transactionTimeoutMs: timeoutMilliseconds,
+      producerId: -1n,
+      producerEpoch: -1,
+    };
+    // The first request waits for the connection and its login.
+    await rival.ask(initProducerId, 4, init);
+    attempts[attempt] = 'asked';
+    const [, ended] = await Promise.all([
+      rival.ask(initProducerId, 4, { ...init, transactionalId: client.id }),
+      client.at(node).ask(endTxn, client.version === 1 ? 3 : 5, { ...client.names, committed: true }),
+    ]);
+    if (ended!.errorCode === 0) attempts[attempt] = 'committed';
+    if (ended!.errorCode === fenced) attempts[attempt] = 'open';
+    [client.producerId, client.producerEpoch] = [-1n, -1];
+    return false;
   }
 
   /** Sends the second batch of a transaction after a new epoch has aborted it. */

@@ -25,7 +25,6 @@ const rows: readonly Row[] = [
           if (typeof done === 'object') return transaction.streams.forEach((uid) => this.#sendMarker(uid, done, 0, () => {}));`,
       },
     ],
-    besides: ['crash', 'partition'],
   },
   {
     name: 'late-open-reopens-a-transaction',
