@@ -271,7 +271,11 @@ export const commands: Readonly<Record<string, Command>> = {
       list: {
         words: '',
         about: 'shows transactions that are open or ending, the oldest first',
-        flags: { vhost: onlyVhost, topic: { value: 'TOPIC', about: 'only those that write to this topic' }, limit },
+        flags: {
+          vhost: onlyVhost,
+          topic: { value: 'TOPIC', about: 'only those that write to this topic or stream' },
+          limit,
+        },
       },
       abort: {
         words: 'ID',

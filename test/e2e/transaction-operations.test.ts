@@ -42,6 +42,8 @@ test.each([1, 2] as const)(
       .poll(async () => (await warren(`groups delete ${topic}`)).errors)
       .toContain('has offsets in an open transaction');
     expect(await payloadsOf(`${topic}-1`)).toEqual([]);
+    for (const command of [`consume ${topic} --until-empty`, `get ${topic}-1 --offset first`])
+      expect((await warren(command)).errors).toContain(`the transaction of '${id}' holds back`);
 
     expect(await warren(`transactions abort ${id}`)).toMatchObject({ code: 0, errors: '' });
     await expect.poll(() => payloadsOf(`${topic}-1`)).toEqual(['plain']);

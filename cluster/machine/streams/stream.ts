@@ -146,7 +146,7 @@ export class Stream {
   }
   /** Where a reader of the last record begins. */
   get last(): number {
-    return Math.max(this.first, Math.min(this.participant?.lastBefore(this.next) ?? this.next - 1, this.stable));
+    return Math.max(this.first, this.participant?.lastBefore(this.next) ?? this.next - 1);
   }
 
   /** The offset of the record with this deduplication id; -1: none that counts has it. */

@@ -139,7 +139,7 @@ const bytesOf = (value: object): number => Buffer.byteLength(JSON.stringify(valu
 
 function isWanted({ metadata }: Cluster, { vhost, transaction }: Unfinished, { id, topic }: Wanted): boolean {
   if (id !== undefined && id !== transaction.id) return false;
-  if (topic === undefined) return true;
+  if (topic === undefined || transaction.streams.has(metadata.queue(vhost, topic)?.uid ?? 0)) return true;
   return metadata.topics.find(vhost, topic)?.partitions.some(({ uid }) => transaction.streams.has(uid)) === true;
 }
 

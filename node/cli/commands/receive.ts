@@ -5,6 +5,7 @@ import { printable } from '../../base/text.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';
 import { countOf } from '../format.ts';
+import { noteOpenTransaction } from '../open-transactions.ts';
 import { chosenPartition, findTopic, TopicReader } from '../partitions.ts';
 import type { Printer } from '../printer.ts';
 import { HttpTransport, type IncomingMessage, type Taken, waitSecondsMax } from '../transport.ts';
@@ -35,6 +36,7 @@ export const get: Programs = {
         ? await transport.look(queue, count)
         : (await transport.read(queue, offset, count, 0)).messages;
     for (const message of messages) await call.printer.write(shown(message, call));
+    if (offset !== undefined && messages.length < count) await noteOpenTransaction(call);
     return endOf(call, queue, messages.length);
   },
 };
@@ -84,6 +86,7 @@ async function printFrom(call: Call, topic: TopicReader, count: number): Promise
     printed += messages.length;
   }
   if (printed === 0 && !call.isJson) call.printer.note(`topic '${call.words[0]}' has no such records`);
+  if (printed < count) await noteOpenTransaction(call);
   return printed === 0 ? 1 : 0;
 }
 
@@ -126,6 +129,7 @@ export const consume: Programs = {
       if (printed > 0) size = Math.max(1, Math.min(takenAtOnce.max, Math.floor(perSecond), 4 * size));
       if (taken.messages.length === 0 && given.has('until-empty')) break;
     }
+    if (!isStopped && consumed < count && (topic !== null || offset !== undefined)) await noteOpenTransaction(call);
     if (printer.isTerminal) printer.note(`${countOf(consumed, 'message')} consumed`);
     return 0;
   },

@@ -21,8 +21,8 @@ type Ended = readonly [slot: number, step: number, until: number];
 /** A producer's ended step is kept for so long. Then it counts for all producers of its slot, whose `open` is rarely as late. */
 export const endedMilliseconds = 30_000;
 
-/** The offsets of the first and the last record of an open transaction. */
-type Span = readonly [first: number, last: number];
+/** The offsets of the first and the last record of an open transaction, and of the last committed one when it began. */
+type Span = readonly [first: number, last: number, before: number];
 
 const never = Number.POSITIVE_INFINITY;
 
@@ -54,9 +54,11 @@ export class Participant {
     return never;
   }
 
-  /** The offset of the last record that is committed, or in no transaction. `next`: that of the stream. */
+  /** The offset of the last record that readers can get, or of one shortly before. `next`: that of the stream. */
   lastBefore(next: number): number {
-    return next > this.#end ? next - 1 : this.#last;
+    const last = next > this.#end ? next - 1 : this.#last;
+    for (const [first, , before] of this.#spans.values()) return last < first ? last : before;
+    return last;
   }
   transactions(): Iterable<OpenTransaction> {
     return this.#open.values();
@@ -83,8 +85,9 @@ export class Participant {
 
   /** The producer's open transaction has got the offsets [first, next). */
   wrote(producer: string, first: number, next: number): void {
-    this.#spans.set(producer, [this.#spans.get(producer)?.[0] ?? first, next - 1]);
     this.#take(first, next);
+    const [begun = first, , before = this.#last] = this.#spans.get(producer) ?? [];
+    this.#spans.set(producer, [begun, next - 1, before]);
   }
 
   /** `written`: the transaction has records here, and the caller must append the marker at `offset`. `absent`: it was not open. */
@@ -109,7 +112,7 @@ export class Participant {
   }
 
   #take(first: number, next: number): void {
-    this.#last = this.lastBefore(first);
+    if (first > this.#end) this.#last = first - 1;
     this.#end = next;
   }
 

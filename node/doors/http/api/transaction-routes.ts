@@ -14,7 +14,7 @@ const idBytesMax = 32_767;
 const listing = {
   query: {
     id: f.optional(f.about(f.text, 'only that of this transactional id')),
-    topic: f.optional(f.about(f.text, 'only those with a partition of this topic')),
+    topic: f.optional(f.about(f.text, 'only those with a partition of this topic, or with this stream')),
     limit: f.optional(f.numeric(f.wholeNumber(1, listedMax)), 100),
   },
   answers: { 200: Transactions },

@@ -50,13 +50,16 @@ export function writeRefusalOf(
 }
 
 /** Why the client cannot use this transactional id, or null. */
-export function idRefusal({ transactions, options }: KafkaClient, id: string): Refusal | null {
-  const { idBytesMax } = options.transactions;
-  if (id === '' || Buffer.byteLength(id) > idBytesMax)
-    return {
-      errorCode: ErrorCode.invalidRequest,
-      errorMessage: `a transactional id must have 1 to ${idBytesMax} bytes (kafka.transaction.id.bytes.max)`,
-    };
-  const refused = transactions.refusal(id);
-  return refused && { errorCode: ErrorCode.transactionalIdAuthorizationFailed, errorMessage: refused.detail };
+export function idRefusal(client: KafkaClient, id: string): Refusal | null {
+  const { idBytesMax } = client.options.transactions;
+  if (id === '' || Buffer.byteLength(id) > idBytesMax) {
+    const errorMessage = `a transactional id must have 1 to ${idBytesMax} bytes (kafka.transaction.id.bytes.max)`;
+    client.reportRefusedTransaction(id.slice(0, idBytesMax), errorMessage);
+    return { errorCode: ErrorCode.invalidRequest, errorMessage };
+  }
+  const refused = client.transactions.refusal(id);
+  if (refused === null) return null;
+  const hint =
+    refused.code === 'precondition-failed' ? '' : 'a transactional id takes the right of an exchange with its name: ';
+  return { errorCode: ErrorCode.transactionalIdAuthorizationFailed, errorMessage: hint + refused.detail };
 }

@@ -43,7 +43,7 @@ test('a reader by HTTP gets committed records only, wherever it begins', async (
   await producer.send('t', 0, 'open');
   for (const from of ['first', 'last', 1, { time: 1 }] as const) expect(await read(from)).toEqual(['yes@2', 6]);
   other.publish('t-0', 'plain');
-  expect([await read('next'), await read(7)]).toEqual([[6], [7]]);
+  expect([await read('next'), await read(7), await read('last')]).toEqual([[6], [7], ['yes@2', 6]]);
   await producer.end(true);
   expect([await read(3), await read('last')]).toEqual([
     ['open@6', 'plain@7', 9],
