@@ -883,7 +883,7 @@ export const commands: Readonly<Record<string, Command>> = {
     load: async () => (await import('./commands/completion.ts')).completionOf(commands),
   },
   chaos: {
-    group: 'other',
+    group: 'run',
     about: 'injects faults into a cluster under load and checks what its clients saw',
     actions: { '': { words: '', about: '' } },
     examples: [],

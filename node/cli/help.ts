@@ -1,27 +1,17 @@
 // `warren --help` on one screen, and the help of each command. Pure.
 
-import { type Action, type Command, type Flags, type Group, groups } from './command.ts';
+import { type Action, type Command, type Flags, groups } from './command.ts';
 import { commands } from './commands.ts';
 import { commonFlags, nodeFlags } from './parse.ts';
 
-export const groupTitles: Readonly<Record<Group, string>> = {
-  run: 'run',
-  look: 'look',
-  messages: 'messages',
-  change: 'change',
-  maintain: 'maintain',
-  other: 'other',
-};
-
 export function generalHelp(): string {
   const width = Math.max(...Object.keys(commands).map((name) => name.length));
-  const lines = groups.flatMap((group) =>
-    Object.entries(commands)
-      .filter(([, command]) => command.group === group)
-      .map(
-        ([name, { about }], at) => `${(at === 0 ? groupTitles[group] : '').padEnd(8)}  ${name.padEnd(width)}  ${about}`,
-      ),
-  );
+  const lines = groups.flatMap((group) => {
+    const names = Object.keys(commands).filter((name) => commands[name]!.group === group);
+    const rows =
+      group === 'other' ? [names.join(', ')] : names.map((name) => `${name.padEnd(width)}  ${commands[name]!.about}`);
+    return rows.map((row, at) => `${(at === 0 ? group : '').padEnd(8)}  ${row}`);
+  });
   return [
     'usage: warren COMMAND        (where npm installed it: npx warren COMMAND)',
     '',

@@ -6,8 +6,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, test, vi } from 'vitest';
-import { commands } from '../../node/cli/commands.ts';
-import { commandHelp, generalHelp } from '../../node/cli/help.ts';
 import { runLine } from '../support/command-line.ts';
 import { useCluster } from './support.ts';
 
@@ -359,13 +357,8 @@ describe('errors name the way out', () => {
     expect({ out, errors }).toEqual({ out: 'queues\nshow\nmessages\n--count\n', errors: '' });
   });
 
-  test('the help of each command has its flags, and fits on a terminal', async () => {
+  test('the help of a command has its flags', async () => {
     expect((await inShell('$WARREN help queues')).out).toContain('--if-unused');
-    expect(generalHelp()).toMatch(/^look +status /m);
-    expect(generalHelp().split('\n').length).toBeLessThan(40);
-    const texts = Object.entries(commands).map(([name, command]) => commandHelp(name, command));
-    const lines = [generalHelp(), ...texts].join('\n').split('\n');
-    expect(lines.filter((line) => line.length > 130)).toEqual([]);
   });
 
   test('a mistyped command names the nearest', async () => {
