@@ -298,9 +298,11 @@ async function offsetOf(topics: BrokerTopics, place: TopicPartition, target: Tar
   // A reader that began within an open transaction would get only a part of it.
   if (target === 'next') return stable;
   if (typeof target === 'number') return Math.min(next, Math.max(first, target));
-  const found = await new Promise<TimeAnswer>((resolve) => void topics.findTime(place, state, target.time, resolve));
+  const found = await new Promise<TimeAnswer>(
+    (resolve) => void topics.findTime(place, { ...state, next: stable }, target.time, resolve),
+  );
   if (found === null)
     throw new BrokerError('unavailable', `the search in stream '${place.stream}' took too long: try again`);
-  if (found === 'none') return next;
+  if (found === 'none') return stable;
   return found.lostFrom === undefined ? found.offset : found.lostFrom;
 }
