@@ -42,7 +42,8 @@ test.each([1, 2] as const)(
       .poll(async () => (await warren(`groups delete ${topic}`)).errors)
       .toContain('has offsets in an open transaction');
     expect(await payloadsOf(`${topic}-1`)).toEqual([]);
-    for (const command of [`consume ${topic} --until-empty`, `get ${topic}-1 --offset first`])
+    const readers = [`consume ${topic} --until-empty`, `get ${topic}-1 --offset first`, `find ${topic} plain`];
+    for (const command of [...readers, `topics show ${topic}`, `streams show ${topic}-1`])
       expect((await warren(command)).errors).toContain(`the transaction of '${id}' holds back`);
 
     expect(await warren(`transactions abort ${id}`)).toMatchObject({ code: 0, errors: '' });
@@ -92,7 +93,7 @@ test('markers and aborted records at the end are no lag; searches and "latest" s
   await move(1);
   await expect.poll(() => read('consumer-groups/%2F/billing')).toMatchObject({ lag: 0 });
   await client.send('mixed', 0, 'is open');
-  expect(await move('latest')).toMatchObject([{ offset: 4 }]);
+  for (const to of ['latest', '2200-01-01T00:00:00Z']) expect(await move(to)).toMatchObject([{ offset: 4 }]);
   await expect.poll(() => read('consumer-groups/%2F/billing')).toMatchObject({ lag: 1 });
   expect(await read('topics/%2F/mixed/find?text=is')).toMatchObject({ matches: [{ offset: 0 }], total: 4 });
 });

@@ -6,6 +6,7 @@ import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
 import { ApiRefusal } from '../errors.ts';
 import { counted, countOf, fitted } from '../format.ts';
+import { noteOpenTransaction } from '../open-transactions.ts';
 
 type Progress = Omit<SearchStep, 'matches'>;
 
@@ -53,6 +54,7 @@ export const find: Programs = {
       const hint = found === wanted && progress?.cursor ? ' A higher --count finds more.' : '';
       if (progress !== null && isJson) printer.line(JSON.stringify({ found, ...progress }));
       else if (progress !== null) printer.note(summaryOf(progress, found) + hint);
+      if (progress?.cursor === null) await noteOpenTransaction(call);
     }
   },
 };

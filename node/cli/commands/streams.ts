@@ -5,6 +5,7 @@ import { type Api, pathOf } from '../api.ts';
 import type { Programs } from '../command.ts';
 import { CommandError } from '../errors.ts';
 import { bytesText, counted, countOf, durationText, rateText } from '../format.ts';
+import { noteOpenTransaction } from '../open-transactions.ts';
 import { findTopic } from '../partitions.ts';
 import type { Column } from '../table.ts';
 import { readBytes, readMaxAge } from '../values.ts';
@@ -80,6 +81,7 @@ export const streams: Programs = {
       if (readers.length > 0 || groups.length === 0) printer.table(readerColumns, readers, 'no readers');
       if (readers.length > 0 && groups.length > 0) printer.line();
       if (groups.length > 0) printer.table(groupColumns, groups, '');
+      if ((stream.stable_offset ?? stream.next_offset) !== stream.next_offset) await noteOpenTransaction(call);
     }
     return 0;
   },

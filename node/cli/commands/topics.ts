@@ -7,6 +7,7 @@ import { pathOf } from '../api.ts';
 import type { Call, Given, Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';
 import { bytesText, counted, countOf, durationText, rateText } from '../format.ts';
+import { noteOpenTransaction } from '../open-transactions.ts';
 import type { Column } from '../table.ts';
 import { readBytes } from '../values.ts';
 import { readRows, wantedBy } from './rows.ts';
@@ -93,8 +94,9 @@ export const topics: Programs = {
 export const keysMoveNote =
   'with more partitions most keys get another one, so their new records can overtake their old ones';
 
-export async function showTopic({ api, words: [name = ''], vhost, isJson, printer }: Call): Promise<number> {
-  const topic = await (await api()).read<Topic>(pathOf('topics', vhost, name));
+export async function showTopic(call: Call): Promise<number> {
+  const { api, words, vhost, isJson, printer } = call;
+  const topic = await (await api()).read<Topic>(pathOf('topics', vhost, words[0] ?? ''));
   if (isJson) {
     printer.json(topic);
     return 0;
@@ -105,6 +107,7 @@ export async function showTopic({ api, words: [name = ''], vhost, isJson, printe
   const settings = Object.entries(topic.settings);
   if (settings.length > 0) printer.line();
   for (const [setting, value] of settings) printer.line(printable(`${setting}=${value}`));
+  if (topic.held_records) await noteOpenTransaction(call);
   return 0;
 }
 
