@@ -140,7 +140,6 @@ export {
   epochMax,
   type ProducerEpoch,
   type ProducerState,
-  type TransactionAnswer,
   type TransactionCommand,
   type TransactionProblem,
 } from './machine/streams/transactions/command.ts';

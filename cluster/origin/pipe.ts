@@ -39,7 +39,7 @@ import {
   partBytesMax,
   type ReceivedCommand,
   type RedriveRequest,
-  type ResultCode,
+  ResultCode,
   type SettleOperation,
   settleRecordBytes,
 } from '../machine/commands.ts';
@@ -48,7 +48,7 @@ import type { Fingerprint } from '../machine/queue/elements.ts';
 import type { SessionCommand } from '../machine/shard/sessions.ts';
 import type { GroupCommand } from '../machine/streams/consumer-groups.ts';
 import type { EntryOperation } from '../machine/streams/entries/command.ts';
-import type { TransactionCommand } from '../machine/streams/transactions/command.ts';
+import type { TransactionAnswer, TransactionCommand } from '../machine/streams/transactions/command.ts';
 import type { BatchReply } from '../peers/wire.ts';
 import { isOfLargeMessages, Lane, type OpenBatch, openBatch, splitBody } from './lanes.ts';
 import { abandon, addToRuns, plainOk } from './outcomes.ts';
@@ -369,9 +369,17 @@ export class Pipe {
     const json = JSON.stringify(operation);
     this.#command(this.#laneOf(source), source, (builder) => builder.addEntries(stream, json), reply);
   }
-  transaction(source: Source, stream: number, command: TransactionCommand, reply: CommandReply): void {
+  /** Null: the machine has not answered, and the command may count all the same. */
+  transaction(
+    source: Source,
+    stream: number,
+    command: TransactionCommand,
+    reply: (answer: TransactionAnswer | null) => void,
+  ): void {
     const json = JSON.stringify(command);
-    this.#command(this.#laneOf(source), source, (builder) => builder.addTransaction(stream, json), reply);
+    const parse: CommandReply = (result) =>
+      reply(result?.code === ResultCode.answered ? JSON.parse(result.text!) : null);
+    this.#command(this.#laneOf(source), source, (builder) => builder.addTransaction(stream, json), parse);
   }
   /** Sends a row of another group's outbox, see `addTransfer`. Rows stay in order. */
   transfer(row: TransferRow, reply: CommandReply): void {

@@ -3,20 +3,14 @@
 import { commandOffset, readBatchHeader } from '../machine/batch.ts';
 import { CommandKind, holdsMessage } from '../machine/commands.ts';
 import { viewMessage } from '../machine/message-view.ts';
-import { attributesOf, batchAttribute, batchHeadBytes } from '../machine/streams/record-batch.ts';
+import { isMarker } from '../machine/streams/record-batch.ts';
 
 /** True if a well-formed batch contains messages or parts of one. Markers of transactions do not count: readers wait for them. */
 export function needsRoom(payload: Buffer): boolean {
   const { commandCount } = readBatchHeader(payload);
   for (let ordinal = 0; ordinal < commandCount; ordinal++) {
     const kind = payload[commandOffset(payload, ordinal)];
-    if (kind === CommandKind.part || (holdsMessage(kind) && !isMarker(payload, ordinal))) return true;
+    if (kind === CommandKind.part || (holdsMessage(kind) && !isMarker(viewMessage(payload, ordinal)))) return true;
   }
   return false;
-}
-
-function isMarker(payload: Buffer, ordinal: number): boolean {
-  const message = viewMessage(payload, ordinal);
-  const hasHead = message.bodyStart - message.propertiesStart === batchHeadBytes;
-  return hasHead && (attributesOf(message) & batchAttribute.control) !== 0;
 }

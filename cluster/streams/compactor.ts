@@ -15,7 +15,7 @@ import type { LeaderBatches } from '../leading/leader-batches.ts';
 import { assert } from '../machine/streams/assert.ts';
 import type { CompactionCommand } from '../machine/streams/compaction.ts';
 import { endOf, type FoundPart, type RangePart } from '../machine/streams/ranges.ts';
-import { attributesOf, batchAttribute, offsetsOf } from '../machine/streams/record-batch.ts';
+import { isMarker, offsetsOf } from '../machine/streams/record-batch.ts';
 import type { Stream } from '../machine/streams/stream.ts';
 import { abortedIn, committedFilter, type Decided } from '../machine/streams/transactions/aborted.ts';
 import type { CompactionLimits, ReportEvent, ReportFailure } from '../options.ts';
@@ -201,7 +201,7 @@ export class Compactor {
       return true;
     };
     const read: ReadRecords = (record, isCommitted) => {
-      if (!isCommitted) return record.offset === last && isMarker(record) ? null : [];
+      if (!isCommitted) return record.offset === last && isMarker(record.message) ? null : [];
       const records = this.#context.format.read(record);
       hasUnreadable ||= records === null;
       return records;
@@ -377,8 +377,6 @@ export class Compactor {
     }
   }
 }
-
-const isMarker = ({ message }: StreamRecord): boolean => (attributesOf(message) & batchAttribute.control) !== 0;
 
 const isWithin = (clean: Pick<RangePart, 'first' | 'count'>, replaced: readonly FoundPart[]): boolean =>
   clean.first >= replaced[0]!.part.first && endOf(clean) <= endOf(replaced.at(-1)!.part);

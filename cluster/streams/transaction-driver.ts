@@ -8,9 +8,8 @@
 //
 // State owned: which commands are in flight or confirmed, and the callers that wait for markers. All of it may be lost at any time.
 
-import { ResultCode } from '../machine/commands.ts';
 import type { MetadataView } from '../machine/metadata-types.ts';
-import type { TransactionCommand, TransactionProblem } from '../machine/streams/transactions/command.ts';
+import type { TransactionAnswer, TransactionCommand } from '../machine/streams/transactions/command.ts';
 import { type Marker, markerMessage } from '../machine/streams/transactions/marker.ts';
 import type { OpenTransaction } from '../machine/streams/transactions/participant.ts';
 import type { Transaction } from '../machine/streams/transactions/slot.ts';
@@ -38,7 +37,6 @@ interface Marking {
 const sentAtOnceMax = 2_048;
 const orphanLookMilliseconds = 5_000;
 const orphansAtOnceMax = 64;
-const notFound = JSON.stringify('invalid' satisfies TransactionProblem);
 
 export class TransactionDriver {
   readonly #context: DriverContext;
@@ -124,7 +122,7 @@ export class TransactionDriver {
         if (overdueAt + orphanLookMilliseconds > now) continue;
         const abort = () => this.#sendMarker(uid, { ...open, commits: false }, now, () => {});
         const isSent = this.#context.exists(slot)
-          ? this.#ask(open, { kind: 'find', producer, number }, (answer) => answer === notFound && abort())
+          ? this.#ask(open, { kind: 'find', producer, number }, (answer) => answer === 'invalid' && abort())
           : abort();
         if (isSent && --left === 0) return;
       }
@@ -141,14 +139,14 @@ export class TransactionDriver {
   #ask(
     about: Transaction | OpenTransaction,
     command: TransactionCommand,
-    answered?: (answer: string) => void,
+    answered?: (answer: TransactionAnswer | null) => void,
   ): boolean {
     const pipe = this.#asked.has(about) ? null : this.#pipeTo(about.slot);
     if (pipe === null) return false;
     this.#asked.add(about);
-    pipe.transaction(this, about.slot, command, (result) => {
+    pipe.transaction(this, about.slot, command, (answer) => {
       this.#asked.delete(about);
-      if (result?.code === ResultCode.answered) answered?.(result.text!);
+      answered?.(answer);
     });
     return true;
   }

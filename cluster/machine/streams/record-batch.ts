@@ -59,6 +59,11 @@ export const offsetsOf = (message: Pick<MessageView, 'payload' | 'keyStart' | 'p
 export const attributesOf = (message: Pick<MessageView, 'payload' | 'keyStart' | 'propertiesStart'>): number =>
   isRecordBatch(message) ? message.payload.readInt16BE(message.propertiesStart + batchLayout.attributes) : 0;
 
+/** True for the marker of a transaction. The message need not have passed the machine's checks. */
+export const isMarker = (message: MessageView): boolean =>
+  message.bodyStart - message.propertiesStart === batchHeadBytes &&
+  (attributesOf(message) & batchAttribute.control) !== 0;
+
 /** The producer's id in the head at `at`, as 8 bytes of latin1. */
 export const producerAt = (payload: Buffer, at: number): string =>
   payload.toString('latin1', at + batchLayout.producer, at + batchLayout.epoch);

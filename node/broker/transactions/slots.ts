@@ -1,12 +1,6 @@
 // Reads the transactional ids of the slots that this node leads, and sends commands to slots and participants. Stateless.
 
-import {
-  type Cluster,
-  type ProducerState,
-  ResultCode,
-  type TransactionAnswer,
-  type TransactionCommand,
-} from '../../../cluster/index.ts';
+import type { Cluster, ProducerState, TransactionCommand } from '../../../cluster/index.ts';
 import type { GroupSlot } from '../consumer-groups/api.ts';
 import type { DescribedId, Problem, TransactionState } from './api.ts';
 
@@ -34,8 +28,6 @@ export function sendCommand(
   const pipe = cluster.pipe(group);
   if (pipe.isStalled) return Promise.resolve('unavailable');
   return new Promise((resolve) =>
-    pipe.transaction(source, stream, command, (result) =>
-      resolve(result?.code === ResultCode.answered ? (JSON.parse(result.text!) as TransactionAnswer) : 'unavailable'),
-    ),
+    pipe.transaction(source, stream, command, (answer) => resolve(answer ?? 'unavailable')),
   );
 }

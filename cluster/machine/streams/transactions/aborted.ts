@@ -2,7 +2,7 @@
 
 import { countWhile } from '../../bisection.ts';
 import type { MessageView } from '../../message-view.ts';
-import { attributesOf, batchAttribute, producerAt } from '../record-batch.ts';
+import { attributesOf, batchAttribute, isMarker, producerAt } from '../record-batch.ts';
 
 /** The producer's transactional batches from offset `first` up to the marker are aborted. `stable`: no transaction that ends later begins before it. */
 export type AbortedRow = readonly [producer: string, first: number, marker: number, stable: number];
@@ -37,9 +37,8 @@ export function committedFilter(
   const markers = new Map<string, number>();
   let at = 0;
   return ({ offset, message }) => {
-    const attributes = attributesOf(message);
-    if ((attributes & batchAttribute.transactional) === 0) return true;
-    if ((attributes & batchAttribute.control) !== 0) return false;
+    if ((attributesOf(message) & batchAttribute.transactional) === 0) return true;
+    if (isMarker(message)) return false;
     for (; at < rows.length && rows[at]![1] <= offset; at++) markers.set(rows[at]![0], rows[at]![2]);
     return (markers.get(producerAt(message.payload, message.propertiesStart)) ?? -1) < offset;
   };
