@@ -41,6 +41,7 @@ export class Ledger {
   #pending: string;
   #writing: Promise<void> | null = null;
   #events = 0;
+  #isClosed = false;
   #bytes = 0;
   #failure: string | null = null;
 
@@ -52,6 +53,7 @@ export class Ledger {
 
   /** Pass this to a `History` as its observer. */
   readonly append = (event: HistoryEvent): void => {
+    if (this.#isClosed) return;
     this.#events++;
     if (this.#failure !== null) return;
     this.#pending += lineOf(event);
@@ -60,9 +62,10 @@ export class Ledger {
     if (this.#pending.length > pendingLengthMax) this.#fail(`the disk is ${this.#pending.length} bytes behind`);
   };
 
-  /** Resolves when everything is on the disk, or the disk has failed. Append nothing after this call. */
+  /** Resolves when everything is on the disk, or the disk has failed. Later events are dropped. */
   async close(): Promise<LedgerSummary> {
     clearInterval(this.#timer);
+    this.#isClosed = true;
     if (this.#failure === null) this.#pending += lineOf({ kind: 'closed', events: this.#events });
     while (this.#writing !== null || this.#pending !== '') {
       this.#flush();

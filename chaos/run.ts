@@ -6,6 +6,7 @@
 //
 // State owned: the current target. If the suite starts the cluster itself, each scenario gets a new one, so that none affects the next.
 
+import { once } from 'node:events';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
@@ -73,6 +74,7 @@ const heartbeatSeconds = 2;
 const calmMilliseconds = heartbeatSeconds * 3000 + 500;
 /** A scenario that exceeds its time by this much is abandoned. */
 const overtimeMillisecondsMax = 180_000;
+const abandonMilliseconds = 5_000;
 const queuesCount = 6;
 const confirmedMin = 100;
 /** A history of this length takes some hundred megabytes. */
@@ -267,13 +269,25 @@ class ScenarioRun {
     this.#trouble ??= this.#context.signal.aborted ? 'interrupted' : messageOf(error);
   }
 
+  /** Rejects if the run is interrupted, and the clients do not end their work in time. Some repeat their requests for minutes while no node answers. */
+  async #unlessAbandoned<T>(work: Promise<T>): Promise<T> {
+    const { signal } = this.#context;
+    const finished = new AbortController();
+    const abandon = async () => {
+      if (!signal.aborted) await once(signal, 'abort', { signal: finished.signal });
+      await sleep(abandonMilliseconds, undefined, { signal: finished.signal });
+      throw new Error('interrupted');
+    };
+    return Promise.race([work, abandon()]).finally(() => finished.abort());
+  }
+
   /** Runs the part of the scenario that clients see. Returns null if it ends before the drain. */
   async #runClients(): Promise<DrainReport | null> {
     const { observer, signal } = this.#context;
     let drained: DrainReport | null = null;
     try {
       observer.phase('warming up');
-      const follower = await this.#warmUp();
+      const follower = await this.#unlessAbandoned(this.#warmUp());
       observer.phase('chaos');
       this.#meter.begin(this.#now());
       await this.#injectFaults(follower).catch((error) => this.#fail(error));
@@ -282,12 +296,12 @@ class ScenarioRun {
       if (signal.aborted) throw new Error('interrupted');
       observer.phase('draining');
       this.#meter.finish(this.#now());
-      drained = await this.#workload!.finish(signal);
+      drained = await this.#unlessAbandoned(this.#workload!.finish(signal));
     } catch (error) {
       this.#fail(error);
       this.#meter.finish(this.#now());
       await this.#target.heal().catch(() => {});
-      await this.#workload?.stop();
+      if (this.#workload !== null) await this.#unlessAbandoned(this.#workload.stop()).catch(() => {});
     }
     return drained;
   }
@@ -430,7 +444,7 @@ class ScenarioRun {
   /** Removes the run's queues from a target that keeps running. */
   async #releaseTarget(): Promise<void> {
     if (this.#target.kind === 'local' || this.#workload === null) return;
-    await this.#workload.remove().catch(() => {});
+    await this.#unlessAbandoned(this.#workload.remove()).catch(() => {});
   }
 
   #report(drained: DrainReport | null): Partial<ScenarioReport> {

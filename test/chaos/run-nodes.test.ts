@@ -1,12 +1,25 @@
 // Whole runs with faults of nodes and disks, against real processes, with a clean result. `npm run soak` runs every scenario.
 
-import { describe, test } from 'vitest';
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { describe, expect, test } from 'vitest';
 import { isLong } from '../support/rounds.ts';
 import { expectCleanRun, scenarioMilliseconds } from './clean-run.ts';
 
 test(
   'delayed messages with priorities, and lasting sessions of MQTT, while leaders die',
   () => expectCleanRun('kill-leader', { features: ['delay', 'priorities'], protocols: ['amqp', 'mqtt'], qos: 2 }),
+  scenarioMilliseconds,
+);
+
+test(
+  'an interrupted run ends although its clients wait for dead nodes',
+  async () => {
+    const program = fileURLToPath(new URL('../../dist/test/chaos/interrupted-program.js', import.meta.url));
+    const { stdout } = await promisify(execFile)(process.execPath, [program], { timeout: scenarioMilliseconds });
+    expect(stdout).toBe('interrupted');
+  },
   scenarioMilliseconds,
 );
 
