@@ -29,6 +29,8 @@ export interface KafkaLoadOptions {
   readonly hasTransactions: boolean;
 }
 
+/** kafkajs can take one node for another if it begins at an address that a node advertises (`node/docs/kafka.md`). */
+const seedPrefix = 'seed.';
 const tickMilliseconds = 10;
 /** Records that a producer sends at once. */
 const sentMax = 100;
@@ -69,10 +71,10 @@ export class KafkaLoad implements Load {
     this.#history = history;
     this.#judge = new GroupJudge(options.run, options.partitions);
     const { Kafka: Client, logLevel } = kafkajs;
-    const brokers = [...options.brokers];
+    const brokers = options.brokers.map((address) => seedPrefix + address);
     const times = { connectionTimeout: 2_000, requestTimeout: 10_000 };
     const socketFactory = ({ host, port, onConnect }: { host: string; port: number; onConnect: () => void }) =>
-      this.#open(host, port, onConnect);
+      this.#open(host.replace(seedPrefix, ''), port, onConnect);
     this.#kafka = new Client({
       clientId: 'chaos',
       brokers,
