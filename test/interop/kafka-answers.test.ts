@@ -21,6 +21,7 @@ import { isMissing, source, useHarness } from './programs.ts';
 /** The first cell of a row in the manual, and the differences that it stands for: `CASE PATH: WARREN, KAFKA`. */
 const differences: readonly (readonly [row: string, pattern: RegExp])[] = [
   ['Produce before version 3', /^Produce [012] .*: an answer, disconnected$/],
+  ['Produce without topics, up to version 7', /^Produce 7 \(no topics\) \.responses: 1 entries, 0 entries$/],
   ['the first offset in the answer to Produce', /^Produce .*\.logStartOffset: -1, 0$/],
   ['a record whose time is more than an hour ahead', /^Produce .*\(a day ahead\) .*\.errorCode: 0, 32$/],
   ['several wrong records in a batch', /^Produce .*\.recordErrors: 1 entries, 2 entries$/],

@@ -5,10 +5,12 @@ import { execFile, execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import kafkajs from 'kafkajs';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { uniqueName } from './brokers.ts';
 import { classPathOf, hasClass, kafkaClients, kafkaRoundLines } from './kafka-clients.ts';
+import { sendAfterMixup } from './kafkajs-mixup.ts';
 import { type Command, isMissing, source, useHarness } from './programs.ts';
 
 const free = await freePorts(12);
@@ -57,6 +59,23 @@ test.skipIf(isMissing('kcat', { command: 'kcat', args: ['-V'] }))('users log in 
   expect(await Promise.all(refused)).toEqual([false, false, false, false]);
   for (const mechanism of mechanisms) expect(await logIn('ann', 'right', mechanism), mechanism).toBe(true);
   expect(await logIn('bob', 'right', 'PLAIN')).toBe(true);
+});
+
+test('kafkajs reports no success for records that it has not sent, once it takes one node for another', async () => {
+  const admin = new kafkajs.Kafka({ brokers: servers.split(','), logLevel: kafkajs.logLevel.NOTHING }).admin();
+  await admin.connect();
+  onTestFinished(() => admin.disconnect());
+  const [topic, other, numPartitions] = [uniqueName('mixup'), uniqueName('other'), 6];
+  await admin.createTopics({ topics: [{ topic, numPartitions }, { topic: other }] });
+  onTestFinished(() => admin.deleteTopics({ topics: [topic, other] }));
+  const outcomes: string[] = [];
+  const attempt = async () => {
+    const { leader } = (await admin.fetchTopicMetadata({ topics: [topic] })).topics[0]!.partitions[0]!;
+    outcomes.push(...(await sendAfterMixup(servers.split(',')[leader - 1]!, topic, numPartitions, other)));
+    return outcomes.some((outcome) => /unsent|not the leader/.test(outcome));
+  };
+  await vi.waitUntil(attempt, 90_000);
+  expect(outcomes).not.toContain('unsent');
 });
 
 for (const { name, isAbsent, prepare } of kafkaClients) test.skipIf(isAbsent)(name, () => round(prepare()));

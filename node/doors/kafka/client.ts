@@ -86,8 +86,8 @@ export interface KafkaClient {
   after(milliseconds: number, task: () => void): Timer;
   /** The client is told an address that only programs on that node's machine can reach. */
   reportUnreachable(node: number, address: string): void;
-  /** The log gets the first such reason of each connection. */
-  reportRefusedTransaction(id: string, reason: string): void;
+  /** The log gets the first such warning of each connection. */
+  warnOnce(facts: Readonly<Record<string, string>>, text: string): void;
   /** Calls `task` if the client has gone, or goes before the returned function was called. */
   onGone(task: () => void): () => void;
 }

@@ -152,8 +152,8 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
       "a Kafka client on another machine was told an address that it cannot reach: set that node's kafka.address",
     );
   }
-  reportRefusedTransaction(id: string, reason: string): void {
-    if (!this.#hasReported) this.#host.warn({ id, reason }, 'a transaction of a Kafka client is refused');
+  warnOnce(facts: Readonly<Record<string, string>>, text: string): void {
+    if (!this.#hasReported) this.#host.warn(facts, text);
     this.#hasReported = true;
   }
   get transactions() {

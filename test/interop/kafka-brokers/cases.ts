@@ -105,6 +105,7 @@ const variants: Partial<Record<Operation, Readonly<Record<string, Fields>>>> = {
   Produce: {
     'unknown topic': { 'topicData.name': 'unknown' },
     'unknown partition': { 'topicData.partitionData.index': 7 },
+    'no topics': { topicData: [] },
     'wrong acks': { acks: 2 },
     'wrong checksum': batch(Buffer.concat([one.subarray(0, -1), Buffer.of(1)])),
     'two batches': batch(Buffer.concat([one, one])),
@@ -251,4 +252,5 @@ export const plainCases: readonly Case[] = (Object.keys(operations) as Operation
         caseOf(operation, api.versions[1], variant, fields),
       ),
     ];
-  });
+  })
+  .concat(caseOf('Produce', 7, 'no topics', { topicData: [] }));

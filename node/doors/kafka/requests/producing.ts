@@ -33,6 +33,7 @@ interface Transactional {
 }
 
 const abortableSince = 11;
+const lastOfKafkajs = 7;
 
 const problems: Readonly<Record<BatchProblem, Refusal>> = {
   corrupt: { errorCode: ErrorCode.corruptMessage, errorMessage: 'the batch does not match its checksum' },
@@ -111,23 +112,12 @@ export const answerProduce: HandlerOf<typeof produce> = async (client, request, 
         ? { errorCode: ErrorCode.invalidRequiredAcks, errorMessage: `acks must be all, 0 or 1, and not ${acks}` }
         : transactional && idRefusal(client, transactional.id);
   const answers = await mapTopics(client, topicData, 'write', async ({ name, partitionData }, topic) => {
-    const stored = client.turns.map(partitionData, async ({ index, records }) => {
-      const outcome: Refused | Stored = refusal ?? (await store(client, topic, index, records, transactional));
-      const isStored = 'offset' in outcome;
-      const record = isStored ? null : (outcome.record ?? null);
-      return {
-        index,
-        errorCode: isStored ? ErrorCode.none : outcome.errorCode,
-        baseOffset: isStored ? outcome.offset : -1,
-        logAppendTimeMs: isStored ? outcome.appendTime : -1,
-        logStartOffset: -1,
-        recordErrors:
-          isStored || record === null ? [] : [{ batchIndex: record, batchIndexErrorMessage: outcome.errorMessage }],
-        errorMessage: isStored ? null : outcome.errorMessage,
-      };
-    });
+    const stored = client.turns.map(partitionData, async ({ index, records }) =>
+      answerFor(index, refusal ?? (await store(client, topic, index, records, transactional))),
+    );
     return { name, partitionResponses: await stored };
   });
+  if (answers.length === 0 && version <= lastOfKafkajs) answers.push(refuseEmpty(client));
   // The session pauses as long: that slows clients that ignore the field.
   if (acks !== 0) return { responses: answers, throttleTimeMs: client.topics.waitMilliseconds };
   // The client hears nothing else, so the end of its connection must tell it.
@@ -138,6 +128,29 @@ export const answerProduce: HandlerOf<typeof produce> = async (client, request, 
     throw new EndConnection(`records without acknowledgement were refused: ${failed.errorMessage}`);
   return null;
 };
+
+function answerFor(index: number, outcome: Refused | Stored) {
+  const isStored = 'offset' in outcome;
+  const record = isStored ? null : (outcome.record ?? null);
+  return {
+    index,
+    errorCode: isStored ? ErrorCode.none : outcome.errorCode,
+    baseOffset: isStored ? outcome.offset : -1,
+    logAppendTimeMs: isStored ? outcome.appendTime : -1,
+    logStartOffset: -1,
+    recordErrors:
+      isStored || record === null ? [] : [{ batchIndex: record, batchIndexErrorMessage: outcome.errorMessage }],
+    errorMessage: isStored ? null : outcome.errorMessage,
+  };
+}
+
+/** A kafkajs that takes this node for another one leaves out its records, and reports them as stored unless the answer has an error. */
+function refuseEmpty(client: KafkaClient) {
+  const errorMessage =
+    'a Kafka client has sent a Produce without records. If it is kafkajs and its sends fail, restart it';
+  client.warnOnce({ clientId: client.clientId }, errorMessage);
+  return { name: '', partitionResponses: [answerFor(-1, { errorCode: ErrorCode.notLeader, errorMessage })] };
+}
 
 /** Batches are stored in the order of the calls. */
 function store(

@@ -16,7 +16,7 @@ import {
   ownEpochSince,
   type txnOffsetCommit,
 } from '../schemas/transactions.ts';
-import { idRefusal, refusalOf, writeRefusalOf } from '../transactions/problems.ts';
+import { idRefusal, refusalOf, reportRefusal, writeRefusalOf } from '../transactions/problems.ts';
 import { commitOffsets } from './group-offsets.ts';
 import { errorOf } from './groups.ts';
 import { mapTopics } from './lists.ts';
@@ -56,7 +56,7 @@ export const answerInitProducerId: HandlerOf<typeof initProducerId> = async (cli
   const limits = client.options.transactions;
   if (timeout <= 0 || timeout > limits.millisecondsMax) {
     const allowed = `1 to ${limits.millisecondsMax} (kafka.transaction.milliseconds.max)`;
-    client.reportRefusedTransaction(id, `transaction.timeout.ms is ${timeout}, and must be ${allowed}`);
+    reportRefusal(client, id, `transaction.timeout.ms is ${timeout}, and must be ${allowed}`);
     return refuse.withoutProducer({ errorCode: ErrorCode.invalidTransactionTimeout });
   }
   const held = producerId === -1n ? null : { producer: producerText(producerId), epoch };
@@ -131,7 +131,7 @@ export const answerTxnOffsetCommit: HandlerOf<typeof txnOffsetCommit> = async (c
   );
   if (typeof answer !== 'string') {
     if (answer.topics.some(({ partitions }) => partitions.some(({ errorCode }) => errorCode === errorOf.full)))
-      client.reportRefusedTransaction(owner.id, tooManyOffsets);
+      reportRefusal(client, owner.id, tooManyOffsets);
     return answer;
   }
   const refusal = writeRefusalOf(

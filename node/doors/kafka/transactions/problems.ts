@@ -29,10 +29,13 @@ const errors: Readonly<Record<Problem, readonly [ErrorCode, string]>> = {
   ],
 };
 
+export const reportRefusal = (client: KafkaClient, id: string, reason: string): void =>
+  client.warnOnce({ id, reason }, 'a transaction of a Kafka client is refused');
+
 /** Most answers have no place for the text, so the node's log gets that of a limit. `knowsFenced`: the request's version has error 90. */
 export function refusalOf(client: KafkaClient, id: string, problem: Problem, knowsFenced = false): Refusal {
   const [errorCode, errorMessage] = errors[problem];
-  if (errorCode === limit) client.reportRefusedTransaction(id, errorMessage);
+  if (errorCode === limit) reportRefusal(client, id, errorMessage);
   return { errorCode: problem === 'fenced' && knowsFenced ? ErrorCode.producerFenced : errorCode, errorMessage };
 }
 
@@ -54,7 +57,7 @@ export function idRefusal(client: KafkaClient, id: string): Refusal | null {
   const { idBytesMax } = client.options.transactions;
   if (id === '' || Buffer.byteLength(id) > idBytesMax) {
     const errorMessage = `a transactional id must have 1 to ${idBytesMax} bytes (kafka.transaction.id.bytes.max)`;
-    client.reportRefusedTransaction(id.slice(0, idBytesMax), errorMessage);
+    reportRefusal(client, id.slice(0, idBytesMax), errorMessage);
     return { errorCode: ErrorCode.invalidRequest, errorMessage };
   }
   const refused = client.transactions.refusal(id);
