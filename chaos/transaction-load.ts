@@ -25,6 +25,8 @@ export class TransactionLoad {
   readonly #workers: TransactionWorker[] = [];
   readonly #readers: Consumer[] = [];
   #unreadLive = new Set<number>();
+  /** By reader. */
+  readonly #lastErrors = new Map<string, Error>();
 
   constructor(kafka: Kafka, input: string, partitions: number, session: Partial<ConsumerConfig>) {
     this.#kafka = kafka;
@@ -60,6 +62,7 @@ export class TransactionLoad {
     const unread = new Set(this.#partitions);
     const reader = this.#kafka.consumer({ ...this.#session, groupId: `${topic}-${name}`, readUncommitted });
     this.#readers.push(reader);
+    reader.on(reader.events.CRASH, ({ payload }) => this.#lastErrors.set(name, payload.error));
     await reader.connect();
     await reader.subscribe({ topics: [topic], fromBeginning: true });
     await reader.run({
@@ -97,8 +100,11 @@ export class TransactionLoad {
       counts = await Promise.all(brokers.map(countUnfinished));
       return counts.every((count) => count === 0);
     }, signal);
-    if (signal?.aborted || unreadable.size > 0 || this.#unreadLive.size > unread.size)
-      return 'the output could not be read to its end';
+    if (signal?.aborted) return 'interrupted';
+    const stuck = (name: string) =>
+      `${name} did not come to the end of the output; its last error: ${this.#lastErrors.get(name) ?? 'none'}`;
+    if (unreadable.size > 0) return stuck('uncommitted-reader');
+    if (this.#unreadLive.size > unread.size) return stuck('live-reader');
     if (counts.some(Number.isNaN)) return 'a node did not list its transactions';
     this.judge.finish([
       ...Array.from(unread, (partition) => `${topic}-${partition}`),
