@@ -213,11 +213,9 @@ export class KafkaLoad implements Load {
 
   async stop(): Promise<void> {
     this.#isStopping = true;
-    await Promise.all([
-      ...this.#producing,
-      ...this.#members.map((member) => member.disconnect()),
-      this.#transactions?.stop(),
-    ]);
+    // A consumer of kafkajs spins for ever if it is disconnected while its list of nodes changes. The producers end only when nodes answer.
+    await Promise.all(this.#producing);
+    await Promise.all([...this.#members.map((member) => member.disconnect()), this.#transactions?.stop()]);
   }
 
   /** Stops the producers, waits until the group has read everything, and reads all of it once more. */
