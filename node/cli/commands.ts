@@ -76,6 +76,12 @@ export const commands: Readonly<Record<string, Command>> = {
     actions: { '': { words: '', about: '', flags: { config: { value: 'FILE', about: 'a file with settings' } } } },
     examples: [],
   },
+  chaos: {
+    group: 'run',
+    about: 'injects faults into a cluster under load and checks what its clients saw',
+    actions: { '': { words: '', about: '' } },
+    examples: [],
+  },
   status: {
     group: 'look',
     about: 'nodes, messages, rates, and what is wrong',
@@ -881,12 +887,6 @@ export const commands: Readonly<Record<string, Command>> = {
       ['completion fish > ~/.config/fish/completions/warren.fish', ''],
     ],
     load: async () => (await import('./commands/completion.ts')).completionOf(commands),
-  },
-  chaos: {
-    group: 'run',
-    about: 'injects faults into a cluster under load and checks what its clients saw',
-    actions: { '': { words: '', about: '' } },
-    examples: [],
   },
   version: {
     group: 'other',
