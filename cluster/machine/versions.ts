@@ -92,6 +92,7 @@ export const shardVersions: readonly StoreBounds[] = [
   twentyThirdStoreBounds,
   twentyFourthStoreBounds,
   twentyFourthStoreBounds,
+  twentyFourthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -131,6 +132,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   eighteenthMetadataRules,
   eighteenthMetadataRules,
   twentySecondMetadataRules,
+  twentyThirdMetadataRules,
   twentyThirdMetadataRules,
   twentyThirdMetadataRules,
   twentyThirdMetadataRules,
@@ -208,6 +210,8 @@ export const since = {
   entries: 24,
   /** `CommandKind.transaction`, transactional batches, markers, pending offsets, and questions about records beyond the stable offset. */
   transactions: 25,
+  /** `rows` of a consumer group, and 2^30 versions of a group in one term. */
+  groupRows: 26,
 } as const;
 export type Novelty = keyof typeof since;
 

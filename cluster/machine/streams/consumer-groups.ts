@@ -1,7 +1,7 @@
 // Consumer groups of Kafka's clients, as a stream keeps them for their coordinator: their members, and how far they have read. PURE.
 //
 // The coordinator is the node that leads the stream's group. It decides who is a member and who reads what, and stores the outcome here, so that another node
-// can continue. `members` is its own affair. Each coordinator saves a group before it stores offsets there, under a version of its own (`nextVersion`). So what an
+// can continue. `members` and `rows` are its own affair. Each coordinator saves a group before it stores offsets there, under a version of its own (`nextVersion`). So what an
 // earlier one has sent, and comes late, names another version: it is refused, and no offset moves back.
 //
 // State owned: all groups of one stream. Offsets are kept by the uid of the stream that was read, so a topic that is made again begins anew.
@@ -27,6 +27,8 @@ export type GroupCommand =
       readonly members: string | null;
       /** As in `StoredGroup`. Absent: ''. Since `groupDetails`. */
       readonly protocolType?: string;
+      /** The rows that change; null removes one. Absent: the group has no rows from now on. Since `groupRows`. */
+      readonly rows?: readonly (readonly [key: string, text: string | null])[];
     }
   | {
       readonly kind: 'commit';
@@ -64,6 +66,8 @@ export interface StoredGroup {
   readonly members: string | null;
   /** The protocol type that an empty group keeps from its last members. It is '' while `members` has the type. */
   readonly protocolType: string;
+  /** The parts of a group whose members are saved one by one. Null: `members` has all. */
+  readonly rows: ReadonlyMap<string, string> | null;
   readonly changedAt: number;
   /** By the uid of the stream. */
   readonly offsets: ReadonlyMap<number, StoredOffset>;
@@ -74,18 +78,19 @@ interface Group extends StoredGroup {
   generation: number;
   members: string | null;
   protocolType: string;
+  rows: Map<string, string> | null;
   changedAt: number;
   readonly offsets: Map<number, StoredOffset>;
 }
 
-/** Versions that a coordinator can make in a term. */
-const versionsPerTerm = 2 ** 20;
+/** Versions that a coordinator can make of one group in a term. One more counts as the next term's, which shuts out the other groups until then. */
+const versionsPerTerm = (machineVersion: number): number => 2 ** (isInForce('groupRows', machineVersion) ? 30 : 20);
 /**
  * The version after this one, by the coordinator of this term. Two coordinators may continue from the same version without knowing of each other, and send
  * several commands ahead: counting alone would give them the same versions.
  */
-export const nextVersion = (version: number, term: number): number => Math.max(version + 1, term * versionsPerTerm);
-const firstOfTerm = (version: number): number => version - (version % versionsPerTerm);
+export const nextVersion = (version: number, term: number, machineVersion: number): number =>
+  Math.max(version + 1, term * versionsPerTerm(machineVersion));
 
 /** Consumer groups that one Raft group stores. */
 export const groupsMax = 10_000;
@@ -109,7 +114,7 @@ export class ConsumerGroups {
     return this.#groups;
   }
 
-  apply(command: GroupCommand, now: number): ResultCode {
+  apply(command: GroupCommand, now: number, machineVersion: number): ResultCode {
     const { name } = command;
     const known = this.#groups.get(name);
     if (command.kind === 'drop') return this.#drop(known, command);
@@ -119,6 +124,7 @@ export class ConsumerGroups {
       generation: -1,
       members: null,
       protocolType: '',
+      rows: null,
       changedAt: now,
       offsets: new Map(),
     };
@@ -126,11 +132,15 @@ export class ConsumerGroups {
     if (command.kind === 'save') {
       if (command.next < this.#versionMin) return ResultCode.inequivalent;
       if (command.next <= group.version) return ResultCode.refused;
-      this.#versionMin = firstOfTerm(command.next);
+      this.#versionMin = Math.max(this.#versionMin, command.next - (command.next % versionsPerTerm(machineVersion)));
       group.version = command.next;
       group.generation = command.generation;
       group.members = command.members;
       group.protocolType = command.protocolType ?? '';
+      group.rows = command.rows === undefined ? null : (group.rows ?? new Map());
+      for (const [key, text] of command.rows ?? [])
+        if (text === null) group.rows!.delete(key);
+        else group.rows!.set(key, text);
     } else {
       const { offsets, transaction } = command;
       const pending = this.pending.of(name)?.size ?? 0;
@@ -176,7 +186,7 @@ export class ConsumerGroups {
     const hasDetails = isInForce('groupDetails', machineVersion);
     writer.u64(this.#versionMin);
     writer.u32(this.#groups.size);
-    for (const [name, { version, generation, members, protocolType, changedAt, offsets }] of this.#groups) {
+    for (const [name, { version, generation, members, protocolType, rows, changedAt, offsets }] of this.#groups) {
       writer.text(name);
       writer.u64(version);
       writer.i32(generation);
@@ -184,6 +194,7 @@ export class ConsumerGroups {
       writer.u8(members === null ? 0 : 1);
       if (members !== null) writer.text(members);
       if (hasDetails) writer.text(protocolType);
+      if (isInForce('groupRows', machineVersion)) writeRows(writer, rows);
       writer.u32(offsets.size);
       for (const [stream, { offset, note, epoch }] of offsets) {
         writer.u32(stream);
@@ -205,6 +216,7 @@ export class ConsumerGroups {
       const [version, generation, changedAt] = [reader.u64(), reader.i32(), reader.u64()];
       const members = reader.u8() === 1 ? yield* reader.longText() : null;
       const protocolType = hasDetails ? yield* reader.longText() : '';
+      const rows = isInForce('groupRows', machineVersion) ? yield* readRows(reader) : null;
       const offsets = new Map<number, StoredOffset>();
       for (let count = reader.u32(); count > 0; count--) {
         if (reader.isTired) yield;
@@ -213,9 +225,28 @@ export class ConsumerGroups {
         const offset = hasDetails && reader.u8() === 1 ? -amount : amount;
         offsets.set(stream, { offset, note, epoch: hasDetails ? reader.i32() : -1 });
       }
-      this.#groups.set(name, { version, generation, members, protocolType, changedAt, offsets });
+      this.#groups.set(name, { version, generation, members, protocolType, rows, changedAt, offsets });
     }
   }
+}
+
+function writeRows(writer: ByteWriter, rows: StoredGroup['rows']): void {
+  writer.i32(rows?.size ?? -1);
+  for (const [key, text] of rows ?? []) {
+    writer.text(key);
+    writer.text(text);
+  }
+}
+
+function* readRows(reader: ByteReader): Generator<void, Group['rows']> {
+  const count = reader.i32();
+  if (count < 0) return null;
+  const rows = new Map<string, string>();
+  for (let left = count; left > 0; left--) {
+    if (reader.isTired) yield;
+    rows.set(yield* reader.longText(), yield* reader.longText());
+  }
+  return rows;
 }
 
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
@@ -235,6 +266,7 @@ export function parseGroupCommand(json: string, machineVersion: number): GroupCo
   if (!hasDetails) delete value.protocolType;
   const { kind, generation, members, protocolType = '', offsets, streams } = value;
   if (value.transaction !== undefined && !isTransaction(value.transaction)) return null;
+  if (value.rows !== undefined && !(isInForce('groupRows', machineVersion) && areRows(value.rows))) return null;
   const isGeneration = (isCount(generation) || generation === -1) && (!hasDetails || isInt32(generation));
   const isValid =
     kind === 'save'
@@ -251,6 +283,12 @@ export function parseGroupCommand(json: string, machineVersion: number): GroupCo
           (streams === null || (Array.isArray(streams) && streams.every(isCount)));
   return isValid ? (value as unknown as GroupCommand) : null;
 }
+
+const areRows = (rows: unknown): boolean =>
+  Array.isArray(rows) &&
+  rows.every(
+    (row) => Array.isArray(row) && typeof row[0] === 'string' && (row[1] === null || typeof row[1] === 'string'),
+  );
 
 const hasLimits = shaped({ rowsMax: isCount, offsetsMax: isCount });
 const isTransaction = (value: unknown): boolean => isProducerEpoch(value) && hasLimits(value);

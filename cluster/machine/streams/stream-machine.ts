@@ -594,7 +594,7 @@ export class StreamMachine implements Machine {
         const refusal = transactions.offsetsRefusal(stream, command);
         if (refusal !== ResultCode.ok) return refusal;
         stream.groups ??= new ConsumerGroups();
-        const code = stream.groups.apply(command, this.#now);
+        const code = stream.groups.apply(command, this.#now, this.#version);
         this.#fold(stream.groups.size);
         return code;
       }

@@ -123,7 +123,7 @@ export class ClusterGroupStore implements GroupStore {
     return this.#cluster.consumerGroups(group, stream);
   }
   nextVersion(version: number, term: number): number {
-    return nextVersion(version, term);
+    return nextVersion(version, term, this.#cluster.metadata.machineVersion);
   }
   whenUpToDate({ group }: GroupSlot, done: (isUpToDate: boolean) => void): void {
     this.#cluster.pipe(group).whenUpToDate(this, (result) => done(result !== null));

@@ -126,8 +126,9 @@ describe('a text that is longer than the reserve of a reader is restored from sm
     groups.apply(
       { kind: 'save', name: long, version: 0, next: 1, generation: 1, members: long, protocolType: long },
       1,
+      since.groupRows,
     );
-    groups.apply({ kind: 'commit', name: long, version: 1, offsets: [[7, 0, long]] }, 1);
+    groups.apply({ kind: 'commit', name: long, version: 1, offsets: [[7, 0, long]] }, 1, since.groupRows);
     const writer = new ByteWriter();
     groups.serialise(writer, since.groupDetails);
     const reader = new ByteReader(null, 1024);

@@ -85,7 +85,7 @@ const rows: readonly Row[] = [
     mistake:
       'two coordinators of a group give the same versions, so offsets that the earlier one sent ahead move it back',
     file: 'cluster/machine/streams/consumer-groups.ts',
-    find: 'Math.max(version + 1, term * versionsPerTerm)',
+    find: 'Math.max(version + 1, term * versionsPerTerm(machineVersion))',
     replace: 'version + 1',
     profile: 'network',
     besides: ['partition'],

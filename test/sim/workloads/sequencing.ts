@@ -258,7 +258,7 @@ class Committer {
         // Each rebalance saves the group again.
         if (isNew || this.#context.oneIn(2)) {
           const version = this.#version;
-          this.#version = nextVersion(version, term);
+          this.#version = nextVersion(version, term, cluster.metadata.machineVersion);
           const saved = {
             kind: 'save',
             name: group,

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { nextVersion, ResultCode } from '../../../../../cluster/index.ts';
 import { ConsumerGroups } from '../../../../../cluster/machine/streams/consumer-groups.ts';
+import { since } from '../../../../../cluster/machine/versions.ts';
 import type { GroupOutcome, GroupSlot, GroupStore } from '../../../../../node/broker/consumer-groups/api.ts';
 import { ErrorCode } from '../../../../../node/doors/kafka/errors.ts';
 import { Coordinator, type Found } from '../../../../../node/doors/kafka/groups/coordinator.ts';
@@ -26,11 +27,11 @@ function coordinatorOf(groups: ConsumerGroups, term: number) {
     coordinatorOf: () => 1,
     termOf: () => term,
     groupsOf: () => groups,
-    nextVersion,
+    nextVersion: (version) => nextVersion(version, term, since.groupRows),
     whenUpToDate: (_slot, done) => done(true),
     now: () => 0,
     change(_slot, command, done: (outcome: GroupOutcome) => void) {
-      sent.push(() => done(groups.apply(command, 0) === ResultCode.ok ? 'stored' : 'outdated'));
+      sent.push(() => done(groups.apply(command, 0, since.groupRows) === ResultCode.ok ? 'stored' : 'outdated'));
     },
   };
   const limits = { membersMax: 10, bytesMax: 1024 * 1024, delayMilliseconds: 0 };
