@@ -35,6 +35,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'node/doors/http': ['api ui', 'messages definitions'],
   'node/doors/http/ui': ['pages'],
   'node/doors/kafka': ['wire', 'schemas groups transactions', 'requests'],
+  'node/doors/kafka/groups': ['consumer'],
   'node/doors/redis': ['streams'],
   'node/message': ['kafka-batch'],
   'node/observe': ['statistics', 'metrics'],

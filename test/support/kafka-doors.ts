@@ -4,7 +4,7 @@ import { kafkaOptions } from '../../node/doors/kafka/door.ts';
 import { saslAuthenticate, saslHandshake } from '../../node/doors/kafka/schemas/connecting.ts';
 import { createTopics } from '../../node/doors/kafka/schemas/topics.ts';
 import { createKafkaServer } from '../../node/doors/kafka/server.ts';
-import { defaultSettings } from '../../node/settings/index.ts';
+import { defaultSettings, type Settings } from '../../node/settings/index.ts';
 import { type DoorWorld, MemoryClient } from './door-world.ts';
 import { type KafkaSpeaker, speakerInMemory } from './kafka-world.ts';
 import { TransactionalClient } from './transactional-client.ts';
@@ -23,9 +23,9 @@ class KafkaScript extends MemoryClient {
 export type KafkaDoors = Awaited<ReturnType<typeof kafkaIn>>;
 
 /** Call it once for each life of the nodes. */
-export async function kafkaIn(world: DoorWorld) {
+export async function kafkaIn(world: DoorWorld, settings: Partial<Settings> = {}) {
   const options = kafkaOptions(
-    { ...defaultSettings(), 'kafka.transaction.milliseconds.max': 24 * 3600 * 1000 },
+    { ...defaultSettings(), 'kafka.transaction.milliseconds.max': 24 * 3600 * 1000, ...settings },
     'memory',
   );
   const doors = await Promise.all(
@@ -50,22 +50,24 @@ export async function kafkaIn(world: DoorWorld) {
   function producer(id: string, version: 1 | 2, user?: string): TransactionalClient {
     const client = new TransactionalClient((node) => connect(node, user), id, version);
     client.pause = () => world.run();
-    // The nodes have not told each other of this door.
-    client.coordinator = async (name = id) => {
-      const store = world.brokers[1]!.consumerGroups;
-      store.slotOf('/', name, () => {});
-      await world.until(() => store.knownSlotOf('/', name) !== null);
-      return Math.max(1, store.coordinatorOf(store.knownSlotOf('/', name)!));
-    };
+    client.coordinator = (name = id) => coordinatorOf(name);
     return client;
   }
 
-  async function makeTopic(name: string): Promise<void> {
+  /** The nodes have not told each other of this door, so FindCoordinator does not work. */
+  async function coordinatorOf(name: string, asked = 1): Promise<number> {
+    const store = world.brokers[asked]!.consumerGroups;
+    store.slotOf('/', name, () => {});
+    await world.until(() => store.knownSlotOf('/', name) !== null);
+    return Math.max(1, store.coordinatorOf(store.knownSlotOf('/', name)!));
+  }
+
+  async function makeTopic(name: string, numPartitions = 1): Promise<void> {
     const configs = [{ name: 'retention.ms', value: '-1' }];
-    const topics = [{ name, numPartitions: 1, replicationFactor: -1, assignments: [], configs }];
+    const topics = [{ name, numPartitions, replicationFactor: -1, assignments: [], configs }];
     await connect(1).ask(createTopics, 7, { topics, timeoutMs: 0, validateOnly: false });
     await world.run();
   }
 
-  return { world, producer, makeTopic };
+  return { world, connect, coordinatorOf, producer, makeTopic };
 }

@@ -9,6 +9,7 @@ import type { Logins } from '../../node/access/logins.ts';
 import type { AuditEntry } from '../../node/broker/api.ts';
 import type { Broker } from '../../node/broker/broker.ts';
 import type { KafkaOptions } from '../../node/doors/kafka/client.ts';
+import { kafkaOptions } from '../../node/doors/kafka/door.ts';
 import type { Api } from '../../node/doors/kafka/schemas/api.ts';
 import { apiVersions } from '../../node/doors/kafka/schemas/connecting.ts';
 import { createKafkaServer } from '../../node/doors/kafka/server.ts';
@@ -16,6 +17,7 @@ import { MessageReader } from '../../node/doors/kafka/wire/reader.ts';
 import { MessageWriter } from '../../node/doors/kafka/wire/writer.ts';
 import type { Listener } from '../../node/doors/listener/listener.ts';
 import { createRecordFormat } from '../../node/message/kafka-batch/keyed.ts';
+import { defaultSettings } from '../../node/settings/index.ts';
 import { testLimits } from './batches.ts';
 import { createBroker } from './broker-client.ts';
 import { strictBulkhead } from './bulkhead.ts';
@@ -35,6 +37,13 @@ export const transactionLimits = {
   idBytesMax: 512,
   partitionsMax: 10_000,
   rowsMax: 1_000_000,
+};
+
+export const groupLimits = {
+  ...kafkaOptions(defaultSettings(), '').groups,
+  membersMax: 10,
+  bytesMax: 1024 * 1024,
+  delayMilliseconds: 0,
 };
 
 const addressOf = (node: number): string => `n${node}.example:9092`;
@@ -88,7 +97,7 @@ export class KafkaWorld {
         createsTopics: true,
         addresses: { kafka: addressOf(row.node) },
         outsidePort: 0,
-        groups: { membersMax: 10, bytesMax: 1024 * 1024, delayMilliseconds: 0 },
+        groups: groupLimits,
         transactions: transactionLimits,
         ...given,
       };

@@ -65,6 +65,8 @@ export interface GroupStore {
   readonly node: number;
   /** False until all nodes can keep negative offsets, their epochs, and the protocol type of an empty group: commands must have none of them. */
   readonly keepsDetails: boolean;
+  /** Why groups cannot have rows yet, which the consumer protocol needs; null: they can. */
+  readonly rowsProblem: string | null;
   /** Lets people and tools see and change the groups of this node's coordinator, through any node. */
   serve(groups: LiveGroups): void;
   /** Milliseconds since 1970, by the cluster's time. */

@@ -2,7 +2,15 @@
 //
 // State owned: slots that are being made; the coordinator of this node.
 
-import { type Cluster, crc32, isInForce, nextVersion, Refusal, ResultCode } from '../../../cluster/index.ts';
+import {
+  type Cluster,
+  crc32,
+  isInForce,
+  nextVersion,
+  notYetInForce,
+  Refusal,
+  ResultCode,
+} from '../../../cluster/index.ts';
 import { groupSlotPrefix } from '../names.ts';
 import type {
   ConsumerGroups,
@@ -69,6 +77,12 @@ export class ClusterGroupStore implements GroupStore {
   }
   get keepsDetails(): boolean {
     return isInForce('groupDetails', this.#cluster.metadata.machineVersion);
+  }
+  get rowsProblem(): string | null {
+    const { metadata } = this.#cluster;
+    return isInForce('groupRows', metadata.machineVersion)
+      ? null
+      : notYetInForce('groupRows', 'group.protocol=consumer', metadata);
   }
   now(): number {
     return this.#wall();

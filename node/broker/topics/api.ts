@@ -174,6 +174,9 @@ export interface TopicRecord {
 
 export interface BrokerTopics {
   readonly clusterId: string;
+  readonly user: string;
+  /** Changes when topics or permissions may have changed. */
+  readonly version: string;
   /** False until the upgrade to this release is finished. Until then topics have no ids, and keep no `defaults` but Kafka's. */
   readonly hasRecords: boolean;
   /** Replicas of each partition of a new topic. */

@@ -62,6 +62,13 @@ export class SessionTopics implements BrokerTopics {
   get clusterId(): string {
     return this.#session.broker.cluster.clusterId;
   }
+  get user(): string {
+    return this.#session.info.principal.user;
+  }
+  get version(): string {
+    const { topologyVersion, access } = this.#session.broker.cluster.metadata;
+    return `${topologyVersion}.${access.version}`;
+  }
   get hasRecords(): boolean {
     return this.#session.broker.cluster.metadata.topics.hasRecords;
   }

@@ -2,8 +2,8 @@
 
 import { type Arguments, type ArgumentValue, compilePattern, createPattern } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
+import { patternSize, patternSizeProblem } from '../../base/pattern-size.ts';
 import { isList, tableDepthMax } from '../../message/table.ts';
-import { patternSize, patternSizeProblem } from './pattern-size.ts';
 
 const shortStringBytesMax = 255;
 
@@ -85,7 +85,7 @@ const cachedSizeMax = 200;
 /** Reads a valid pattern. */
 export function patternText(value: string, what: string, { patternSizeMax }: PatternLimits): string {
   const compile = patternSize(value) > cachedSizeMax ? compilePattern : createPattern;
-  const pattern = patternSizeProblem([value], patternSizeMax) ?? compile(value);
+  const pattern = patternSizeProblem([value], patternSizeMax, 'http.pattern.size.max') ?? compile(value);
   if (typeof pattern === 'string') throw new Unsupported(`${what}: ${pattern}`);
   return value;
 }

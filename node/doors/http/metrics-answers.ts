@@ -2,11 +2,11 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { compilePattern } from '../../../cluster/index.ts';
+import { patternSizeProblem } from '../../base/pattern-size.ts';
 import { joinMetrics, type ProcessMetricsText } from '../../observe/metrics/joined-metrics.ts';
 import { metricsType, renderMetrics } from '../../observe/metrics/metrics.ts';
 import { families, renderObjects } from '../../observe/metrics/object-metrics.ts';
 import type { Measures } from '../../observe/statistics/measures.ts';
-import { patternSizeProblem } from '../http-kit/pattern-size.ts';
 import { drained } from '../http-kit/writing.ts';
 
 export const metricsPaths = ['/metrics', '/metrics/per-object', '/metrics/detailed'];
@@ -21,7 +21,7 @@ export interface MetricsRequest {
 export function metricsProblem({ query }: MetricsRequest, patternSizeMax: number): string | null {
   const texts = query.getAll('queue');
   return (
-    patternSizeProblem(texts, patternSizeMax) ??
+    patternSizeProblem(texts, patternSizeMax, 'http.pattern.size.max') ??
     texts.map(compilePattern).find((one) => typeof one === 'string') ??
     null
   );

@@ -9,6 +9,7 @@ import {
   answerDescribeLogDirs,
   answerIncrementalAlterConfigs,
 } from './requests/configs.ts';
+import { answerConsumerDescribe, answerConsumerHeartbeat } from './requests/consumer-groups.ts';
 import { answerCreatePartitions, answerCreateTopics, answerDeleteTopics } from './requests/creating.ts';
 import { answerFetch } from './requests/fetching.ts';
 import { answerOffsetCommit, answerOffsetDelete, answerOffsetFetch } from './requests/group-offsets.ts';
@@ -41,6 +42,7 @@ import {
 import { createAcls, deleteAcls } from './schemas/acls.ts';
 import type { Api } from './schemas/api.ts';
 import { describeCluster, findCoordinator, metadata } from './schemas/connecting.ts';
+import { consumerGroupDescribe, consumerGroupHeartbeat } from './schemas/consumer-groups.ts';
 import {
   deleteGroups,
   describeGroups,
@@ -125,6 +127,8 @@ export const operations = {
   AlterPartitionReassignments: served(alterPartitionReassignments, answerAlterReassignments, refuse.alterReassignments),
   ListPartitionReassignments: served(listPartitionReassignments, answerListReassignments, refuse.listReassignments),
   DescribeCluster: served(describeCluster, answerCluster, refuse.describeCluster),
+  ConsumerGroupHeartbeat: served(consumerGroupHeartbeat, answerConsumerHeartbeat, refuse.consumerGroupHeartbeat),
+  ConsumerGroupDescribe: served(consumerGroupDescribe, answerConsumerDescribe, refuse.consumerGroupDescribe),
 } as const;
 
 export const operationsByKey: ReadonlyMap<number, Served> = new Map(

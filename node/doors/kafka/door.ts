@@ -59,6 +59,13 @@ export const kafkaOptions = (settings: Settings, host: string) => ({
     // One entry carries a command, beside others.
     bytesMax: Math.min(settings['kafka.group.bytes.max'], settings['peer.frame.bytes.max'] / 4),
     delayMilliseconds: settings['kafka.group.delay.milliseconds'],
+    sessionMilliseconds: settings['kafka.group.session.milliseconds'],
+    heartbeatMilliseconds: Math.min(
+      settings['kafka.group.heartbeat.milliseconds'],
+      Math.floor(settings['kafka.group.session.milliseconds'] / 3),
+    ),
+    partitionsMax: settings['kafka.group.partitions.max'],
+    patternSizeMax: settings['kafka.group.pattern.size.max'],
   },
   transactions: {
     millisecondsMax: settings['kafka.transaction.milliseconds.max'],
@@ -89,6 +96,8 @@ export const kafkaDoor: ConnectionDoor = {
       'SyncGroup',
       'Heartbeat',
       'LeaveGroup',
+      'ConsumerGroupHeartbeat',
+      'ConsumerGroupDescribe',
       'OffsetCommit',
       'TxnOffsetCommit',
       'OffsetFetch',

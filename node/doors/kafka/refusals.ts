@@ -7,6 +7,7 @@ import type * as acls from './schemas/acls.ts';
 import { type Api, noPause, operationsUnknown } from './schemas/api.ts';
 import type * as connecting from './schemas/connecting.ts';
 import { ofBrokers } from './schemas/connecting.ts';
+import type * as consumerGroups from './schemas/consumer-groups.ts';
 import type * as groups from './schemas/groups.ts';
 import type * as records from './schemas/records.ts';
 import type * as replicas from './schemas/replicas.ts';
@@ -180,6 +181,18 @@ export const listGroups: RefuserOf<typeof groups.listGroups> = (_, { errorCode }
 export const deleteGroups: RefuserOf<typeof groups.deleteGroups> = (request, { errorCode }) => ({
   throttleTimeMs,
   results: request.groupsNames.map((groupId) => ({ groupId, errorCode })),
+});
+export const consumerGroupHeartbeat: RefuserOf<typeof consumerGroups.consumerGroupHeartbeat> = (_, refusal) => ({
+  ...{ throttleTimeMs, ...refusal },
+  ...{ memberId: null, memberEpoch: 0, heartbeatIntervalMs: 0, assignment: null },
+});
+export const undescribedGroup = (groupId: string, refusal: Refusal) => ({
+  ...{ ...refusal, groupId, groupState: '', groupEpoch: 0, assignmentEpoch: 0, assignorName: '' },
+  ...{ members: [], authorizedOperations: operationsUnknown },
+});
+export const consumerGroupDescribe: RefuserOf<typeof consumerGroups.consumerGroupDescribe> = (request, refusal) => ({
+  throttleTimeMs,
+  groups: request.groupIds.map((groupId) => undescribedGroup(groupId, refusal)),
 });
 
 // ---- topics

@@ -20,13 +20,16 @@ function prefixOf(clusterId: string): string {
 export const encodeTopicId = (clusterId: string, id: number): string | undefined =>
   id === 0 ? undefined : prefixOf(clusterId) + id.toString(16).padStart(numberDigits, '0');
 
+/** 0: no topic of this cluster can have the id. */
+export const decodeTopicId = (clusterId: string, uuid: string | undefined): number =>
+  uuid?.startsWith(prefixOf(clusterId)) === true ? Number.parseInt(uuid.slice(prefixDigits), 16) : 0;
+
 /** The topic of the client's virtual host that has Kafka's id, or null. The user may lack the right to learn its name. */
 export function resolveTopicId(
   topics: BrokerTopics,
   uuid: string | undefined,
 ): { readonly id: number; readonly name: string } | null {
-  if (uuid?.startsWith(prefixOf(topics.clusterId)) !== true) return null;
-  const id = Number.parseInt(uuid.slice(prefixDigits), 16);
-  const name = topics.nameOf(id);
+  const id = decodeTopicId(topics.clusterId, uuid);
+  const name = id === 0 ? null : topics.nameOf(id);
   return name === null ? null : { id, name };
 }

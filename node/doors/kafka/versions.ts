@@ -5,7 +5,8 @@ import type { BrokerApi } from '../../broker/api.ts';
 import { operationsByKey } from './apis.ts';
 import type { Api } from './schemas/api.ts';
 import { apiVersions, metadata, saslAuthenticate, saslHandshake } from './schemas/connecting.ts';
-import { joinGroup, leaveGroup, listGroups } from './schemas/groups.ts';
+import { consumerGroupDescribe, consumerGroupHeartbeat } from './schemas/consumer-groups.ts';
+import { joinGroup, leaveGroup, listGroups, memberEpochsSince, offsetCommit, offsetFetch } from './schemas/groups.ts';
 import { fetchRecords, initProducerId, produce } from './schemas/records.ts';
 import * as transactions from './schemas/transactions.ts';
 
@@ -30,13 +31,27 @@ const beforeTransactions: ReadonlyMap<number, number> = new Map([
   ...Object.values(ofTransactions).map(({ key }) => [key, -1] as const),
 ]);
 
-const name = 'transaction.version';
+const beforeConsumerProtocol: ReadonlyMap<number, number> = new Map([
+  [offsetCommit.key, memberEpochsSince - 1],
+  [offsetFetch.key, memberEpochsSince - 1],
+  [consumerGroupHeartbeat.key, -1],
+  [consumerGroupDescribe.key, -1],
+]);
 
 export function announced(
-  { hasTopicIds, hasTransactions }: Pick<BrokerApi, 'hasTopicIds' | 'hasTransactions'>,
+  {
+    hasTopicIds,
+    hasTransactions,
+    consumerGroups,
+  }: Pick<BrokerApi, 'hasTopicIds' | 'hasTransactions' | 'consumerGroups'>,
   version: number,
 ) {
-  const earlier = new Map([...(hasTransactions ? [] : beforeTransactions), ...(hasTopicIds ? [] : beforeTopicIds)]);
+  const hasConsumerProtocol = consumerGroups.rowsProblem === null;
+  const earlier = new Map([
+    ...(hasConsumerProtocol ? [] : beforeConsumerProtocol),
+    ...(hasTransactions ? [] : beforeTransactions),
+    ...(hasTopicIds ? [] : beforeTopicIds),
+  ]);
   const apiKeys = [...connecting, ...Array.from(operationsByKey.values(), ({ api }) => api)]
     .map(({ key, versions: [first, last] }) => ({
       apiKey: key,
@@ -46,11 +61,12 @@ export function announced(
     .filter(({ maxVersion }) => maxVersion >= 0)
     .sort((a, b) => a.apiKey - b.apiKey);
   if (!hasTransactions) return { apiKeys };
+  const levels = Object.entries({ ...(hasConsumerProtocol && { 'group.version': 1 }), 'transaction.version': 2 });
   return {
     apiKeys,
     // Clients that ask in an earlier version fail on a minimum of 0.
-    supportedFeatures: [{ name, minVersion: version >= 4 ? 0 : 1, maxVersion: 2 }],
-    finalizedFeaturesEpoch: 1,
-    finalizedFeatures: [{ name, maxVersionLevel: 2, minVersionLevel: 2 }],
+    supportedFeatures: levels.map(([name, level]) => ({ name, minVersion: version >= 4 ? 0 : 1, maxVersion: level })),
+    finalizedFeaturesEpoch: levels.length,
+    finalizedFeatures: levels.map(([name, level]) => ({ name, maxVersionLevel: level, minVersionLevel: level })),
   };
 }

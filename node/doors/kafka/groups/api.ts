@@ -1,8 +1,8 @@
 // What consumer groups are asked, and what they answer. Types only.
 //
-//   join ──► all members have joined ──► sync: the leader says who reads what ──► heartbeats, until somebody joins or leaves
+//   classic protocol: join ──► all members have joined ──► sync: the leader says who reads what ──► heartbeats, until somebody joins or leaves
 
-import type { StoredGroup } from '../../../broker/consumer-groups/api.ts';
+import type { GroupCommand, StoredGroup } from '../../../broker/consumer-groups/api.ts';
 import type { ErrorCode } from '../errors.ts';
 
 /** How a member would divide the work. `metadata` is for the group's leader. */
@@ -63,13 +63,36 @@ export interface DescribedMember extends MemberName {
   readonly assignment: Buffer;
 }
 
+/** The sender of a commit. `generation`: with the consumer protocol, the member's epoch. */
+export interface Committer extends MemberName {
+  readonly generation: number;
+  readonly isTransactional: boolean;
+  /** Returns the partitions of the commit, as `partitionOf` gives them. */
+  partitions(): readonly number[];
+}
+
 /** What the next coordinator needs of a group. */
-export type SavedGroup = Pick<StoredGroup, 'generation' | 'members' | 'protocolType'>;
+export type SavedGroup = Pick<StoredGroup, 'generation' | 'members' | 'protocolType'> &
+  Pick<GroupCommand & { kind: 'save' }, 'rows'>;
 
 export interface GroupLimits {
   readonly membersMax: number;
   /** Bytes of one command that stores members or offsets. */
   readonly bytesMax: number;
-  /** A new group waits this long for further members. */
+  /** A new classic group waits this long for further members. */
   readonly delayMilliseconds: number;
+  /** These four are for the consumer protocol. Classic members choose their own times, and divide the partitions themselves. */
+  readonly sessionMilliseconds: number;
+  readonly heartbeatMilliseconds: number;
+  readonly partitionsMax: number;
+  readonly patternSizeMax: number;
+}
+
+export interface GroupContext {
+  readonly limits: GroupLimits;
+  /** Monotonic milliseconds. */
+  now(): number;
+  newId(clientId: string): string;
+  /** Resolves with the error for the members, or `none`. */
+  save(group: SavedGroup): Promise<ErrorCode>;
 }

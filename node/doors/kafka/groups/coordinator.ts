@@ -20,9 +20,9 @@ import type {
 } from '../../../broker/consumer-groups/api.ts';
 import { cutText } from '../../../message/table.ts';
 import { ErrorCode } from '../errors.ts';
-import type { GroupLimits, SavedGroup } from './api.ts';
-import { readAssignment } from './assignment.ts';
-import { Group } from './group.ts';
+import type { GroupContext, GroupLimits, SavedGroup } from './api.ts';
+import { ClassicGroup } from './classic-group.ts';
+import { ConsumerGroup } from './consumer/group.ts';
 
 const tickMilliseconds = 200;
 /** The id of a member begins with so much of its client's name. */
@@ -30,7 +30,16 @@ const clientBytesMax = 255;
 /** An empty group is forgotten after this time, with its offsets; as in Kafka. */
 const emptyMilliseconds = 7 * 24 * 3600 * 1000;
 const sweepMilliseconds = 10 * 60_000;
-const newGroup: SavedGroup = { generation: 0, members: null, protocolType: '' };
+const newGroup = { version: 0, generation: 0, members: null, protocolType: '', rows: null };
+
+export type Group = ClassicGroup | ConsumerGroup;
+
+export interface FindTerms {
+  /** Nothing that was stored before may be missing. */
+  readonly isFresh?: boolean;
+  /** A member with this protocol wants to join: an empty group takes it. */
+  readonly joins?: Group['type'];
+}
 
 export interface CoordinatorContext {
   readonly store: GroupStore;
@@ -46,7 +55,8 @@ interface Held {
   readonly name: string;
   readonly slot: GroupSlot;
   readonly term: number;
-  readonly group: Group;
+  readonly context: GroupContext;
+  group: Group;
   /** The version that is stored once all commands of this node are done. */
   version: number;
   /** This node has saved the group, so that earlier coordinators can store no offsets any more. */
@@ -71,6 +81,11 @@ export class Coordinator implements LiveGroups {
   readonly #context: CoordinatorContext;
   /** By virtual host and name. */
   readonly #groups = new Map<string, Held>();
+  /**
+   * By the stream of a slot: the highest version of groups that have left the memory with saves on their way. If a later save made such a version again,
+   * the one after it could build on rows that this node does not know.
+   */
+  readonly #abandoned = new Map<number, number>();
   #timer: Timer | null = null;
   #nextSweep = 0;
 
@@ -89,8 +104,8 @@ export class Coordinator implements LiveGroups {
     return new Promise((resolve) => this.#context.store.slotOf(vhost, name, resolve));
   }
 
-  /** Returns the error if this node does not coordinate the group. `isFresh`: nothing that was stored before may be missing. */
-  async find(vhost: string, name: string, isFresh = false): Promise<Found | ErrorCode> {
+  /** Returns the error if this node does not coordinate the group. */
+  async find(vhost: string, name: string, { isFresh, joins }: FindTerms = {}): Promise<Found | ErrorCode> {
     const { store } = this.#context;
     if (name === '') return ErrorCode.invalidGroupId;
     const slot = await this.slotOf(vhost, name);
@@ -100,52 +115,71 @@ export class Coordinator implements LiveGroups {
       return ErrorCode.coordinatorNotAvailable;
     const term = store.termOf(slot);
     if (term === 0) return ErrorCode.notCoordinator;
-    const key = keyOf(vhost, name);
-    const held = this.#groups.get(key);
     const groups = store.groupsOf(slot);
     const [stored, pending] = [groups?.get(name), groups?.pending.of(name)];
-    if (held?.term === term) return { slot, group: held.group, stored, pending };
-    held?.group.dissolve();
-    const group = this.#open(slot, term, name, stored);
-    this.#timer ??= this.#context.clock.after(tickMilliseconds, () => this.#tick());
-    return { slot, group, stored, pending };
+    let held = this.#groups.get(keyOf(vhost, name));
+    if (held?.term !== term) {
+      this.reload(vhost, name);
+      held = this.#open(slot, term, name, stored);
+    }
+    if (joins !== undefined && held.group.type !== joins && held.group.isIdle) held.group = converted(held);
+    return { slot, group: held.group, stored, pending };
   }
 
-  #open(slot: GroupSlot, term: number, name: string, stored: StoredGroup | undefined): Group {
-    const { store, clock, limits, unique } = this.#context;
-    const send = async ({ generation, members, protocolType }: SavedGroup): Promise<ErrorCode> => {
-      const { version } = held;
-      const command = {
-        kind: 'save',
-        name,
-        version,
-        next: store.nextVersion(version, term),
-        generation,
-        members,
-        ...(store.keepsDetails ? { protocolType } : {}),
-      } as const;
-      if (this.#isTooLarge(command)) return ErrorCode.messageTooLarge;
-      held.version = command.next;
-      held.isClaimed = true;
-      held.pending++;
-      return new Promise((resolve) =>
-        store.change(slot, command, (outcome) => {
-          held.pending--;
-          if (outcome !== 'stored') this.#forget(slot.vhost, name, term);
-          resolve(outcome === 'stored' ? ErrorCode.none : ErrorCode.notCoordinator);
-        }),
-      );
+  #open(slot: GroupSlot, term: number, name: string, stored: StoredGroup | undefined): Held {
+    const { clock, limits, unique } = this.#context;
+    const context: GroupContext = {
+      limits,
+      save: (saved) => this.#contained<ErrorCode>(slot.vhost, name, this.#save(held, saved), ErrorCode.notCoordinator),
+      now: () => clock.now(),
+      newId: (client) => `${cutText(client, clientBytesMax)}-${unique()}`,
     };
-    const save = (saved: SavedGroup) =>
-      this.#contained<ErrorCode>(slot.vhost, name, send(saved), ErrorCode.notCoordinator);
-    const newId = (client: string) => `${cutText(client, clientBytesMax)}-${unique()}`;
-    const context = { limits, save, now: () => clock.now(), newId };
-    const found = { ...(stored ?? newGroup) };
-    const group = new Group(context, found);
-    const claim = () => void save(found);
-    const held: Held = { name, slot, term, group, version: stored?.version ?? 0, isClaimed: false, claim, pending: 0 };
+    const { version, rows, generation, members, protocolType } = stored ?? newGroup;
+    const found = { generation, members, protocolType, ...(rows !== null && { rows: [] }) };
+    const group = rows === null ? new ClassicGroup(context, found) : new ConsumerGroup(context, generation, rows);
+    const claim = () => void context.save(found);
+    const held: Held = { name, slot, term, context, group, version, isClaimed: false, claim, pending: 0 };
     this.#groups.set(keyOf(slot.vhost, name), held);
-    return group;
+    this.#timer ??= clock.after(tickMilliseconds, () => this.#tick());
+    return held;
+  }
+
+  async #save(held: Held, { protocolType, ...saved }: SavedGroup): Promise<ErrorCode> {
+    const { store } = this.#context;
+    const { name, slot, term, version } = held;
+    if (!this.#isHeld(held)) return ErrorCode.notCoordinator;
+    const next = store.nextVersion(Math.max(version, this.#abandoned.get(slot.stream) ?? 0), term);
+    const command = {
+      kind: 'save',
+      name,
+      version,
+      next,
+      ...saved,
+      ...(store.keepsDetails && { protocolType }),
+    } as const;
+    // Rows are held to the limit before they change.
+    const hasRows = saved.rows !== undefined;
+    if (!hasRows && this.#isTooLarge(command)) return ErrorCode.messageTooLarge;
+    held.version = next;
+    held.isClaimed = true;
+    held.pending++;
+    return new Promise((resolve) =>
+      store.change(slot, command, (outcome) => {
+        held.pending--;
+        if (outcome === 'stored') return resolve(ErrorCode.none);
+        if (this.#isHeld(held)) this.reload(slot.vhost, name);
+        resolve(outcome === 'full' && hasRows ? ErrorCode.groupMaxSizeReached : ErrorCode.notCoordinator);
+      }),
+    );
+  }
+
+  #isHeld(held: Held): boolean {
+    return this.#groups.get(keyOf(held.slot.vhost, held.name)) === held;
+  }
+
+  /** Why no group can have the consumer protocol yet, or null. */
+  get consumerProtocolProblem(): string | null {
+    return this.#context.store.rowsProblem;
   }
 
   /** False: offsets must not be negative, and have no epochs. */
@@ -195,7 +229,7 @@ export class Coordinator implements LiveGroups {
     const { version } = held;
     const unchangedSince = Number.MAX_SAFE_INTEGER;
     const outcome = await this.#change(slot, { kind: 'drop', name, version, streams, unchangedSince });
-    if (streams === null) this.#groups.delete(keyOf(slot.vhost, name));
+    if (streams === null) this.reload(slot.vhost, name);
     return outcome;
   }
 
@@ -210,12 +244,11 @@ export class Coordinator implements LiveGroups {
   /** The group in memory is not what is stored, or may be half-changed: the next request loads it again. */
   reload(vhost: string, name: string): void {
     const held = this.#groups.get(keyOf(vhost, name));
+    if (held === undefined) return;
     this.#groups.delete(keyOf(vhost, name));
-    held?.group.dissolve();
-  }
-
-  #forget(vhost: string, name: string, term: number): void {
-    if (this.#groups.get(keyOf(vhost, name))?.term === term) this.reload(vhost, name);
+    const { slot, version, group } = held;
+    this.#abandoned.set(slot.stream, Math.max(version, this.#abandoned.get(slot.stream) ?? 0));
+    if (group.type === 'classic') group.dissolve();
   }
 
   #failed(vhost: string, name: string, error: unknown): void {
@@ -233,15 +266,15 @@ export class Coordinator implements LiveGroups {
 
   #tick(): void {
     const { store, clock } = this.#context;
-    for (const [key, { name, slot, term, group, pending }] of this.#groups) {
-      const isCurrent = store.termOf(slot) === term;
+    for (const [key, held] of this.#groups) {
+      const { name, slot, term, group } = held;
       try {
-        if (isCurrent) group.tick();
-        else group.dissolve();
+        if (store.termOf(slot) === term) group.tick();
+        else this.reload(slot.vhost, name);
       } catch (error) {
         this.#failed(slot.vhost, name, error);
       }
-      if (!isCurrent || (group.isIdle && pending === 0)) this.#groups.delete(key);
+      if (group.isIdle && held.pending === 0) this.#groups.delete(key);
     }
     if (clock.now() >= this.#nextSweep) this.#sweep();
     this.#timer = this.#groups.size === 0 ? null : clock.after(tickMilliseconds, () => this.#tick());
@@ -267,7 +300,7 @@ export class Coordinator implements LiveGroups {
   }
 
   readOffsets(vhost: string, name: string, reply: (offsets: ToldOffsets) => void): void {
-    const read = this.find(vhost, name, true).then((found) => {
+    const read = this.find(vhost, name, { isFresh: true }).then((found) => {
       if (typeof found === 'number') return null;
       const offsets = offsetsOf(found);
       // An answer to another node is encoded at once, which would hold up other clients.
@@ -293,7 +326,7 @@ export class Coordinator implements LiveGroups {
     name: string,
     change: (found: Found) => Promise<GroupOutcome>,
   ): Promise<GroupOutcome> {
-    const found = await this.find(vhost, name, true);
+    const found = await this.find(vhost, name, { isFresh: true });
     if (typeof found === 'number') return 'outdated';
     return found.group.phase === 'Empty' ? change(found) : 'in-use';
   }
@@ -323,12 +356,15 @@ export function offsetsOf({ stored, pending }: Found): GroupOffsets {
   return marked;
 }
 
+/** An empty group of the other protocol. */
+const converted = ({ context, group: { type, generation, protocolType } }: Held): Group =>
+  type === 'classic'
+    ? new ConsumerGroup(context, generation)
+    : new ClassicGroup(context, { generation, members: null, protocolType });
+
 const liveGroup = (group: Group): LiveGroup => ({
   state: group.phase,
-  members: group.members().map(({ member, clientId, host, assignment }) => ({
-    ...{ id: member, client: clientId, host: host.replace('/', '') },
-    partitions: readAssignment(assignment),
-  })),
+  members: group.readers().map((member) => ({ ...member, host: member.host.replace('/', '') })),
 });
 
 const keyOf = (vhost: string, name: string): string => `${vhost}\n${name}`;

@@ -5,12 +5,13 @@ import type { CommittedOffsets, GroupOffsets, OffsetsTransaction } from '../../.
 import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
 import { codeOf, ErrorCode } from '../errors.ts';
 import { ofConsumers } from '../groups/assignment.ts';
+import { partitionOf } from '../groups/consumer/partitions.ts';
 import { offsetsOf } from '../groups/coordinator.ts';
 import { noPause } from '../schemas/api.ts';
 import type { offsetCommit, offsetDelete, offsetFetch } from '../schemas/groups.ts';
 import type { txnOffsetCommit } from '../schemas/transactions.ts';
 import type { ValueOf } from '../wire/types.ts';
-import { awaitNextLook, errorOf, groupFor, memberNameOf } from './groups.ts';
+import { awaitNextLook, errorOf, groupFor, isMissing, memberNameOf } from './groups.ts';
 import { mapTopics } from './lists.ts';
 
 const noteLengthMax = 4096;
@@ -27,10 +28,12 @@ export async function commitOffsets(client: KafkaClient, request: Commit, transa
     topic instanceof BrokerError ? codeOf(topic) : topic,
   );
   const found = await groupFor(client, name);
-  const problem =
-    typeof found === 'number'
-      ? found
-      : found.group.commitProblem(memberNameOf(request), generation, transaction !== undefined);
+  const partitions = () =>
+    named.flatMap((topic, at) =>
+      typeof topic === 'number' ? [] : topics[at]!.partitions.map((one) => partitionOf(topic.id, one.partitionIndex)),
+    );
+  const committer = { ...memberNameOf(request), generation, isTransactional: transaction !== undefined, partitions };
+  const problem = typeof found === 'number' ? found : found.group.commitProblem(committer);
   const { keepsDetails } = client.coordinator;
   const offsets: CommittedOffsets[number][] = [];
   const answers = topics.map((asked, at) => {
@@ -65,7 +68,7 @@ export async function commitOffsets(client: KafkaClient, request: Commit, transa
 export const answerOffsetFetch: HandlerOf<typeof offsetFetch> = async (client, request, version) => {
   const asked = version < 8 ? [{ groupId: request.groupId, topics: request.topics }] : request.groups;
   const groups = await client.turns.map(asked, async ({ groupId, topics }): Promise<FetchedGroup> => {
-    const found = await groupFor(client, groupId, true);
+    const found = await groupFor(client, groupId, { isFresh: true });
     return { group: groupId, topics, offsets: typeof found === 'number' ? found : offsetsOf(found) };
   });
   await askCoordinators(client, groups);
@@ -149,10 +152,10 @@ export const answerOffsetDelete: HandlerOf<typeof offsetDelete> = async (client,
     topic instanceof BrokerError ? codeOf(topic) : topic,
   );
   const refuse = (error: ErrorCode) => ({ errorCode: error, throttleTimeMs: noPause, topics: [] });
-  const found = await groupFor(client, name, true);
+  const found = await groupFor(client, name, { isFresh: true });
   if (typeof found === 'number') return refuse(found);
   const { group, stored } = found;
-  if (stored === undefined && group.isIdle) return refuse(ErrorCode.groupIdNotFound);
+  if (isMissing(found)) return refuse(ErrorCode.groupIdNotFound);
   if (group.phase !== 'Empty' && group.protocolType !== ofConsumers) return refuse(ErrorCode.nonEmptyGroup);
   const subscribed = group.subscribedTopics();
   const streams = new Set<number>();

@@ -4,7 +4,8 @@ import type { GroupOutcome } from '../../../broker/consumer-groups/api.ts';
 import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
 import { ErrorCode } from '../errors.ts';
 import type { Joined, MemberName, Synced } from '../groups/api.ts';
-import type { Found } from '../groups/coordinator.ts';
+import type { ClassicGroup } from '../groups/classic-group.ts';
+import type { FindTerms, Found, Group } from '../groups/coordinator.ts';
 import type { Refusal } from '../refusals.ts';
 import { noPause, operationsUnknown } from '../schemas/api.ts';
 import type { findCoordinator } from '../schemas/connecting.ts';
@@ -23,15 +24,28 @@ import { brokersFor } from './brokers.ts';
 const ofTransactions = 1;
 const lookMilliseconds = 50;
 /** READ, DELETE and DESCRIBE, as bits by their numbers in ACLs: the right to read a group's name allows all three. */
-const groupOperations = (1 << 3) | (1 << 6) | (1 << 8);
+export const groupOperations = (1 << 3) | (1 << 6) | (1 << 8);
 const firstWithNullProtocol = 7;
 const noRoom =
   'consumer groups and transactions need 16 streams in the virtual host: delete some queues, or raise its limit max-queues';
 
-/** Finds a group for its client, or the error. `isFresh`: what was stored before may not be missing. */
-export async function groupFor(client: KafkaClient, name: string, isFresh = false): Promise<Found | ErrorCode> {
+/** Finds a group for its client, or the error. */
+export async function groupFor(client: KafkaClient, name: string, terms?: FindTerms): Promise<Found | ErrorCode> {
   if (client.topics.groupRefusal(name) !== null) return ErrorCode.groupAuthorizationFailed;
-  return client.coordinator.find(client.vhost, name, isFresh);
+  return client.coordinator.find(client.vhost, name, terms);
+}
+
+/** For the requests of a member, which a group of the other protocol cannot have. */
+const classicOf = (found: Found | ErrorCode): ClassicGroup | ErrorCode =>
+  typeof found === 'number' ? found : found.group.type === 'classic' ? found.group : ErrorCode.unknownMemberId;
+
+export const isMissing = ({ stored, group }: Found): boolean => stored === undefined && group.isIdle;
+
+/** A consumer with the other protocol is told to ask again, so that a group can change its protocol by a rolling restart. Returns the warning. */
+export function warnOfOtherType(client: KafkaClient, group: string, { type }: Group): string {
+  const text = `a consumer waits until all members with group.protocol=${type} have left its group: give all the same protocol`;
+  client.warnOnce({ group }, text);
+  return text;
 }
 
 /** Resolves when it is time to look for a coordinator again. */
@@ -64,14 +78,13 @@ export const answerCoordinator: HandlerOf<typeof findCoordinator> = async (
   };
   const names = version < 4 ? [key] : coordinatorKeys;
   let coordinators = await client.turns.map(names, find);
-  const isMissing = ({ errorCode }: { readonly errorCode: ErrorCode }) =>
-    errorCode === ErrorCode.coordinatorNotAvailable;
+  const isAway = ({ errorCode }: { readonly errorCode: ErrorCode }) => errorCode === ErrorCode.coordinatorNotAvailable;
   // One group stands for all that wait, so that a long list is not searched again and again.
-  const missing = coordinators.find(isMissing);
+  const missing = coordinators.find(isAway);
   if (missing !== undefined) {
     for (
       let waited = 0;
-      waited < client.options.coordinatorMilliseconds && isMissing(await find(missing.key));
+      waited < client.options.coordinatorMilliseconds && isAway(await find(missing.key));
       waited += lookMilliseconds
     )
       await awaitNextLook(client);
@@ -112,8 +125,13 @@ export const answerJoinGroup: HandlerOf<typeof joinGroup> = async (client, reque
       metadata,
     })),
   });
-  const found = await groupFor(client, name);
-  if (typeof found === 'number') return answer({ error: found });
+  const found = await groupFor(client, name, memberId === '' ? { joins: 'classic' } : {});
+  if (typeof found !== 'number' && found.group.type !== 'classic' && memberId === '') {
+    warnOfOtherType(client, name, found.group);
+    return answer({ error: ErrorCode.coordinatorLoadInProgress });
+  }
+  const group = classicOf(found);
+  if (typeof group === 'number') return answer({ error: group });
   const join = {
     ...memberNameOf(request),
     clientId: client.clientId,
@@ -124,7 +142,7 @@ export const answerJoinGroup: HandlerOf<typeof joinGroup> = async (client, reque
     protocols,
     learnsId: version >= 4,
   };
-  return new Promise((resolve) => found.group.join(join, (joined) => resolve(answer(joined))));
+  return new Promise((resolve) => group.join(join, (joined) => resolve(answer(joined))));
 };
 
 export const answerSyncGroup: HandlerOf<typeof syncGroup> = async (client, request) => {
@@ -135,9 +153,9 @@ export const answerSyncGroup: HandlerOf<typeof syncGroup> = async (client, reque
     protocolName: protocol,
     assignment,
   });
-  const found = await groupFor(client, request.groupId);
-  if (typeof found === 'number')
-    return answer({ error: found, protocolType: null, protocol: null, assignment: nothing });
+  const group = classicOf(await groupFor(client, request.groupId));
+  if (typeof group === 'number')
+    return answer({ error: group, protocolType: null, protocol: null, assignment: nothing });
   const sync = {
     ...memberNameOf(request),
     generation: request.generationId,
@@ -145,14 +163,13 @@ export const answerSyncGroup: HandlerOf<typeof syncGroup> = async (client, reque
     protocol: request.protocolName,
     assignments: request.assignments.map(({ memberId, assignment }) => ({ member: memberId, assignment })),
   };
-  return new Promise((resolve) => found.group.sync(sync, (synced) => resolve(answer(synced))));
+  return new Promise((resolve) => group.sync(sync, (synced) => resolve(answer(synced))));
 };
 const nothing = Buffer.alloc(0);
 
 export const answerHeartbeat: HandlerOf<typeof heartbeat> = async (client, request) => {
-  const found = await groupFor(client, request.groupId);
-  const errorCode =
-    typeof found === 'number' ? found : found.group.heartbeat(memberNameOf(request), request.generationId);
+  const group = classicOf(await groupFor(client, request.groupId));
+  const errorCode = typeof group === 'number' ? group : group.heartbeat(memberNameOf(request), request.generationId);
   return { throttleTimeMs: noPause, errorCode };
 };
 
@@ -161,7 +178,9 @@ export const answerLeaveGroup: HandlerOf<typeof leaveGroup> = async (client, req
   const found = await groupFor(client, name);
   if (typeof found === 'number') return { throttleTimeMs: noPause, errorCode: found, members: [] };
   const leaving = version < 3 ? [{ memberId, groupInstanceId: null }] : members;
-  const left = leaving.map((one) => ({ ...one, errorCode: found.group.leave(memberNameOf(one)) }));
+  const left = await Promise.all(
+    leaving.map(async (one) => ({ ...one, errorCode: await found.group.leave(memberNameOf(one)) })),
+  );
   return { throttleTimeMs: noPause, errorCode: version < 3 ? left[0]!.errorCode : ErrorCode.none, members: left };
 };
 
@@ -184,10 +203,11 @@ export const answerDescribeGroups: HandlerOf<typeof describeGroups> = async (
     const found = await groupFor(client, name);
     const operations = includeAuthorizedOperations && typeof found !== 'number' ? groupOperations : operationsUnknown;
     const head = { groupId: name, authorizedOperations: operations };
-    if (typeof found === 'number')
-      return { ...head, errorCode: found, groupState: '', protocolType: '', protocolData: '', members: [] };
-    const { phase, protocolType, protocol } = found.group;
-    const isMissing = found.stored === undefined && found.group.isIdle;
+    const empty = { ...head, protocolType: '', protocolData: '', members: [] };
+    if (typeof found === 'number') return { ...empty, errorCode: found, groupState: '' };
+    if (found.group.type !== 'classic' || isMissing(found))
+      return { ...empty, errorCode: ErrorCode.none, groupState: 'Dead' };
+    const { phase: groupState, protocolType, protocol } = found.group;
     const members = found.group.members().map((one) => ({
       memberId: one.member,
       groupInstanceId: one.instance,
@@ -196,33 +216,34 @@ export const answerDescribeGroups: HandlerOf<typeof describeGroups> = async (
       memberMetadata: one.metadata,
       memberAssignment: one.assignment,
     }));
-    const groupState = isMissing ? 'Dead' : phase;
     return { ...head, errorCode: ErrorCode.none, groupState, protocolType, protocolData: protocol, members };
   });
   return { throttleTimeMs: noPause, groups: await described };
 };
 
-/** The protocol of all groups. */
-const groupType = 'classic';
+/** An empty filter lets all pass. */
+function filterOf(names: readonly string[]): (name: string) => boolean {
+  const wanted = new Set(names.map((name) => name.trim().toLowerCase()));
+  return (name) => wanted.size === 0 || wanted.has(name.toLowerCase());
+}
 
 export const answerListGroups: HandlerOf<typeof listGroups> = async (client, { statesFilter, typesFilter }) => {
   const groups: { groupId: string; protocolType: string; groupState: string; groupType: string }[] = [];
-  const isAsked = typesFilter.length === 0 || typesFilter.some((asked) => asked.toLowerCase() === groupType);
-  const wanted = new Set(statesFilter.map((phase) => phase.trim().toLowerCase()));
-  for (const name of isAsked ? client.coordinator.names(client.vhost) : []) {
+  const [hasState, hasType] = [filterOf(statesFilter), filterOf(typesFilter)];
+  for (const name of client.coordinator.names(client.vhost)) {
     if (!client.topics.seesGroup(name)) continue;
     const found = await groupFor(client, name);
-    if (typeof found === 'number') continue;
-    const { phase, protocolType } = found.group;
-    if (statesFilter.length === 0 || wanted.has(phase.toLowerCase()))
-      groups.push({ groupId: name, protocolType, groupState: phase, groupType });
+    if (typeof found === 'number' || isMissing(found)) continue;
+    const { phase, protocolType, type } = found.group;
+    if (hasState(phase) && hasType(type))
+      groups.push({ groupId: name, protocolType, groupState: phase, groupType: type });
   }
   return { throttleTimeMs: noPause, errorCode: ErrorCode.none, groups };
 };
 
 export const answerDeleteGroups: HandlerOf<typeof deleteGroups> = async (client, { groupsNames }) => {
   const removed = client.turns.map(groupsNames, async (name) => {
-    const found = await groupFor(client, name, true);
+    const found = await groupFor(client, name, { isFresh: true });
     if (typeof found === 'number') return { groupId: name, errorCode: found };
     if (found.group.phase !== 'Empty') return { groupId: name, errorCode: ErrorCode.nonEmptyGroup };
     if (found.stored === undefined) return { groupId: name, errorCode: ErrorCode.groupIdNotFound };

@@ -31,6 +31,8 @@ export function nodeSettings(client: KafkaClient): ShownSetting[] {
     'default.replication.factor': topics.replicas,
     'delete.topic.enable': true,
     'fetch.max.bytes': options.fetchBytesMax,
+    'group.consumer.heartbeat.interval.ms': options.groups.heartbeatMilliseconds,
+    'group.consumer.session.timeout.ms': options.groups.sessionMilliseconds,
     'group.initial.rebalance.delay.ms': options.groups.delayMilliseconds,
     'group.max.size': options.groups.membersMax,
     'node.id': topics.node,

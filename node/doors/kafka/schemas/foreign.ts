@@ -98,7 +98,6 @@ export const refusedWhole = {
   }),
   UpdateFeatures: whole(57, [0, 2], 0, { ...refusal, results: until(1, none, undefined) }),
   UnregisterBroker: whole(64, [0, 0], 0, refusal),
-  ConsumerGroupHeartbeat: whole(68, [0, 1], 0, heartbeat),
   GetTelemetrySubscriptions: whole(71, [0, 0], 0, {
     ...{ throttleTimeMs, errorCode, clientInstanceId: noId, subscriptionId: zero, acceptedCompressionTypes: none },
     ...{ pushIntervalMs: zero, telemetryMaxBytes: zero, deltaTemporality: no, requestedMetrics: none },
@@ -167,7 +166,6 @@ const byGroup = ['groups', 'groupId'] as const;
 const describedGroup = { ...group, assignorName: noText, members: none, authorizedOperations: operations };
 
 export const refusedByName = {
-  ConsumerGroupDescribe: named(69, 1, names, byGroup, describedGroup),
   DescribeTopicPartitions: named(
     75,
     0,

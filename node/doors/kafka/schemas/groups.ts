@@ -97,9 +97,12 @@ export const leaveGroup = api(
   }),
 );
 
+/** The first version of OffsetCommit and OffsetFetch for members with the consumer protocol. */
+export const memberEpochsSince = 9;
+
 export const offsetCommit = api(
   8,
-  [2, 8],
+  [2, 9],
   8,
   struct({
     groupId: text,
@@ -150,14 +153,24 @@ const askedTopics = distinctPartitions(
 
 export const offsetFetch = api(
   9,
-  [1, 8],
+  [1, 9],
   6,
   struct({
     groupId: until(7, text, ''),
     topics: until(7, askedTopics, null),
     groups: since(
       8,
-      distinct(array(struct({ groupId: text, topics: askedTopics })), ({ groupId }) => groupId),
+      distinct(
+        array(
+          struct({
+            groupId: text,
+            memberId: since(9, nullableText, null),
+            memberEpoch: since(9, int32, -1),
+            topics: askedTopics,
+          }),
+        ),
+        ({ groupId }) => groupId,
+      ),
       [],
     ),
     requireStable: since(7, boolean, false),

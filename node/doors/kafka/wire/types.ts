@@ -156,6 +156,15 @@ export function struct<const F extends { readonly [name: string]: unknown }>(fie
   };
 }
 
+/** A struct behind a byte that says whether it is there. */
+export const nullable = <T>(type: Type<T>): Type<T | null> => ({
+  read: (reader) => (reader.int8() < 0 ? null : type.read(reader)),
+  write: (writer, value) => {
+    writer.int8(value === null ? -1 : 1);
+    if (value !== null) type.write(writer, value);
+  },
+});
+
 /** As `struct`, with optional fields whose tags count from 0. */
 export function withTags<const F extends object, const G extends object>(
   fields: F,

@@ -3,7 +3,7 @@
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { operations } from '../../../../node/doors/kafka/apis.ts';
 import { ErrorCode } from '../../../../node/doors/kafka/errors.ts';
-import { Group } from '../../../../node/doors/kafka/groups/group.ts';
+import { ClassicGroup } from '../../../../node/doors/kafka/groups/classic-group.ts';
 import type { Api } from '../../../../node/doors/kafka/schemas/api.ts';
 import { metadata } from '../../../../node/doors/kafka/schemas/connecting.ts';
 import { joinGroup } from '../../../../node/doors/kafka/schemas/groups.ts';
@@ -113,7 +113,7 @@ test.each(['join', 'tick'] as const)('a group that has thrown in %s is loaded ag
   const join = async (member: string) =>
     (await client.ask(joinGroup, 5, { groupId: method, memberId: member, ...terms }))!;
   const { memberId } = await join('');
-  const failing = vi.spyOn(Group.prototype, method).mockImplementation(function (this: Group) {
+  const failing = vi.spyOn(ClassicGroup.prototype, method).mockImplementation(function (this: ClassicGroup) {
     // Groups of other tests in this process tick too.
     if (this.protocolType !== method) return;
     failing.mockRestore();

@@ -9,10 +9,12 @@ import {
 } from '../../../../../node/broker/consumer-groups/questions.ts';
 import { answerReaderSums } from '../../../../../node/broker/reader-sums.ts';
 import { describeGroups, describeReaders, describeStream } from '../../../../../node/doors/http/api/stream-rows.ts';
+import type { ClassicGroup } from '../../../../../node/doors/kafka/groups/classic-group.ts';
 import { Coordinator } from '../../../../../node/doors/kafka/groups/coordinator.ts';
 import { unexpected } from '../../../../support/bulkhead.ts';
 import { runLine } from '../../../../support/command-line.ts';
 import { HttpWorld } from '../../../../support/http-world.ts';
+import { groupLimits } from '../../../../support/kafka-world.ts';
 
 let world: HttpWorld;
 const coordinators: Coordinator[] = [];
@@ -23,7 +25,7 @@ beforeAll(async () => {
   world = await HttpWorld.start(3, 7, {}, 5);
   for (const broker of world.brokers) {
     answerGroups(broker, answerBytesMax);
-    const limits = { membersMax: 10, bytesMax: 1024 * 1024, delayMilliseconds: 0 };
+    const limits = groupLimits;
     const unique = () => `${coordinators.length}`;
     const coordinator = new Coordinator({
       failed: unexpected,
@@ -60,7 +62,7 @@ const places = async (group: string, body: object, node = 1) =>
 /** The node that coordinates a group finds it; the others say that they do not. */
 async function found(name: string) {
   for (const coordinator of coordinators) {
-    const one = await coordinator.find('/', name, true);
+    const one = await coordinator.find('/', name, { isFresh: true });
     if (typeof one !== 'number') return one;
   }
   throw new Error('no coordinator');
@@ -75,7 +77,7 @@ const assignment = Buffer.concat([
 
 /** Gives a group one member, with `assignment`. */
 async function join(name: string) {
-  const { group } = await found(name);
+  const group = (await found(name)).group as ClassicGroup;
   const wishes = { sessionMilliseconds: 600_000, rebalanceMilliseconds: 1_000, protocolType: 'consumer' };
   const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }];
   const asked = { member: '', instance: null, clientId: 'shop', host: '/10.0.0.9', ...wishes, protocols };

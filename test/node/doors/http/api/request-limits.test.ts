@@ -1,9 +1,9 @@
 // Requests whose work would be far greater than their bytes are refused, with the setting that decides.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { patternSize } from '../../../../../node/base/pattern-size.ts';
 import { metricsProblem } from '../../../../../node/doors/http/metrics-answers.ts';
 import { exceededBound } from '../../../../../node/doors/http-kit/json-bounds.ts';
-import { patternSize } from '../../../../../node/doors/http-kit/pattern-size.ts';
 import { HttpWorld } from '../../../../support/http-world.ts';
 
 let world: HttpWorld;

@@ -6,8 +6,10 @@ import { ConsumerGroups } from '../../../../../cluster/machine/streams/consumer-
 import { since } from '../../../../../cluster/machine/versions.ts';
 import type { GroupOutcome, GroupSlot, GroupStore } from '../../../../../node/broker/consumer-groups/api.ts';
 import { ErrorCode } from '../../../../../node/doors/kafka/errors.ts';
+import type { ClassicGroup } from '../../../../../node/doors/kafka/groups/classic-group.ts';
 import { Coordinator, type Found } from '../../../../../node/doors/kafka/groups/coordinator.ts';
 import { unexpected } from '../../../../support/bulkhead.ts';
+import { groupLimits } from '../../../../support/kafka-world.ts';
 import { createMemoryClock } from '../../../../support/memory-clock.ts';
 
 const slot: GroupSlot = { vhost: '/', stream: 3, group: 2 };
@@ -19,6 +21,7 @@ function coordinatorOf(groups: ConsumerGroups, term: number) {
   const store: GroupStore = {
     node: 1,
     keepsDetails: true,
+    rowsProblem: null,
     serve() {},
     askOffsets() {},
     knownSlotOf: () => null,
@@ -34,7 +37,7 @@ function coordinatorOf(groups: ConsumerGroups, term: number) {
       sent.push(() => done(groups.apply(command, 0, since.groupRows) === ResultCode.ok ? 'stored' : 'outdated'));
     },
   };
-  const limits = { membersMax: 10, bytesMax: 1024 * 1024, delayMilliseconds: 0 };
+  const limits = groupLimits;
   const coordinator = new Coordinator({
     store,
     clock: createMemoryClock(),
@@ -87,7 +90,7 @@ it('a coordinator whose replica moves away while it catches up sends the client 
     Object.assign(store, { termOf: () => 0, groupsOf: () => undefined });
     done(true);
   };
-  expect(await coordinator.find('/', 'g', true)).toBe(ErrorCode.notCoordinator);
+  expect(await coordinator.find('/', 'g', { isFresh: true })).toBe(ErrorCode.notCoordinator);
 });
 
 it('a coordinator that deletes offsets during a rebalance stores no member without an assignment', async () => {
@@ -99,7 +102,7 @@ it('a coordinator that deletes offsets during a rebalance stores no member witho
   const times = { sessionMilliseconds: 10_000, rebalanceMilliseconds: 10_000 };
   const wishes = { protocolType: 'consumer', protocols: [{ name: 'range', metadata: Buffer.alloc(6) }] };
   const names = { member: '', instance: null, clientId: 'c', host: '/h' };
-  found.group.join({ ...names, ...times, ...wishes, learnsId: false }, () => {});
+  (found.group as ClassicGroup).join({ ...names, ...times, ...wishes, learnsId: false }, () => {});
   const dropped = second.coordinator.drop(found, 'g', [stream]);
   second.deliver();
   expect([found.group.phase, await dropped, groups.get('g')!.members]).toEqual(['CompletingRebalance', 'stored', null]);

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RequestClient } from '../../../../../node/broker/client.ts';
 import { ErrorCode } from '../../../../../node/doors/kafka/errors.ts';
 import type { Join, Joined, SavedGroup, Synced } from '../../../../../node/doors/kafka/groups/api.ts';
-import { Group } from '../../../../../node/doors/kafka/groups/group.ts';
+import { ClassicGroup } from '../../../../../node/doors/kafka/groups/classic-group.ts';
 import { findCoordinator } from '../../../../../node/doors/kafka/schemas/connecting.ts';
 import {
   deleteGroups,
@@ -17,7 +17,7 @@ import {
 } from '../../../../../node/doors/kafka/schemas/groups.ts';
 import { createTopics } from '../../../../../node/doors/kafka/schemas/topics.ts';
 import { assignmentOf, subscriptionOf } from '../../../../support/consumer-formats.ts';
-import { type KafkaSpeaker, KafkaWorld } from '../../../../support/kafka-world.ts';
+import { groupLimits, type KafkaSpeaker, KafkaWorld } from '../../../../support/kafka-world.ts';
 
 const {
   none,
@@ -35,7 +35,7 @@ const {
 /** A group, and what it has stored. */
 class Table {
   now = 1_000;
-  group: Group;
+  group: ClassicGroup;
   stored: SavedGroup = { generation: 0, members: null, protocolType: '' };
   isCoordinator = true;
   readonly #delay: number;
@@ -45,14 +45,14 @@ class Table {
     this.#delay = delayMilliseconds;
     this.group = this.#open();
   }
-  #open(): Group {
+  #open(): ClassicGroup {
     const save = async (saved: SavedGroup) => {
       if (this.isCoordinator) this.stored = saved;
       return this.isCoordinator ? none : notCoordinator;
     };
-    const limits = { membersMax: 4, bytesMax: 1024 * 1024, delayMilliseconds: this.#delay };
+    const limits = { ...groupLimits, membersMax: 4, delayMilliseconds: this.#delay };
     const context = { limits, save, now: () => this.now, newId: (client: string) => `${client}-${++this.#ids}` };
-    return new Group(context, this.stored);
+    return new ClassicGroup(context, this.stored);
   }
 
   /** Another node continues. */
@@ -153,14 +153,16 @@ describe('a group', () => {
   it('lets members commit as they let go of their partitions, but not before they have new ones', async () => {
     const table = await pair();
     const problem = (member: string, generation: number) =>
-      table.group.commitProblem({ member, instance: null }, generation);
+      table.group.commitProblem({ member, instance: null, generation, isTransactional: false });
     expect([problem('c-1', 2), problem('c-1', 1), problem('x', 2)]).toEqual([none, illegalGeneration, unknownMemberId]);
     expect(problem('', -1)).toBe(unknownMemberId);
     table.join('c-1');
     expect(problem('c-2', 2)).toBe(none);
     table.join('c-2');
     expect(problem('c-2', 3)).toBe(rebalanceInProgress);
-    expect(new Table().group.commitProblem({ member: '', instance: null }, -1)).toBe(none);
+    expect(
+      new Table().group.commitProblem({ member: '', instance: null, generation: -1, isTransactional: false }),
+    ).toBe(none);
   });
 
   it('refuses what does not fit', () => {

@@ -110,7 +110,7 @@ test('each node tells the offset that was confirmed last, also for many groups i
     }
   }
   const asked = [...groups, 'unknown'].map((group) => ({
-    groupId: group,
+    ...{ groupId: group, memberId: null, memberEpoch: -1 },
     topics: [{ name: 't', partitionIndexes: [0] }],
   }));
   for (const reader of readers) {

@@ -1,4 +1,4 @@
-// One consumer group, on the node that coordinates it: who is a member, and who reads what.
+// One group of the classic protocol, on the node that coordinates it: who is a member, and who reads what.
 //
 //   Empty ──► PreparingRebalance: members join ──► CompletingRebalance: the leader's assignment is awaited, then stored ──► Stable
 //                     ▲───────────────────────────────────────── a member comes, leaves, is silent for too long, or wants something else
@@ -9,10 +9,12 @@
 // Invariants: each waiting request is answered once. Requests wait only while the group is preparing (joins) or completing (syncs).
 
 import { createHash } from 'node:crypto';
+import type { GroupMember } from '../../../broker/consumer-groups/api.ts';
 import { ErrorCode } from '../errors.ts';
 import type {
+  Committer,
   DescribedMember,
-  GroupLimits,
+  GroupContext,
   GroupPhase,
   Join,
   Joined,
@@ -27,15 +29,6 @@ import { chooseProtocol, readMembers, type StoredMember, writeMembers } from './
 
 const sessionMillisecondsMin = 6_000;
 const sessionMillisecondsMax = 30 * 60_000;
-
-export interface GroupContext {
-  readonly limits: GroupLimits;
-  /** Monotonic milliseconds. */
-  now(): number;
-  newId(clientId: string): string;
-  /** Resolves with the error for the members, or `none`. */
-  save(group: SavedGroup): Promise<ErrorCode>;
-}
 
 interface Member extends StoredMember {
   member: string;
@@ -64,7 +57,8 @@ const refusedJoin = (error: ErrorCode, member: string): Joined => ({
 });
 const refusedSync = (error: ErrorCode): Synced => ({ error, protocolType: null, protocol: null, assignment: nothing });
 
-export class Group {
+export class ClassicGroup {
+  readonly type = 'classic';
   phase: GroupPhase = 'Empty';
   generation: number;
   /** A group without members keeps that of its last ones. */
@@ -103,6 +97,13 @@ export class Group {
   }
   members(): DescribedMember[] {
     return [...this.#members.values()];
+  }
+
+  readers(): GroupMember[] {
+    return this.members().map(({ member: id, clientId: client, host, assignment }) => ({
+      ...{ id, client, host },
+      partitions: readAssignment(assignment),
+    }));
   }
 
   /** The topics that the members subscribe to. Null: a subscription cannot be read, or all together are too large to read at once. */
@@ -355,7 +356,7 @@ export class Group {
   }
 
   /** Returns the error of a commit by this member, or `none`. A transaction needs no member, and can commit during a rebalance. */
-  commitProblem(name: MemberName, generation: number, isTransactional = false): ErrorCode {
+  commitProblem({ generation, isTransactional, ...name }: Omit<Committer, 'partitions'>): ErrorCode {
     if (generation < 0 && this.phase === 'Empty') return ErrorCode.none;
     if (generation < 0 && name.member === '' && name.instance === null)
       return isTransactional ? ErrorCode.none : ErrorCode.unknownMemberId;

@@ -29,9 +29,9 @@ export function patternSize(text: string): number {
   return text.length + repeated + count(/\\p/gi) * unicodeClassSize + wideRanges * wideRangeSize;
 }
 
-/** Returns why patterns are too large together, or null. */
-export function patternSizeProblem(texts: readonly string[], sizeMax: number): string | null {
+/** Returns why patterns are too large together, or null. `setting`: the name of the limit. */
+export function patternSizeProblem(texts: readonly string[], sizeMax: number, setting: string): string | null {
   const size = texts.reduce((sum, text) => sum + patternSize(text), 0);
   if (size <= sizeMax) return null;
-  return `with its repetitions written out the pattern has more than ${sizeMax} characters (http.pattern.size.max): write + or * in place of {n}`;
+  return `with its repetitions written out the pattern has more than ${sizeMax} characters (${setting}): write + or * in place of {n}`;
 }

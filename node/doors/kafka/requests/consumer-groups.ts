@@ -1,0 +1,163 @@
+// Requests of groups with the consumer protocol (KIP-848): the heartbeat, which is all that their members send, and their description.
+
+import { BrokerError } from '../../../base/errors.ts';
+import type { HandlerOf, KafkaClient } from '../client.ts';
+import { ErrorCode } from '../errors.ts';
+import { assignors } from '../groups/consumer/assignors.ts';
+import {
+  type Beat,
+  type ConsumerGroup,
+  Epoch,
+  type Refused,
+  type Told,
+  unknownMember,
+} from '../groups/consumer/group.ts';
+import { byTopic, partitionOf } from '../groups/consumer/partitions.ts';
+import * as refuse from '../refusals.ts';
+import { noPause, operationsUnknown } from '../schemas/api.ts';
+import type { consumerGroupDescribe, consumerGroupHeartbeat } from '../schemas/consumer-groups.ts';
+import { decodeTopicId, encodeTopicId } from '../topic-ids.ts';
+import type { ValueOf } from '../wire/types.ts';
+import { groupFor, groupOperations, isMissing, warnOfOtherType } from './groups.ts';
+import { lookUp } from './subscriptions.ts';
+
+type Heartbeat = ValueOf<(typeof consumerGroupHeartbeat)['request']>;
+
+/** Kafka's number for a member with this protocol. */
+const memberType = 1;
+
+export const answerConsumerHeartbeat: HandlerOf<typeof consumerGroupHeartbeat> = async (client, request, version) => {
+  const told = refusalOf(client, request, version) ?? (await tell(client, request.groupId, beatOf(client, request)));
+  if ('error' in told)
+    return refuse.consumerGroupHeartbeat(request, { errorCode: told.error, errorMessage: told.message });
+  const { member: memberId, epoch: memberEpoch, intervalMilliseconds: heartbeatIntervalMs, assignment } = told;
+  return {
+    ...{ throttleTimeMs: noPause, errorCode: ErrorCode.none, errorMessage: null },
+    ...{ memberId, memberEpoch, heartbeatIntervalMs },
+    assignment: assignment && { topicPartitions: topicsOf(client, assignment) },
+  };
+};
+
+function refusalOf({ coordinator }: KafkaClient, request: Heartbeat, version: number): Refused | null {
+  const early = coordinator.consumerProtocolProblem;
+  if (early !== null) return { error: ErrorCode.coordinatorLoadInProgress, message: early };
+  const mistake = mistakeIn(request, version);
+  if (mistake !== null) return { error: ErrorCode.invalidRequest, message: mistake };
+  const { serverAssignor: assignor } = request;
+  if (assignor === null || assignors.has(assignor)) return null;
+  const message = `there is no assignor '${assignor}': set group.remote.assignor to ${[...assignors.keys()].join(' or ')}`;
+  return { error: ErrorCode.unsupportedAssignor, message };
+}
+
+function mistakeIn(request: Heartbeat, version: number): string | null {
+  const { groupId, memberId, memberEpoch: epoch, instanceId, rackId } = request;
+  // In version 0 the node makes the id of a new member.
+  const needsId = version > 0 || epoch !== Epoch.join;
+  const ids = {
+    'group.id': groupId,
+    'group.instance.id': instanceId,
+    'client.rack': rackId,
+    "the member's id": needsId ? memberId : null,
+  };
+  for (const [name, id] of Object.entries(ids)) if (id?.trim() === '') return `${name} must not be empty`;
+  if (epoch < Epoch.away) return `there is no epoch ${epoch}`;
+  if (epoch === Epoch.away && instanceId === null)
+    return 'only a member with a group.instance.id can leave for a while';
+  if (epoch !== Epoch.join) return null;
+  if (request.rebalanceTimeoutMs < 0) return 'a member must join with its rebalance timeout';
+  if (request.topicPartitions?.length !== 0) return 'a member must join with an empty list of partitions';
+  return (request.subscribedTopicNames ?? request.subscribedTopicRegex) === null
+    ? 'a member must join with topics or a pattern'
+    : null;
+}
+
+function beatOf({ topics, clientId, remoteHost: host }: KafkaClient, request: Heartbeat): Beat {
+  const owned = request.topicPartitions?.flatMap(({ topicId, partitions }) => {
+    const topic = decodeTopicId(topics.clusterId, topicId);
+    return partitions.map((number) => partitionOf(topic, number));
+  });
+  return {
+    ...{ member: request.memberId, instance: request.instanceId, rack: request.rackId, clientId, host },
+    ...{
+      epoch: request.memberEpoch,
+      assignor: request.serverAssignor,
+      rebalanceMilliseconds: request.rebalanceTimeoutMs,
+    },
+    ...{ user: topics.user, names: request.subscribedTopicNames, pattern: request.subscribedTopicRegex },
+    owned: owned === undefined ? null : new Set(owned),
+  };
+}
+
+async function tell(client: KafkaClient, name: string, beat: Beat): Promise<Told | Refused> {
+  const before = await groupOf(client, name, beat);
+  if ('error' in before) return before;
+  const wish = before.wishOf(beat, client.topics.version);
+  if (wish === null) return before.heartbeat(beat, null);
+  const lookup = await lookUp(client, wish);
+  if ('error' in lookup) return lookup;
+  // The group may have left the memory, or this node, during the lookup.
+  const group = await groupOf(client, name, beat);
+  return 'error' in group ? group : group.heartbeat(beat, lookup);
+}
+
+async function groupOf(client: KafkaClient, name: string, { epoch }: Beat): Promise<ConsumerGroup | Refused> {
+  const found = await groupFor(client, name, epoch === Epoch.join ? { joins: 'consumer' } : {});
+  if (typeof found === 'number') return { error: found, message: messageOf(found) };
+  if (found.group.type === 'consumer') return found.group;
+  if (epoch !== Epoch.join) return unknownMember;
+  return { error: ErrorCode.coordinatorLoadInProgress, message: warnOfOtherType(client, name, found.group) };
+}
+
+const messageOf = (error: ErrorCode): string =>
+  error === ErrorCode.groupAuthorizationFailed
+    ? "the user needs the permission read on the group's name"
+    : 'this node does not coordinate a group of this name at the moment';
+
+const topicsOf = ({ topics }: KafkaClient, some: Iterable<number>) =>
+  Array.from(byTopic(some), ([id, partitions]) => ({ id, topicId: encodeTopicId(topics.clusterId, id), partitions }));
+
+export const answerConsumerDescribe: HandlerOf<typeof consumerGroupDescribe> = async (client, request) => {
+  const all = await client.turns.map(request.groupIds, async (name) => [name, await groupFor(client, name)] as const);
+  const groups = await client.turns.map(all, ([groupId, found]) => {
+    const refused = (errorCode: ErrorCode, errorMessage: string) =>
+      refuse.undescribedGroup(groupId, { errorCode, errorMessage });
+    if (typeof found === 'number') return refused(found, messageOf(found));
+    const { group } = found;
+    // Tools then ask by DescribeGroups.
+    if (group.type !== 'consumer' || isMissing(found))
+      return refused(ErrorCode.groupIdNotFound, 'no group of this name has the consumer protocol');
+    const members = membersOf(client, group);
+    if (members === null)
+      return refused(ErrorCode.topicAuthorizationFailed, 'the group reads topics that the user may not see');
+    return {
+      ...{ errorCode: ErrorCode.none, errorMessage: null, groupId, groupState: group.phase, members },
+      ...{ groupEpoch: group.generation, assignmentEpoch: group.generation, assignorName: group.assignor },
+      authorizedOperations: request.includeAuthorizedOperations ? groupOperations : operationsUnknown,
+    };
+  });
+  return { throttleTimeMs: noPause, groups };
+};
+
+/** Null: the user may not see a topic of theirs. */
+function membersOf(client: KafkaClient, group: ConsumerGroup) {
+  const names = new Set<string>();
+  const named = (partitions: Iterable<number>) => ({
+    topicPartitions: topicsOf(client, partitions).flatMap((topic) => {
+      const topicName = client.topics.nameOf(topic.id);
+      if (topicName === null) return [];
+      names.add(topicName);
+      return { ...topic, topicName };
+    }),
+  });
+  const members = group.describe().map(({ wish, ...one }) => ({
+    ...{ memberId: one.member, instanceId: one.instance, rackId: one.rack, memberEpoch: one.epoch, memberType },
+    ...{
+      clientId: one.clientId,
+      clientHost: one.host,
+      subscribedTopicNames: wish.names,
+      subscribedTopicRegex: wish.pattern,
+    },
+    ...{ assignment: named(one.assigned), targetAssignment: named(one.target) },
+  }));
+  return [...names].some((name) => client.topics.find(name, 'see') instanceof BrokerError) ? null : members;
+}
