@@ -136,9 +136,10 @@ const blank = new Proxy({} as Record<string, unknown>, {
       ...['groups', 'groupsNames', 'statesFilter', 'typesFilter', 'protocols', 'members', 'assignments'],
       ...['v3AndBelowTopics', 'transactionalIds', 'stateFilters', 'producerIdFilters'],
     ];
-    if ([...lists, 'creations', 'filters'].includes(String(name))) return [];
+    if ([...lists, 'creations', 'filters', 'groupIds', 'subscribedTopicNames'].includes(String(name))) return [];
     const filters = ['resourceNameFilter', 'principalFilter', 'hostFilter'];
     if ([...filters, 'groupInstanceId', 'protocolName', 'reason'].includes(String(name))) return null;
+    if (['instanceId', 'subscribedTopicRegex', 'serverAssignor'].includes(String(name))) return null;
     if (['key', 'rackId', 'groupId', 'memberId', 'protocolType'].includes(String(name))) return '';
     if (/transactionalId$/i.test(String(name))) return '';
     return name === 'acks' ? 1 : /producerId$/i.test(String(name)) ? -1n : 0;

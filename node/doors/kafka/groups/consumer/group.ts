@@ -58,7 +58,7 @@ export class ConsumerGroup {
   readonly #roster: Roster;
   /** Null: they are computed at their next use. */
   #targets: ReadonlyMap<Member, ReadonlySet<number>> | null = null;
-  /** The last save. Null: there was none, so an earlier coordinator may still change the group. */
+  /** The last save. Null: one is due, because another coordinator may have changed the group. */
   #saved: Promise<ErrorCode> | null = null;
 
   constructor(context: GroupContext, generation: number, rows: Iterable<readonly [string, string]> = []) {
@@ -100,7 +100,9 @@ export class ConsumerGroup {
         member.profile,
         this.#roster.subscriptionOf(member),
       ];
-      const known = heldBy(member).filter((one) => topics.has(topicOf(one)));
+      const known = heldBy(member)
+        .filter((one) => topics.has(topicOf(one)))
+        .sort((a, b) => a - b);
       return { id, client, host, partitions: known.map((one) => [topics.get(topicOf(one))![1], numberOf(one)]) };
     });
   }
@@ -129,6 +131,8 @@ export class ConsumerGroup {
   /** `lookup`: of what `wishOf` has returned. */
   async heartbeat(beat: Beat, lookup: Lookup | null): Promise<Told | Refused> {
     const answer = this.#answer(beat, lookup);
+    // Another node may have taken over, and have given the member its epoch. A save finds that out.
+    if ('error' in answer && beat.epoch > Epoch.join && !this.isIdle) this.#saved = null;
     const error = await this.#save();
     if (error === ErrorCode.none) return answer;
     const isFull = error === ErrorCode.groupMaxSizeReached;

@@ -7,6 +7,7 @@ import { since } from '../../../../../cluster/machine/versions.ts';
 import type { GroupOutcome, GroupSlot, GroupStore } from '../../../../../node/broker/consumer-groups/api.ts';
 import { ErrorCode } from '../../../../../node/doors/kafka/errors.ts';
 import type { ClassicGroup } from '../../../../../node/doors/kafka/groups/classic-group.ts';
+import type { ConsumerGroup } from '../../../../../node/doors/kafka/groups/consumer/group.ts';
 import { Coordinator, type Found } from '../../../../../node/doors/kafka/groups/coordinator.ts';
 import { unexpected } from '../../../../support/bulkhead.ts';
 import { groupLimits } from '../../../../support/kafka-world.ts';
@@ -117,4 +118,48 @@ it('a coordinator gives other nodes no offsets whose notes exceed the limit of a
     told.push(await new Promise((resolve) => coordinator.readOffsets('/', 'g', resolve)));
   }
   expect(told).toEqual([expect.any(Map), 'ask-coordinator']);
+});
+
+/** Sends a heartbeat of the consumer protocol. `told` resolves once its save is delivered. */
+async function beat({ coordinator }: ReturnType<typeof coordinatorOf>, member: string, epoch = 0) {
+  const { group } = (await coordinator.find('/', 'g', { joins: 'consumer' })) as Found;
+  const wish = { user: 'guest', names: ['t'], pattern: '' };
+  const profile = {
+    member,
+    instance: null,
+    rack: null,
+    clientId: '',
+    host: '',
+    assignor: null,
+    rebalanceMilliseconds: 1,
+  };
+  const lookup = { wish, version: '', topics: [[1, 't', 1]] } as const;
+  return { told: (group as ConsumerGroup).heartbeat({ ...profile, ...wish, epoch, owned: new Set() }, lookup) };
+}
+
+it('a group that is loaded again saves no member on top of rows that were still on their way', async () => {
+  const groups = new ConsumerGroups();
+  const node = coordinatorOf(groups, 4);
+  await beat(node, 'a');
+  node.coordinator.reload('/', 'g');
+  await beat(node, 'b');
+  const { told } = await beat(node, 'c');
+  node.deliver();
+  expect([await told, groups.get('g')!.rows!.has('mc')]).toMatchObject([{ error: ErrorCode.notCoordinator }, false]);
+});
+
+it('no coordinator answers a member from a group that another one has changed', async () => {
+  const groups = new ConsumerGroups();
+  const [first, second] = [coordinatorOf(groups, 4), coordinatorOf(groups, 5)];
+  const ask = async (...asked: Parameters<typeof beat>) => {
+    const { told } = await beat(...asked);
+    asked[0].deliver();
+    return told;
+  };
+  await ask(first, 'a');
+  await second.find();
+  await ask(first, 'b');
+  expect(await ask(second, 'a', 2)).toMatchObject({ error: ErrorCode.notCoordinator });
+  expect(await ask(second, 'a', 2)).toMatchObject({ epoch: 4 });
+  expect(await ask(first, 'a', 4)).toMatchObject({ error: ErrorCode.notCoordinator });
 });

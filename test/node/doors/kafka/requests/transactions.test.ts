@@ -89,7 +89,11 @@ async function described(client: TransactionalClient) {
 
 test('ApiVersions announces transaction.version 2', async () => {
   const answer = await readers[0]!.ask(apiVersions, 4, { clientSoftwareName: 'a', clientSoftwareVersion: '1' });
-  expect(answer!.finalizedFeatures).toEqual([{ name: 'transaction.version', minVersionLevel: 2, maxVersionLevel: 2 }]);
+  expect(answer!.finalizedFeatures).toContainEqual({
+    name: 'transaction.version',
+    minVersionLevel: 2,
+    maxVersionLevel: 2,
+  });
 });
 
 describe.each([1, 2] as const)('in version %i', { timeout: 30_000 }, (version) => {
