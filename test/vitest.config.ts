@@ -98,7 +98,7 @@ export default defineConfig({
         [
           'test/{history,history-delays,history-features}.test.ts',
           'test/{cluster,node,support}/**/*.test.ts',
-          'test/golden/transactions.test.ts',
+          'test/golden/kafka-stores.test.ts',
           'test/soak/{soak,suites}.test.ts',
           'test/sim/{faults,invariants,membership}.test.ts',
         ],

@@ -1,22 +1,14 @@
 // The features of machine version 25 in a golden store, written and checked by clients of Kafka: a committed, an aborted and an open
-// transaction with offsets. Each is there twice, as in `sessions.ts`.
+// transaction with offsets.
 
 import { deepStrictEqual } from 'node:assert';
-import { join } from 'node:path';
 import { offsetFetch } from '../../node/doors/kafka/schemas/groups.ts';
 import { describeTransactions } from '../../node/doors/kafka/schemas/transactions.ts';
 import type { KafkaDoors } from '../support/kafka-doors.ts';
-import { RedisWorld } from '../support/redis-world.ts';
-import { root } from '../support/root.ts';
 import { fetchOnce } from '../support/transactional-client.ts';
-import { goldenLimits, openedAfter } from './scene.ts';
+import { snapshotEveryEntries } from './kafka-stores.ts';
+import { openedAfter } from './scene.ts';
 import type { Place } from './sessions.ts';
-
-export const transactionsFolder = join(root, 'test/golden/streams/transactions');
-
-const snapshotEveryEntries = 100;
-
-export const startWorld = () => RedisWorld.start({ nodes: 1, limits: { ...goldenLimits, snapshotEveryEntries } });
 
 const versions = { snapshot: 2, log: 1 } as const;
 
