@@ -105,6 +105,7 @@ const ofStreams = [
   fixed('further ones, for all partitions of a Raft group', streamBounds.borrowedProducersMax),
   fixed('consumer groups that one Raft group stores', groupsMax),
   set('members of a consumer group', 'kafka.group.members.max'),
+  set('partitions of a group with `group.protocol=consumer`', 'kafka.group.partitions.max'),
   fixed('committed offsets of a consumer group', offsetsMax),
   set("milliseconds of one of Kafka's transactions", 'kafka.transaction.milliseconds.max'),
   set('partitions of a transaction', 'kafka.transaction.partitions.max'),
