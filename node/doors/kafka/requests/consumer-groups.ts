@@ -3,6 +3,7 @@
 import { BrokerError } from '../../../base/errors.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { ErrorCode } from '../errors.ts';
+import { ofConsumers } from '../groups/assignment.ts';
 import { assignors } from '../groups/consumer/assignors.ts';
 import {
   type Beat,
@@ -11,8 +12,10 @@ import {
   type Refused,
   type Told,
   unknownMember,
+  wishOf,
 } from '../groups/consumer/group.ts';
 import { byTopic, partitionOf } from '../groups/consumer/partitions.ts';
+import type { Lookup, Wish } from '../groups/consumer/subscription.ts';
 import * as refuse from '../refusals.ts';
 import { noPause, operationsUnknown } from '../schemas/api.ts';
 import type { consumerGroupDescribe, consumerGroupHeartbeat } from '../schemas/consumer-groups.ts';
@@ -88,24 +91,33 @@ function beatOf({ topics, clientId, remoteHost: host }: KafkaClient, request: He
   };
 }
 
-async function tell(client: KafkaClient, name: string, beat: Beat): Promise<Told | Refused> {
-  const before = await groupOf(client, name, beat);
-  if ('error' in before) return before;
-  const wish = before.wishOf(beat, client.topics.version);
-  if (wish === null) return before.heartbeat(beat, null);
-  const lookup = await lookUp(client, wish);
-  if ('error' in lookup) return lookup;
-  // The group may have left the memory, or this node, during the lookup.
-  const group = await groupOf(client, name, beat);
-  return 'error' in group ? group : group.heartbeat(beat, lookup);
-}
-
-async function groupOf(client: KafkaClient, name: string, { epoch }: Beat): Promise<ConsumerGroup | Refused> {
-  const found = await groupFor(client, name, epoch === Epoch.join ? { joins: 'consumer' } : {});
+async function tell(
+  client: KafkaClient,
+  name: string,
+  beat: Beat,
+  lookup: Lookup | null = null,
+): Promise<Told | Refused> {
+  const joins = beat.epoch === Epoch.join;
+  const found = await groupFor(client, name, joins && lookup !== null ? { joins: 'consumer' } : {});
   if (typeof found === 'number') return { error: found, message: messageOf(found) };
-  if (found.group.type === 'consumer') return found.group;
-  if (epoch !== Epoch.join) return unknownMember;
-  return { error: ErrorCode.coordinatorLoadInProgress, message: warnOfOtherType(client, name, found.group) };
+  const { group } = found;
+  const lookUpFirst = async (wish: Wish) => {
+    const result = await lookUp(client, wish);
+    // The group may have left the memory, or this node, meanwhile.
+    return 'error' in result ? result : tell(client, name, beat, result);
+  };
+  if (joins && lookup === null && (group.type === 'consumer' || group.isIdle)) return lookUpFirst(wishOf(beat));
+  if (group.type === 'consumer') {
+    const wish = lookup === null ? group.dueLookup(beat, client.topics.version) : null;
+    return wish === null ? group.heartbeat(beat, lookup) : lookUpFirst(wish);
+  }
+  if (!joins) return unknownMember;
+  if (group.protocolType !== ofConsumers)
+    return {
+      error: ErrorCode.groupIdNotFound,
+      message: "the group's members are no consumers: choose another group.id",
+    };
+  return { error: ErrorCode.coordinatorLoadInProgress, message: warnOfOtherType(client, name, group) };
 }
 
 const messageOf = (error: ErrorCode): string =>
@@ -157,7 +169,7 @@ function membersOf(client: KafkaClient, group: ConsumerGroup) {
       subscribedTopicNames: wish.names,
       subscribedTopicRegex: wish.pattern,
     },
-    ...{ assignment: named(one.assigned), targetAssignment: named(one.target) },
+    ...{ assignment: named(one.held), targetAssignment: named(one.target) },
   }));
   return [...names].some((name) => client.topics.find(name, 'see') instanceof BrokerError) ? null : members;
 }

@@ -127,6 +127,7 @@ export const answerJoinGroup: HandlerOf<typeof joinGroup> = async (client, reque
   });
   const found = await groupFor(client, name, memberId === '' ? { joins: 'classic' } : {});
   if (typeof found !== 'number' && found.group.type !== 'classic' && memberId === '') {
+    if (protocolType !== found.group.protocolType) return answer({ error: ErrorCode.inconsistentGroupProtocol });
     warnOfOtherType(client, name, found.group);
     return answer({ error: ErrorCode.coordinatorLoadInProgress });
   }

@@ -75,7 +75,7 @@ export class ConsumerGroup {
 
   get phase(): 'Empty' | 'Reconciling' | 'Stable' {
     if (this.isIdle) return 'Empty';
-    return this.#members().every((member) => this.#isAtTarget(member)) ? 'Stable' : 'Reconciling';
+    return this.#members().every((member) => !member.isAway && this.#isAtTarget(member)) ? 'Stable' : 'Reconciling';
   }
 
   /** The one that most members ask for. */
@@ -89,7 +89,7 @@ export class ConsumerGroup {
       ...member.profile,
       epoch: member.isAway ? Epoch.away : member.epoch,
       wish: this.#roster.subscriptionOf(member).wish,
-      assigned: [...member.assigned.keys()],
+      held: heldBy(member),
       target: this.#targetOf(member),
     }));
   }
@@ -116,19 +116,16 @@ export class ConsumerGroup {
 
   // ---- heartbeats
 
-  /** What must be looked up before this heartbeat; null: nothing. `version`: as in `Lookup`. */
-  wishOf(beat: Beat, version: string): Wish | null {
+  /** What must be looked up before a member's heartbeat; null: nothing. `version`: as in `Lookup`. */
+  dueLookup(beat: Beat, version: string): Wish | null {
     const member = this.#roster.members.get(beat.member);
-    if (beat.epoch < Epoch.join || (member === undefined && beat.epoch > Epoch.join)) return null;
-    const known = member && this.#roster.subscriptionOf(member);
-    const { user, names, pattern } = beat;
-    if (known?.wish.user === user && names === null && pattern === null)
-      return known.isStale(version, this.#context.now()) ? known.wish : null;
-    const before = beat.epoch === Epoch.join ? undefined : known?.wish;
-    return { user, names: [...(names ?? before?.names ?? [])].sort(), pattern: pattern ?? before?.pattern ?? '' };
+    if (member === undefined || beat.epoch < Epoch.join) return null;
+    const known = this.#roster.subscriptionOf(member);
+    const isSame = known.wish.user === beat.user && beat.names === null && beat.pattern === null;
+    return isSame && !known.isStale(version, this.#context.now()) ? null : wishOf(beat, known.wish);
   }
 
-  /** `lookup`: of what `wishOf` has returned. */
+  /** A client that joins always needs a lookup. */
   async heartbeat(beat: Beat, lookup: Lookup | null): Promise<Told | Refused> {
     const answer = this.#answer(beat, lookup);
     // Another node may have taken over, and have given the member its epoch. A save finds that out.
@@ -320,6 +317,12 @@ export class ConsumerGroup {
     return this.#saved ?? Promise.resolve(ErrorCode.none);
   }
 }
+
+export const wishOf = ({ user, names, pattern }: Beat, before?: Wish): Wish => ({
+  user,
+  names: [...(names ?? before?.names ?? [])].sort(),
+  pattern: pattern ?? before?.pattern ?? '',
+});
 
 const profileOf = (beat: Beat, member: string, known: Profile | undefined): Profile => ({
   member,
