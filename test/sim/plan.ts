@@ -21,6 +21,7 @@ import { grouping } from './workloads/grouping.ts';
 import { interrupting } from './workloads/interrupting.ts';
 import { leasing } from './workloads/leasing.ts';
 import { lists } from './workloads/lists.ts';
+import { rebalancing } from './workloads/rebalancing.ts';
 import { moving, redriving } from './workloads/redriving.ts';
 import { refusedDeadLetters } from './workloads/refused-dead-letters.ts';
 import { repeating } from './workloads/repeating.ts';
@@ -104,6 +105,8 @@ const listsSeeds = 8;
 const entriesSeeds = 8;
 /** The same for Kafka's transactions. */
 const exactlyOnceSeeds = 8;
+/** The same for Kafka's consumer protocol. */
+const rebalancingSeeds = 8;
 const rareWorkloads = [transactions, repeating, redriving];
 
 export function planOf(options: SeedOptions): Plan {
@@ -156,6 +159,11 @@ export function planOf(options: SeedOptions): Plan {
   if (!hasTopics && forKafka.integer(exactlyOnceSeeds) === 0) {
     if (versions.streams === undefined) versions = withStreams(versions, forKafka);
     chosen.push(exactlyOnce);
+  }
+  const forGroups = createMemoryRandom(Math.imul(options.seed, 0xae10_ecbd));
+  if (!hasTopics && forGroups.integer(rebalancingSeeds) === 0) {
+    if (versions.streams === undefined) versions = withStreams(versions, forGroups);
+    chosen.push(rebalancing);
   }
   return {
     upgradeMilliseconds: hasTopics ? forTopics.integer(Math.floor(busyMilliseconds / 2)) : null,

@@ -496,10 +496,10 @@ export class World implements FaultTarget, ClientWorld {
       createMqttServer(mqtt, { ...ports, broker, bulkhead, log }).listen({ host, port: mqttPort }, ports.net),
       createRedisServer(redis, { ...ports, broker, bulkhead, log }).listen({ host, port: redisPort }, ports.net),
       this.#options.hasKafka &&
-        createKafkaServer(stretched(kafkaOptions(defaultSettings(), host)), { ...ports, broker, bulkhead, log }).listen(
-          { host, port: kafkaPort },
-          ports.net,
-        ),
+        createKafkaServer(
+          stretched(kafkaOptions({ ...defaultSettings(), 'kafka.group.session.milliseconds': 3_000 }, host)),
+          { ...ports, broker, bulkhead, log },
+        ).listen({ host, port: kafkaPort }, ports.net),
     ]);
     process.isServing = true;
     this.trace.line(hostOf(machine.node), 'serves clients');

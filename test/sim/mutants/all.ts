@@ -7,6 +7,7 @@ import { listMutants } from './lists.ts';
 import { logMutants } from './log.ts';
 import { membershipMutants, membershipNoMutants } from './membership.ts';
 import { raftMutants, raftNoMutants } from './raft.ts';
+import { rebalancingMutants } from './rebalancing.ts';
 import { seeds } from './seeds.ts';
 import { streamMutants, streamNoMutants } from './streams.ts';
 import { subscriptionMutants } from './subscriptions.ts';
@@ -24,6 +25,7 @@ export const mutants: readonly Mutant[] = [
   ...listMutants,
   ...entryMutants,
   ...transactionMutants,
+  ...rebalancingMutants,
 ].map((mutant) => {
   const seed = seeds[mutant.name];
   return seed === undefined ? mutant : { ...mutant, seed };
