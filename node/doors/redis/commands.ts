@@ -35,6 +35,8 @@ const besideStreams = new Set<ListRequest['kind']>(['type', 'delete', 'lock', 't
 export const commandNames: readonly string[] = [...table.keys(), ...ownArities.keys()];
 export const weightOf = (name: string): number => table.get(name)?.weight ?? 1;
 export const changesSubscriptions = (name: string): boolean => table.get(name)?.changesSubscriptions === true;
+/** The commands behind such a one mean something else without it. */
+export const governsNext = (name: string): boolean => name === 'MULTI' || name === 'WATCH' || name === 'SELECT';
 export const needsLogin = (name: string): boolean => table.get(name)?.needsNoLogin !== true;
 
 export const refused = (text: string): Call => ({ requests: [], reply: (writer) => writer.error(text) });

@@ -16,9 +16,17 @@ import type { Sender } from '../listener/assembly.ts';
 import { Backlog } from '../listener/backlog.ts';
 import { OutputBuffer } from '../listener/output-buffer.ts';
 import type { ClientLife, ConnectionFacts, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
-import { type CallSink, Commands, changesSubscriptions, needsLogin, refused, weightOf } from './commands.ts';
+import {
+  type CallSink,
+  Commands,
+  changesSubscriptions,
+  governsNext,
+  needsLogin,
+  refused,
+  weightOf,
+} from './commands.ts';
 import { errorText, Refusal } from './errors.ts';
-import { Login, type LoginOwner, protocolName } from './login.ts';
+import { Login, type LoginOwner, noLogin, protocolName } from './login.ts';
 import { CommandReader } from './reader.ts';
 import { Replies, type RepliesOwner } from './replies.ts';
 import type { WaitingReply } from './reply-memory.ts';
@@ -211,6 +219,8 @@ export class RedisConnection
     this.runAlone((done) =>
       this.login.ensure((error) => {
         if (error === null) this.#take(name, words, bytes);
+        // The login may succeed for the next command of a pipeline.
+        else if (error !== noLogin && governsNext(name)) return this.#refuse(error);
         done(error);
       }),
     );

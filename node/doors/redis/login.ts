@@ -16,7 +16,7 @@ import { errorText, Refusal, resultOf } from './errors.ts';
 import type { ClientLogin, Done, RedisOptions } from './service.ts';
 
 export const protocolName = 'Redis';
-const noLogin = 'NOAUTH Authentication required.';
+export const noLogin = 'NOAUTH Authentication required.';
 
 interface Identity {
   readonly principal: Principal;

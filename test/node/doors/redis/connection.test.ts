@@ -438,3 +438,16 @@ describe('under a limit of connections', () => {
     expect(world.brokers[1]!.counts.refusal('u', '/')).toBeNull();
   });
 });
+
+it.each(['MULTI', 'WATCH k', 'SELECT 1'])(
+  'carries out nothing behind a %s whose login has failed for the moment',
+  async (first) => {
+    const world = await RedisWorld.start({ nodes: 1 });
+    vi.spyOn(world.brokers[1]!, 'login').mockImplementationOnce((_user, _password, _address, reply) => {
+      reply({ ok: false, error: new BrokerError('unavailable', 'no majority') });
+      return () => {};
+    });
+    expect(await world.connect().all(first, 'LPUSH k a', 'EXEC')).toEqual([error('LOADING')]);
+    expect(await world.connect().ask('LLEN k')).toBe(0);
+  },
+);
