@@ -80,7 +80,13 @@ export const operations = {
     who: 'user',
     on: { queue: 'read' },
     requests: {
-      messages: ['GET queues/:vhost/:queue/messages', 'GET queues/:vhost/:queue/find', 'GET topics/:vhost/:topic/find'],
+      messages: [
+        'GET queues/:vhost/:queue/messages',
+        'GET queues/:vhost/:queue/find',
+        'GET topics/:vhost/:topic/find',
+        'GET queues/:vhost/:queue/schemas/:schema',
+        'GET topics/:vhost/:topic/schemas/:schema',
+      ],
       cli: ['get', 'find'],
     },
   }),

@@ -386,6 +386,8 @@ function unknownKey(name: string, source: string): string {
 
 function shown(key: Key, value: string): string {
   if (isSecret(key) && value !== keys[key].default) return '(hidden)';
+  // An address may have a password in it.
+  if (key.endsWith('.url') && /[@?]/.test(value)) return '(hidden)';
   return JSON.stringify(value.length > shownBytesMax ? `${value.slice(0, shownBytesMax)}…` : value);
 }
 

@@ -21,7 +21,14 @@ const content = {
   properties: Properties,
   payload: text,
   payload_encoding: v.picklist(['string', 'base64']),
+  ...optional({ key_base64: about(text, 'the header `x-kafka-key`, if it is bytes and not text') }),
 };
+
+export const RecordSchema = v.object({
+  format: v.picklist(['AVRO', 'PROTOBUF', 'JSON']),
+  texts: about(texts, 'the schema, and then all that it refers to'),
+});
+export type RecordSchema = Shape<typeof RecordSchema>;
 
 export const Message = v.object({
   ...content,

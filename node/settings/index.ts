@@ -18,6 +18,7 @@ import { publishingSettings } from './publishing.ts';
 import { questionSettings } from './questions.ts';
 import { redisSettings } from './redis.ts';
 import { replicationSettings } from './replication.ts';
+import { schemaSettings } from './schemas.ts';
 import { type Parsed, parseBy, type Table, textBy, type Values } from './spec.ts';
 import { statisticsSettings } from './statistics.ts';
 import { stompSettings } from './stomp.ts';
@@ -35,6 +36,7 @@ export const owners = [
   { title: 'AMQP clients', table: amqpSettings },
   { title: 'HTTP', table: httpSettings },
   { title: "Kafka's clients", table: kafkaSettings },
+  { title: 'Schema registry', table: schemaSettings },
   { title: 'MQTT clients', table: mqttSettings },
   { title: 'STOMP clients', table: stompSettings },
   { title: 'Redis clients', table: redisSettings },

@@ -88,6 +88,7 @@ export const definitions = {
 const pathValues: Fields = {
   ...{ vhost: '/', queue: 'jobs', exchange: 'hub', source: 'hub', user: 'someone', component: 'notes', key: 'key' },
   ...{ limit: 'max-connections', check: 'port-listener', about: '1', within: '1', unit: 'days', pattern: '^w' },
+  schema: '1',
 };
 
 /** Values of the fields that a route's description names. Other fields are left out. */

@@ -69,6 +69,7 @@ const names: Record<string, string> = {
   ...{ vhost: '/', queue: 'orders', exchange: 'hub', source: 'hub', name: 'known', key: 'key', user: 'clerk' },
   ...{ policy: 'known', component: 'notes', topic: 'events', stream: 'parts', group: 'billing', id: 'none' },
   client: 'meter',
+  schema: '1',
   ...{ limit: 'max-connections', check: 'alarms', about: '1', within: '1', unit: 'days', pattern: 'o' },
 };
 const pathOf = (pattern: string, other: Readonly<Record<string, string>> = {}) =>
@@ -111,8 +112,9 @@ describe('an answer has the fields of its schema, and no others', () => {
   async function expectDescribed({ method, description }: DescribedRoute, path: string, body?: unknown) {
     const answer = await ask(method, path, body);
     expect(answer.status, `${path}: ${JSON.stringify(answer.body)}`).toBeLessThan(300);
+    const schema = description.answers[answer.status];
     // Parsing drops the fields that a schema does not name.
-    expect(v.parse(description.answers[answer.status]!, answer.body)).toEqual(answer.body);
+    expect(v.parse(schema === null ? v.undefined() : schema!, answer.body)).toEqual(answer.body);
     return answer.body;
   }
   const routeOf = (method: string, path: string) =>

@@ -24,6 +24,8 @@ import { mqttSessionRoutes } from './api/mqtt-session-routes.ts';
 import { openApiOf } from './api/openapi.ts';
 import { policyRoutes } from './api/policy-routes.ts';
 import { queueRoutes } from './api/queue-routes.ts';
+import type { SchemaRegistry } from './api/schema-registry.ts';
+import { schemaRoutes } from './api/schema-routes.ts';
 import { statisticsRoutes } from './api/statistics-routes.ts';
 import { streamRoutes } from './api/stream-routes.ts';
 import { toolRoutes } from './api/tool-routes.ts';
@@ -39,11 +41,15 @@ export interface RouteParts {
   readonly clients: SharedClients;
   readonly publishLimits: PublishLimits;
   readonly sealer: KeySealer;
+  readonly registry?: SchemaRegistry;
   /** The routes outside of /api/, which `/api/openapi` describes too. */
   readonly plainRoutes?: readonly DescribedRoute[];
 }
 
-export function apiRoutes(context: Context, { clients, publishLimits, sealer, plainRoutes = [] }: RouteParts): Route[] {
+export function apiRoutes(
+  context: Context,
+  { clients, publishLimits, sealer, registry, plainRoutes = [] }: RouteParts,
+): Route[] {
   let document: Description | null = null;
   const routes: Route[] = [
     ...[
@@ -72,6 +78,7 @@ export function apiRoutes(context: Context, { clients, publishLimits, sealer, pl
       auditRoutes,
     ].flatMap((some) => some(context)),
     ...messageRoutes(context, clients, publishLimits),
+    ...schemaRoutes(context, registry),
     ...accessKeyRoutes(context, sealer),
     route(
       'GET',

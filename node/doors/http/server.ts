@@ -60,6 +60,7 @@ function createUi(settings: Settings, sources: HttpSources): Ui {
     streamsMax: settings['http.live.streams.max'],
     streamsOfLoginMax: settings['http.live.streams.login.max'],
     answerLengthMax: settings['http.live.answer.bytes.max'],
+    hasSchemaRegistry: settings['schema.registry.url'] !== '',
   };
   return new Ui(options, {
     management: sources.management,

@@ -8,6 +8,7 @@ import type { Listener } from '../listener/listener.ts';
 import { answerAudits } from './api/audit-routes.ts';
 import { answerForClients } from './api/client-answers.ts';
 import { Context } from './api/context.ts';
+import { SchemaRegistry } from './api/schema-registry.ts';
 import type { Authentication } from './authentication.ts';
 import { Management } from './management.ts';
 import { plainRoutes } from './plain-routes.ts';
@@ -63,6 +64,7 @@ export function createManagement(settings: Settings, node: ManagedNode): Managem
     clients: node.clients,
     publishLimits,
     sealer: node.sealer,
+    registry: new SchemaRegistry(settings),
     plainRoutes,
   });
 }

@@ -169,6 +169,7 @@ describe('a secret in a file', () => {
       /default.password is already given at node.conf line 2$/,
     ],
     ['cluster.secret.file = /run/secrets/password', /^cluster.secret = \(hidden\) .*must be 16 to 256 characters/],
+    ['schema.registry.url = http://ann:s3cret@localhost', /^schema.registry.url = \(hidden\) .*without user/],
   ])('%s: is refused by name', (file, expected) => {
     expect(errorOf({ file, files })).toMatch(expected);
     expect(errorOf({ file, files })).not.toContain('s3cret');

@@ -41,6 +41,8 @@ export function describeMessage(
 ): Unwritten<Omit<Message, 'offset' | 'time'>> {
   const { exchange, routingKey, properties, body } = readStored(got.message);
   const { text, isBase64 } = textOfBytes(body.subarray(0, shownBytes), mayBeText);
+  // Among the headers, bytes look like a text of the same characters.
+  const key = properties.headers?.['x-kafka-key'];
   return {
     payload_bytes: body.length,
     redelivered: got.redelivered,
@@ -50,5 +52,6 @@ export function describeMessage(
     properties: propertiesAsJson(properties),
     payload: text,
     payload_encoding: isBase64 ? 'base64' : 'string',
+    ...(typeof key === 'object' && key !== null && 'bytes' in key ? { key_base64: key.bytes } : {}),
   };
 }

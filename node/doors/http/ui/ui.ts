@@ -27,6 +27,7 @@ export interface UiOptions extends LiveOptions {
   readonly answerLengthMax: number;
   /** A password may be a token of this size. */
   readonly tokenBytesMax: number;
+  readonly hasSchemaRegistry: boolean;
 }
 
 export interface UiSources {
@@ -114,6 +115,7 @@ export class Ui {
       tags: session?.principal.tags ?? [],
       provider: this.#sources.management()?.authentication.hasProvider ?? false,
       passwords: this.#sources.management()?.authentication.sessions.takesUsers ?? true,
+      schemas: session !== null && this.#options.hasSchemaRegistry,
     };
   }
 

@@ -112,7 +112,7 @@ function Finder({ vhost, name, kind }: Props) {
         ${!isRunning && progress?.cursor && html`<button class="btn small" onClick=${() => run(search.query, progress.cursor!)}>Continue</button>`}
         ${hasIds && html`<button class="btn small" disabled=${chosen.length === 0} onClick=${() => replay(path, chosen, replayed)}>Replay ${counted(chosen.length, 'message')}…</button>`}</div>`
     }</div>
-    <${Messages} label="Matches" messages=${matches} leading=${hasIds ? [choice, timeColumn] : recordColumns} /></div>`;
+    <${Messages} path=${path} label="Matches" messages=${matches} leading=${hasIds ? [choice, timeColumn] : recordColumns} /></div>`;
 }
 
 const timeColumn = {

@@ -158,7 +158,7 @@ function Look({ path, queue: { messages_ready: ready } }: { path: string; queue:
       <span class="muted small">The oldest ${looked}. They stay in the queue</span>
       <button class="btn small" onClick=${look}>Look again</button></div></div>
     ${problem !== null && html`<p class="pad error" role="alert">${problem}</p>`}
-    ${isEmpty ? html`<p class="pad muted">${ready ? 'New messages have arrived: look again.' : 'No message is ready.'}</p>` : html`<${Messages} messages=${messages} />`}</div>`;
+    ${isEmpty ? html`<p class="pad muted">${ready ? 'New messages have arrived: look again.' : 'No message is ready.'}</p>` : html`<${Messages} path=${path} messages=${messages} />`}</div>`;
 }
 
 function Dangers({ path, queue }: { path: string; queue: Queue }) {

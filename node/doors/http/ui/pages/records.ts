@@ -89,5 +89,5 @@ export function Records({ route, stream, title }: { route: Route; stream: Queue;
     ${problem !== null && html`<p class="pad error" role="alert">${problem}</p>`}
     ${records === null && problem === null && html`<p class="pad muted">Loading…</p>`}
     ${records?.length === 0 && html`<p class="pad muted">${asked === '' ? 'No records.' : 'There is no record from there on.'}</p>`}
-    ${records !== null && records.length > 0 && html`<${Messages} messages=${records} />`}</div>`;
+    ${records !== null && records.length > 0 && html`<${Messages} path=${path} messages=${records} />`}</div>`;
 }

@@ -19,6 +19,8 @@ export interface Session {
   readonly provider: boolean;
   /** True if users may sign in with a name and a password. */
   readonly passwords: boolean;
+  /** True if the node has the address of a schema registry. */
+  readonly schemas: boolean;
 }
 
 /** The session of this page; null: not loaded yet. */

@@ -1,0 +1,42 @@
+// Routes that give the readers of a queue or topic the schemas of a registry. A request chooses nothing of the registry's path but a number.
+
+import { BrokerError } from '../../../base/errors.ts';
+import type { Principal } from '../../../broker/api.ts';
+import { Rights } from '../../../broker/rights.ts';
+import { RecordSchema } from '../../../http-answers/index.ts';
+import { done, ok, type Route, route, whenDone } from '../../http-kit/routes.ts';
+import { badRequest } from '../../http-kit/values.ts';
+import type { Context } from './context.ts';
+import type { SchemaRegistry } from './schema-registry.ts';
+
+const described = (kind: string) => ({
+  about: `a [schema](schemas.md) by its id, for readers of the ${kind}. 204: no registry is set for the virtual host`,
+  answers: { 200: RecordSchema, ...whenDone },
+});
+
+export function schemaRoutes({ admin }: Context, registry?: SchemaRegistry): Route[] {
+  const answer = async (principal: Principal, vhost: string, name: string, id: string) => {
+    const { metadata } = admin;
+    const rights = new Rights(() => metadata.access, principal, admin.vhost(vhost));
+    const refused = rights.refusal('look at waiting messages', 'queue', name);
+    if (refused !== null) throw refused;
+    if (!metadata.queue(vhost, name) && !metadata.topics.find(vhost, name))
+      throw new BrokerError('not-found', `no queue or topic '${name}' in vhost '${vhost}'`);
+    if (!/^\d{1,10}$/.test(id)) throw badRequest('the id of a schema is a number of up to 10 digits');
+    return registry?.serves(vhost) ? ok(await registry.fetchSchema(Number(id))) : done;
+  };
+  return [
+    route(
+      'GET',
+      'queues/:vhost/:queue/schemas/:schema',
+      described('queue'),
+      ({ principal }, { vhost, queue, schema }) => answer(principal, vhost, queue, schema),
+    ),
+    route(
+      'GET',
+      'topics/:vhost/:topic/schemas/:schema',
+      described('topic'),
+      ({ principal }, { vhost, topic, schema }) => answer(principal, vhost, topic, schema),
+    ),
+  ];
+}
