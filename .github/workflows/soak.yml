@@ -24,6 +24,11 @@ jobs:
         with:
           go-version: stable
           cache-dependency-path: test/interop/go/go.sum
+      # The schema registry needs a later Java than Debian 12 has.
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: 21
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: npm ci
       - run: .ci/toolchains
