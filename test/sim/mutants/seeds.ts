@@ -181,4 +181,9 @@ export const seeds: Readonly<Record<string, number>> = {
   'compaction-passes-an-open-transaction': 107,
   'pending-offsets-are-hidden': 22,
   'late-end-ends-the-next-transaction': 57,
+  'partition-is-granted-before-it-is-free': 11,
+  'revoked-partition-is-not-stored': 184,
+  'heartbeat-is-answered-before-its-save': 169,
+  'earlier-epoch-commits-for-any-partition': 11,
+  'second-lost-answer-fences': 171,
 };
