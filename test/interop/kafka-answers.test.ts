@@ -10,11 +10,14 @@ import { initProducerId } from '../../node/doors/kafka/schemas/records.ts';
 import { createTopics } from '../../node/doors/kafka/schemas/topics.ts';
 import { classPath, KafkaBrokers } from '../bench/kafka-brokers.ts';
 import { Dice } from '../generated/dice.ts';
+import { awaitPartitions, describeGroup, type GroupState, withMembers } from '../generated/kafka/members.ts';
 import { generate } from '../generated/kafka/requests.ts';
 import { type Scene, setScene, speak } from '../generated/kafka/scene.ts';
 import { describeId, protocolOf, states, withProducer } from '../generated/kafka/transactions.ts';
 import { rawBatch, rawRecord, splitBatches, threeRecords } from '../support/batches.ts';
+import { GroupMember } from '../support/group-member.ts';
 import { type Case, plainCases, rules } from './kafka-brokers/cases.ts';
+import { memberCases } from './kafka-brokers/member-cases.ts';
 import { transactionCases } from './kafka-brokers/transaction-cases.ts';
 import { isMissing, source, useHarness } from './programs.ts';
 
@@ -27,16 +30,19 @@ const differences: readonly (readonly [row: string, pattern: RegExp])[] = [
   ['several wrong records in a batch', /^Produce .*\.recordErrors: 1 entries, 2 entries$/],
   ['fetch sessions', /^Fetch .*\(new session\) \.sessionId: 0, /],
   ['a request with a later leader epoch', /^Fetch .*\(later epoch\) .*\.errorCode: 0, 75$/],
-  ["a member's commit to a group that does not exist", /^(Txn)?OffsetCommit .*unknown group\) .*\.errorCode: 25, 22$/],
+  [
+    "a member's commit to a group that does not exist",
+    /^(Txn)?OffsetCommit .*unknown group\) .*\.errorCode: 25, (22|69)$/,
+  ],
   [
     'a commit with an empty group id; with an offset of 2^53 or more',
-    /^OffsetCommit .*\(empty group id\) .*\.errorCode: 24, 22$/,
+    /^OffsetCommit .*\(empty group id\) .*\.errorCode: 24, 69$/,
   ],
   ['the only member of a group joins with another protocol type', /^JoinGroup .*\(other type\) \.errorCode: 0, 23$/],
   ['a consumer that was assigned nothing', /^SyncGroup .*\.assignment: 0{20}, $/],
   [
     'authorized operations',
-    /^(DescribeGroups .*\.authorizedOperations: 328, 3400|DescribeCluster .*\.clusterAuthorizedOperations: 5376, 8096)$/,
+    /^((DescribeGroups|ConsumerGroupDescribe) .*\.authorizedOperations: 328, 3400|DescribeCluster .*\.clusterAuthorizedOperations: 5376, 8096)$/,
   ],
   ['the id after a trial of CreateTopics', /^CreateTopics .*\(trial\) \.topics\.topicId: undefined, OTHER_ID$/],
   ['a setting without a value in CreateTopics', /^CreateTopics .*\(setting without a value\) .*\.errorCode: 0, 40$/],
@@ -82,17 +88,47 @@ const differences: readonly (readonly [row: string, pattern: RegExp])[] = [
     'a first batch whose sequence is not 0, by Produce 12 after AddPartitionsToTxn',
     /^Produce 12 \(added, gap\) .*\.errorCode: 0, 45$/,
   ],
+  [
+    'a consumer joins a group whose members have the other `group.protocol`',
+    /^(ConsumerGroupHeartbeat 1 \(|JoinGroup \d \(group alone, )newcomer\) \.errorCode: 14, (0|79)$/,
+  ],
+  [
+    'ConsumerGroupHeartbeat of a member whose group is missing or classic',
+    /^ConsumerGroupHeartbeat \d \((ordinary|group unused, (brief|leave)|.*unknown group)\) \.errorCode: 25, 69$/,
+  ],
+  ['the interval of ConsumerGroupHeartbeat', /\.heartbeatIntervalMs: [13]000, 5000$/],
+  [
+    'the target assignment of a group',
+    /^(LeaveGroup .*|.*, leave)\) \.groupAfter\.(groupState: Reconciling, Assigning|assignmentEpoch: 4, 3|members\.targetAssignment\..*: 2 entries, 1 entries)$/,
+  ],
+  [
+    'a member joins again by ConsumerGroupHeartbeat under its id',
+    /\(group (alone, instance joins\) \.errorCode: 42, 0|static, instance joins\) \.errorCode: 0, 111|pattern, join\) .*\.subscribedTopicRegex: , .+)$/,
+  ],
+  [
+    'the numbers of epochs and generations',
+    /\(group unused, (no topics|empty pattern)\) .*Epoch: 2, 1$|^JoinGroup 3 \(group left, .*\.generationId: 4, 1$/,
+  ],
+  ['OffsetCommit before version 9 with `group.protocol=consumer`', /^OffsetCommit [28] \(group .*\.errorCode: 0, 35$/],
+  [
+    'OffsetFetch with an unknown member; with a wrong epoch',
+    /^OffsetFetch 9 \(group shared, (unknown member|epoch 2)\) \.groups\.errorCode: 0, (25|113)$/,
+  ],
+  [
+    'TxnOffsetCommit 5 with unknown partitions only',
+    /^TxnOffsetCommit 5 .*unknown (topic|partition)\) \.stateAfter: Ongoing, Empty$/,
+  ],
 ];
 
 /** Fields with times, addresses or texts for people. */
 const uncompared = /\.(errorMessage|batchIndexErrorMessage|host|clientHost|port|clusterId|logDir|documentation)$/;
 /** Fields that count beside an error. */
 const besideError =
-  /^(errorCode|name|topic|resourceName|topicId|partitionIndex|partitionId|index|groupId|recordErrors|stateAfter)$/;
+  /^(errorCode|name|topic|resourceName|topicId|partitionIndex|partitionId|index|groupId|recordErrors|stateAfter|groupAfter)$/;
 /** Fixed, because the table of differences is about these requests. */
 const seed = 48;
 const began = Date.now();
-const cases = [...plainCases, ...transactionCases];
+const cases = [...plainCases, ...transactionCases, ...memberCases];
 
 describe.skipIf(isMissing("Kafka's broker", { command: 'javap', args: [...classPath, 'kafka.Kafka'] }))(
   'Warren',
@@ -108,6 +144,9 @@ describe.skipIf(isMissing("Kafka's broker", { command: 'javap', args: [...classP
           'offsets.topic.num.partitions': 1,
           'transaction.state.log.num.partitions': 1,
           'transaction.abort.timed.out.transaction.cleanup.interval.ms': 100,
+          // Otherwise it depends on the time which heartbeat gets a new target.
+          'group.consumer.assignment.interval.ms': 0,
+          'group.consumer.assignor.offload.enable': 'false',
           'log.cleaner.enable': 'false',
           // The records of the scenes are old, and must stay.
           'log.initial.task.delay.ms': 3_600_000,
@@ -156,7 +195,11 @@ async function answersOf(kafkaPort: number): Promise<unknown[]> {
   return answers;
 }
 
-async function sceneOf({ title, operation, version, history }: Case, kafkaPort: number, name: string): Promise<Scene> {
+async function sceneOf(
+  { title, operation, version, history, members }: Case,
+  kafkaPort: number,
+  name: string,
+): Promise<Scene> {
   const isRuled = title.includes('ruled');
   if (isRuled) {
     const settings = Object.entries(rules).map(([key, value]) => ({ name: key, value }));
@@ -170,11 +213,22 @@ async function sceneOf({ title, operation, version, history }: Case, kafkaPort: 
   const batch = isRuled
     ? rawBatch(rawRecord({ key: 'k' }), 1, { time: Date.now() })
     : rawBatch(threeRecords(), 3, head);
-  const scene = await setScene({ kafkaPort }, name, 1, !operation.includes('Delete'), batch, 60_000);
+  const protocolType = title.includes('workers') ? 'connect' : 'consumer';
+  const scene = members
+    ? await sceneWithMembers(kafkaPort, name, members)
+    : await setScene({ kafkaPort }, name, 1, !operation.includes('Delete'), batch, 60_000, protocolType);
   return history === undefined ? scene : withProducer(scene, history, protocolOf(operation, version));
 }
 
-async function ask({ operation, api, version, given: fields, mistake }: Case, scene: Scene): Promise<unknown> {
+async function sceneWithMembers(kafkaPort: number, name: string, state: GroupState): Promise<Scene> {
+  const scene = await setScene({ kafkaPort }, name, 2, false);
+  // Kafka's coordinator may learn of the topic late, which raises the epoch of a group. So another group waits for it.
+  const scout = { groupId: `scout-${name}`, memberId: 'scout', subscribedTopicNames: [name] };
+  await speak(kafkaPort, (speaker) => awaitPartitions(new GroupMember(speaker, scout)));
+  return withMembers(scene, state);
+}
+
+async function ask({ operation, api, version, given: fields, mistake, members }: Case, scene: Scene): Promise<unknown> {
   const { producer } = scene;
   const known = producer ? { ...scene, producer: { ...producer, ...mistake?.(producer) } } : scene;
   const own = Object.entries(fields).map(([path, value]) => [path, value === 'TOPIC_ID' ? known.id : value]);
@@ -187,6 +241,7 @@ async function ask({ operation, api, version, given: fields, mistake }: Case, sc
   const answer = await speak(known.port, (speaker) => speaker.ask(api, version, request));
   const stateAfter =
     producer && (await speak(known.port, (speaker) => describeId(speaker, producer.transactionalId))).transactionState;
+  const groupAfter = members && (await describeGroup(known));
   const names = new Map<unknown, string>([
     [known.producer?.transactionalId, 'TRANSACTIONAL_ID'],
     [known.group, 'GROUP'],
@@ -205,12 +260,18 @@ async function ask({ operation, api, version, given: fields, mistake }: Case, sc
     // The list has the groups of all cases.
     if (operation === 'ListGroups' && key === 'groups')
       return (value as { groupId: string }[]).filter(({ groupId }) => groupId === known.group);
+    // Kafka lists members in the order of their hashes.
+    if (members && key === 'members') return (value as { memberId: string }[]).toSorted((a, b) => rank(a) - rank(b));
     if (key === 'configs' && Array.isArray(value)) return Object.fromEntries(value.map((one) => [one.name, one]));
     if (typeof value !== 'string' || value === '') return value;
-    return names.get(value) ?? (key === 'topicId' || key === 'memberId' ? 'OTHER_ID' : value);
+    return names.get(value) ?? (/^(topicId|memberId|leader)$/.test(key) ? 'OTHER_ID' : value);
   };
-  return answer === null ? 'disconnected' : JSON.parse(JSON.stringify({ ...Object(answer), stateAfter }, replace));
+  return answer === null
+    ? 'disconnected'
+    : JSON.parse(JSON.stringify({ ...Object(answer), stateAfter, groupAfter }, replace));
 }
+
+const rank = ({ memberId }: { memberId: string }) => ['ann', 'bob', 'cy'].indexOf(memberId);
 
 /** The producer's id and a marker's time differ, and so does the checksum. */
 function describeBatch(batch: Buffer) {

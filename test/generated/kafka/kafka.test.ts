@@ -14,6 +14,7 @@ import { afterwards } from '../afterwards.ts';
 import { useBench } from '../bench.ts';
 import { Dice, show } from '../dice.ts';
 import { type Call, type Caller, call, connect, type Outcome } from './caller.ts';
+import { describeGroup, forMembers, type GroupState, groupStates, withMembers } from './members.ts';
 import { apis, generate, listsOf, type Scale, scaledPrefix, type Terms, versionsOf } from './requests.ts';
 import { deleteAll, type Scene, setScene, speak } from './scene.ts';
 import { forTransactions, protocolOf, type Step, states, withProducer } from './transactions.ts';
@@ -31,6 +32,8 @@ const waiting = /^(Fetch|JoinGroup|SyncGroup|Produce)$/;
 const forEmptyGroups = /Delete/;
 /** These act otherwise beside a transaction. */
 const besideTransactions = /^(InitProducerId|Produce|Fetch|ListOffsets|Offset\w+|DeleteGroups|DeleteRecords)$/;
+/** These act otherwise in a group with the consumer protocol. */
+const besideMembers = /Group|^(Heartbeat|(Txn)?Offset\w+)$/;
 const patienceMilliseconds = 10;
 
 function createCall(name: string, api: Api, terms: Terms): Call & { readonly describe: () => string } {
@@ -59,6 +62,9 @@ const addProducer = (scene: Scene, history: readonly Step[] = states['open again
   vi.waitFor(() => withProducer(scene, history, protocol), { timeout: 60_000 });
 /** Takes a topic of its own, because an open transaction hides later records from the readers of the last test. */
 const leaveOpen = async () => addProducer(await setScene(bench(), 'left-open', 2, true));
+/** Each attempt has a new group. */
+const setMembers = (state: GroupState, topic = 'divided', partitions = 2) =>
+  vi.waitFor(async () => withMembers(await setScene(bench(), topic, partitions, false), state), { timeout: 60_000 });
 
 it('no request with boundary values or damage harms a node', async () => {
   const dice = new Dice(testSeed);
@@ -67,7 +73,9 @@ it('no request with boundary values or damage harms a node', async () => {
   for (const [name, api] of apis) {
     const known = forTransactions.test(name)
       ? await leaveOpen()
-      : await setScene(bench(), `topic-${dice.below(3)}`, 2, !forEmptyGroups.test(name));
+      : forMembers.test(name)
+        ? await setMembers('shared')
+        : await setScene(bench(), `topic-${dice.below(3)}`, 2, !forEmptyGroups.test(name));
     for (const version of versionsOf(api)) {
       const outcome = await send(known.port, 'guest', createCall(name, api, { dice, known, version, oddness: 0 }));
       if (outcome === 'accepted') accepted.set(name, accepted.get(name)! + 1);
@@ -130,6 +138,34 @@ async function expectNothingOpen(scene: Scene): Promise<void> {
   });
 }
 
+it('no request in any state of a group with the consumer protocol harms a node, or gives a partition to two members', async () => {
+  const dice = new Dice(testSeed);
+  const others = apis.filter(([name]) => besideMembers.test(name));
+  const beat = apis.find(([name]) => name === 'ConsumerGroupHeartbeat')!;
+  const join = { [`${beat[0]}.memberEpoch`]: 0, [`${beat[0]}.topicPartitions`]: [] };
+  const beats: Outcome[] = [];
+  for (const state of Object.keys(groupStates) as GroupState[]) {
+    const scene = await addProducer(await setMembers(state), states.new, 2);
+    let known = scene;
+    for (let round = 0; round < requestsPerState; round++) {
+      const [name, api] = dice.chance(0.6) ? beat : dice.pick(others);
+      const [version, given] = [dice.pick(versionsOf(api)), dice.chance(0.3) ? join : {}];
+      const request = createCall(name, api, { dice, known, version, given, oddness: dice.pick([0.02, 0.1, 0.2]) });
+      const describe = () => `after ${state}: ${request.describe()}`;
+      const outcome = await send(known.port, 'anonymous', { ...request, describe });
+      if (api === beat[1]) beats.push(outcome);
+      const { members } = await describeGroup(scene);
+      const held = members
+        .flatMap(({ assignment }) => assignment.topicPartitions)
+        .flatMap(({ topicId, partitions }) => partitions.map((partition) => `${topicId} ${partition}`));
+      expect(held, describe()).toEqual([...new Set(held)]);
+      const member = dice.pick(['ann', 'ann', 'bob']);
+      known = { ...scene, member, generation: members.find(({ memberId }) => memberId === member)?.memberEpoch ?? 1 };
+    }
+  }
+  expect(beats.filter((outcome) => outcome === 'accepted').length).toBeGreaterThan(beats.length / 10);
+});
+
 it('no request with a list of the greatest length harms a node', async () => {
   const dice = new Dice(testSeed);
   const itemsMax = defaultSettings()['kafka.request.items.max'];
@@ -143,7 +179,9 @@ it('no request with a list of the greatest length harms a node', async () => {
   for (let round = 0; round < scaledRounds; round++) {
     const path = paths.splice(dice.below(paths.length), 1)[0]!;
     const { name, api, version, items } = dice.pick(lists.filter((list) => list.path === path));
-    const scene = await setScene(bench(), `${scaledPrefix}wide`, widePartitions, !forEmptyGroups.test(name));
+    const scene = forMembers.test(name)
+      ? await setMembers('revoking', `${scaledPrefix}wide`, widePartitions)
+      : await setScene(bench(), `${scaledPrefix}wide`, widePartitions, !forEmptyGroups.test(name));
     const known = forTransactions.test(name) ? await addProducer(scene) : scene;
     const names = dice.pick(['distinct', 'distinct', 'repeated', 'repeated', 'long'] as const);
     const scale: Scale = { path, names, count: names === 'long' ? 100 : Math.floor((itemsMax - 10) / items) };
@@ -179,9 +217,11 @@ it('no request harms a node without a majority', async () => {
   const dice = new Dice(testSeed);
   const plain = await setScene(bench(), 'topic-0', 2, true);
   const open = await leaveOpen();
+  const revoking = await setMembers('revoking');
   const requests = apis.flatMap(([name, api]) =>
     versionsOf(api).map((version) => {
-      const known = forTransactions.test(name) || (besideTransactions.test(name) && dice.chance(0.5)) ? open : plain;
+      const usual = forMembers.test(name) ? revoking : plain;
+      const known = forTransactions.test(name) || (besideTransactions.test(name) && dice.chance(0.5)) ? open : usual;
       return createCall(name, api, { dice, known, version, oddness: dice.pick([0, 0.1]) });
     }),
   );

@@ -65,6 +65,7 @@ export interface Terms {
 
 export const scaledPrefix = 'many-';
 const settingNames = settingsShown({}, { age: 0, bytes: 0, compaction: null }, 1).map(({ name }) => name);
+const patterns = ['.*', '(.*)*x', '(.?){1000}', '((a{99}){99}){99}', '(', '\\pL+-\\d'];
 const headerNames = ['content-type', 'expiration', 'priority', 'timestamp', 'x-death', 'x-delay', 'x-kafka-key', 'CC'];
 
 /** By the end of a field's path; the first match counts. Other fields are 0, false, empty or null. */
@@ -85,12 +86,19 @@ const ordinary: readonly (readonly [path: RegExp, value: (terms: Terms) => unkno
   [/\.resources.resourceType$/, () => 2],
   [/\.(protocols.name|protocolName)$/, () => 'range'],
   [/\.protocolType$/, () => 'consumer'],
-  [/\.(name|topic|topicNames|resourceName|resourceNameFilter)$/, ({ dice, known }) => dice.pick(known.topics)],
-  [/^Fetch.*\.topicId$/, ({ known }) => known.id],
-  [/\.(groupId|groups|groupsNames|key)$/, ({ known }) => known.group],
+  [
+    /\.(name|topic|topicNames|subscribedTopicNames|resourceName|resourceNameFilter)$/,
+    ({ dice, known }) => dice.pick(known.topics),
+  ],
+  [/^(Fetch|Consumer).*\.topicId$/, ({ known }) => known.id],
+  [/\.(groupIds?|groups|groupsNames|key)$/, ({ known }) => known.group],
   [/\.memberId$/, ({ known }) => known.member],
   [/\.generationId(OrMemberEpoch)?$/, ({ known }) => known.generation],
-  [/^JoinGroup.sessionTimeoutMs$/, () => 60_000],
+  [/\.memberEpoch$/, (terms) => near(terms.known.generation, terms)],
+  [/\.instanceId$/, ({ dice, oddness }) => (dice.chance(oddness) ? 'desk' : null)],
+  [/\.serverAssignor$/, ({ dice, oddness }) => (dice.chance(oddness) ? 'range' : null)],
+  [/\.subscribedTopicRegex$/, ({ dice, oddness }) => (dice.chance(oddness) ? dice.pick(patterns) : null)],
+  [/^(JoinGroup.session|Consumer.*rebalance)TimeoutMs$/, () => 60_000],
   [/\.(acks|timestamp)$/, () => -1],
   [/\.(maxBytes|partitionMaxBytes)$/, () => 1_000_000],
   [/\.count$/, () => 3],

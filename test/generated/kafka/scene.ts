@@ -27,6 +27,7 @@ export const setScene = (
   hasMember: boolean,
   batch = rawBatch(threeRecords(), 3),
   rebalance = 0,
+  protocolType = 'consumer',
 ): Promise<Scene> =>
   insist(bench.kafkaPort, async (speaker) => {
     const topics = [{ name, numPartitions: partitions, replicationFactor: -1, assignments: [], configs: [] }];
@@ -46,7 +47,9 @@ export const setScene = (
       coordinatorKeys: [],
     }))!;
     expect(errorCode).toBe(0);
-    const joined = await speak(port, (coordinator) => fillGroup(coordinator, group, name, hasMember, rebalance));
+    const joined = await speak(port, (coordinator) =>
+      fillGroup(coordinator, group, name, hasMember, rebalance, protocolType),
+    );
     const asks = {
       allowAutoTopicCreation: false,
       includeClusterAuthorizedOperations: false,
@@ -56,7 +59,14 @@ export const setScene = (
     return { topics: [name], id: topicId, group, port, ...joined };
   });
 
-async function fillGroup(speaker: KafkaSpeaker, group: string, topic: string, hasMember: boolean, rebalance: number) {
+async function fillGroup(
+  speaker: KafkaSpeaker,
+  group: string,
+  topic: string,
+  hasMember: boolean,
+  rebalance: number,
+  protocolType: string,
+) {
   const outsider = { groupId: group, memberId: '', groupInstanceId: null };
   const topics = [
     {
@@ -76,7 +86,7 @@ async function fillGroup(speaker: KafkaSpeaker, group: string, topic: string, ha
   if (!hasMember) return { member: '', generation: -1 };
   const wishes = {
     reason: null,
-    protocolType: 'consumer',
+    protocolType,
     protocols: [{ name: 'range', metadata: Buffer.alloc(10_000) }],
   };
   const { memberId, generationId } = (await speaker.ask(joinGroup, 1, {

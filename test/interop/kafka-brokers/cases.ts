@@ -2,6 +2,7 @@
 
 import { operations } from '../../../node/doors/kafka/apis.ts';
 import type { Api } from '../../../node/doors/kafka/schemas/api.ts';
+import type { GroupState } from '../../generated/kafka/members.ts';
 import { type Producer, versionsOf } from '../../generated/kafka/requests.ts';
 import { forTransactions, type Step } from '../../generated/kafka/transactions.ts';
 import { rawBatch, rawRecord } from '../../support/batches.ts';
@@ -16,17 +17,20 @@ export interface Case {
   /** The steps of a transactional producer before the request. */
   readonly history?: readonly Step[];
   readonly mistake?: (producer: Producer) => Partial<Producer>;
+  /** With it, the group has the consumer protocol. */
+  readonly members?: GroupState;
 }
 
 export type Fields = Readonly<Record<string, unknown>>;
 export type Operation = keyof typeof operations;
 
-const unknownId = 'ab'.repeat(16);
+export const unknownId = 'ab'.repeat(16);
 export const nowhere = {
   'unknown topic': { 'topics.name': 'unknown' },
   'unknown partition': { 'topics.partitions.partitionIndex': 7 },
 };
 export const strangers = { 'unknown group': { groupId: 'unknown' }, 'unknown member': { memberId: 'unknown' } };
+export const newcomer = { memberId: 'cy', memberEpoch: 0, topicPartitions: [] };
 const outdated = { ...strangers, 'old generation': { generationId: 0 }, 'empty group id': { groupId: '' } };
 const setting = (list: string, name: string, value: string) => ({
   [`${list}.configs.name`]: name,
@@ -100,7 +104,7 @@ const usual: Partial<Record<Operation, Fields>> = {
   },
 };
 
-/** `TOPIC_ID` stands for the id of the case's topic. The topic of a title with "ruled" has the settings `rules`. */
+/** `TOPIC_ID` stands for the id of the case's topic. The topic of a title with "ruled" has the settings `rules`; a group of "workers" is not one of consumers. */
 const variants: Partial<Record<Operation, Readonly<Record<string, Fields>>>> = {
   Produce: {
     'unknown topic': { 'topicData.name': 'unknown' },
@@ -162,6 +166,7 @@ const variants: Partial<Record<Operation, Readonly<Record<string, Fields>>>> = {
     'no protocols': { protocols: [] },
   },
   Heartbeat: outdated,
+  ConsumerGroupHeartbeat: { newcomer, 'newcomer among workers': newcomer },
   SyncGroup: { ...outdated, 'other protocol': { protocolName: 'other' } },
   LeaveGroup: { 'unknown group': strangers['unknown group'], 'unknown member': { 'members.memberId': 'unknown' } },
   DescribeGroups: { 'unknown group': { groups: ['unknown'] }, operations: { includeAuthorizedOperations: true } },
