@@ -48,7 +48,7 @@ const inJava = (name: string, folder: string, file = 'java/KafkaRound.java') =>
     args: ['-cp', classPathOf(folder), source(file)],
   }));
 
-/** For a program that needs KafkaOutput.java: Java 17 runs only single files from their source. */
+/** For a program that starts several times, or needs KafkaOutput.java: Java 17 runs only single files from their source. */
 const compiled = (name: string, folder: string, file: string) =>
   client(name, hasClass(folder, 'org.apache.kafka.clients.admin.Admin'), () => {
     const classes = mkdtempSync(join(tmpdir(), 'warren-kafka-'));
@@ -84,33 +84,54 @@ const inKafkajs = (file: string) =>
     args: [source(`kafka/${file}`), packages],
   }));
 
-/** Each takes the nodes' addresses and a name, and asks for `kill 1`, `start 1` while it writes, and `kill 2`, `start 2` while it reads. */
-export const kafkaClients = [
-  inPython('confluent-kafka, on librdkafka', 'confluent_kafka', 'confluent_round.py'),
-  inPython('kafka-python', 'kafka', 'kafka_round.py'),
-  inKafkajs('kafkajs-round.js'),
+const inPlatformatic = (file: string) =>
   client(
     '@platformatic/kafka',
     { command: laterNode, args: ['-e', `import(${JSON.stringify(platformatic)})`] },
     () => ({
       command: laterNode,
-      args: [source('kafka/platformatic-round.js'), packages],
+      args: [source(`kafka/${file}`), packages],
     }),
-  ),
+  );
+
+/** Each takes the nodes' addresses and a name, and asks for `kill 1`, `start 1` while it writes, and `kill 2`, `start 2` while it reads. */
+export const kafkaClients = [
+  inPython('confluent-kafka, on librdkafka', 'confluent_kafka', 'confluent_round.py'),
+  inPython('kafka-python', 'kafka', 'kafka_round.py'),
+  inKafkajs('kafkajs-round.js'),
+  inPlatformatic('platformatic-round.js'),
   inGo('franz-go', 'kafka'),
   inGo('Sarama', 'sarama'),
   inJava('Java 3.9', 'java'),
   inJava('Java 4.4', 'kafka-jvm'),
 ];
 
+/** kafka-groups.test.ts describes these programs. `hasPatterns`: the client can leave a pattern to the coordinator. */
+export const kafkaMembers = [
+  { ...inPlatformatic('platformatic-member.js'), hasPatterns: false },
+  { ...compiled('Java 3.9', 'java', 'java/KafkaMember.java'), hasPatterns: false },
+  { ...compiled('Java 4.4', 'kafka-jvm', 'java/KafkaMember.java'), hasPatterns: true },
+  { ...inGo('franz-go', 'kafka-member'), hasPatterns: true },
+  { ...inPython('librdkafka', 'confluent_kafka', 'confluent_member.py'), hasPatterns: true },
+];
+
+const withConsumerProtocol = ({ name, isAbsent, prepare }: ReturnType<typeof client>) => ({
+  name: `${name} KIP-848`,
+  isAbsent,
+  prepare: (): Command => ({ ...prepare(), environment: { GROUP_PROTOCOL: 'consumer' } }),
+});
+
 /** kafka-transactions.test.ts describes these programs. */
 export const kafkaTransformers = [
   inPython('librdkafka', 'confluent_kafka', 'confluent_transform.py'),
+  withConsumerProtocol(inPython('librdkafka', 'confluent_kafka', 'confluent_transform.py')),
   inKafkajs('kafkajs-transform.js'),
   inGo('franz-go', 'kafka-transform'),
+  withConsumerProtocol(inGo('franz-go', 'kafka-transform')),
   inGo('Sarama', 'sarama-transform'),
   compiled('Java 3.9', 'java', 'java/KafkaTransform.java'),
-  compiled('Java 4.4', 'kafka-jvm', 'java/KafkaTransform.java'),
+  // Streams has this version with the classic protocol.
+  withConsumerProtocol(compiled('Java 4.4', 'kafka-jvm', 'java/KafkaTransform.java')),
   compiled('Streams', 'kafka-jvm', 'kafka-jvm/StreamsTransform.java'),
   compiled('Spring', 'spring-kafka', 'spring-kafka/SpringTransform.java'),
 ];

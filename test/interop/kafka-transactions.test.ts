@@ -9,13 +9,16 @@ import { connect } from 'amqplib';
 import kafkajs, { type Admin } from 'kafkajs';
 import { expect, onTestFinished, test } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
+import { listGroups } from '../../node/doors/kafka/schemas/groups.ts';
 import { ownEpochSince } from '../../node/doors/kafka/schemas/transactions.ts';
+import { speak } from '../generated/kafka/scene.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
 import { fetchOnce, TransactionalClient } from '../support/transactional-client.ts';
 import { until } from './brokers.ts';
 import { classPathOf, hasClass, kafkaTransformers, transactionalProducers } from './kafka-clients.ts';
+import { feedDuring } from './kafka-feed.ts';
 import { delayFirstEnd } from './kafka-late-end.ts';
-import { isMissing, type Program, source, useHarness } from './programs.ts';
+import { isMissing, linesAfter, type Program, source, useHarness } from './programs.ts';
 
 const free = await freePorts(18);
 const [ports, outsidePorts, proxyPorts] = [free.slice(0, 3), free.slice(3, 6), free.slice(6, 9)];
@@ -30,6 +33,7 @@ const harness = useHarness({
 });
 const servers = ports.map(addressOf);
 const partitions = [0, 1, 2];
+const inputs = partitions.map((partition) => `inputs-${partition}`);
 const speakTo = (node: number) => new KafkaSpeaker(ports[node - 1]!);
 
 async function administer<T>(act: (admin: Admin) => Promise<T>): Promise<T> {
@@ -73,31 +77,6 @@ for (const { name, version, isAbsent, prepare } of transactionalProducers)
     expect(delivered.map((one) => (one < ownEpochSince.endTxn ? 1 : 2))).toEqual([version]);
   });
 
-/** Writes the numbers from `first` on to each partition of `inputs`, by the node of this index, until `work` ends. Returns the next number. */
-async function feedDuring(
-  index: number,
-  first: number,
-  work: (next: () => number) => Promise<unknown>,
-): Promise<number> {
-  const connection = await connect(harness().urls[index]!);
-  const channel = await connection.createConfirmChannel();
-  let next = first;
-  const timer = setInterval(() => {
-    for (const partition of partitions) channel.sendToQueue(`inputs-${partition}`, Buffer.from(`${next}`));
-    next++;
-  }, 100);
-  try {
-    await work(() => next).finally(() => clearInterval(timer));
-    await channel.waitForConfirms();
-  } finally {
-    await connection.close();
-  }
-  return next;
-}
-
-const linesAfter = ({ lines }: Program, prefix: string) =>
-  lines.filter((line) => line.startsWith(prefix)).map((line) => line.slice(prefix.length));
-
 /** Each of the `count` inputs of each partition is once in the committed output, in order, and nothing else is. */
 async function judge(topic: string, program: Program, count: number): Promise<void> {
   const expected = Array.from({ length: count }, (_, number) => `out-${number}`);
@@ -122,11 +101,11 @@ test.skipIf(transformers.length === 0)(
   'clients transform each input once while nodes die',
   { timeout: 400_000 },
   async () => {
-    const topics = transformers.map(({ name }) => name.replace(' ', ''));
+    const topics = transformers.map(({ name }) => name.replaceAll(' ', ''));
     const commands = transformers.map(({ prepare }) => prepare());
     await createTopics('inputs', ...topics);
-    const programs = commands.map(({ command, args }, at) =>
-      harness().start({ command, args: [...args, servers.join(), 'inputs', topics[at]!] }),
+    const programs = commands.map((command, at) =>
+      harness().start({ ...command, args: [...command.args, servers.join(), 'inputs', topics[at]!] }),
     );
     onTestFinished(() => {
       for (const [at, program] of programs.entries())
@@ -140,10 +119,10 @@ test.skipIf(transformers.length === 0)(
         }),
       );
 
-    let count = await feedDuring(0, 0, (next) => until(() => next() > 0));
+    let count = await feedDuring(harness().urls[0]!, inputs, 0, (next) => until(() => next() > 0));
     await awaitOutput(0);
     for (const victim of [0, 1, 2, 0])
-      count = await feedDuring((victim + 1) % 3, count, async (next) => {
+      count = await feedDuring(harness().urls[(victim + 1) % 3]!, inputs, count, async (next) => {
         await awaitOutput(next());
         await harness().kill(victim);
         await awaitOutput(next());
@@ -151,6 +130,12 @@ test.skipIf(transformers.length === 0)(
       });
     await awaitOutput(count - 1);
     await Promise.all(programs.map((program, at) => judge(topics[at]!, program, count)));
+    const listConsumerGroups = async () => {
+      const asked = { statesFilter: [], typesFilter: ['consumer'] };
+      const lists = await Promise.all(ports.map((port) => speak(port, (speaker) => speaker.ask(listGroups, 5, asked))));
+      return lists.flatMap((list) => list!.groups.map(({ groupId }) => groupId)).sort();
+    };
+    await expect.poll(listConsumerGroups).toEqual(topics.filter((topic) => topic.endsWith('KIP-848')).sort());
   },
 );
 

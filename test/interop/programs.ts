@@ -91,14 +91,22 @@ export interface Program {
   wrote(text: string): Promise<void>;
   /** Resolves with all lines when the program has ended by itself with exit code 0. */
   finished(): Promise<readonly string[]>;
+  /** The command, its lines and its last errors. */
+  report(): string;
+  endInput(): void;
   /** Sends SIGKILL; resolves when the program has ended. */
   kill(): Promise<void>;
 }
+
+export const linesAfter = ({ lines }: Program, prefix: string): string[] =>
+  lines.filter((line) => line.startsWith(prefix)).map((line) => line.slice(prefix.length));
 
 export interface Harness {
   readonly urls: readonly string[];
   /** Addresses of the management API, one for each node. */
   readonly http: readonly string[];
+  /** All that the nodes have logged; empty for RabbitMQ's. */
+  logs(): string;
   start(command: Command): Program;
   /** Kills the node of this index by `kill -9`; it is restarted after the test. */
   kill(index: number): Promise<void>;
@@ -123,12 +131,21 @@ export function useHarness(options: LocalClusterOptions = {}): () => Harness {
     const program = start({ ...command, args: [...command.args, nodes.urls().join(','), uniqueName('round')] });
     expect(await program.finished()).toEqual(roundLines);
   };
-  return () => ({ urls: nodes.urls(), http: nodes.http(), start, kill: nodes.kill, repair: nodes.repair, round });
+  return () => ({
+    urls: nodes.urls(),
+    http: nodes.http(),
+    logs: nodes.logs,
+    start,
+    kill: nodes.kill,
+    repair: nodes.repair,
+    round,
+  });
 }
 
 interface Nodes {
   urls(): readonly string[];
   http(): readonly string[];
+  logs(): string;
   kill(index: number): Promise<void>;
   /** Restarts all nodes. */
   repair(): Promise<void>;
@@ -139,6 +156,7 @@ function useOwnNodes(options: LocalClusterOptions): Nodes {
   return {
     urls: () => cluster().urls,
     http: () => cluster().nodes.map((node) => node.http),
+    logs: () => cluster().output(Number.POSITIVE_INFINITY),
     kill: (index) => cluster().nodes[index]!.kill('SIGKILL'),
     async repair() {
       for (const node of cluster().nodes) if (!node.isRunning) node.start();
@@ -169,6 +187,7 @@ function useForeignNodes(): Nodes {
   return {
     urls: () => targets.map(({ username, password }, i) => `amqp://${username}:${password}@127.0.0.1:${ports[i]}`),
     http: () => targets.map(({ hostname, port }) => `http://${hostname}:${Number(port) + managementPortDistance}`),
+    logs: () => '',
     async kill(index) {
       await ready;
       open[index]!.server.close();
@@ -240,6 +259,8 @@ export function startProgram(
       if (ending !== 0) expect.fail(`failed: ${told()}`);
       return lines;
     },
+    report: told,
+    endInput: () => void child.stdin.end(),
     async kill() {
       child.kill('SIGKILL');
       await wait(() => ending !== null);

@@ -10,7 +10,9 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 
 class KafkaOutput {
   static Map<String, Object> consumerSettings(String servers, String group) {
-    Map<String, Object> settings = new HashMap<>(Map.of("bootstrap.servers", servers, "group.id", group, "session.timeout.ms", "10000"));
+    Map<String, Object> settings = new HashMap<>(Map.of("bootstrap.servers", servers, "group.id", group));
+    if ("consumer".equals(System.getenv("GROUP_PROTOCOL"))) settings.put("group.protocol", "consumer");
+    else settings.put("session.timeout.ms", "10000");
     settings.putAll(Map.of("isolation.level", "read_committed", "enable.auto.commit", "false", "auto.offset.reset", "earliest"));
     settings.putAll(Map.of("key.deserializer", StringDeserializer.class, "value.deserializer", StringDeserializer.class));
     return settings;

@@ -58,7 +58,8 @@ threading.Thread(target=read_output, daemon=True).start()
 # The manual has the reason for the idle time.
 producer = Producer({**common, "transactional.id": name, "connections.max.idle.ms": 5000})
 producer.init_transactions()
-consumer = Consumer({**reading, "group.id": name, "session.timeout.ms": 10000})
+membership = {"group.protocol": "consumer"} if os.getenv("GROUP_PROTOCOL") == "consumer" else {"session.timeout.ms": 10000}
+consumer = Consumer({**reading, **membership, "group.id": name})
 consumer.subscribe([source])
 numbers = itertools.count()
 while True:

@@ -37,6 +37,9 @@ func main() {
 		}
 	}()
 
+	if os.Getenv("GROUP_PROTOCOL") == "consumer" {
+		common = append(common, kgo.ServerSideBalancer())
+	}
 	session := must(kgo.NewGroupTransactSession(append(common,
 		kgo.TransactionalID(name), kgo.ConsumerGroup(name), kgo.ConsumeTopics(source), kgo.SessionTimeout(10*time.Second))...))
 	for number := 0; ; {
