@@ -54,10 +54,6 @@ const differences: readonly (readonly [row: string, pattern: RegExp])[] = [
     'settings that Kafka 4 has removed',
     /\.configs\.message\.(downconversion\.enable|format\.version|timestamp\.difference\.max\.ms): an answer, undefined$/,
   ],
-  [
-    '`errors.deadletterqueue.group.enable`, `max.decompressed.message.bytes`, `remote.copy.lag.*`',
-    /\.configs\.(errors\.deadletterqueue\.group\.enable|max\.decompressed\.message\.bytes|remote\.copy\.lag\.(bytes|ms)): undefined, an answer$/,
-  ],
   ['sizes in DescribeLogDirs', /^DescribeLogDirs .*\.(partitionSize: \d+|totalBytes: -1|usableBytes: -1), \d+$/],
   ['InitProducerId while a transaction is open', /^InitProducerId 5 \((added|open).*\.errorCode: (0|90), 51$/],
   [
