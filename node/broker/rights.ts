@@ -66,6 +66,11 @@ export class Rights {
     return this.#uid === null ? null : (this.#principal.grant ?? null);
   }
 
+  /** The user, and the scopes of its token. */
+  get identity(): string {
+    return JSON.stringify([this.#principal.user, this.#grant?.scopes]);
+  }
+
   /** The user has a new token. */
   renew(principal: Principal): void {
     this.#principal = principal;

@@ -149,6 +149,12 @@ export const kafkaSettings = {
     200_000,
     'partitions that the members of one group with group.protocol=consumer subscribe to',
   ),
+  'kafka.groups.bytes.max': bytes(
+    16 * MiB,
+    64 * KiB,
+    1 * GiB,
+    'all groups with group.protocol=consumer that a process coordinates; a partition counts 32 bytes, and takes about 25 times that of memory',
+  ),
   'kafka.group.pattern.size.max': integer(
     2_000,
     100,

@@ -174,7 +174,8 @@ export interface TopicRecord {
 
 export interface BrokerTopics {
   readonly clusterId: string;
-  readonly user: string;
+  /** Sessions with the same one have the same rights. */
+  readonly identity: string;
   /** Changes when topics or permissions may have changed. */
   readonly version: string;
   /** False until the upgrade to this release is finished. Until then topics have no ids, and keep no `defaults` but Kafka's. */

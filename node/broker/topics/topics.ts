@@ -62,8 +62,8 @@ export class SessionTopics implements BrokerTopics {
   get clusterId(): string {
     return this.#session.broker.cluster.clusterId;
   }
-  get user(): string {
-    return this.#session.info.principal.user;
+  get identity(): string {
+    return this.#session.rights.identity;
   }
   get version(): string {
     const { topologyVersion, access } = this.#session.broker.cluster.metadata;

@@ -65,6 +65,7 @@ export const kafkaOptions = (settings: Settings, host: string) => ({
       Math.floor(settings['kafka.group.session.milliseconds'] / 3),
     ),
     partitionsMax: settings['kafka.group.partitions.max'],
+    totalBytesMax: settings['kafka.groups.bytes.max'],
     patternSizeMax: settings['kafka.group.pattern.size.max'],
   },
   transactions: {

@@ -51,6 +51,14 @@ export class Turns {
     });
   }
 
+  /** Runs `work` at once, for a request that goes on after a wait. Its time counts for this turn. */
+  count<T>(work: () => T): T {
+    const began = this.#clock.now();
+    const result = work();
+    this.#worked += this.#clock.now() - began;
+    return result;
+  }
+
   /** Takes all further steps. */
   finish(steps: Iterator<void>): Promise<void> {
     return new Promise((resolve, reject) =>
@@ -82,9 +90,7 @@ export class Turns {
         this.#worked = 0;
         return clock.nextTurn(() => this.#proceed());
       }
-      const began = clock.now();
-      if (this.#waiting[this.#at]!()) this.#at++;
-      this.#worked += clock.now() - began;
+      if (this.count(this.#waiting[this.#at]!)) this.#at++;
       // `shift` would move all tasks of a long list each time.
       if (2 * this.#at < this.#waiting.length) continue;
       this.#waiting = this.#waiting.slice(this.#at);

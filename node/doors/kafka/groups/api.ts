@@ -81,10 +81,11 @@ export interface GroupLimits {
   readonly bytesMax: number;
   /** A new classic group waits this long for further members. */
   readonly delayMilliseconds: number;
-  /** These four are for the consumer protocol. Classic members choose their own times, and divide the partitions themselves. */
+  /** The rest is for the consumer protocol. Classic members choose their own times, and divide the partitions themselves. */
   readonly sessionMilliseconds: number;
   readonly heartbeatMilliseconds: number;
   readonly partitionsMax: number;
+  readonly totalBytesMax: number;
   readonly patternSizeMax: number;
 }
 

@@ -20,9 +20,9 @@ import type {
 } from '../../../broker/consumer-groups/api.ts';
 import { cutText } from '../../../message/table.ts';
 import { ErrorCode } from '../errors.ts';
-import type { GroupContext, GroupLimits, SavedGroup } from './api.ts';
+import type { GroupLimits, SavedGroup } from './api.ts';
 import { ClassicGroup } from './classic-group.ts';
-import { ConsumerGroup } from './consumer/group.ts';
+import { type ConsumerContext, ConsumerGroup } from './consumer/group.ts';
 
 const tickMilliseconds = 200;
 /** The id of a member begins with so much of its client's name. */
@@ -55,7 +55,7 @@ interface Held {
   readonly name: string;
   readonly slot: GroupSlot;
   readonly term: number;
-  readonly context: GroupContext;
+  readonly context: ConsumerContext;
   group: Group;
   /** The version that is stored once all commands of this node are done. */
   version: number;
@@ -128,9 +128,10 @@ export class Coordinator implements LiveGroups {
 
   #open(slot: GroupSlot, term: number, name: string, stored: StoredGroup | undefined): Held {
     const { clock, limits, unique } = this.#context;
-    const context: GroupContext = {
+    const context: ConsumerContext = {
       limits,
       save: (saved) => this.#contained<ErrorCode>(slot.vhost, name, this.#save(held, saved), ErrorCode.notCoordinator),
+      totalBytes: () => this.#totalBytes(),
       now: () => clock.now(),
       newId: (client) => `${cutText(client, clientBytesMax)}-${unique()}`,
     };
@@ -171,6 +172,12 @@ export class Coordinator implements LiveGroups {
         resolve(outcome === 'full' && hasRows ? ErrorCode.groupMaxSizeReached : ErrorCode.notCoordinator);
       }),
     );
+  }
+
+  #totalBytes(): number {
+    let bytes = 0;
+    for (const { group } of this.#groups.values()) if (group.type === 'consumer') bytes += group.bytes;
+    return bytes;
   }
 
   #isHeld(held: Held): boolean {

@@ -15,7 +15,7 @@ import {
   wishOf,
 } from '../groups/consumer/group.ts';
 import { byTopic, partitionOf } from '../groups/consumer/partitions.ts';
-import type { Lookup, Wish } from '../groups/consumer/subscription.ts';
+import { digestOf, type Lookup, type Wish } from '../groups/consumer/subscription.ts';
 import * as refuse from '../refusals.ts';
 import { noPause, operationsUnknown } from '../schemas/api.ts';
 import type { consumerGroupDescribe, consumerGroupHeartbeat } from '../schemas/consumer-groups.ts';
@@ -33,6 +33,7 @@ export const answerConsumerHeartbeat: HandlerOf<typeof consumerGroupHeartbeat> =
   const told = refusalOf(client, request, version) ?? (await tell(client, request.groupId, beatOf(client, request)));
   if ('error' in told)
     return refuse.consumerGroupHeartbeat(request, { errorCode: told.error, errorMessage: told.message });
+  if (told.warning !== undefined) client.warnOnce({ group: request.groupId }, told.warning);
   const { member: memberId, epoch: memberEpoch, intervalMilliseconds: heartbeatIntervalMs, assignment } = told;
   return {
     ...{ throttleTimeMs: noPause, errorCode: ErrorCode.none, errorMessage: null },
@@ -86,7 +87,7 @@ function beatOf({ topics, clientId, remoteHost: host }: KafkaClient, request: He
       assignor: request.serverAssignor,
       rebalanceMilliseconds: request.rebalanceTimeoutMs,
     },
-    ...{ user: topics.user, names: request.subscribedTopicNames, pattern: request.subscribedTopicRegex },
+    ...{ user: digestOf(topics.identity), names: request.subscribedTopicNames, pattern: request.subscribedTopicRegex },
     owned: owned === undefined ? null : new Set(owned),
   };
 }
@@ -109,7 +110,7 @@ async function tell(
   if (joins && lookup === null && (group.type === 'consumer' || group.isIdle)) return lookUpFirst(wishOf(beat));
   if (group.type === 'consumer') {
     const wish = lookup === null ? group.dueLookup(beat, client.topics.version) : null;
-    return wish === null ? group.heartbeat(beat, lookup) : lookUpFirst(wish);
+    return wish === null ? client.turns.count(() => group.heartbeat(beat, lookup)) : lookUpFirst(wish);
   }
   if (!joins) return unknownMember;
   if (group.protocolType !== ofConsumers)

@@ -12,7 +12,8 @@ import type { FoundTopic, Lookup, Wish } from '../groups/consumer/subscription.t
 export async function lookUp(client: KafkaClient, wish: Wish): Promise<Lookup | Refused> {
   const { topics, turns, options } = client;
   const { version } = topics;
-  const pattern = wish.pattern === '' ? null : compile(wish.pattern, options.groups.patternSizeMax);
+  const pattern =
+    wish.pattern === '' ? null : await turns.run(() => compile(wish.pattern, options.groups.patternSizeMax));
   if (typeof pattern === 'string') return { error: ErrorCode.invalidRegularExpression, message: pattern };
   const found = new Map<number, FoundTopic>();
   const take = ({ id, name, partitions }: Topic) => found.set(id, [id, name, partitions.length]);
@@ -31,8 +32,9 @@ export async function lookUp(client: KafkaClient, wish: Wish): Promise<Lookup | 
       if (refused !== null) return;
     }
   }
+  // When the node stops, the client still gets this answer.
   const stopListening = client.onGone(() => {
-    refused = { error: ErrorCode.requestTimedOut, message: 'the client has gone' };
+    refused = { error: ErrorCode.notCoordinator, message: 'the connection is closing' };
   });
   await turns.finish(search()).finally(stopListening);
   return refused ?? { wish, version, topics: [...found.values()] };

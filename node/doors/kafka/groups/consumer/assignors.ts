@@ -1,6 +1,4 @@
 // Divides partitions among the members of a group. PURE.
-//
-// Given its own result, an assignor returns that again. So targets need not be stored: the next coordinator computes them, and moves nothing.
 
 import { numberOf, partitionOf, topicOf } from './partitions.ts';
 
@@ -28,7 +26,7 @@ const range: Assignor = (readers, counts) => {
   return shares;
 };
 
-/** Only a long chain of different subscriptions needs more. It then stays less even, so that the node is not held up. */
+/** Only different subscriptions need more. They then stay less even, so that the node is not held up. */
 const roundsMax = 8;
 
 /** Gives all readers about as many partitions. With the same subscriptions it moves the fewest that it can. */

@@ -14,13 +14,18 @@ import type { Committer, GroupContext, MemberName } from '../api.ts';
 import { ofConsumers } from '../assignment.ts';
 import { assignors } from './assignors.ts';
 import { numberOf, topicOf } from './partitions.ts';
-import { heldBy, type Member, type Profile, Roster } from './roster.ts';
+import { heldBy, type Member, type Profile, Roster, sum } from './roster.ts';
 import { countsOf, type Lookup, Subscription, type Wish } from './subscription.ts';
 
 /** The epochs by which a member joins, leaves, and leaves until its restart. */
 export const Epoch = { join: 0, leave: -1, away: -2 } as const;
 /** A member that waits for the partitions of others asks this often. librdkafka allows an answer no more time than its interval. */
 const waitingMilliseconds = 1_000;
+
+export interface ConsumerContext extends GroupContext {
+  /** The sum of `bytes` of the groups of this process. */
+  totalBytes(): number;
+}
 
 /** A heartbeat. Null, and −1 for the time: as before. */
 export interface Beat extends Profile {
@@ -42,6 +47,8 @@ export interface Told {
   readonly intervalMilliseconds: number;
   /** Null: as before. */
   readonly assignment: readonly number[] | null;
+  /** For the node's log. */
+  readonly warning?: string;
 }
 
 export const unknownMember: Refused = {
@@ -54,19 +61,29 @@ export class ConsumerGroup {
   readonly protocolType = ofConsumers;
   /** The group's epoch. */
   generation: number;
-  readonly #context: GroupContext;
+  readonly #context: ConsumerContext;
   readonly #roster: Roster;
   /** Null: they are computed at their next use. */
   #targets: ReadonlyMap<Member, ReadonlySet<number>> | null = null;
   /** The last save. Null: one is due, because another coordinator may have changed the group. */
   #saved: Promise<ErrorCode> | null = null;
 
-  constructor(context: GroupContext, generation: number, rows: Iterable<readonly [string, string]> = []) {
+  constructor(context: ConsumerContext, generation: number, rows: Iterable<readonly [string, string]> = []) {
     this.#context = context;
     this.#roster = new Roster(rows, context.now());
     this.generation = Math.max(1, generation);
-    // In the middle of a rebalance these targets may differ from those of the last coordinator.
-    if (this.phase === 'Reconciling') this.generation++;
+    const members = this.#members();
+    const partitions = sum(countsOf(this.#roster.subscriptions()).values());
+    const isAtRest =
+      members.every(({ epoch }) => epoch === this.generation) &&
+      sum(members.map(({ assigned }) => assigned.size)) === partitions;
+    // Targets are not stored, and new ones may differ from those of the last coordinator.
+    if (isAtRest) this.#targets = new Map(members.map((member) => [member, new Set(member.assigned.keys())]));
+    else this.#rebalance();
+  }
+
+  get bytes(): number {
+    return this.#roster.bytes;
   }
 
   get isIdle(): boolean {
@@ -141,7 +158,16 @@ export class ConsumerGroup {
     if (known !== undefined && 'error' in known) return known;
     if (beat.epoch < Epoch.join) return this.#depart(known!, beat.epoch);
     const member = this.#update(known, beat, lookup);
-    if ('error' in member) return member;
+    if (!('error' in member)) return this.#tell(member, beat);
+    // The error would end a consumer that has asked for nothing new.
+    const kept = beat.epoch > Epoch.join ? this.#roster.subscriptionOf(known!) : null;
+    if (kept === null || lookup === null || JSON.stringify(kept.wish) !== JSON.stringify(lookup.wish)) return member;
+    // The empty version makes it try again: there may be room later.
+    kept.noteLookup('', this.#context.now());
+    return { ...this.#tell(known!, beat), warning: `new topics or partitions are not read, because ${member.message}` };
+  }
+
+  #tell(member: Member, beat: Beat): Told {
     member.heardAt = this.#context.now();
     this.#step(member, beat);
     // A client says everything again after it has missed an answer.
@@ -198,9 +224,8 @@ export class ConsumerGroup {
     if (lookup !== null) subscription.noteLookup(lookup.version, now);
     const isSame = subscription === before && JSON.stringify(profile) === JSON.stringify(known!.profile);
     if (isSame && !known!.isAway) return known!;
-    const excess = roster.excess(this.#context.limits, profile, subscription, known);
-    if (excess !== null)
-      return { error: ErrorCode.groupMaxSizeReached, message: `the group would have more than ${excess}` };
+    const excess = roster.excess(this.#context.limits, this.#context.totalBytes(), [profile, subscription], known);
+    if (excess !== null) return { error: ErrorCode.groupMaxSizeReached, message: excess };
     if (subscription !== before || profile.assignor !== known!.profile.assignor) this.#rebalance();
     const epochs = { epoch: this.generation, knownEpoch: this.generation, isAway: false };
     const member =
@@ -252,8 +277,7 @@ export class ConsumerGroup {
   }
 
   #isAtTarget(member: Member): boolean {
-    const [{ epoch, assigned }, target] = [member, this.#targetOf(member)];
-    return epoch === this.generation && assigned.size === target.size && [...target].every((one) => assigned.has(one));
+    return member.epoch === this.generation && member.assigned.size === this.#targetOf(member).size;
   }
 
   // ---- members

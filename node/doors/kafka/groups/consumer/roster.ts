@@ -6,6 +6,7 @@
 // State owned: both; who holds each partition; which rows have changed since they were last taken.
 
 import type { GroupLimits, MemberName } from '../api.ts';
+import { topicOf } from './partitions.ts';
 import { countsOf, Subscription, storedBytes } from './subscription.ts';
 
 /** What a member says of itself. */
@@ -40,6 +41,8 @@ export interface Member extends StoredMember {
   isTold: boolean;
 }
 
+type Entry = readonly [Profile, Subscription];
+
 /** Upper bounds for the parts of rows that have no text of a client. */
 const [memberBytes, partitionBytes] = [400, 32];
 
@@ -48,6 +51,8 @@ export class Roster {
   readonly #subscriptions = new Map<string, Subscription>();
   readonly #held = new Set<number>();
   readonly #changed = new Set<string>();
+  /** Null: it is computed at its next use. */
+  #bytes: number | null = null;
 
   constructor(rows: Iterable<readonly [key: string, text: string]>, now: number) {
     for (const [key, text] of rows) {
@@ -143,6 +148,7 @@ export class Roster {
   /** Marks the member's row as changed. */
   touch({ profile }: Member): void {
     this.#changed.add(`m${profile.member}`);
+    this.#bytes = null;
   }
 
   takeChanges(): (readonly [key: string, text: string | null])[] {
@@ -155,31 +161,49 @@ export class Roster {
     return rows;
   }
 
-  /** Says which limit the group would exceed with this member in place of `replaced`, or returns null. */
-  excess(limits: GroupLimits, profile: Profile, subscription: Subscription, replaced?: Member): string | null {
-    const others = [...this.#members.values()].filter((member) => member !== replaced);
-    if (replaced === undefined && others.length >= limits.membersMax)
-      return `${limits.membersMax} members: start fewer, or raise kafka.group.members.max`;
-    const subscriptions = new Map(others.map((member) => [member.subscription, this.subscriptionOf(member)]));
-    subscriptions.set(subscription.key, subscription);
-    const partitions = sum(countsOf(subscriptions.values()).values());
-    if (partitions > limits.partitionsMax)
-      return `${limits.partitionsMax} partitions: subscribe to fewer topics, or raise kafka.group.partitions.max`;
-    // The id is in the key too, and a description has the wish of each member.
-    const bytesOf = (one: Profile, { wishBytes }: Subscription) => memberBytes + 2 * storedBytes(one) + wishBytes;
-    const bytes = sum([
-      bytesOf(profile, subscription),
-      ...others.map((member) => bytesOf(member.profile, this.subscriptionOf(member))),
-      ...Array.from(subscriptions.values(), ({ topicsBytes }) => topicsBytes),
-      Math.max(partitions, this.#held.size) * partitionBytes,
-    ]);
-    return bytes > limits.bytesMax
-      ? `${limits.bytesMax} bytes: subscribe by a pattern or to fewer topics, or raise kafka.group.bytes.max`
+  /** The size of the group, as the limits count it. */
+  get bytes(): number {
+    return (this.#bytes ??= this.#measure(this.#entries()).bytes);
+  }
+
+  /** Says which limit this member would exceed in place of `replaced`, or returns null. `totalBytes`: of all groups of this process. */
+  excess(limits: GroupLimits, totalBytes: number, added: Entry, replaced?: Member): string | null {
+    if (replaced === undefined && this.#members.size >= limits.membersMax)
+      return `the group would have more than ${limits.membersMax} members: start fewer, or raise kafka.group.members.max`;
+    const { partitions, bytes } = this.#measure([...this.#entries(replaced), added]);
+    // A group may be beyond a limit that was lowered, or after it has come from another node.
+    const before = this.#measure(this.#entries());
+    if (partitions > Math.max(limits.partitionsMax, before.partitions))
+      return `the group would have more than ${limits.partitionsMax} partitions: subscribe to fewer topics, or raise kafka.group.partitions.max`;
+    if (bytes <= before.bytes) return null;
+    if (bytes > limits.bytesMax)
+      return `the group would have more than ${limits.bytesMax} bytes: subscribe by a pattern or to fewer topics, or raise kafka.group.bytes.max`;
+    return totalBytes + bytes - before.bytes > limits.totalBytesMax
+      ? `the groups of this node would have more than ${limits.totalBytesMax} bytes: stop some consumers, or raise kafka.groups.bytes.max`
       : null;
+  }
+
+  #entries(without?: Member): Entry[] {
+    const members = [...this.#members.values()].filter((member) => member !== without);
+    return members.map((member) => [member.profile, this.subscriptionOf(member)]);
+  }
+
+  #measure(entries: readonly Entry[]) {
+    const subscriptions = [...new Map(entries.map(([, one]) => [one.key, one])).values()];
+    const counts = countsOf(subscriptions);
+    const partitions = sum(counts.values());
+    const unwanted = [...this.#held].filter((partition) => !counts.has(topicOf(partition)));
+    const bytes = sum([
+      // The id is in the key too, and a description has the wish of each member.
+      ...entries.map(([profile, { wishBytes }]) => memberBytes + 2 * storedBytes(profile) + wishBytes),
+      ...subscriptions.map(({ topicsBytes }) => topicsBytes),
+      (partitions + unwanted.length) * partitionBytes,
+    ]);
+    return { partitions, bytes };
   }
 }
 
-const sum = (numbers: Iterable<number>): number => [...numbers].reduce((all, one) => all + one, 0);
+export const sum = (numbers: Iterable<number>): number => [...numbers].reduce((all, one) => all + one, 0);
 
 export const heldBy = ({ assigned, revoking }: Member): number[] => [...assigned.keys(), ...revoking.keys()];
 

@@ -4,6 +4,7 @@
 import { createHash } from 'node:crypto';
 
 export interface Wish {
+  /** A digest of `BrokerTopics.identity`. */
   readonly user: string;
   readonly names: readonly string[];
   /** A regular expression for whole names; '': none. */
@@ -21,14 +22,14 @@ export interface Lookup {
 
 /** The version changes with every queue, so a busy cluster would cause a lookup in each heartbeat. */
 const restMilliseconds = 1_000;
-/** The rights of a token change without the version. */
-const ageMillisecondsMax = 60_000;
+
+export const digestOf = (text: string): string => createHash('sha256').update(text).digest('base64');
 
 export class Subscription {
   readonly wish: Wish;
   /** By id. */
   readonly topics: ReadonlyMap<number, FoundTopic>;
-  /** A hash of the wish. */
+  /** A digest of the wish. */
   readonly key: string;
   /** As it is stored. */
   readonly text: string;
@@ -40,14 +41,14 @@ export class Subscription {
   constructor({ wish, topics }: Pick<Lookup, 'wish' | 'topics'>) {
     this.wish = wish;
     this.topics = new Map(topics.map((topic) => [topic[0], topic]));
-    this.key = createHash('sha256').update(JSON.stringify(wish)).digest('base64');
+    this.key = digestOf(JSON.stringify(wish));
     this.text = JSON.stringify({ wish, topics });
     this.wishBytes = storedBytes(wish);
     this.topicsBytes = storedBytes(topics);
   }
 
   isStale(version: string, now: number): boolean {
-    return now - this.#lookedAt >= (version === this.#version ? ageMillisecondsMax : restMilliseconds);
+    return version !== this.#version && now - this.#lookedAt >= restMilliseconds;
   }
 
   noteLookup(version: string, now: number): void {

@@ -1,8 +1,11 @@
 // Groups with the consumer protocol (KIP-848), through the door of a cluster in memory.
 
-import { describe, expect, test } from 'vitest';
+import { RE2JS } from 're2js';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { metadataVersions, shardVersions, since } from '../../../../../cluster/machine/versions.ts';
+import { createGrant } from '../../../../../node/access/tokens/scopes.ts';
 import { ownGroup } from '../../../../../node/broker/consumer-groups/lags.ts';
+import { KafkaConnection } from '../../../../../node/doors/kafka/connection.ts';
 import { ErrorCode } from '../../../../../node/doors/kafka/errors.ts';
 import { apiVersions } from '../../../../../node/doors/kafka/schemas/connecting.ts';
 import { consumerGroupDescribe } from '../../../../../node/doors/kafka/schemas/consumer-groups.ts';
@@ -189,6 +192,53 @@ describe('a subscription', () => {
     },
   );
 
+  test('is not shared by tokens of one user with other scopes', async () => {
+    const { world, kafka, member } = await begin();
+    await kafka.makeTopic('u');
+    const members: GroupMember[] = [];
+    for (const topic of ['t', 'u']) {
+      world.grant = createGrant(['read:*/g', `read:*/${topic}`], Number.MAX_SAFE_INTEGER);
+      members.push(member(topic, { subscribedTopicNames: [], subscribedTopicRegex: '.*' }, 'token'));
+      await settle(...members);
+    }
+    expect(await settle(...members)).toEqual([all, [0]]);
+  });
+
+  test('keeps its topics when a new one exceeds a limit, and the log says so', async () => {
+    const { world, kafka, member } = await begin({ 'kafka.group.partitions.max': 6 });
+    const a = member('a', { subscribedTopicRegex: 't.*' });
+    await settle(a);
+    await kafka.makeTopic('t2');
+    await world.run(1_000);
+    expect([await settle(a), world.warnings]).toEqual([[all], [expect.stringContaining('kafka.group.partitions.max')]]);
+  });
+
+  test('whose lookup is cut off by a stop of the node gets an error that clients retry', async () => {
+    const { member } = await begin();
+    const stopping = vi.spyOn(KafkaConnection.prototype, 'onGone').mockImplementation((task) => {
+      task();
+      return () => {};
+    });
+    onTestFinished(() => stopping.mockRestore());
+    expect((await member('a').beat()).errorCode).toBe(ErrorCode.notCoordinator);
+  });
+
+  test('with a slow pattern leaves other clients a turn after each heartbeat', async () => {
+    const { world, member } = await begin();
+    const [{ clock }, a] = [world.cluster, member('a', { subscribedTopicRegex: '(' })];
+    await a.send();
+    const [now, order] = [clock.now.bind(clock), [] as string[]];
+    vi.spyOn(clock, 'now').mockImplementation(() => now() + 20 * order.length);
+    const slow = vi.spyOn(RE2JS, 'compile').mockImplementation(() => {
+      order.push('compile');
+      clock.nextTurn(() => order.push('others'));
+      throw new Error('invalid');
+    });
+    onTestFinished(() => slow.mockRestore());
+    await Promise.all([a.send(), a.send()]);
+    expect(order.slice(0, 3)).toEqual(['compile', 'others', 'compile']);
+  });
+
   test('has only the topics that the user of its member may see', async () => {
     const { world, kafka, member, described } = await begin();
     await kafka.makeTopic('own');
@@ -235,6 +285,33 @@ test('bad heartbeats get an error that names the way out, and change nothing', a
   expect(await described()).toEqual(before);
   await member('b').beat();
   expect((await member('c').beat()).errorMessage).toContain('kafka.group.members.max');
+});
+
+test('the groups of a node have a common limit, and get room when members leave', async () => {
+  const { member } = await begin({ 'kafka.groups.bytes.max': 65_536 });
+  const members = ['g', 'h', 'i'].map((groupId) =>
+    member('a', { groupId, subscribedTopicNames: ['x'.repeat(30_000)] }),
+  );
+  await settle(...members.slice(0, 2));
+  expect(await members[2]!.beat()).toMatchObject({
+    errorCode: 81,
+    errorMessage: expect.stringContaining('kafka.groups.bytes.max'),
+  });
+  await members[0]!.beat({ memberEpoch: -1 });
+  await settle(...members.slice(1));
+});
+
+test('another coordinator moves nothing in a group that the assignor could make more even', async () => {
+  const { world, kafka, node, member } = await begin({}, { nodes: 3 });
+  for (const [name, count] of Object.entries({ a: 97, b: 80, c: 2, d: 98, e: 60 })) await kafka.makeTopic(name, count);
+  const members = ['bd', 'ade', 'ace'].map((names, at) => member(`m${at}`, { subscribedTopicNames: [...names] }));
+  for (const count of [1, 2]) await settle(...members.slice(0, count));
+  const before = await settle(...members);
+  world.kill(node);
+  await world.run(8_000);
+  const next = await kafka.coordinatorOf('g', (node % 3) + 1);
+  for (const one of members) one.speaker = kafka.connect(next);
+  expect(await settle(...members)).toEqual(before);
 });
 
 test('a group changes its protocol once it is empty, and the others wait until then', async () => {
