@@ -219,8 +219,8 @@ export class RedisConnection
     this.runAlone((done) =>
       this.login.ensure((error) => {
         if (error === null) this.#take(name, words, bytes);
-        // The login may succeed for the next command of a pipeline.
-        else if (error !== noLogin && governsNext(name)) return this.#refuse(error);
+        // The login may succeed for the next command. And after a reply, ioredis would send only the further ones again.
+        else if (error !== noLogin && governsNext(name)) return this.#close(error);
         done(error);
       }),
     );

@@ -447,7 +447,7 @@ it.each(['MULTI', 'WATCH k', 'SELECT 1'])(
       reply({ ok: false, error: new BrokerError('unavailable', 'no majority') });
       return () => {};
     });
-    expect(await world.connect().all(first, 'LPUSH k a', 'EXEC')).toEqual([error('LOADING')]);
+    expect(await world.connect().all(first, 'LPUSH k a', 'EXEC')).toEqual([]);
     expect(await world.connect().ask('LLEN k')).toBe(0);
   },
 );
