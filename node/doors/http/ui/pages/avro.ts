@@ -35,6 +35,9 @@ const listOf = (value: unknown): unknown[] => (Array.isArray(value) ? value : in
 
 /** `texts`: the schema, and then those that it refers to. */
 export function createAvroDecoder(texts: readonly string[]): Decoder {
+  // Confluent's serializers write such a value without its length.
+  const top = JSON.parse(texts[0]!);
+  if ((top?.type ?? top) === 'bytes') return (reader) => showBytes(reader.take(reader.end), Object(top));
   const types: Types = new Map(Object.entries(primitives));
   // If two schemas define a name, the nearer one counts.
   const read = texts

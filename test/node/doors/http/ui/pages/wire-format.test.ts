@@ -24,6 +24,7 @@ function decode(schema: RecordSchema, hex: string) {
 }
 
 it.each([
+  ['bytes alone, which have no length', avro('bytes'), '04 61 62', '"BGFi"'],
   ['blocks with their sizes', array('long'), '03 04 06 36 02 01 00', '[3,27,-1]'],
   ['an entry of a map without key and value', message('map<string, bool> m = 1;'), '00 0a00', '{"m":{"":false}}'],
   ['unknown fields and types', message('other.T t = 1;'), '00 0a03089601 120161', '{"t":{"1":[150]},"2":["YQ=="]}'],
