@@ -76,9 +76,12 @@ describe.skipIf(isAbsent)('MirrorMaker 2', () => {
     expect(billedHere.slice(repeated.length)).toEqual(kafka.orders.slice(billedThere.length));
     expect(repeated.length).toBeLessThan(billedThere.length);
 
+    const open = await kafka.beginTransaction();
     const lastOrders = await kafka.write();
-    expect(await consume(there, 'shipping')).toEqual(kafka.orders);
+    await expect(compare()).rejects.toMatchObject({ code: 1, stdout: expect.stringContaining('< topic orders [0]') });
+    await open.abort();
     await catchUp();
+    expect(await consume(there, 'shipping')).toEqual(kafka.orders);
     await stopMirror('SIGTERM');
     for (const topic of ['orders', 'stock']) {
       const [written, copied] = await Promise.all([page.records(there, topic), page.records(here, topic)]);
@@ -236,13 +239,19 @@ async function startKafka() {
     return numbers;
   };
 
+  const beginTransaction = async () => {
+    const transaction = await transactional.transaction();
+    await transaction.send({
+      topic: 'orders',
+      messages: Array.from({ length: 800 }, (_, at) => orderOf(500_000 + at)),
+    });
+    return transaction;
+  };
   // Aborted records put Kafka's offsets far ahead of Warren's, so a group with untranslated offsets would skip orders.
-  const aborted = await transactional.transaction();
-  await aborted.send({ topic: 'orders', messages: Array.from({ length: 800 }, (_, at) => orderOf(500_000 + at)) });
-  await aborted.abort();
+  await (await beginTransaction()).abort();
   const committed = await transactional.transaction();
   await write(committed);
   await committed.commit();
   await producer.send({ topic: 'stock', messages: oddRecords });
-  return { address: brokers.servers[0]!, admin, orders, write };
+  return { address: brokers.servers[0]!, admin, orders, write, beginTransaction };
 }
