@@ -33,6 +33,8 @@ export interface TopicPartition {
   readonly inSync: readonly number[];
 }
 
+export type TopicOutline = Pick<Topic, 'id'> & { readonly partitions: number };
+
 export interface Topic {
   /** Never that of an earlier topic. 0: the cluster has no ids of topics before every node runs this release. */
   readonly id: number;
@@ -191,6 +193,10 @@ export interface BrokerTopics {
   countNodes(): number;
   /** All topics of the virtual host that the user may see, by name. */
   all(): readonly Topic[];
+  /** The names of all topics of the virtual host, also of those that the user may not see. */
+  names(): readonly string[];
+  /** Takes no step for each partition, unlike `find`. Null: the topic is missing, or the user may not see it. */
+  outline(name: string): TopicOutline | null;
   /** `not-found`, or `access-refused`. A user without any right on the name learns nothing of it. */
   find(name: string, use: TopicUse): Topic | BrokerError;
   /** The name of the topic with this id in the virtual host, or null. Only `find` says whether the user may learn it. */

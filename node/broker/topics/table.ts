@@ -3,7 +3,7 @@
 // State owned: the topics that were asked for, until the topology changes.
 
 import { type Cluster, nodeOfProcess, type QueueRecord, type TopicState } from '../../../cluster/index.ts';
-import type { Topic, TopicNode, TopicPartition } from './api.ts';
+import type { Topic, TopicNode, TopicOutline, TopicPartition } from './api.ts';
 
 export class TopicTable {
   readonly #cluster: Pick<Cluster, 'node' | 'metadata' | 'isUp' | 'leaderOf'>;
@@ -24,6 +24,11 @@ export class TopicTable {
     const { id, isPartitioned, settings } = topic;
     const partitions = topic.partitions.map(({ stream, number }) => this.#partition(stream, number));
     return { id, name, isPartitioned, partitions, settings };
+  }
+
+  outline(vhost: string, name: string): TopicOutline | null {
+    const topic = this.#visible(vhost, name);
+    return topic === undefined ? null : { id: topic.id, partitions: topic.partitions.length };
   }
 
   /** Null: the id is of another virtual host, or of a topic that is deleted or hidden. */

@@ -33,6 +33,7 @@ import type {
   ShownSetting,
   Topic,
   TopicNode,
+  TopicOutline,
   TopicPartition,
   TopicRecord,
   TopicUse,
@@ -91,6 +92,15 @@ export class SessionTopics implements BrokerTopics {
     return broker.topics.names(vhost).flatMap((name) => {
       return (rights.has('any', 'queue', name) && broker.topics.find(vhost, name)) || [];
     });
+  }
+
+  names(): readonly string[] {
+    return this.#session.broker.topics.names(this.#session.vhost);
+  }
+
+  outline(name: string): TopicOutline | null {
+    const { broker, rights, vhost } = this.#session;
+    return rights.has('any', 'queue', name) ? broker.topics.outline(vhost, name) : null;
   }
 
   find(name: string, use: TopicUse): Topic | BrokerError {

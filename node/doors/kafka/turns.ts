@@ -1,4 +1,4 @@
-// Runs the work of one connection's requests in its order, and lets other clients in between. A few bytes can name many topics, or take long to unpack.
+// Runs the work of one connection's requests, or of a node's groups, in its order, and lets other clients in between. A few bytes can name many topics, or take long to unpack.
 //
 // State owned: the tasks that wait for the next turn of the event loop.
 
@@ -51,12 +51,18 @@ export class Turns {
     });
   }
 
-  /** Runs `work` at once, for a request that goes on after a wait. Its time counts for this turn. */
-  count<T>(work: () => T): T {
-    const began = this.#clock.now();
-    const result = work();
-    this.#worked += this.#clock.now() - began;
-    return result;
+  /** Takes steps for a tenth of a turn at a time, and lets the other tasks go first in between. Null: `isWanted` has become false. */
+  async share<T>(steps: Iterator<void, T | Promise<T>>, isWanted: () => boolean): Promise<T | null> {
+    const takeSome = () => {
+      if (!isWanted()) return null;
+      const end = this.#clock.now() + turnMilliseconds / 10;
+      let step = steps.next();
+      while (!step.done && this.#clock.now() < end) step = steps.next();
+      return step;
+    };
+    for (let step = await this.run(takeSome); step !== null; step = await this.run(takeSome))
+      if (step.done) return step.value;
+    return null;
   }
 
   /** Takes all further steps. */
@@ -90,7 +96,9 @@ export class Turns {
         this.#worked = 0;
         return clock.nextTurn(() => this.#proceed());
       }
-      if (this.count(this.#waiting[this.#at]!)) this.#at++;
+      const began = clock.now();
+      if (this.#waiting[this.#at]!()) this.#at++;
+      this.#worked += clock.now() - began;
       // `shift` would move all tasks of a long list each time.
       if (2 * this.#at < this.#waiting.length) continue;
       this.#waiting = this.#waiting.slice(this.#at);

@@ -20,6 +20,7 @@ import type {
 } from '../../../broker/consumer-groups/api.ts';
 import { cutText } from '../../../message/table.ts';
 import { ErrorCode } from '../errors.ts';
+import { Turns } from '../turns.ts';
 import type { GroupLimits, SavedGroup } from './api.ts';
 import { ClassicGroup } from './classic-group.ts';
 import { type ConsumerContext, ConsumerGroup } from './consumer/group.ts';
@@ -78,6 +79,8 @@ export interface Found {
 }
 
 export class Coordinator implements LiveGroups {
+  /** For heartbeats that change a group: many connections may send one at the same moment. */
+  readonly turns: Turns;
   readonly #context: CoordinatorContext;
   /** By virtual host and name. */
   readonly #groups = new Map<string, Held>();
@@ -91,6 +94,7 @@ export class Coordinator implements LiveGroups {
 
   constructor(context: CoordinatorContext) {
     this.#context = context;
+    this.turns = new Turns(context.clock);
   }
 
   /** The node that coordinates a group; 0: none at the moment. `no-room`: the virtual host may not have so many queues. */
@@ -113,6 +117,12 @@ export class Coordinator implements LiveGroups {
     if (store.termOf(slot) === 0) return ErrorCode.notCoordinator;
     if (isFresh && !(await new Promise<boolean>((resolve) => store.whenUpToDate(slot, resolve))))
       return ErrorCode.coordinatorNotAvailable;
+    return this.findIn(slot, name, joins);
+  }
+
+  /** Works as `find` without a wait. */
+  findIn(slot: GroupSlot, name: string, joins?: FindTerms['joins']): Found | ErrorCode {
+    const [{ store }, { vhost }] = [this.#context, slot];
     const term = store.termOf(slot);
     if (term === 0) return ErrorCode.notCoordinator;
     const groups = store.groupsOf(slot);

@@ -4,6 +4,7 @@ import { BrokerError } from '../../../base/errors.ts';
 import type { HandlerOf, KafkaClient } from '../client.ts';
 import { ErrorCode } from '../errors.ts';
 import { ofConsumers } from '../groups/assignment.ts';
+import type { ClassicGroup } from '../groups/classic-group.ts';
 import { assignors } from '../groups/consumer/assignors.ts';
 import {
   type Beat,
@@ -11,17 +12,18 @@ import {
   Epoch,
   type Refused,
   type Told,
+  toldToWait,
   unknownMember,
   wishOf,
 } from '../groups/consumer/group.ts';
 import { byTopic, partitionOf } from '../groups/consumer/partitions.ts';
-import { digestOf, type Lookup, type Wish } from '../groups/consumer/subscription.ts';
+import { digestOf } from '../groups/consumer/subscription.ts';
 import * as refuse from '../refusals.ts';
 import { noPause, operationsUnknown } from '../schemas/api.ts';
 import type { consumerGroupDescribe, consumerGroupHeartbeat } from '../schemas/consumer-groups.ts';
 import { decodeTopicId, encodeTopicId } from '../topic-ids.ts';
 import type { ValueOf } from '../wire/types.ts';
-import { groupFor, groupOperations, isMissing, warnOfOtherType } from './groups.ts';
+import { groupFor, groupOperations, isMissing, otherProtocol } from './groups.ts';
 import { lookUp } from './subscriptions.ts';
 
 type Heartbeat = ValueOf<(typeof consumerGroupHeartbeat)['request']>;
@@ -31,9 +33,9 @@ const memberType = 1;
 
 export const answerConsumerHeartbeat: HandlerOf<typeof consumerGroupHeartbeat> = async (client, request, version) => {
   const told = refusalOf(client, request, version) ?? (await tell(client, request.groupId, beatOf(client, request)));
+  if (told.warning !== undefined) client.warnOnce({ group: request.groupId }, told.warning);
   if ('error' in told)
     return refuse.consumerGroupHeartbeat(request, { errorCode: told.error, errorMessage: told.message });
-  if (told.warning !== undefined) client.warnOnce({ group: request.groupId }, told.warning);
   const { member: memberId, epoch: memberEpoch, intervalMilliseconds: heartbeatIntervalMs, assignment } = told;
   return {
     ...{ throttleTimeMs: noPause, errorCode: ErrorCode.none, errorMessage: null },
@@ -44,7 +46,7 @@ export const answerConsumerHeartbeat: HandlerOf<typeof consumerGroupHeartbeat> =
 
 function refusalOf({ coordinator }: KafkaClient, request: Heartbeat, version: number): Refused | null {
   const early = coordinator.consumerProtocolProblem;
-  if (early !== null) return { error: ErrorCode.coordinatorLoadInProgress, message: early };
+  if (early !== null) return toldToWait(early);
   const mistake = mistakeIn(request, version);
   if (mistake !== null) return { error: ErrorCode.invalidRequest, message: mistake };
   const { serverAssignor: assignor } = request;
@@ -92,33 +94,33 @@ function beatOf({ topics, clientId, remoteHost: host }: KafkaClient, request: He
   };
 }
 
-async function tell(
-  client: KafkaClient,
-  name: string,
-  beat: Beat,
-  lookup: Lookup | null = null,
-): Promise<Told | Refused> {
-  const joins = beat.epoch === Epoch.join;
-  const found = await groupFor(client, name, joins && lookup !== null ? { joins: 'consumer' } : {});
+async function tell(client: KafkaClient, name: string, beat: Beat): Promise<Told | Refused> {
+  const found = await groupFor(client, name);
   if (typeof found === 'number') return { error: found, message: messageOf(found) };
-  const { group } = found;
-  const lookUpFirst = async (wish: Wish) => {
-    const result = await lookUp(client, wish);
+  const { group, slot } = found;
+  if (group.type === 'classic' && (beat.epoch !== Epoch.join || !group.isIdle)) return refusalOfClassic(group, beat);
+  const wish = group.type === 'classic' ? wishOf(beat) : group.dueLookup(beat, client.topics.version);
+  if (group.type === 'consumer' && wish === null && group.isQuick(beat)) return group.heartbeat(beat, null);
+  function* steps() {
+    const lookup = wish && (yield* lookUp(client, wish));
+    if (lookup !== null && 'error' in lookup) return lookup;
     // The group may have left the memory, or this node, meanwhile.
-    return 'error' in result ? result : tell(client, name, beat, result);
-  };
-  if (joins && lookup === null && (group.type === 'consumer' || group.isIdle)) return lookUpFirst(wishOf(beat));
-  if (group.type === 'consumer') {
-    const wish = lookup === null ? group.dueLookup(beat, client.topics.version) : null;
-    return wish === null ? client.turns.count(() => group.heartbeat(beat, lookup)) : lookUpFirst(wish);
+    const again = client.coordinator.findIn(slot, name, beat.epoch === Epoch.join ? 'consumer' : undefined);
+    if (typeof again === 'number') return { error: again, message: messageOf(again) };
+    return again.group.type === 'classic' ? refusalOfClassic(again.group, beat) : again.group.heartbeat(beat, lookup);
   }
-  if (!joins) return unknownMember;
-  if (group.protocolType !== ofConsumers)
-    return {
-      error: ErrorCode.groupIdNotFound,
-      message: "the group's members are no consumers: choose another group.id",
-    };
-  return { error: ErrorCode.coordinatorLoadInProgress, message: warnOfOtherType(client, name, group) };
+  let isWanted = true;
+  const stopListening = client.onGone(() => (isWanted = false));
+  const told = await client.coordinator.turns.share<Told | Refused>(steps(), () => isWanted).finally(stopListening);
+  // When the node stops, the client still gets this answer.
+  return told ?? { error: ErrorCode.notCoordinator, message: 'the connection is closing' };
+}
+
+function refusalOfClassic(group: ClassicGroup, { epoch }: Beat): Refused {
+  if (epoch !== Epoch.join) return unknownMember;
+  return group.protocolType === ofConsumers
+    ? toldToWait(otherProtocol(group))
+    : { error: ErrorCode.groupIdNotFound, message: "the group's members are no consumers: choose another group.id" };
 }
 
 const messageOf = (error: ErrorCode): string =>

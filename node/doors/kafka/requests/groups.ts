@@ -41,12 +41,9 @@ const classicOf = (found: Found | ErrorCode): ClassicGroup | ErrorCode =>
 
 export const isMissing = ({ stored, group }: Found): boolean => stored === undefined && group.isIdle;
 
-/** A consumer with the other protocol is told to ask again, so that a group can change its protocol by a rolling restart. Returns the warning. */
-export function warnOfOtherType(client: KafkaClient, group: string, { type }: Group): string {
-  const text = `a consumer waits until all members with group.protocol=${type} have left its group: give all the same protocol`;
-  client.warnOnce({ group }, text);
-  return text;
-}
+/** A consumer with the other protocol is told to ask again, so that a group can change its protocol by a rolling restart. */
+export const otherProtocol = ({ type }: Group): string =>
+  `a consumer waits until all members with group.protocol=${type} have left its group: give all the same protocol`;
 
 /** Resolves when it is time to look for a coordinator again. */
 export const awaitNextLook = (client: KafkaClient): Promise<void> =>
@@ -128,7 +125,7 @@ export const answerJoinGroup: HandlerOf<typeof joinGroup> = async (client, reque
   const found = await groupFor(client, name, memberId === '' ? { joins: 'classic' } : {});
   if (typeof found !== 'number' && found.group.type !== 'classic' && memberId === '') {
     if (protocolType !== found.group.protocolType) return answer({ error: ErrorCode.inconsistentGroupProtocol });
-    warnOfOtherType(client, name, found.group);
+    client.warnOnce({ group: name }, otherProtocol(found.group));
     return answer({ error: ErrorCode.coordinatorLoadInProgress });
   }
   const group = classicOf(found);

@@ -14,7 +14,7 @@ import type { Committer, GroupContext, MemberName } from '../api.ts';
 import { ofConsumers } from '../assignment.ts';
 import { assignors } from './assignors.ts';
 import { numberOf, topicOf } from './partitions.ts';
-import { heldBy, type Member, type Profile, Roster, sum } from './roster.ts';
+import { type Entry, heldBy, type Member, type Profile, Roster, sum } from './roster.ts';
 import { countsOf, type Lookup, Subscription, type Wish } from './subscription.ts';
 
 /** The epochs by which a member joins, leaves, and leaves until its restart. */
@@ -39,22 +39,29 @@ export interface Beat extends Profile {
 export interface Refused {
   readonly error: ErrorCode;
   readonly message: string;
+  /** For the node's log. */
+  readonly warning?: string;
 }
 
-export interface Told {
+export interface Told extends Pick<Refused, 'warning'> {
   readonly member: string;
   readonly epoch: number;
   readonly intervalMilliseconds: number;
   /** Null: as before. */
   readonly assignment: readonly number[] | null;
-  /** For the node's log. */
-  readonly warning?: string;
 }
 
 export const unknownMember: Refused = {
   error: ErrorCode.unknownMemberId,
   message: 'the group has no such member, or has given its partitions to others: join again',
 };
+
+/** Clients ask again after this error, and show nothing. */
+export const toldToWait = (message: string): Refused => ({
+  error: ErrorCode.coordinatorLoadInProgress,
+  message,
+  warning: message,
+});
 
 export class ConsumerGroup {
   readonly type = 'consumer';
@@ -83,7 +90,7 @@ export class ConsumerGroup {
   }
 
   get bytes(): number {
-    return this.#roster.bytes;
+    return this.#roster.size.bytes;
   }
 
   get isIdle(): boolean {
@@ -133,8 +140,9 @@ export class ConsumerGroup {
 
   // ---- heartbeats
 
-  /** What must be looked up before a member's heartbeat; null: nothing. `version`: as in `Lookup`. */
+  /** What must be looked up before this heartbeat; null: nothing. `version`: as in `Lookup`. */
   dueLookup(beat: Beat, version: string): Wish | null {
+    if (beat.epoch === Epoch.join) return wishOf(beat);
     const member = this.#roster.members.get(beat.member);
     if (member === undefined || beat.epoch < Epoch.join) return null;
     const known = this.#roster.subscriptionOf(member);
@@ -142,7 +150,14 @@ export class ConsumerGroup {
     return isSame && !known.isStale(version, this.#context.now()) ? null : wishOf(beat, known.wish);
   }
 
-  /** A client that joins always needs a lookup. */
+  /** True if a heartbeat without a lookup needs neither the assignor nor the group's size. */
+  isQuick(beat: Beat): boolean {
+    const profile = this.#roster.members.get(beat.member)?.profile;
+    if (profile === undefined || beat.epoch < Epoch.join) return true;
+    return this.#targets !== null && isSameProfile(profileOf(beat, beat.member, profile), profile);
+  }
+
+  /** `lookup`: of what `dueLookup` has returned. */
   async heartbeat(beat: Beat, lookup: Lookup | null): Promise<Told | Refused> {
     const answer = this.#answer(beat, lookup);
     // Another node may have taken over, and have given the member its epoch. A save finds that out.
@@ -159,12 +174,16 @@ export class ConsumerGroup {
     if (beat.epoch < Epoch.join) return this.#depart(known!, beat.epoch);
     const member = this.#update(known, beat, lookup);
     if (!('error' in member)) return this.#tell(member, beat);
-    // The error would end a consumer that has asked for nothing new.
-    const kept = beat.epoch > Epoch.join ? this.#roster.subscriptionOf(known!) : null;
-    if (kept === null || lookup === null || JSON.stringify(kept.wish) !== JSON.stringify(lookup.wish)) return member;
-    // The empty version makes it try again: there may be room later.
-    kept.noteLookup('', this.#context.now());
-    return { ...this.#tell(known!, beat), warning: `new topics or partitions are not read, because ${member.message}` };
+    // Beyond a limit the group goes on with the topics that it had. The empty version makes it look again: there may be room later.
+    const kept = lookup && this.#roster.subscriptionWith(lookup.wish);
+    const admitted = kept
+      ? this.#update(known, beat, { wish: kept.wish, topics: [...kept.topics.values()], version: '' })
+      : member;
+    if ('error' in admitted) return admitted;
+    return {
+      ...this.#tell(admitted, beat),
+      warning: `new topics or partitions are not read, because ${member.message}`,
+    };
   }
 
   #tell(member: Member, beat: Beat): Told {
@@ -222,10 +241,10 @@ export class ConsumerGroup {
     const found = lookup === null ? before! : new Subscription(lookup);
     const subscription = found.text === before?.text ? before : found;
     if (lookup !== null) subscription.noteLookup(lookup.version, now);
-    const isSame = subscription === before && JSON.stringify(profile) === JSON.stringify(known!.profile);
+    const isSame = subscription === before && isSameProfile(profile, known!.profile);
     if (isSame && !known!.isAway) return known!;
-    const excess = roster.excess(this.#context.limits, this.#context.totalBytes(), [profile, subscription], known);
-    if (excess !== null) return { error: ErrorCode.groupMaxSizeReached, message: excess };
+    const refused = this.#refusal([profile, subscription], known);
+    if (refused !== null) return refused;
     if (subscription !== before || profile.assignor !== known!.profile.assignor) this.#rebalance();
     const epochs = { epoch: this.generation, knownEpoch: this.generation, isAway: false };
     const member =
@@ -235,6 +254,21 @@ export class ConsumerGroup {
     roster.setProfile(member, profile);
     roster.subscribe(member, subscription);
     return member;
+  }
+
+  /** A group may be beyond a limit that was lowered, or after it has come from another node. So only growth is refused. */
+  #refusal(added: Entry, replaced: Member | undefined): Refused | null {
+    const [{ limits }, before, after] = [this.#context, this.#roster.size, this.#roster.sizeWith(added, replaced)];
+    for (const unit of ['members', 'partitions', 'bytes'] as const) {
+      const max = limits[`${unit}Max`];
+      const message = `the group would have more than ${max} ${unit}: use several groups, or raise kafka.group.${unit}.max`;
+      if (after[unit] > Math.max(max, before[unit])) return { error: ErrorCode.groupMaxSizeReached, message };
+    }
+    const growth = after.bytes - before.bytes;
+    if (growth <= 0 || this.#context.totalBytes() + growth <= limits.totalBytesMax) return null;
+    return toldToWait(
+      `the groups of this node would have more than ${limits.totalBytesMax} bytes: stop some consumers, or raise kafka.groups.bytes.max`,
+    );
   }
 
   /** Brings a member as near to its target as the others allow. */
@@ -347,6 +381,8 @@ export const wishOf = ({ user, names, pattern }: Beat, before?: Wish): Wish => (
   names: [...(names ?? before?.names ?? [])].sort(),
   pattern: pattern ?? before?.pattern ?? '',
 });
+
+const isSameProfile = (a: Profile, b: Profile): boolean => JSON.stringify(a) === JSON.stringify(b);
 
 const profileOf = (beat: Beat, member: string, known: Profile | undefined): Profile => ({
   member,

@@ -5,9 +5,9 @@
 //
 // State owned: both; who holds each partition; which rows have changed since they were last taken.
 
-import type { GroupLimits, MemberName } from '../api.ts';
+import type { MemberName } from '../api.ts';
 import { topicOf } from './partitions.ts';
-import { countsOf, Subscription, storedBytes } from './subscription.ts';
+import { countsOf, keyOf, Subscription, storedBytes, type Wish } from './subscription.ts';
 
 /** What a member says of itself. */
 export interface Profile extends MemberName {
@@ -41,7 +41,9 @@ export interface Member extends StoredMember {
   isTold: boolean;
 }
 
-type Entry = readonly [Profile, Subscription];
+export type Entry = readonly [Profile, Subscription];
+/** As the limits count it. */
+type Size = Readonly<Record<'members' | 'partitions' | 'bytes', number>>;
 
 /** Upper bounds for the parts of rows that have no text of a client. */
 const [memberBytes, partitionBytes] = [400, 32];
@@ -52,7 +54,7 @@ export class Roster {
   readonly #held = new Set<number>();
   readonly #changed = new Set<string>();
   /** Null: it is computed at its next use. */
-  #bytes: number | null = null;
+  #size: Size | null = null;
 
   constructor(rows: Iterable<readonly [key: string, text: string]>, now: number) {
     for (const [key, text] of rows) {
@@ -74,6 +76,10 @@ export class Roster {
 
   subscriptionOf(member: Member): Subscription {
     return this.#subscriptions.get(member.subscription)!;
+  }
+
+  subscriptionWith(wish: Wish): Subscription | undefined {
+    return this.#subscriptions.get(keyOf(wish));
   }
 
   subscriptions(): Iterable<Subscription> {
@@ -148,7 +154,7 @@ export class Roster {
   /** Marks the member's row as changed. */
   touch({ profile }: Member): void {
     this.#changed.add(`m${profile.member}`);
-    this.#bytes = null;
+    this.#size = null;
   }
 
   takeChanges(): (readonly [key: string, text: string | null])[] {
@@ -161,26 +167,12 @@ export class Roster {
     return rows;
   }
 
-  /** The size of the group, as the limits count it. */
-  get bytes(): number {
-    return (this.#bytes ??= this.#measure(this.#entries()).bytes);
+  get size(): Size {
+    return (this.#size ??= this.#measure(this.#entries()));
   }
 
-  /** Says which limit this member would exceed in place of `replaced`, or returns null. `totalBytes`: of all groups of this process. */
-  excess(limits: GroupLimits, totalBytes: number, added: Entry, replaced?: Member): string | null {
-    if (replaced === undefined && this.#members.size >= limits.membersMax)
-      return `the group would have more than ${limits.membersMax} members: start fewer, or raise kafka.group.members.max`;
-    const { partitions, bytes } = this.#measure([...this.#entries(replaced), added]);
-    // A group may be beyond a limit that was lowered, or after it has come from another node.
-    const before = this.#measure(this.#entries());
-    if (partitions > Math.max(limits.partitionsMax, before.partitions))
-      return `the group would have more than ${limits.partitionsMax} partitions: subscribe to fewer topics, or raise kafka.group.partitions.max`;
-    if (bytes <= before.bytes) return null;
-    if (bytes > limits.bytesMax)
-      return `the group would have more than ${limits.bytesMax} bytes: subscribe by a pattern or to fewer topics, or raise kafka.group.bytes.max`;
-    return totalBytes + bytes - before.bytes > limits.totalBytesMax
-      ? `the groups of this node would have more than ${limits.totalBytesMax} bytes: stop some consumers, or raise kafka.groups.bytes.max`
-      : null;
+  sizeWith(added: Entry, replaced: Member | undefined): Size {
+    return this.#measure([...this.#entries(replaced), added]);
   }
 
   #entries(without?: Member): Entry[] {
@@ -188,7 +180,7 @@ export class Roster {
     return members.map((member) => [member.profile, this.subscriptionOf(member)]);
   }
 
-  #measure(entries: readonly Entry[]) {
+  #measure(entries: readonly Entry[]): Size {
     const subscriptions = [...new Map(entries.map(([, one]) => [one.key, one])).values()];
     const counts = countsOf(subscriptions);
     const partitions = sum(counts.values());
@@ -199,7 +191,7 @@ export class Roster {
       ...subscriptions.map(({ topicsBytes }) => topicsBytes),
       (partitions + unwanted.length) * partitionBytes,
     ]);
-    return { partitions, bytes };
+    return { members: entries.length, partitions, bytes };
   }
 }
 

@@ -24,12 +24,12 @@ export interface Lookup {
 const restMilliseconds = 1_000;
 
 export const digestOf = (text: string): string => createHash('sha256').update(text).digest('base64');
+export const keyOf = (wish: Wish): string => digestOf(JSON.stringify(wish));
 
 export class Subscription {
   readonly wish: Wish;
   /** By id. */
   readonly topics: ReadonlyMap<number, FoundTopic>;
-  /** A digest of the wish. */
   readonly key: string;
   /** As it is stored. */
   readonly text: string;
@@ -41,7 +41,7 @@ export class Subscription {
   constructor({ wish, topics }: Pick<Lookup, 'wish' | 'topics'>) {
     this.wish = wish;
     this.topics = new Map(topics.map((topic) => [topic[0], topic]));
-    this.key = digestOf(JSON.stringify(wish));
+    this.key = keyOf(wish);
     this.text = JSON.stringify({ wish, topics });
     this.wishBytes = storedBytes(wish);
     this.topicsBytes = storedBytes(topics);

@@ -211,6 +211,8 @@ describe('a subscription', () => {
     await kafka.makeTopic('t2');
     await world.run(1_000);
     expect([await settle(a), world.warnings]).toEqual([[all], [expect.stringContaining('kafka.group.partitions.max')]]);
+    await world.run(1_000);
+    expect((await settle(a, member('b', { subscribedTopicRegex: 't.*' }))).flat()).toEqual(all);
   });
 
   test('whose lookup is cut off by a stop of the node gets an error that clients retry', async () => {
@@ -223,10 +225,10 @@ describe('a subscription', () => {
     expect((await member('a').beat()).errorCode).toBe(ErrorCode.notCoordinator);
   });
 
-  test('with a slow pattern leaves other clients a turn after each heartbeat', async () => {
+  test('with a slow pattern leaves other clients a turn after each heartbeat of any connection', async () => {
     const { world, member } = await begin();
-    const [{ clock }, a] = [world.cluster, member('a', { subscribedTopicRegex: '(' })];
-    await a.send();
+    const [{ clock }, members] = [world.cluster, ['a', 'b'].map((id) => member(id, { subscribedTopicRegex: '(' }))];
+    await world.run();
     const [now, order] = [clock.now.bind(clock), [] as string[]];
     vi.spyOn(clock, 'now').mockImplementation(() => now() + 20 * order.length);
     const slow = vi.spyOn(RE2JS, 'compile').mockImplementation(() => {
@@ -235,7 +237,7 @@ describe('a subscription', () => {
       throw new Error('invalid');
     });
     onTestFinished(() => slow.mockRestore());
-    await Promise.all([a.send(), a.send()]);
+    await Promise.all(members.map((one) => one.send()));
     expect(order.slice(0, 3)).toEqual(['compile', 'others', 'compile']);
   });
 
@@ -294,7 +296,7 @@ test('the groups of a node have a common limit, and get room when members leave'
   );
   await settle(...members.slice(0, 2));
   expect(await members[2]!.beat()).toMatchObject({
-    errorCode: 81,
+    errorCode: coordinatorLoadInProgress,
     errorMessage: expect.stringContaining('kafka.groups.bytes.max'),
   });
   await members[0]!.beat({ memberEpoch: -1 });
