@@ -86,11 +86,12 @@ const differences: readonly (readonly [row: string, pattern: RegExp])[] = [
   ],
   [
     'a consumer joins a group whose members have the other `group.protocol`',
-    /^(ConsumerGroupHeartbeat 1 \(|JoinGroup \d \(group alone, )newcomer\) \.errorCode: 14, (0|79)$/,
+    /^(ConsumerGroupHeartbeat 1 \(|JoinGroup \d \(group alone, )newcomer\) \.(errorCode: 0, 79|memberEpoch: 1|generationId: 0|leader:|assignment.topicPartitions: 0|groupAfter.members: 1)|^ConsumerGroupHeartbeat \d \(ordinary\) \.errorCode: 0, 69$/,
   ],
+  ['DescribeGroups 6 for a missing group', /^DescribeGroups 6 \(unknown group\) .*\.errorCode: 0, 69$/],
   [
     'ConsumerGroupHeartbeat of a member whose group is missing or classic',
-    /^ConsumerGroupHeartbeat \d \((ordinary|group unused, (brief|leave)|.*unknown group)\) \.errorCode: 25, 69$/,
+    /^ConsumerGroupHeartbeat \d \((group unused, (brief|leave)|.*unknown group)\) \.errorCode: 25, 69$/,
   ],
   ['the interval of ConsumerGroupHeartbeat', /\.heartbeatIntervalMs: [13]000, 5000$/],
   [

@@ -168,9 +168,9 @@ export const offsetDelete: RefuserOf<typeof groups.offsetDelete> = (_, { errorCo
   errorCode,
   topics: [],
 });
-export const describeGroups: RefuserOf<typeof groups.describeGroups> = (request, { errorCode }) => {
+export const describeGroups: RefuserOf<typeof groups.describeGroups> = (request, refusal) => {
   const empty = { groupState: '', protocolType: '', protocolData: '', members: [] };
-  const fields = { errorCode, ...empty, authorizedOperations: operationsUnknown };
+  const fields = { ...refusal, ...empty, authorizedOperations: operationsUnknown };
   return { throttleTimeMs, groups: request.groups.map((groupId) => ({ groupId, ...fields })) };
 };
 export const listGroups: RefuserOf<typeof groups.listGroups> = (_, { errorCode }) => ({

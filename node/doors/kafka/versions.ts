@@ -6,7 +6,16 @@ import { operationsByKey } from './apis.ts';
 import type { Api } from './schemas/api.ts';
 import { apiVersions, metadata, saslAuthenticate, saslHandshake } from './schemas/connecting.ts';
 import { consumerGroupDescribe, consumerGroupHeartbeat } from './schemas/consumer-groups.ts';
-import { joinGroup, leaveGroup, listGroups, memberEpochsSince, offsetCommit, offsetFetch } from './schemas/groups.ts';
+import {
+  describeErrorsSince,
+  describeGroups,
+  joinGroup,
+  leaveGroup,
+  listGroups,
+  memberEpochsSince,
+  offsetCommit,
+  offsetFetch,
+} from './schemas/groups.ts';
 import { fetchRecords, initProducerId, produce } from './schemas/records.ts';
 import * as transactions from './schemas/transactions.ts';
 
@@ -34,6 +43,7 @@ const beforeTransactions: ReadonlyMap<number, number> = new Map([
 const beforeConsumerProtocol: ReadonlyMap<number, number> = new Map([
   [offsetCommit.key, memberEpochsSince - 1],
   [offsetFetch.key, memberEpochsSince - 1],
+  [describeGroups.key, describeErrorsSince - 1],
   [consumerGroupHeartbeat.key, -1],
   [consumerGroupDescribe.key, -1],
 ]);

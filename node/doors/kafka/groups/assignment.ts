@@ -8,6 +8,9 @@ import { Malformed, MessageReader } from '../wire/reader.ts';
 /** The protocol type of groups whose members use these formats. */
 export const ofConsumers = 'consumer';
 
+/** An assignment of nothing: i16 version, i32 topics, i32 bytes for the consumer. */
+export const noPartitions = Buffer.from([0, 0, 0, 0, 0, 0, 0, 0, 0, 0]);
+
 /** Empty for members that are no consumers, such as those of Kafka Connect. */
 export function readAssignment(bytes: Buffer): readonly (readonly [topic: string, partition: number])[] {
   const partitions: [string, number][] = [];

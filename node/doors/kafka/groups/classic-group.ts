@@ -24,7 +24,7 @@ import type {
   Sync,
   Synced,
 } from './api.ts';
-import { isSameSubscription, ofConsumers, readAssignment, readSubscription } from './assignment.ts';
+import { isSameSubscription, noPartitions, ofConsumers, readAssignment, readSubscription } from './assignment.ts';
 import { chooseProtocol, readMembers, type StoredMember, writeMembers } from './stored-members.ts';
 
 const sessionMillisecondsMin = 6_000;
@@ -406,6 +406,3 @@ export class ClassicGroup {
     }
   }
 }
-
-/** An assignment of nothing, in the format of consumers: i16 version, i32 topics, i32 bytes for the consumer. */
-const noPartitions = Buffer.from([0, 0, 0, 0, 0, 0, 0, 0, 0, 0]);

@@ -72,7 +72,10 @@ async function change(
     errorMessage,
   });
   if (resourceType !== Resource.topic)
-    return refuse(ErrorCode.invalidRequest, 'settings of nodes are in their files and variables: see the manual');
+    return refuse(
+      ErrorCode.invalidRequest,
+      'only topics can be changed: settings of nodes and groups are in the files and variables of the nodes',
+    );
   if (repeated.has(name)) return refuse(ErrorCode.invalidRequest, `topic '${name}' is named twice`);
   const [twice] = repeatsIn(changes, nameOf);
   if (twice !== undefined) return refuse(ErrorCode.invalidRequest, `setting '${twice}' is named twice`);

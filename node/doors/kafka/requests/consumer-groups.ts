@@ -18,12 +18,13 @@ import {
 } from '../groups/consumer/group.ts';
 import { byTopic, partitionOf } from '../groups/consumer/partitions.ts';
 import { digestOf } from '../groups/consumer/subscription.ts';
+import { tellStandby } from '../groups/standby.ts';
 import * as refuse from '../refusals.ts';
 import { noPause, operationsUnknown } from '../schemas/api.ts';
 import type { consumerGroupDescribe, consumerGroupHeartbeat } from '../schemas/consumer-groups.ts';
 import { decodeTopicId, encodeTopicId } from '../topic-ids.ts';
 import type { ValueOf } from '../wire/types.ts';
-import { groupFor, groupOperations, isMissing, otherProtocol } from './groups.ts';
+import { groupFor, groupOperations, isMissing } from './groups.ts';
 import { lookUp } from './subscriptions.ts';
 
 type Heartbeat = ValueOf<(typeof consumerGroupHeartbeat)['request']>;
@@ -98,7 +99,8 @@ async function tell(client: KafkaClient, name: string, beat: Beat): Promise<Told
   const found = await groupFor(client, name);
   if (typeof found === 'number') return { error: found, message: messageOf(found) };
   const { group, slot } = found;
-  if (group.type === 'classic' && (beat.epoch !== Epoch.join || !group.isIdle)) return refusalOfClassic(group, beat);
+  if (group.type === 'classic' && (beat.epoch !== Epoch.join || !group.isIdle))
+    return tellOfClassic(client, group, beat);
   const wish = group.type === 'classic' ? wishOf(beat) : group.dueLookup(beat, client.topics.version);
   if (group.type === 'consumer' && wish === null && group.isQuick(beat)) return group.heartbeat(beat, null);
   function* steps() {
@@ -107,7 +109,9 @@ async function tell(client: KafkaClient, name: string, beat: Beat): Promise<Told
     // The group may have left the memory, or this node, meanwhile.
     const again = client.coordinator.findIn(slot, name, beat.epoch === Epoch.join ? 'consumer' : undefined);
     if (typeof again === 'number') return { error: again, message: messageOf(again) };
-    return again.group.type === 'classic' ? refusalOfClassic(again.group, beat) : again.group.heartbeat(beat, lookup);
+    return again.group.type === 'classic'
+      ? tellOfClassic(client, again.group, beat)
+      : again.group.heartbeat(beat, lookup);
   }
   let isWanted = true;
   const stopListening = client.onGone(() => (isWanted = false));
@@ -116,10 +120,10 @@ async function tell(client: KafkaClient, name: string, beat: Beat): Promise<Told
   return told ?? { error: ErrorCode.notCoordinator, message: 'the connection is closing' };
 }
 
-function refusalOfClassic(group: ClassicGroup, { epoch }: Beat): Refused {
-  if (epoch !== Epoch.join) return unknownMember;
+function tellOfClassic({ options }: KafkaClient, group: ClassicGroup, beat: Beat): Told | Refused {
+  if (group.isIdle) return unknownMember;
   return group.protocolType === ofConsumers
-    ? toldToWait(otherProtocol(group))
+    ? tellStandby(beat, options.groups.heartbeatMilliseconds)
     : { error: ErrorCode.groupIdNotFound, message: "the group's members are no consumers: choose another group.id" };
 }
 

@@ -5,7 +5,8 @@ import { EndConnection, type HandlerOf, type KafkaClient } from '../client.ts';
 import { ErrorCode } from '../errors.ts';
 import type { Joined, MemberName, Synced } from '../groups/api.ts';
 import type { ClassicGroup } from '../groups/classic-group.ts';
-import type { FindTerms, Found, Group } from '../groups/coordinator.ts';
+import type { FindTerms, Found } from '../groups/coordinator.ts';
+import { joinStandby, standbyGeneration, standbyGroup, standbyWarning } from '../groups/standby.ts';
 import type { Refusal } from '../refusals.ts';
 import { noPause, operationsUnknown } from '../schemas/api.ts';
 import type { findCoordinator } from '../schemas/connecting.ts';
@@ -18,6 +19,7 @@ import type {
   listGroups,
   syncGroup,
 } from '../schemas/groups.ts';
+import { describeErrorsSince } from '../schemas/groups.ts';
 import { idRefusal } from '../transactions/problems.ts';
 import { brokersFor } from './brokers.ts';
 
@@ -35,15 +37,14 @@ export async function groupFor(client: KafkaClient, name: string, terms?: FindTe
   return client.coordinator.find(client.vhost, name, terms);
 }
 
-/** For the requests of a member, which a group of the other protocol cannot have. */
-const classicOf = (found: Found | ErrorCode): ClassicGroup | ErrorCode =>
-  typeof found === 'number' ? found : found.group.type === 'classic' ? found.group : ErrorCode.unknownMemberId;
+/** For the requests of a classic member. */
+function classicOf(found: Found | ErrorCode, generation: number): Pick<ClassicGroup, 'sync' | 'heartbeat'> | ErrorCode {
+  if (typeof found === 'number') return found;
+  if (found.group.type === 'classic') return found.group;
+  return generation === standbyGeneration && !found.group.isIdle ? standbyGroup : ErrorCode.unknownMemberId;
+}
 
 export const isMissing = ({ stored, group }: Found): boolean => stored === undefined && group.isIdle;
-
-/** A consumer with the other protocol is told to ask again, so that a group can change its protocol by a rolling restart. */
-export const otherProtocol = ({ type }: Group): string =>
-  `a consumer waits until all members with group.protocol=${type} have left its group: give all the same protocol`;
 
 /** Resolves when it is time to look for a coordinator again. */
 export const awaitNextLook = (client: KafkaClient): Promise<void> =>
@@ -123,13 +124,8 @@ export const answerJoinGroup: HandlerOf<typeof joinGroup> = async (client, reque
     })),
   });
   const found = await groupFor(client, name, memberId === '' ? { joins: 'classic' } : {});
-  if (typeof found !== 'number' && found.group.type !== 'classic' && memberId === '') {
-    if (protocolType !== found.group.protocolType) return answer({ error: ErrorCode.inconsistentGroupProtocol });
-    client.warnOnce({ group: name }, otherProtocol(found.group));
-    return answer({ error: ErrorCode.coordinatorLoadInProgress });
-  }
-  const group = classicOf(found);
-  if (typeof group === 'number') return answer({ error: group });
+  if (typeof found === 'number') return answer({ error: found });
+  const { group } = found;
   const join = {
     ...memberNameOf(request),
     clientId: client.clientId,
@@ -140,7 +136,12 @@ export const answerJoinGroup: HandlerOf<typeof joinGroup> = async (client, reque
     protocols,
     learnsId: version >= 4,
   };
-  return new Promise((resolve) => group.join(join, (joined) => resolve(answer(joined))));
+  if (group.type === 'classic') return new Promise((resolve) => group.join(join, (joined) => resolve(answer(joined))));
+  if (memberId !== '') return answer({ error: ErrorCode.unknownMemberId });
+  if (protocolType !== group.protocolType || protocols.length === 0)
+    return answer({ error: ErrorCode.inconsistentGroupProtocol });
+  client.warnOnce({ group: name }, standbyWarning(group.type));
+  return answer(joinStandby(join));
 };
 
 export const answerSyncGroup: HandlerOf<typeof syncGroup> = async (client, request) => {
@@ -151,7 +152,7 @@ export const answerSyncGroup: HandlerOf<typeof syncGroup> = async (client, reque
     protocolName: protocol,
     assignment,
   });
-  const group = classicOf(await groupFor(client, request.groupId));
+  const group = classicOf(await groupFor(client, request.groupId), request.generationId);
   if (typeof group === 'number')
     return answer({ error: group, protocolType: null, protocol: null, assignment: nothing });
   const sync = {
@@ -166,7 +167,7 @@ export const answerSyncGroup: HandlerOf<typeof syncGroup> = async (client, reque
 const nothing = Buffer.alloc(0);
 
 export const answerHeartbeat: HandlerOf<typeof heartbeat> = async (client, request) => {
-  const group = classicOf(await groupFor(client, request.groupId));
+  const group = classicOf(await groupFor(client, request.groupId), request.generationId);
   const errorCode = typeof group === 'number' ? group : group.heartbeat(memberNameOf(request), request.generationId);
   return { throttleTimeMs: noPause, errorCode };
 };
@@ -196,13 +197,22 @@ export const errorOf: Readonly<Record<GroupOutcome, ErrorCode>> = {
 export const answerDescribeGroups: HandlerOf<typeof describeGroups> = async (
   client,
   { groups, includeAuthorizedOperations },
+  version,
 ) => {
   const described = client.turns.map(groups, async (name) => {
     const found = await groupFor(client, name);
     const operations = includeAuthorizedOperations && typeof found !== 'number' ? groupOperations : operationsUnknown;
-    const head = { groupId: name, authorizedOperations: operations };
+    const head = { groupId: name, errorMessage: null, authorizedOperations: operations };
     const empty = { ...head, protocolType: '', protocolData: '', members: [] };
     if (typeof found === 'number') return { ...empty, errorCode: found, groupState: '' };
+    // Tools then ask by ConsumerGroupDescribe.
+    if (found.group.type !== 'classic' && version >= describeErrorsSince)
+      return {
+        ...empty,
+        errorCode: ErrorCode.groupIdNotFound,
+        errorMessage: 'the group has the consumer protocol',
+        groupState: 'Dead',
+      };
     if (found.group.type !== 'classic' || isMissing(found))
       return { ...empty, errorCode: ErrorCode.none, groupState: 'Dead' };
     const { phase: groupState, protocolType, protocol } = found.group;

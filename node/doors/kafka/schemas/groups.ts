@@ -183,9 +183,11 @@ export const offsetFetch = api(
   }),
 );
 
+export const describeErrorsSince = 6;
+
 export const describeGroups = api(
   15,
-  [0, 5],
+  [0, 6],
   5,
   struct({ groups: distinct(array(text)), includeAuthorizedOperations: since(3, boolean, false) }),
   struct({
@@ -193,6 +195,7 @@ export const describeGroups = api(
     groups: array(
       struct({
         errorCode: int16,
+        errorMessage: since(describeErrorsSince, nullableText, null),
         groupId: text,
         groupState: text,
         protocolType: text,

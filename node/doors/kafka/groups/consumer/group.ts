@@ -66,7 +66,7 @@ export const toldToWait = (message: string): Refused => ({
 export class ConsumerGroup {
   readonly type = 'consumer';
   readonly protocolType = ofConsumers;
-  /** The group's epoch. */
+  /** The group's epoch. The first member makes it 2 or more. */
   generation: number;
   readonly #context: ConsumerContext;
   readonly #roster: Roster;

@@ -9,7 +9,14 @@ import { KafkaConnection } from '../../../../../node/doors/kafka/connection.ts';
 import { ErrorCode } from '../../../../../node/doors/kafka/errors.ts';
 import { apiVersions } from '../../../../../node/doors/kafka/schemas/connecting.ts';
 import { consumerGroupDescribe } from '../../../../../node/doors/kafka/schemas/consumer-groups.ts';
-import { deleteGroups, joinGroup, leaveGroup, listGroups } from '../../../../../node/doors/kafka/schemas/groups.ts';
+import {
+  deleteGroups,
+  heartbeat,
+  joinGroup,
+  leaveGroup,
+  listGroups,
+  syncGroup,
+} from '../../../../../node/doors/kafka/schemas/groups.ts';
 import { createPartitions, deleteTopics } from '../../../../../node/doors/kafka/schemas/topics.ts';
 import type { Settings } from '../../../../../node/settings/index.ts';
 import type { Terms } from '../../../../support/door-world.ts';
@@ -331,15 +338,23 @@ test('a group changes its protocol once it is empty, and the others wait until t
   const listed = async (type: string) =>
     (await tool.ask(listGroups, 5, { statesFilter: [], typesFilter: [type] }))!.groups;
   const [a, { memberId }] = [member('a'), await join()];
-  expect([(await a.beat()).errorCode, (await described()).errorCode]).toEqual([coordinatorLoadInProgress, 69]);
+  expect([await settle(a), await a.commit('t', 0, 1), (await described()).errorCode]).toEqual([
+    [[]],
+    unknownMemberId,
+    69,
+  ]);
   expect(world.warnings.at(-1)).toContain('group.protocol=classic');
   await tool.ask(leaveGroup, 2, { groupId: 'g', memberId, members: [] });
-  expect([await settle(a), (await join()).errorCode]).toEqual([[all], coordinatorLoadInProgress]);
+  expect([(await a.beat()).errorCode, await settle(a)]).toEqual([unknownMemberId, [all]]);
+  const standby = { ...names, ...(await join()), assignments: [] };
+  expect(await tool.ask(syncGroup, 3, standby)).toMatchObject({ errorCode: none, assignment: Buffer.alloc(10) });
+  expect((await tool.ask(heartbeat, 3, standby))!.errorCode).toBe(none);
   expect((await tool.ask(deleteGroups, 2, { groupsNames: ['g'] }))!.results[0]!.errorCode).toBe(
     ErrorCode.nonEmptyGroup,
   );
   await a.beat({ memberEpoch: -1 });
   await world.run(1_000);
+  expect((await tool.ask(heartbeat, 3, standby))!.errorCode).toBe(unknownMemberId);
   expect(await member('').commit('t', 0, 1, -1)).toBe(none);
   await world.run(1_000);
   expect([await listed('classic'), await listed('Consumer')]).toMatchObject([[], [{ groupState: 'Empty' }]]);

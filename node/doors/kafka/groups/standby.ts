@@ -1,0 +1,39 @@
+// Answers for consumers whose group has members with the other protocol. They are let in without partitions, because some clients give up after a few
+// errors. Nothing is kept of them: their epoch or generation is one that no member has. Once the others have left they are unknown, and join again. PURE.
+
+import { ErrorCode } from '../errors.ts';
+import type { Join, Joined, Sync, Synced } from './api.ts';
+import { noPartitions } from './assignment.ts';
+import { type Beat, Epoch, type Refused, type Told, unknownMember } from './consumer/group.ts';
+
+const [standbyEpoch, standbyId] = [1, 'standby'];
+export const standbyGeneration = 0;
+
+/** `type`: the protocol of the members. */
+export const standbyWarning = (type: string): string =>
+  `a consumer waits until all members with group.protocol=${type} have left its group: give all the same protocol`;
+
+export function tellStandby({ member, epoch }: Beat, intervalMilliseconds: number): Told | Refused {
+  if (epoch > standbyEpoch) return unknownMember;
+  if (epoch < Epoch.join) return { member, epoch, intervalMilliseconds: 0, assignment: null };
+  const assignment = epoch === Epoch.join ? [] : null;
+  return {
+    member: member || standbyId,
+    epoch: standbyEpoch,
+    intervalMilliseconds,
+    assignment,
+    warning: standbyWarning('classic'),
+  };
+}
+
+export const joinStandby = ({ protocolType, protocols }: Join): Joined => ({
+  ...{ error: ErrorCode.none, generation: standbyGeneration, protocolType, protocol: protocols[0]!.name },
+  ...{ leader: 'coordinator', member: standbyId, members: [] },
+});
+
+/** Stands for the group in the further requests of a classic consumer. */
+export const standbyGroup = {
+  heartbeat: (): ErrorCode => ErrorCode.none,
+  sync: ({ protocolType, protocol }: Sync, reply: (answer: Synced) => void): void =>
+    reply({ error: ErrorCode.none, protocolType, protocol, assignment: noPartitions }),
+};
