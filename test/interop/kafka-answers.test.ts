@@ -91,7 +91,7 @@ const differences: readonly (readonly [row: string, pattern: RegExp])[] = [
   ['DescribeGroups 6 for a missing group', /^DescribeGroups 6 \(unknown group\) .*\.errorCode: 0, 69$/],
   [
     'ConsumerGroupHeartbeat of a member whose group is missing or classic',
-    /^ConsumerGroupHeartbeat \d \((group unused, (brief|leave)|.*unknown group)\) \.errorCode: 25, 69$/,
+    /^ConsumerGroupHeartbeat \d \((group unused, (brief|leave)|.*unknown group)\) \.errorCode: (25|110), 69$/,
   ],
   ['the interval of ConsumerGroupHeartbeat', /\.heartbeatIntervalMs: [13]000, 5000$/],
   [

@@ -26,6 +26,12 @@ export function tellStandby({ member, epoch }: Beat, intervalMilliseconds: numbe
   };
 }
 
+/** @platformatic/kafka joins again only when it is fenced. */
+export const endStandby = (told: Told | Refused, epoch: number): Told | Refused =>
+  told === unknownMember && epoch === standbyEpoch
+    ? { error: ErrorCode.fencedMemberEpoch, message: 'the group has no classic members any more: join again' }
+    : told;
+
 export const joinStandby = ({ protocolType, protocols }: Join): Joined => ({
   ...{ error: ErrorCode.none, generation: standbyGeneration, protocolType, protocol: protocols[0]!.name },
   ...{ leader: 'coordinator', member: standbyId, members: [] },

@@ -18,7 +18,7 @@ import {
 } from '../groups/consumer/group.ts';
 import { byTopic, partitionOf } from '../groups/consumer/partitions.ts';
 import { digestOf } from '../groups/consumer/subscription.ts';
-import { tellStandby } from '../groups/standby.ts';
+import { endStandby, tellStandby } from '../groups/standby.ts';
 import * as refuse from '../refusals.ts';
 import { noPause, operationsUnknown } from '../schemas/api.ts';
 import type { consumerGroupDescribe, consumerGroupHeartbeat } from '../schemas/consumer-groups.ts';
@@ -33,7 +33,9 @@ type Heartbeat = ValueOf<(typeof consumerGroupHeartbeat)['request']>;
 const memberType = 1;
 
 export const answerConsumerHeartbeat: HandlerOf<typeof consumerGroupHeartbeat> = async (client, request, version) => {
-  const told = refusalOf(client, request, version) ?? (await tell(client, request.groupId, beatOf(client, request)));
+  const told =
+    refusalOf(client, request, version) ??
+    endStandby(await tell(client, request.groupId, beatOf(client, request)), request.memberEpoch);
   if (told.warning !== undefined) client.warnOnce({ group: request.groupId }, told.warning);
   if ('error' in told)
     return refuse.consumerGroupHeartbeat(request, { errorCode: told.error, errorMessage: told.message });

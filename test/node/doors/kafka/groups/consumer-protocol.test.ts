@@ -280,7 +280,7 @@ test('bad heartbeats get an error that names the way out, and change nothing', a
     [{ memberId: 'a', instanceId: 'i' }, 42, 'cannot change'],
     [{ memberEpoch: -3 }, 42, 'epoch -3'],
     [{ memberEpoch: -2 }, 42, 'group.instance.id'],
-    [{ memberEpoch: 1 }, 25, 'join again'],
+    [{ memberEpoch: 2 }, 25, 'join again'],
     [{ rebalanceTimeoutMs: -1 }, 42, 'timeout'],
     [{ topicPartitions: null }, 42, 'empty list'],
     [{ subscribedTopicNames: null }, 42, 'topics or a pattern'],
@@ -345,7 +345,7 @@ test('a group changes its protocol once it is empty, and the others wait until t
   ]);
   expect(world.warnings.at(-1)).toContain('group.protocol=classic');
   await tool.ask(leaveGroup, 2, { groupId: 'g', memberId, members: [] });
-  expect([(await a.beat()).errorCode, await settle(a)]).toEqual([unknownMemberId, [all]]);
+  expect([(await a.beat()).errorCode, await settle(a)]).toEqual([fencedMemberEpoch, [all]]);
   const standby = { ...names, ...(await join()), assignments: [] };
   expect(await tool.ask(syncGroup, 3, standby)).toMatchObject({ errorCode: none, assignment: Buffer.alloc(10) });
   expect((await tool.ask(heartbeat, 3, standby))!.errorCode).toBe(none);
