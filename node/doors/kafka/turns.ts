@@ -52,7 +52,7 @@ export class Turns {
   }
 
   /** Takes steps for a tenth of a turn at a time, and lets the other tasks go first in between. Null: `isWanted` has become false. */
-  async share<T>(steps: Iterator<void, T | Promise<T>>, isWanted: () => boolean): Promise<T | null> {
+  async share<T>(steps: Iterator<void, T>, isWanted: () => boolean): Promise<T | null> {
     const takeSome = () => {
       if (!isWanted()) return null;
       const end = this.#clock.now() + turnMilliseconds / 10;

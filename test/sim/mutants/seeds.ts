@@ -182,7 +182,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'pending-offsets-are-hidden': 22,
   'late-end-ends-the-next-transaction': 57,
   'partition-is-granted-before-it-is-free': 11,
-  'revoked-partition-is-not-stored': 184,
+  'revoked-partition-is-not-stored': 171,
   'heartbeat-is-answered-before-its-save': 169,
   'earlier-epoch-commits-for-any-partition': 11,
   'second-lost-answer-fences': 171,

@@ -80,7 +80,8 @@ export interface Found {
 
 export class Coordinator implements LiveGroups {
   /** For heartbeats that change a group: many connections may send one at the same moment. */
-  readonly turns: Turns;
+  readonly #turns: Turns;
+  readonly #lastWork = new Map<string, Promise<unknown>>();
   readonly #context: CoordinatorContext;
   /** By virtual host and name. */
   readonly #groups = new Map<string, Held>();
@@ -94,7 +95,7 @@ export class Coordinator implements LiveGroups {
 
   constructor(context: CoordinatorContext) {
     this.#context = context;
-    this.turns = new Turns(context.clock);
+    this.#turns = new Turns(context.clock);
   }
 
   /** The node that coordinates a group; 0: none at the moment. `no-room`: the virtual host may not have so many queues. */
@@ -137,13 +138,13 @@ export class Coordinator implements LiveGroups {
   }
 
   #open(slot: GroupSlot, term: number, name: string, stored: StoredGroup | undefined): Held {
-    const { clock, limits, unique } = this.#context;
+    const { clock, limits } = this.#context;
     const context: ConsumerContext = {
       limits,
       save: (saved) => this.#contained<ErrorCode>(slot.vhost, name, this.#save(held, saved), ErrorCode.notCoordinator),
       totalBytes: () => this.#totalBytes(),
       now: () => clock.now(),
-      newId: (client) => `${cutText(client, clientBytesMax)}-${unique()}`,
+      newId: (client) => this.newId(client),
     };
     const { version, rows, generation, members, protocolType } = stored ?? newGroup;
     const found = { generation, members, protocolType, ...(rows !== null && { rows: [] }) };
@@ -182,6 +183,19 @@ export class Coordinator implements LiveGroups {
         resolve(outcome === 'full' && hasRows ? ErrorCode.groupMaxSizeReached : ErrorCode.notCoordinator);
       }),
     );
+  }
+
+  newId(clientId: string): string {
+    return `${cutText(clientId, clientBytesMax)}-${this.#context.unique()}`;
+  }
+
+  /** Works as `Turns.share`, with one piece of work of each group at a time: a crowd in one group does not hold up the others. */
+  inTurn<T>(vhost: string, name: string, steps: Iterator<void, T>, isWanted: () => boolean): Promise<T | null> {
+    const key = keyOf(vhost, name);
+    const begin = () => this.#turns.share(steps, isWanted);
+    const work = this.#lastWork.get(key)?.then(begin, begin) ?? begin();
+    this.#lastWork.set(key, work);
+    return work.finally(() => this.#lastWork.get(key) === work && this.#lastWork.delete(key));
   }
 
   #totalBytes(): number {

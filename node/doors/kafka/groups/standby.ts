@@ -6,7 +6,7 @@ import type { Join, Joined, Sync, Synced } from './api.ts';
 import { noPartitions } from './assignment.ts';
 import { type Beat, Epoch, type Refused, type Told, unknownMember } from './consumer/group.ts';
 
-const [standbyEpoch, standbyId] = [1, 'standby'];
+const standbyEpoch = 1;
 export const standbyGeneration = 0;
 
 /** `type`: the protocol of the members. */
@@ -18,7 +18,7 @@ export function tellStandby({ member, epoch }: Beat, intervalMilliseconds: numbe
   if (epoch < Epoch.join) return { member, epoch, intervalMilliseconds: 0, assignment: null };
   const assignment = epoch === Epoch.join ? [] : null;
   return {
-    member: member || standbyId,
+    member,
     epoch: standbyEpoch,
     intervalMilliseconds,
     assignment,
@@ -34,7 +34,7 @@ export const endStandby = (told: Told | Refused, epoch: number): Told | Refused 
 
 export const joinStandby = ({ protocolType, protocols }: Join): Joined => ({
   ...{ error: ErrorCode.none, generation: standbyGeneration, protocolType, protocol: protocols[0]!.name },
-  ...{ leader: 'coordinator', member: standbyId, members: [] },
+  ...{ leader: 'coordinator', member: 'standby', members: [] },
 });
 
 /** Stands for the group in the further requests of a classic consumer. */

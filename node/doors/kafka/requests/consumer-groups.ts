@@ -17,7 +17,7 @@ import {
   wishOf,
 } from '../groups/consumer/group.ts';
 import { byTopic, partitionOf } from '../groups/consumer/partitions.ts';
-import { digestOf } from '../groups/consumer/subscription.ts';
+import { digestOf, type Lookup } from '../groups/consumer/subscription.ts';
 import { endStandby, tellStandby } from '../groups/standby.ts';
 import * as refuse from '../refusals.ts';
 import { noPause, operationsUnknown } from '../schemas/api.ts';
@@ -80,13 +80,14 @@ function mistakeIn(request: Heartbeat, version: number): string | null {
     : null;
 }
 
-function beatOf({ topics, clientId, remoteHost: host }: KafkaClient, request: Heartbeat): Beat {
+function beatOf({ topics, coordinator, clientId, remoteHost: host }: KafkaClient, request: Heartbeat): Beat {
   const owned = request.topicPartitions?.flatMap(({ topicId, partitions }) => {
     const topic = decodeTopicId(topics.clusterId, topicId);
     return partitions.map((number) => partitionOf(topic, number));
   });
   return {
-    ...{ member: request.memberId, instance: request.instanceId, rack: request.rackId, clientId, host },
+    member: request.memberId || coordinator.newId(clientId),
+    ...{ instance: request.instanceId, rack: request.rackId, clientId, host },
     ...{
       epoch: request.memberEpoch,
       assignor: request.serverAssignor,
@@ -105,8 +106,8 @@ async function tell(client: KafkaClient, name: string, beat: Beat): Promise<Told
     return tellOfClassic(client, group, beat);
   const wish = group.type === 'classic' ? wishOf(beat) : group.dueLookup(beat, client.topics.version);
   if (group.type === 'consumer' && wish === null && group.isQuick(beat)) return group.heartbeat(beat, null);
-  function* steps() {
-    const lookup = wish && (yield* lookUp(client, wish));
+  if (group.type === 'consumer') group.noteWaiting(beat);
+  const answer = (lookup: Lookup | Refused | null) => {
     if (lookup !== null && 'error' in lookup) return lookup;
     // The group may have left the memory, or this node, meanwhile.
     const again = client.coordinator.findIn(slot, name, beat.epoch === Epoch.join ? 'consumer' : undefined);
@@ -114,12 +115,16 @@ async function tell(client: KafkaClient, name: string, beat: Beat): Promise<Told
     return again.group.type === 'classic'
       ? tellOfClassic(client, again.group, beat)
       : again.group.heartbeat(beat, lookup);
+  };
+  // The promise is in an object, so that the next heartbeat does not wait for the save.
+  function* steps() {
+    return { told: answer(wish && (yield* lookUp(client, wish))) };
   }
   let isWanted = true;
   const stopListening = client.onGone(() => (isWanted = false));
-  const told = await client.coordinator.turns.share<Told | Refused>(steps(), () => isWanted).finally(stopListening);
+  const done = await client.coordinator.inTurn(client.vhost, name, steps(), () => isWanted).finally(stopListening);
   // When the node stops, the client still gets this answer.
-  return told ?? { error: ErrorCode.notCoordinator, message: 'the connection is closing' };
+  return done?.told ?? { error: ErrorCode.notCoordinator, message: 'the connection is closing' };
 }
 
 function tellOfClassic({ options }: KafkaClient, group: ClassicGroup, beat: Beat): Told | Refused {

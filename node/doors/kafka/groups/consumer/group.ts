@@ -150,11 +150,17 @@ export class ConsumerGroup {
     return isSame && !known.isStale(version, this.#context.now()) ? null : wishOf(beat, known.wish);
   }
 
+  /** Renews the session of a member whose heartbeat has to wait. */
+  noteWaiting({ member: id }: Beat): void {
+    const member = this.#roster.members.get(id);
+    if (member?.isAway === false) member.heardAt = this.#context.now();
+  }
+
   /** True if a heartbeat without a lookup needs neither the assignor nor the group's size. */
   isQuick(beat: Beat): boolean {
     const profile = this.#roster.members.get(beat.member)?.profile;
     if (profile === undefined || beat.epoch < Epoch.join) return true;
-    return this.#targets !== null && isSameProfile(profileOf(beat, beat.member, profile), profile);
+    return this.#targets !== null && isSameProfile(profileOf(beat, profile), profile);
   }
 
   /** `lookup`: of what `dueLookup` has returned. */
@@ -236,7 +242,7 @@ export class ConsumerGroup {
   /** Takes what a heartbeat says of its member. */
   #update(known: Member | undefined, beat: Beat, lookup: Lookup | null): Member | Refused {
     const [roster, now] = [this.#roster, this.#context.now()];
-    const profile = profileOf(beat, beat.member || this.#context.newId(beat.clientId), known?.profile);
+    const profile = profileOf(beat, known?.profile);
     const before = known && roster.subscriptionOf(known);
     const found = lookup === null ? before! : new Subscription(lookup);
     const subscription = found.text === before?.text ? before : found;
@@ -384,8 +390,8 @@ export const wishOf = ({ user, names, pattern }: Beat, before?: Wish): Wish => (
 
 const isSameProfile = (a: Profile, b: Profile): boolean => JSON.stringify(a) === JSON.stringify(b);
 
-const profileOf = (beat: Beat, member: string, known: Profile | undefined): Profile => ({
-  member,
+const profileOf = (beat: Beat, known: Profile | undefined): Profile => ({
+  member: beat.member,
   instance: known?.instance ?? beat.instance,
   rack: beat.rack ?? known?.rack ?? null,
   clientId: beat.clientId,

@@ -8,7 +8,10 @@ import { ownGroup } from '../../../../../node/broker/consumer-groups/lags.ts';
 import { KafkaConnection } from '../../../../../node/doors/kafka/connection.ts';
 import { ErrorCode } from '../../../../../node/doors/kafka/errors.ts';
 import { apiVersions } from '../../../../../node/doors/kafka/schemas/connecting.ts';
-import { consumerGroupDescribe } from '../../../../../node/doors/kafka/schemas/consumer-groups.ts';
+import {
+  consumerGroupDescribe,
+  consumerGroupHeartbeat,
+} from '../../../../../node/doors/kafka/schemas/consumer-groups.ts';
 import {
   deleteGroups,
   heartbeat,
@@ -232,20 +235,21 @@ describe('a subscription', () => {
     expect((await member('a').beat()).errorCode).toBe(ErrorCode.notCoordinator);
   });
 
-  test('with a slow pattern leaves other clients a turn after each heartbeat of any connection', async () => {
+  test('with a slow pattern leaves other clients a turn, and other groups go before the further members', async () => {
     const { world, member } = await begin();
-    const [{ clock }, members] = [world.cluster, ['a', 'b'].map((id) => member(id, { subscribedTopicRegex: '(' }))];
+    const { clock } = world.cluster;
+    const members = [...'ggggh'].map((groupId, at) => member(`m${at}`, { groupId, subscribedTopicRegex: groupId }));
     await world.run();
     const [now, order] = [clock.now.bind(clock), [] as string[]];
     vi.spyOn(clock, 'now').mockImplementation(() => now() + 20 * order.length);
-    const slow = vi.spyOn(RE2JS, 'compile').mockImplementation(() => {
-      order.push('compile');
-      clock.nextTurn(() => order.push('others'));
+    const slow = vi.spyOn(RE2JS, 'compile').mockImplementation((pattern) => {
+      order.push(pattern);
+      clock.nextTurn(() => order.push('.'));
       throw new Error('invalid');
     });
     onTestFinished(() => slow.mockRestore());
     await Promise.all(members.map((one) => one.send()));
-    expect(order.slice(0, 3)).toEqual(['compile', 'others', 'compile']);
+    expect(order.join('')).toMatch(/^(g\.){1,2}h\.g\.g/);
   });
 
   test('has only the topics that the user of its member may see', async () => {
@@ -344,6 +348,10 @@ test('a group changes its protocol once it is empty, and the others wait until t
     69,
   ]);
   expect(world.warnings.at(-1)).toContain('group.protocol=classic');
+  // Java 3.9 keeps the id that it gets while it stands by.
+  const idOfNext = async () =>
+    (await tool.ask(consumerGroupHeartbeat, 0, { ...a.terms, memberId: '', topicPartitions: [] }))!.memberId;
+  expect(await idOfNext()).not.toBe(await idOfNext());
   await tool.ask(leaveGroup, 2, { groupId: 'g', memberId, members: [] });
   expect([(await a.beat()).errorCode, await settle(a)]).toEqual([fencedMemberEpoch, [all]]);
   const standby = { ...names, ...(await join()), assignments: [] };
