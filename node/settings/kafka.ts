@@ -153,7 +153,7 @@ export const kafkaSettings = {
     16 * MiB,
     64 * KiB,
     1 * GiB,
-    'all groups with group.protocol=consumer that a process coordinates; a partition counts 32 bytes, and takes about 25 times that of memory',
+    'all groups with group.protocol=consumer that a process coordinates; a partition counts 32 bytes, and takes up to 2 KiB of memory',
   ),
   'kafka.group.pattern.size.max': integer(
     2_000,

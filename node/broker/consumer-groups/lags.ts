@@ -171,16 +171,15 @@ export async function ownGroup(
   // Kafka's clients commit an offset below 0 to say that they have none.
   for (const [uid, { offset }] of stored?.offsets ?? []) offsets.set(uid, offset < 0 ? null : offset);
   const wanted = [...offsets].filter(([uid]) => only === undefined || only.has(uid));
-  const partitions = await Promise.all(
-    wanted.map(async ([uid, offset]) => {
-      const place = topics.placeOf(vhost, uid);
-      if (place === null) return [];
-      const stream = cluster.metadata.queueByUid(uid)!.name;
-      const status = await statuses.of(uid);
-      return [{ ...place, stream, offset, ...endsOf(status) }];
-    }),
-  );
-  const inOrder = partitions.flat().sort((a, b) => compare(a.topic, b.topic) || a.partition - b.partition);
+  const found = await Promise.all(wanted.map(([uid]) => statuses.of(uid)));
+  const partitions = wanted.flatMap(([uid, offset], at) => {
+    const place = topics.placeOf(vhost, uid);
+    if (place === null) return [];
+    const stream = cluster.metadata.queueByUid(uid)!.name;
+    // An object that begins with a spread takes several times the memory.
+    return { topic: place.topic, partition: place.partition, stream, offset, ...endsOf(found[at]) };
+  });
+  const inOrder = partitions.sort((a, b) => compare(a.topic, b.topic) || a.partition - b.partition);
   return { vhost, name, protocol: 'kafka', live, changedAt: stored?.changedAt ?? 0, partitions: inOrder };
 }
 
