@@ -60,8 +60,10 @@ export class Turns {
       while (!step.done && this.#clock.now() < end) step = steps.next();
       return step;
     };
-    for (let step = await this.run(takeSome); step !== null; step = await this.run(takeSome))
-      if (step.done) return step.value;
+    while (isWanted()) {
+      const step = await this.run(takeSome);
+      if (step?.done) return step.value;
+    }
     return null;
   }
 
