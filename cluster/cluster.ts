@@ -474,6 +474,9 @@ class NodeCluster implements Cluster {
   storeStreamPlace(group: number, uid: number, name: string, next: number): void {
     this.#host.streams.storeStreamPlace(group, uid, name, next);
   }
+  sendStreamPlaces(): void {
+    this.#host.streams.sendStreamPlaces();
+  }
 
   ask(name: string, body: unknown, options: AskOptions): Promise<Answers> {
     return this.#host.questions.ask(name, body, options);

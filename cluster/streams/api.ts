@@ -153,4 +153,6 @@ export interface Streams {
    * one counts. A place never moves backwards by an older request. At most 255 bytes of name. To begin anew, a reader names an offset in `readStream`.
    */
   storeStreamPlace(group: number, uid: number, name: string, next: number): void;
+  /** Gives the places that wait to their pipes now. */
+  sendStreamPlaces(): void;
 }

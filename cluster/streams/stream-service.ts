@@ -382,8 +382,11 @@ export class StreamService implements Streams {
   tick(): void {
     this.#asker.tick();
     this.#answerer.tick();
+    if (this.#places.size > 0 && this.#context.clock.now() >= this.#placesAt) this.sendStreamPlaces();
+  }
+
+  sendStreamPlaces(): void {
     const { clock, pipe } = this.#context;
-    if (this.#places.size === 0 || clock.now() < this.#placesAt) return;
     this.#placesAt = clock.now() + placesMilliseconds;
     for (const { group, uid, name, next } of this.#places.values()) pipe(group).place(this, uid, name, next);
     this.#places.clear();
