@@ -51,9 +51,10 @@ export function readKey({
   };
 }
 
+export const propertiesOf = ({ payload, propertiesStart, bodyStart }: StoredMessage): MessageProperties =>
+  readProperties(asAmqp(payload.subarray(propertiesStart, bodyStart)));
+
 export function readStored(message: StoredMessage): ReadMessage {
-  const { payload, propertiesStart, bodyStart } = message;
   const { exchange, routingKey } = readKey(message);
-  const properties = readProperties(asAmqp(payload.subarray(propertiesStart, bodyStart)));
-  return { exchange, routingKey, properties, body: bodyOf(message) };
+  return { exchange, routingKey, properties: propertiesOf(message), body: bodyOf(message) };
 }

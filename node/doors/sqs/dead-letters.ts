@@ -44,30 +44,48 @@ export async function withoutDead(
   client: RequestClient,
   received: readonly LeasedMessage[],
 ): Promise<readonly LeasedMessage[]> {
-  const policy = redrivePolicyOf(queue.notes.attributes);
-  const dead = policy === null ? [] : received.filter(({ receives }) => receives > policy.maxReceiveCount);
-  if (policy === null || dead.length === 0) return received;
-  const { vhost, name } = context.queues.nameInArn(policy.deadLetterTargetArn);
-  const record = context.admin.metadata.queue(vhost, name);
-  if (record === undefined) return received;
-  const target = context.queues.describe(record);
-  const moves = move(context, caller, queue, target, client, dead);
-  const healthy = received.filter((message) => !dead.includes(message));
+  const found = findDead(context, queue, received);
+  if (found === null) return received;
+  const leave = async ({ handle }: LeasedMessage) => {
+    // A short lease has ended by now, and the message must leave all the same.
+    await client.settleLease({ queue: queue.record.name, handle, isAnyReceive: true }, 'accept');
+    context.firstReceives.forget(handle);
+  };
+  const moves = context.firstReceives.of(found.dead).then((times) => moveDead(context, caller, found, times, leave));
+  const healthy = received.filter((message) => !found.dead.includes(message));
   if (healthy.length === 0) await moves;
   else await within(moveMilliseconds, moves);
   return healthy;
 }
 
-/** Resolves when the messages are moved, or cannot be. */
-async function move(
-  context: SqsContext,
-  caller: Caller,
-  queue: SqsQueue,
-  target: SqsQueue,
-  client: RequestClient,
-  dead: readonly LeasedMessage[],
+type Context = Pick<SqsContext, 'clients' | 'queues' | 'wall'> & {
+  readonly admin: Pick<SqsContext['admin'], 'metadata'>;
+};
+
+interface Dead {
+  readonly queue: SqsQueue;
+  readonly target: SqsQueue;
+  readonly dead: readonly LeasedMessage[];
+}
+
+/** Null: no message was received too often, or there is no dead-letter queue. */
+export function findDead(context: Context, queue: SqsQueue, received: readonly LeasedMessage[]): Dead | null {
+  const policy = redrivePolicyOf(queue.notes.attributes);
+  const dead = policy === null ? [] : received.filter(({ receives }) => receives > policy.maxReceiveCount);
+  if (policy === null || dead.length === 0) return null;
+  const { vhost, name } = context.queues.nameInArn(policy.deadLetterTargetArn);
+  const record = context.admin.metadata.queue(vhost, name);
+  return record === undefined ? null : { queue, target: context.queues.describe(record), dead };
+}
+
+/** Resolves when the messages are moved, or cannot be. `leave` takes a message out of its queue, once its dead letter is stored. */
+export async function moveDead(
+  context: Context,
+  caller: Pick<Caller, 'principal' | 'region'>,
+  { queue, target, dead }: Dead,
+  firstReceives: readonly (number | null)[],
+  leave: (message: LeasedMessage) => Promise<void> | void,
 ): Promise<void> {
-  const firstReceives = await context.firstReceives.of(dead);
   await Promise.all(
     dead.map(async (message, i) => {
       const { properties, body } = readStored(message.message);
@@ -88,9 +106,7 @@ async function move(
       const noted = encodeStored(target, { ...others, headers: { ...sender, ...kept, ...death } });
       try {
         await store(context, { ...caller.principal, uid: null }, target, noted, body);
-        // A short lease has ended by now, and the message must leave all the same.
-        await client.settleLease({ queue: queue.record.name, handle: message.handle, isAnyReceive: true }, 'accept');
-        context.firstReceives.forget(message.handle);
+        await leave(message);
       } catch (error) {
         if (!(error instanceof SqsError || error instanceof BrokerError)) throw error;
       }

@@ -159,7 +159,7 @@ async function describe(
   };
 }
 
-function systemAttributes(
+export function systemAttributes(
   queue: SqsQueue,
   leased: RenewedLease,
   firstReceive: number | null,

@@ -13,10 +13,9 @@ import { clientAddress } from '../http-kit/client-address.ts';
 import { SqsError } from './errors.ts';
 import { isLocalProgram } from './local-programs.ts';
 import type { RawRequest } from './protocol.ts';
-import { readSignature, type Signature, signatureProblem } from './signature.ts';
+import { readSignature, type Signature, signatureProblem, usualRegion } from './signature.ts';
 import { SigningKeys } from './signing-keys.ts';
 
-const usualRegion = 'us-east-1';
 /** Name and password of the user that a cluster begins with. */
 const guest = 'guest';
 

@@ -18,6 +18,8 @@ export interface Signature {
   readonly isInQuery: boolean;
 }
 
+/** The region where none is named. */
+export const usualRegion = 'us-east-1';
 const algorithm = 'AWS4-HMAC-SHA256';
 const clockMilliseconds = 5 * 60_000;
 /** Longest time for which a signature in a query is good. */
@@ -60,22 +62,49 @@ export function signingKey(secret: string, scope: string): Buffer {
 
 /** Returns what is wrong with a signature. Null: the request was signed with this key, and lately. */
 export function signatureProblem(request: RawRequest, signature: Signature, key: Buffer, now: number): string | null {
-  const { time, scope, isInQuery } = signature;
+  const { time, isInQuery } = signature;
   const signedAt = timeOf(time);
   const lasts = isInQuery ? Math.min(expiresSecondsMax, Number(queryOf(request.url).get('X-Amz-Expires') ?? 0)) : 0;
   const isLate = Number.isNaN(signedAt) || now > signedAt + lasts * 1000 + clockMilliseconds;
   if (isLate || signedAt > now + clockMilliseconds)
     return `Signature expired: ${time} is not now (${basicTimeOf(now)})`;
-  const hash = createHash('sha256').update(canonicalText(request, signature)).digest('hex');
-  const text = [algorithm, time, scope, hash].join('\n');
-  const expected = hmac(key, text);
+  const expected = sign(request, signature, key);
   const given = Buffer.from(signature.value, 'hex');
   if (given.length === expected.length && timingSafeEqual(given, expected)) return null;
   return 'The request signature we calculated does not match the signature you provided. Check your secret access key.';
 }
 
+/** Returns the headers that sign a POST. Names in `headers` are in lower case. */
+export function signPost(
+  url: URL,
+  headers: Readonly<Record<string, string>>,
+  body: Buffer,
+  { id, secret, region, service }: Readonly<Record<'id' | 'secret' | 'region' | 'service', string>>,
+  now: number,
+): Record<string, string> {
+  const time = basicTimeOf(now);
+  const scope = `${time.slice(0, 8)}/${region}/${service}/aws4_request`;
+  const all: Record<string, string> = { ...headers, host: url.host, 'x-amz-date': time };
+  const signedHeaders = Object.keys(all)
+    .filter((name) => /^(host$|content-type$|x-amz-)/.test(name))
+    .sort();
+  // Every service but S3 encodes the path a second time.
+  const path = url.pathname.split('/').map(encode).join('/');
+  const request = { method: 'POST', url: path + url.search, header: (name: string) => all[name], body };
+  const value = sign(request, { time, scope, signedHeaders, isInQuery: false }, signingKey(secret, scope));
+  const parts = `Credential=${id}/${scope}, SignedHeaders=${signedHeaders.join(';')}, Signature=${value.toString('hex')}`;
+  return { 'x-amz-date': time, authorization: `${algorithm} ${parts}` };
+}
+
+type Terms = Pick<Signature, 'time' | 'scope' | 'signedHeaders' | 'isInQuery'>;
+
+function sign(request: RawRequest, terms: Terms, key: Buffer): Buffer {
+  const hash = createHash('sha256').update(canonicalText(request, terms)).digest('hex');
+  return hmac(key, [algorithm, terms.time, terms.scope, hash].join('\n'));
+}
+
 /** The text that the signature covers. */
-function canonicalText({ method, url, header, body }: RawRequest, { signedHeaders, isInQuery }: Signature): string {
+function canonicalText({ method, url, header, body }: RawRequest, { signedHeaders, isInQuery }: Terms): string {
   const queryAt = url.indexOf('?');
   const path = queryAt < 0 ? url : url.slice(0, queryAt);
   // Most requests have no query.

@@ -8,19 +8,19 @@ import type { RequestClient } from '../../../broker/client.ts';
 import { leaseMillisecondsMax, receivedMax } from '../../../broker/consume/timed-leases.ts';
 import type { SharedClients } from '../../../broker/shared-clients.ts';
 import { BatchProblem, type LeasedMessage, Received, Settled } from '../../../http-answers/index.ts';
-import { bodyBytesOf, readStored } from '../../../message/stored.ts';
+import { bodyBytesOf, bodyOf } from '../../../message/stored.ts';
 import * as f from '../../http-kit/fields.ts';
 import { Rows } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
 import { done, ok, type Route, route, type Unwritten } from '../../http-kit/routes.ts';
-import { badRequest, type Description } from '../../http-kit/values.ts';
+import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from '../api/context.ts';
 import { describeMessage } from '../api/message-rows.ts';
-import { propertiesAsJson } from '../api/properties.ts';
 import { propertiesHeader } from './incoming.ts';
 import { idOf } from './message-id.ts';
 import { answerAll } from './outcomes.ts';
 import { queueName } from './queue-name.ts';
+import { rawHeaders } from './raw-headers.ts';
 
 const leaseField = f.optional(f.seconds(1, leaseMillisecondsMax), 30);
 const handlesField = f.list(f.text, 1, receivedMax, 'texts');
@@ -176,22 +176,8 @@ function describeAll(messages: readonly Leased[], mayBeText: boolean) {
 }
 
 /** The message as the body of the answer. */
-function rawAnswer({ handle, place, message, redelivered, failures, receives }: Leased) {
-  const { properties, body } = readStored(message);
-  const { contentType = '' } = properties;
-  return {
-    ...ok(body),
-    headers: {
-      'content-type': /^[\x20-\x7e]+$/.test(contentType) ? contentType : 'application/octet-stream',
-      // Browsers must not run scripts in a message.
-      'content-security-policy': 'sandbox',
-      'x-content-type-options': 'nosniff',
-      'warren-handle': handle,
-      'warren-delivery': JSON.stringify({ id: idOf(place), redelivered, failures, receives }),
-      [propertiesHeader]: asciiJson(propertiesAsJson(properties)),
-    },
-  };
+function rawAnswer(leased: Leased) {
+  // Browsers must not run scripts in a message.
+  const guards = { 'content-security-policy': 'sandbox', 'x-content-type-options': 'nosniff' };
+  return { ...ok(bodyOf(leased.message)), headers: { ...rawHeaders(leased), ...guards } };
 }
-
-const asciiJson = (value: Description): string =>
-  JSON.stringify(value).replace(/[^\x20-\x7e]/g, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
