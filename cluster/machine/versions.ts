@@ -93,6 +93,7 @@ export const shardVersions: readonly StoreBounds[] = [
   twentyFourthStoreBounds,
   twentyFourthStoreBounds,
   twentyFourthStoreBounds,
+  twentyFourthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -132,6 +133,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   eighteenthMetadataRules,
   eighteenthMetadataRules,
   twentySecondMetadataRules,
+  twentyThirdMetadataRules,
   twentyThirdMetadataRules,
   twentyThirdMetadataRules,
   twentyThirdMetadataRules,
@@ -212,6 +214,8 @@ export const since = {
   transactions: 25,
   /** `rows` of a consumer group, and 2^30 versions of a group in one term. */
   groupRows: 26,
+  /** Parameters of the component `push`. No machine changes, but an earlier release would not run them where it leads. */
+  pushes: 27,
 } as const;
 export type Novelty = keyof typeof since;
 

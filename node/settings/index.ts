@@ -3,6 +3,7 @@
 
 import { amqpSettings } from './amqp.ts';
 import { availabilitySettings } from './availability.ts';
+import { bridgeSettings } from './bridges.ts';
 import { deadLetterSettings } from './dead-letters.ts';
 import { encryptionSettings } from './encryption.ts';
 import { feedSettings } from './feed.ts';
@@ -41,6 +42,7 @@ export const owners = [
   { title: 'STOMP clients', table: stompSettings },
   { title: 'Redis clients', table: redisSettings },
   { title: 'WebSocket', table: webSocketSettings },
+  { title: 'Pushes', table: bridgeSettings },
   { title: 'TLS', table: tlsSettings },
   { title: 'Logins by OAuth 2', table: oauthSettings },
   { title: 'Proxies', table: proxySettings },

@@ -10,6 +10,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'settings message',
     'access',
     'broker',
+    'bridges',
     'observe',
     'doors',
     'config migration',
@@ -18,6 +19,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'dev-cluster cli',
   ],
   'node/access': ['tokens'],
+  'node/bridges': ['outbound pushes'],
   'node/broker': [
     'topology',
     'publish',

@@ -35,6 +35,7 @@ type ZoneName =
   | 'http'
   | 'answers'
   | 'broker'
+  | 'bridges'
   | 'started'
   | 'client'
   | 'library'
@@ -78,6 +79,7 @@ const inNode: readonly ZoneName[] = [
   'http',
   'answers',
   'broker',
+  'bridges',
   'started',
   'plain',
   'process',
@@ -323,6 +325,7 @@ const zones: readonly Zone[] = [
       'http',
       'answers',
       'broker',
+      'bridges',
       'api',
       'queue arguments',
       'bulkhead',
@@ -344,6 +347,15 @@ const zones: readonly Zone[] = [
     types: ['process'],
     modules: 'all',
     globals: 'all',
+  },
+  // All but their connections run in the simulator.
+  {
+    name: 'bridges',
+    files: /^node\/bridges\/(?!outbound\/)/,
+    imports: ['bridges', 'broker', 'api', 'bulkhead', 'message', 'errors', 'cluster/index'],
+    types: ['process'],
+    modules: 'computing',
+    globals: 'ports',
   },
   // The file in which `warren start` announces its nodes' ports.
   { name: 'started', files: /^node\/base\/started-clusters\.ts$/, imports: [], modules: 'all', globals: 'all' },

@@ -15,7 +15,7 @@ import { StreamReader } from './reader.ts';
 import { findStart } from './start.ts';
 
 /** A reader with this argument continues after its last acknowledgement, by its consumer tag; as in LavinMQ. */
-const trackingArgument = 'x-stream-automatic-offset-tracking';
+export const trackingArgument = 'x-stream-automatic-offset-tracking';
 /** Tags that the node has made up: they name no reader. */
 const generatedTag = 'amq.ctag-';
 const nameBytesMax = 255;

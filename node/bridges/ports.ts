@@ -1,0 +1,87 @@
+// What bridges get from their process. All their I/O goes through these interfaces, so the simulator can replace it. Types only.
+
+import type { Clock, Cluster, QueueRecord, Random } from '../../cluster/index.ts';
+import type { KeySealer } from '../access/access-keys.ts';
+import type { Bulkhead } from '../base/bulkhead.ts';
+import type { Log } from '../base/logger.ts';
+import type { BrokerApi, LeasedMessage, LeaseName, Principal } from '../broker/api.ts';
+
+export interface BridgeNode {
+  readonly cluster: Cluster;
+  readonly broker: BrokerApi;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly sealer: KeySealer;
+  readonly bulkhead: Bulkhead;
+  readonly log: Pick<Log, 'info' | 'warn'>;
+  readonly requests: Requests;
+  readonly dialects: Dialects;
+  readonly options: BridgeOptions;
+}
+
+/** `settings/bridges.ts` explains each. */
+export interface BridgeOptions {
+  readonly reviewMilliseconds: number;
+  readonly stopMilliseconds: number;
+  readonly requestsMax: number;
+  readonly bytesMax: number;
+  readonly marginMilliseconds: number;
+  readonly probeMillisecondsMax: number;
+  readonly probeDepth: number;
+  readonly retryAfterMillisecondsMax: number;
+  readonly eventBytesMax: number;
+  readonly propertiesBytesMax: number;
+}
+
+/** Names are in lower case. */
+export type Headers = Readonly<Record<string, string>>;
+
+export interface Post {
+  readonly url: URL;
+  /** Without `host`, `content-length`, `user-agent` and `via`, which the port adds. */
+  readonly headers: Headers;
+  readonly body: Buffer;
+  /** For everything, from the lookup of the name to the end of the answer. */
+  readonly timeoutMilliseconds: number;
+  /** False: status and headers are the whole answer, whatever becomes of its body. */
+  readonly needsBody: boolean;
+}
+
+/** `reason` is for users, and has nothing that the target has sent. */
+export type Answer =
+  /** `body` null: it was not needed, or is longer than the limit. */
+  | { readonly kind: 'answered'; readonly status: number; readonly headers: Headers; readonly body: Buffer | null }
+  /** The guard does not allow the address. */
+  | { readonly kind: 'forbidden'; readonly reason: string }
+  /** No connection was made, so the target has seen nothing. */
+  | { readonly kind: 'unreached'; readonly reason: string }
+  /** The target may have the request, but the time is over, the connection has ended, or the answer is no HTTP. */
+  | { readonly kind: 'unanswered'; readonly reason: string };
+
+export interface Requests {
+  /** Calls `done` once, after it has returned. Returns a function that ends the request: then `done` is not called. */
+  post(post: Post, done: (answer: Answer) => void): () => void;
+}
+
+export interface AwsKey {
+  readonly region: string;
+  readonly id: string;
+  readonly secret: string;
+}
+
+/** How the doors for HTTP and SQS show messages, so that a pushed message looks like a received one. */
+export interface Dialects {
+  /** The headers of a raw receive. */
+  rawHeaders(message: LeasedMessage): Headers;
+  /** An item of `Records` in Lambda's event. */
+  lambdaRecord(queue: QueueRecord, message: LeasedMessage, region?: string): { readonly messageId: string };
+  /** The headers that sign a request to Lambda. */
+  signForLambda(url: URL, headers: Headers, body: Buffer, key: AwsKey): Headers;
+  /** Moves the messages that the queue's `RedrivePolicy` makes dead letters, and calls `accept` for each that has arrived. Null: there are none. */
+  redrive(
+    queue: QueueRecord,
+    principal: Principal,
+    messages: readonly LeasedMessage[],
+    accept: (lease: LeaseName) => void,
+  ): { readonly dead: readonly LeasedMessage[]; readonly moved: Promise<void> } | null;
+}

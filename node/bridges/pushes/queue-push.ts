@@ -1,0 +1,197 @@
+// Pushes the messages of a queue. Each is leased for the timeout and a margin, so a function keeps its whole time when this process dies.
+//
+//   receive ──► request ──► taken: accepted
+//                   ├─────► failed: its lease ends after a delay, which the queue counts as a failure
+//                   └─────► outage: released, as if never delivered
+//
+// State owned: the receives that wait. Invariants: no message is accepted before the target has taken it. A message is received only when it can be
+// sent at once, so no lease runs out here.
+
+import type { LeasedMessage, LeaseName } from '../../broker/api.ts';
+import { bodyBytesOf } from '../../message/stored.ts';
+import type { Run, Work } from '../work.ts';
+import type { PushTerms } from './definition.ts';
+import { Suspects } from './suspects.ts';
+import { Target } from './target.ts';
+import type { Verdict } from './verdicts.ts';
+
+type Messages = readonly LeasedMessage[];
+
+const waitMilliseconds = 3_600_000;
+/** Receives that wait together. Their messages are in memory before the budget can count them. */
+const aheadMax = 64;
+const aheadBytesMax = 16 * 1024 * 1024;
+
+/** A settlement that fails needs nothing more: the lease runs out. */
+const nothing = () => {};
+const bytesOf = (messages: Messages): number => messages.reduce((sum, { message }) => sum + bodyBytesOf(message), 0);
+
+export class QueuePush implements Work {
+  readonly #run: Run;
+  readonly #terms: PushTerms;
+  readonly #target: Target;
+  readonly #suspects = new Suspects();
+  readonly #receives = new Set<{ giveUp(): void }>();
+  /** How many receives may wait. It grows while messages are small. */
+  #ahead = 1;
+  /** Messages that are held while one is chosen for a probe. */
+  #candidates: LeasedMessage[] = [];
+  /** Receives whose dead letters are being moved. */
+  #redrives = 0;
+  #isStopping = false;
+  #stopped: (() => void) | null = null;
+
+  constructor(run: Run, terms: PushTerms) {
+    this.#run = run;
+    this.#terms = terms;
+    this.#target = new Target(run, terms, () => this.#pump());
+  }
+
+  /** The first receive does not wait, so its answer tells that the queue can be read. */
+  start(): void {
+    this.#receive(this.#terms.batch, 0, (messages) => {
+      this.#run.report(null);
+      this.#send(messages);
+    });
+  }
+
+  stop(done: () => void): void {
+    this.#isStopping = true;
+    this.#stopped = done;
+    this.#target.stop();
+    this.#pump();
+  }
+
+  abort(): void {
+    this.#target.abort();
+  }
+
+  #pump(): void {
+    const target = this.#target;
+    const room = this.#isStopping ? 0 : Math.min(target.room(), this.#ahead) - this.#redrives;
+    if (room <= 0) this.#giveUp();
+    for (let wanted = room - this.#receives.size; wanted > 0 && !this.#isStopping; wanted--) {
+      if (target.outage === null) this.#receive(this.#terms.batch, waitMilliseconds, (got) => this.#send(got));
+      else this.#receive(1, waitMilliseconds, (got) => this.#probe(got));
+    }
+    const stopped = this.#stopped;
+    if (stopped === null || target.inFlight + this.#redrives > 0) return;
+    this.#stopped = null;
+    stopped();
+  }
+
+  #giveUp(): void {
+    for (const receive of this.#receives) receive.giveUp();
+    this.#receives.clear();
+    if (this.#candidates.length > 0) this.#release(this.#candidates.splice(0));
+  }
+
+  #receive(count: number, waitMilliseconds: number, take: (messages: Messages) => void): void {
+    const { session, queue, node, fail } = this.#run;
+    const { marginMilliseconds, eventBytesMax: bytesMax } = node.options;
+    const leaseMilliseconds = Math.ceil(this.#terms.timeout * 1000) + marginMilliseconds;
+    const request = { queue: queue.name, count, bytesMax, waitMilliseconds, leaseMilliseconds };
+    const receive = { giveUp: nothing };
+    this.#receives.add(receive);
+    session.received();
+    receive.giveUp = session.receive(request, (outcome) => {
+      if (!this.#receives.delete(receive)) return this.#release(outcome.ok ? outcome.value : []);
+      if (!outcome.ok) return fail(outcome.error);
+      take(outcome.value);
+      this.#pump();
+    });
+  }
+
+  /** The first messages may be the cause of the outage: looks behind them, and sends the one that was not tried for longest. */
+  #probe([message]: Messages): void {
+    const [candidates, suspects] = [this.#candidates, this.#suspects];
+    if (message !== undefined) {
+      candidates.push(message);
+      const isSuspect = this.#target.outage?.isDoubtful === true && suspects.metAt(message) > 0;
+      const hasRoom = candidates.length < this.#run.node.options.probeDepth && bytesOf(candidates) < aheadBytesMax;
+      if (isSuspect && hasRoom) return this.#receive(1, 0, (got) => this.#probe(got));
+    }
+    this.#candidates = [];
+    candidates.sort((a, b) => suspects.metAt(a) - suspects.metAt(b));
+    this.#release(candidates.slice(1));
+    this.#send(candidates.slice(0, 1));
+  }
+
+  #send(received: Messages): void {
+    if (received.length === 0) return;
+    const fitting = Math.floor(aheadBytesMax / bytesOf(received));
+    this.#ahead = Math.max(1, Math.min(this.#ahead + 1, aheadMax, fitting));
+    if (this.#target.room() === 0) return this.#release(received);
+    const suspects = this.#suspects;
+    // The queue does not know that a released message was sent.
+    const messages = this.#withoutDead(received).map((one) =>
+      suspects.metAt(one) > 0 ? { ...one, redelivered: true } : one,
+    );
+    if (messages.length === 0) return;
+    const request = suspects.begin();
+    this.#target.send(messages, (verdict, count) => {
+      if (verdict !== null) this.#settle(request, messages.slice(0, count), verdict);
+      this.#release(messages.slice(count));
+      this.#pump();
+    });
+  }
+
+  #withoutDead(messages: Messages): Messages {
+    const { node, queue, principal, compartment } = this.#run;
+    const redrive = node.dialects.redrive(queue, principal, messages, (lease) => this.#accept(lease));
+    if (redrive === null) return messages;
+    this.#redrives++;
+    redrive.moved.then(
+      () => {
+        this.#redrives--;
+        compartment.run(() => this.#pump());
+      },
+      (error) => compartment.fail(error),
+    );
+    return messages.filter((message) => !redrive.dead.includes(message));
+  }
+
+  #settle(request: number, messages: Messages, verdict: Verdict): void {
+    const [target, suspects] = [this.#target, this.#suspects];
+    const isFailed = (message: LeasedMessage, at: number) =>
+      verdict.kind === 'judged'
+        ? verdict.failed.has(at)
+        : verdict.isDoubtful && suspects.blame(message, verdict.text) && target.outage === null;
+    const [failed, others]: [LeasedMessage[], LeasedMessage[]] = [[], []];
+    for (const [at, message] of messages.entries()) (isFailed(message, at) ? failed : others).push(message);
+    this.#retry(failed);
+    target.tally(verdict.kind === 'judged' ? others.length : 0, failed.length);
+    if (verdict.kind === 'judged') {
+      for (const message of others) {
+        suspects.passed(request, message);
+        this.#accept(this.#leaseOf(message));
+      }
+    } else if (others.length > 0) {
+      this.#release(others);
+      target.goDown(verdict);
+    }
+  }
+
+  /** All get one delay, so that those of an ordered group return together. */
+  #retry(messages: Messages): void {
+    const { session } = this.#run;
+    if (messages.length === 0 || !session.isOpen) return;
+    const delay = this.#target.retryDelay(Math.min(...messages.map(({ failures }) => failures)));
+    for (const message of messages) session.extendLease(this.#leaseOf(message), delay, nothing);
+  }
+
+  /** The message leaves its queue even if its lease has run out meanwhile. */
+  #accept({ queue, handle }: LeaseName): void {
+    const { session } = this.#run;
+    if (session.isOpen) session.settleLease({ queue, handle, isAnyReceive: true }, 'accept', nothing);
+  }
+
+  #release(messages: Messages): void {
+    const { session } = this.#run;
+    if (session.isOpen) for (const message of messages) session.settleLease(this.#leaseOf(message), 'release', nothing);
+  }
+
+  #leaseOf({ handle }: LeasedMessage): LeaseName {
+    return { queue: this.#run.queue.name, handle };
+  }
+}

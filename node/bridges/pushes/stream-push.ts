@@ -1,0 +1,208 @@
+// Pushes the records of a stream in order, one request at a time, as a named reader.
+//
+// A record that has failed is sent alone, and holds up those behind it. After its tries it goes to the dead-letter queue; without one it is tried on.
+// An outage never counts as a try, because no later record may show whether the target is up.
+//
+// State owned: the records that were read and not settled. Invariant: the reader's place is never beyond a record that neither the target nor the
+// dead-letter queue has.
+
+import type { Timer } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+import type { BrokerChannel, LeasedMessage, StoredMessage } from '../../broker/api.ts';
+import { hiddenAfterMove } from '../../broker/hidden-headers.ts';
+import { offsetArgument } from '../../broker/streams/offsets.ts';
+import { trackingArgument } from '../../broker/streams/readers.ts';
+import { noQueue } from '../../broker/topology/topology.ts';
+import { composeMove } from '../../message/outgoing.ts';
+import { bodyBytesOf } from '../../message/stored.ts';
+import type { Run, Work } from '../work.ts';
+import { type PushTerms, readerOf } from './definition.ts';
+import { Target } from './target.ts';
+import type { Judged } from './verdicts.ts';
+
+interface Pending {
+  readonly offset: number;
+  readonly message: StoredMessage;
+  failures: number;
+}
+
+/** Records that are read ahead, unless a batch has more. */
+const prefetchMin = 64;
+
+export class StreamPush implements Work {
+  readonly #run: Run;
+  readonly #terms: PushTerms;
+  readonly #target: Target;
+  #channel: BrokerChannel | null = null;
+  #reader = 0;
+  readonly #pending = new Set<Pending>();
+  #bytes = 0;
+  /** The offset that comes next, unless the stream has a gap. */
+  #expected = 0;
+  #isPumpDue = false;
+  #delay: Timer | null = null;
+  /** Takes the result of the dead letter that is being published: null, or why it is not stored. */
+  #published: ((problem: string | null) => void) | null = null;
+  #lastTag = 0;
+  #isStopping = false;
+  #stopped: (() => void) | null = null;
+
+  constructor(run: Run, terms: PushTerms) {
+    this.#run = run;
+    this.#terms = terms;
+    this.#target = new Target(run, terms, () => this.#pump());
+  }
+
+  start(): void {
+    const { session, queue, name, node, fail, report } = this.#run;
+    const hasRoom = () => this.#bytes < node.options.eventBytesMax;
+    const channel = session.openChannel({
+      get canDeliver() {
+        return hasRoom();
+      },
+      room: Number.POSITIVE_INFINITY,
+      deliver: (_reader, leaseOrdinal, message) => this.#take(leaseOrdinal - 1, message),
+      cancelled: (_reader, reason) => fail(reason ?? noQueue(queue.vhost, queue.name)),
+      confirmed: (_first, last, ok) => last === this.#lastTag && this.#published?.(ok ? null : 'it is full or away'),
+      returned: () => this.#published?.('there is no such queue'),
+      publishFailed: fail,
+    });
+    if (this.#isStopping) return;
+    this.#channel = channel;
+    const { offset, batch } = this.#terms;
+    const request = {
+      ...{ queue: queue.name, tag: readerOf(name), noAck: false, exclusive: false },
+      prefetch: Math.max(prefetchMin, 2 * batch),
+      arguments: { [offsetArgument]: offset, [trackingArgument]: true },
+    };
+    channel.consume(request, (outcome) => {
+      if (!outcome.ok) return fail(outcome.error);
+      this.#reader = outcome.value.consumer;
+      this.#expected = channel.figuresOf(this.#reader)?.acknowledgedTo ?? 0;
+      report(null);
+    });
+  }
+
+  stop(done: () => void): void {
+    this.#isStopping = true;
+    this.#stopped = done;
+    this.#target.stop();
+    this.#delay?.cancel();
+    this.#pump();
+  }
+
+  abort(): void {
+    this.#target.abort();
+  }
+
+  #take(offset: number, message: StoredMessage): void {
+    const { node, compartment } = this.#run;
+    if (offset > this.#expected) this.#countSkipped(this.#expected, offset);
+    this.#expected = offset + 1;
+    this.#pending.add({ offset, message, failures: 0 });
+    this.#bytes += bodyBytesOf(message);
+    if (this.#isPumpDue) return;
+    this.#isPumpDue = true;
+    // The records of one turn make a batch.
+    node.clock.soon(() => {
+      this.#isPumpDue = false;
+      compartment.run(() => this.#pump());
+    });
+  }
+
+  /** Compaction and transactions leave gaps too, but these lie after the stream's first offset. */
+  #countSkipped(from: number, to: number): void {
+    const { node, queue, name, progress } = this.#run;
+    node.cluster.streamStatus(queue.shard, queue.uid, (status) => {
+      const skipped = Math.min(status?.first ?? 0, to) - from;
+      if (skipped <= 0) return;
+      progress.skipped += skipped;
+      progress.skippedAt = node.clock.wall();
+      node.log.warn(
+        { vhost: queue.vhost, push: name, from, skipped },
+        'retention has removed records before their push',
+      );
+    });
+  }
+
+  #pump(): void {
+    if (this.#target.inFlight > 0) return;
+    if (this.#isStopping) return this.#end();
+    const [first] = this.#pending;
+    if (first === undefined || this.#delay !== null || this.#published !== null) return;
+    if (this.#target.room() === 0) return;
+    const isAlone = first.failures > 0 || this.#target.outage !== null;
+    const records = isAlone ? [first] : [...this.#pending].slice(0, this.#terms.batch);
+    this.#target.send(records.map(asMessage), (verdict, count) => {
+      if (verdict?.kind === 'outage') this.#target.goDown(verdict);
+      else if (verdict !== null) this.#judge(records.slice(0, count), verdict);
+      this.#pump();
+    });
+  }
+
+  #judge(records: readonly Pending[], { failed, text }: Judged): void {
+    this.#target.tally(records.length - failed.size, failed.size);
+    for (const [at, record] of records.entries()) {
+      if (failed.has(at)) record.failures++;
+      else this.#settle(record);
+    }
+    const [first] = this.#pending;
+    if (first === undefined || failed.size === 0 || this.#isStopping) return;
+    // A batch may have failed for another record's sake.
+    if (first.failures < this.#terms.tries || records.length > 1) return this.#retryLater(first);
+    const block = (more: string, hint: string) => {
+      const reason = `the record at offset ${first.offset} has failed in all its tries (${text})${more}`;
+      this.#run.report({ state: 'blocked', reason, hint });
+      this.#retryLater(first);
+    };
+    const queue = this.#terms['dead-letter-queue'];
+    if (queue === undefined) return block('', 'mend the handler, or give the push a dead-letter-queue');
+    this.#published = (problem) => {
+      this.#published = null;
+      if (problem === null) this.#settle(first);
+      else block(`, and cannot go to queue '${queue}': ${problem}`, 'mend the handler, or the dead-letter queue');
+      this.#pump();
+    };
+    this.#publish(first, queue);
+  }
+
+  #publish({ message }: Pending, target: string): void {
+    const { session, queue, principal } = this.#run;
+    const hidden = hiddenAfterMove({ ...message, flags: 0 }, queue.name, target);
+    const request = composeMove(message, target, principal.user, hidden);
+    session.received();
+    const result = request instanceof BrokerError ? request : this.#channel!.publish(request, ++this.#lastTag);
+    if (result !== 'routed') this.#published?.(result === 'unroutable' ? 'there is no such queue' : result.detail);
+  }
+
+  #retryLater({ failures }: Pending): void {
+    this.#delay = this.#run.after(this.#target.retryDelay(failures - 1), () => {
+      this.#delay = null;
+      this.#pump();
+    });
+  }
+
+  #settle(record: Pending): void {
+    this.#pending.delete(record);
+    this.#bytes -= bodyBytesOf(record.message);
+    if (record.failures > 0) this.#run.report(null);
+    if (this.#run.session.isOpen) this.#channel!.settle('accept', this.#reader, record.offset + 1, 1);
+  }
+
+  /** Stores the place now. The reader does so only once a second, and the next work would repeat that second. */
+  #end(): void {
+    const { node, session } = this.#run;
+    const stopped = this.#stopped;
+    if (stopped === null) return;
+    this.#stopped = null;
+    this.#published = null;
+    if (session.isOpen) node.cluster.sendStreamPlaces();
+    stopped();
+  }
+}
+
+/** A record has no lease, and its place is its offset. */
+const asMessage = ({ offset, message, failures }: Pending): LeasedMessage => ({
+  ...{ handle: '', place: { index: offset, ordinal: 0 }, message },
+  ...{ redelivered: failures > 0, failures, receives: failures + 1 },
+});

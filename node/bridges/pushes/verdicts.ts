@@ -1,0 +1,97 @@
+// What an answer means for the messages of its request. No text of a verdict has anything that the target has written. PURE.
+
+import type { Answer } from '../ports.ts';
+import type { Composed } from './formats.ts';
+
+export type Verdict = Judged | Outage;
+
+/** The target has taken the messages, except those at the positions in `failed`. */
+export interface Judged {
+  readonly kind: 'judged';
+  readonly text: string;
+  readonly failed: ReadonlySet<number>;
+}
+
+/** The answer tells the state of the target. */
+export interface Outage {
+  readonly kind: 'outage';
+  readonly text: string;
+  readonly hint: string;
+  /** A message can cause this too: by taking too long, by ending its handler, or by naming something that is not found. */
+  readonly isDoubtful: boolean;
+  /** From `Retry-After`; 0: none. */
+  readonly waitMilliseconds: number;
+}
+
+type Answered = Extract<Answer, { kind: 'answered' }>;
+
+const none: ReadonlySet<number> = new Set();
+const hints = {
+  forbidden: 'change the address, or the setting bridges.allow on every node',
+  unreached: 'start the target, or correct its address',
+  unanswered: "see the target's log; raise the timeout if it needs more time",
+};
+
+/** `now`: milliseconds since 1970. */
+export function judge(answer: Answer, { post, ids }: Composed, now: number): Verdict {
+  if (answer.kind !== 'answered') {
+    const { kind, reason: text } = answer;
+    return { kind: 'outage', text, hint: hints[kind], isDoubtful: kind === 'unanswered', waitMilliseconds: 0 };
+  }
+  const { status, headers } = answer;
+  const text = `status ${status}`;
+  const hint = outageHint(status);
+  if (hint !== null) {
+    const wait = headers['retry-after'];
+    const isDoubtful = status !== 429 && wait === undefined;
+    return { kind: 'outage', text, hint, isDoubtful, waitMilliseconds: waitOf(wait ?? '', now) };
+  }
+  if (status < 200 || status > 299) return { kind: 'judged', text, failed: new Set(ids.keys()) };
+  const failed = post.needsBody ? failuresOfFunction(answer, ids) : none;
+  if (typeof failed === 'string')
+    return { kind: 'judged', text: `${text}, but ${failed}`, failed: new Set(ids.keys()) };
+  return { kind: 'judged', text: failed.size === 0 ? text : `${text}, ${failed.size} of ${ids.length} failed`, failed };
+}
+
+/** Null: the status is about the messages. */
+function outageHint(status: number): string | null {
+  if (status >= 300 && status <= 399) return 'no redirect is followed: use the final address';
+  if ([401, 403, 407].includes(status)) return 'correct the keys or headers with which the push proves itself';
+  if ([404, 405, 410].includes(status)) return 'correct the address; a handler refuses one message with 400 or 500';
+  if (status === 429) return 'lower the rate or the concurrency of the push';
+  // From 520 on: Cloudflare's words for a server that it cannot reach.
+  const isDown = [408, 502, 503, 504].includes(status) || (status >= 520 && status <= 530);
+  return isDown ? 'see the log of the target, or of the proxy before it' : null;
+}
+
+/** RFC 9110, 10.2.3: seconds, or a date. */
+function waitOf(text: string, now: number): number {
+  const milliseconds = /^\s*\d+(\.\d+)?\s*$/.test(text) ? Number(text) * 1000 : Date.parse(text) - now;
+  return milliseconds > 0 ? milliseconds : 0;
+}
+
+/** Returns the positions in `batchItemFailures`, or why all messages have failed. */
+function failuresOfFunction({ headers, body }: Answered, ids: readonly string[]): ReadonlySet<number> | string {
+  if (headers['x-amz-function-error'] !== undefined) return 'the function has failed';
+  if (body === null) return 'the answer is longer than bridges.answer.bytes.max';
+  const text = body.toString().trim();
+  if (text === '') return none;
+  let result: Record<string, unknown>;
+  try {
+    result = Object(JSON.parse(text));
+  } catch {
+    return 'the answer is neither JSON nor empty';
+  }
+  // Lambda's emulator sets no header.
+  if (typeof result.errorType === 'string') return 'the function has failed';
+  const named = fieldOf(result, 'batchItemFailures', 'BatchItemFailures') ?? [];
+  if (!Array.isArray(named)) return 'batchItemFailures is no list';
+  const failedIds = new Set(named.map((item) => fieldOf(item, 'itemIdentifier', 'ItemIdentifier')));
+  const known = new Set<unknown>(ids);
+  if (![...failedIds].every((id) => known.has(id))) return 'batchItemFailures names a message that was not sent';
+  return new Set([...ids.keys()].filter((at) => failedIds.has(ids[at])));
+}
+
+/** Go and .NET write capitals unless they are told otherwise, and a list that is overlooked would lose its messages. */
+const fieldOf = (value: unknown, name: string, capitalised: string): unknown =>
+  Object(value)[name] ?? Object(value)[capitalised];

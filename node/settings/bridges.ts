@@ -1,0 +1,63 @@
+// Settings: bridges, which take messages to addresses outside of the cluster.
+
+import { bytes, GiB, integer, KiB, MiB, type Table, type Values } from './spec.ts';
+
+export const bridgeSettings = {
+  'bridges.max': integer(2_000, 0, 20_000, 'pushes that the cluster may have'),
+  'bridges.requests.max': integer(
+    4_096,
+    1,
+    100_000,
+    'requests that all pushes of a process have in flight; half of them are kept for pushes that have none',
+  ),
+  'bridges.bytes.max': bytes(512 * MiB, KiB, 64 * GiB, 'bodies of these requests together, shared in the same way'),
+  'bridges.event.bytes.max': bytes(6_000_000, KiB, 32 * MiB, 'largest request of the format lambda'),
+  'bridges.answer.bytes.max': bytes(MiB, KiB, 8 * MiB, "most that is read of a target's answer"),
+  'bridges.margin.milliseconds': integer(5_000, 100, 600_000, 'a push leases messages for its timeout and this time'),
+  'bridges.probe.milliseconds.max': integer(
+    10_000,
+    100,
+    3_600_000,
+    'longest time between two requests to a target that is down',
+  ),
+  'bridges.probe.depth': integer(
+    32,
+    1,
+    1_000,
+    'messages at the front of a queue among which these requests take turns',
+  ),
+  'bridges.retry.after.milliseconds.max': integer(
+    3_600_000,
+    0,
+    86_400_000,
+    'longest pause that a target can ask for with Retry-After',
+  ),
+  'bridges.review.milliseconds': integer(
+    100,
+    10,
+    10_000,
+    'how often a process looks for pushes that it has to start or stop',
+  ),
+  'bridges.stop.milliseconds': integer(
+    3_000,
+    100,
+    600_000,
+    'longest time that a stopping node waits for requests in flight; at most a third of stop.milliseconds',
+  ),
+} as const satisfies Table;
+
+export const bridgeOptions = (
+  settings: Values<typeof bridgeSettings> &
+    Readonly<Record<'http.raw.properties.bytes.max' | 'stop.milliseconds', number>>,
+) => ({
+  reviewMilliseconds: settings['bridges.review.milliseconds'],
+  stopMilliseconds: Math.min(settings['bridges.stop.milliseconds'], settings['stop.milliseconds'] / 3),
+  requestsMax: settings['bridges.requests.max'],
+  bytesMax: settings['bridges.bytes.max'],
+  marginMilliseconds: settings['bridges.margin.milliseconds'],
+  probeMillisecondsMax: settings['bridges.probe.milliseconds.max'],
+  probeDepth: settings['bridges.probe.depth'],
+  retryAfterMillisecondsMax: settings['bridges.retry.after.milliseconds.max'],
+  eventBytesMax: settings['bridges.event.bytes.max'],
+  propertiesBytesMax: settings['http.raw.properties.bytes.max'],
+});
