@@ -134,3 +134,10 @@ function readWrittenTime(text: string): Reading {
   const numbers = (date.match(/\b\d\d?\b/g) ?? ['1']).map(Number);
   return numbers.at(-1) === days ? time : noSuchTime;
 }
+
+/** Reads the header Retry-After (RFC 9110, 10.2.3), which has seconds or a date. Returns the milliseconds from `now`; 0 for any other text. */
+export function readRetryAfter(text: string, now: number): number {
+  if (/^\d+(\.\d+)?$/.test(text)) return Number(text) * 1000;
+  const milliseconds = text.endsWith('GMT') ? Date.parse(text) - now : 0;
+  return milliseconds > 0 ? milliseconds : 0;
+}

@@ -124,16 +124,18 @@ export class Runner {
       this.#restAfter(error);
       this.#stop(running);
     };
+    const report = (obstacle: Obstacle | null) => running.isStopping || this.#report(obstacle);
+    const held = (alarm: string) => report(blocked(`it may not publish: ${alarm}`, 'see the findings about disks'));
     const opened = new GuardedBroker(node.broker, compartment).api.openSession(
       { principal, vhost, protocol: component, remoteAddress: `${component} ${name}`, clientProperties: {} },
-      { pause: nothing, resume: nothing, blocked: nothing, unblocked: nothing, shutdown: fail },
+      { pause: nothing, resume: nothing, blocked: held, unblocked: nothing, shutdown: fail },
     );
     if (!opened.ok) return this.#restAfter(opened.error);
     const session = opened.value;
     const work = plan.create({
       ...{ node, name, queue, principal, session, compartment, fail, budget: this.#budget, progress: this.#progress },
       after: (milliseconds, task) => clock.after(milliseconds, () => compartment.run(task)),
-      report: (obstacle) => running.isStopping || this.#report(obstacle),
+      report,
     });
     const running: Running = { plan, queue, session, compartment, work, beganAt: clock.now(), isStopping: false };
     this.#running = running;

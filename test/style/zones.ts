@@ -352,7 +352,7 @@ const zones: readonly Zone[] = [
   {
     name: 'bridges',
     files: /^node\/bridges\/(?!outbound\/)/,
-    imports: ['bridges', 'broker', 'api', 'bulkhead', 'message', 'errors', 'cluster/index'],
+    imports: ['bridges', 'broker', 'api', 'bulkhead', 'message', 'errors', 'plain', 'cluster/index'],
     types: ['process'],
     modules: 'computing',
     globals: 'ports',

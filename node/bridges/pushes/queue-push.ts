@@ -47,12 +47,11 @@ export class QueuePush implements Work {
     this.#target = new Target(run, terms, () => this.#pump());
   }
 
-  /** The first receive does not wait, so its answer tells that the queue can be read. */
   start(): void {
-    this.#receive(this.#terms.batch, 0, (messages) => {
-      this.#run.report(null);
-      this.#send(messages);
-    });
+    const { node, queue, report } = this.#run;
+    this.#pump();
+    // A receive waits without a word, but a refusal of it comes before this.
+    node.cluster.pipe(queue.shard).whenUpToDate(this, () => this.#target.outage === null && report(null));
   }
 
   stop(done: () => void): void {
@@ -107,7 +106,7 @@ export class QueuePush implements Work {
     const [candidates, suspects] = [this.#candidates, this.#suspects];
     if (message !== undefined) {
       candidates.push(message);
-      const isSuspect = this.#target.outage?.isDoubtful === true && suspects.metAt(message) > 0;
+      const isSuspect = this.#target.needsOtherMessage && suspects.metAt(message) > 0;
       const hasRoom = candidates.length < this.#run.node.options.probeDepth && bytesOf(candidates) < aheadBytesMax;
       if (isSuspect && hasRoom) return this.#receive(1, 0, (got) => this.#probe(got));
     }
@@ -123,8 +122,10 @@ export class QueuePush implements Work {
     this.#ahead = Math.max(1, Math.min(this.#ahead + 1, aheadMax, fitting));
     if (this.#target.room() === 0) return this.#release(received);
     const suspects = this.#suspects;
+    const together = suspects.together(received);
+    this.#release(received.slice(together));
     // The queue does not know that a released message was sent.
-    const messages = this.#withoutDead(received).map((one) =>
+    const messages = this.#withoutDead(received.slice(0, together)).map((one) =>
       suspects.metAt(one) > 0 ? { ...one, redelivered: true } : one,
     );
     if (messages.length === 0) return;
@@ -156,7 +157,7 @@ export class QueuePush implements Work {
     const isFailed = (message: LeasedMessage, at: number) =>
       verdict.kind === 'judged'
         ? verdict.failed.has(at)
-        : verdict.isDoubtful && suspects.blame(message, verdict.text) && target.outage === null;
+        : verdict.isDoubtful && suspects.blame(message, messages.length, verdict.text) && target.outage === null;
     const [failed, others]: [LeasedMessage[], LeasedMessage[]] = [[], []];
     for (const [at, message] of messages.entries()) (isFailed(message, at) ? failed : others).push(message);
     this.#retry(failed);

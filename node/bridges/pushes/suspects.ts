@@ -1,7 +1,9 @@
-// Tells a message that causes outages from one that only meets them. It is the cause once this has happened twice: its request met an outage, and the
-// target then took another message that was sent after that. PURE.
+// Tells a message that causes outages from one that only meets them. PURE.
 //
-// State owned: the latest messages that have met a doubtful outage. A forgotten one takes two more outages to be known again.
+// A *proof* against a message: it was sent alone and met an outage, and the target then took another one that was sent after that. Three proofs make it
+// the cause. If such a message passes later, the target itself comes and goes, and the proofs against the others lapse.
+//
+// State owned: the latest messages that have met a doubtful outage. A forgotten one begins without proofs.
 
 import type { LeasedMessage } from '../../broker/api.ts';
 
@@ -10,11 +12,14 @@ interface Suspect {
   readonly text: string;
   /** The number of the last request that had begun when the outage came. */
   readonly at: number;
-  /** Earlier outages after which another message has passed. */
+  /** The number of messages in its request. */
+  readonly among: number;
   readonly proofs: number;
+  /** `Suspects.#acquittals` at that time. */
+  readonly acquittals: number;
 }
 
-const proofsMin = 2;
+const proofsMin = 3;
 const suspectsMax = 2_048;
 
 const keyOf = ({ place }: LeasedMessage): string => `${place.index}-${place.ordinal}`;
@@ -23,6 +28,7 @@ export class Suspects {
   readonly #suspects = new Map<string, Suspect>();
   #lastBegun = 0;
   #lastPassed = 0;
+  #acquittals = 0;
 
   /** Returns the number of a new request. */
   begin(): number {
@@ -31,22 +37,44 @@ export class Suspects {
 
   passed(request: number, message: LeasedMessage): void {
     this.#lastPassed = Math.max(this.#lastPassed, request);
-    if (this.#suspects.size > 0) this.#suspects.delete(keyOf(message));
+    const known = this.#find(message);
+    if (known === undefined) return;
+    if (known.among === 1) this.#acquittals++;
+    this.#suspects.delete(keyOf(message));
   }
 
   /** Returns a number that is higher the later the message has met an outage; 0: it has met none. */
   metAt(message: LeasedMessage): number {
-    return this.#suspects.size === 0 ? 0 : (this.#suspects.get(keyOf(message))?.at ?? 0);
+    return this.#find(message)?.at ?? 0;
   }
 
-  /** The message has met a doubtful outage. Returns whether it is the cause. */
-  blame(message: LeasedMessage, text: string): boolean {
+  /** Returns how many of the messages may go together. A batch that has met an outage is halved, until its cause is alone. */
+  together(messages: readonly LeasedMessage[]): number {
+    let count = messages.length;
+    for (let at = 0; at < count; at++) {
+      const known = this.#find(messages[at]!);
+      if (known !== undefined) count = Math.min(count, Math.max(at, Math.ceil(known.among / 2)));
+    }
+    return count;
+  }
+
+  /** The message has met a doubtful outage, in a request with `among` messages. Returns whether it is the cause. */
+  blame(message: LeasedMessage, among: number, text: string): boolean {
+    const proofs = this.#proofsAgainst(this.#find(message), text);
     const key = keyOf(message);
-    const known = this.#suspects.get(key);
-    const proofs = known?.text !== text ? 0 : known.proofs + (this.#lastPassed > known.at ? 1 : 0);
     this.#suspects.delete(key);
-    this.#suspects.set(key, { text, at: this.#lastBegun, proofs });
+    this.#suspects.set(key, { text, at: this.#lastBegun, among, proofs, acquittals: this.#acquittals });
     if (this.#suspects.size > suspectsMax) this.#suspects.delete(this.#suspects.keys().next().value!);
     return proofs >= proofsMin;
+  }
+
+  #proofsAgainst(known: Suspect | undefined, text: string): number {
+    if (known?.text !== text || known.among > 1) return 0;
+    if (known.proofs >= proofsMin) return known.proofs;
+    return known.acquittals < this.#acquittals ? 0 : known.proofs + (this.#lastPassed > known.at ? 1 : 0);
+  }
+
+  #find(message: LeasedMessage): Suspect | undefined {
+    return this.#suspects.size === 0 ? undefined : this.#suspects.get(keyOf(message));
   }
 }

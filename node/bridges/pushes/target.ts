@@ -34,6 +34,9 @@ export class Target {
   readonly #flights = new Set<() => void>();
   #window: number;
   #probes = 0;
+  #downAt = 0;
+  /** How long the last outage took, if another message than the first has ended it, and no answer has come since. */
+  #downMilliseconds = 0;
   #isProbing = false;
   #notBefore = Number.NEGATIVE_INFINITY;
   /** The rate has paid for all requests at this time. */
@@ -51,6 +54,11 @@ export class Target {
 
   get inFlight(): number {
     return this.#flights.size;
+  }
+
+  /** False: the next probe takes the first message, which is not the cause, or has not had a try after a pause yet. */
+  get needsOtherMessage(): boolean {
+    return this.outage?.isDoubtful === true && (this.outage.isSilent || this.#probes > 1);
   }
 
   /** Returns how many requests may begin now. After 0, either a request ends or `wake` is called. */
@@ -111,8 +119,11 @@ export class Target {
     // Requests that fail together make the delay grow once.
     if (now >= this.#notBefore)
       this.#notBefore = now + backoff(random, this.#probes++, firstProbeMilliseconds, options.probeMillisecondsMax);
+    // A limit of the target's rate lets only the probe pass. The message after it must get as long a pause, or it would look like the cause.
+    const fair = this.outage === null && outage.isDoubtful && !outage.isSilent ? 1.25 * this.#downMilliseconds : 0;
+    if (this.outage === null) this.#downAt = now;
     const asked = Math.min(outage.waitMilliseconds, options.retryAfterMillisecondsMax);
-    this.#notBefore = Math.max(this.#notBefore, now + asked);
+    this.#notBefore = Math.max(this.#notBefore, now + asked, now + Math.min(fair, options.probeMillisecondsMax));
     this.outage = outage;
     const wait = asked > 0 ? `, and the target asks for a pause of ${Math.ceil(asked / 1000)} s` : '';
     this.#run.report({ state: 'down', reason: outage.text + wait, hint: outage.hint });
@@ -143,10 +154,14 @@ export class Target {
 
   #goUp(isProbe: boolean): void {
     this.#window = Math.min(this.#terms.concurrency, this.#window + 1);
+    this.#downMilliseconds = 0;
     if (this.outage === null) return;
+    const now = this.#run.node.clock.now();
     // A pause that the target has asked for stays visible.
-    if (this.outage.waitMilliseconds > 0 && this.#run.node.clock.now() < this.#notBefore) return;
-    if (isProbe) this.#window = Math.min(this.#window, this.inFlight + 1);
+    if (this.outage.waitMilliseconds > 0 && now < this.#notBefore) return;
+    if (this.needsOtherMessage) this.#downMilliseconds = now - this.#downAt;
+    // After a silence the first message may take its whole time again, and must not hold up the others.
+    if (isProbe && !this.outage.isSilent) this.#window = Math.min(this.#window, this.inFlight + 1);
     this.outage = null;
     this.#probes = 0;
     this.#run.report(null);

@@ -1,5 +1,6 @@
 // What an answer means for the messages of its request. No text of a verdict has anything that the target has written. PURE.
 
+import { readRetryAfter } from '../../base/quantities.ts';
 import type { Answer } from '../ports.ts';
 import type { Composed } from './formats.ts';
 
@@ -19,6 +20,8 @@ export interface Outage {
   readonly hint: string;
   /** A message can cause this too: by taking too long, by ending its handler, or by naming something that is not found. */
   readonly isDoubtful: boolean;
+  /** The request has ended without an answer, perhaps after its whole time. */
+  readonly isSilent: boolean;
   /** From `Retry-After`; 0: none. */
   readonly waitMilliseconds: number;
 }
@@ -36,7 +39,8 @@ const hints = {
 export function judge(answer: Answer, { post, ids }: Composed, now: number): Verdict {
   if (answer.kind !== 'answered') {
     const { kind, reason: text } = answer;
-    return { kind: 'outage', text, hint: hints[kind], isDoubtful: kind === 'unanswered', waitMilliseconds: 0 };
+    const isSilent = kind === 'unanswered';
+    return { kind: 'outage', text, hint: hints[kind], isDoubtful: isSilent, isSilent, waitMilliseconds: 0 };
   }
   const { status, headers } = answer;
   const text = `status ${status}`;
@@ -44,7 +48,14 @@ export function judge(answer: Answer, { post, ids }: Composed, now: number): Ver
   if (hint !== null) {
     const wait = headers['retry-after'];
     const isDoubtful = status !== 429 && wait === undefined;
-    return { kind: 'outage', text, hint, isDoubtful, waitMilliseconds: waitOf(wait ?? '', now) };
+    return {
+      kind: 'outage',
+      text,
+      hint,
+      isDoubtful,
+      isSilent: false,
+      waitMilliseconds: readRetryAfter(wait?.trim() ?? '', now),
+    };
   }
   if (status < 200 || status > 299) return { kind: 'judged', text, failed: new Set(ids.keys()) };
   const failed = post.needsBody ? failuresOfFunction(answer, ids) : none;
@@ -62,12 +73,6 @@ function outageHint(status: number): string | null {
   // From 520 on: Cloudflare's words for a server that it cannot reach.
   const isDown = [408, 502, 503, 504].includes(status) || (status >= 520 && status <= 530);
   return isDown ? 'see the log of the target, or of the proxy before it' : null;
-}
-
-/** RFC 9110, 10.2.3: seconds, or a date. */
-function waitOf(text: string, now: number): number {
-  const milliseconds = /^\s*\d+(\.\d+)?\s*$/.test(text) ? Number(text) * 1000 : Date.parse(text) - now;
-  return milliseconds > 0 ? milliseconds : 0;
 }
 
 /** Returns the positions in `batchItemFailures`, or why all messages have failed. */

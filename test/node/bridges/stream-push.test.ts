@@ -1,0 +1,90 @@
+// Pushes of streams: order, tries, and the reader's place.
+
+import { expect, it } from 'vitest';
+import { answer, failing, numbers, PushWorld } from '../../support/push-world.ts';
+
+const stream = { 'x-queue-type': 'stream' };
+
+it('sends one request at a time, and repeats nothing after a pause', async () => {
+  const world = await PushWorld.start(stream);
+  await world.publish(numbers(200));
+  await world.define();
+  await world.define({ paused: true });
+  expect(world.seen.length).toSatisfy((count: number) => count > 0 && count < 200);
+  await world.define();
+  await world.run(3_000);
+  expect([world.texts, world.inFlightMax]).toEqual([numbers(200), 1]);
+});
+
+it.each([
+  ['next', ['3']],
+  [2, ['2', '3']],
+] as const)('begins at the offset %s', async (offset, texts) => {
+  const world = await PushWorld.start(stream);
+  await world.publish(numbers(3));
+  await world.define({ offset });
+  await world.publish(['3']);
+  await world.run(200);
+  expect(world.texts).toEqual(texts);
+});
+
+it('sends failed records alone, and then to the dead-letter queue', async () => {
+  const world = await PushWorld.start(stream);
+  world.handler = (request) => (world.seen.length === 1 ? answer(500) : failing(request, '1'));
+  await world.publish(numbers(5));
+  await world.define({ format: 'lambda', batch: 3, tries: 3, 'dead-letter-queue': 'dead' });
+  await world.run(5_000);
+  expect([world.texts, await world.drain('dead')]).toEqual([['0,1,2', '0', '1', '1', '2', '3,4'], ['1']]);
+});
+
+it('counts no outage as a try', async () => {
+  const world = await PushWorld.start(stream);
+  world.handler = () => answer(world.seen.length < 4 ? 503 : 200);
+  await world.publish(['a', 'b']);
+  await world.define({ tries: 1, 'dead-letter-queue': 'dead' });
+  await world.run(2_000);
+  expect([world.texts.join(''), await world.drain('dead')]).toEqual(['aaaab', []]);
+});
+
+it.each([
+  [undefined, /offset 0 has failed in all its tries \(status 500\)$/],
+  ['missing', /there is no such queue/],
+  ['full', /it is full/],
+  ['forbidden', /refused for user 'ann'/],
+])('stays at a record that the dead-letter queue %s does not take', async (queue, reason) => {
+  const world = await PushWorld.start(stream);
+  await world.client().declare('full', { arguments: { 'x-max-length': 1, 'x-overflow': 'reject-publish' } });
+  await world.publish(numbers(3), {}, 'full');
+  if (queue === 'forbidden') await world.allow('.*', '');
+  world.handler = () => answer(500);
+  await world.publish(['a', 'b']);
+  await world.define({ tries: 1, ...(queue !== undefined && { 'dead-letter-queue': queue }) });
+  await world.run(2_000);
+  expect(world.status()).toMatchObject({ state: 'blocked', reason: expect.stringMatching(reason) });
+  world.handler = () => answer(200);
+  await world.run(2_000);
+  expect([world.texts.join(''), world.status()?.state]).toEqual(['aaab', 'running']);
+});
+
+it('goes on at the unanswered record after the death of its node', async () => {
+  const world = await PushWorld.start(stream, { nodes: 3 });
+  world.milliseconds = ({ text, node }) => (text === '2' && node === world.seen[0]!.node ? 20_000 : 5);
+  await world.publish(numbers(5));
+  await world.define();
+  await world.run(2_000);
+  world.memory.crash(world.seen[0]!.node);
+  await world.until(() => world.texts.includes('4'), 10_000);
+  expect(world.texts.join('')).toBe('012234');
+});
+
+it('counts the records that retention has removed before their turn', async () => {
+  const world = await PushWorld.start({ ...stream, 'x-max-age': '1s' });
+  await world.define();
+  await world.define({ paused: true });
+  await world.publish(numbers(5));
+  await world.run(20_000);
+  await world.define();
+  await world.publish(['new']);
+  await world.run(200);
+  expect([world.texts, world.status()?.skipped]).toEqual([['new'], 5]);
+});
