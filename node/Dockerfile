@@ -17,8 +17,8 @@ RUN npm ci --ignore-scripts
 COPY tsconfig.json ./
 COPY cluster cluster
 COPY node node
-# The client package, and what it needs, is for programs. TypeScript is an optional peer of valibot.
-RUN npx tsc -b && npm prune --omit=dev --omit=optional --ignore-scripts && rm -rf node_modules/warren-client node_modules/undici
+# The client package is for programs. TypeScript is an optional peer of valibot.
+RUN npx tsc -b && npm prune --omit=dev --omit=optional --ignore-scripts && rm -rf node_modules/warren-client
 
 FROM ${BASE}
 ENV NODE_ENV=production \

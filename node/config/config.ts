@@ -65,6 +65,8 @@ export interface NodeConfig {
   readonly dataFolder: string;
   /** The user has set `default.password`. */
   readonly isPasswordGiven: boolean;
+  /** The user has set `bridges.allow`. */
+  readonly isAllowGiven: boolean;
   /** `default.password` comes from the variable of RabbitMQ's image, and nothing sets `loopback.users`. */
   readonly isPasswordOfImage?: boolean;
 }
@@ -289,6 +291,7 @@ export function resolveConfig(
     formationId: formationIdOf(settings, nodes),
     processes,
     dataFolder: resolve(settings['data.folder'], self.name),
+    isAllowGiven: isGiven('bridges.allow'),
     isPasswordGiven: isGiven('default.password'),
   };
 }

@@ -53,11 +53,17 @@ export function planNodes(
   if (!first.ok) return first;
   const ports = firstPorts(first.config, options.port - usualPort);
   const optional = ports.filter(({ isOptional = false }) => isOptional).map(({ key }) => key);
+  // A developer's handlers run on this machine.
+  const allowed = first.config.isAllowGiven ? {} : { 'bridges.allow': 'public,loopback' };
 
   const planWithout = (keys: readonly Key[]): Plan => {
     const nodes: PlannedNode[] = [];
     for (let node = 1; node <= options.nodesCount; node++) {
-      const result = read(node, { ...portValues(ports, node), ...Object.fromEntries(keys.map((key) => [key, 0])) });
+      const result = read(node, {
+        ...allowed,
+        ...portValues(ports, node),
+        ...Object.fromEntries(keys.map((key) => [key, 0])),
+      });
       if (!result.ok) return result;
       nodes.push({ config: result.config, flags: result.flags });
     }

@@ -64,6 +64,7 @@ import { tokenBytesMax } from '../settings/oauth.ts';
 import { readPort } from '../settings/ports.ts';
 import { listOptions, pubSubOptions } from '../settings/redis.ts';
 import { NewNode } from './awaited-replicas.ts';
+import { createBridges, type OpenBridges } from './bridges.ts';
 import { type Identity, storeFolder } from './data-folder.ts';
 import { chooseFirstUser, type FirstUser, loopbackUsersOf, proposeFirstUser } from './first-user.ts';
 import type { OpenDoors } from './open-doors.ts';
@@ -89,6 +90,7 @@ class Parts implements NodeParts {
   #cluster: Awaited<ReturnType<typeof openCluster>> | null = null;
   readonly #newNode = new NewNode();
   #broker: Broker | null = null;
+  #bridges: OpenBridges | null = null;
   #access: HttpAccess | null = null;
   #management: Management | null = null;
   #statistics: Statistics | null = null;
@@ -344,10 +346,12 @@ class Parts implements NodeParts {
       wall: () => clock.wall(),
     };
     this.#doors.serveRequests(node);
+    const bridges = createBridges(config, this.#doors.ports, node, { cluster, broker, clock, random, bulkhead, log });
+    this.#bridges = bridges;
     this.#management = createManagement(settings, {
       ...node,
       ...{ name: nodeOfProcess(config.name), product, version, authentication, audit },
-      ...{ statistics: statistics.cluster, listeners: this.#doors.listeners },
+      ...{ statistics: statistics.cluster, listeners: this.#doors.listeners, bridges },
     });
     this.#siblings = new Siblings(cluster, settings['question.milliseconds'], (path, query) => {
       const { status: health } = healthOf('running', this.status());
@@ -365,6 +369,7 @@ class Parts implements NodeParts {
     await this.#cluster?.start();
     this.#statistics?.node.start();
     this.#passwords?.start();
+    this.#bridges?.start();
     const { config, log } = this.#context;
     if (this.#cluster !== null && this.#sealer !== null)
       void sealAnew(this.#cluster, this.#sealer, config.settings['cluster.secret.previous'] !== '', log);
@@ -481,6 +486,7 @@ class Parts implements NodeParts {
   }
 
   async handOver(): Promise<void> {
+    await this.#bridges?.stop();
     await this.#cluster?.handOver();
   }
 

@@ -18,6 +18,7 @@ import { type Note, readConfig } from '../config/sources.ts';
 import { readOrder } from '../supervisor/orders.ts';
 import { processesWithData, startProcesses } from '../supervisor/parent.ts';
 import type { ParentLink } from '../supervisor/parent-link.ts';
+import { readBridgeAuthorities } from './bridge-authorities.ts';
 import { checkDataFolder, openDataFolder, strangersBeside } from './data-folder.ts';
 import { encryptionProblem } from './encryption-check.ts';
 import { untilLastRunEnded } from './last-run.ts';
@@ -39,6 +40,8 @@ export async function runNode(flags: readonly string[], loadParts: () => Promise
   if (typeof peerTls === 'string') return refuse(peerTls);
   const tokens = tokenFilesProblem(config.settings);
   if (tokens !== null) return refuse(tokens);
+  const authorities = readBridgeAuthorities(config.settings);
+  if (!authorities.ok) return refuse(authorities.error);
   const ending = await untilLastRunEnded(config);
   // A service manager starts the node again after this code.
   if (ending !== null) return refuse(ending, ExitCode.failed);

@@ -1,8 +1,18 @@
 // Settings: bridges, which take messages to addresses outside of the cluster.
 
-import { bytes, GiB, integer, KiB, MiB, type Table, type Values } from './spec.ts';
+import { parseAllowedPlace } from './allowed-places.ts';
+import { bytes, GiB, integer, KiB, list, MiB, path, type Table, type Values } from './spec.ts';
 
 export const bridgeSettings = {
+  'bridges.allow': list(
+    ['public'],
+    256,
+    { test: (entry) => parseAllowedPlace(entry) !== null },
+    'public, private, loopback, host names, *.domain, IP addresses and networks, each with an optional port, separated by commas (such as public,worker:8080,10.0.0.0/8,[fd00::/8]:443)',
+    'where pushes may connect; "warren start" adds loopback unless this is set',
+  ),
+  'bridges.ca.file': path('', 'file with authorities that sign the certificates of targets, beside the usual ones'),
+  'bridges.idle.max': integer(1_024, 0, 100_000, 'idle connections to targets that a process keeps open'),
   'bridges.max': integer(2_000, 0, 20_000, 'pushes that the cluster may have'),
   'bridges.requests.max': integer(
     4_096,

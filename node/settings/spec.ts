@@ -28,7 +28,7 @@ export type KeySpec = Documented &
     | {
         readonly kind: 'list';
         readonly default: readonly string[];
-        readonly pattern: RegExp;
+        readonly pattern: Pick<RegExp, 'test'>;
         readonly allowed: string;
         readonly itemsMax: number;
       }
@@ -70,8 +70,13 @@ export const bytes = (value: number, min: number, max: number, doc: string) =>
   ({ kind: 'bytes', default: value, min, max, doc }) as const;
 export const choice = <const C extends string>(value: NoInfer<C>, choices: readonly C[], doc: string) =>
   ({ kind: 'choice', default: value, choices, doc }) as const;
-export const list = (value: readonly string[], itemsMax: number, pattern: RegExp, allowed: string, doc: string) =>
-  ({ kind: 'list', default: value, pattern, allowed, itemsMax, doc }) as const;
+export const list = (
+  value: readonly string[],
+  itemsMax: number,
+  pattern: Pick<RegExp, 'test'>,
+  allowed: string,
+  doc: string,
+) => ({ kind: 'list', default: value, pattern, allowed, itemsMax, doc }) as const;
 /** Marks a setting that operators often change. */
 export const common = <const S extends KeySpec>(spec: S) => ({ ...spec, isCommon: true }) as const;
 

@@ -228,7 +228,7 @@ describe('the package', () => {
     const bytes = files.reduce((sum, path) => sum + statSync(join(folder, 'node_modules/warren', path)).size, 0);
     expect(bytes).toBeLessThan(bytesMax);
     // Packages for tests and tools are installed in the checkout only.
-    for (const name of ['typescript', 'vitest', 'amqplib', 'undici', 'raft-ts'])
+    for (const name of ['typescript', 'vitest', 'amqplib', 'raft-ts'])
       expect(existsSync(join(folder, 'node_modules', name)), name).toBe(false);
   });
 

@@ -1,6 +1,7 @@
 // Makes the management API out of the node's parts and its settings.
 
 import type { Audit } from '../../access/audit.ts';
+import type { BridgeStatus } from '../../bridges/status.ts';
 import type { ClusterStatistics } from '../../observe/statistics/cluster-statistics.ts';
 import type { Settings } from '../../settings/index.ts';
 import type { RequestNode } from '../door.ts';
@@ -26,6 +27,8 @@ export interface ManagedNode extends RequestNode {
   readonly audit: Audit | null;
   /** The doors for connections. */
   readonly listeners: readonly Listener[];
+  /** The bridges of this process. `refusal`: why the guard refuses an address, as far as that needs no lookup, and what to do. */
+  readonly bridges: { statuses(): BridgeStatus[]; refusal(url: URL): string | null };
 }
 
 /** From now on the node also answers what the management APIs of other nodes ask. */

@@ -1,0 +1,86 @@
+// Connects the bridges of a process to the real network, behind the guard.
+
+import { lookup } from 'node:dns/promises';
+import { connect } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import type { ClusterStatus } from '../../cluster/index.ts';
+import { type Place, placeOf } from '../base/hosts.ts';
+import { readVersion } from '../base/version.ts';
+import { Bridges } from '../bridges/bridges.ts';
+import { Connections } from '../bridges/outbound/connections.ts';
+import { type Connect, Dialer } from '../bridges/outbound/dialer.ts';
+import { Guard } from '../bridges/outbound/guard.ts';
+import { createRequests, destinationOf } from '../bridges/outbound/requests.ts';
+import { type Lookup, Resolver } from '../bridges/outbound/resolver.ts';
+import type { BridgeNode } from '../bridges/ports.ts';
+import type { NodeConfig } from '../config/config.ts';
+import { createDialects } from '../doors/dialects.ts';
+import type { DoorPort, RequestNode } from '../doors/door.ts';
+import { bridgeOptions } from '../settings/bridges.ts';
+import { readBridgeAuthorities } from './bridge-authorities.ts';
+
+export interface OpenBridges extends Pick<Bridges, 'start' | 'statuses' | 'stop'> {
+  refusal(url: URL): string | null;
+}
+
+export function createBridges(
+  config: NodeConfig,
+  doors: readonly DoorPort[],
+  { clients, wall, sealer }: RequestNode,
+  node: Omit<BridgeNode, 'requests' | 'dialects' | 'options' | 'sealer'>,
+): OpenBridges {
+  const { settings } = config;
+  const { cluster, clock } = node;
+  const authorities = readBridgeAuthorities(settings);
+  if (!authorities.ok) throw new Error(authorities.error);
+  // An optional port that is not among the doors belongs to another program.
+  const required = config.ports.filter(({ isOptional = false }) => !isOptional);
+  const ownPorts = [...doors, ...required, config.peerListen].map(({ port }) => port);
+  let known = { index: -1, places: [] as Place[] };
+  const clusterPlaces = () => {
+    const index = cluster.metadata.appliedIndex;
+    if (index !== known.index) known = { index, places: placesOfCluster(cluster.status().nodes, ownPorts) };
+    return known.places;
+  };
+  const resolver = new Resolver(lookUp, () => clock.now());
+  const guard = new Guard(settings['bridges.allow'], resolver, { clusterPlaces, ownAddresses });
+  const connections = new Connections(settings['bridges.idle.max']);
+  const requests = createRequests({
+    dialer: new Dialer(guard, connectTo, authorities.value),
+    connections,
+    answerBytesMax: settings['bridges.answer.bytes.max'],
+    userAgent: `Warren/${readVersion()}`,
+  });
+  const dialects = createDialects(cluster, { clients, wall });
+  const bridges = new Bridges({ ...node, sealer, requests, dialects, options: bridgeOptions(settings) });
+  let stopped: Promise<void> | null = null;
+  return {
+    // A node can be stopped while it joins.
+    start: () => (stopped === null ? bridges.start() : undefined),
+    stop: () => (stopped ??= bridges.stop().then(() => connections.closeIdle())),
+    statuses: () => bridges.statuses(),
+    refusal: (url) => guard.refusal(destinationOf(url)),
+  };
+}
+
+/** A node may announce other ports than it listens on, so this node's ports count for all nodes. */
+export function placesOfCluster(
+  nodes: readonly Pick<ClusterStatus['nodes'][number], 'peer' | 'amqp' | 'http' | 'doors'>[],
+  ownPorts: readonly number[],
+): Place[] {
+  const placesAt = (host: string, ports: readonly number[]) => [...new Set(ports)].map((port) => ({ host, port }));
+  const ofNodes = nodes.flatMap(({ peer, amqp, http, doors }) => {
+    const announced = [peer, amqp, http, ...Object.values(doors)].map(placeOf);
+    return [...announced, ...placesAt(placeOf(peer).host, [...announced.map(({ port }) => port), ...ownPorts])];
+  });
+  return [...placesAt('127.0.0.1', ownPorts), ...ofNodes].filter(({ host, port }) => host !== '' && port > 0);
+}
+
+const lookUp: Lookup = async (name) => (await lookup(name, { all: true })).map(({ address }) => address);
+
+/** Keep-alive probes stop a NAT gateway from forgetting the connection to a slow handler. */
+const connectTo: Connect = (place) =>
+  connect({ ...place, noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 });
+
+const ownAddresses = (): string[] =>
+  Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address));
