@@ -513,6 +513,14 @@ export const operations = {
       api: ['PUT parameters/:component/:vhost/:name', 'DELETE parameters/:component/:vhost/:name'],
     },
   }),
+  'see pushes': look({
+    who: 'management',
+    requests: { api: ['GET pushes', 'GET pushes/:vhost', 'GET pushes/:vhost/:name'] },
+  }),
+  'pause and resume pushes': change({
+    who: 'policymaker',
+    requests: { api: ['POST pushes/:vhost/:name/pause', 'POST pushes/:vhost/:name/resume'] },
+  }),
   'export definitions': look({
     who: 'administrator',
     requests: {

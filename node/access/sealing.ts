@@ -1,8 +1,15 @@
-// Seals access keys anew when the cluster's secret has changed (`cluster.secret.previous`), and names those that no known secret opens.
+// Seals access keys and pushes anew when the cluster's secret has changed (`cluster.secret.previous`), and names the keys that no known secret opens.
 //
 // State owned: none. Every node does this when it starts, and finds nothing left to do if another was faster.
 
-import { type Cluster, type CommandReply, ResultCode } from '../../cluster/index.ts';
+import {
+  type AccessKey,
+  type Cluster,
+  type CommandReply,
+  type JsonObject,
+  type ParameterRecord,
+  ResultCode,
+} from '../../cluster/index.ts';
 import type { Log } from '../base/logger.ts';
 import { type KeySealer, keyCommand } from './access-keys.ts';
 
@@ -44,4 +51,31 @@ export async function sealAnew(
       { users: lost.slice(0, 20) },
       'access keys are sealed with another cluster secret, and do not work: name that with cluster.secret.previous',
     );
+}
+
+/** `sealedIn`: returns what is sealed in the field `sealed` of a parameter; null: nothing. A push that no secret opens is a finding. */
+export async function sealPushesAnew(
+  cluster: Cluster,
+  sealer: KeySealer,
+  sealedIn: (parameter: ParameterRecord) => AccessKey | null,
+  log: Pick<Log, 'info' | 'warn'>,
+): Promise<void> {
+  let sealed = 0;
+  for (const { vhost, component, name } of [...cluster.metadata.parameters.parameters()]) {
+    // Read at the last moment: the push may have been changed or deleted meanwhile.
+    const parameter = cluster.metadata.parameters.parameter(vhost, component, name);
+    const key = parameter === undefined ? null : sealedIn(parameter);
+    if (key === null || sealer.stateOf(key) !== 'old') continue;
+    const value = { ...(parameter!.value as JsonObject), sealed: sealer.renew(key).sealed };
+    const result = await new Promise<Parameters<CommandReply>[0]>((resolve) =>
+      cluster.changeMetadata({ kind: 'setParameter', vhost, component, name, value }, resolve),
+    );
+    if (result?.code === ResultCode.ok) sealed++;
+    else if (result?.code !== ResultCode.notFound)
+      return log.warn(
+        { vhost, push: name },
+        'a push is not sealed anew: keep cluster.secret.previous, and restart a node',
+      );
+  }
+  log.info({ sealed }, 'all pushes are sealed with the present cluster.secret');
 }

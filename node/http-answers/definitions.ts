@@ -26,7 +26,13 @@ const item = {
     ...{ name: text, vhost, pattern: text, 'apply-to': v.optional(text), definition: table },
     priority: v.optional(integer),
   }),
-  parameters: v.object({ name: text, vhost, component: text, value: v.unknown() }),
+  parameters: v.object({
+    name: text,
+    vhost,
+    component: text,
+    value: v.unknown(),
+    inactive: v.optional(about(flag, 'a push that cannot be read; imports leave it out')),
+  }),
   global_parameters: v.object({ name: text, value: v.unknown() }),
   topics: v.object({
     ...{ name: text, vhost },
@@ -65,5 +71,6 @@ export type Definitions = Shape<typeof Definitions>;
 export const Imported = v.object({
   imported: about(v.record(text, integer), 'the number of items of each section'),
   skipped: about(texts, 'what was left out, and why'),
+  warnings: v.optional(about(texts, 'pushes that were stored, and do not fit the cluster')),
 });
 export type Imported = Shape<typeof Imported>;

@@ -8,6 +8,7 @@ export * from './common.ts';
 export * from './definitions.ts';
 export * from './messages.ts';
 export * from './mqtt.ts';
+export * from './pushes.ts';
 export * from './queues.ts';
 export * from './topics.ts';
 export * from './transactions.ts';

@@ -22,13 +22,14 @@ import { Changes } from '../access/changes.ts';
 import { Entrance } from '../access/entrance.ts';
 import type { LoopbackUsers } from '../access/logins.ts';
 import { PasswordExchange } from '../access/password-exchange.ts';
-import { sealAnew } from '../access/sealing.ts';
+import { sealAnew, sealPushesAnew } from '../access/sealing.ts';
 import { createProviderLogin, createTokens } from '../access/tokens/create.ts';
 import type { Provider } from '../access/tokens/provider.ts';
 import type { Bulkhead } from '../base/bulkhead.ts';
 import { isLoopbackHost } from '../base/hosts.ts';
 import { Turns } from '../base/turns.ts';
 import { readVersion } from '../base/version.ts';
+import { partsOf } from '../bridges/sealed.ts';
 import { Administration } from '../broker/admin/administration.ts';
 import { answerDrains } from '../broker/admin/drain.ts';
 import { Broker } from '../broker/broker.ts';
@@ -371,8 +372,11 @@ class Parts implements NodeParts {
     this.#passwords?.start();
     this.#bridges?.start();
     const { config, log } = this.#context;
-    if (this.#cluster !== null && this.#sealer !== null)
-      void sealAnew(this.#cluster, this.#sealer, config.settings['cluster.secret.previous'] !== '', log);
+    if (this.#cluster !== null && this.#sealer !== null) {
+      const isChanging = config.settings['cluster.secret.previous'] !== '';
+      void sealAnew(this.#cluster, this.#sealer, isChanging, log);
+      if (isChanging) void sealPushesAnew(this.#cluster, this.#sealer, partsOf, log);
+    }
     const { clock } = this.#ports;
     const path = config.settings['definitions.file'];
     const propose = () => {

@@ -185,7 +185,7 @@ export class HttpWorld {
     const authentication = new Authentication(broker, {} as never, [], quietLog);
     const admin = new Administration(row.cluster, broker, changes, 1000);
     const turns = new Turns(5);
-    const context = new Context(admin, options, turns, noStatistics);
+    const context = new Context(admin, options, turns, noStatistics, { sealer, pushesMax: 400, refusal: () => null });
     const management = new Management(context, authentication, { clients, publishLimits, sealer });
     const entrance = new Entrance({ loopbackUsers: [] }, this.cluster.clock, quietLog);
     const sqs = new SqsService(

@@ -23,6 +23,7 @@ import { healthRoutes } from './api/health-routes.ts';
 import { mqttSessionRoutes } from './api/mqtt-session-routes.ts';
 import { openApiOf } from './api/openapi.ts';
 import { policyRoutes } from './api/policy-routes.ts';
+import { pushRoutes } from './api/push-routes.ts';
 import { queueRoutes } from './api/queue-routes.ts';
 import type { SchemaRegistry } from './api/schema-registry.ts';
 import { schemaRoutes } from './api/schema-routes.ts';
@@ -73,6 +74,7 @@ export function apiRoutes(
       vhostRoutes,
       accessRoutes,
       policyRoutes,
+      pushRoutes,
       changeRoutes,
       toolRoutes,
       auditRoutes,

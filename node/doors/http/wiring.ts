@@ -9,6 +9,7 @@ import type { Listener } from '../listener/listener.ts';
 import { answerAudits } from './api/audit-routes.ts';
 import { answerForClients } from './api/client-answers.ts';
 import { Context } from './api/context.ts';
+import { answerForPushes } from './api/push-statuses.ts';
 import { SchemaRegistry } from './api/schema-registry.ts';
 import type { Authentication } from './authentication.ts';
 import { Management } from './management.ts';
@@ -60,7 +61,12 @@ export function createManagement(settings: Settings, node: ManagedNode): Managem
     restoredPropertiesBytesMax: settings['http.restore.properties.bytes.max'],
     rawPropertiesBytesMax: settings['http.raw.properties.bytes.max'],
   };
-  const context = new Context(admin, { ...limits, product, version }, turns, node.statistics);
+  const context = new Context(admin, { ...limits, product, version }, turns, node.statistics, {
+    sealer: node.sealer,
+    pushesMax: settings['bridges.max'],
+    refusal: (url) => node.bridges.refusal(url),
+  });
+  answerForPushes(admin, () => node.bridges.statuses());
   answerAudits(admin, node.audit);
   answerForClients(admin, node.name, node.listeners, turns);
   return new Management(context, node.authentication, {

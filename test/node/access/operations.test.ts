@@ -159,8 +159,13 @@ async function serve(): Promise<void> {
     refusedFiles: () => [],
   });
   const admin = new Administration(row.cluster, broker, changes, 100);
-  const context = new Context(admin, options, new Turns(5), statistics.cluster);
-  management = new Management(context, authentication, { clients, publishLimits: limits, sealer: new KeySealer('s') });
+  const sealer = new KeySealer('s');
+  const context = new Context(admin, options, new Turns(5), statistics.cluster, {
+    sealer,
+    pushesMax: 9,
+    refusal: () => null,
+  });
+  management = new Management(context, authentication, { clients, publishLimits: limits, sealer });
   port = await freeHttpPort();
   server = await openHttp(
     {

@@ -13,6 +13,7 @@ import type { BodyLimits } from '../../http-kit/body.ts';
 import type { ListLimits } from '../../http-kit/lists.ts';
 import { Shelf } from '../../http-kit/shelf.ts';
 import type { PatternLimits } from '../../http-kit/values.ts';
+import { type PushRules, PushStore } from './push-store.ts';
 
 export interface ManagementOptions extends BodyLimits, PatternLimits, ListLimits, FindingLimits {
   /** What new passwords must be like. */
@@ -55,13 +56,21 @@ export class Context {
   readonly turns: Turns;
   readonly statistics: ClusterStatistics;
   readonly queuePages: Shelf;
+  readonly pushes: PushStore;
   #counts: (ObjectCounts & { readonly version: number }) | null = null;
 
-  constructor(admin: Administration, options: ManagementOptions, turns: Turns, statistics: ClusterStatistics) {
+  constructor(
+    admin: Administration,
+    options: ManagementOptions,
+    turns: Turns,
+    statistics: ClusterStatistics,
+    pushRules: PushRules,
+  ) {
     this.admin = admin;
     this.options = options;
     this.turns = turns;
     this.statistics = statistics;
+    this.pushes = new PushStore(admin, pushRules);
     this.queuePages = new Shelf(() => admin.metadata.topologyVersion, options.snapshotMilliseconds);
   }
 

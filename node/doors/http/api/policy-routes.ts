@@ -7,8 +7,9 @@ import {
   type PolicyRecord,
   settingsComponent,
 } from '../../../../cluster/index.ts';
-import { visibleVhosts } from '../../../access/roles.ts';
+import { hasTag, visibleVhosts } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
+import { pushComponent } from '../../../bridges/pushes/definition.ts';
 import { fieldOf, notesComponent, redriveRefusal } from '../../../broker/topology/redrive-policy.ts';
 import { GlobalParameter, Parameter, Policy } from '../../../http-answers/index.ts';
 import { arrayOf } from '../../../http-answers/parts.ts';
@@ -30,6 +31,7 @@ export const policyBody = f.object({
   'apply-to': f.optional(f.oneOf('all', 'queues', 'classic_queues', 'quorum_queues', 'streams', 'exchanges'), 'all'),
 });
 const parameterBody = f.object({ value: f.anything });
+export const secretsQuery = { secrets: f.about(f.queryFlag, 'for administrators: with the secrets of pushes') };
 
 /** Parameters of RabbitMQ that have routes of their own here. */
 const ownRoutes: ReadonlyMap<string, string> = new Map([
@@ -54,13 +56,6 @@ export const describePolicy = ({ vhost, name, pattern, applyTo, definition, prio
   priority,
 });
 
-/** Describes a parameter of a virtual host. */
-const describeParameter = ({ vhost, component, name, value }: ParameterRecord): Parameter => ({
-  vhost: vhost!,
-  component,
-  name,
-  value,
-});
 export const describeGlobal = ({ name, value }: ParameterRecord): GlobalParameter => ({ name, value });
 
 /** Reads a policy from a request's body, or from definitions. `within`: put before names in errors. */
@@ -142,6 +137,10 @@ function routesOf(
 
 function parameterRoutes(context: Context): Route[] {
   const { metadata } = context.admin;
+  const describeParameter = (record: ParameterRecord, hasSecrets = false): Parameter => {
+    const { vhost, component, name } = record;
+    return { vhost: vhost!, component, name, value: context.pushes.shown(record, hasSecrets) };
+  };
   const find = (vhost: string | null, component: string, name: string): ParameterRecord | undefined => {
     const isOfTopic = vhost !== null && component === settingsComponent && metadata.topics.hasRecords;
     return isOfTopic
@@ -168,7 +167,9 @@ function parameterRoutes(context: Context): Route[] {
     return [...metadata.vhosts()].filter(isVisible).flatMap(ofVhost);
   };
   const ofVhost = (vhost: string) =>
-    [...metadata.parameters.parameters(vhost), ...settingsAsParameters(metadata, [vhost])].map(describeParameter);
+    [...metadata.parameters.parameters(vhost), ...settingsAsParameters(metadata, [vhost])].map((one) =>
+      describeParameter(one),
+    );
   /** Replaces the settings of a topic. */
   const configure = (request: ApiRequest, vhost: string, name: string, value: unknown) =>
     changeTopic(context, request, vhost, {
@@ -199,13 +200,25 @@ function parameterRoutes(context: Context): Route[] {
     route(
       'GET',
       'parameters/:component/:vhost/:name',
-      { about: 'one parameter', answers: { 200: Parameter } },
-      (_, { component, vhost, name }) => ok(describeParameter(parameter(context.admin.vhost(vhost), component, name))),
+      { about: 'one parameter', query: secretsQuery, answers: { 200: Parameter } },
+      (request, { component, vhost, name }) => {
+        const found = parameter(context.admin.vhost(vhost), component, name);
+        const hasSecrets = request.query.secrets && component === pushComponent;
+        if (hasSecrets && !hasTag(request.principal, 'administrator'))
+          throw new BrokerError('not-authorised', 'only an administrator sees the secrets of a push');
+        if (hasSecrets)
+          context.admin.changes.note(request, { event: 'showSecrets', vhost, object: name, result: 'ok' });
+        return ok(describeParameter(found, hasSecrets));
+      },
     ),
     route(
       'PUT',
       'parameters/:component/:vhost/:name',
-      { about: 'sets a parameter', body: parameterBody, answers: whenSet },
+      {
+        about: 'sets a parameter; the component `push` defines a [push](pushes.md)',
+        body: parameterBody,
+        answers: whenSet,
+      },
       async (request, { component, vhost: of, name }) => {
         const vhost = context.admin.vhost(of);
         const problem = parameterProblem(component);
@@ -216,6 +229,7 @@ function parameterRoutes(context: Context): Route[] {
         const refused = redriveRefusal(metadata, request.principal, { vhost, name }, notes);
         if (refused !== null) throw refused;
         if (component === settingsComponent) await configure(request, vhost, name, value);
+        else if (component === pushComponent) await context.pushes.put(request, { vhost, name }, value);
         else await context.admin.change(request, { kind: 'setParameter', vhost, component, name, value });
         return isNew ? created : done;
       },

@@ -5,21 +5,21 @@ import {
   type ExchangeRecord,
   holdParameters,
   type MetadataView,
+  type ParameterRecord,
   type QueueRecord,
   settingsComponent,
   type TopicState,
   type VhostRecord,
 } from '../../../../cluster/index.ts';
 import { collect, flatMapInTurns, type Turns } from '../../../base/turns.ts';
-import type { Administration } from '../../../broker/admin/administration.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
 import { isPassing, withTrueIdle } from '../../../broker/topology/list-queues.ts';
 import type { Definitions } from '../../../http-answers/index.ts';
-import type { BodyLimits } from '../../http-kit/body.ts';
 import { described, Rows } from '../../http-kit/lists.ts';
 import type { Unwritten } from '../../http-kit/routes.ts';
 import type { Description } from '../../http-kit/values.ts';
 import { describeUser } from '../api/access-routes.ts';
+import type { Context } from '../api/context.ts';
 import { bindingDefinition, exchangeDefinition, queueDefinition } from '../api/objects.ts';
 import { describeGlobal, describePolicy } from '../api/policy-routes.ts';
 import {
@@ -49,10 +49,9 @@ export const importedFileParameter = 'definitions_file_sha256';
 
 /** Exports all durable objects of one virtual host or of all, without messages. */
 export async function exportDefinitions(
-  { metadata }: Administration,
+  { admin: { metadata }, options, turns, pushes }: Context,
   vhost: string | null,
-  { valueBytesMax }: Pick<BodyLimits, 'valueBytesMax'>,
-  turns: Turns,
+  hasSecrets: boolean,
 ): Promise<Unwritten<Definitions>> {
   const { access, parameters, policies } = metadata;
   const rowsOf = async <T, Row extends Description>(
@@ -122,10 +121,13 @@ export async function exportDefinitions(
   });
   // A file with indents is up to three times as long.
   const defineTopic = (one: TopicState) =>
-    topicDefinitions(metadata, one, valueBytesMax / 4).map((entry) => ({ vhost: one.vhost, ...entry }));
+    topicDefinitions(metadata, one, options.valueBytesMax / 4).map((entry) => ({ vhost: one.vhost, ...entry }));
   return {
     ...(vhost === null ? await tenants() : {}),
-    parameters: await inVhost(parametersIn(metadata, scope), (one) => ({ ...one })),
+    parameters: await inVhost(
+      parametersIn(metadata, scope, (one) => pushes.exported(one, hasSecrets)),
+      (one) => ({ ...one }),
+    ),
     policies: await inVhost(policies.policies(false, scope), describePolicy),
     queues: await inVhost(await latest(metadata.queues(), nameKey, turns), defineQueue, takesQueue),
     exchanges: await inVhost(
@@ -158,7 +160,11 @@ const isExported = (metadata: MetadataView, queue: QueueRecord): boolean =>
   queue.home === null && !isHidden(queue) && !isPassing(metadata, queue);
 
 /** Yields parameters, also the limits of virtual hosts and the operator policies, which are parameters in RabbitMQ. */
-function* parametersIn(metadata: MetadataView, vhost: string | undefined): Generator<Parameter> {
+function* parametersIn(
+  metadata: MetadataView,
+  vhost: string | undefined,
+  exported: (parameter: ParameterRecord) => Pick<Parameter, 'value'>,
+): Generator<Parameter> {
   for (const { name, limits: value } of metadata.vhostRecords())
     if ((vhost === undefined || name === vhost) && Object.keys(value).length > 0)
       yield { vhost: name, component: 'vhost-limits', name: 'limits', value };
@@ -166,8 +172,8 @@ function* parametersIn(metadata: MetadataView, vhost: string | undefined): Gener
     const { vhost: _, name, ...value } = describePolicy(policy);
     yield { vhost: policy.vhost, component: 'operator_policy', name: policy.name, value };
   }
-  for (const { vhost: home, ...one } of metadata.parameters.parameters(vhost))
-    if (one.component !== settingsComponent) yield { vhost: home!, ...one };
+  for (const one of metadata.parameters.parameters(vhost))
+    if (one.component !== settingsComponent) yield { ...one, vhost: one.vhost!, ...exported(one) };
 }
 
 /** Writes the fields twice: RabbitMQ reads the default queue type only from `metadata`, and its older releases read the others only beside it. */

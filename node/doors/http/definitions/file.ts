@@ -150,9 +150,6 @@ export class DefinitionsFile {
       const refusal = plan.refusal(true);
       if (refusal !== null) return keep(refusal);
       await this.#carryOut(files, plan, false);
-      const leftOut = [...plan.unsupported, ...plan.leftOut];
-      if (leftOut.length > 0)
-        log.warn({ path, leftOut }, 'the cluster took the file of definitions.file without some items');
     } catch (error) {
       this.#isPending = error instanceof BrokerError && error.code === 'unavailable';
       keep(reasonOf(error as Error));
@@ -168,6 +165,11 @@ export class DefinitionsFile {
     const parameter = { vhost: null, component: '', name: importedFileParameter, value: hash };
     await context.admin.change(request, { kind: 'setParameter', ...parameter });
     log.info({ path, imported: plan.counts }, 'definitions were imported');
+    const leftOut = [...plan.unsupported, ...plan.leftOut];
+    if (leftOut.length > 0)
+      log.warn({ path, leftOut }, 'the cluster took the file of definitions.file without some items');
+    const { warnings } = plan.pushes;
+    if (warnings.length > 0) log.warn({ path, warnings }, 'pushes of definitions.file do not fit the cluster');
   }
 
   async #watch(): Promise<void> {
@@ -239,7 +241,7 @@ export class DefinitionsFile {
       const document = await parseDocument(bytes, name ?? 'the file', limits, turns);
       sources.push({ prefix: name === null ? '' : `${name}: `, document });
     }
-    return ImportPlan.read(this.#context, sources, null);
+    return ImportPlan.read(this.#context, sources, null, request.principal);
   }
 
   #wait(milliseconds: number): Promise<void> {

@@ -19,7 +19,8 @@ import {
 } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { nearest } from '../../../base/nearest.ts';
-import type { Binding, ExchangeDeclaration, QueueDeclaration } from '../../../broker/api.ts';
+import { pushComponent } from '../../../bridges/pushes/definition.ts';
+import type { Binding, ExchangeDeclaration, Principal, QueueDeclaration } from '../../../broker/api.ts';
 import { withoutLineBreaks } from '../../../broker/names.ts';
 import type { TopicChange } from '../../../broker/topics/api.ts';
 import {
@@ -58,6 +59,7 @@ import { limitProblems, orderLimits } from './import-limits.ts';
 import { assembledSettings, contradictions, orderProblems, withLongestAges } from './import-order.ts';
 import { displacedProblems, markProblems, outcomeProblems } from './import-outcomes.ts';
 import { PartitionPlan } from './import-partitions.ts';
+import { PushPlan } from './import-pushes.ts';
 import { type TenantChange, TenantPlan } from './import-tenants.ts';
 import { type Owner, TopicPlan } from './import-topics.ts';
 
@@ -106,6 +108,7 @@ export class ImportPlan {
   /** The bindings to make. */
   bindings: readonly Item<Binding>[] = [];
   readonly partitions: PartitionPlan;
+  readonly pushes: PushPlan;
   /** Changes of the settings of topics, which come after the bindings. */
   settings: readonly Item<TopicChange>[] = [];
   /** Changes of virtual hosts, users and so on; `late` ones come after the queues. */
@@ -133,18 +136,24 @@ export class ImportPlan {
   readonly #exchanges = new Map<string, ExchangeDeclaration | null>();
   readonly #queues = new Map<string, QueueDeclaration | null>();
 
-  private constructor(context: Context, vhost: string | null) {
+  private constructor(context: Context, vhost: string | null, author: Principal) {
     this.#context = context;
     this.#metadata = context.admin.metadata;
     this.#vhost = vhost;
     this.partitions = new PartitionPlan(this.#metadata);
     this.#topics = new TopicPlan(this.#metadata, context.options);
     this.#tenants = new TenantPlan(this.#metadata, context.options, vhost, (problem) => this.unsupported.push(problem));
+    this.pushes = new PushPlan(context, this.#tenants, author);
   }
 
   /** `sources` count as one file: each may refer to what is in another. `vhost` null: for all virtual hosts. */
-  static async read(context: Context, sources: readonly Source[], vhost: string | null): Promise<ImportPlan> {
-    const plan = new ImportPlan(context, vhost);
+  static async read(
+    context: Context,
+    sources: readonly Source[],
+    vhost: string | null,
+    author: Principal,
+  ): Promise<ImportPlan> {
+    const plan = new ImportPlan(context, vhost, author);
     const readers: Record<string, Reader> = {};
     for (const kind of Object.keys(TenantPlan.readers))
       readers[kind] = (item, what) => plan.#tenants.read(kind, item, what);
@@ -275,15 +284,25 @@ export class ImportPlan {
     const order = await orderLimits(this.#metadata, changes, [...this.queues, ...this.#topics.streams.values()], turns);
     this.changes = order.beforeQueues;
     this.late = order.afterQueues;
-    this.#wrong.push(...order.problems, ...(await limitProblems(this.#metadata, changes, turns)));
+    this.#wrong.push(
+      ...order.problems,
+      ...(await limitProblems(this.#metadata, [...changes, ...this.pushes.asParameters], turns)),
+    );
   }
 
   #readParameter(item: Given, what: string): unknown {
+    if (item.component === pushComponent) return this.#readPush(item, what);
     if (item.component !== settingsComponent) return this.#tenants.read('parameters', item, what);
     const refused = this.#topics.readParameter(this.#tenants.vhostOf(item, what), item, what);
     if (refused.length > 0) this.leftOut.push(`${what}: no topic takes these values of ${refused.join(', ')}`);
     this.#tenants.counts.parameters = (this.#tenants.counts.parameters ?? 0) + 1;
     return undefined;
+  }
+
+  #readPush(item: Given, what: string): void {
+    const leftOut = this.pushes.read(item, what);
+    if (leftOut !== null) this.leftOut.push(`${what}: ${leftOut}`);
+    else this.#tenants.counts.parameters = (this.#tenants.counts.parameters ?? 0) + 1;
   }
 
   /** True if the definitions have a topic in partitions of this name. */

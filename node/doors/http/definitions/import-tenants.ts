@@ -77,6 +77,11 @@ export class TenantPlan {
     return vhost;
   }
 
+  /** True if the user exists or is imported. */
+  hasUser(name: string): boolean {
+    return this.#users.has(name) || this.#metadata.access.user(name) !== undefined;
+  }
+
   async read(kind: string, item: Given, what: string): Promise<void> {
     for (const command of await TenantPlan.readers[kind]!.call(this, item, what)) {
       const problem = tenantCommandProblem(command);
@@ -173,8 +178,7 @@ export class TenantPlan {
 
   #who(item: Given, what: string): { readonly user: string; readonly vhost: string } {
     const user = shortText(item.user, `${what}.user`);
-    if (!this.#users.has(user) && this.#metadata.access.user(user) === undefined)
-      throw badRequest(`there is no user '${user}'`);
+    if (!this.hasUser(user)) throw badRequest(`there is no user '${user}'`);
     return { user, vhost: this.vhostOf(item, what) };
   }
 }

@@ -48,14 +48,19 @@ export async function importDefinitions(
   vhost: string | null,
 ): Promise<Imported> {
   const skips = request.query.skip !== undefined;
-  const plan = await ImportPlan.read(context, [{ prefix: '', document }], vhost);
+  const plan = await ImportPlan.read(context, [{ prefix: '', document }], vhost, request.principal);
   const refusal = plan.refusal(skips);
   if (refusal !== null) {
     const hint = !skips && plan.isValid ? '; ?skip=unsupported takes the rest, without what is listed here' : '';
     throw badRequest(`${refusal}${hint}`);
   }
   await carryOut(context, request, plan);
-  return { imported: plan.counts, skipped: [...plan.unsupported, ...plan.leftOut] };
+  const { warnings } = plan.pushes;
+  return {
+    imported: plan.counts,
+    skipped: [...plan.unsupported, ...plan.leftOut],
+    ...(warnings.length > 0 && { warnings }),
+  };
 }
 
 /** `change`: changes the metadata; by default as a request of the API does. */
@@ -80,6 +85,10 @@ export async function carryOut(
       const { what, command } = one;
       yield { what, length: JSON.stringify(command).length, set: policyVhostOf(one), run: () => change(command) };
     }
+  }
+  function* pushes() {
+    for (const push of plan.pushes.items)
+      yield { what: push.what, length: JSON.stringify(push).length, run: () => plan.pushes.store(request, push) };
   }
   const changeTopic = (client: RequestClient, wanted: TopicChange, vhost: string) =>
     applyTopic(client, wanted, () => context.admin.metadata.topics.inPartitions(vhost, wanted.name) !== undefined);
@@ -111,9 +120,10 @@ export async function carryOut(
     stepsOf(plan.settings, changeTopic),
     together(stages.late),
     changesOf(plan.late),
+    pushes(),
   ];
   const all = [plan.changes, plan.topics, plan.exchanges, plan.queues, plan.bindings, plan.settings, plan.late];
-  const total = all.reduce((sum, { length }) => sum + length, early.length);
+  const total = all.reduce((sum, { length }) => sum + length, early.length + plan.pushes.items.length);
   let done = 0;
   for (const steps of groups)
     for (const some of batchesOf(steps)) {

@@ -1,10 +1,11 @@
 // Routes that export and import definitions.
 
-import type { Author } from '../../../access/changes.ts';
 import { Definitions, Imported } from '../../../http-answers/index.ts';
 import * as f from '../../http-kit/fields.ts';
+import type { ApiRequest } from '../../http-kit/requests.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
 import type { Context } from '../api/context.ts';
+import { secretsQuery } from '../api/policy-routes.ts';
 import { exportDefinitions } from './definitions.ts';
 import { importDefinitions } from './import.ts';
 
@@ -16,16 +17,17 @@ const importing = (about: string) => ({
 });
 
 export function definitionRoutes(context: Context): Route[] {
-  const { admin, options, turns } = context;
-  const { product, version } = options;
+  const { product, version } = context.options;
   const versions = { rabbitmq_version: version, product_name: product, product_version: version };
-  const exported = async (request: Author, vhost: string | null) => {
+  const exported = async (request: ApiRequest<f.Values<typeof secretsQuery>>, vhost: string | null) => {
+    const { secrets } = request.query;
     context.admin.changes.note(request, {
       event: 'exportDefinitions',
       ...(vhost === null ? {} : { vhost }),
       result: 'ok',
+      ...(secrets && { details: { secrets } }),
     });
-    return ok({ ...versions, ...(await exportDefinitions(admin, vhost, options, turns)) });
+    return ok({ ...versions, ...(await exportDefinitions(context, vhost, secrets)) });
   };
   return [
     route(
@@ -34,6 +36,7 @@ export function definitionRoutes(context: Context): Route[] {
       {
         about:
           'everything but messages, for a later import: virtual hosts, users with the hashes of their passwords, policies, queues and so on',
+        query: secretsQuery,
         answers: { 200: Definitions },
       },
       (request) => exported(request, null),
@@ -41,7 +44,11 @@ export function definitionRoutes(context: Context): Route[] {
     route(
       'GET',
       'definitions/:vhost',
-      { about: 'policies, queues, exchanges and bindings of one virtual host', answers: { 200: Definitions } },
+      {
+        about: 'policies, queues, exchanges and bindings of one virtual host',
+        query: secretsQuery,
+        answers: { 200: Definitions },
+      },
       async (request, { vhost }) => exported(request, context.admin.vhost(vhost)),
     ),
     route('POST', 'definitions', importing('imports definitions, as JSON or as the file of a form'), async (request) =>

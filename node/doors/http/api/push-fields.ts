@@ -1,0 +1,103 @@
+// Checks the fields of a push, as far as that needs no cluster. Errors name the field, and repeat no secret. Pure.
+
+import { nearest } from '../../../base/nearest.ts';
+import { type PushDefinition, termsOf } from '../../../bridges/pushes/definition.ts';
+import { isHidden } from '../../../broker/hidden-queues.ts';
+import * as f from '../../http-kit/fields.ts';
+import { badRequest, type Description } from '../../http-kit/values.ts';
+
+export const pushBounds = {
+  concurrency: 1_000,
+  batch: 1_000,
+  timeoutSeconds: 900,
+  retrySeconds: 43_200,
+  urlBytes: 4_096,
+  headersBytes: 8_192,
+} as const;
+
+const seconds = (max: number) => f.optional(f.number(0.001, max, `must be a number of seconds from 0.001 to ${max}`));
+const keyForm = 'must be whsec_ and 24 to 64 bytes in base64, as from: echo whsec_$(openssl rand -base64 32)';
+const fields = {
+  queue: f.shortText,
+  url: f.nonEmpty('must be an address such as https://example.com/hook'),
+  user: f.shortText,
+  format: f.optional(f.oneOf('plain', 'lambda')),
+  concurrency: f.optional(f.wholeNumber(1, pushBounds.concurrency)),
+  batch: f.optional(f.wholeNumber(1, pushBounds.batch)),
+  timeout: seconds(pushBounds.timeoutSeconds),
+  rate: f.optional(f.number(0.001, Number.MAX_VALUE, 'must be a number of requests a second from 0.001')),
+  'retry-min': seconds(pushBounds.retrySeconds),
+  'retry-max': seconds(pushBounds.retrySeconds),
+  headers: f.optional(f.anyObject),
+  keys: f.optional(f.list(f.matching(/^whsec_[A-Za-z0-9+/]{32,86}={0,2}$/, keyForm), 0, 2, 'keys')),
+  offset: f.unchecked(),
+  tries: f.optional(f.wholeNumber(1)),
+  'dead-letter-queue': f.optional(f.shortText),
+  'aws-region': f.optional(f.matching(/^[a-z0-9-]{1,64}$/, 'must be a region such as eu-west-1')),
+  'aws-access-key-id': f.optional(f.matching(/^[\w-]{1,128}$/, 'must be up to 128 letters and digits')),
+  'aws-secret-access-key': f.optional(f.matching(/^[!-~]{1,256}$/, 'must be up to 256 characters, without spaces')),
+  paused: f.optional(f.boolean),
+} satisfies Record<keyof PushDefinition, f.Schema>;
+const schema = f.exactObject(fields);
+
+const awsFields = ['aws-region', 'aws-access-key-id', 'aws-secret-access-key'] as const;
+const ownHeaders =
+  /^(host|via|user-agent|content-length|transfer-encoding|(proxy-)?connection|upgrade|expect|keep-alive|te|trailer|__proto__|ce-(id|specversion|subject)|(webhook|warren)-.*)$/;
+
+/** Throws for the first fault. `what`: names the value in errors. */
+export function readPushFields(value: Description, what: string): PushDefinition {
+  const unknown = Object.keys(value).find((name) => !Object.hasOwn(fields, name));
+  const meant = unknown === undefined ? null : nearest(unknown.toLowerCase(), Object.keys(fields));
+  if (meant !== null) throw badRequest(`${what}.${unknown} is unknown: is ${meant} meant?`);
+  const definition = f.check(schema, value, what) as PushDefinition;
+  const problem = urlProblem(definition.url) ?? headersProblem(definition) ?? combinationProblem(definition);
+  if (problem !== null) throw badRequest(`${what}.${problem}`);
+  return definition;
+}
+
+function urlProblem(text: string): string | null {
+  if (Buffer.byteLength(text) > pushBounds.urlBytes) return `url is longer than ${pushBounds.urlBytes} bytes`;
+  if (!/^https?:\/\//i.test(text) || !URL.canParse(text)) return 'url must be an address with http:// or https://';
+  if (/[\s\p{Cc}#]/u.test(text)) return 'url has a space, a control character or #: percent-encode it';
+  const { username, password, hostname } = new URL(text);
+  if (hostname.length > 253) return 'url has a host name of more than 253 characters';
+  return username + password === '' ? null : 'url must have no user and password: set the header authorization';
+}
+
+function headersProblem({ headers = {}, 'aws-region': region }: PushDefinition): string | null {
+  if (Buffer.byteLength(JSON.stringify(headers)) > pushBounds.headersBytes)
+    return `headers take more than ${pushBounds.headersBytes} bytes`;
+  const seen = new Set<string>();
+  for (const [given, value] of Object.entries(headers)) {
+    // A wrong name may be a whole line, with its secret.
+    if (!/^[\w!#$%&'*+.^`|~-]+$/.test(given)) return 'headers has an invalid name: use letters, digits and hyphens';
+    const name = given.toLowerCase();
+    if (ownHeaders.test(name)) return `headers.${given} belongs to Warren or to HTTP: leave it out`;
+    if (region !== undefined && (name === 'authorization' || name === 'x-amz-date'))
+      return `headers.${given} belongs to the signature for AWS: leave it out`;
+    if (seen.has(name)) return `headers.${given} is given twice: join the values by a comma`;
+    if (typeof value !== 'string' || !/^[\t -~]*$/.test(value))
+      return `headers.${given} must be one line of ASCII text`;
+    seen.add(name);
+  }
+  return null;
+}
+
+function combinationProblem(definition: PushDefinition): string | null {
+  const { queue, format, offset, 'retry-min': min, 'retry-max': max } = termsOf(definition);
+  for (const field of ['queue', 'dead-letter-queue'] as const) {
+    const name = definition[field];
+    if (name === '') return `${field} is empty: name a queue`;
+    if (name !== undefined && isHidden({ name })) return `${field}: '${name}' is Warren's own; name another one`;
+  }
+  if (definition['dead-letter-queue'] === queue) return 'dead-letter-queue is the source itself: name another queue';
+  if (offset !== 'first' && offset !== 'next' && !(Number.isSafeInteger(offset) && offset >= 0))
+    return 'offset must be first, next or a whole number from 0';
+  if (definition['retry-min'] !== undefined && min > max) return `retry-min is above retry-max (${max}): raise that`;
+  const missing = awsFields.filter((field) => definition[field] === undefined);
+  if (missing.length % awsFields.length > 0)
+    return `${missing[0]} is missing: a signature for AWS takes ${f.inWords(awsFields, 'and')}`;
+  if (format === 'plain' && (definition.batch ?? 1) > 1)
+    return 'batch needs the format lambda: plain sends one message in a request';
+  return null;
+}
