@@ -511,15 +511,22 @@ export const operations = {
     who: 'policymaker',
     requests: {
       api: ['PUT parameters/:component/:vhost/:name', 'DELETE parameters/:component/:vhost/:name'],
+      cli: ['pushes add', 'pushes change', 'pushes delete'],
     },
   }),
   'see pushes': look({
     who: 'management',
-    requests: { api: ['GET pushes', 'GET pushes/:vhost', 'GET pushes/:vhost/:name'] },
+    requests: {
+      api: ['GET pushes', 'GET pushes/:vhost', 'GET pushes/:vhost/:name'],
+      cli: ['pushes list', 'pushes show'],
+    },
   }),
   'pause and resume pushes': change({
     who: 'policymaker',
-    requests: { api: ['POST pushes/:vhost/:name/pause', 'POST pushes/:vhost/:name/resume'] },
+    requests: {
+      api: ['POST pushes/:vhost/:name/pause', 'POST pushes/:vhost/:name/resume'],
+      cli: ['pushes pause', 'pushes resume'],
+    },
   }),
   'export definitions': look({
     who: 'administrator',

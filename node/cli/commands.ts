@@ -2,6 +2,7 @@
 
 import type { Command, Flag, Flags } from './command.ts';
 import { endFlags, otherFlags } from './migrate/flags.ts';
+import { pushesCommand } from './pushes-command.ts';
 
 const vhost: Flag = { value: 'VHOST', about: 'virtual host; default: /' };
 const onlyVhost: Flag = { value: 'VHOST', about: 'only this virtual host; default: all' };
@@ -602,6 +603,7 @@ export const commands: Readonly<Record<string, Command>> = {
     ],
     load: async () => (await import('./commands/redrive.ts')).redrive,
   },
+  pushes: pushesCommand({ vhost, onlyVhost }),
   users: {
     group: 'change',
     about: 'users and their tags',
@@ -724,7 +726,7 @@ export const commands: Readonly<Record<string, Command>> = {
       export: {
         words: '[FILE]',
         about: 'writes all definitions to a file or to standard output; no messages',
-        flags: { vhost: onlyVhost },
+        flags: { vhost: onlyVhost, secrets: { about: 'with the secrets of pushes, which a backup needs' } },
       },
       import: {
         words: 'FILE',
@@ -737,7 +739,7 @@ export const commands: Readonly<Record<string, Command>> = {
       },
     },
     examples: [
-      ['definitions export backup.json', ''],
+      ['definitions export backup.json --secrets', ''],
       ['definitions import rabbitmq.json --skip-unsupported', 'from RabbitMQ'],
     ],
     load: async () => (await import('./commands/definitions.ts')).definitions,

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import type { Imported } from '../../http-answers/index.ts';
+import type { Definitions, Imported } from '../../http-answers/index.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Programs } from '../command.ts';
 import { CommandError } from '../errors.ts';
@@ -15,9 +15,17 @@ const largeFileBytes = 1024 * 1024;
 
 const pathOfAll = (vhost: string | undefined) => pathOf('definitions', ...(vhost === undefined ? [] : [vhost]));
 
+const hasHiddenSecrets = ({ component, value }: { readonly component: string; readonly value: unknown }): boolean =>
+  component === 'push' && JSON.stringify(value).includes('(hidden)');
+
 export const definitions: Programs = {
   export: async ({ api, words: [file = '-'], given, isJson, printer }) => {
-    const value = await (await api()).read<Readonly<Record<string, unknown>>>(pathOfAll(given.text('vhost')));
+    const query = { secrets: given.has('secrets') ? 'true' : undefined };
+    const value = await (await api()).read<Readonly<Record<string, unknown>>>(pathOfAll(given.text('vhost')), query);
+    if (!given.has('secrets') && (value as Definitions).parameters?.some(hasHiddenSecrets))
+      printer.note(
+        'warren: the secrets of pushes are hidden, so this export cannot restore them: add --secrets for a backup',
+      );
     const text = `${JSON.stringify(value, null, 2)}\n`;
     if (file === '-') {
       await printer.write(text);
@@ -67,9 +75,10 @@ export async function importDefinitions(client: Api, path: string, body: unknown
   return value as Imported;
 }
 
-export function printImported({ imported, skipped }: Imported, printer: Printer): void {
+export function printImported({ imported, skipped, warnings = [] }: Imported, printer: Printer): void {
   printer.line(`taken: ${listOf(imported)}`);
   for (const one of skipped) printer.line(`left out: ${one}`);
+  for (const one of warnings) printer.line(`warning: ${one}`);
 }
 
 /** Lists objects, with their numbers. */

@@ -1,0 +1,158 @@
+// `warren pushes`. The node checks definitions; this file only turns flags into fields.
+
+import { isDeepStrictEqual } from 'node:util';
+import { readAge } from '../../base/quantities.ts';
+import { printable } from '../../base/text.ts';
+import type { Push } from '../../http-answers/index.ts';
+import { pathOf } from '../api.ts';
+import type { Call, Given, Programs } from '../command.ts';
+import { ApiRefusal, usageError } from '../errors.ts';
+import { counted, durationText } from '../format.ts';
+import type { Printer } from '../printer.ts';
+import { readSecretFile } from '../secret.ts';
+import type { Column } from '../table.ts';
+
+type Definition = Record<string, unknown>;
+
+const pathOfPush = ({ vhost, words: [name = ''] }: Call): string => pathOf('pushes', vhost, name);
+const pathOfDefinition = ({ vhost, words: [name = ''] }: Call): string => pathOf('parameters', 'push', vhost, name);
+
+export const pushes: Programs = {
+  list: async ({ api, given, isJson, printer }) => {
+    const rows = await (await api()).read<Push[]>(pathOf('pushes', ...given.all('vhost')), { sort: 'name' });
+    if (isJson) printer.json(rows);
+    else printPushes(rows, printer);
+    return 0;
+  },
+
+  show: async (call) => {
+    const { api, given, isJson, printer } = call;
+    const node = await api();
+    const push = await node.read<Push>(pathOfPush(call));
+    const { value: definition } = given.has('secrets')
+      ? await node.read<{ readonly value: Definition }>(pathOfDefinition(call), { secrets: 'true' })
+      : { value: push.definition };
+    if (isJson) {
+      printer.json({ ...push, definition });
+      return 0;
+    }
+    printPushes([push], printer);
+    printer.line();
+    const { node: runner, in_flight: inFlight, skipped } = push;
+    const facts = { ...definition, 'runs on': runner, 'in flight': inFlight, 'skipped records': skipped || undefined };
+    for (const [title, value] of Object.entries(facts))
+      if (value !== undefined)
+        printer.line(printable(`${title}: ${typeof value === 'string' ? value : JSON.stringify(value)}`));
+    return 0;
+  },
+
+  add: async (call) => {
+    const value = withFlags({}, call.given);
+    const missing = ['queue', 'url'].find((field) => value[field] === undefined);
+    if (missing !== undefined)
+      throw usageError(`pushes add: --${missing} is missing: "warren pushes --help" shows how`);
+    return report(call, (await define(call, value)) === 201 ? 'added' : 'replaced');
+  },
+
+  change: async (call) => {
+    const { api, given } = call;
+    const kept = { ...(await (await api()).read<Push>(pathOfPush(call))).definition };
+    for (const field of given.all('unset')) {
+      if (!Object.hasOwn(kept, field))
+        throw usageError(`--unset "${field}": the push has only ${Object.keys(kept).join(', ')}`);
+      delete kept[field];
+    }
+    const value = withFlags(kept, given);
+    await define(call, value);
+    return report(call, given.has('unset') || !isDeepStrictEqual(value, kept) ? 'changed' : 'unchanged');
+  },
+
+  pause: async (call) => {
+    await (await call.api()).ask(`${pathOfPush(call)}/pause`, { method: 'POST' });
+    return report(call, 'paused');
+  },
+
+  resume: async (call) => {
+    await (await call.api()).ask(`${pathOfPush(call)}/resume`, { method: 'POST' });
+    return report(call, 'resumed');
+  },
+
+  delete: async (call) => {
+    await (await call.api()).ask(pathOfDefinition(call), { method: 'DELETE' });
+    return report(call, 'deleted');
+  },
+};
+
+function report({ vhost, words: [name], isJson, printer }: Call, outcome: string): number {
+  if (isJson) printer.json({ vhost, name, [outcome]: true });
+  else printer.line(`push '${name}' is ${outcome}`);
+  return 0;
+}
+
+/** Returns the status of the answer. */
+async function define(call: Call, value: Definition): Promise<number> {
+  try {
+    return (await (await call.api()).ask(pathOfDefinition(call), { method: 'PUT', body: { value } })).status;
+  } catch (error) {
+    // The node names fields by their place in the request.
+    if (error instanceof ApiRefusal) error.message = error.message.replace(/\bvalue\./, '');
+    throw error;
+  }
+}
+
+function withFlags(kept: Definition, given: Given): Definition {
+  const value = { ...kept };
+  const take = (flag: string, read: (text: string) => unknown, field = flag) => {
+    if (given.has(flag)) value[field] = read(given.text(flag)!);
+  };
+  if (given.has('url') && given.has('url-file')) throw usageError('give --url or --url-file, not both');
+  for (const flag of ['queue', 'url', 'format', 'dead-letter-queue', 'aws-region', 'aws-access-key-id'])
+    take(flag, String);
+  for (const flag of ['concurrency', 'batch', 'rate', 'offset', 'tries']) take(flag, numberOrText);
+  for (const flag of ['timeout', 'retry-min', 'retry-max']) take(flag, secondsOrText);
+  for (const field of ['url', 'aws-secret-access-key'])
+    take(`${field}-file`, (path) => readSecretFile(`${field}-file`, path), field);
+  take('as-user', String, 'user');
+  take('paused', () => true);
+  take('key-file', () => given.all('key-file').map((path) => readSecretFile('key-file', path)), 'keys');
+  for (const flag of ['header', 'header-file'])
+    for (const pair of given.all(flag)) {
+      const [, name, text = ''] = /^([^=:]+)[=:] *(.*)$/s.exec(pair) ?? [];
+      if (name === undefined) throw usageError(`--${flag} must be NAME=${flag === 'header' ? 'VALUE' : 'FILE'}`);
+      const others = Object.entries(value.headers ?? {}).filter(
+        ([other]) => other.toLowerCase() !== name.toLowerCase(),
+      );
+      value.headers = Object.fromEntries([...others, [name, flag === 'header' ? text : readSecretFile(flag, text)]]);
+    }
+  return value;
+}
+
+const numberOrText = (text: string): number | string => (/^\d*\.?\d+$/.test(text) ? Number(text) : text);
+
+function secondsOrText(text: string): number | string {
+  const value = numberOrText(text);
+  const age = typeof value === 'string' ? readAge(value) : null;
+  return typeof age === 'number' ? age / 1000 : value;
+}
+
+function printPushes(rows: readonly Push[], printer: Printer): void {
+  const vhost: Column<Push> = { title: 'vhost', of: (row) => row.vhost };
+  const lastAnswer = ({ last_answer: last }: Push) =>
+    last === undefined ? '' : `${last.status ?? 'none'}, ${durationText((Date.now() - last.at) / 1000)} ago`;
+  const columns: Column<Push>[] = [
+    ...(rows.some((row) => row.vhost !== '/') ? [vhost] : []),
+    { title: 'push', of: (row) => row.name },
+    { title: 'queue', of: (row) => row.queue },
+    { title: 'url', of: (row) => row.url },
+    { title: 'state', of: (row) => row.state },
+    { title: 'waiting', of: (row) => counted(row.waiting ?? undefined), isNumber: true },
+    { title: 'delivered', of: (row) => counted(row.delivered), isNumber: true },
+    { title: 'failed', of: (row) => counted(row.failed), isNumber: true },
+    { title: 'last answer', of: lastAnswer },
+  ];
+  printer.table(columns, rows, 'no pushes');
+  for (const { name, reason, hint, failed_in_row: failures, last_answer: last } of rows) {
+    if (reason !== null) printer.line(printable(`${name}: ${reason}; ${hint}`));
+    else if (failures && last !== undefined) printer.line(printable(`${name}: messages fail: ${last.text}`));
+  }
+}

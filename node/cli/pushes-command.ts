@@ -1,0 +1,67 @@
+// The entry of `warren pushes` in the table of commands.
+
+import type { Command, Flag, Flags } from './command.ts';
+
+const definitionFlags: Flags = {
+  queue: { value: 'QUEUE', about: 'the queue or stream' },
+  url: { value: 'URL', about: 'the address that gets each message by POST' },
+  'url-file': { value: 'FILE', about: 'a file with the address, if that has a secret' },
+  'as-user': { value: 'USER', about: 'for administrators: the user whose permissions the push has; default: you' },
+  format: {
+    value: 'FORMAT',
+    about: "plain, or lambda for AWS's event of SQS; default: plain",
+    choices: ['plain', 'lambda'],
+  },
+  concurrency: { value: 'COUNT', about: 'for a queue: requests in flight; default: 10' },
+  batch: { value: 'COUNT', about: 'for lambda: messages in a request; default: 10' },
+  timeout: { value: 'SECONDS', about: 'time for an answer; default: 30' },
+  rate: { value: 'NUMBER', about: 'the most requests a second; default: no limit' },
+  'retry-min': { value: 'SECONDS', about: "delay after a message's first failure; default: 1" },
+  'retry-max': { value: 'SECONDS', about: 'the delay doubles up to this; default: 300' },
+  header: { value: 'NAME=VALUE', about: 'a header of each request', repeats: true },
+  'header-file': { value: 'NAME=FILE', about: 'a header whose value is in a file', repeats: true },
+  'key-file': { value: 'FILE', about: 'a file with a key whsec_… that signs requests', repeats: true },
+  offset: { value: 'OFFSET', about: 'for a stream: where a new push begins: first, next or a number; default: first' },
+  tries: { value: 'COUNT', about: 'for a stream: how often a record is sent; default: 10' },
+  'dead-letter-queue': { value: 'QUEUE', about: 'for a stream: where a record goes after its tries' },
+  'aws-region': { value: 'REGION', about: 'signs requests for AWS Lambda, with the next two' },
+  'aws-access-key-id': { value: 'ID', about: 'the id of the access key' },
+  'aws-secret-access-key-file': { value: 'FILE', about: 'a file with its secret' },
+  paused: { about: 'the push sends nothing until it is resumed' },
+};
+
+export const pushesCommand = ({ vhost, onlyVhost }: Readonly<Record<'vhost' | 'onlyVhost', Flag>>): Command => ({
+  group: 'messages',
+  about: 'lets a queue or stream send its messages to an HTTP address',
+  asksNode: true,
+  actions: {
+    list: { words: '', about: 'shows pushes, and why some move nothing', flags: { vhost: onlyVhost } },
+    show: {
+      words: 'PUSH',
+      about: 'shows what a push does, and its definition',
+      flags: { vhost, secrets: { about: 'for administrators: shows its secrets' } },
+    },
+    add: {
+      words: 'PUSH',
+      about: 'makes a push, or replaces the one of this name',
+      flags: { vhost, ...definitionFlags },
+    },
+    change: {
+      words: 'PUSH',
+      about: 'changes the given fields, and keeps the others. A new address needs all secrets again',
+      flags: {
+        vhost,
+        ...definitionFlags,
+        unset: { value: 'FIELD', about: 'gives a field its default, such as rate, headers or keys', repeats: true },
+      },
+    },
+    pause: { words: 'PUSH', about: 'sends no further requests; the messages wait', flags: { vhost } },
+    resume: { words: 'PUSH', about: 'lets a paused push send again', flags: { vhost } },
+    delete: { words: 'PUSH', about: 'deletes a push; its queue and the messages stay', flags: { vhost } },
+  },
+  examples: [
+    ['pushes add resize --queue images --url http://127.0.0.1:8080/resize --concurrency 10', ''],
+    ['pushes change resize --rate 50 --timeout 2m', ''],
+  ],
+  load: async () => (await import('./commands/pushes.ts')).pushes,
+});
