@@ -148,8 +148,7 @@ class Call implements Dispatcher.DispatchHandler {
       if (this.#bytesRead - connection.socket.readableLength > framingFactor * answerBytesMax + headerBytesMax)
         this.#fail(`the answer of ${this.#place} is longer than bridges.answer.bytes.max`);
     };
-    const headers = ['via', via];
-    if (given['user-agent'] === undefined) headers.push('user-agent', userAgent);
+    const headers = ['via', via, 'user-agent', userAgent];
     for (const name in given) headers.push(name, given[name]!);
     connection.client.dispatch({ method: 'POST', path: url.pathname + url.search, headers, body }, this);
   }

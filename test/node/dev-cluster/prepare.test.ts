@@ -1,4 +1,4 @@
-// The ports that `--port 0` takes for a data folder that has run before, without nodes.
+// What `warren start` decides, without nodes: the ports of `--port 0` for a data folder that has run before, and settings.
 
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,8 +14,8 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-async function prepared() {
-  const result = await prepare({ nodesCount: 1, dataFolder: folder, port: 0 }, folder, {}, () => false);
+async function prepared(environment = {}) {
+  const result = await prepare({ nodesCount: 1, dataFolder: folder, port: 0 }, folder, environment, () => false);
   if (result?.ok !== true) throw new Error(result?.error);
   onTestFinished(result.release!);
   const { config } = result.nodes[0]!;
@@ -43,4 +43,13 @@ it('nodes with several processes do not move to other ports', async () => {
   await expect(prepared()).rejects.toThrow(`cannot move to other ports; free the ports of --port ${first.port}`);
   first.release();
   expect((await prepared()).port).toBe(first.port);
+});
+
+it('pushes may reach loopback, unless the user sets bridges.allow', async () => {
+  const file = join(folder, 'warren.conf');
+  writeFileSync(file, 'bridges.allow = public\n');
+  const allowed = async (environment = {}) => (await prepared(environment)).config.settings['bridges.allow'];
+  expect(await allowed()).toEqual(['public', 'loopback']);
+  expect(await allowed({ WARREN_BRIDGES_ALLOW: 'private' })).toEqual(['private']);
+  expect(await allowed({ WARREN_CONFIG: file })).toEqual(['public']);
 });
