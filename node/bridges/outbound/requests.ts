@@ -15,12 +15,15 @@ export interface Outbound {
   readonly userAgent: string;
 }
 
-export const createRequests = (outbound: Outbound): Requests => ({
-  post(post, done) {
-    const call = new Call(outbound, post, done);
-    return () => call.cancel();
-  },
-});
+export function createRequests(outbound: Outbound): Requests {
+  const memory = { bytes: 0 };
+  return {
+    post(post, done) {
+      const call = new Call(outbound, memory, post, done);
+      return () => call.cancel();
+    },
+  };
+}
 
 export function destinationOf({ protocol, hostname, port }: URL): Destination {
   const hasTls = protocol === 'https:';
@@ -34,11 +37,16 @@ const interimAnswersMax = 16;
 const framingFactor = 6;
 /** A used connection that ends this soon after a request, without a byte, may have been closed before the request arrived. */
 const crossingMilliseconds = 500;
+/** While incomplete answers take this many times the limit of one, an answer may take only that fraction of the limit. */
+const longAnswersMax = 64;
+const noBytes = Buffer.alloc(0);
 
 type ParsedHeaders = Readonly<Record<string, string | string[] | undefined>>;
 
 class Call implements Dispatcher.DispatchHandler {
   readonly #outbound: Outbound;
+  /** Counts the bodies of all incomplete answers. */
+  readonly #memory: { bytes: number };
   readonly #post: Post;
   readonly #deadline: NodeJS.Timeout;
   readonly #began = performance.now();
@@ -54,11 +62,12 @@ class Call implements Dispatcher.DispatchHandler {
   #interimAnswers = 0;
   #status = 0;
   #headers: Headers = {};
-  readonly #chunks: Buffer[] = [];
+  #body = noBytes;
   #bodyBytes = 0;
 
-  constructor(outbound: Outbound, post: Post, done: (answer: Answer) => void) {
+  constructor(outbound: Outbound, memory: { bytes: number }, post: Post, done: (answer: Answer) => void) {
     this.#outbound = outbound;
+    this.#memory = memory;
     this.#post = post;
     this.#done = done;
     this.#deadline = setTimeout(() => this.#timeOut(), post.timeoutMilliseconds);
@@ -85,13 +94,14 @@ class Call implements Dispatcher.DispatchHandler {
   }
 
   onResponseData(_: unknown, chunk: Buffer): void {
+    if (this.#isOver) return;
     this.#bodyBytes += chunk.length;
     if (this.#bodyBytes > this.#outbound.answerBytesMax) this.#end(this.#answer(null));
-    else if (this.#post.needsBody) this.#chunks.push(chunk);
+    else if (this.#post.needsBody) this.#append(chunk);
   }
 
   onResponseEnd(): void {
-    this.#end(this.#answer(this.#post.needsBody ? Buffer.concat(this.#chunks) : null), true);
+    this.#end(this.#answer(this.#post.needsBody ? this.#body.subarray(0, this.#bodyBytes) : null), true);
   }
 
   onResponseError(_: unknown, error: Error): void {
@@ -153,6 +163,19 @@ class Call implements Dispatcher.DispatchHandler {
     connection.client.dispatch({ method: 'POST', path: url.pathname + url.search, headers, body }, this);
   }
 
+  /** Copies the chunk, because a list of tiny chunks would take a hundred times their size. */
+  #append(chunk: Buffer): void {
+    const { answerBytesMax } = this.#outbound;
+    if (this.#bodyBytes > this.#body.length) {
+      if (this.#bodyBytes > answerBytesMax / longAnswersMax && this.#memory.bytes >= longAnswersMax * answerBytesMax)
+        return this.#fail(`no memory for the answer of ${this.#place}: too many long answers are incomplete`);
+      const bytes = Math.min(answerBytesMax, Math.max(this.#bodyBytes, 2 * this.#body.length));
+      this.#memory.bytes += bytes - this.#body.length;
+      this.#body = Buffer.concat([this.#body], bytes);
+    }
+    chunk.copy(this.#body, this.#bodyBytes - chunk.length);
+  }
+
   #timeOut(): void {
     const within = `within ${this.#post.timeoutMilliseconds / 1000} s`;
     if (this.#isSent) this.#fail(`no ${this.#status === 0 ? '' : 'complete '}answer from ${this.#place} ${within}`);
@@ -173,7 +196,8 @@ class Call implements Dispatcher.DispatchHandler {
     if (this.#isOver) return;
     this.#isOver = true;
     clearTimeout(this.#deadline);
-    this.#dialing?.abort();
+    this.#memory.bytes -= this.#body.length;
+    if (this.#connection === null) this.#dialing?.abort();
     // All clients of undici share one parser, so no request may begin or end within its callbacks.
     process.nextTick(() => {
       if (isComplete) this.#outbound.connections.keep(this.#connection!);

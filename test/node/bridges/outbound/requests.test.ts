@@ -134,6 +134,27 @@ describe('an answer', () => {
     expect(openCount()).toBe(0);
   });
 
+  it('is joined from its chunks', async () => {
+    const body = '0123456789'.repeat(100);
+    const { post } = await start((socket) =>
+      socket.write(`${head('Transfer-Encoding: chunked')}${body.replace(/./g, '1\r\n$&\r\n')}0\r\n\r\n`),
+    );
+    expect(await post()).toMatchObject({ body: Buffer.from(body) });
+  });
+
+  it('must be short while 64 long ones are incomplete', async () => {
+    const full = (announced: number) => head(`Content-Length: ${announced}`) + 'a'.repeat(1024);
+    const { post, requests, usual, sockets } = await start((socket, count) =>
+      socket.write(count === 65 ? fine : full(count < 65 ? 1025 : 1024)),
+    );
+    const cancels = Array.from({ length: 64 }, () => requests.post(usual, () => {}));
+    await eventually(() => sockets.filter(({ bytesRead }) => bytesRead === full(1025).length).length).toBe(64);
+    expect(await post()).toMatchObject({ status: 200 });
+    expect(await post()).toMatchObject({ reason: expect.stringContaining('too many long answers') });
+    cancels[0]!();
+    expect(await post()).toMatchObject({ body: Buffer.alloc(1024, 'a') });
+  });
+
   it('may follow an interim answer, and may end with its connection', async () => {
     const { post } = await start((socket) => socket.end(`${head('A: b', 103)}HTTP/1.0 201 OK\r\n\r\nok`));
     for (const _ of [1, 2]) expect(await post()).toMatchObject({ status: 201, body: Buffer.from('ok') });
