@@ -35,7 +35,8 @@ export class Formats {
     this.#headers = Object.fromEntries(Object.entries(terms.headers).map(([key, text]) => [key.toLowerCase(), text]));
     this.#keys = terms.keys.map((key) => Buffer.from(key.replace(/^whsec_/, ''), 'base64'));
     this.#idStart = `${digest(run.node.cluster.clusterId, 8)}-${uid}`;
-    this.#source = `/queues/${encode(vhost)}/${encode(name)}`;
+    // CloudEvents' binding for HTTP encodes the percent signs of a URI once more.
+    this.#source = `/queues/${encode(vhost)}/${encode(name)}`.replaceAll('%', '%25');
   }
 
   compose(messages: readonly LeasedMessage[]): Composed | Unsendable {

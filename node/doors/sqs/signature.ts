@@ -117,8 +117,9 @@ function canonicalText({ method, url, header, body }: RawRequest, { signedHeader
 
 function canonicalQuery(url: string, isInQuery: boolean): string {
   const pairs = [...queryOf(url)].filter(([name]) => !isInQuery || name !== 'X-Amz-Signature');
-  const encoded = pairs.map(([name, value]) => `${encode(name)}=${encode(value)}`);
-  return encoded.sort().join('&');
+  // A name sorts before all that begin with it: a space is below every encoded character, and `=` is not.
+  const encoded = pairs.map(([name, value]) => `${encode(name)} ${encode(value)}`);
+  return encoded.sort().join('&').replaceAll(' ', '=');
 }
 
 const withSingleSpaces = (text: string): string => (text.includes('  ') ? text.replace(/ +/g, ' ') : text);
