@@ -1,6 +1,7 @@
 // `npm run bench`: a load generator for any broker of AMQP 0-9-1, MQTT, STOMP or Kafka's protocol. See `usage` for what it does.
 
 import process from 'node:process';
+import { bridgesText, measureBridges } from './bridges.ts';
 import { checksumsText, measureChecksums } from './checksums.ts';
 import { compare, verdictsText } from './compare.ts';
 import { declarationsText, measureDeclarations } from './declare.ts';
@@ -188,6 +189,10 @@ async function special(suite: string, options: Options, progress: ProgressLine):
       const { messages, size, runs } = options;
       const results = await measureDisk(messages ?? undefined, size ?? undefined, runs, progress);
       return { suite, result: results, text: diskText(results) };
+    }
+    case 'bridges': {
+      const figures = await measureBridges(options, progress);
+      return { suite, result: figures, text: bridgesText(figures) };
     }
     case 'moves': {
       const moves = await measureMoves(options.messages ?? undefined, progress);

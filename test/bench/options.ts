@@ -118,6 +118,10 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
                 publish   --n PUBLISH (default 100,000), --window in a pipeline, until one subscriber has all
                 fanout    the same (default 5,000) for --consumers subscribers (100)
                 notify    as wake, from PUBLISH to a subscriber
+  bridges     starts a cluster of its own: pushes to a handler that answers at once. Its --trials:
+                rate  a backlog of --n messages (default 30,000) of 1 KiB with concurrency 50, in turn with undici alone
+                wake  from the confirm of a message to its request, on idle queues
+                idle  processor time of the busiest node with --queues queues (default 1,000), without and with a push each
   checksums   no broker: CRC-32 and CRC-32C beside their plain functions
   security    starts clusters of its own: what TLS between nodes, the audit log and logins by token cost, as processor time of the nodes
   snapshot    no broker: what taking, sending and installing a snapshot of --n ready messages (default 10 million) costs the event loop
@@ -142,10 +146,10 @@ Options
   --queue-type T   x-queue-type of the queues: quorum (default), stream, classic, or '' for none
   --runs N         measured runs of each line, the median is shown (default 3), after a warm-up until they no
                    longer get faster. A line with ! tells of a warm-up that ended before that
-  --warm-up N      seconds after which lean, steady, kafka, replay, doors and redis begin no further round of a warm-up (default 180; the last two 30);
+  --warm-up N      seconds after which lean, steady, kafka, replay, bridges, doors and redis begin no further round of a warm-up (default 180; the last three 30);
                    0: no warm-up
   --trials T       which of the stalls, comma separated: nothing, purge, consume, large, expire, remove; or which parts of processes:
-                   messages, consumers, deaths, idle; or of lean: small, large, fetch; or of kafka, doors or redis (default: all)
+                   messages, consumers, deaths, idle; or of lean: small, large, fetch; or of kafka, bridges, doors or redis (default: all)
   --seconds N      how long a stall is watched (default 20);  --rate N: messages a second meanwhile (default 2000); also for steady
   --pid PID        a process of the broker at --url or --kafka, for memory, and for the processor time of a message; repeatable
   --against-pid PID  the same of the broker at --against or --against-kafka
