@@ -30,6 +30,7 @@ export const StreamReader = v.object({
   next_offset: known,
   behind: about(known, 'records that it has not acknowledged'),
   connection: about(v.nullable(text), 'null: it is not connected, and the stream keeps its place'),
+  push: v.optional(about(text, 'the reader is this push, which needs no connection')),
   ...optional({ channel: integer, client: v.nullable(text), user: text, node: text, ack_rate: v.nullable(number) }),
 });
 export type StreamReader = Shape<typeof StreamReader>;
@@ -76,6 +77,7 @@ export const Queue = v.object({
     ...messageCounts,
     ...{ message_bytes: integer, consumers: integer, redrive: Redrive },
     ...{ node: text, leader: v.nullable(text), members: texts, online: texts },
+    pushes: about(integer, 'its pushes, if it has any; in a queue they do not count as consumers'),
     // Only streams have these.
     ...{ topic: text, partition: integer, retention: Retention, first_offset: integer, next_offset: integer },
     ...{ first_time: v.nullable(time), last_time: v.nullable(time) },

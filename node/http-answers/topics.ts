@@ -34,6 +34,7 @@ export const TopicReader = v.object({
     // Only a consumer group has these.
     ...{ state: v.nullable(text), members: known },
     pending: about(integer, "entries that a group of Redis's clients has given out, and that are not acknowledged"),
+    push: about(text, 'the reader is this push, which needs no connection'),
     // Only a reader by AMQP has these, which are null while it is away.
     ...{ connection: v.nullable(text), client: v.nullable(text) },
   }),

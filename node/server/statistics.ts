@@ -24,7 +24,7 @@ export function createStatistics(
   doors: Pick<OpenDoors, 'clients' | 'connectionsMax' | 'endpoints' | 'logins' | 'measures'>,
   settings: Settings,
   rabbitmqVersion: string,
-  own: Pick<StatisticsSources, 'bulkhead' | 'processes' | 'refusedFiles'>,
+  own: Pick<StatisticsSources, 'bulkhead' | 'processes' | 'refusedFiles' | 'pushes'>,
 ): Statistics {
   const node = new NodeStatistics(
     {
@@ -48,6 +48,7 @@ export function createStatistics(
       queueMessages: settings['findings.queue.messages'],
       errorMilliseconds: settings['findings.error.milliseconds'],
       transactionMilliseconds: settings['findings.transaction.milliseconds'],
+      pushMilliseconds: settings['findings.push.milliseconds'],
       seriesMax: settings['statistics.lags.max'],
       historiesMax: settings['statistics.histories.max'],
       topicHistoriesMax: settings['statistics.topic.histories.max'],

@@ -25,7 +25,13 @@ export const statisticsSettings = {
     3_600_000,
     100,
     30 * 86_400_000,
-    'an internal error is listed as a finding for this time',
+    'an internal error, and what a push has failed to deliver, is listed as a finding for this time',
+  ),
+  'findings.push.milliseconds': integer(
+    5_000,
+    100,
+    86_400_000,
+    'a push that is down or blocked for this time is listed as a finding',
   ),
   'findings.queue.milliseconds': integer(
     30_000,

@@ -1,6 +1,7 @@
 // The manual's table of findings. Its texts are those that the code gives for made-up situations, one or more for each kind.
 
 import type { ClusterStatus, MetadataView, QueueRecord, TopicState } from '../../cluster/index.ts';
+import type { BridgeStatus } from '../../node/bridges/status.ts';
 import type { GroupLag } from '../../node/broker/consumer-groups/lags.ts';
 import { queueCounts, type Sums } from '../../node/broker/tallies.ts';
 import type { Unfinished } from '../../node/broker/transactions/unfinished.ts';
@@ -12,6 +13,7 @@ import type { Counted, Depth } from '../../node/observe/statistics/counts.ts';
 import { findingOfQueue, findingOfStuck } from '../../node/observe/statistics/findings.ts';
 import { errorConditions, fileConditions } from '../../node/observe/statistics/own-conditions.ts';
 import { processConditions } from '../../node/observe/statistics/process-conditions.ts';
+import { findingOfPlaces, findingOfPushed, PushFindings } from '../../node/observe/statistics/push-findings.ts';
 import { releaseFindings } from '../../node/observe/statistics/releases.ts';
 import { Returning } from '../../node/observe/statistics/returning.ts';
 import {
@@ -28,6 +30,7 @@ export function findingsPage(): string {
   return pageWith('node/docs/findings.md', {
     queues: findingsTable(ofQueues()),
     streams: findingsTable(ofStreams()),
+    pushes: findingsTable(ofPushes()),
     cluster: findingsTable(ofCluster()),
     nodes: findingsTable(ofNodes()),
     upgrades: findingsTable(ofUpgrades()),
@@ -89,6 +92,19 @@ function ofStreams(): (Condition | null)[] {
     findingOfProducers(events),
     ...findingsOfGaps(status, () => events),
     ...ofTopics({ hasRecords: true, irregular: (count: number) => new Array(count).fill(withGap) }),
+  ];
+}
+
+function ofPushes(): Condition[] {
+  const statuses = [
+    { state: 'down', hint: 'start the target, or correct its address' },
+    { state: 'blocked', hint: 'give its user the permission to read the queue' },
+    { state: 'running', failedInRow: 25, lastAnswer: { at: 0 }, skipped: 300, skippedAt: 0 },
+  ].map((fields) => partly<BridgeStatus>({ name: 'resize', since: 0, ...fields }));
+  return [
+    ...new PushFindings({ pushMilliseconds: 0, errorMilliseconds: 1 }).findings(statuses, 0),
+    findingOfPlaces(events, 1000),
+    findingOfPushed(orders, partly<Depth>({ growth: 50 })),
   ];
 }
 

@@ -8,6 +8,7 @@ import { streamBounds } from '../../cluster/machine/streams/bounds.ts';
 import { groupsMax, offsetsMax } from '../../cluster/machine/streams/consumer-groups.ts';
 import { metadataVersions } from '../../cluster/machine/versions.ts';
 import { leaseMillisecondsMax, receivedMax } from '../../node/broker/consume/timed-leases.ts';
+import { pushBounds } from '../../node/doors/http/api/push-fields.ts';
 import { delayMillisecondsMax } from '../../node/message/extras.ts';
 import { expirationMillisecondsMax } from '../../node/message/properties.ts';
 import { tableDepthMax } from '../../node/message/table.ts';
@@ -21,6 +22,7 @@ export function limitsPage(): string {
     messages: table(ofMessages),
     clients: table(ofClients),
     streams: table(ofStreams),
+    pushes: table(ofPushes),
     cluster: table(ofCluster),
   });
 }
@@ -112,6 +114,19 @@ const ofStreams = [
   set('transactional ids of a virtual host', 'kafka.transaction.ids.max'),
   set('bytes of a transactional id', 'kafka.transaction.id.bytes.max'),
   set('rows of open and aborted transactions in a Raft group', 'kafka.transaction.rows.max'),
+];
+
+const ofPushes = [
+  set('[pushes](pushes.md) in a cluster; each is also a parameter of its virtual host', 'bridges.max'),
+  fixed('bytes of the name of a push', pushBounds.nameBytes),
+  fixed('its address', sizeText(pushBounds.urlBytes)),
+  fixed('its headers, as JSON', sizeText(pushBounds.headersBytes)),
+  fixed('its requests in flight', pushBounds.concurrency),
+  set('requests in flight of all pushes of a process', 'bridges.requests.max'),
+  fixed('messages in a request', pushBounds.batch),
+  fixed('seconds for an answer', pushBounds.timeoutSeconds),
+  set('the body of an answer', 'bridges.answer.bytes.max'),
+  fixed('seconds between two tries of a message', pushBounds.retrySeconds),
 ];
 
 const ofCluster = [

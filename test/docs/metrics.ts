@@ -59,6 +59,7 @@ const measures = {
   clients: { counters: {}, tallies },
   statistics: {
     findings: () => [{}],
+    pushes: () => [{}],
     transactions: () => ({}),
     groups: { series: () => [{ vhost: '', group: '', protocol: '', topic: '', partition: 0 }] },
     metadata: { parameters: { parameter: () => undefined } },

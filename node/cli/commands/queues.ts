@@ -23,10 +23,11 @@ export const queueSorting = {
 export const rateOf = (count: string) => (row: Queue) =>
   rateText((row.message_stats[`${count}_details`] as { readonly rate: number } | undefined)?.rate);
 
-/** Returns the columns for queues. Those for virtual hosts, delayed messages and departing messages are included only if a row needs them. */
+/** Returns the columns for queues. Those for virtual hosts, pushes, delayed messages and departing messages are included only if a row needs them. */
 export function queueColumns(rows: readonly Queue[]): Column<Queue>[] {
   const vhost: Column<Queue> = { title: 'vhost', of: (row) => row.vhost };
   const delayed: Column<Queue> = { title: 'delayed', of: (row) => counted(row.messages_delayed), isNumber: true };
+  const pushes: Column<Queue> = { title: 'pushes', of: (row) => counted(row.pushes ?? 0), isNumber: true };
   const leaving: Column<Queue> = { title: 'leaving', of: (row) => counted(row.messages_dlx), isNumber: true };
   return [
     ...(rows.some((row) => row.vhost !== '/') ? [vhost] : []),
@@ -36,6 +37,7 @@ export function queueColumns(rows: readonly Queue[]): Column<Queue>[] {
     ...(rows.some((row) => (row.messages_delayed ?? 0) > 0) ? [delayed] : []),
     ...(rows.some((row) => (row.messages_dlx ?? 0) > 0) ? [leaving] : []),
     { title: 'consumers', of: (row) => counted(row.consumers), isNumber: true },
+    ...(rows.some((row) => row.pushes !== undefined) ? [pushes] : []),
     { title: 'in', of: rateOf('publish'), isNumber: true },
     { title: 'out', of: rateOf('deliver_get'), isNumber: true },
     { title: 'bytes', of: (row) => bytesText(row.message_bytes), isNumber: true },

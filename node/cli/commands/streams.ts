@@ -34,7 +34,10 @@ const readerColumns: readonly Column<StreamReader>[] = [
   { title: 'reads', of: ({ ack_rate: rate }) => rateText(rate ?? undefined), isNumber: true },
   { title: 'user', of: ({ user = '' }) => user },
   { title: 'node', of: ({ node = '' }) => node },
-  { title: 'client', of: ({ client, connection }) => client ?? connection ?? 'not connected' },
+  {
+    title: 'client',
+    of: ({ client, connection, push }) => client ?? connection ?? (push === undefined ? 'not connected' : 'a push'),
+  },
 ];
 
 const groupColumns: readonly Column<StreamGroup>[] = [

@@ -2,7 +2,7 @@
 //
 // Keeps nothing. Invariants: base units (seconds, bytes); sums end in _total and never go down while the process lives; there are as many series
 // as groups, nodes and fixed words together, whatever clients do: never one per queue, connection or user. Only the lag of consumer groups has a
-// series for each partition, and a setting for their number.
+// series for each partition, and each push has some, which begin anew when it comes to this process. Settings bound their number.
 
 import { nodeOfProcess } from '../../../cluster/index.ts';
 import type { ChannelSums } from '../statistics/counts.ts';
@@ -47,6 +47,7 @@ export function renderMetrics(
     writeFindings(out, measures.statistics);
     writeLags(out, measures.statistics);
     writeTransactions(out, measures.statistics);
+    writePushes(out, measures.statistics);
     writeRabbitmq(out, measures, measures.statistics, endpoint, channels);
   }
   return out.text();
@@ -82,6 +83,24 @@ function writeTransactions(out: Exposition, statistics: NodeStatistics): void {
     'Age of the oldest open or ending transaction that this node coordinates; 0 if there is none.',
     [[{}, oldestSeconds]],
   );
+}
+
+function writePushes(out: Exposition, statistics: NodeStatistics): void {
+  const pushes = statistics.pushes();
+  const each = (count: 'delivered' | 'failed' | 'skipped') =>
+    pushes.map((one): Sample => [{ vhost: one.vhost, push: one.name }, one[count]]);
+  out.gauge(
+    'warren_push_state',
+    'Always 1, for each push that this node runs. Its state is starting, running, paused, down or blocked.',
+    pushes.map(({ vhost, name, state }) => [{ vhost, push: name, state }, 1]),
+  );
+  out.counter('warren_push_delivered_total', 'Messages that the target of a push has taken.', each('delivered'));
+  out.counter(
+    'warren_push_failed_total',
+    'Tries of messages that have failed. An outage of the target does not count.',
+    each('failed'),
+  );
+  out.counter('warren_push_skipped_total', 'Records that retention removed before their push.', each('skipped'));
 }
 
 function writeProcess(out: Exposition, { version, nodeVersion, ...process }: ProcessMeasures): void {

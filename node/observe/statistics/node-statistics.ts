@@ -17,6 +17,7 @@ import {
 } from '../../../cluster/index.ts';
 import type { Bulkhead } from '../../base/bulkhead.ts';
 import { Turns } from '../../base/turns.ts';
+import type { BridgeStatus } from '../../bridges/status.ts';
 import type { GroupLag } from '../../broker/consumer-groups/lags.ts';
 import type { StreamLag } from '../../broker/reader-sums.ts';
 import type { Sums, Tallies } from '../../broker/tallies.ts';
@@ -45,6 +46,8 @@ import { Depths, samplesKept } from './depths.ts';
 import { Histories } from './histories.ts';
 import { errorConditions, fileConditions } from './own-conditions.ts';
 import { type OwnProcesses, processConditions } from './process-conditions.ts';
+import { PushFindings } from './push-findings.ts';
+import { pushesByQueue } from './pushed-queues.ts';
 import { ResourceWatch } from './resources.ts';
 import { Returning } from './returning.ts';
 import { findingOfFullStreams, findingOfProducers, findingsOfGaps } from './stream-findings.ts';
@@ -63,6 +66,8 @@ export interface StatisticsOptions {
   readonly errorMilliseconds: number;
   /** How long a transaction must be open, or ending, to be a finding. */
   readonly transactionMilliseconds: number;
+  /** How long a push must be down or blocked to be a finding. */
+  readonly pushMilliseconds: number;
   /** Partitions of consumer groups that metrics show. */
   readonly seriesMax: number;
   /** Queues whose samples are kept for charts. */
@@ -99,6 +104,8 @@ export interface StatisticsSources {
   readonly processes: () => OwnProcesses | null;
   /** The settings whose files have changed and were refused. */
   readonly refusedFiles: () => readonly string[];
+  /** The pushes that this process runs. */
+  readonly pushes: () => readonly BridgeStatus[];
 }
 
 /** Number of queues between two looks at the clock. */
@@ -111,6 +118,7 @@ export class NodeStatistics {
   readonly #conditions = new Conditions();
   readonly #ofStreams = new Conditions();
   readonly #ofTopics = new TopicFindings();
+  readonly #ofPushes: PushFindings;
   readonly #returning: Returning;
   readonly groups: GroupWatch;
   readonly #sources: StatisticsSources;
@@ -133,6 +141,7 @@ export class NodeStatistics {
     this.#options = options;
     this.#sampledAt = clock.now();
     this.#returning = new Returning(options.queueMilliseconds);
+    this.#ofPushes = new PushFindings(options);
     this.groups = new GroupWatch(options);
     this.#histories = new Histories(options.historiesMax);
     this.#topicHistories = new TopicHistories(options.topicHistoriesMax);
@@ -202,7 +211,7 @@ export class NodeStatistics {
 
   /**
    * Returns the queues whose messages this node's clients return again and again, the stream that fills this node's disk, streams that lack records,
-   * groups that fall behind, and long transactions.
+   * groups that fall behind, long transactions, and pushes.
    */
   #queueFindings(status: ClusterStatus): readonly Finding[] {
     const { cluster, clock } = this.#sources;
@@ -216,7 +225,12 @@ export class NodeStatistics {
     const ofStreams = [...[full, crowded].filter((one) => one !== null), ...findingsOfGaps(status, queueOf)];
     this.#ofStreams.update([...ofStreams, ...this.#ofTopics.look(cluster.metadata)], now);
     const long = findingsOfTransactions(ownTransactions(cluster), now, this.#options.transactionMilliseconds);
-    return [...this.#returning.findings(now, queueOf), ...this.#ofStreams.all, ...this.groups.findings(now), ...long];
+    // The retries of a push are no fault of consumers.
+    const isOnlyPushed = (uid: number) =>
+      this.depths.get(uid)?.consumers === 0 && pushesByQueue(cluster.metadata).has(uid);
+    const returning = this.#returning.findings(now, (uid) => (isOnlyPushed(uid) ? undefined : queueOf(uid)));
+    const ofPushes = this.#ofPushes.findings(this.pushes(), now);
+    return [...returning, ...this.#ofStreams.all, ...this.groups.findings(now), ...long, ...ofPushes];
   }
 
   /** `after`: includes only samples later than this, in milliseconds since 1970. */
@@ -279,6 +293,7 @@ export class NodeStatistics {
     this.groups
       .sample(this.#topicHistories.sampleLags(time, this.#sources.groupLags()), clock.wall())
       .catch(this.#failed);
+    this.#ofPushes.sample(cluster, () => (this.#turns.isOver ? this.#turns.next() : undefined)).catch(this.#failed);
     this.findings();
     await this.depths.walk(tallies.samples, seconds);
     if (this.#samples.at(-1)?.time !== time) this.#samples.push(this.#sampleAt(time));
@@ -378,6 +393,10 @@ export class NodeStatistics {
     const open = all.filter(({ state }) => state === 'open').length;
     const oldestSeconds = Math.max(0, now - (all[0]?.transaction.beganAt ?? now)) / 1000;
     return { open, ending: all.length - open, oldestSeconds };
+  }
+
+  pushes(): readonly BridgeStatus[] {
+    return this.#sources.pushes();
   }
 
   /** Streams with readers at this node. */

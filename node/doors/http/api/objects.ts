@@ -21,6 +21,7 @@ import { type QueueArgument, queueArguments } from '../../../broker/topology/que
 import type { Binding, Exchange, Queue, Redrive, Retention } from '../../../http-answers/index.ts';
 import type { ClusterStatistics } from '../../../observe/statistics/cluster-statistics.ts';
 import { type Depth, messagesIn } from '../../../observe/statistics/counts.ts';
+import { pushesByQueue } from '../../../observe/statistics/pushed-queues.ts';
 import type { Kind } from '../../http-kit/lists.ts';
 import { argumentsAsJson, encodeName } from '../../http-kit/values.ts';
 import { countedColumn, depthFields, exchangeStats, queueStats } from './figures.ts';
@@ -121,6 +122,7 @@ function describeDeclared({ metadata }: Administration, queue: QueueRecord) {
   const terms = metadata.effectiveArguments(queue.uid) ?? queue.arguments;
   const { definition, ...policies } = metadata.policies.appliedToQueue(queue.uid);
   const inForce = isStream(metadata, queue.shard) ? ofStreams(definition) : definition;
+  const pushes = pushesByQueue(metadata).get(queue.uid)?.length;
   return {
     ...queueDefinition(queue),
     arguments: shownArguments(withTrueIdle(metadata, queue)),
@@ -129,6 +131,7 @@ function describeDeclared({ metadata }: Administration, queue: QueueRecord) {
     type: (terms['x-queue-type'] as string | undefined) ?? 'classic',
     ...policiesOf({ ...policies, definition: inForce }),
     ...describeTopic(metadata, queue),
+    ...(pushes !== undefined && { pushes }),
   };
 }
 

@@ -1,12 +1,14 @@
 // Checks the fields of a push, as far as that needs no cluster. Errors name the field, and repeat no secret. Pure.
 
 import { nearest } from '../../../base/nearest.ts';
-import { type PushDefinition, termsOf } from '../../../bridges/pushes/definition.ts';
+import { type PushDefinition, readerOf, termsOf } from '../../../bridges/pushes/definition.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
 import * as f from '../../http-kit/fields.ts';
 import { badRequest, type Description } from '../../http-kit/values.ts';
 
 export const pushBounds = {
+  /** The name of a stream's reader has at most 255 bytes. */
+  nameBytes: 255 - readerOf('').length,
   concurrency: 1_000,
   batch: 1_000,
   timeoutSeconds: 900,

@@ -8,14 +8,14 @@ import type { KeySealer } from '../../../access/access-keys.ts';
 import type { Author } from '../../../access/changes.ts';
 import { hasTag } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
-import { type PushDefinition, pushComponent, readerOf, secretPushFields } from '../../../bridges/pushes/definition.ts';
+import { type PushDefinition, pushComponent, secretPushFields } from '../../../bridges/pushes/definition.ts';
 import { partsOf, seal, type Unsealed, unseal } from '../../../bridges/sealed.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import type { Principal } from '../../../broker/api.ts';
 import { Rights } from '../../../broker/rights.ts';
 import * as f from '../../http-kit/fields.ts';
-import { badRequest, shortTextProblem, Unsupported } from '../../http-kit/values.ts';
-import { readPushFields } from './push-fields.ts';
+import { badRequest, Unsupported } from '../../http-kit/values.ts';
+import { pushBounds, readPushFields } from './push-fields.ts';
 import { hidden, hideSecrets, restoreSecrets } from './push-secrets.ts';
 
 export interface PushRules {
@@ -85,8 +85,8 @@ export class PushStore {
     const { metadata } = this.#admin;
     if (!isInForce('pushes', metadata.machineVersion))
       throw new Unsupported(notYetInForce('pushes', 'a push', metadata));
-    if (push.name === '' || shortTextProblem(readerOf(push.name)) !== null)
-      throw badRequest(`the name of a push must have 1 to ${255 - readerOf('').length} bytes`);
+    if (push.name === '' || Buffer.byteLength(push.name) > pushBounds.nameBytes)
+      throw badRequest(`the name of a push must have 1 to ${pushBounds.nameBytes} bytes`);
     const given = f.check(f.anyObject, value, what);
     const isAdministrator = hasTag(author, 'administrator');
     const self = metadata.access.user(author.user)?.uid === author.uid ? author.user : undefined;

@@ -3,13 +3,14 @@
 import { isStream, type QueueRecord } from '../../../../cluster/index.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
 import { type Depth, messagesIn } from '../../../observe/statistics/counts.ts';
+import { pushesByQueue } from '../../../observe/statistics/pushed-queues.ts';
 import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
 
 /** Selects queues by their depth. Undefined: no node reports the queue. */
-const choices: Readonly<Record<string, (depth: Depth | undefined) => boolean>> = {
+const choices: Readonly<Record<string, (depth: Depth | undefined, isPushed: boolean) => boolean>> = {
   growing: (depth) => (depth?.growsSince ?? 0) > 0,
-  'no-consumer': (depth) => depth?.consumers === 0 && depth.ready > 0 && depth.isStream !== true,
+  'no-consumer': (depth, isPushed) => !isPushed && depth?.consumers === 0 && depth.ready > 0 && depth.isStream !== true,
   'not-empty': (depth) => depth !== undefined && messagesIn(depth) > 0 && depth.isStream !== true,
   unavailable: (depth) => depth === undefined,
 };
@@ -32,7 +33,8 @@ export async function choose(
     throw badRequest(`only must be one of ${Object.keys(choices).join(', ')}, stream, queue`);
   await statistics.objects();
   const fits = choices[only]!;
-  return pick(queues, (queue) => fits(statistics.depth(queue)));
+  const pushed = pushesByQueue(metadata);
+  return pick(queues, (queue) => fits(statistics.depth(queue), pushed.has(queue.uid)));
 }
 
 function* pick(queues: Iterable<QueueRecord>, fits: (queue: QueueRecord) => boolean): Generator<QueueRecord> {

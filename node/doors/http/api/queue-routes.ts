@@ -6,6 +6,7 @@ import { seesAll, visibleOf } from '../../../access/roles.ts';
 import type { Peeked, Settlement } from '../../../broker/api.ts';
 import { Message, Queue } from '../../../http-answers/index.ts';
 import { arrayOf } from '../../../http-answers/parts.ts';
+import { pushesByReader } from '../../../observe/statistics/pushed-queues.ts';
 import * as f from '../../http-kit/fields.ts';
 import { list, listing, listQuery, Rows } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
@@ -78,7 +79,7 @@ export function queueRoutes(context: Context): Route[] {
           status === undefined
             ? {}
             : {
-                readers: describeReaders(status, consumers),
+                readers: describeReaders(status, consumers, pushesByReader(metadata, queue.uid)),
                 groups: describeGroups(await groups.ofStream(queue), status),
               };
         const description: Queue = { ...described!, consumer_details: consumers, ...readers };

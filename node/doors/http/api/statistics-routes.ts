@@ -12,6 +12,8 @@ import {
   mergeFindings,
 } from '../../../observe/statistics/findings.ts';
 import { figuresByNode, statusByNode } from '../../../observe/statistics/nodes.ts';
+import { findingOfPushed } from '../../../observe/statistics/push-findings.ts';
+import { pushesByQueue } from '../../../observe/statistics/pushed-queues.ts';
 import { releaseFindings } from '../../../observe/statistics/releases.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
 import type { Context } from './context.ts';
@@ -92,7 +94,11 @@ async function findingsOf({ admin, statistics, options }: Context) {
     const queue = areStuck || isWaiting ? admin.metadata.queueByUid(depth.uid) : undefined;
     if (queue === undefined) continue;
     if (areStuck) found.push(findingOfStuck(queue, depth));
-    const finding = isWaiting ? findingOfQueue(queue, depth, statistics.queue(depth.uid)) : null;
+    if (!isWaiting) continue;
+    const isOnlyPushed = depth.consumers === 0 && pushesByQueue(admin.metadata).has(queue.uid);
+    const finding = isOnlyPushed
+      ? findingOfPushed(queue, depth)
+      : findingOfQueue(queue, depth, statistics.queue(depth.uid));
     if (finding !== null) found.push(finding);
   }
   found.push(...releaseFindings(admin.status().clusterName, figures, now));

@@ -32,9 +32,13 @@ export function describeStream(status: StreamStatus | undefined, readers: Reader
 
 /**
  * The readers of a stream, the slowest one first: its consumers, and the readers with a name that are not connected now. `consumers`: as in lists of
- * consumers.
+ * consumers. `pushes`: by the names of their readers.
  */
-export function describeReaders(status: StreamStatus, consumers: readonly Consumer[]): readonly StreamReader[] {
+export function describeReaders(
+  status: StreamStatus,
+  consumers: readonly Consumer[],
+  pushes: ReadonlyMap<string, string>,
+): readonly StreamReader[] {
   const reader = (name: string, place: number | null) => ({
     name,
     next_offset: place,
@@ -48,7 +52,9 @@ export function describeReaders(status: StreamStatus, consumers: readonly Consum
   );
   const tags = new Set(consumers.map(({ consumer_tag: tag }) => tag));
   const away = Object.entries(status.places).flatMap(([name, place]) =>
-    tags.has(name) ? [] : [{ ...reader(name, place), connection: null }],
+    tags.has(name)
+      ? []
+      : [{ ...reader(name, place), connection: null, ...(pushes.has(name) && { push: pushes.get(name)! }) }],
   );
   return [...connected, ...away].sort(slowestFirst);
 }

@@ -4,6 +4,7 @@ import type { StreamStatus, TopicState } from '../../../../cluster/index.ts';
 import { endsOf, type PartitionLag, type TopicLag, topicLagOf } from '../../../broker/consumer-groups/lags.ts';
 import type { GroupQuestions } from '../../../broker/consumer-groups/questions.ts';
 import type { Consumer, TopicReader } from '../../../http-answers/index.ts';
+import { pushesByReader } from '../../../observe/statistics/pushed-queues.ts';
 import { consumersOfTopic } from './client-routes.ts';
 import type { Context } from './context.ts';
 
@@ -55,6 +56,7 @@ function redisGroups(
 interface AmqpReader {
   /** The channel of one of its consumers; null: it is not connected. */
   channel: Consumer['channel_details'] | null;
+  readonly push: string | undefined;
   readonly places: PartitionLag[];
 }
 
@@ -73,8 +75,9 @@ async function amqpReaders(
     if (turns.isOver) await turns.next();
     const status = statuses[at];
     const ends = endsOf(status);
+    const pushes = pushesByReader(admin.metadata, stream.uid);
     const add = (name: string, offset: number | null, channel: AmqpReader['channel']) => {
-      const reader = readers.get(name) ?? { channel, places: [] };
+      const reader = readers.get(name) ?? { channel, places: [], push: pushes.get(name) };
       reader.channel ??= channel;
       reader.places.push({ topic: topic.name, partition, stream: stream.name, offset, ...ends });
       readers.set(name, reader);
@@ -82,13 +85,21 @@ async function amqpReaders(
     const names = new Set(sums.get(stream.uid)?.names);
     for (const { consumer_tag: tag, channel_details: channel, next_offset: offset } of byStream.get(stream.name)!)
       add(names.has(tag) ? tag : channel.connection_name, offset ?? null, channel);
-    for (const [name, offset] of Object.entries(status?.places ?? {})) if (!names.has(name)) add(name, offset, null);
+    for (const [name, offset] of Object.entries(status?.places ?? {}))
+      if (!names.has(name) || pushes.has(name)) add(name, offset, null);
   }
   const rows: TopicReader[] = [];
-  for (const [name, { channel, places }] of readers) {
+  for (const [name, { channel, places, push }] of readers) {
     if (turns.isOver) await turns.next();
     const { connection_name: connection = null, user_provided_name: client = null } = channel ?? {};
-    rows.push({ protocol: 'amqp', name, connection, client, ...describeLag(topicLagOf(places)) });
+    rows.push({
+      protocol: 'amqp',
+      name,
+      connection,
+      client,
+      ...(push !== undefined && { push }),
+      ...describeLag(topicLagOf(places)),
+    });
   }
   return rows;
 }

@@ -115,6 +115,7 @@ beforeAll(async () => {
       processes: () => null,
       bulkhead: strictBulkhead(),
       refusedFiles: () => [],
+      pushes: () => [],
     },
     {
       ...{ intervalMilliseconds: 1_000, historiesMax: 1, turnMilliseconds: 2, connectionsMax: 10 },
@@ -122,6 +123,7 @@ beforeAll(async () => {
       seriesMax: 100,
       topicHistoriesMax: 1,
       errorMilliseconds: 60_000,
+      pushMilliseconds: 5_000,
       transactionMilliseconds: 60_000,
       queueMilliseconds: 60_000,
       release: '0',

@@ -299,7 +299,7 @@ describe('a named reader of AMQP', () => {
 
   test('is not behind by records that were removed', () => {
     const status = { uid: 1, first: 90, next: 100, bytes: 0, firstTime: 0, lastTime: 0, places: { late: 10 } };
-    expect(describeReaders(status, [])).toMatchObject([{ name: 'late', next_offset: 10, behind: 10 }]);
+    expect(describeReaders(status, [], new Map())).toMatchObject([{ name: 'late', next_offset: 10, behind: 10 }]);
     expect(describeStream(status, undefined).behind).toBe(10);
   });
 

@@ -1,0 +1,125 @@
+// Findings about the pushes that one process runs, and about their queues and streams.
+//
+// State owned: the pushed streams that had nearly all their places in use at the last sample, and since when each condition has held.
+
+import { type Cluster, isStream, type QueueRecord, type StreamStatus, streamBounds } from '../../../cluster/index.ts';
+import type { BridgeStatus } from '../../bridges/status.ts';
+import { type Condition, Conditions } from './conditions.ts';
+import type { Depth, Finding } from './counts.ts';
+import { count } from './findings.ts';
+import { pushesByQueue } from './pushed-queues.ts';
+
+export interface PushLimits {
+  /** How long a push must be down or blocked to be a finding. */
+  readonly pushMilliseconds: number;
+  /** How long failures and skipped records are a finding after the last one. */
+  readonly errorMilliseconds: number;
+}
+
+/** Of each kind. One outage can stop all pushes. */
+const findingsMax = 10;
+const failuresMin = 10;
+const placesMin = 0.9 * streamBounds.placesMax;
+
+export class PushFindings {
+  readonly #limits: PushLimits;
+  readonly #conditions = new Conditions();
+  #crowded: readonly Condition[] = [];
+
+  constructor(limits: PushLimits) {
+    this.#limits = limits;
+  }
+
+  /** Counts the places in the pushed streams that this process leads. */
+  async sample(cluster: Cluster, pause: () => Promise<void> | undefined): Promise<void> {
+    const { metadata } = cluster;
+    const crowded: Condition[] = [];
+    for (const uid of pushesByQueue(metadata).keys()) {
+      const queue = metadata.queueByUid(uid);
+      if (queue === undefined || !isStream(metadata, queue.shard) || cluster.ledTerm(queue.shard) === 0) continue;
+      await pause();
+      const status = await new Promise<StreamStatus | undefined>((done) =>
+        cluster.streamStatus(queue.shard, uid, done),
+      );
+      const places = Object.keys(status?.places ?? {}).length;
+      if (places >= placesMin && crowded.length < findingsMax) crowded.push(findingOfPlaces(queue, places));
+    }
+    this.#crowded = crowded;
+  }
+
+  /** `now`: milliseconds since 1970. */
+  findings(statuses: readonly BridgeStatus[], now: number): Finding[] {
+    const { pushMilliseconds, errorMilliseconds } = this.#limits;
+    const first = (fits: (status: BridgeStatus) => boolean) =>
+      statuses
+        .filter(fits)
+        .sort((a, b) => a.since - b.since)
+        .slice(0, findingsMax);
+    const isRecent = (at: number | null = null) => at !== null && now - at < errorMilliseconds;
+    const halted = ['down', 'blocked'].flatMap((wanted) =>
+      first(({ state, since }) => state === wanted && now - since >= pushMilliseconds),
+    );
+    const failing = first(
+      ({ state, failedInRow, lastAnswer }) =>
+        state === 'running' && failedInRow >= failuresMin && isRecent(lastAnswer?.at),
+    );
+    const late = first(({ skippedAt }) => isRecent(skippedAt));
+    this.#conditions.update([...failing.map(findingOfFailures), ...late.map(findingOfSkipped), ...this.#crowded], now);
+    return [...halted.map(findingOfObstacle), ...this.#conditions.all];
+  }
+}
+
+function findingOfObstacle({ vhost, name, state, since, reason, hint }: BridgeStatus): Finding {
+  const isDown = state === 'down';
+  return {
+    severity: 'warning',
+    kind: isDown ? 'push-target-down' : 'push-blocked',
+    object: { kind: 'push', name, vhost },
+    since,
+    text: `Push ${name} moves no messages: ${isDown ? 'its target takes none' : 'it is blocked'}`,
+    cause: reason!,
+    hint: hint!,
+  };
+}
+
+const findingOfFailures = ({ vhost, name, failedInRow, lastAnswer }: BridgeStatus): Condition => ({
+  severity: 'warning',
+  kind: 'push-messages-fail',
+  object: { kind: 'push', name, vhost },
+  text: `The last ${failedInRow} tries of push ${name} have all failed`,
+  cause: `the last result: ${lastAnswer!.text}`,
+  hint: 'see the log of the handler. Pause the push meanwhile, because failures can turn messages into dead letters',
+});
+
+const findingOfSkipped = ({ vhost, name, skipped }: BridgeStatus): Condition => ({
+  severity: 'warning',
+  kind: 'push-records-skipped',
+  object: { kind: 'push', name, vhost },
+  text: `Push ${name} has missed ${count(skipped, 'record')}`,
+  cause: "the stream's retention removed them before their turn",
+  hint: 'let the stream keep records longer, or make the handler faster',
+});
+
+export const findingOfPlaces = ({ vhost, name }: QueueRecord, places: number): Condition => ({
+  severity: 'warning',
+  kind: 'push-place-at-risk',
+  object: { kind: 'queue', name, vhost },
+  text: `Stream ${name} keeps ${places} of at most ${streamBounds.placesMax} places of readers: a push can lose its place`,
+  cause:
+    'each further name replaces the reader that was silent longest, and a push without a place begins at its offset again',
+  hint: 'let named readers keep their names instead of taking new ones',
+});
+
+/** Returns the finding of a growing queue that has pushes, and no consumers. */
+export const findingOfPushed = (
+  { vhost, name }: QueueRecord,
+  { ready, growsSince, readyRate, growth = readyRate }: Depth,
+): Finding => ({
+  severity: 'warning',
+  kind: 'queue-with-slow-pushes',
+  object: { kind: 'queue', name, vhost },
+  since: growsSince,
+  text: `Queue ${name} grows by ${count(Math.max(1, Math.round(growth)), 'message')} a second: its pushes do not keep up`,
+  cause: `${count(ready, 'message')} wait`,
+  hint: '`warren pushes` shows whether they run; if so, raise their concurrency or rate, or make the handler faster',
+});
