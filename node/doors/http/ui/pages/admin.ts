@@ -1,5 +1,6 @@
 // Administration: users, virtual hosts, policies, definitions, the audit log. The address says which: `#/users`, as in RabbitMQ's UI, or `#/admin`.
 
+import { useState } from 'preact/hooks';
 import { AuditLog } from './audit-log.ts';
 import { doNow } from './dialogs.ts';
 import { html } from './html.ts';
@@ -33,12 +34,14 @@ export function AdminPage({ route: { page } }: { route: Route }) {
 
 function Definitions() {
   const why = hasTag() ? undefined : 'Needs the tag administrator';
+  const [hasSecrets, setSecrets] = useState(false);
   const save = async () => {
-    const definitions = await ask('api/definitions');
+    const definitions = await ask(`api/definitions?secrets=${hasSecrets}`);
     saveAs(new Blob([JSON.stringify(definitions, null, 2)], { type: 'application/json' }), 'definitions.json');
     return 'The definitions are in your downloads.';
   };
   return html`<h1>Definitions</h1><div class="panel pad stack">
     <p>Definitions are all virtual hosts, users, permissions, policies, and durable queues, exchanges and bindings, without messages. RabbitMQ can import the file too.</p>
+    <label class="tools"><input type="checkbox" checked=${hasSecrets} onChange=${() => setSecrets(!hasSecrets)} /> With the secrets of pushes, which a backup needs</label>
     <div class="tools"><button class="btn first" disabled=${why !== undefined} title=${why} onClick=${() => doNow(save)}>Download definitions</button><button class="btn" disabled=${why !== undefined} title=${why} onClick=${importDefinitions}>Import definitions…</button></div></div>`;
 }

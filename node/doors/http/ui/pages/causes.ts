@@ -31,12 +31,15 @@ export const isDown = ({ state }: Queue): boolean =>
 
 export const isGrowing = (growth: number | undefined): boolean => growth !== undefined && growth >= growthMin;
 
+export const isOnlyPushed = ({ consumers, pushes }: Queue): boolean => consumers === 0 && pushes !== undefined;
+
 export function diagnose({ queue, growth, publishRate, outRate, prefetch }: Facts): Diagnosis {
   const ready = queue.messages_ready ?? 0;
   const held = queue.messages_unacknowledged ?? 0;
   const consumers: Known<number> = queue.consumers;
   if (isDown(queue)) return unavailable(queue);
   const grows = isGrowing(growth) ? `Grows by ${rate(growth)} messages a second` : null;
+  if (isOnlyPushed(queue)) return pushed(ready + held, grows);
   // Clients that pop or get messages are no consumers.
   if (consumers === 0 && outRate) {
     const taken = `take ${rate(outRate)} messages a second`;
@@ -91,6 +94,14 @@ export function diagnose({ queue, growth, publishRate, outRate, prefetch }: Fact
       advice: null,
     };
   return { headline: 'Empty: its consumers keep up', blocked: null, advice: null };
+}
+
+/** The table of pushes has the advice. */
+function pushed(messages: number, grows: string | null): Diagnosis {
+  if (grows !== null) return { headline: `${grows}: its pushes do not keep up`, blocked: 'ready', advice: null };
+  const headline =
+    messages === 0 ? 'Empty: nothing waits to be pushed' : `${counted(messages, 'message')} to be pushed`;
+  return { headline, blocked: null, advice: null };
 }
 
 const startConsumer = 'Start a consumer, or find out why the last one stopped.';

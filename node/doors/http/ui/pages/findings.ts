@@ -17,11 +17,12 @@ function linkOf({ kind: rule, object }: Finding): readonly [title: string, link:
   if (topic !== undefined) return ['Open topic', linkTo('topics', vhost, topic)];
   if (rule === 'topics-not-listed') return ['Open topics', linkTo('topics')];
   if (kind === 'transaction') return ['Show transactions', linkTo('transactions')];
+  if (kind === 'push') return ['Open push', linkTo('pushes', vhost, name)];
   if (kind === 'queue') return ['Open queue', linkTo('queues', vhost, name)];
   return kind === 'group' ? ['Open group', linkTo('groups', vhost, name)] : ['Open nodes', linkTo('nodes')];
 }
 
-const sentence = (text: string): string => `${text.slice(0, 1).toUpperCase()}${text.slice(1)}.`;
+export const sentence = (text: string): string => `${text.slice(0, 1).toUpperCase()}${text.slice(1)}.`;
 
 /** Shows the findings about one topic, if it has any. */
 export function FindingsOfTopic({ vhost, name }: { vhost: string; name: string }) {

@@ -19,6 +19,7 @@ import { NodesPage } from './nodes.ts';
 import { useOtherNodes } from './nodes-known.ts';
 import { OverviewPage, overviewPath } from './overview.ts';
 import { changeTheme, hasKeys, setKeys } from './preferences.ts';
+import { PushesPage, PushPage } from './pushes.ts';
 import { QueuePage } from './queue.ts';
 import { QueuesPage } from './queues.ts';
 import { type Session, signOut } from './requests.ts';
@@ -48,6 +49,7 @@ const places: readonly Place[] = [
   { page: 'transactions', title: 'Transactions', isRest: true, protocol: 'kafka' },
   { page: 'connections', title: 'Connections', total: 'connections', isRest: true },
   { page: 'mqtt-sessions', title: 'MQTT sessions', isRest: true, protocol: 'mqtt' },
+  { page: 'pushes', title: 'Pushes', isRest: true },
   { page: 'dead-letters', title: 'Dead letters', isRest: true },
   { page: 'nodes', title: 'Nodes' },
   { page: 'admin', title: 'Admin', isRest: true },
@@ -62,6 +64,7 @@ function pageOf(current: Route): ComponentType<{ route: Route }> {
   if (page === 'topics') return names.length > 1 ? TopicPage : TopicsPage;
   if (page === 'queues') return names.length > 1 ? QueuePage : QueuesPage;
   if (page === 'exchanges') return names.length > 1 ? ExchangePage : ExchangesPage;
+  if (page === 'pushes') return names.length > 1 ? PushPage : PushesPage;
   if (page === 'groups') return names.length > 1 ? GroupPage : GroupsPage;
   if (page === 'mqtt-sessions') return names.length > 1 ? MqttSessionPage : MqttSessionsPage;
   if (adminPages.includes(page)) return AdminPage;

@@ -102,8 +102,8 @@ export function importDefinitions(): void {
     fields: [{ name: 'file', label: 'File with definitions, as RabbitMQ exports them', type: 'file' }],
     button: 'Import definitions',
     run: async (_, { file }) => {
-      const { skipped } = await post('api/definitions', file);
-      return `The definitions are imported.${skipped.length === 0 ? '' : ` Skipped: ${skipped.join('; ')}`}`;
+      const { skipped, warnings = [] } = await post('api/definitions', file);
+      return `The definitions are imported.${skipped.length === 0 ? '' : ` Skipped: ${skipped.join('; ')}`}${warnings.length === 0 ? '' : ` Warnings: ${warnings.join('; ')}`}`;
     },
   });
 }

@@ -25,6 +25,7 @@ export const rowFields = [
   'message_stats.deliver_no_ack_details',
   'message_stats.get_no_ack_details',
   'consumers',
+  'pushes',
   'oldest_message_seconds',
   'leader',
 ].join(',');
@@ -51,7 +52,8 @@ export const rowKey = ({ queue }: QueueRow): string => queueKey(queue);
 
 function Flag({ row: { queue, growth } }: { row: QueueRow }) {
   if (isDown(queue)) return html`<span class="tag bad">Unavailable</span>`;
-  if (queue.consumers === 0 && (queue.messages_ready ?? 0) > 0) return html`<span class="tag warn">No consumer</span>`;
+  if (queue.consumers === 0 && queue.pushes === undefined && (queue.messages_ready ?? 0) > 0)
+    return html`<span class="tag warn">No consumer</span>`;
   if (isGrowing(growth)) return html`<span class="tag warn">Growing</span>`;
   return null;
 }

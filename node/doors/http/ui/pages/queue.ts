@@ -2,7 +2,7 @@
 
 import { useEffect, useState } from 'preact/hooks';
 import type { Binding, Consumer, Message, Queue } from '../../../../http-answers/index.ts';
-import { diagnose, type Step } from './causes.ts';
+import { diagnose, isOnlyPushed, type Step } from './causes.ts';
 import { ask, doNow } from './dialogs.ts';
 import { growthOf, outRateOf, queueKey, rateOf, remember } from './figures.ts';
 import { Find } from './find.ts';
@@ -12,6 +12,8 @@ import { useLive } from './live.ts';
 import { Messages } from './messages.ts';
 import { moveMessages } from './moving.ts';
 import { publishTo } from './publish.ts';
+import { AddPush } from './push-changes.ts';
+import { PushesOfQueue } from './pushes.ts';
 import { Bindings, describe, Replicas } from './queue-parts.ts';
 import { visibleName } from './queue-rows.ts';
 import { Redriving, redriveQueue } from './redriving.ts';
@@ -40,10 +42,12 @@ export function QueuePage({ route }: { route: Route }) {
   return html`<section data-page="queue">
     <div>${title}<div class="head"><h1>${visibleName(name)}</h1>
       <div class="tools"><button class="btn" onClick=${() => publishTo(vhost, '', name)}>Publish…</button>
+        <${AddPush} vhost=${vhost} queue=${name} />
         <button class="btn" onClick=${() => moveMessages({ vhost, queue: name })}>Move messages…</button>
         <button class="btn" onClick=${() => redriveQueue(path, name)}>Redrive…</button></div></div>
       <p class="muted">${describe(queue)}</p></div>
     <${Cause} queue=${queue} growth=${growthOf(queue, seen)} />
+    <${PushesOfQueue} queue=${queue} />
     <${Redriving} path=${path} queue=${queue} />
     <div class="main-rail"><div class="stack">
       <${Traffic} route=${route} name=${queueKey(queue)} at=${answer.at} stats=${queue.message_stats} totals=${queue} levelsTitle="Messages" />
@@ -92,7 +96,7 @@ function Cause({ queue, growth }: { queue: Queue; growth: number | undefined }) 
     ['ready', 'Ready', count(queue.messages_ready), readyMore(queue)],
     [
       'held',
-      'With consumers',
+      isOnlyPushed(queue) ? 'In flight or retried' : 'With consumers',
       typeof prefetch === 'number' ? `${count(held)} of ${count(prefetch)}` : count(held),
       isFull ? 'prefetch is full' : 'not acknowledged yet',
     ],
@@ -100,7 +104,11 @@ function Cause({ queue, growth }: { queue: Queue; growth: number | undefined }) 
       'acknowledged',
       'Acknowledged',
       perSecond(outRate),
-      typeof queue.consumers === 'number' ? counted(queue.consumers, 'consumer') : '',
+      isOnlyPushed(queue)
+        ? 'by pushes'
+        : typeof queue.consumers === 'number'
+          ? counted(queue.consumers, 'consumer')
+          : '',
     ],
   ];
   return html`<div class="panel pad"><h2 id="cause">${headline}</h2>
@@ -180,7 +188,7 @@ function Dangers({ path, queue }: { path: string; queue: Queue }) {
     go('#/queues');
     return `Queue ${shown} is deleted.`;
   };
-  const isUnused = messages === 0 && consumers === 0;
+  const isUnused = messages === 0 && consumers === 0 && queue.pushes === undefined;
   // The conditions are checked again by the node, because a message or consumer may have arrived since.
   const removeUnused = () => doNow(async () => remove(`${path}?if-empty=true&if-unused=true`).then(removed));
   const removeUsed = () =>

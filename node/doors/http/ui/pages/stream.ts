@@ -7,6 +7,8 @@ import { byteSize, count, counted, dash, duration, type Known, rate } from './fo
 import { html } from './html.ts';
 import type { Answer } from './live.ts';
 import { publishTo } from './publish.ts';
+import { AddPush } from './push-changes.ts';
+import { PushesOfQueue } from './pushes.ts';
 import { Bindings, describe, Replicas } from './queue-parts.ts';
 import { visibleName } from './queue-rows.ts';
 import { Records } from './records.ts';
@@ -30,9 +32,10 @@ export function StreamPage({ route, path, stream, at, bindings }: Props) {
   const toTopic = html`<a href=${linkTo('topics', vhost, topic)}>topic ${visibleName(topic)}</a>`;
   return html`<section data-page="stream">
     <div><a href="#/topics">Topics</a><div class="head"><h1>${visibleName(name)}</h1>
-      <div class="tools"><button class="btn" onClick=${() => publishTo(vhost, '', name)}>Publish…</button></div></div>
+      <div class="tools"><button class="btn" onClick=${() => publishTo(vhost, '', name)}>Publish…</button><${AddPush} vhost=${vhost} queue=${name} /></div></div>
       <p class="muted">${topic === name ? 'The only stream' : `Partition ${partition}`} of ${toTopic}. ${describe(stream)}</p></div>
     <${Summary} stream=${stream} at=${at} />
+    <${PushesOfQueue} queue=${stream} />
     <div class="main-rail"><div class="stack">
       <${Traffic} behind=${slowestOf(stream)?.most ?? null} route=${route} name=${queueKey(stream)} at=${at} stats=${stream.message_stats} totals=${stream} levelsTitle="Records" />
       ${(readers.length > 0 || !stream.groups?.length) && html`<${Readers} readers=${readers} />`}
@@ -110,7 +113,7 @@ const behindSeconds = 5;
 
 function problemOf(reader: StreamReader, published: Known<number>): string | null {
   const { connection, behind, ack_rate: reads } = reader;
-  if (!behind) return null;
+  if (!behind || reader.push !== undefined) return null;
   if (connection === null) return `Reader ${nameOf(reader)} is not connected, and misses ${counted(behind, 'record')}.`;
   if (typeof published !== 'number' || typeof reads !== 'number') return null;
   if (reads >= published || behind < published * behindSeconds) return null;
@@ -124,7 +127,8 @@ function Readers({ readers }: { readers: readonly StreamReader[] }) {
       kind: 'name',
       cell: (reader: StreamReader) => {
         const { name, connection, client } = reader;
-        if (connection === null) return html`${nameOf(reader)} <span class="tag">Not connected</span>`;
+        if (connection === null)
+          return html`${nameOf(reader)} <span class="tag">${reader.push === undefined ? 'Not connected' : 'Push'}</span>`;
         const link = `${linkTo('connections')}?name=${encodeURIComponent(connection)}`;
         return html`<a href=${link}>${nameOf(reader)}</a>${client && html`<small>${visibleName(name)}</small>`}`;
       },

@@ -33,7 +33,8 @@ function stateOf({ protocol, state, members, pending = 0, connection, lag, lag_m
 }
 
 function linkOf(vhost: string, reader: TopicReader) {
-  const { protocol, name, connection } = reader;
+  const { protocol, name, connection, push } = reader;
+  if (push !== undefined) return html`<a href=${linkTo('pushes', vhost, push)}>${readerName(reader)}</a>`;
   if (protocol === 'kafka') return html`<a href=${linkTo('groups', vhost, name)}>${readerName(reader)}</a>`;
   if (connection == null) return readerName(reader);
   return html`<a href=${`${linkTo('connections')}?name=${encodeURIComponent(connection)}`}>${readerName(reader)}</a>`;
@@ -43,8 +44,13 @@ export function TopicReaders({ topic }: { topic: ShownTopic }) {
   const { vhost, name, readers, history } = topic;
   const columns: readonly Column<TopicReader>[] = [
     { title: 'Reader', kind: 'name', cell: (reader) => linkOf(vhost, reader) },
-    { title: 'By', kind: 'w2', cell: ({ protocol }) => ({ kafka: 'Kafka', amqp: 'AMQP', redis: 'Redis' })[protocol] },
-    { title: 'State', kind: 'w2', cell: stateOf },
+    {
+      title: 'By',
+      kind: 'w2',
+      cell: ({ protocol, push }) =>
+        push !== undefined ? 'Push' : { kafka: 'Kafka', amqp: 'AMQP', redis: 'Redis' }[protocol],
+    },
+    { title: 'State', kind: 'w2', cell: (reader) => (reader.push === undefined ? stateOf(reader) : dash) },
     { title: 'Behind', kind: 'n', cell: ({ lag, lag_max: most }) => lagText(lag, most) },
     {
       title: 'Next record',

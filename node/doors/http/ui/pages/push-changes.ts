@@ -1,0 +1,94 @@
+// The dialogs and buttons that add, change, pause and delete pushes.
+
+import type { Push } from '../../../../http-answers/index.ts';
+import { ask, doNow, type Field, readTable } from './dialogs.ts';
+import { html } from './html.ts';
+import { apiPath, hasTag, post, put, remove } from './requests.ts';
+import { go, linkTo } from './router.ts';
+import { useVhosts, vhostField } from './vhosts.ts';
+
+/** A new push has only what its page knows. */
+type Draft = Pick<Push, 'vhost' | 'definition'> & Partial<Push>;
+
+function button(title: string, run: () => void, kind = '') {
+  const why = hasTag('policymaker') ? undefined : 'Needs the tag policymaker';
+  return html`<button class=${`btn ${kind}`} disabled=${why !== undefined} title=${why} onClick=${run}>${title}</button>`;
+}
+
+export function AddPush({ vhost, queue }: { vhost: string; queue?: string }) {
+  const vhosts = useVhosts();
+  return button('Add push…', () => edit({ vhost, definition: { queue } }, vhosts));
+}
+
+export function pauseButton({ vhost, name, paused }: Push, kind = '') {
+  const verb = paused ? 'resume' : 'pause';
+  const run = () => post(apiPath('pushes', vhost, name, verb)).then(() => `Push ${name} is ${verb}d.`);
+  return button(paused ? 'Resume' : 'Pause', () => doNow(run), kind);
+}
+
+export const pushButtons = (push: Push) => [
+  pauseButton(push),
+  button('Change…', () => edit(push, [])),
+  button('Delete…', () => removePush(push), 'danger'),
+];
+
+const moreHelp =
+  'JSON, such as {"timeout": 60, "rate": 5, "headers": {"authorization": "Bearer …"}}. Also keys, batch, retry-min, retry-max and user; for a stream offset, tries and dead-letter-queue.';
+
+function fieldsOf({ queue = '', url = '', format = 'plain', concurrency = '', ...more }: Draft['definition']): Field[] {
+  const rest = Object.keys(more).length === 0 ? '' : JSON.stringify(more, null, 2);
+  return [
+    { name: 'queue', label: 'Queue or stream', value: `${queue}` },
+    { name: 'url', label: 'Address', value: `${url}` },
+    { name: 'format', label: 'Format', type: 'choice', choices: ['plain', 'lambda'], value: `${format}` },
+    {
+      name: 'concurrency',
+      label: 'Requests at a time',
+      type: 'number',
+      value: `${concurrency}`,
+      optional: true,
+      help: 'By default 10; a stream has one.',
+    },
+    { name: 'more', label: 'Further fields', type: 'area', value: rest, optional: true, help: moreHelp },
+  ];
+}
+
+function edit(draft: Draft, vhosts: readonly string[]): void {
+  const isNew = draft.name === undefined;
+  ask({
+    title: isNew ? 'Add push' : `Change push ${draft.name}`,
+    text: isNew
+      ? 'Messages go to the address by POST, with your permissions. A push of the same name is replaced.'
+      : 'A secret that is (hidden) stays as it is. A new address needs all secrets again.',
+    fields: [
+      ...(isNew ? [vhostField(draft.vhost, vhosts), { name: 'name', label: 'Name' }] : []),
+      ...fieldsOf(draft.definition),
+    ],
+    button: isNew ? 'Add push' : 'Change push',
+    run: async ({ vhost = draft.vhost, name = draft.name ?? '', queue, url = '', format, concurrency, more = '' }) => {
+      const value = {
+        ...{ queue, url: url.trim(), format },
+        ...(concurrency !== '' && { concurrency: Number(concurrency) }),
+        ...readTable(more, 'Further fields'),
+      };
+      await put(apiPath('parameters', 'push', vhost, name), { value }).catch(({ message }: Error) => {
+        throw new Error(message.replace(/^value\./, ''));
+      });
+      return `Push ${name} is ${isNew ? 'added' : 'changed'}.`;
+    },
+  });
+}
+
+function removePush({ vhost, name, queue }: Push): void {
+  ask({
+    title: `Delete push ${name}?`,
+    text: `Its definition and its secrets are deleted. The messages stay in ${queue}.`,
+    button: 'Delete push',
+    isDanger: true,
+    run: async () => {
+      await remove(apiPath('parameters', 'push', vhost, name));
+      go(linkTo('pushes'));
+      return `Push ${name} is deleted.`;
+    },
+  });
+}
