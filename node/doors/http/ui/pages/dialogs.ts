@@ -126,10 +126,10 @@ function FieldRow({ field }: { field: Field }) {
       return html`<select name=${name}>${choices.map((choice) => html`<option selected=${choice === value}>${choice}</option>`)}</select>`;
     if (type === 'file')
       return html`<input name=${name} type="file" accept="application/json,.json" required=${required} />`;
-    return html`<input name=${name} type=${type} value=${value} required=${required} autocomplete=${type === 'password' ? 'new-password' : 'off'} spellcheck=${false} />`;
+    return html`<input name=${name} type=${type} defaultValue=${value} required=${required} autocomplete=${type === 'password' ? 'new-password' : 'off'} spellcheck=${false} />`;
   };
   if (type === 'check')
-    return html`<label class="tools"><input name=${name} type="checkbox" checked=${value === 'true'} /> ${label}</label>`;
+    return html`<label class="tools"><input name=${name} type="checkbox" defaultChecked=${value === 'true'} /> ${label}</label>`;
   return html`<label><span>${label}${optional && html` <span class="muted">optional</span>`}</span>${input()}
     ${help !== undefined && html`<span class="small muted">${help}</span>`}</label>`;
 }
