@@ -1,4 +1,4 @@
-// Golden stores of one node that clients of Kafka have written, as a node leaves them that is killed. Each feature is there twice, as in `sessions.ts`.
+// Golden stores of one node with what clients of Kafka or pushes have written, as a node leaves them that is killed. Each feature is there twice, as in `sessions.ts`.
 
 import { join } from 'node:path';
 import { type KafkaDoors, kafkaIn } from '../support/kafka-doors.ts';
@@ -15,21 +15,21 @@ const startWorld = () => RedisWorld.start({ nodes: 1, limits: { ...goldenLimits,
 
 export async function makeStore(
   name: string,
-  write: (kafka: KafkaDoors, place: Place) => Promise<void>,
+  write: (kafka: KafkaDoors, place: Place, world: RedisWorld) => Promise<void>,
 ): Promise<void> {
   const world = await startWorld();
   const kafka = await kafkaIn(world);
-  for (const place of places) await write(kafka, place);
+  for (const place of places) await write(kafka, place, world);
   await world.run(1_000);
   world.cluster.kill(1);
   const { disk } = world.cluster.node(1);
   writeFolder(folderOf(name), new Map(disk.paths().map(({ path }) => [path, disk.contents(path)])));
 }
 
-export async function openStore(name: string) {
+export async function openStore(name: string, snapshotFolder = 'streams/snapshots/') {
   const [files, world] = [readFolder(folderOf(name)), await startWorld()];
   const snapshots = Buffer.concat(
-    [...files].flatMap(([path, bytes]) => (path.startsWith('streams/snapshots/') ? [bytes] : [])),
+    [...files].flatMap(([path, bytes]) => (path.startsWith(snapshotFolder) ? [bytes] : [])),
   );
   world.kill(1);
   const row = Object.assign(world.cluster.node(1), { incarnation: 10_000, wallOffset: openedAfter });
@@ -37,5 +37,5 @@ export async function openStore(name: string) {
   for (const [path, bytes] of files) row.disk.put(path, bytes);
   await world.restart(1);
   await world.run(5_000);
-  return { kafka: await kafkaIn(world), snapshots };
+  return { kafka: await kafkaIn(world), snapshots, world };
 }
