@@ -31,7 +31,7 @@ const item = {
     vhost,
     component: text,
     value: v.unknown(),
-    inactive: v.optional(about(flag, 'a push that cannot be read; imports leave it out')),
+    inactive: v.optional(about(flag, 'a push that cannot be read, or whose user was deleted; imports leave it out')),
   }),
   global_parameters: v.object({ name: text, value: v.unknown() }),
   topics: v.object({

@@ -95,7 +95,7 @@ function ofStreams(): (Condition | null)[] {
   ];
 }
 
-function ofPushes(): Condition[] {
+function ofPushes(): (Condition | null)[] {
   const statuses = [
     { state: 'down', hint: 'start the target, or correct its address' },
     { state: 'blocked', hint: 'give its user the permission to read the queue' },

@@ -6,9 +6,11 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { MachineVersions } from '../../cluster/machine/versions.ts';
 import { KeySealer } from '../../node/access/access-keys.ts';
+import { Accounts } from '../../node/access/accounts.ts';
 import { Changes } from '../../node/access/changes.ts';
 import { Entrance } from '../../node/access/entrance.ts';
 import { Turns } from '../../node/base/turns.ts';
+import type { BridgeStatus } from '../../node/bridges/status.ts';
 import { Administration } from '../../node/broker/admin/administration.ts';
 import type { AuditEntry } from '../../node/broker/api.ts';
 import type { Broker } from '../../node/broker/broker.ts';
@@ -17,6 +19,7 @@ import { guardSessions } from '../../node/broker/guarded-broker.ts';
 import { SharedClients } from '../../node/broker/shared-clients.ts';
 import { queueCounts } from '../../node/broker/tallies.ts';
 import { Context } from '../../node/doors/http/api/context.ts';
+import { answerForPushes } from '../../node/doors/http/api/push-statuses.ts';
 import { Authentication } from '../../node/doors/http/authentication.ts';
 import { Management } from '../../node/doors/http/management.ts';
 import type { PublishLimits } from '../../node/doors/http/messages/publish-routes.ts';
@@ -74,6 +77,7 @@ const noStatistics = {
   queue: () => ({ counts: queueCounts.map(() => 0), rates: queueCounts.map(() => 0) }),
 } as never;
 const sealer = new KeySealer('secret');
+const refusal = ({ hostname }: URL) => (hostname === 'refused.test' ? 'it is not allowed' : null);
 const guest = `Basic ${Buffer.from('guest:guest').toString('base64')}`;
 
 export class HttpWorld {
@@ -82,6 +86,9 @@ export class HttpWorld {
   readonly urls: string[] = [];
   readonly audit: AuditEntry[] = [];
   readonly managements: Management[] = [];
+  readonly contexts: Context[] = [];
+  /** What each node says about the pushes that it runs. */
+  readonly pushes = new Map<number, readonly BridgeStatus[]>();
   readonly #servers: Server[] = [];
   /** How fast the cluster's time passes, compared with real time; 1 for clients with timers of their own. */
   readonly #speed: number;
@@ -94,11 +101,12 @@ export class HttpWorld {
     publishLimits: Partial<PublishLimits> = {},
     speed = 5,
     machineVersions?: MachineVersions,
+    hasAccounts = false,
   ): Promise<HttpWorld> {
     const world = new HttpWorld(nodes, seed, speed);
     world.cluster.machineVersions = machineVersions;
     await world.cluster.start();
-    for (let node = 1; node <= nodes; node++) await world.#serve(node, { ...limits, ...publishLimits });
+    for (let node = 1; node <= nodes; node++) await world.#serve(node, { ...limits, ...publishLimits }, hasAccounts);
     world.#running = world.#run();
     return world;
   }
@@ -169,9 +177,17 @@ export class HttpWorld {
     for (let node = 1; node <= this.#servers.length; node++) await this.stopServing(node);
   }
 
-  async #serve(node: number, publishLimits: PublishLimits): Promise<void> {
+  /** `hasAccounts`: the cluster's users log in, instead of the user of the settings. */
+  async #serve(node: number, publishLimits: PublishLimits, hasAccounts: boolean): Promise<void> {
     const row = this.cluster.node(node);
-    this.brokers.push(createBroker(row, this.cluster));
+    const accounts = () =>
+      new Accounts({
+        ...{ defaultUser: 'guest', defaultPassword: 'guest', loopbackUsers: [] },
+        clock: this.cluster.clock,
+        access: () => row.cluster.metadata.access,
+        canHaveUsers: () => true,
+      });
+    this.brokers.push(createBroker(row, this.cluster, undefined, hasAccounts ? accounts() : undefined));
     answerPeeks(row.cluster);
     const broker = guardSessions(this.brokers.at(-1)!, strictBulkhead(), 'http');
     const clients = new SharedClients(broker, row.cluster, this.cluster.clock, {
@@ -185,7 +201,9 @@ export class HttpWorld {
     const authentication = new Authentication(broker, {} as never, [], quietLog);
     const admin = new Administration(row.cluster, broker, changes, 1000);
     const turns = new Turns(5);
-    const context = new Context(admin, options, turns, noStatistics, { sealer, pushesMax: 400, refusal: () => null });
+    const context = new Context(admin, options, turns, noStatistics, { sealer, pushesMax: 150, refusal });
+    this.contexts.push(context);
+    answerForPushes(admin, () => this.pushes.get(node) ?? []);
     const management = new Management(context, authentication, { clients, publishLimits, sealer });
     const entrance = new Entrance({ loopbackUsers: [] }, this.cluster.clock, quietLog);
     const sqs = new SqsService(

@@ -301,6 +301,7 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
         '#/nodes',
         '#/users',
         '#/dead-letters',
+        '#/pushes',
         '#/connections',
       ]) {
         await page.goto(at(hash));

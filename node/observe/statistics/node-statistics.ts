@@ -47,7 +47,7 @@ import { Histories } from './histories.ts';
 import { errorConditions, fileConditions } from './own-conditions.ts';
 import { type OwnProcesses, processConditions } from './process-conditions.ts';
 import { PushFindings } from './push-findings.ts';
-import { pushesByQueue } from './pushed-queues.ts';
+import { isOnlyPushed } from './pushed-queues.ts';
 import { ResourceWatch } from './resources.ts';
 import { Returning } from './returning.ts';
 import { findingOfFullStreams, findingOfProducers, findingsOfGaps } from './stream-findings.ts';
@@ -226,9 +226,9 @@ export class NodeStatistics {
     this.#ofStreams.update([...ofStreams, ...this.#ofTopics.look(cluster.metadata)], now);
     const long = findingsOfTransactions(ownTransactions(cluster), now, this.#options.transactionMilliseconds);
     // The retries of a push are no fault of consumers.
-    const isOnlyPushed = (uid: number) =>
-      this.depths.get(uid)?.consumers === 0 && pushesByQueue(cluster.metadata).has(uid);
-    const returning = this.#returning.findings(now, (uid) => (isOnlyPushed(uid) ? undefined : queueOf(uid)));
+    const returning = this.#returning.findings(now, (uid) =>
+      isOnlyPushed(cluster.metadata, uid, this.depths.get(uid)?.consumers) ? undefined : queueOf(uid),
+    );
     const ofPushes = this.#ofPushes.findings(this.pushes(), now);
     return [...returning, ...this.#ofStreams.all, ...this.groups.findings(now), ...long, ...ofPushes];
   }

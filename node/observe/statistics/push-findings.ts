@@ -110,16 +110,19 @@ export const findingOfPlaces = ({ vhost, name }: QueueRecord, places: number): C
   hint: 'let named readers keep their names instead of taking new ones',
 });
 
-/** Returns the finding of a growing queue that has pushes, and no consumers. */
-export const findingOfPushed = (
+/** Returns the finding of a queue that only pushes read; null: it does not grow. */
+export function findingOfPushed(
   { vhost, name }: QueueRecord,
   { ready, growsSince, readyRate, growth = readyRate }: Depth,
-): Finding => ({
-  severity: 'warning',
-  kind: 'queue-with-slow-pushes',
-  object: { kind: 'queue', name, vhost },
-  since: growsSince,
-  text: `Queue ${name} grows by ${count(Math.max(1, Math.round(growth)), 'message')} a second: its pushes do not keep up`,
-  cause: `${count(ready, 'message')} wait`,
-  hint: '`warren pushes` shows whether they run; if so, raise their concurrency or rate, or make the handler faster',
-});
+): Finding | null {
+  if (growsSince === 0) return null;
+  return {
+    severity: 'warning',
+    kind: 'queue-with-slow-pushes',
+    object: { kind: 'queue', name, vhost },
+    since: growsSince,
+    text: `Queue ${name} grows by ${count(Math.max(1, Math.round(growth)), 'message')} a second: its pushes do not keep up`,
+    cause: `${count(ready, 'message')} wait`,
+    hint: '`warren pushes` shows whether they run; if so, raise their concurrency or rate, or make the handler faster',
+  };
+}

@@ -1,4 +1,4 @@
-// Which queues and streams have pushes. A push has no connection and is no consumer of its queue, so what is said about consumers asks here too.
+// Which queues and streams have pushes. A push has no connection and no prefetch, so what is said about consumers asks here too.
 //
 // State owned: an index for each copy of the metadata, until that changes.
 
@@ -23,6 +23,10 @@ export function pushesByQueue(metadata: MetadataView): Index {
   indexes.set(metadata, { appliedIndex, index });
   return index;
 }
+
+/** True if pushes can account for all consumers of a queue. A push counts as one while it receives, and as another while it probes its target. */
+export const isOnlyPushed = (metadata: MetadataView, uid: number, consumers = 0): boolean =>
+  consumers <= 2 * (pushesByQueue(metadata).get(uid)?.length ?? -1);
 
 /** Returns the pushes of a stream by the names of their readers. */
 export const pushesByReader = (metadata: MetadataView, uid: number): ReadonlyMap<string, string> =>

@@ -75,9 +75,9 @@ export class PushStore {
     const value = this.shown(parameter, hasSecrets);
     if (parameter.component !== pushComponent) return { value };
     const opened = this.open(parameter);
-    if (opened === null) return { value, inactive: true };
-    const hasUser = this.#admin.metadata.access.user(opened.definition.user)?.uid === opened.userUid;
-    return { value: hasUser ? value : { ...(value as object), paused: true } };
+    const isActive =
+      opened !== null && this.#admin.metadata.access.user(opened.definition.user)?.uid === opened.userUid;
+    return isActive ? { value } : { value, inactive: true };
   }
 
   /** Checks a definition and its author, and returns it with its user and its secrets. `what`: names the value in errors. */

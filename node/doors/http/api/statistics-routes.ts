@@ -13,7 +13,7 @@ import {
 } from '../../../observe/statistics/findings.ts';
 import { figuresByNode, statusByNode } from '../../../observe/statistics/nodes.ts';
 import { findingOfPushed } from '../../../observe/statistics/push-findings.ts';
-import { pushesByQueue } from '../../../observe/statistics/pushed-queues.ts';
+import { isOnlyPushed } from '../../../observe/statistics/pushed-queues.ts';
 import { releaseFindings } from '../../../observe/statistics/releases.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
 import type { Context } from './context.ts';
@@ -95,8 +95,7 @@ async function findingsOf({ admin, statistics, options }: Context) {
     if (queue === undefined) continue;
     if (areStuck) found.push(findingOfStuck(queue, depth));
     if (!isWaiting) continue;
-    const isOnlyPushed = depth.consumers === 0 && pushesByQueue(admin.metadata).has(queue.uid);
-    const finding = isOnlyPushed
+    const finding = isOnlyPushed(admin.metadata, depth.uid, depth.consumers)
       ? findingOfPushed(queue, depth)
       : findingOfQueue(queue, depth, statistics.queue(depth.uid));
     if (finding !== null) found.push(finding);

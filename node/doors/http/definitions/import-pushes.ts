@@ -50,7 +50,7 @@ export class PushPlan {
     const { value } = item;
     const present = admin.metadata.parameters.parameter(vhost, pushComponent, name);
     if (item.inactive === true || (present !== undefined && isDeepStrictEqual(present.value, value)))
-      return `push '${name}' is inactive: an earlier release has stored it, or another cluster secret has sealed it`;
+      return `push '${name}' is inactive: its user was deleted, an earlier release has stored it, or another cluster secret has sealed it`;
     if (!isObject(value) || (value.queue ?? value.url) === undefined)
       throw new Unsupported(`${what}.value is no push, which has a queue and a url`);
     const wanted = pushes.read(this.#author, { vhost, name }, value, `${what}.value`);

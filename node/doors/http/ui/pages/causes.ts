@@ -31,7 +31,8 @@ export const isDown = ({ state }: Queue): boolean =>
 
 export const isGrowing = (growth: number | undefined): boolean => growth !== undefined && growth >= growthMin;
 
-export const isOnlyPushed = ({ consumers, pushes }: Queue): boolean => consumers === 0 && pushes !== undefined;
+export const isOnlyPushed = ({ consumer_details: consumers = [], pushes }: Queue): boolean =>
+  consumers.length === 0 && pushes !== undefined;
 
 export function diagnose({ queue, growth, publishRate, outRate, prefetch }: Facts): Diagnosis {
   const ready = queue.messages_ready ?? 0;

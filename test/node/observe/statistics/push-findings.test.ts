@@ -1,0 +1,52 @@
+// The findings about pushes that run in a cluster in memory.
+
+import { expect, it } from 'vitest';
+import { PushFindings } from '../../../../node/observe/statistics/push-findings.ts';
+import { answer, numbers, PushWorld, refused } from '../../../support/push-world.ts';
+
+const limits = { pushMilliseconds: 5_000, errorMilliseconds: 60_000 };
+const kindsIn = (world: PushWorld, statuses = world.bridges[1]!.statuses()) =>
+  new PushFindings(limits).findings(statuses, world.memory.clock.wall()).map(({ kind }) => kind);
+
+it('a target is a finding after five seconds down, or ten failures, until it takes a message', async () => {
+  const world = await PushWorld.start();
+  world.handler = () => refused;
+  await world.publish(numbers(10));
+  await world.define();
+  expect([world.status()!.state, kindsIn(world)]).toEqual(['down', []]);
+  await world.run(5_000);
+  expect(kindsIn(world)).toEqual(['push-target-down']);
+  world.handler = () => answer(500);
+  await world.until(() => world.status()!.failedInRow >= 10);
+  expect(kindsIn(world)).toEqual(['push-messages-fail']);
+  world.handler = () => answer(200);
+  await world.until(() => world.status()!.delivered > 0);
+  expect(kindsIn(world)).toEqual([]);
+});
+
+it('ten pushes at most are findings of one kind, and skipped records only for a time', async () => {
+  const world = await PushWorld.start();
+  for (const name of numbers(12)) await world.define({ queue: 'none' }, name);
+  await world.define({ paused: true });
+  await world.run(5_000);
+  expect(kindsIn(world)).toEqual(new Array(10).fill('push-blocked'));
+  const skipped = (ago: number) => [{ ...world.status()!, skipped: 3, skippedAt: world.memory.clock.wall() - ago }];
+  expect([59_000, 60_000].map((ago) => kindsIn(world, skipped(ago)))).toEqual([['push-records-skipped'], []]);
+});
+
+it('a stream with nearly all places in use is a finding only if it has a push', async () => {
+  const world = await PushWorld.start({ 'x-queue-type': 'stream' });
+  const { shard, uid } = world.cluster.metadata.queue('/', 'q')!;
+  const findings = new PushFindings(limits);
+  const look = async () => {
+    await world.run(2_000);
+    await Promise.all([findings.sample(world.cluster, () => undefined), world.run(100)]);
+    return findings.findings([], 0).map(({ kind }) => kind);
+  };
+  await world.define();
+  expect(await look()).toEqual([]);
+  for (const name of numbers(930)) world.cluster.storeStreamPlace(shard, uid, name, 0);
+  expect(await look()).toEqual(['push-place-at-risk']);
+  await world.define({ queue: 'dead' });
+  expect(await look()).toEqual([]);
+});

@@ -1,0 +1,102 @@
+// Pushes of a real node in its findings and metrics, and in a real browser.
+
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterAll, describe, expect, it } from 'vitest';
+import type { Finding } from '../../node/http-answers/index.ts';
+import { useCluster } from '../e2e/support.ts';
+import { hasNoBrowser, useBrowser } from './browser.ts';
+
+const cluster = useCluster({
+  nodes: 1,
+  settings: {
+    'bridges.allow': 'loopback',
+    'statistics.interval.milliseconds': '500',
+    'findings.push.milliseconds': '100',
+    'findings.queue.milliseconds': '100',
+    'findings.queue.messages': '1',
+  },
+});
+const http = () => cluster().nodes[0]!.http;
+
+/** Answers with the status that the path names. */
+const target = createServer((request, response) => response.writeHead(Number(request.resume().url!.slice(1, 4))).end());
+await once(target.listen(0, '127.0.0.1'), 'listening');
+afterAll(() => void target.close());
+const urlOf = (status: number) => `http://127.0.0.1:${(target.address() as AddressInfo).port}/${status}`;
+
+async function ask(method: string, path: string, body?: object) {
+  const headers = { authorization: `Basic ${btoa('guest:guest')}` };
+  const response = await fetch(`${http()}/api/${path}`, { method, headers, body: JSON.stringify(body) });
+  const text = await response.text();
+  expect(response.ok, text).toBe(true);
+  return JSON.parse(text || 'null');
+}
+
+it('a queue that grows behind its push is not said to lack consumers', async () => {
+  await ask('PUT', 'queues/%2F/mails', { durable: true });
+  await ask('PUT', 'parameters/push/%2F/send', { value: { queue: 'mails', url: urlOf(503) } });
+  const kinds = async () => {
+    await ask('POST', 'queues/%2F/mails/messages', {});
+    const findings: Finding[] = (await ask('GET', 'findings')).findings;
+    return findings.flatMap(({ kind, object }) => (object.vhost === '/' ? kind : [])).sort();
+  };
+  await expect.poll(kinds).toEqual(['push-target-down', 'queue-with-slow-pushes']);
+  expect(await ask('GET', 'queues?only=no-consumer')).toEqual([]);
+});
+
+it('the push of a stream is among its readers, and in the metrics', async () => {
+  await ask('PUT', 'queues/%2F/events', { durable: true, arguments: { 'x-queue-type': 'stream' } });
+  await ask('POST', 'queues/%2F/events/messages', {});
+  await ask('PUT', 'parameters/push/%2F/index', { value: { queue: 'events', url: urlOf(200) } });
+  await expect.poll(() => ask('GET', 'pushes/%2F/index')).toMatchObject({ delivered: 1, waiting: 0, node: 'n1' });
+  expect((await ask('GET', 'queues/%2F/events')).readers).toMatchObject([{ push: 'index', behind: 0 }]);
+  expect((await ask('GET', 'topics/%2F/events?readers=true')).readers).toMatchObject([{ push: 'index', lag: 0 }]);
+  const metrics = await (await fetch(`${http()}/metrics`)).text();
+  expect(metrics).toContain('warren_push_state{vhost="/",push="index",state="running"} 1');
+  expect(metrics).toContain('warren_push_delivered_total{vhost="/",push="index"} 1');
+  expect(metrics).toContain('warren_push_failed_total{vhost="/",push="index"} 0');
+});
+
+describe.skipIf(hasNoBrowser)('the pages of pushes', () => {
+  const visitors = useBrowser();
+
+  it('add a push, say why nothing moves, and change, pause and delete it', async () => {
+    await ask('PUT', 'queues/%2F/images', { durable: true });
+    await ask('POST', 'queues/%2F/images/messages', {});
+    const page = await visitors().enter(`${http()}/#/queues/%2F/images`);
+    const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
+    await press('Add push…');
+    await page.getByLabel('Name', { exact: true }).fill('resize');
+    await page.getByLabel('Address').fill('nowhere');
+    await press('Add push');
+    await page.getByRole('alert').getByText('url must be an address').waitFor();
+    await page.getByLabel('Address').fill(`${urlOf(404)}?token=1`);
+    await press('Add push');
+    const row = page.getByRole('row', { name: /resize.*Target down.*Correct the address.*status 404, .* ago/ });
+    await row.waitFor();
+    await page.getByRole('heading', { name: '1 message to be pushed' }).waitFor();
+    await row.getByRole('link').click();
+    await press('Change…');
+    expect(await page.getByLabel('Address').inputValue()).toBe(`${urlOf(404)}?(hidden)`);
+    await page.getByLabel('Address').fill(urlOf(200));
+    await press('Change push');
+    await page.getByText(/status 200, .* ago/).waitFor();
+    await press('Pause');
+    await page.getByRole('heading', { name: /^Paused/ }).waitFor();
+    await page.getByRole('navigation').getByRole('link', { name: 'Pushes' }).click();
+    await page
+      .getByRole('row', { name: /resize/ })
+      .getByRole('button', { name: 'Resume' })
+      .click();
+    await page
+      .getByRole('row', { name: /resize.*Running/ })
+      .getByRole('link', { name: 'resize' })
+      .click();
+    await press('Delete…');
+    await press('Delete push');
+    await page.getByText('Push resize is deleted.').waitFor();
+    expect(await ask('GET', 'pushes?queue=images')).toEqual([]);
+  });
+});
