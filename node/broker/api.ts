@@ -220,6 +220,8 @@ export interface ReceiveRequest {
   readonly waitMilliseconds: number;
   /** How long the messages are leased: at least 1, and at most `leaseMillisecondsMax` (`consume/timed-leases.ts`). */
   readonly leaseMilliseconds: number;
+  /** For a client that is there between its requests: until it closes, the queue counts it as a consumer, and does not expire. */
+  readonly client?: { readonly isOpen: boolean };
 }
 export interface ReadRequest {
   /** The name of the stream. */

@@ -77,7 +77,7 @@ export const Queue = v.object({
     ...messageCounts,
     ...{ message_bytes: integer, consumers: integer, redrive: Redrive },
     ...{ node: text, leader: v.nullable(text), members: texts, online: texts },
-    pushes: about(integer, 'its pushes, if it has any; `consumers` counts them only while they receive'),
+    pushes: about(integer, 'its pushes, if it has any; `consumers` counts them unless they are paused or blocked'),
     // Only streams have these.
     ...{ topic: text, partition: integer, retention: Retention, first_offset: integer, next_offset: integer },
     ...{ first_time: v.nullable(time), last_time: v.nullable(time) },

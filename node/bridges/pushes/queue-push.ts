@@ -89,7 +89,7 @@ export class QueuePush implements Work {
     const { session, queue, node, fail } = this.#run;
     const { marginMilliseconds, eventBytesMax: bytesMax } = node.options;
     const leaseMilliseconds = Math.ceil(this.#terms.timeout * 1000) + marginMilliseconds;
-    const request = { queue: queue.name, count, bytesMax, waitMilliseconds, leaseMilliseconds };
+    const request = { queue: queue.name, count, bytesMax, waitMilliseconds, leaseMilliseconds, client: session };
     const receive = { giveUp: nothing };
     this.#receives.add(receive);
     session.received();

@@ -20,7 +20,7 @@ import {
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
-import type { LeasedMessage, Reply } from '../api.ts';
+import type { LeasedMessage, ReceiveRequest, Reply } from '../api.ts';
 import type { BrokerContext } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import { notReceived } from '../topology/stream-refusals.ts';
@@ -74,6 +74,8 @@ export class Receiver {
   nextLease = 1;
   /** True once this receiver takes no more requests. */
   isEnding = false;
+  /** The receiver does not end while one of these is open. */
+  readonly clients = new Set<NonNullable<ReceiveRequest['client']>>();
   readonly #broker: BrokerContext;
   readonly #perReceive: number;
   readonly #leaseMilliseconds: number;
@@ -131,8 +133,10 @@ export class Receiver {
   giveUp(receive: Receive): void {
     if (receive.isOver) return;
     receive.isOver = true;
-    this.#release(receive.leases);
     this.#forget(receive);
+    // Such a client gives up for a pause, in which a death of this node must not make a message fail.
+    if (this.clients.size > 0 && !this.isEnding) this.#tellGrant();
+    this.#release(receive.leases);
   }
 
   // -- what the broker brings -----------------------------------------------------------------------------------------------------
@@ -268,8 +272,9 @@ export class Receiver {
     const before = this.#requests;
     this.#broker.clock.after(idleMilliseconds, () => {
       this.#isIdling = false;
+      for (const client of this.clients) if (!client.isOpen) this.clients.delete(client);
       if (this.#waiting.length > 0 || this.isEnding) return;
-      if (this.#requests > before) return this.#watchIdle();
+      if (this.#requests > before || this.clients.size > 0) return this.#watchIdle();
       this.isEnding = true;
       // Messages that are leased until then arrive and return before the shard forgets the receiver.
       this.#tellGrant();

@@ -33,6 +33,7 @@ export class Receivers implements LeaseReceivers {
       this.#byTerms.set(key, made);
     }
     const receive = newReceive(bytesMax, reply);
+    if (request.client !== undefined) receiver.clients.add(request.client);
     receiver.add(receive, waitMilliseconds);
     return () => receiver.giveUp(receive);
   }

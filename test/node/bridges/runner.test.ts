@@ -129,3 +129,16 @@ it('begins again after an exception, and loses no message', async () => {
   await world.until(() => world.depth === 0);
   expect([world.texts, bulkhead.count, bulkhead.messages.fatal]).toEqual([['a', 'a'], 1, []]);
 });
+
+it.each([{ autoDelete: true }, { arguments: { 'x-expires': 20_000 } }])(
+  'keeps a queue with %j through an outage',
+  async (more) => {
+    const world = await PushWorld.start();
+    await world.client().declare('v', more);
+    world.handler = () => (world.seen.length === 1 ? answer(503, '', { 'retry-after': '60' }) : answer(200));
+    await world.publish(['a'], {}, 'v');
+    await world.define({ queue: 'v' });
+    await world.run(61_000);
+    expect(world.texts).toEqual(['a', 'a']);
+  },
+);
