@@ -3,9 +3,8 @@
 import type { Command, Flag, Flags } from './command.ts';
 import { endFlags, otherFlags } from './migrate/flags.ts';
 import { pushesCommand } from './pushes-command.ts';
+import { onlyVhost, vhost } from './vhost-flags.ts';
 
-const vhost: Flag = { value: 'VHOST', about: 'virtual host; default: /' };
-const onlyVhost: Flag = { value: 'VHOST', about: 'only this virtual host; default: all' };
 /** For actions whose `--user` is not who asks. */
 const login: Flag = {
   value: 'NAME',
@@ -603,7 +602,7 @@ export const commands: Readonly<Record<string, Command>> = {
     ],
     load: async () => (await import('./commands/redrive.ts')).redrive,
   },
-  pushes: pushesCommand({ vhost, onlyVhost }),
+  pushes: pushesCommand,
   users: {
     group: 'change',
     about: 'users and their tags',

@@ -1,6 +1,7 @@
 // The entry of `warren pushes` in the table of commands.
 
-import type { Command, Flag, Flags } from './command.ts';
+import type { Command, Flags } from './command.ts';
+import { onlyVhost, vhost } from './vhost-flags.ts';
 
 const definitionFlags: Flags = {
   queue: { value: 'QUEUE', about: 'the queue or stream' },
@@ -30,7 +31,7 @@ const definitionFlags: Flags = {
   paused: { about: 'the push sends nothing until it is resumed' },
 };
 
-export const pushesCommand = ({ vhost, onlyVhost }: Readonly<Record<'vhost' | 'onlyVhost', Flag>>): Command => ({
+export const pushesCommand: Command = {
   group: 'messages',
   about: 'lets a queue or stream send its messages to an HTTP address',
   asksNode: true,
@@ -64,4 +65,4 @@ export const pushesCommand = ({ vhost, onlyVhost }: Readonly<Record<'vhost' | 'o
     ['pushes change resize --rate 50 --timeout 2m', ''],
   ],
   load: async () => (await import('./commands/pushes.ts')).pushes,
-});
+};

@@ -11,7 +11,7 @@ export const Push = v.object({
   url: about(text, 'without its query; without the tag `policymaker` only the origin'),
   user: text,
   paused: flag,
-  definition: about(table, 'the fields that were given, with `(hidden)` for secrets'),
+  definition: about(table, 'the fields that were given, with a placeholder for each secret'),
   state: about(
     v.picklist(['starting', 'running', 'paused', 'down', 'blocked', 'unknown']),
     '`down`: the target takes nothing; `blocked`: the cause is in the cluster; `unknown`: no process says that it runs the push',

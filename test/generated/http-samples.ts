@@ -68,6 +68,12 @@ export const definitions = {
   parameters: ['known', 'spare'].flatMap((name) => [
     { name, vhost: '/', component: 'notes', value: { a: 1 } },
     { name, vhost: '/', component: 'operator_policy', value: policy },
+    {
+      name,
+      vhost: '/',
+      component: 'push',
+      value: { queue: 'absent', url: 'http://127.0.0.1:1/', user: 'someone', paused: true },
+    },
   ]),
   global_parameters: ['known', 'spare'].map((name) => ({ name, value: 1 })),
   exchanges: ['hub', 'spare'].map((name) => ({ name, vhost: '/', type: 'topic', arguments: {} })),

@@ -50,6 +50,11 @@ const definitions = {
   parameters: [
     { ...known, component: 'notes', value: { a: 1 } },
     { ...known, component: 'operator_policy', value: policy },
+    {
+      ...known,
+      component: 'push',
+      value: { queue: 'absent', url: 'http://127.0.0.1:1/', user: 'clerk', paused: true },
+    },
   ],
   global_parameters: [{ name: 'known', value: 1 }],
   exchanges: [{ ...known, name: 'hub', type: 'topic' }, known],

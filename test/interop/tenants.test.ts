@@ -197,6 +197,9 @@ describe.each(['management', 'policymaker'])('a user with the tag %s and permiss
     await ask(1, 'PUT', 'policies/hidden/hidden-policy', { pattern: 'x', definition: { 'max-length': 9 } });
     await ask(1, 'PUT', 'operator-policies/hidden/hidden-policy', { pattern: 'x', definition: { 'max-length': 9 } });
     await ask(1, 'PUT', 'parameters/hidden-component/hidden/hidden-queue', { value: 1 });
+    const value = { queue: 'absent', url: 'http://127.0.0.1:1/', paused: true };
+    await ask(1, 'POST', 'definitions/hidden', { parameters: [{ component: 'push', name: 'hidden-queue', value }] });
+    expect((await ask(1, 'GET', 'pushes/hidden')).body).toHaveLength(1);
     await ask(1, 'PUT', 'vhost-limits/hidden/max-queues', { value: 9 });
     connection = await connect(urlFor(1, 'hidden-user', 'p', 'hidden'));
     await (await connection.createChannel()).consume('hidden-queue', () => {});
