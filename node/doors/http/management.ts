@@ -5,6 +5,7 @@
 // Stateless. A `BrokerError` that a handler throws becomes the answer.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { finished } from 'node:stream';
 import { identityOf } from '../../access/logins.ts';
 import { changeableVhosts, checkTag, seesAll, visibleVhosts } from '../../access/roles.ts';
 import { BrokerError } from '../../base/errors.ts';
@@ -59,6 +60,8 @@ export class Management {
       const names = pathOf(path.slice('/api'.length));
       if (path.endsWith('/')) this.#checkLastName(request.method, names, path);
       answer = await this.#dispatch(request, response, names, query);
+      // A route may ignore the body. Closing the connection before its end resets it, and the client would not hear of its success.
+      if (!request.complete) await new Promise((resolve) => finished(request.resume(), resolve));
     } catch (error) {
       answer = answerOf(error, request.method);
       if (answer.status === 401 && request.headers[uiHeader] === undefined)
