@@ -8,6 +8,7 @@ import type { Clock, Net, Random, Timer } from '../../cluster/ports.ts';
 import type { BrokerApi } from '../../node/broker/api.ts';
 import type { History } from '../history.ts';
 import { ClientConnection } from './client.ts';
+import type { ProcessParts } from './machine.ts';
 import { stretch } from './pace.ts';
 import { Session, type SessionHandlers } from './session.ts';
 import type { Trace } from './trace.ts';
@@ -41,6 +42,8 @@ export interface ClientWorld {
   request(node: number, run: (broker: BrokerApi) => void): void;
   /** Calls the cluster's functions in the process of a node, as its broker would. False if the node does not serve. */
   inProcess(node: number, run: (cluster: Cluster) => void): boolean;
+  /** Starts a further part in each process that serves, now or later. */
+  inEachProcess(start: (parts: ProcessParts) => void): void;
   /** The limits that this node's replica of a stream applies. Null: it has no replica of the group. Undefined: the replica lacks the stream. */
   limitsAt(node: number, group: number, uid: number): Retention | null | undefined;
   /** Whether this node serves, and knows that the machine version is in force, by default the latest of the first start: before that, new features do nothing. */

@@ -1,12 +1,22 @@
 // A simulated machine, and the process of a node on it. Types only: the world makes, starts and ends them.
 
-import type { Cluster, Membership } from '../../cluster/index.ts';
+import type { Clock, Cluster, Membership } from '../../cluster/index.ts';
 import type { MachineVersions } from '../../cluster/machine/versions.ts';
 import type { WatchedReplica } from '../../cluster/options.ts';
+import type { Bulkhead } from '../../node/base/bulkhead.ts';
 import type { BrokerApi } from '../../node/broker/api.ts';
 import type { Listener } from '../../node/doors/listener/listener.ts';
 import type { MemoryDisk } from '../support/memory-disk.ts';
 import type { NodeClock } from '../support/node-clock.ts';
+
+/** What a further part of a node needs of its process. */
+export interface ProcessParts {
+  readonly node: number;
+  readonly cluster: Cluster;
+  readonly broker: BrokerApi;
+  readonly clock: Clock;
+  readonly bulkhead: Bulkhead;
+}
 
 /** One run of one node's process. */
 export interface NodeProcess {
@@ -15,7 +25,7 @@ export interface NodeProcess {
   /** By group. Empty until the data folder is open. */
   replicas: ReadonlyMap<number, WatchedReplica>;
   amqp: Listener | null;
-  broker: BrokerApi | null;
+  parts: ProcessParts | null;
   /** The machine versions that it knows. */
   readonly versions: MachineVersions;
   /** Clients are accepted. */

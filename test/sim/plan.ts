@@ -21,6 +21,7 @@ import { grouping } from './workloads/grouping.ts';
 import { interrupting } from './workloads/interrupting.ts';
 import { leasing } from './workloads/leasing.ts';
 import { lists } from './workloads/lists.ts';
+import { pushing } from './workloads/pushing.ts';
 import { rebalancing } from './workloads/rebalancing.ts';
 import { moving, redriving } from './workloads/redriving.ts';
 import { refusedDeadLetters } from './workloads/refused-dead-letters.ts';
@@ -107,6 +108,8 @@ const entriesSeeds = 8;
 const exactlyOnceSeeds = 8;
 /** The same for Kafka's consumer protocol. */
 const rebalancingSeeds = 8;
+/** The same for pushes. */
+const pushingSeeds = 8;
 const rareWorkloads = [transactions, repeating, redriving];
 
 export function planOf(options: SeedOptions): Plan {
@@ -164,6 +167,11 @@ export function planOf(options: SeedOptions): Plan {
   if (!hasTopics && forGroups.integer(rebalancingSeeds) === 0) {
     if (versions.streams === undefined) versions = withStreams(versions, forGroups);
     chosen.push(rebalancing);
+  }
+  const forPushes = createMemoryRandom(Math.imul(options.seed, 0xfe2c_6607));
+  if (!hasTopics && forPushes.integer(pushingSeeds) === 0) {
+    if (versions.streams === undefined) versions = withStreams(versions, forPushes);
+    chosen.push(pushing);
   }
   return {
     upgradeMilliseconds: hasTopics ? forTopics.integer(Math.floor(busyMilliseconds / 2)) : null,

@@ -35,6 +35,8 @@ const allTasks: readonly SeedTask[] = [
   ...failedSimulatorFlags.map(taskOf),
   // Redis's consumer groups, among crashes and snapshots.
   { seed: 3170, profile: 'all', nodes: null, twice: false },
+  // Pushes.
+  { seed: 74, profile: 'all', nodes: null, twice: true },
   // Thirty nodes take as long as ten other seeds.
   { seed: 146, profile: 'all', nodes: null, twice: false },
 ];

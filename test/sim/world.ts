@@ -55,7 +55,7 @@ import { mqttPort } from './device.ts';
 import type { FaultTarget, NodeState } from './faults/target.ts';
 import { Invariants } from './invariants.ts';
 import { kafkaPort } from './kafka-sockets.ts';
-import type { Machine, NodeProcess } from './machine.ts';
+import type { Machine, NodeProcess, ProcessParts } from './machine.ts';
 import { Marks, markLog } from './marks.ts';
 import { Membership } from './membership.ts';
 import { slowed, stretch, stretched } from './pace.ts';
@@ -133,6 +133,7 @@ export class World implements FaultTarget, ClientWorld {
   /** Lost machines: faults that affect them may still end. */
   readonly #removed = new Map<number, Machine>();
   readonly #clients: string[] = [];
+  readonly #starters: ((parts: ProcessParts) => void)[] = [];
   readonly #nodeRandom: Random;
   /** The machine versions that nodes know at first, and those of a process that starts now. */
   readonly #firstVersions: MachineVersions;
@@ -312,7 +313,7 @@ export class World implements FaultTarget, ClientWorld {
     const process = machine?.process;
     if (machine === undefined || !process?.isServing) return;
     machine.clock.run(() => {
-      if (machine.process === process) run(process.broker!);
+      if (machine.process === process) run(process.parts!.broker);
     });
   }
 
@@ -324,6 +325,11 @@ export class World implements FaultTarget, ClientWorld {
       if (machine.process === process) run(process.cluster!);
     });
     return true;
+  }
+
+  inEachProcess(start: (parts: ProcessParts) => void): void {
+    this.#starters.push(start);
+    for (const { process } of this.#machines.values()) if (process?.isServing) start(process.parts!);
   }
 
   hasNewFeatures(node: number, version = latestVersion(this.#firstVersions)): boolean {
@@ -389,7 +395,7 @@ export class World implements FaultTarget, ClientWorld {
       cluster: null,
       replicas: new Map(),
       amqp: null,
-      broker: null,
+      parts: null,
       versions: this.#versions,
       isServing: false,
     };
@@ -487,7 +493,7 @@ export class World implements FaultTarget, ClientWorld {
     broker.answerOthers();
     const log = { debug: () => {}, info: () => {}, warn: () => {} };
     process.amqp = createAmqpServer({}, { ...ports, broker, bulkhead, log });
-    process.broker = broker;
+    process.parts = { node: machine.node, cluster, broker, clock: ports.clock, bulkhead };
     await cluster.start();
     if (machine.process !== process) return;
     const host = hostOf(machine.node);
@@ -502,6 +508,7 @@ export class World implements FaultTarget, ClientWorld {
         ).listen({ host, port: kafkaPort }, ports.net),
     ]);
     process.isServing = true;
+    if (machine.process === process) for (const start of this.#starters) start(process.parts);
     this.trace.line(hostOf(machine.node), 'serves clients');
   }
 

@@ -6,6 +6,7 @@ import { entryMutants } from './entries.ts';
 import { listMutants } from './lists.ts';
 import { logMutants } from './log.ts';
 import { membershipMutants, membershipNoMutants } from './membership.ts';
+import { pushMutants } from './pushes.ts';
 import { raftMutants, raftNoMutants } from './raft.ts';
 import { rebalancingMutants } from './rebalancing.ts';
 import { seeds } from './seeds.ts';
@@ -26,6 +27,7 @@ export const mutants: readonly Mutant[] = [
   ...entryMutants,
   ...transactionMutants,
   ...rebalancingMutants,
+  ...pushMutants,
 ].map((mutant) => {
   const seed = seeds[mutant.name];
   return seed === undefined ? mutant : { ...mutant, seed };

@@ -11,14 +11,14 @@ const waitMillisecondsMax = 2_000;
 /** After the last request: the longest wait, and then a lease with its grace, while the time of the log may run at half speed. */
 const overMilliseconds = 13_000;
 
-const info = {
+export const sessionInfo = {
   principal: { user: 'guest', uid: null, tags: [] },
   vhost: '/',
   protocol: 'simulated',
   remoteAddress: '127.0.0.1',
   clientProperties: {},
 };
-const noEvents: SessionEvents = { pause() {}, resume() {}, blocked() {}, unblocked() {}, shutdown() {} };
+export const noEvents: SessionEvents = { pause() {}, resume() {}, blocked() {}, unblocked() {}, shutdown() {} };
 
 export const leasing: Workload = {
   name: 'leasing',
@@ -76,7 +76,7 @@ class Receiver {
     const { world } = this.#context;
     const node = this.#context.pick(world.nodesToTry());
     world.request(node, (broker) => {
-      const opened = broker.openSession(info, noEvents);
+      const opened = broker.openSession(sessionInfo, noEvents);
       if (!opened.ok) return;
       run(
         opened.value,
