@@ -42,6 +42,7 @@ const stableMilliseconds = 2000;
 const pollMilliseconds = 200;
 const healthMillisecondsMax = 1000;
 const viewMillisecondsMax = 2000;
+const authorization = `Basic ${Buffer.from('guest:guest').toString('base64')}`;
 
 /** Returns why a node is not healthy, or null. `http`: an address such as `http://127.0.0.1:15672`. */
 export async function askTrouble(http: string): Promise<string | null> {
@@ -74,11 +75,23 @@ export async function askView(http: string, milliseconds = viewMillisecondsMax):
 export async function askLeave(http: string, node: number): Promise<string | null> {
   const { statusCode, body } = await request(`${http}/cluster/nodes/${node}/leave`, {
     method: 'POST',
-    headers: { authorization: `Basic ${Buffer.from('guest:guest').toString('base64')}` },
+    headers: { authorization },
     reset: true,
   });
   const { reason, error } = Object(await body.json()) as { readonly reason?: string; readonly error?: string };
   return statusCode === 202 ? null : (reason ?? error ?? `status ${statusCode}`);
+}
+
+/** Defines a push of the default virtual host, as the same administrator. Rejects if the node refuses. */
+export async function putPush(http: string, name: string, value: object): Promise<void> {
+  const { statusCode, body } = await request(`${http}/api/parameters/push/%2F/${name}`, {
+    method: 'PUT',
+    headers: { authorization, 'content-type': 'application/json' },
+    body: JSON.stringify({ value }),
+    reset: true,
+  });
+  const text = await body.text();
+  if (statusCode >= 300) throw new Error(`the push '${name}' was refused with status ${statusCode}: ${text}`);
 }
 
 /** Returns the views of all nodes that answer. */

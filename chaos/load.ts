@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Violation } from '../test/history/violations.ts';
+import type { PushCounts } from './types.ts';
 
 export interface DrainReport {
   /** Publishes without an answer although their connection stayed open. */
@@ -12,6 +13,7 @@ export interface DrainReport {
   readonly incomplete: string | null;
   /** What readers of streams saw and should not have seen. */
   readonly violations: readonly Violation[];
+  readonly pushes?: PushCounts | undefined;
 }
 
 export interface Load {
@@ -44,6 +46,7 @@ export function joinLoads(loads: readonly Load[]): Load {
         leftovers: reports.flatMap((report) => report.leftovers),
         incomplete: reports.find((report) => report.incomplete !== null)?.incomplete ?? null,
         violations: reports.flatMap((report) => report.violations),
+        pushes: reports.find((report) => report.pushes !== undefined)?.pushes,
       };
     },
     async remove() {

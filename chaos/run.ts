@@ -21,6 +21,7 @@ import type { Qos } from './mqtt-inbox.ts';
 import { MqttLoad } from './mqtt-load.ts';
 import type { Protocol } from './options.ts';
 import { ProcessorWaits } from './processors.ts';
+import { PushLoad } from './push-load.ts';
 import { createRandom, RunningStage, recoveryMillisecondsMax } from './stage.ts';
 import type { ChaosReport, MachinesPart, Observer, Outcome, Scenario, ScenarioReport, Stall, Target } from './types.ts';
 import { type Feature, Workload } from './workload.ts';
@@ -309,13 +310,13 @@ class ScenarioRun {
   /** Starts the load, and waits until all of it is served. Returns the node that leads none of its queues, if the scenario needs one. */
   async #warmUp(): Promise<number> {
     const { scenario, follower, declarers } = await this.#plan();
-    const { protocols = ['amqp'], run } = this.#options;
+    const { protocols = ['amqp'], features, run } = this.#options;
     // One publisher more than nodes: it switches to another node when its own fails.
     const publishers = this.#target.nodes.length + 1;
     const rate = this.#options.rate / publishers / protocols.length;
     const loads: Load[] = [];
-    for (const protocol of protocols) {
-      loads.push(await this.#startLoad(protocol, { run: `${run}-${scenario}`, publishers, rate }, declarers));
+    for (const kind of [...protocols, ...features.filter((feature) => feature === 'pushes')]) {
+      loads.push(await this.#startLoad(kind, { run: `${run}-${scenario}`, publishers, rate }, declarers));
       this.#workload = joinLoads(loads);
     }
     await sleep(warmMilliseconds, undefined, { signal: this.#context.signal });
@@ -324,7 +325,7 @@ class ScenarioRun {
   }
 
   #startLoad(
-    protocol: Protocol,
+    kind: Protocol | 'pushes',
     share: { readonly run: string; readonly publishers: number; readonly rate: number },
     declarers: readonly number[],
   ): Promise<Load> {
@@ -334,15 +335,16 @@ class ScenarioRun {
     const mayPublish = () => this.#history.events.length < (eventsMax * (this.#now() + sampleMilliseconds)) / expected;
     const load = { ...share, heartbeatSeconds, mayPublish };
     const namesOf = (prefix: string) => Array.from({ length: queuesCount }, (_, i) => `${prefix}-${i + 1}`);
-    if (protocol === 'amqp') {
-      const addresses = { urls: nodes.map(({ url }) => url), https: nodes.flatMap(({ http }) => http ?? []) };
+    const addresses = { urls: nodes.map(({ url }) => url), https: nodes.flatMap(({ http }) => http ?? []) };
+    if (kind === 'pushes') return PushLoad.start({ ...load, ...addresses, run: `${share.run}-push`, declarers });
+    if (kind === 'amqp') {
       const consuming = { consumers: 2 * queuesCount, requeueEvery: 97, rejectEvery: 89, discardEvery: 113 };
       const queues = { queues: namesOf(share.run), declarers, features };
       return Workload.start({ ...load, ...addresses, ...queues, ...consuming, retry: true }, this.#history);
     }
-    const brokers = nodes.flatMap((node) => node[protocol] ?? []);
+    const brokers = nodes.flatMap((node) => node[kind] ?? []);
     const hasTransactions = features.includes('transactions');
-    if (protocol === 'kafka')
+    if (kind === 'kafka')
       return KafkaLoad.start({ ...load, brokers, partitions: queuesCount, hasTransactions }, this.#history);
     const run = `${share.run}-mqtt`;
     return MqttLoad.start({ ...load, run, brokers, topics: namesOf(run), qos }, this.#history);
@@ -461,6 +463,7 @@ class ScenarioRun {
       outcome,
       reason,
       counts: verdict.counts,
+      pushes: drained?.pushes,
       faults: violations.slice(0, violationsShown),
       violations: violations.length,
       spans: meter.spans,

@@ -214,6 +214,16 @@ export interface MachinesPart {
   readonly syncMilliseconds: number | null;
 }
 
+/** Messages of `--features pushes`. */
+export interface PushCounts {
+  readonly confirmed: number;
+  /** Distinct messages that their target has taken. */
+  readonly taken: number;
+  readonly dead: number;
+  /** Arrivals of a message after its first, at its target or in the dead-letter queue. */
+  readonly repeats: number;
+}
+
 export interface ScenarioReport extends MachinesPart {
   readonly name: string;
   readonly says: string;
@@ -225,6 +235,7 @@ export interface ScenarioReport extends MachinesPart {
   /** Why the scenario did not pass; '' if it did. */
   readonly reason: string;
   readonly counts: Counts | null;
+  readonly pushes?: PushCounts | undefined;
   /** The first violations. report.json has this field, so its name cannot change. */
   readonly faults: readonly Violation[];
   /** Number of all violations. */

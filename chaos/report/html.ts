@@ -16,6 +16,7 @@ import {
   machinesPartOf,
   meetsGoal,
   outcomeWords,
+  pushWords,
   sumsOf,
   violationWords,
 } from './words.ts';
@@ -218,6 +219,7 @@ function figures(scenario: ScenarioReport): string {
   parts.push(latencyRow('publish to confirm', confirms), latencyRow('publish to delivery', deliveries));
   parts.push('</tbody></table></div>', '</div>', '<div>', '<h3>Counts</h3>', '<dl class="facts">');
   if (counts !== null) parts.push(...countFacts(counts));
+  if (scenario.pushes !== undefined) parts.push(fact('pushes', pushWords(scenario.pushes)));
   parts.push(fact('reconnects', count(reconnects)));
   const part = machinesPartOf(scenario) === '' ? '' : ` (${machinesPartOf(scenario)})`;
   const longest =

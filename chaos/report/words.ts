@@ -1,7 +1,7 @@
 // The wording of reports: numbers with units, outcomes and violations, and escaped text for HTML and XML. Pure.
 
 import type { Violation } from '../../test/history.ts';
-import type { ChaosReport, MachinesPart, Outcome, ScenarioReport } from '../types.ts';
+import type { ChaosReport, MachinesPart, Outcome, PushCounts, ScenarioReport } from '../types.ts';
 
 const dangerous: Readonly<Record<string, string>> = {
   '&': '&amp;',
@@ -60,6 +60,9 @@ export function machinesPartOf(part: MachinesPart): string {
     ...(isNotable(sync) ? [`${duration(sync)} for a sync of 512 bytes`] : []),
   ].join(', ');
 }
+
+export const pushWords = ({ confirmed, taken, dead, repeats }: PushCounts): string =>
+  `${count(confirmed)} confirmed, ${count(taken)} taken, ${counted(dead, 'dead letter')}, ${counted(repeats, 'repeat')}`;
 
 export const outcomeWords: Readonly<Record<Outcome, string>> = {
   pass: 'passed',

@@ -31,8 +31,8 @@ const leaveMillisecondsMax = 120_000;
 /** Time for a node that left to end by itself; it may not know that it left. */
 const leftMillisecondsMax = 10_000;
 const pollMilliseconds = 100;
-/** A fourth node already brings further shards, and a node belongs to one of three zones. */
-const ownSettings = { 'shards.per.node': '4' };
+/** A fourth node already brings further shards, and a node belongs to one of three zones. The targets of pushes are on loopback. */
+const ownSettings = { 'shards.per.node': '4', 'bridges.allow': 'loopback' };
 const zoneOf = (node: number): string => 'abc'[(node - 1) % 3]!;
 /** For this time after a node's disk was healed, the process may still end because of the fault. */
 const excuseMilliseconds = 15_000;

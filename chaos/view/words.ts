@@ -1,6 +1,15 @@
 // Lines that both views share: how a scenario ended.
 
-import { count, counted, duration, machinesPartOf, meetsGoal, outcomeWords, sumsOf } from '../report/words.ts';
+import {
+  count,
+  counted,
+  duration,
+  machinesPartOf,
+  meetsGoal,
+  outcomeWords,
+  pushWords,
+  sumsOf,
+} from '../report/words.ts';
 import type { ScenarioReport } from '../types.ts';
 
 const violationsShownMax = 5;
@@ -23,7 +32,8 @@ export function resultOf(report: ScenarioReport): string {
     counted(spans.length, 'fault'),
     `longest stall ${duration(longestStallMilliseconds)}${notes.length === 0 ? '' : ` (${notes.join(', ')})`}`,
   ];
-  return `${name}: ${outcomeWords[outcome]}: ${parts.join(', ')}`;
+  const pushes = report.pushes === undefined ? '' : `; pushes: ${pushWords(report.pushes)}`;
+  return `${name}: ${outcomeWords[outcome]}: ${parts.join(', ')}${pushes}`;
 }
 
 /** Returns why the scenario did not pass, and the first violations. */

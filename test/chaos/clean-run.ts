@@ -71,6 +71,7 @@ export async function expectCleanRun(
   expect({ outcome: scenario.outcome, reason: scenario.reason }).toEqual({ outcome: 'pass', reason: '' });
   expect(exitCodeOf(report)).toBe(0);
   expect(scenario.counts!.confirmed).toBeGreaterThan(100);
+  if (features.includes('pushes')) expect(scenario.pushes!.dead).toBeGreaterThan(0);
   expect(scenario.spans.length).toBeGreaterThan(0);
   expect(scenario.samples.length).toBeGreaterThan(20);
   expect(scenario.ledger).not.toBeNull();

@@ -27,6 +27,12 @@ test(
 describe.runIf(process.env.CI || isLong)('at length', () => {
   test('failing-disk', () => expectCleanRun('failing-disk'), scenarioMilliseconds);
 
+  test(
+    'pushes of queues and a stream, while leaders and targets die',
+    () => expectCleanRun('kill-leader', { features: ['pushes'] }),
+    scenarioMilliseconds,
+  );
+
   test.runIf(isLong)(
     'dead letters, expiring messages and a stream that readers at every node replay, while all nodes die',
     () => expectCleanRun('kill-all', { features: ['dlx', 'ttl', 'streams'] }),
