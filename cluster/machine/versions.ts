@@ -214,7 +214,7 @@ export const since = {
   transactions: 25,
   /** `rows` of a consumer group, and 2^30 versions of a group in one term. */
   groupRows: 26,
-  /** Parameters of the component `push`. No machine changes, but an earlier release would not run them where it leads. */
+  /** Parameters of the component `push`, which an earlier release would not run where it leads; `isChecked` and `expects` of `setParameter`. */
   pushes: 27,
 } as const;
 export type Novelty = keyof typeof since;

@@ -62,7 +62,8 @@ export class Changes {
   /** `deleted`: the name of the deleted user or virtual host, which the command knows by its uid. */
   add(by: Author, command: TenantCommand, deleted?: string): void {
     const { kind: event } = command;
-    const isShown = ([name]: [string, unknown]) => !hidden.has(name) && !(event === 'setParameter' && name === 'value');
+    const isShown = ([name]: [string, unknown]) =>
+      !hidden.has(name) && !(event === 'setParameter' && ['value', 'expects', 'isChecked'].includes(name));
     this.record(by, event, { ...(deleted === undefined ? {} : { name: deleted }), ...pick(command, isShown) });
   }
 

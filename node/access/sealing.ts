@@ -68,7 +68,7 @@ export async function sealPushesAnew(
     if (key === null || sealer.stateOf(key) !== 'old') continue;
     const value = { ...(parameter!.value as JsonObject), sealed: sealer.renew(key).sealed };
     const result = await new Promise<Parameters<CommandReply>[0]>((resolve) =>
-      cluster.changeMetadata({ kind: 'setParameter', vhost, component, name, value }, resolve),
+      cluster.changeMetadata({ kind: 'setParameter', ...parameter!, value, expects: parameter!.value }, resolve),
     );
     if (result?.code === ResultCode.ok) sealed++;
     else if (result?.code !== ResultCode.notFound)

@@ -1,12 +1,12 @@
 // How the definition of a bridge is stored in its parameter: `{ fields, sealed }`. Stateless.
 //
-// `sealed` has the secrets and the uid of the user, and opens only beside the same fields and under the same name. So it also proves that a node has
-// checked the definition and its author: earlier releases store any value that a policymaker gives them.
+// `sealed` has the secrets and the uid of the user, and opens only beside the same fields and under the same name. A seal is no proof that a node has
+// checked the definition, because anybody can seal with the empty secret: the parameter's mark `isChecked` is.
 
-import type { JsonObject, ParameterRecord } from '../../cluster/index.ts';
+import type { JsonObject, ParameterRecord, TenantCommand } from '../../cluster/index.ts';
 import type { KeySealer } from '../access/access-keys.ts';
 
-type Name = Omit<ParameterRecord, 'value'>;
+type Name = Pick<ParameterRecord, 'vhost' | 'component' | 'name'>;
 
 export interface Unsealed<Definition> {
   readonly definition: Definition;
@@ -14,23 +14,24 @@ export interface Unsealed<Definition> {
   readonly userUid: number;
 }
 
-/** Returns the parameter's value. `secretFields`: the fields that are encrypted; all others must be texts, numbers or booleans. */
+/** Returns the command that stores a checked definition. `secretFields`: the fields that are encrypted; all others must be texts, numbers or booleans. */
 export function seal(
   sealer: KeySealer,
   name: Name,
   { definition, userUid }: Unsealed<object>,
   secretFields: readonly string[],
-): JsonObject {
+): Extract<TenantCommand, { kind: 'setParameter' }> {
   const given = Object.entries(definition).filter(([, value]) => value !== undefined);
   const fields = Object.fromEntries(given.filter(([field]) => !secretFields.includes(field)));
   const secrets = Object.fromEntries(given.filter(([field]) => secretFields.includes(field)));
-  return { fields, sealed: sealer.seal(idOf(name, fields), JSON.stringify({ userUid, secrets })) };
+  const sealed = sealer.seal(idOf(name, fields), JSON.stringify({ userUid, secrets }));
+  return { kind: 'setParameter', ...name, value: { fields, sealed }, isChecked: true };
 }
 
 /** Returns the parts of a stored definition, as `KeySealer` takes them. Null: an earlier release has stored the value. */
 export function partsOf(parameter: ParameterRecord): { fields: JsonObject; id: string; sealed: string } | null {
-  const { fields, sealed } = Object(parameter.value) as { readonly fields?: JsonObject; readonly sealed?: unknown };
-  if (typeof sealed !== 'string' || typeof fields !== 'object' || fields === null) return null;
+  if (parameter.isChecked !== true) return null;
+  const { fields, sealed } = parameter.value as { readonly fields: JsonObject; readonly sealed: string };
   return { fields, id: idOf(parameter, fields), sealed };
 }
 

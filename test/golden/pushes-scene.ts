@@ -36,7 +36,7 @@ export async function writePush(world: RedisWorld, place: Place): Promise<void> 
   const name = { vhost: '/', component: pushComponent, name: `${place}-push` };
   await change({ kind: 'setUser', name: 'ann', tags: [] });
   const userUid = cluster.metadata.access.user('ann')!.uid;
-  await change({ kind: 'setParameter', ...name, value: seal(sealer, name, { definition, userUid }, secretPushFields) });
+  await change(seal(sealer, name, { definition, userUid }, secretPushFields));
   const { shard, uid } = cluster.metadata.queue('/', definition.queue)!;
   cluster.storeStreamPlace(shard, uid, readerOf(name.name), 1);
   cluster.sendStreamPlaces();

@@ -149,8 +149,7 @@ export class PushWorld {
     const definition = { queue: 'q', url: 'http://target.test/in', user: 'ann', ...more };
     const userUid = this.cluster.metadata.access.user('ann')!.uid;
     const where = { vhost: '/', component: 'push', name };
-    const value = seal(this.sealer, where, { definition, userUid }, secretPushFields);
-    await this.change({ kind: 'setParameter', ...where, value });
+    await this.change(seal(this.sealer, where, { definition, userUid }, secretPushFields));
     await this.run(150);
   }
 

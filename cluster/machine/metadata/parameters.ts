@@ -35,12 +35,13 @@ export class Parameters implements ParametersView {
     if (owner !== undefined) yield* this.table.of(owner);
   }
 
-  set({ vhost, component, name, value }: CommandOf<'setParameter'>): ResultCode | Refusal {
+  set({ vhost, component, name, value, isChecked, expects }: CommandOf<'setParameter'>): ResultCode | Refusal {
     const owner = this.#ownerOf(vhost);
     if (owner === undefined) return ResultCode.notFound;
-    const isNew = this.table.get(owner, keyOf(component, name)) === undefined;
-    if (isNew && this.table.count(owner) >= tenantLimits.parameters) return Refusal.tooManyParameters;
-    this.table.put(owner, { vhost, component, name, value });
+    const present = this.table.get(owner, keyOf(component, name));
+    if (expects !== undefined && JSON.stringify(expects) !== JSON.stringify(present?.value)) return ResultCode.notFound;
+    if (present === undefined && this.table.count(owner) >= tenantLimits.parameters) return Refusal.tooManyParameters;
+    this.table.put(owner, { vhost, component, name, value, ...(isChecked && { isChecked }) });
     return ResultCode.ok;
   }
 

@@ -209,12 +209,13 @@ function parseApplied<T>(
 }
 
 function parseParameter(fields: Fields, kind: ParameterCommand['kind']): ParameterCommand | null {
-  const { vhost, component, name, value } = fields;
+  const { vhost, component, name, value, isChecked, expects } = fields;
   const isPlaced = vhost === null ? component === '' : isFullName(vhost) && isFullName(component);
   if (!isPlaced || !isFullName(name)) return null;
   const place = { vhost: vhost as string | null, component: component as string, name };
   if (kind === 'clearParameter') return { kind, ...place };
-  return isJson(value) ? { kind, ...place, value } : null;
+  if (!isJson(value) || (expects !== undefined && !isJson(expects))) return null;
+  return { kind, ...place, value, ...(isChecked === true && { isChecked }), ...(expects !== undefined && { expects }) };
 }
 
 const policyTargets: readonly PolicyTarget[] = [

@@ -230,10 +230,13 @@ export interface ParameterRecord {
   readonly component: string;
   readonly name: string;
   readonly value: JsonValue;
+  /** A node has checked the value and its author (`since.pushes`). Earlier releases store any value, but never this mark. */
+  readonly isChecked?: true;
 }
 
 export type ParameterCommand =
-  | ({ readonly kind: 'setParameter' } & ParameterRecord)
+  /** `expects`: the result is `notFound` unless this is the present value (`since.pushes`). */
+  | ({ readonly kind: 'setParameter'; readonly expects?: JsonValue } & ParameterRecord)
   | ({ readonly kind: 'clearParameter' } & Omit<ParameterRecord, 'value'>);
 
 export interface ParametersView {

@@ -1,8 +1,10 @@
 // Where and as whom a push runs, and how it follows changes.
 
 import { expect, it } from 'vitest';
-import type { JsonObject } from '../../../cluster/index.ts';
+import { KeySealer } from '../../../node/access/access-keys.ts';
 import type { Answer } from '../../../node/bridges/ports.ts';
+import { secretPushFields } from '../../../node/bridges/pushes/definition.ts';
+import { seal } from '../../../node/bridges/sealed.ts';
 import { RecordingBulkhead } from '../../support/bulkhead.ts';
 import { answer, numbers, PushWorld } from '../../support/push-world.ts';
 
@@ -102,22 +104,19 @@ it('waits for requests when its node stops, and returns late ones uncounted', as
   expect(await world.drain('q')).toEqual(['20000', '1']);
 });
 
-it('runs no value that was stored unchecked, changed, or copied to another name', async () => {
+it('runs no value that an earlier release has stored, however well it is sealed', async () => {
   const world = await PushWorld.start();
-  await world.define({ queue: 'dead' });
-  const stored = world.cluster.metadata.parameters.parameter('/', 'push', 'p')!.value as JsonObject;
-  const values = {
-    earlier: { queue: 'q', url: 'http://target.test/', user: 'ann' },
-    copy: stored,
-    p: { ...stored, fields: { ...(stored.fields as JsonObject), queue: 'q' } },
-  };
-  for (const [name, value] of Object.entries(values))
-    await world.change({ kind: 'setParameter', vhost: '/', component: 'push', name, value });
-  await world.run(200);
-  for (const queue of ['q', 'dead']) await world.publish(['a'], {}, queue);
+  const definition = { queue: 'q', url: 'http://target.test/', user: 'ann' };
+  const userUid = world.cluster.metadata.access.user('ann')!.uid;
+  const sealed = (name: string, secret: string) =>
+    seal(new KeySealer(secret), { vhost: '/', component: 'push', name }, { definition, userUid }, secretPushFields);
+  const { isChecked: _, ...forged } = sealed('forged', '');
+  await world.change(forged);
+  await world.change(sealed('foreign', 'another secret'));
+  await world.publish(['a']);
   await world.run(500);
-  expect([world.texts, world.status('copy')?.state]).toEqual([[], 'blocked']);
-  expect(JSON.stringify(stored)).not.toContain('target.test');
+  expect([world.texts, world.status('forged'), world.status('foreign')?.state]).toEqual([[], undefined, 'blocked']);
+  expect(JSON.stringify(forged)).not.toContain('target.test');
 });
 
 it('begins again after an exception, and loses no message', async () => {

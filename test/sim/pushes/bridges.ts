@@ -42,7 +42,7 @@ const options = stretched({ ...bridgeOptions(defaultSettings()), marginMilliseco
 /** The definition needs two headers: `edition`, which no other one has, and `in-flight-max`. */
 export function definePush(name: string, unsealed: Unsealed<PushDefinition>): MetadataCommand {
   const parameter = { vhost: '/', component: pushComponent, name };
-  return { kind: 'setParameter', ...parameter, value: seal(sealer, parameter, unsealed, secretPushFields) };
+  return seal(sealer, parameter, unsealed, secretPushFields);
 }
 
 /** Null: the push is deleted or paused, or its user was deleted. */

@@ -167,17 +167,24 @@ export class PushStore {
     await this.#write(by, push, { definition, userUid: user.uid }, 'definePush');
   }
 
-  /** Keeps the user and the secrets. */
+  /** Keeps the user and the secrets, and undoes no change or deletion of the same moment. */
   async setPaused(by: Author, push: PushName, isPaused: boolean): Promise<void> {
-    const stored = this.open(this.find(push));
+    const present = this.find(push);
+    const stored = this.open(present);
     if (stored === null)
       throw badRequest(
         `push '${push.name}' is sealed with another cluster secret: define it again, or name that secret with cluster.secret.previous`,
       );
     const { paused = false, ...rest } = stored.definition;
     const definition = isPaused ? { ...rest, paused: true } : rest;
-    if (paused !== isPaused)
+    if (paused === isPaused) return;
+    try {
       await this.#write(by, push, { ...stored, definition }, isPaused ? 'pausePush' : 'resumePush');
+    } catch (error) {
+      const isChanged = (this.find(push) ?? present) !== present;
+      if (!(error instanceof BrokerError && error.code === 'not-found' && isChanged)) throw error;
+      await this.setPaused(by, push, isPaused);
+    }
   }
 
   async #write(
@@ -186,11 +193,12 @@ export class PushStore {
     wanted: Opened,
     event: 'definePush' | 'pausePush' | 'resumePush',
   ): Promise<void> {
+    const present = this.find({ vhost, name });
     // Each write restarts the push.
-    if (isDeepStrictEqual(this.open(this.find({ vhost, name })), wanted)) return;
+    if (isDeepStrictEqual(this.open(present), wanted)) return;
     const key = { vhost, component: pushComponent, name };
-    const value = seal(this.#rules.sealer, key, wanted, secretPushFields);
-    await this.#admin.change(by, { kind: 'setParameter', ...key, value });
+    const command = seal(this.#rules.sealer, key, wanted, secretPushFields);
+    await this.#admin.change(by, event === 'definePush' ? command : { ...command, expects: present!.value });
     const { queue, user, url } = wanted.definition;
     const details = { queue, user, origin: new URL(url).origin };
     this.#admin.changes.note(by, { event, vhost, object: name, result: 'ok', details });

@@ -173,7 +173,8 @@ function* parametersIn(
     yield { vhost: policy.vhost, component: 'operator_policy', name: policy.name, value };
   }
   for (const one of metadata.parameters.parameters(vhost))
-    if (one.component !== settingsComponent) yield { ...one, vhost: one.vhost!, ...exported(one) };
+    if (one.component !== settingsComponent)
+      yield { vhost: one.vhost!, component: one.component, name: one.name, ...exported(one) };
 }
 
 /** Writes the fields twice: RabbitMQ reads the default queue type only from `metadata`, and its older releases read the others only beside it. */

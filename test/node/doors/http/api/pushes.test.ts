@@ -78,6 +78,15 @@ describe('a definition', () => {
     expect(await inClear()).toMatchObject(fields);
   });
 
+  it('is not undone by a pause of the same moment, and neither is a deletion', async () => {
+    await put(plain);
+    await Promise.all([put({ ...plain, rate: 5 }), call('POST', 'pushes/%2F/p/pause')]);
+    expect(await shown()).toMatchObject({ rate: 5 });
+    await call('POST', 'pushes/%2F/p/resume');
+    await Promise.all([call('DELETE', 'parameters/push/%2F/p'), call('POST', 'pushes/%2F/p/pause')]);
+    expect(stored()).toBeUndefined();
+  });
+
   it('may have a name of 250 bytes, and headers for the type and the source', async () => {
     const headers = { 'Content-Type': 'text/plain', 'ce-type': 'a', 'ce-source': 'b' };
     expect((await put({ ...plain, headers }, 'ann', 'é'.repeat(125))).status).toBe(201);
