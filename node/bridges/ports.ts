@@ -71,7 +71,7 @@ export interface AwsKey {
 
 /** How the doors for HTTP and SQS show messages, so that a pushed message looks like a received one. */
 export interface Dialects {
-  /** The headers of a raw receive. */
+  /** The headers of a raw receive, and `content-encoding`. */
   rawHeaders(message: LeasedMessage): Headers;
   /** An item of `Records` in Lambda's event. */
   lambdaRecord(queue: QueueRecord, message: LeasedMessage, region?: string): { readonly messageId: string };

@@ -1,10 +1,28 @@
 // Joins what the doors for HTTP and SQS lend to pushes.
 
 import type { Dialects } from '../bridges/ports.ts';
+import { propertiesOf, readKey } from '../message/stored.ts';
+import { propertiesAsJson } from './http/api/properties.ts';
 import { rawHeaders } from './http/messages/raw-headers.ts';
 import { sqsDialect } from './sqs/pushing.ts';
 
-export const createDialects = (...given: Parameters<typeof sqsDialect>): Dialects => ({
-  rawHeaders,
-  ...sqsDialect(...given),
-});
+/** Other values of the property are mostly charsets, which servers refuse as Content-Encoding. */
+const compressions = /^(gzip|deflate|br|zstd)$/i;
+
+export function createDialects(...given: Parameters<typeof sqsDialect>): Dialects {
+  const sqs = sqsDialect(...given);
+  return {
+    ...sqs,
+    rawHeaders(leased) {
+      const properties = propertiesOf(leased.message);
+      const { contentEncoding = '' } = properties;
+      const headers = rawHeaders(leased, properties);
+      return compressions.test(contentEncoding) ? { ...headers, 'content-encoding': contentEncoding } : headers;
+    },
+    lambdaRecord(queue, leased, region) {
+      const { exchange, routingKey } = readKey(leased.message);
+      const properties = propertiesAsJson(propertiesOf(leased.message));
+      return { ...sqs.lambdaRecord(queue, leased, region), warren: { exchange, routing_key: routingKey, properties } };
+    },
+  };
+}

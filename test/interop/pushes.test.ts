@@ -99,7 +99,7 @@ describe.skipIf(isMissing('handlers of pushes', python('-c', 'import standardweb
     await push('größe 1', at('/event'));
     await expect
       .poll(() => told('event'))
-      .toEqual([['warren.message', '/queues/%2F/gr%C3%B6%C3%9Fe%201', 'größe 1', { width: 3 }]]);
+      .toEqual([['warren.message', '/queues/gr%C3%B6%C3%9Fe%201?vhost=/', 'größe 1', { width: 3 }]]);
   });
 
   it("Standard Webhooks' library accepts both keys of a push, and no other", async () => {

@@ -35,8 +35,8 @@ export class Formats {
     this.#headers = Object.fromEntries(Object.entries(terms.headers).map(([key, text]) => [key.toLowerCase(), text]));
     this.#keys = terms.keys.map((key) => Buffer.from(key.replace(/^whsec_/, ''), 'base64'));
     this.#idStart = `${digest(run.node.cluster.clusterId, 8)}-${uid}`;
-    // CloudEvents' binding for HTTP encodes the percent signs of a URI once more.
-    this.#source = `/queues/${encode(vhost)}/${encode(name)}`.replaceAll('%', '%25');
+    // Most SDKs do not decode headers, so the usual names must need no encoding.
+    this.#source = headerValue(`/queues/${encode(name)}?vhost=${encode(vhost).replaceAll('%2F', '/')}`);
   }
 
   compose(messages: readonly LeasedMessage[]): Composed | Unsendable {
@@ -57,7 +57,7 @@ export class Formats {
       ...raw,
     };
     const { routingKey } = readKey(leased.message);
-    if (routingKey !== '') headers['ce-subject'] = encode(routingKey);
+    if (routingKey !== '') headers['ce-subject'] = headerValue(routingKey);
     return { post: this.#sign(id, headers, bodyOf(leased.message)), ids: [id] };
   }
 
@@ -113,3 +113,6 @@ const digest = (text: string, digits: number): string =>
 
 /** Half of a surrogate pair would make `encodeURIComponent` throw. */
 const encode = (name: string): string => encodeURIComponent(name.replace(/\p{Surrogate}/gu, '\ufffd'));
+
+/** CloudEvents' binding for HTTP, 3.1.3.2: spaces, quotes, percent signs and all beyond printable ASCII are encoded. */
+const headerValue = (text: string): string => text.replace(/[^!#$&-~]+/g, encode);

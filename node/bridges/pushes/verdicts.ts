@@ -32,7 +32,7 @@ const none: ReadonlySet<number> = new Set();
 const hints = {
   forbidden: 'change the address, or the setting bridges.allow on every node',
   unreached: 'start the target, or correct its address',
-  unanswered: "see the target's log; raise the timeout if it needs more time",
+  unanswered: "see the target's log; raise the timeout if it needs more time, or lower the concurrency to its workers",
 };
 
 /** `now`: milliseconds since 1970. */
@@ -87,6 +87,7 @@ function failuresOfFunction({ headers, body }: Answered, ids: readonly string[])
   } catch {
     return 'the answer is neither JSON nor empty';
   }
+  if (text.startsWith('"') && text.includes('itemIdentifier')) return 'batchItemFailures is encoded as JSON twice';
   // Lambda's emulator sets no header.
   if (typeof result.errorType === 'string') return 'the function has failed';
   const named = fieldOf(result, 'batchItemFailures', 'BatchItemFailures') ?? [];

@@ -20,6 +20,7 @@ it.each<[unknown, number[]]>([
   [{ batchItemFailures: [{ id: 'b' }] }, [0, 1]],
   [{ batchItemFailures: [null] }, [0, 1]],
   [{ batchItemFailures: 'b' }, [0, 1]],
+  [JSON.stringify('{"batchItemFailures": [{"itemIdentifier": "b"}]}'), [0, 1]],
   [{ errorType: 'ValueError' }, [0, 1]],
   ['{"batchItemFailures": [', [0, 1]],
 ])('the body %j fails %j', (body, failed) => {

@@ -8,8 +8,10 @@ import { propertiesHeader } from './incoming.ts';
 import { idOf } from './message-id.ts';
 
 /** `handle` is empty for a record of a stream. */
-export function rawHeaders({ handle, place, message, redelivered, failures, receives }: LeasedMessage) {
-  const properties = propertiesOf(message);
+export function rawHeaders(
+  { handle, place, message, redelivered, failures, receives }: LeasedMessage,
+  properties = propertiesOf(message),
+) {
   const { contentType = '' } = properties;
   return {
     'content-type': /^[\x20-\x7e]+$/.test(contentType) ? contentType : 'application/octet-stream',
