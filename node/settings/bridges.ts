@@ -31,9 +31,9 @@ export const bridgeSettings = {
     'longest time between two requests to a target that is down',
   ),
   'bridges.probe.depth': integer(
-    32,
+    1_024,
     1,
-    1_000,
+    2_000,
     'messages at the front of a queue among which these requests take turns',
   ),
   'bridges.retry.after.milliseconds.max': integer(

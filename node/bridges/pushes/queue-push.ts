@@ -21,6 +21,7 @@ const waitMilliseconds = 3_600_000;
 /** Receives that wait together. Their messages are in memory before the budget can count them. */
 const aheadMax = 64;
 const aheadBytesMax = 16 * 1024 * 1024;
+const shallowDepth = 16;
 
 /** A settlement that fails needs nothing more: the lease runs out. */
 const nothing = () => {};
@@ -35,7 +36,9 @@ export class QueuePush implements Work {
   /** How many receives may wait. It grows while messages are small. */
   #ahead = 1;
   /** Messages that are held while one is chosen for a probe. */
-  #candidates: LeasedMessage[] = [];
+  readonly #candidates: LeasedMessage[] = [];
+  /** How many messages the next probe holds. It shrinks as messages pass. */
+  #depth = shallowDepth;
   /** Receives whose dead letters are being moved. */
   #redrives = 0;
   #isStopping = false;
@@ -101,19 +104,39 @@ export class QueuePush implements Work {
     });
   }
 
-  /** The first messages may be the cause of the outage: looks behind them, and sends the one that was not tried for longest. */
-  #probe([message]: Messages): void {
-    const [candidates, suspects] = [this.#candidates, this.#suspects];
-    if (message !== undefined) {
-      candidates.push(message);
-      const isSuspect = this.#target.needsOtherMessage && suspects.metAt(message) > 0;
-      const hasRoom = candidates.length < this.#run.node.options.probeDepth && bytesOf(candidates) < aheadBytesMax;
-      if (isSuspect && hasRoom) return this.#receive(1, 0, (got) => this.#probe(got));
-    }
-    this.#candidates = [];
-    candidates.sort((a, b) => suspects.metAt(a) - suspects.metAt(b));
-    this.#release(candidates.slice(1));
-    this.#send(candidates.slice(0, 1));
+  /** The first messages may be the cause of the outage: each probe looks further behind them. */
+  #probe(first: Messages): void {
+    if (first.length === 0 || !this.#target.needsOtherMessage) return this.#send(first);
+    const { node, budget } = this.#run;
+    const mayGoDeep = this.#depth > shallowDepth && budget.takeDeepLook(node.clock.now());
+    const depth = Math.min(mayGoDeep ? this.#depth : shallowDepth, node.options.probeDepth);
+    this.#depth = Math.min(4 * this.#depth, node.options.probeDepth);
+    this.#candidates.push(...first);
+    this.#lookBehind(depth);
+  }
+
+  /** Receives each message by itself, so that it is the first one of its ordered group. */
+  #lookBehind(depth: number): void {
+    const candidates = this.#candidates;
+    const { length } = candidates;
+    const fitting = Math.floor((length * aheadBytesMax) / bytesOf(candidates));
+    const wanted = Math.min(depth, fitting, 2 * length, length + aheadMax);
+    if (wanted <= length) return this.#sendCandidate();
+    let awaited = wanted - length;
+    for (let asked = length; asked < wanted && !this.#isStopping; asked++)
+      this.#receive(1, 0, (got) => {
+        candidates.push(...got);
+        if (--awaited === 0) this.#lookBehind(candidates.length < wanted ? 0 : depth);
+      });
+  }
+
+  /** Sends the last message that has met no outage, or else the one that was not tried for longest. */
+  #sendCandidate(): void {
+    const candidates = this.#candidates.splice(0);
+    const times = candidates.map((message) => this.#suspects.metAt(message));
+    const chosen = candidates.splice(times.lastIndexOf(Math.min(...times)), 1);
+    this.#release(candidates);
+    this.#send(chosen);
   }
 
   #send(received: Messages): void {
@@ -163,6 +186,7 @@ export class QueuePush implements Work {
     this.#retry(failed);
     target.tally(verdict.kind === 'judged' ? others.length : 0, failed.length);
     if (verdict.kind === 'judged') {
+      this.#depth = Math.max(shallowDepth, this.#depth - others.length);
       for (const message of others) {
         suspects.passed(request, message);
         this.#accept(this.#leaseOf(message));

@@ -3,7 +3,7 @@
 //   up ──outage──► down: one probe at a time, after growing delays ──any verdict on messages──► up
 //
 // After a probe the requests in flight grow by one with each answer. That spares a target that has just started, and a message that ends its handler
-// takes few others with it.
+// takes few others with it. Each timeout takes one away, because a target with few workers lets requests wait, and runs them all the same.
 //
 // State owned: the requests in flight, the outage, and what the rate still allows.
 
@@ -19,6 +19,8 @@ import { judge, type Outage, type Verdict } from './verdicts.ts';
 type Done = (verdict: Verdict | null, count: number) => void;
 
 const firstProbeMilliseconds = 100;
+/** What a slow answer gives back of the request that a timeout has taken. */
+const slowGrowth = 1 / 16;
 const budgetLookMilliseconds = 100;
 /** Requests of this time may go together, because each waits for a commit first. */
 const burstMilliseconds = 40;
@@ -33,9 +35,11 @@ export class Target {
   /** Functions that abort the requests in flight. */
   readonly #flights = new Set<() => void>();
   #window: number;
+  /** What timeouts have left of the concurrency. */
+  #ceiling: number;
   #probes = 0;
   #downAt = 0;
-  /** How long the last outage took, if another message than the first has ended it, and no answer has come since. */
+  /** How long the last outage took, if another message than the first has ended it, and no message has been judged since. */
   #downMilliseconds = 0;
   #isProbing = false;
   #notBefore = Number.NEGATIVE_INFINITY;
@@ -49,7 +53,7 @@ export class Target {
     this.#terms = terms;
     this.#formats = new Formats(run, terms);
     this.#wake = wake;
-    this.#window = terms.concurrency;
+    this.#window = this.#ceiling = terms.concurrency;
   }
 
   get inFlight(): number {
@@ -85,6 +89,7 @@ export class Target {
     if (typeof composed === 'string') return this.#refuse(composed, done);
     const { post, ids } = composed;
     const isProbe = this.outage !== null;
+    const sentAt = clock.now();
     const count = (change: 1 | -1) => {
       budget.count(change, post.body.length);
       progress.inFlight += change;
@@ -103,6 +108,7 @@ export class Target {
         const at = clock.wall();
         const verdict = judge(answer, composed, at);
         progress.lastAnswer = { at, status: answer.kind === 'answered' ? answer.status : null, text: verdict.text };
+        this.#resize(verdict, (clock.now() - sentAt) / post.timeoutMilliseconds);
         if (verdict.kind === 'judged') this.#goUp(isProbe);
         done(verdict, ids.length);
       });
@@ -140,6 +146,7 @@ export class Target {
     const { progress } = this.#run;
     progress.delivered += delivered;
     progress.failed += failed;
+    if (failed > 0) this.#downMilliseconds = 0;
     progress.failedInRow = delivered > 0 ? 0 : progress.failedInRow + failed;
   }
 
@@ -152,8 +159,16 @@ export class Target {
     for (const abort of [...this.#flights]) abort();
   }
 
+  /** `share`: the part of its timeout that the request has taken. */
+  #resize({ kind }: Verdict, share: number): void {
+    const isJudged = kind === 'judged';
+    if (isJudged) this.#ceiling = Math.min(this.#terms.concurrency, this.#ceiling + (share < 0.1 ? 1 : slowGrowth));
+    // A second request must stay possible beside a message that always times out.
+    else if (share > 0.5 && this.#ceiling >= 3) this.#ceiling--;
+    this.#window = Math.min(Math.floor(this.#ceiling), this.#window + (isJudged ? 1 : 0));
+  }
+
   #goUp(isProbe: boolean): void {
-    this.#window = Math.min(this.#terms.concurrency, this.#window + 1);
     this.#downMilliseconds = 0;
     if (this.outage === null) return;
     const now = this.#run.node.clock.now();

@@ -153,6 +153,26 @@ describe('a target that is down', () => {
     expect(await world.drain('dead')).toEqual(['37']);
   });
 
+  it.each([timedOut, answer(502)])('is told from a long row of messages that cause $kind', async (outage) => {
+    const world = await PushWorld.start(limited(0));
+    world.handler = ({ text }) => (Number(text) < 70 ? outage : answer(200));
+    await world.publish(numbers(400));
+    await world.define();
+    await world.until(() => world.depth === 0, 200_000);
+    expect((await world.drain('dead')).sort()).toEqual(numbers(70).sort());
+  });
+
+  it('gets fewer requests at a time if they wait in its backlog until their time is over', async () => {
+    const world = await PushWorld.start();
+    let freeAt = 0;
+    world.milliseconds = ({ at }) => Math.min(3_000, (freeAt = Math.max(freeAt, at) + 500) - at);
+    world.handler = ({ at }) => (world.memory.clock.now() - at >= 2_999 ? timedOut : answer(200));
+    await world.publish(numbers(100));
+    await world.define({ timeout: 3 });
+    await world.until(() => world.depth === 0, 200_000);
+    expect(world.seen.length).toBeLessThan(135);
+  });
+
   it('loses only the message that ends its handler', async () => {
     const world = await PushWorld.start(limited(1));
     let endedAt = Number.NEGATIVE_INFINITY;
@@ -178,7 +198,22 @@ describe('a target that is down', () => {
   });
 });
 
+it('names a compression as Content-Encoding, but not the charsets that Celery puts there', async () => {
+  const world = await PushWorld.start();
+  for (const contentEncoding of ['gzip', 'utf-8']) await world.publish(['a'], { contentEncoding });
+  await world.define();
+  expect(world.seen.map(({ headers }) => headers['content-encoding'])).toEqual(['gzip', undefined]);
+});
+
 describe('the format lambda', () => {
+  it('keeps the routing key and the properties, for which SQS has no fields', async () => {
+    const world = await PushWorld.start();
+    await world.publish(['a'], { correlationId: 'c', headers: { 'x-flag': true } });
+    await world.define({ format: 'lambda' });
+    const properties = { correlation_id: 'c', headers: { 'x-flag': true } };
+    expect(world.seen[0]!.records).toMatchObject([{ warren: { routing_key: 'q', properties } }]);
+  });
+
   it('tries only the messages that the function names', async () => {
     const world = await PushWorld.start(limited(1));
     world.handler = (request) => failing(request, '1', '3');
