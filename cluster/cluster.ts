@@ -471,8 +471,8 @@ class NodeCluster implements Cluster {
   awaitStream(group: number, uid: number, from: number, readable: () => void, isolation?: Isolation): () => void {
     return this.#host.streams.awaitStream(group, uid, from, readable, isolation);
   }
-  storeStreamPlace(group: number, uid: number, name: string, next: number): void {
-    this.#host.streams.storeStreamPlace(group, uid, name, next);
+  storeStreamPlace(group: number, uid: number, name: string, next: number, flags?: number): void {
+    this.#host.streams.storeStreamPlace(group, uid, name, next, flags);
   }
   sendStreamPlaces(): void {
     this.#host.streams.sendStreamPlaces();

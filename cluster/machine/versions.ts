@@ -214,7 +214,7 @@ export const since = {
   transactions: 25,
   /** `rows` of a consumer group, and 2^30 versions of a group in one term. */
   groupRows: 26,
-  /** Parameters of the component `push`, which an earlier release would not run where it leads; `isChecked` and `expects` of `setParameter`. */
+  /** Parameters of the component `push`, which an earlier release would not run where it leads; `isChecked` and `expects` of `setParameter`; `PlaceFlag.onward`. */
   pushes: 27,
 } as const;
 export type Novelty = keyof typeof since;

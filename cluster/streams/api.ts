@@ -151,8 +151,9 @@ export interface Streams {
   /**
    * Stores that a named reader has acknowledged everything before offset `next`. Places of a reader that come faster than once a second are joined, and the last
    * one counts. A place never moves backwards by an older request. At most 255 bytes of name. To begin anew, a reader names an offset in `readStream`.
+   * `flags`: of `PlaceFlag`.
    */
-  storeStreamPlace(group: number, uid: number, name: string, next: number): void;
+  storeStreamPlace(group: number, uid: number, name: string, next: number, flags?: number): void;
   /** Gives the places that wait to their pipes now. */
   sendStreamPlaces(): void;
 }

@@ -94,6 +94,7 @@ interface Place {
   readonly group: number;
   readonly uid: number;
   readonly name: Buffer;
+  readonly flags: number;
   next: number;
 }
 
@@ -345,11 +346,11 @@ export class StreamService implements Streams {
     return this.#waiters.wait(group, { kind: this.#seesAll(isolation) ? 'awaitAll' : 'await', uid, from }, readable);
   }
 
-  storeStreamPlace(group: number, uid: number, name: string, next: number): void {
+  storeStreamPlace(group: number, uid: number, name: string, next: number, flags = 0): void {
     const key = `${group}/${uid}/${name}`;
     const place = this.#places.get(key);
     if (place !== undefined) place.next = next;
-    else this.#places.set(key, { group, uid, name: Buffer.from(name).subarray(0, 255), next });
+    else this.#places.set(key, { group, uid, name: Buffer.from(name).subarray(0, 255), flags, next });
   }
 
   // ---- what the host tells ----
@@ -388,7 +389,8 @@ export class StreamService implements Streams {
   sendStreamPlaces(): void {
     const { clock, pipe } = this.#context;
     this.#placesAt = clock.now() + placesMilliseconds;
-    for (const { group, uid, name, next } of this.#places.values()) pipe(group).place(this, uid, name, next);
+    for (const { group, uid, name, next, flags } of this.#places.values())
+      pipe(group).place(this, uid, name, next, flags);
     this.#places.clear();
   }
 

@@ -220,7 +220,7 @@ export interface ReceiveRequest {
   readonly waitMilliseconds: number;
   /** How long the messages are leased: at least 1, and at most `leaseMillisecondsMax` (`consume/timed-leases.ts`). */
   readonly leaseMilliseconds: number;
-  /** For a client that is there between its requests: until it closes, the queue counts it as a consumer, and does not expire. */
+  /** For a client that is there between its requests: until it closes, the queue counts it as a consumer, and does not expire. `bytesMax` counts properties too. */
   readonly client?: { readonly isOpen: boolean };
 }
 export interface ReadRequest {
@@ -339,6 +339,8 @@ export interface ConsumeRequest {
    * with the same lease ordinals; if the earlier one still exists, it is cancelled. Takes a subscriber's session, acknowledgements and a prefetch.
    */
   readonly isLasting?: boolean;
+  /** For a named reader that may overlap with its successor: it never lowers the stream's place for its name. */
+  readonly isOnward?: boolean;
 }
 export interface Consuming {
   readonly consumer: number;

@@ -576,6 +576,8 @@ export class StreamMachine implements Machine {
       case CommandKind.place: {
         const { stream: uid, name, next, flags } = readPlace(payload, at);
         const isFirst = (flags & PlaceFlag.first) !== 0 && isInForce('firstPlaces', this.#version);
+        const isOnward = (flags & PlaceFlag.onward) !== 0 && isInForce('pushes', this.#version);
+        if (isOnward && next < (streams.get(uid)?.places?.get(name) ?? 0)) return ResultCode.ok;
         streams.get(uid)?.[isFirst ? 'storeFirstPlace' : 'storePlace'](name, next, this.#bounds.placesMax);
         return ResultCode.ok;
       }

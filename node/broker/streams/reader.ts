@@ -42,6 +42,8 @@ export interface ReaderTerms {
   readonly filter: StreamFilter | null;
   /** The name under which the stream keeps the reader's place; null: none. */
   readonly name: string | null;
+  /** `PlaceFlag`s with which it is stored. */
+  readonly placeFlags: number;
 }
 
 export class StreamReader {
@@ -147,8 +149,9 @@ export class StreamReader {
   }
 
   #storePlace(): void {
-    const { name, queue } = this.#terms;
-    if (name !== null) this.#broker.cluster.storeStreamPlace(queue.shard, queue.uid, name, this.acknowledgedTo!);
+    const { name, queue, placeFlags } = this.#terms;
+    if (name !== null)
+      this.#broker.cluster.storeStreamPlace(queue.shard, queue.uid, name, this.acknowledgedTo!, placeFlags);
   }
 
   close(): void {

@@ -2,7 +2,7 @@
 //
 // State owned: the channel's readers, and the pause after work that others wait for.
 
-import type { Arguments, QueueRecord, StreamStart, Timer } from '../../../cluster/index.ts';
+import { type Arguments, PlaceFlag, type QueueRecord, type StreamStart, type Timer } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { ChannelEvents, ConsumeRequest, ConsumerFigures, Consuming, HeldSettlement, Reply } from '../api.ts';
 import type { BrokerContext, SessionContext } from '../context.ts';
@@ -68,7 +68,8 @@ export class StreamReaders {
       if (refused !== null) return fail(refused);
       const { start, filter, name } = wanted;
       const skipTo = typeof start === 'number' ? start : 0;
-      const terms = { queue, from, skipTo, prefetch: request.prefetch, filter, name };
+      const placeFlags = request.isOnward === true ? PlaceFlag.onward : 0;
+      const terms = { queue, from, skipTo, prefetch: request.prefetch, filter, name, placeFlags };
       const reader = new StreamReader(this.#session, this.#events, terms, () => this.pump());
       this.#readers.set(reader.number, reader);
       streamReaders.add(reader);
