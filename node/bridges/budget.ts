@@ -1,6 +1,6 @@
 // Bounds the sockets and the memory that the requests of all bridges take in one process.
 //
-// State owned: the number and the bytes of the requests in flight; the time of the last deep look.
+// State owned: the number and the bytes of the requests in flight; the bytes that were read ahead; the time of the last deep look.
 
 import type { BridgeOptions } from './ports.ts';
 
@@ -10,6 +10,9 @@ export class Budget {
   readonly #options: BridgeOptions;
   #requests = 0;
   #bytes = 0;
+  /** Records that were read ahead, by their sessions. They count apart, because a target that is down keeps them for long. */
+  readonly #held = new Map<object, number>();
+  #heldBytes = 0;
   #lookedAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: BridgeOptions) {
@@ -21,6 +24,17 @@ export class Budget {
     const { requestsMax, bytesMax } = this.#options;
     const share = inFlight === 0 ? 1 : 0.5;
     return this.#requests < requestsMax * share && this.#bytes < bytesMax * share;
+  }
+
+  get mayReadAhead(): boolean {
+    return this.#heldBytes < this.#options.bytesMax / 2;
+  }
+
+  /** `bytes`: all that the session holds now. */
+  hold(session: object, bytes: number): void {
+    this.#heldBytes += bytes - (this.#held.get(session) ?? 0);
+    if (bytes === 0) this.#held.delete(session);
+    else this.#held.set(session, bytes);
   }
 
   /** Whether a probe may lease many messages now. One outage can make all pushes want that. */

@@ -175,6 +175,7 @@ export class Runner {
     if (this.#running !== running) return;
     this.#running = null;
     running.session.close();
+    this.#budget.hold(running.session, 0);
     this.#begin();
   }
 

@@ -46,16 +46,18 @@ export function composeMessage(
 /**
  * Returns the publish that moves a stored message to this queue: to no other one that its headers name, and never as a repeat. `user`: who the message is
  * from if it does not say so. Its user id was checked when it was published. `hidden`: a header with keys for its next dead letter, in place of BCC.
+ * `strip` removes the properties that must not follow it.
  */
 export function composeMove(
   stored: StoredMessage,
   queue: string,
   user: string,
   hidden: Note,
+  strip = withoutRetention,
 ): PublishRequest | BrokerError {
   const { properties, body } = readStored(stored);
   // As bytes, because fields round numbers of 64 bits, and forget the types of small ones.
-  const bytes = withoutRetention(Buffer.from(stored.payload.subarray(stored.propertiesStart, stored.bodyStart)));
+  const bytes = strip(Buffer.from(stored.payload.subarray(stored.propertiesStart, stored.bodyStart)));
   const message = { exchange: '', routingKey: queue, mandatory: true, properties: bytes, body };
   const composed = composeMessage(message, properties.userId ?? user);
   if (composed instanceof BrokerError) return composed;

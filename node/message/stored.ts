@@ -15,6 +15,10 @@ export interface ReadMessage {
 export const bodyBytesOf = ({ bodyStart, bodyEnd, before }: StoredMessage): number =>
   before.reduce((sum, { length }) => sum + length, bodyEnd - bodyStart);
 
+/** Bytes of the key, the properties and the body. */
+export const storedBytesOf = (message: StoredMessage): number =>
+  bodyBytesOf(message) + message.bodyStart - message.keyStart;
+
 /** The whole body. Copied only if it is in parts. */
 export function bodyOf({ payload, bodyStart, bodyEnd, before }: StoredMessage): Buffer {
   const last = payload.subarray(bodyStart, bodyEnd);

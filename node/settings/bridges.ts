@@ -20,7 +20,12 @@ export const bridgeSettings = {
     100_000,
     'requests that all pushes of a process have in flight; half of them are kept for pushes that have none',
   ),
-  'bridges.bytes.max': bytes(512 * MiB, KiB, 64 * GiB, 'bodies of these requests together, shared in the same way'),
+  'bridges.bytes.max': bytes(
+    256 * MiB,
+    KiB,
+    64 * GiB,
+    'bodies of these requests together, shared in the same way; pushes of streams read up to half as much ahead, and always one record each',
+  ),
   'bridges.event.bytes.max': bytes(6_000_000, KiB, 32 * MiB, 'largest request of the format lambda'),
   'bridges.answer.bytes.max': bytes(MiB, KiB, 8 * MiB, "most that is read of a target's answer"),
   'bridges.margin.milliseconds': integer(5_000, 100, 600_000, 'a push leases messages for its timeout and this time'),

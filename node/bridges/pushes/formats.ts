@@ -15,6 +15,10 @@ export interface Composed {
 /** Why no request can have the first message. */
 export type Unsendable = string;
 
+/** The properties of a request are decoded in one turn, which can take 0.1 ms for each KiB. */
+const decodedBytesMax = 256 * 1024;
+const propertiesBytesOf = ({ message }: LeasedMessage): number => message.bodyStart - message.propertiesStart;
+
 const [eventStart, eventEnd] = ['{"Records":[', ']}'];
 
 export class Formats {
@@ -46,8 +50,8 @@ export class Formats {
   #plain(leased: LeasedMessage): Composed | Unsendable {
     const { dialects, options } = this.#run.node;
     const id = this.#idOf(leased);
-    const raw = dialects.rawHeaders(leased);
-    if (Object.values(raw).some(({ length }) => length > options.propertiesBytesMax))
+    const raw = propertiesBytesOf(leased) > 2 * options.propertiesBytesMax ? null : dialects.rawHeaders(leased);
+    if (raw === null || Object.values(raw).some(({ length }) => length > options.propertiesBytesMax))
       return `the properties of a message take more than ${options.propertiesBytesMax} bytes as a header (http.raw.properties.bytes.max)`;
     const headers: Record<string, string> = {
       'ce-specversion': '1.0',
@@ -67,8 +71,10 @@ export class Formats {
     const ids: string[] = [];
     const records: string[] = [];
     let room = eventBytesMax - eventStart.length - eventEnd.length;
+    let decodedBytes = 0;
     for (const leased of messages) {
-      if (bodyBytesOf(leased.message) > room) break;
+      decodedBytes += propertiesBytesOf(leased);
+      if (bodyBytesOf(leased.message) > room || (decodedBytes > decodedBytesMax && ids.length > 0)) break;
       const record = node.dialects.lambdaRecord(queue, leased, this.#terms['aws-region']);
       const text = JSON.stringify(record);
       room -= Buffer.byteLength(text) + 1;

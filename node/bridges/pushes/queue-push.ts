@@ -8,7 +8,7 @@
 // sent at once, so no lease runs out here.
 
 import type { LeasedMessage, LeaseName } from '../../broker/api.ts';
-import { bodyBytesOf } from '../../message/stored.ts';
+import { storedBytesOf } from '../../message/stored.ts';
 import type { Run, Work } from '../work.ts';
 import type { PushTerms } from './definition.ts';
 import { Suspects } from './suspects.ts';
@@ -25,7 +25,7 @@ const shallowDepth = 16;
 
 /** A settlement that fails needs nothing more: the lease runs out. */
 const nothing = () => {};
-const bytesOf = (messages: Messages): number => messages.reduce((sum, { message }) => sum + bodyBytesOf(message), 0);
+const bytesOf = (messages: Messages): number => messages.reduce((sum, { message }) => sum + storedBytesOf(message), 0);
 
 export class QueuePush implements Work {
   readonly #run: Run;

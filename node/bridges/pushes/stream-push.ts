@@ -6,7 +6,7 @@
 // State owned: the records that were read and not settled. Invariant: the reader's place is never beyond a record that neither the target nor the
 // dead-letter queue has.
 
-import type { Timer } from '../../../cluster/index.ts';
+import { isStream, type Timer } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerChannel, LeasedMessage, StoredMessage } from '../../broker/api.ts';
 import { hiddenAfterMove } from '../../broker/hidden-headers.ts';
@@ -14,7 +14,8 @@ import { offsetArgument } from '../../broker/streams/offsets.ts';
 import { trackingArgument } from '../../broker/streams/readers.ts';
 import { noQueue } from '../../broker/topology/topology.ts';
 import { composeMove } from '../../message/outgoing.ts';
-import { bodyBytesOf } from '../../message/stored.ts';
+import { withoutExpiration } from '../../message/properties.ts';
+import { storedBytesOf } from '../../message/stored.ts';
 import type { Run, Work } from '../work.ts';
 import { type PushTerms, readerOf } from './definition.ts';
 import { Target } from './target.ts';
@@ -26,7 +27,7 @@ interface Pending {
   failures: number;
 }
 
-/** Records that are read ahead, unless a batch has more. */
+/** The reader sizes its reads by the prefetch. */
 const prefetchMin = 64;
 
 export class StreamPush implements Work {
@@ -37,6 +38,8 @@ export class StreamPush implements Work {
   #reader = 0;
   readonly #pending = new Set<Pending>();
   #bytes = 0;
+  /** Halved by an outage that the size of a batch may have caused. */
+  #batch: number;
   /** The offset that comes next, unless the stream has a gap. */
   #expected = 0;
   #isPumpDue = false;
@@ -50,12 +53,18 @@ export class StreamPush implements Work {
   constructor(run: Run, terms: PushTerms) {
     this.#run = run;
     this.#terms = terms;
+    this.#batch = terms.batch;
     this.#target = new Target(run, terms, () => this.#pump());
   }
 
   start(): void {
-    const { session, queue, name, node, fail, report } = this.#run;
-    const hasRoom = () => this.#bytes < node.options.eventBytesMax;
+    const { session, queue, name, node, budget, fail, report } = this.#run;
+    const hasRoom = () => {
+      const { size } = this.#pending;
+      return (
+        size === 0 || (size < this.#terms.batch && this.#bytes < node.options.eventBytesMax && budget.mayReadAhead)
+      );
+    };
     const channel = session.openChannel({
       get canDeliver() {
         return hasRoom();
@@ -71,7 +80,7 @@ export class StreamPush implements Work {
     this.#channel = channel;
     const { offset, batch } = this.#terms;
     const request = {
-      ...{ queue: queue.name, tag: readerOf(name), noAck: false, exclusive: false },
+      ...{ queue: queue.name, tag: readerOf(name), noAck: false, exclusive: false, isOnward: true },
       prefetch: Math.max(prefetchMin, 2 * batch),
       arguments: { [offsetArgument]: offset, [trackingArgument]: true },
     };
@@ -100,7 +109,7 @@ export class StreamPush implements Work {
     if (offset > this.#expected) this.#countSkipped(this.#expected, offset);
     this.#expected = offset + 1;
     this.#pending.add({ offset, message, failures: 0 });
-    this.#bytes += bodyBytesOf(message);
+    this.#run.budget.hold(this.#run.session, (this.#bytes += storedBytesOf(message)));
     if (this.#isPumpDue) return;
     this.#isPumpDue = true;
     // The records of one turn make a batch.
@@ -132,8 +141,11 @@ export class StreamPush implements Work {
     if (first === undefined || this.#delay !== null || this.#published !== null) return;
     if (this.#target.room() === 0) return;
     const isAlone = first.failures > 0 || this.#target.outage !== null;
-    const records = isAlone ? [first] : [...this.#pending].slice(0, this.#terms.batch);
+    const records = isAlone ? [first] : [...this.#pending].slice(0, this.#batch);
     this.#target.send(records.map(asMessage), (verdict, count) => {
+      if (verdict?.kind === 'judged')
+        this.#batch = Math.min(this.#terms.batch, this.#batch + Math.ceil(this.#batch / 8));
+      else if (verdict?.isDoubtful === true && count > 1) this.#batch = Math.floor(count / 2);
       if (verdict?.kind === 'outage') this.#target.goDown(verdict);
       else if (verdict !== null) this.#judge(records.slice(0, count), verdict);
       this.#pump();
@@ -167,9 +179,13 @@ export class StreamPush implements Work {
   }
 
   #publish({ message }: Pending, target: string): void {
-    const { session, queue, principal } = this.#run;
+    const { node, session, queue, principal } = this.#run;
+    const { metadata } = node.cluster;
+    const shard = metadata.queue(queue.vhost, target)?.shard;
+    // Two pushes could hand a record to each other without an end.
+    if (shard !== undefined && isStream(metadata, shard)) return this.#published?.('it is a stream');
     const hidden = hiddenAfterMove({ ...message, flags: 0 }, queue.name, target);
-    const request = composeMove(message, target, principal.user, hidden);
+    const request = composeMove(message, target, principal.user, hidden, (bytes) => withoutExpiration(bytes).rest);
     session.received();
     const result = request instanceof BrokerError ? request : this.#channel!.publish(request, ++this.#lastTag);
     if (result !== 'routed') this.#published?.(result === 'unroutable' ? 'there is no such queue' : result.detail);
@@ -184,7 +200,7 @@ export class StreamPush implements Work {
 
   #settle(record: Pending): void {
     this.#pending.delete(record);
-    this.#bytes -= bodyBytesOf(record.message);
+    this.#run.budget.hold(this.#run.session, (this.#bytes -= storedBytesOf(record.message)));
     if (record.failures > 0) this.#run.report(null);
     if (this.#run.session.isOpen) this.#channel!.settle('accept', this.#reader, record.offset + 1, 1);
   }

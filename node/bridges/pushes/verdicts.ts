@@ -89,7 +89,11 @@ function failuresOfFunction({ headers, body }: Answered, ids: readonly string[])
   }
   if (text.startsWith('"') && text.includes('itemIdentifier')) return 'batchItemFailures is encoded as JSON twice';
   // Lambda's emulator sets no header.
-  if (typeof result.errorType === 'string') return 'the function has failed';
+  if (
+    typeof result.errorType === 'string' ||
+    (typeof result.errorMessage === 'string' && Object.keys(result).length === 1)
+  )
+    return 'the function has failed';
   const named = fieldOf(result, 'batchItemFailures', 'BatchItemFailures') ?? [];
   if (!Array.isArray(named)) return 'batchItemFailures is no list';
   const failedIds = new Set(named.map((item) => fieldOf(item, 'itemIdentifier', 'ItemIdentifier')));

@@ -19,13 +19,14 @@ import {
   type Timer,
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
-import { bodyBytesOf } from '../../message/stored.ts';
+import { bodyBytesOf, storedBytesOf } from '../../message/stored.ts';
 import type { LeasedMessage, ReceiveRequest, Reply } from '../api.ts';
 import type { BrokerContext } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import { notReceived } from '../topology/stream-refusals.ts';
 import { noQueue, unavailable } from '../topology/topology.ts';
 import { writeHandle } from './handles.ts';
+import { ReadingLine } from './reading-line.ts';
 
 /** A message that the shard has leased, by its place in the log. */
 interface ReceivedLease {
@@ -96,6 +97,8 @@ export class Receiver {
   #gotTo = 0;
   /** Messages of this turn that no request waited for. */
   #unwanted: ReceivedLease[] = [];
+  readonly #line = new ReadingLine<Receive>((receive) => this.#read(receive));
+  #isLineDue = false;
 
   constructor(
     broker: BrokerContext,
@@ -170,7 +173,8 @@ export class Receiver {
       this.#tellGrant();
       this.#release(unwanted);
     } else this.#grant();
-    for (const receive of got) this.#read(receive);
+    if (this.clients.size > 0) this.#line.advance(got);
+    else for (const receive of got) this.#read(receive);
     this.#watchIdle();
   }
 
@@ -192,7 +196,7 @@ export class Receiver {
   /** Drops all requests, because the node's sessions have ended. */
   abandon(): void {
     this.isEnding = true;
-    for (const receive of [...this.#waiting, ...this.#got]) {
+    for (const receive of [...this.#waiting, ...this.#got, ...this.#line.clear()]) {
       receive.timer?.cancel();
       receive.isOver = true;
     }
@@ -289,6 +293,12 @@ export class Receiver {
     const at = this.#waiting.indexOf(receive);
     if (at >= 0) this.#waiting.splice(at, 1);
     this.#watchIdle();
+    if (this.#isLineDue || this.#line.isEmpty) return;
+    this.#isLineDue = true;
+    this.#broker.clock.soon(() => {
+      this.#isLineDue = false;
+      this.#line.advance();
+    });
   }
 
   #fail(error: BrokerError): void {
@@ -344,7 +354,7 @@ export class Receiver {
     if (view === null) return;
     const message = shownMessage(view);
     const handle = writeHandle({ queue: this.queue.uid, index, ordinal, receives });
-    receive.bytes += bodyBytesOf(message);
+    receive.bytes += this.clients.size > 0 ? storedBytesOf(message) : bodyBytesOf(message);
     receive.messages.push({ handle, place: { index, ordinal }, message, redelivered, failures, receives });
   }
 }

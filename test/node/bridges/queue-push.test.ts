@@ -236,6 +236,14 @@ describe('the format lambda', () => {
     expect(await world.drain('dead')).toEqual([large]);
   });
 
+  it('decodes a bounded size of properties for one event', async () => {
+    const world = await PushWorld.start();
+    await world.publish(numbers(9), { headers: { 'x-large': 'x'.repeat(60_000) } });
+    await world.define({ format: 'lambda' });
+    await world.until(() => world.depth === 0);
+    expect(world.texts).toEqual(['0,1,2,3', '4,5,6,7', '8']);
+  });
+
   it('keeps bytes that are no text', async () => {
     const world = await PushWorld.start();
     await world.publish([Buffer.of(0xff, 0)]);

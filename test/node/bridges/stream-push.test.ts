@@ -1,7 +1,7 @@
 // Pushes of streams: order, tries, and the reader's place.
 
 import { expect, it } from 'vitest';
-import { answer, failing, numbers, PushWorld } from '../../support/push-world.ts';
+import { answer, failing, numbers, PushWorld, timedOut } from '../../support/push-world.ts';
 
 const stream = { 'x-queue-type': 'stream' };
 
@@ -50,6 +50,7 @@ it.each([
   [undefined, /offset 0 has failed in all its tries \(status 500\)$/],
   ['missing', /there is no such queue/],
   ['full', /it is full/],
+  ['q', /it is a stream/],
   ['forbidden', /refused for user 'ann'/],
 ])('stays at a record that the dead-letter queue %s does not take', async (queue, reason) => {
   const world = await PushWorld.start(stream);
@@ -87,4 +88,46 @@ it('counts the records that retention has removed before their turn', async () =
   await world.publish(['new']);
   await world.run(200);
   expect([world.texts, world.status()?.skipped]).toEqual([['new'], 5]);
+});
+
+it("keeps the new runner's place when the old one gets a late answer", async () => {
+  const world = await PushWorld.start(stream, { nodes: 3 });
+  await world.run(15_000);
+  world.milliseconds = ({ node }) => (node === world.seen[0]!.node ? 8_000 : 5);
+  await world.publish(numbers(4));
+  await world.define();
+  world.memory.node(world.seen[0]!.node).cluster.drain(true);
+  await world.run(10_000);
+  await world.define({ timeout: 20 });
+  await world.run(1_000);
+  expect(world.texts.join('')).toBe('00123');
+});
+
+it('makes dead letters that do not expire', async () => {
+  const world = await PushWorld.start(stream);
+  world.handler = () => answer(500);
+  await world.publish(['a'], { expiration: '500' });
+  await world.define({ tries: 1, 'dead-letter-queue': 'dead' });
+  await world.run(2_000);
+  expect(await world.drain('dead')).toEqual(['a']);
+});
+
+it('halves batches that take too long', async () => {
+  const world = await PushWorld.start(stream);
+  world.handler = ({ records }) => (records.length > 7 ? timedOut : answer(200));
+  await world.publish(numbers(40));
+  await world.define({ format: 'lambda' });
+  await world.until(() => world.status()?.delivered === 40);
+  expect(world.seen.length).toBeLessThan(16);
+});
+
+it('reads ahead only while its process has memory for that, which a paused push gives back', async () => {
+  const world = await PushWorld.start(stream, { bytesMax: 20_000 });
+  world.handler = () => answer(429, '', { 'retry-after': '100' });
+  await world.publish(numbers(20), { headers: { large: 'x'.repeat(2_000) } });
+  await world.define({ format: 'lambda' });
+  await world.define({ format: 'lambda' }, 'second');
+  await world.define({ paused: true });
+  await world.define({ format: 'lambda' }, 'third');
+  expect(world.seen.map(({ records }) => records.length)).toEqual([5, 1, 4]);
 });

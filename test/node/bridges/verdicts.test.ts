@@ -21,6 +21,8 @@ it.each<[unknown, number[]]>([
   [{ batchItemFailures: [null] }, [0, 1]],
   [{ batchItemFailures: 'b' }, [0, 1]],
   [JSON.stringify('{"batchItemFailures": [{"itemIdentifier": "b"}]}'), [0, 1]],
+  [{ errorMessage: 'Task timed out' }, [0, 1]],
+  [{ errorMessage: '', sum: 3 }, []],
   [{ errorType: 'ValueError' }, [0, 1]],
   ['{"batchItemFailures": [', [0, 1]],
 ])('the body %j fails %j', (body, failed) => {

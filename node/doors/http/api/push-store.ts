@@ -123,7 +123,10 @@ export class PushStore {
     if (problem !== null) return problem;
     if (deadLetters !== undefined && !rights.has('write', 'exchange', ''))
       return `user: '${name}' needs the permission to write to 'amq.default', for the dead-letter-queue`;
-    if (deadLetters !== undefined && metadata.queue(vhost, deadLetters) === undefined)
+    const target = metadata.queue(vhost, deadLetters ?? '');
+    if (target !== undefined && isStream(metadata, target.shard))
+      return `dead-letter-queue: '${deadLetters}' is a stream; name a queue`;
+    if (deadLetters !== undefined && target === undefined)
       return `dead-letter-queue: there is no queue '${deadLetters}' in vhost '${vhost}'; declare it first`;
     const refusal = this.#rules.refusal(new URL(definition.url));
     return refusal === null ? null : `url: ${refusal}`;

@@ -69,6 +69,7 @@ describe('a definition', () => {
     [{ tries: 3 }, 'tries is only for streams'],
     [{ queue: 's', 'dead-letter-queue': 'none' }, 'dead-letter-queue: there is no queue'],
     [{ queue: 's', 'dead-letter-queue': 'q', user: 'ann' }, "user: 'ann' needs the permission to write"],
+    [{ queue: 's', 'dead-letter-queue': 't-0' }, "dead-letter-queue: 't-0' is a stream"],
     [{ queue: 't-0', user: 'ann' }, "user: 'ann' needs the permission to read"],
     [{ url: 'http://refused.test' }, 'url: it is not allowed'],
   ])('with %j is refused by PUT, and imported with a warning', async (fields, text) => {
