@@ -22,6 +22,11 @@ export const definitions: Programs = {
   export: async ({ api, words: [file = '-'], given, isJson, printer }) => {
     const query = { secrets: given.has('secrets') ? 'true' : undefined };
     const value = await (await api()).read<Readonly<Record<string, unknown>>>(pathOfAll(given.text('vhost')), query);
+    const inactive = (value as Definitions).parameters?.filter((one) => one.inactive) ?? [];
+    if (inactive.length > 0)
+      printer.note(
+        `warren: an import will leave out inactive pushes (${inactive.length}): their user or cluster secret is gone, or an earlier release has stored them`,
+      );
     if (!given.has('secrets') && (value as Definitions).parameters?.some(hasHiddenSecrets))
       printer.note(
         'warren: the secrets of pushes are hidden, so this export cannot restore them: add --secrets for a backup',

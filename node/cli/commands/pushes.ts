@@ -51,6 +51,8 @@ export const pushes: Programs = {
     const missing = ['queue', 'url'].find((field) => value[field] === undefined);
     if (missing !== undefined)
       throw usageError(`pushes add: --${missing} is missing: "warren pushes --help" shows how`);
+    // An earlier release lacks this route, and would store the secrets in clear as a parameter that never runs.
+    await (await call.api()).read(pathOf('pushes', call.vhost), { queue: `${value.queue}`, columns: 'name' });
     return report(call, (await define(call, value)) === 201 ? 'added' : 'replaced');
   },
 
@@ -151,8 +153,9 @@ function printPushes(rows: readonly Push[], printer: Printer): void {
     { title: 'last answer', of: lastAnswer },
   ];
   printer.table(columns, rows, 'no pushes');
-  for (const { name, reason, hint, failed_in_row: failures, last_answer: last } of rows) {
+  for (const { name, state, waiting, reason, hint, failed_in_row: failures, last_answer: last } of rows) {
     if (reason !== null) printer.line(printable(`${name}: ${reason}; ${hint}`));
-    else if (failures && last !== undefined) printer.line(printable(`${name}: messages fail: ${last.text}`));
+    else if (state === 'running' && waiting !== 0 && failures && last !== undefined)
+      printer.line(printable(`${name}: messages fail: ${last.text}`));
   }
 }

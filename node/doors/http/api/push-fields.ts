@@ -100,6 +100,6 @@ function combinationProblem(definition: PushDefinition): string | null {
   if (missing.length % awsFields.length > 0)
     return `${missing[0]} is missing: a signature for AWS takes ${f.inWords(awsFields, 'and')}`;
   if (format === 'plain' && (definition.batch ?? 1) > 1)
-    return 'batch needs the format lambda: plain sends one message in a request';
+    return 'batch needs the format lambda: plain sends one message in a request, so unset it';
   return null;
 }

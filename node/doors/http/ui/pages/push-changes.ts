@@ -3,7 +3,7 @@
 import type { Push } from '../../../../http-answers/index.ts';
 import { ask, doNow, type Field, readTable } from './dialogs.ts';
 import { html } from './html.ts';
-import { apiPath, hasTag, post, put, remove } from './requests.ts';
+import { apiPath, hasTag, post, put, ask as read, remove } from './requests.ts';
 import { go, linkTo } from './router.ts';
 import { useVhosts, vhostField } from './vhosts.ts';
 
@@ -35,7 +35,14 @@ export const pushButtons = (push: Push) => [
 const moreHelp =
   'JSON, such as {"timeout": 60, "rate": 5, "headers": {"authorization": "Bearer …"}}. Also keys, batch, retry-min, retry-max and user; for a stream offset, tries and dead-letter-queue.';
 
-function fieldsOf({ queue = '', url = '', format = 'plain', concurrency = '', ...more }: Draft['definition']): Field[] {
+function fieldsOf({
+  queue = '',
+  url = '',
+  format = 'plain',
+  concurrency = '',
+  paused: _,
+  ...more
+}: Draft['definition']): Field[] {
   const rest = Object.keys(more).length === 0 ? '' : JSON.stringify(more, null, 2);
   return [
     { name: 'queue', label: 'Queue or stream', value: `${queue}` },
@@ -66,7 +73,10 @@ function edit(draft: Draft, vhosts: readonly string[]): void {
     ],
     button: isNew ? 'Add push' : 'Change push',
     run: async ({ vhost = draft.vhost, name = draft.name ?? '', queue, url = '', format, concurrency, more = '' }) => {
+      // Somebody may have paused the push since the dialog was opened.
+      const paused = !isNew && ((await read(apiPath('pushes', vhost, name))) as Push).paused;
       const value = {
+        ...(paused && { paused }),
         ...{ queue, url: url.trim(), format },
         ...(concurrency !== '' && { concurrency: Number(concurrency) }),
         ...readTable(more, 'Further fields'),
