@@ -349,7 +349,7 @@ export class StreamService implements Streams {
   storeStreamPlace(group: number, uid: number, name: string, next: number, flags = 0): void {
     const key = `${group}/${uid}/${name}`;
     const place = this.#places.get(key);
-    if (place !== undefined) place.next = next;
+    if (place?.flags === flags) place.next = next;
     else this.#places.set(key, { group, uid, name: Buffer.from(name).subarray(0, 255), flags, next });
   }
 

@@ -5,6 +5,7 @@
 
 import { isInForce, metadataGroup, type ParameterRecord, type Timer } from '../../cluster/index.ts';
 import { Budget } from './budget.ts';
+import { HandOvers } from './hand-overs.ts';
 import type { BridgeNode } from './ports.ts';
 import { type PushDefinition, pushComponent } from './pushes/definition.ts';
 import { planPush } from './pushes/plan.ts';
@@ -24,6 +25,7 @@ const stopLookMilliseconds = 10;
 export class Bridges {
   readonly #node: BridgeNode;
   readonly #budget: Budget;
+  readonly #handOvers: HandOvers;
   readonly #runners = new Map<string, Runner>();
   /** Null: an earlier release has stored the parameter, for which it meant nothing. */
   readonly #read = new WeakMap<ParameterRecord, Defined | null>();
@@ -36,6 +38,7 @@ export class Bridges {
   constructor(node: BridgeNode) {
     this.#node = node;
     this.#budget = new Budget(node.options);
+    this.#handOvers = new HandOvers(node, () => [...this.#runners.values()].flatMap(({ source }) => source ?? []));
   }
 
   start(): void {
@@ -106,7 +109,8 @@ export class Bridges {
   #run(own: readonly Defined[]): void {
     const plans = new Map(own.map(({ key, plan }) => [key, plan]));
     for (const { key, parameter } of own)
-      if (!this.#runners.has(key)) this.#runners.set(key, new Runner(this.#node, this.#budget, parameter));
+      if (!this.#runners.has(key))
+        this.#runners.set(key, new Runner(this.#node, this.#budget, this.#handOvers, parameter));
     for (const [key, runner] of this.#runners) {
       runner.follow(plans.get(key) ?? null);
       if (runner.isOver) this.#runners.delete(key);

@@ -23,6 +23,7 @@ export interface BridgeNode {
 export interface BridgeOptions {
   readonly reviewMilliseconds: number;
   readonly stopMilliseconds: number;
+  readonly handOverMilliseconds: number;
   readonly requestsMax: number;
   readonly bytesMax: number;
   readonly marginMilliseconds: number;

@@ -2,7 +2,7 @@
 //
 // State owned: the status, and the present session with its work. Invariant: one work at a time, so a change keeps concurrency and order.
 
-import type { ParameterRecord, QueueRecord, Timer } from '../../cluster/index.ts';
+import { isStream, type ParameterRecord, type QueueRecord, type Timer } from '../../cluster/index.ts';
 import { Compartment, internalError } from '../base/bulkhead.ts';
 import { type BrokerError, ConnectionLimitError } from '../base/errors.ts';
 import type { BrokerSession, Principal } from '../broker/api.ts';
@@ -10,6 +10,7 @@ import { GuardedBroker } from '../broker/guarded-broker.ts';
 import { Rights } from '../broker/rights.ts';
 import { backoff } from './backoff.ts';
 import type { Budget } from './budget.ts';
+import type { HandOvers } from './hand-overs.ts';
 import type { BridgeNode } from './ports.ts';
 import type { BridgeStatus, Obstacle, Progress } from './status.ts';
 import type { Plan, Work } from './work.ts';
@@ -30,6 +31,7 @@ const nothing = () => {};
 export class Runner {
   readonly #node: BridgeNode;
   readonly #budget: Budget;
+  readonly #handOvers: HandOvers;
   readonly #name: Pick<BridgeStatus, 'vhost' | 'component' | 'name'>;
   readonly #progress: Progress = {
     ...{ delivered: 0, failed: 0, failedInRow: 0, skipped: 0, skippedAt: null, inFlight: 0, lastAnswer: null },
@@ -42,9 +44,10 @@ export class Runner {
   #rest: Timer | null = null;
   #logged = { hasObstacle: false, at: Number.NEGATIVE_INFINITY };
 
-  constructor(node: BridgeNode, budget: Budget, { vhost, component, name }: ParameterRecord) {
+  constructor(node: BridgeNode, budget: Budget, handOvers: HandOvers, { vhost, component, name }: ParameterRecord) {
     this.#node = node;
     this.#budget = budget;
+    this.#handOvers = handOvers;
     this.#name = { vhost: vhost!, component, name };
     this.#standing = { state: 'starting', since: node.clock.wall(), reason: null, hint: null };
   }
@@ -52,6 +55,11 @@ export class Runner {
   /** Null: the bridge is not this process's any more. */
   get status(): BridgeStatus | null {
     return this.#wanted === null ? null : { ...this.#name, ...this.#standing, ...this.#progress };
+  }
+
+  /** The uid of the queue or stream that is being worked on. */
+  get source(): number | null {
+    return this.#running?.queue.uid ?? null;
   }
 
   get isOver(): boolean {
@@ -81,7 +89,8 @@ export class Runner {
     running?.compartment.run(() => running.work.abort());
   }
 
-  #begin(): void {
+  /** `isAlone`: no other process works on the source. */
+  #begin(isAlone = false): void {
     const plan = this.#wanted;
     if (plan === null || this.#rest !== null) return;
     if (plan === 'unreadable')
@@ -105,7 +114,11 @@ export class Runner {
       );
     const queue = metadata.queue(vhost, plan.queue);
     if (queue === undefined) return this.#report(blocked(`there is no queue or stream '${plan.queue}'`, 'declare it'));
-    this.#open(plan, queue, principal);
+    if (isAlone || !isStream(metadata, queue.shard)) return this.#open(plan, queue, principal);
+    this.#rest = this.#handOvers.wait(queue.uid, () => {
+      this.#rest = null;
+      this.#begin(true);
+    });
   }
 
   #open(plan: Plan, queue: QueueRecord, principal: Principal): void {

@@ -28,7 +28,7 @@ export interface BridgeStatus extends Readonly<Progress> {
   readonly vhost: string;
   readonly component: string;
   readonly name: string;
-  /** `starting`: also while requests of the earlier definition end. */
+  /** `starting`: also while requests of the earlier definition, or of a stream's former leader, end. */
   readonly state: 'starting' | 'running' | 'paused' | Obstacle['state'];
   readonly since: number;
   readonly reason: string | null;

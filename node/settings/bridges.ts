@@ -63,10 +63,11 @@ export const bridgeSettings = {
 
 export const bridgeOptions = (
   settings: Values<typeof bridgeSettings> &
-    Readonly<Record<'http.raw.properties.bytes.max' | 'stop.milliseconds', number>>,
+    Readonly<Record<'http.raw.properties.bytes.max' | 'stop.milliseconds' | 'question.milliseconds', number>>,
 ) => ({
   reviewMilliseconds: settings['bridges.review.milliseconds'],
   stopMilliseconds: Math.min(settings['bridges.stop.milliseconds'], settings['stop.milliseconds'] / 3),
+  handOverMilliseconds: settings['question.milliseconds'],
   requestsMax: settings['bridges.requests.max'],
   bytesMax: settings['bridges.bytes.max'],
   marginMilliseconds: settings['bridges.margin.milliseconds'],

@@ -1,6 +1,7 @@
 // Pushes of streams: order, tries, and the reader's place.
 
 import { expect, it } from 'vitest';
+import { PlaceFlag } from '../../../cluster/index.ts';
 import { answer, failing, numbers, PushWorld, timedOut } from '../../support/push-world.ts';
 
 const stream = { 'x-queue-type': 'stream' };
@@ -90,7 +91,7 @@ it('counts the records that retention has removed before their turn', async () =
   expect([world.texts, world.status()?.skipped]).toEqual([['new'], 5]);
 });
 
-it("keeps the new runner's place when the old one gets a late answer", async () => {
+it('moves to another node without a repeat, once its request has ended', async () => {
   const world = await PushWorld.start(stream, { nodes: 3 });
   await world.run(15_000);
   world.milliseconds = ({ node }) => (node === world.seen[0]!.node ? 8_000 : 5);
@@ -100,7 +101,8 @@ it("keeps the new runner's place when the old one gets a late answer", async () 
   await world.run(10_000);
   await world.define({ timeout: 20 });
   await world.run(1_000);
-  expect(world.texts.join('')).toBe('00123');
+  expect([world.texts.join(''), world.inFlightMax]).toEqual(['0123', 1]);
+  expect(world.seen[1]!.node).not.toBe(world.seen[0]!.node);
 });
 
 it('makes dead letters that do not expire', async () => {
@@ -130,4 +132,20 @@ it('reads ahead only while its process has memory for that, which a paused push 
   await world.define({ paused: true });
   await world.define({ format: 'lambda' }, 'third');
   expect(world.seen.map(({ records }) => records.length)).toEqual([5, 1, 4]);
+});
+
+it('keeps its place when a runner that was cut off stores an earlier one', async () => {
+  const world = await PushWorld.start(stream);
+  await world.publish(numbers(4));
+  await world.define();
+  await world.define({ paused: true });
+  const { shard, uid } = world.cluster.metadata.queue('/', 'q')!;
+  const replay = async (offset: number, flags: number) => {
+    world.cluster.storeStreamPlace(shard, uid, 'push.p', offset, flags);
+    await world.run(1_500);
+    await world.define();
+    await world.define({ paused: true });
+    return world.texts.join('');
+  };
+  expect([await replay(1, PlaceFlag.onward), await replay(2, 0)]).toEqual(['0123', '012323']);
 });
