@@ -85,6 +85,15 @@ describe.skipIf(hasNoBrowser)('the pages of pushes', () => {
     await page.getByText(/status 200, .* ago/).waitFor();
     await press('Pause');
     await page.getByRole('heading', { name: /^Paused/ }).waitFor();
+    await press('Resume');
+    await page.getByRole('heading', { name: /^Running/ }).waitFor();
+    await press('Change…');
+    await ask('POST', 'pushes/%2F/resize/pause');
+    await page.getByLabel('Requests at a time').fill('3');
+    await press('Change push');
+    await expect
+      .poll(() => ask('GET', 'pushes/%2F/resize'))
+      .toMatchObject({ paused: true, definition: { concurrency: 3 } });
     await page.getByRole('navigation').getByRole('link', { name: 'Pushes' }).click();
     await page
       .getByRole('row', { name: /resize/ })

@@ -9,7 +9,7 @@ import { commands } from '../../../../node/cli/commands.ts';
 import { runCommand } from '../../../../node/cli/run.ts';
 import { plain, secret, usePushApi } from '../../../support/push-api.ts';
 
-const { world, put, inClear } = usePushApi();
+const { world, put, plant, inClear } = usePushApi();
 
 async function warren(line: string, ...more: string[]) {
   const [name = '', ...words] = line.split(' ');
@@ -78,4 +78,9 @@ it('an export warns when it lacks secrets', async () => {
     out: expect.stringContaining('SECRET'),
     errors: '',
   });
+});
+
+it('an export warns of pushes that no import will take', async () => {
+  await plant(plain);
+  expect((await warren('definitions export --secrets')).errors).toContain('leave out inactive pushes (1)');
 });
