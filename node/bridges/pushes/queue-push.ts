@@ -22,6 +22,7 @@ const waitMilliseconds = 3_600_000;
 const aheadMax = 64;
 const aheadBytesMax = 16 * 1024 * 1024;
 const shallowDepth = 16;
+const deepBytesMax = 4 * aheadBytesMax;
 
 /** A settlement that fails needs nothing more: the lease runs out. */
 const nothing = () => {};
@@ -119,20 +120,25 @@ export class QueuePush implements Work {
   #lookBehind(depth: number): void {
     const candidates = this.#candidates;
     const { length } = candidates;
-    const fitting = Math.floor((length * aheadBytesMax) / bytesOf(candidates));
+    const bytes = bytesOf(candidates);
+    const room = (depth > shallowDepth ? deepBytesMax : aheadBytesMax) - bytes;
+    const fitting = Math.max(2, length + Math.ceil((length * Math.min(room, aheadBytesMax)) / bytes));
     const wanted = Math.min(depth, fitting, 2 * length, length + aheadMax);
     if (wanted <= length) return this.#sendCandidate();
-    let awaited = wanted - length;
+    let [awaited, held] = [wanted - length, bytes];
     for (let asked = length; asked < wanted && !this.#isStopping; asked++)
       this.#receive(1, 0, (got) => {
         candidates.push(...got);
-        if (--awaited === 0) this.#lookBehind(candidates.length < wanted ? 0 : depth);
+        // The budget does not count these messages, and they may be far larger than the earlier ones.
+        if (got.length > 0 && (held += bytesOf(got)) > deepBytesMax) this.#sendCandidate();
+        else if (--awaited === 0) this.#lookBehind(candidates.length < wanted ? 0 : depth);
       });
   }
 
   /** Sends the last message that has met no outage, or else the one that was not tried for longest. */
   #sendCandidate(): void {
     const candidates = this.#candidates.splice(0);
+    this.#giveUp();
     const times = candidates.map((message) => this.#suspects.metAt(message));
     const chosen = candidates.splice(times.lastIndexOf(Math.min(...times)), 1);
     this.#release(candidates);
@@ -153,11 +159,12 @@ export class QueuePush implements Work {
     );
     if (messages.length === 0) return;
     const request = suspects.begin();
-    this.#target.send(messages, (verdict, count) => {
-      if (verdict !== null) this.#settle(request, messages.slice(0, count), verdict);
-      this.#release(messages.slice(count));
+    const count = this.#target.send(messages, (verdict) => {
+      if (verdict === null) this.#release(messages);
+      else this.#settle(request, messages, verdict);
       this.#pump();
     });
+    this.#release(messages.splice(count));
   }
 
   #withoutDead(messages: Messages): Messages {

@@ -142,7 +142,7 @@ export class StreamPush implements Work {
     if (this.#target.room() === 0) return;
     const isAlone = first.failures > 0 || this.#target.outage !== null;
     const records = isAlone ? [first] : [...this.#pending].slice(0, this.#batch);
-    this.#target.send(records.map(asMessage), (verdict, count) => {
+    const count = this.#target.send(records.map(asMessage), (verdict) => {
       if (verdict?.kind === 'judged')
         this.#batch = Math.min(this.#terms.batch, this.#batch + Math.ceil(this.#batch / 8));
       else if (verdict?.isDoubtful === true && count > 1) this.#batch = Math.floor(count / 2);

@@ -1,7 +1,8 @@
 // Tells a message that causes outages from one that only meets them. PURE.
 //
 // A *proof* against a message: it was sent alone and met an outage, and the target then took another one that was sent after that. Three proofs make it
-// the cause. If such a message passes later, the target itself comes and goes, and the proofs against the others lapse.
+// the cause. If such a message passes later, the target itself comes and goes, and the proofs against the others lapse. If it had proofs
+// already, chance can make them, and it takes more from then on.
 //
 // State owned: the latest messages that have met a doubtful outage. A forgotten one begins without proofs.
 
@@ -20,6 +21,7 @@ interface Suspect {
 }
 
 const proofsMin = 3;
+const proofsMax = 12;
 const suspectsMax = 2_048;
 
 const keyOf = ({ place }: LeasedMessage): string => `${place.index}-${place.ordinal}`;
@@ -29,6 +31,7 @@ export class Suspects {
   #lastBegun = 0;
   #lastPassed = 0;
   #acquittals = 0;
+  #needed = proofsMin;
 
   /** Returns the number of a new request. */
   begin(): number {
@@ -40,6 +43,7 @@ export class Suspects {
     const known = this.#find(message);
     if (known === undefined) return;
     if (known.among === 1) this.#acquittals++;
+    this.#needed = Math.max(this.#needed, Math.min(proofsMax, proofsMin * (known.proofs + 1)));
     this.#suspects.delete(keyOf(message));
   }
 
@@ -65,12 +69,12 @@ export class Suspects {
     this.#suspects.delete(key);
     this.#suspects.set(key, { text, at: this.#lastBegun, among, proofs, acquittals: this.#acquittals });
     if (this.#suspects.size > suspectsMax) this.#suspects.delete(this.#suspects.keys().next().value!);
-    return proofs >= proofsMin;
+    return proofs >= this.#needed;
   }
 
   #proofsAgainst(known: Suspect | undefined, text: string): number {
     if (known?.text !== text || known.among > 1) return 0;
-    if (known.proofs >= proofsMin) return known.proofs;
+    if (known.proofs >= this.#needed) return known.proofs;
     return known.acquittals < this.#acquittals ? 0 : known.proofs + (this.#lastPassed > known.at ? 1 : 0);
   }
 

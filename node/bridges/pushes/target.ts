@@ -15,8 +15,8 @@ import type { PushTerms } from './definition.ts';
 import { Formats } from './formats.ts';
 import { judge, type Outage, type Verdict } from './verdicts.ts';
 
-/** `verdict`: about the first `count` messages; the others were not sent. Null: the request was aborted. */
-type Done = (verdict: Verdict | null, count: number) => void;
+/** Null: the request was aborted. */
+type Done = (verdict: Verdict | null) => void;
 
 const firstProbeMilliseconds = 100;
 /** What a slow answer gives back of the request that a timeout has taken. */
@@ -81,8 +81,8 @@ export class Target {
     return credit < interval ? this.#wakeAfter(interval - credit) : Math.min(room, Math.floor(credit / interval));
   }
 
-  /** `done` is called after this has returned. */
-  send(messages: readonly LeasedMessage[], done: Done): void {
+  /** Returns how many of the first messages the verdict will be about; the others do not fit. `done` is called later. */
+  send(messages: readonly LeasedMessage[], done: Done): number {
     const { node, budget, progress, compartment } = this.#run;
     const { clock, requests } = node;
     const composed = this.#formats.compose(messages);
@@ -100,7 +100,7 @@ export class Target {
     const abort = () => {
       cancel();
       count(-1);
-      done(null, 0);
+      done(null);
     };
     const cancel = requests.post(post, (answer) => {
       count(-1);
@@ -110,12 +110,13 @@ export class Target {
         progress.lastAnswer = { at, status: answer.kind === 'answered' ? answer.status : null, text: verdict.text };
         this.#resize(verdict, (clock.now() - sentAt) / post.timeoutMilliseconds);
         if (verdict.kind === 'judged') this.#goUp(isProbe);
-        done(verdict, ids.length);
+        done(verdict);
       });
     });
     count(1);
     const { rate } = this.#terms;
     if (rate !== undefined) this.#paidAt = Math.max(this.#paidAt, clock.now()) + 1000 / rate;
+    return ids.length;
   }
 
   /** The push has found no message to blame for the outage. */
@@ -183,12 +184,13 @@ export class Target {
   }
 
   /** Fails the first message without a request. */
-  #refuse(text: string, done: Done): void {
+  #refuse(text: string, done: Done): 1 {
     const { node, progress, after } = this.#run;
     progress.lastAnswer = { at: node.clock.wall(), status: null, text };
-    const end = () => this.#flights.delete(end) && done({ kind: 'judged', text, failed: new Set([0]) }, 1);
+    const end = () => this.#flights.delete(end) && done({ kind: 'judged', text, failed: new Set([0]) });
     this.#flights.add(end);
     after(0, end);
+    return 1;
   }
 
   #wakeAfter(milliseconds: number): 0 {

@@ -173,6 +173,25 @@ describe('a target that is down', () => {
     expect(world.seen.length).toBeLessThan(135);
   });
 
+  it('is told from one large message that times out', async () => {
+    const world = await PushWorld.start(limited(0));
+    world.handler = ({ body }) => (body.length > 9 ? timedOut : answer(200));
+    await world.publish([Buffer.alloc(8.1 * 2 ** 20), ...numbers(5)]);
+    await world.define({ concurrency: 1 });
+    await world.until(() => world.depth === 0, 5_000);
+    expect(world.status()).toMatchObject({ delivered: 5, failed: 1 });
+  });
+
+  it('makes no dead letter when a quarter of all requests time out by chance', async () => {
+    const world = await PushWorld.start(limited(0));
+    let state = 1;
+    world.handler = () => ((state = (state * 48_271) % 0x7fff_ffff) < 2 ** 29 ? timedOut : answer(200));
+    await world.publish(numbers(1_000));
+    await world.define({ concurrency: 1 });
+    await world.until(() => world.depth === 0, 200_000);
+    expect(await world.drain('dead')).toEqual([]);
+  });
+
   it('loses only the message that ends its handler', async () => {
     const world = await PushWorld.start(limited(1));
     let endedAt = Number.NEGATIVE_INFINITY;
@@ -236,12 +255,23 @@ describe('the format lambda', () => {
     expect(await world.drain('dead')).toEqual([large]);
   });
 
-  it('decodes a bounded size of properties for one event', async () => {
+  it('decodes a bounded size of properties for one event, and holds no other message for its answer', async () => {
     const world = await PushWorld.start();
+    world.milliseconds = () => 9_000;
     await world.publish(numbers(9), { headers: { 'x-large': 'x'.repeat(60_000) } });
     await world.define({ format: 'lambda' });
-    await world.until(() => world.depth === 0);
+    await world.run(500);
     expect(world.texts).toEqual(['0,1,2,3', '4,5,6,7', '8']);
+  });
+
+  it('keeps the rest of an ordered group behind an event that is in flight, or has failed', async () => {
+    const world = await PushWorld.start({ 'x-message-groups': true });
+    world.milliseconds = () => 500;
+    world.handler = () => answer([500, 429][world.seen.length - 1] ?? 200);
+    await world.publish(numbers(6), { headers: { 'x-group-id': 'a', 'x-large': 'x'.repeat(60_000) } });
+    await world.define({ format: 'lambda' });
+    await world.until(() => world.depth === 0);
+    expect([world.texts, world.inFlightMax]).toEqual([['0,1,2,3', '0,1,2,3', '0', '1,2,3,4', '5'], 1]);
   });
 
   it('keeps bytes that are no text', async () => {

@@ -10,8 +10,8 @@ const rows: readonly Omit<Mutant, 'simulation' | 'seedsMax' | 'pitfall'>[] = [
     name: 'push-settles-before-the-answer',
     mistake: 'a message leaves its queue when its request begins',
     file: queuePush,
-    find: 'this.#target.send(',
-    replace: 'for (const one of messages) this.#accept(this.#leaseOf(one)); this.#target.send(',
+    find: 'const count = this.#target.send(',
+    replace: 'for (const one of messages) this.#accept(this.#leaseOf(one)); const count = this.#target.send(',
   },
   {
     name: 'partial-failure-settles-all',
