@@ -341,6 +341,8 @@ export interface ConsumeRequest {
   readonly isLasting?: boolean;
   /** For a named reader that may overlap with its successor: it never lowers the stream's place for its name. */
   readonly isOnward?: boolean;
+  /** For a slow reader: the most records and headers of Kafka's batches that are unpacked ahead. */
+  readonly itemsMax?: number;
 }
 export interface Consuming {
   readonly consumer: number;

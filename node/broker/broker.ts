@@ -38,11 +38,11 @@ import { Lines } from './entries/lines.ts';
 import { Reads } from './entries/reads.ts';
 import { Retries } from './entries/retries.ts';
 import { Links } from './lists/links.ts';
+import { Pacer } from './pacer.ts';
 import { PublishRates } from './publish/rates.ts';
 import { Tickets } from './publish/tickets.ts';
 import { Audiences } from './pubsub/audiences.ts';
 import { Census } from './pubsub/census.ts';
-import { Pacer } from './pubsub/pacer.ts';
 import { Surveys } from './pubsub/surveys.ts';
 import { ClientSession, tokenExpired } from './session.ts';
 import { Broadcasts } from './subscriptions/broadcasts.ts';
@@ -80,6 +80,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly broadcasts = new Broadcasts(this);
   /** For checks of permissions. Counts have their own, because publishers wait for them. */
   readonly pacer: Pacer;
+  readonly unpacking: Pacer;
   readonly census: Census;
   readonly audiences: Audiences;
   readonly surveys: Surveys;
@@ -123,6 +124,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.options = options;
     this.#logins = logins;
     this.pacer = new Pacer(clock);
+    this.unpacking = new Pacer(clock);
     this.census = new Census(this, this.broadcasts, new Pacer(clock));
     this.audiences = new Audiences(this, this.census);
     this.surveys = new Surveys(this.census);

@@ -34,6 +34,7 @@ import type { Reads } from './entries/reads.ts';
 import type { Retries } from './entries/retries.ts';
 import type { Gate, Held } from './gate.ts';
 import type { Links } from './lists/links.ts';
+import type { Pacer } from './pacer.ts';
 import type { PublishRates } from './publish/rates.ts';
 import type { Tickets } from './publish/tickets.ts';
 import type { Rights } from './rights.ts';
@@ -164,6 +165,8 @@ export interface BrokerContext {
   readonly consumers: Map<number, Consumer>;
   /** This node's consumers of streams, which lease nothing. */
   readonly streamReaders: Set<Reading>;
+  /** Shared by all readers that get single records of Kafka's batches. */
+  readonly unpacking: Pacer;
   readonly removals: Removals;
   readonly receivers: LeaseReceivers;
   readonly reserves: WorkerReserves;

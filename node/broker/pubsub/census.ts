@@ -6,10 +6,10 @@ import { type Answers, metadataGroup, type Route } from '../../../cluster/index.
 import { compileGlob, globWeight } from '../../message/glob.ts';
 import type { BrokerContext } from '../context.ts';
 import type { ChannelKind } from '../names.ts';
+import type { Pacer } from '../pacer.ts';
 import type { Broadcasts } from '../subscriptions/broadcasts.ts';
 import { firstThatFit } from '../subscriptions/fitting.ts';
 import type { Hub } from '../subscriptions/hub.ts';
-import type { Pacer } from './pacer.ts';
 
 /** `keys`: each a kind and a name. */
 export type Question =

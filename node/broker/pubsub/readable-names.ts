@@ -2,8 +2,8 @@
 
 import type { KeyFilter } from '../../access/principal.ts';
 import type { SessionContext } from '../context.ts';
+import type { Pacer } from '../pacer.ts';
 import { weightOf } from '../rights.ts';
-import type { Pacer } from './pacer.ts';
 
 export type Sorted = Readonly<Record<'allowed' | 'refused', readonly string[]>>;
 

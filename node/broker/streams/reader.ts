@@ -24,7 +24,7 @@ import { shownMessage } from '../hidden-headers.ts';
 import type { ConsumerTally } from '../tallies.ts';
 import { passes, type StreamFilter } from './filter.ts';
 import { recordsLost } from './lost.ts';
-import { type Slices, singles } from './singles.ts';
+import { hasBatches, type Slices, singles } from './singles.ts';
 
 /** One read takes at most this much, and at least `pieceBytesMin`: about twice what the client has room for. */
 const pieceBytesMax = 256 * 1024;
@@ -44,6 +44,7 @@ export interface ReaderTerms {
   readonly name: string | null;
   /** `PlaceFlag`s with which it is stored. */
   readonly placeFlags: number;
+  readonly itemsMax: number | undefined;
 }
 
 export class StreamReader {
@@ -168,7 +169,7 @@ export class StreamReader {
     if (this.#isReading || this.isGone || this.lost !== null) return false;
     this.#isReading = true;
     if (this.#slices !== null) {
-      this.#takeSlice(this.#slices);
+      this.#unpack(this.#slices);
       return this.#at < this.#records.length;
     }
     const { shard, uid } = this.queue;
@@ -193,7 +194,25 @@ export class StreamReader {
     }
     const limits = this.#broker.options.batchLimits;
     const terms = { queue: this.queue.name, limits, propertiesBytesMax: this.#events.propertiesBytesMax };
-    this.#takeSlice(singles(found, this.#from, terms));
+    const slices = singles(found, this.#from, { ...terms, itemsMax: this.#terms.itemsMax });
+    if (hasBatches(found)) this.#unpack(slices);
+    else this.#takeSlice(slices);
+  }
+
+  /** Takes the next slice when the process has time. Many readers that wake together would cost it its leaderships. */
+  #unpack(slices: Slices): void {
+    const { clock, unpacking } = this.#broker;
+    let isInCall = true;
+    const next = () => {
+      if (this.#isOver) return { done: true, value: 0 };
+      const began = clock.now();
+      this.#session.attempt(() => this.#takeSlice(slices));
+      const work = Math.max(this.#records.length, 1000 * (clock.now() - began));
+      if (!isInCall && !this.#isReading) this.#goOn();
+      return { done: true, value: work };
+    };
+    unpacking.run({ next }, () => {});
+    isInCall = false;
   }
 
   #takeSlice(slices: Slices): void {

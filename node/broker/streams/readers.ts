@@ -69,7 +69,16 @@ export class StreamReaders {
       const { start, filter, name } = wanted;
       const skipTo = typeof start === 'number' ? start : 0;
       const placeFlags = request.isOnward === true ? PlaceFlag.onward : 0;
-      const terms = { queue, from, skipTo, prefetch: request.prefetch, filter, name, placeFlags };
+      const terms = {
+        queue,
+        from,
+        skipTo,
+        prefetch: request.prefetch,
+        filter,
+        name,
+        placeFlags,
+        itemsMax: request.itemsMax,
+      };
       const reader = new StreamReader(this.#session, this.#events, terms, () => this.pump());
       this.#readers.set(reader.number, reader);
       streamReaders.add(reader);

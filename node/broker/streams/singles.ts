@@ -28,14 +28,18 @@ export interface SinglesTerms {
   readonly propertiesBytesMax?: number | undefined;
   /** Records of batches from this offset on are left out. Absent: none is. */
   readonly until?: number;
+  /** In place of `sliceItemsMax`. */
+  readonly itemsMax?: number | undefined;
 }
 
 /** Yields slices of a piece, and returns the last one. Other clients should get a turn between two of them. */
 export type Slices = Generator<StreamPiece, StreamPiece>;
 
+export const hasBatches = ({ records }: StreamPiece): boolean => records.some(({ message }) => isRecordBatch(message));
+
 /** `from`: where the reader has asked to begin. */
 export function* singles(piece: StreamPiece, from: StreamStart, terms: SinglesTerms): Slices {
-  if (!piece.records.some(({ message }) => isRecordBatch(message))) return piece;
+  if (!hasBatches(piece)) return piece;
   let slice: Slice = { records: [], next: typeof from === 'number' ? from : 0, bytes: 0, items: 0 };
   for (const record of piece.records) {
     if (record.offset >= (terms.until ?? piece.next)) break;
@@ -63,12 +67,13 @@ interface Slice {
 /** Adds records of a batch. False: the slice is full before the batch's end. The unpacked batch is not kept, because a reader may wait for long. */
 function fill(slice: Slice, { offset, time, message }: StreamRecord, body: Buffer, terms: SinglesTerms): boolean {
   const { payload, propertiesStart } = message;
+  const { itemsMax = sliceItemsMax } = terms;
   const stored = new StoredRecords(payload, propertiesStart, body, terms.limits.unpackedBytesMax, unpackShared);
   for (const { scan } = stored; stored.next(); ) {
     const own = offset + stored.place;
     if (own < slice.next) continue;
     if (terms.until !== undefined && own >= terms.until) return true;
-    if (slice.items >= sliceItemsMax || (slice.items > 0 && slice.bytes + scan.bytes > sliceBytesMax)) {
+    if (slice.items >= itemsMax || (slice.items > 0 && slice.bytes + scan.bytes > sliceBytesMax)) {
       slice.next = own;
       return false;
     }

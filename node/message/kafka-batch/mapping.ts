@@ -50,14 +50,16 @@ export function messageOf(
   // Without a prototype, so that `__proto__` is a name like any other.
   const table: Record<string, ArgumentValue> = Object.create(null);
   const properties: Record<string, string> = {};
+  // A longer value is left out whatever it is, so its rest needs no conversion.
+  const shown = (bytes: Buffer) => textOf(bytes.length > bytesMax ? bytes.subarray(0, bytesMax + 1) : bytes);
   for (const [name, bytes] of headers) {
-    const text = bytes === null ? null : textOf(bytes);
+    const text = bytes === null ? null : shown(bytes);
     const property = propertyOf.get(name);
     if (property !== undefined && typeof text === 'string' && bytes!.length <= shortBytesMax)
       properties[property] = text;
     else table[name] = text;
   }
-  if (key !== null) table[keyHeader] = textOf(key);
+  if (key !== null) table[keyHeader] = shown(key);
   if (value === null) table[nullHeader] = true;
   const hasTime = typeof time === 'number' && time >= 0;
   if (time >= 0) table[timeHeader] = hasTime ? time : { int64: `${time}` };

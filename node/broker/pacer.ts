@@ -2,7 +2,7 @@
 //
 // State owned: the tasks, and the work of this turn.
 
-import type { Clock } from '../../../cluster/index.ts';
+import type { Clock } from '../../cluster/index.ts';
 
 /** A unit takes up to a microsecond. */
 const workPerTurnMax = 10_000;
