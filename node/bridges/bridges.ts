@@ -38,7 +38,9 @@ export class Bridges {
   constructor(node: BridgeNode) {
     this.#node = node;
     this.#budget = new Budget(node.options);
-    this.#handOvers = new HandOvers(node, () => [...this.#runners.values()].flatMap(({ source }) => source ?? []));
+    this.#handOvers = new HandOvers(node, () =>
+      [...this.#runners.values()].flatMap(({ id, isWorking }) => (isWorking ? id : [])),
+    );
   }
 
   start(): void {

@@ -1,9 +1,10 @@
-// Bounds the sockets and the memory that the requests of all bridges take in one process.
+// Bounds the sockets, memory and time that the requests of all bridges take in one process.
 //
-// State owned: the number and the bytes of the requests in flight; the bytes that were read ahead; the time of the last deep look.
+// State owned: the number and the bytes of the requests in flight; the bytes that were read ahead; the time that was spent, and that of the last deep look.
 
 import type { BridgeOptions } from './ports.ts';
 
+const burstMilliseconds = 100;
 const deepLookMilliseconds = 100;
 
 export class Budget {
@@ -13,6 +14,7 @@ export class Budget {
   /** Records that were read ahead, by their sessions. They count apart, because a target that is down keeps them for long. */
   readonly #held = new Map<object, number>();
   #heldBytes = 0;
+  #busyUntil = Number.NEGATIVE_INFINITY;
   #lookedAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: BridgeOptions) {
@@ -20,10 +22,15 @@ export class Budget {
   }
 
   /** A bridge's only request may use what is kept from all others, so that slow targets do not stop it. */
-  allows(inFlight: number): boolean {
+  allows(inFlight: number, now: number): boolean {
     const { requestsMax, bytesMax } = this.#options;
     const share = inFlight === 0 ? 1 : 0.5;
-    return this.#requests < requestsMax * share && this.#bytes < bytesMax * share;
+    return now >= this.#busyUntil && this.#requests < requestsMax * share && this.#bytes < bytesMax * share;
+  }
+
+  /** A request was made between these times. That work gets half of the process's time; a pause of the machine in it must not count in full. */
+  spend(began: number, now: number): void {
+    this.#busyUntil = Math.max(this.#busyUntil, began - burstMilliseconds) + 2 * Math.min(now - began, 1_000);
   }
 
   get mayReadAhead(): boolean {

@@ -6,10 +6,10 @@
 import type { Timer } from '../../cluster/index.ts';
 import type { BridgeNode } from './ports.ts';
 
-const question = 'streams with bridges';
+const question = 'working bridges';
 
 interface Waiting {
-  readonly stream: number;
+  readonly id: string;
   readonly go: () => void;
 }
 
@@ -18,14 +18,14 @@ export class HandOvers {
   readonly #waiting = new Set<Waiting>();
   #isAsking = false;
 
-  /** `inUse`: returns the uids of the queues and streams that this process works on. */
-  constructor(node: BridgeNode, inUse: () => readonly number[]) {
+  /** `inUse`: returns the ids of the bridges that work in this process. */
+  constructor(node: BridgeNode, inUse: () => readonly string[]) {
     this.#node = node;
     node.cluster.answer(question, inUse);
   }
 
-  wait(stream: number, go: () => void): Timer {
-    const waiting = { stream, go };
+  wait(id: string, go: () => void): Timer {
+    const waiting = { id, go };
     this.#waiting.add(waiting);
     this.#askAfter(0);
     return { cancel: () => void this.#waiting.delete(waiting) };
@@ -48,7 +48,7 @@ export class HandOvers {
     const members = Array.from(cluster.metadata.members(), ({ node }) => node);
     const nodes = members.filter((node) => node !== cluster.node && cluster.isUp(node));
     const { answers } = await cluster.ask(question, null, { nodes, milliseconds: options.handOverMilliseconds });
-    const busy = new Set(answers.flatMap(({ value }) => value as number[]));
-    for (const waiting of asking) if (!busy.has(waiting.stream) && this.#waiting.delete(waiting)) waiting.go();
+    const busy = new Set(answers.flatMap(({ value }) => value as string[]));
+    for (const waiting of asking) if (!busy.has(waiting.id) && this.#waiting.delete(waiting)) waiting.go();
   }
 }

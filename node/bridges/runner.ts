@@ -2,6 +2,7 @@
 //
 // State owned: the status, and the present session with its work. Invariant: one work at a time, so a change keeps concurrency and order.
 
+import { createHash } from 'node:crypto';
 import { isStream, type ParameterRecord, type QueueRecord, type Timer } from '../../cluster/index.ts';
 import { Compartment, internalError } from '../base/bulkhead.ts';
 import { type BrokerError, ConnectionLimitError } from '../base/errors.ts';
@@ -29,6 +30,8 @@ const blocked = (reason: string, hint: string): Obstacle => ({ state: 'blocked',
 const nothing = () => {};
 
 export class Runner {
+  /** The same in all processes, and short, because thousands must fit into one answer. */
+  readonly id: string;
   readonly #node: BridgeNode;
   readonly #budget: Budget;
   readonly #handOvers: HandOvers;
@@ -49,6 +52,7 @@ export class Runner {
     this.#budget = budget;
     this.#handOvers = handOvers;
     this.#name = { vhost: vhost!, component, name };
+    this.id = createHash('sha256').update(JSON.stringify(this.#name)).digest('base64').slice(0, 8);
     this.#standing = { state: 'starting', since: node.clock.wall(), reason: null, hint: null };
   }
 
@@ -57,9 +61,8 @@ export class Runner {
     return this.#wanted === null ? null : { ...this.#name, ...this.#standing, ...this.#progress };
   }
 
-  /** The uid of the queue or stream that is being worked on. */
-  get source(): number | null {
-    return this.#running?.queue.uid ?? null;
+  get isWorking(): boolean {
+    return this.#running !== null;
   }
 
   get isOver(): boolean {
@@ -89,7 +92,7 @@ export class Runner {
     running?.compartment.run(() => running.work.abort());
   }
 
-  /** `isAlone`: no other process works on the source. */
+  /** `isAlone`: no other process works on this bridge. */
   #begin(isAlone = false): void {
     const plan = this.#wanted;
     if (plan === null || this.#rest !== null) return;
@@ -115,7 +118,7 @@ export class Runner {
     const queue = metadata.queue(vhost, plan.queue);
     if (queue === undefined) return this.#report(blocked(`there is no queue or stream '${plan.queue}'`, 'declare it'));
     if (isAlone || !isStream(metadata, queue.shard)) return this.#open(plan, queue, principal);
-    this.#rest = this.#handOvers.wait(queue.uid, () => {
+    this.#rest = this.#handOvers.wait(this.id, () => {
       this.#rest = null;
       this.#begin(true);
     });

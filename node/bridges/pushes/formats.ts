@@ -2,7 +2,7 @@
 
 import { createHash, createHmac } from 'node:crypto';
 import type { LeasedMessage } from '../../broker/api.ts';
-import { bodyBytesOf, bodyOf, readKey } from '../../message/stored.ts';
+import { bodyOf, readKey, storedBytesOf } from '../../message/stored.ts';
 import type { Headers, Post } from '../ports.ts';
 import type { Run } from '../work.ts';
 import type { PushTerms } from './definition.ts';
@@ -74,7 +74,7 @@ export class Formats {
     let decodedBytes = 0;
     for (const leased of messages) {
       decodedBytes += propertiesBytesOf(leased);
-      if (bodyBytesOf(leased.message) > room || (decodedBytes > decodedBytesMax && ids.length > 0)) break;
+      if (storedBytesOf(leased.message) > room || (decodedBytes > decodedBytesMax && ids.length > 0)) break;
       const record = node.dialects.lambdaRecord(queue, leased, this.#terms['aws-region']);
       const text = JSON.stringify(record);
       room -= Buffer.byteLength(text) + 1;

@@ -14,7 +14,7 @@ import { offsetArgument } from '../../broker/streams/offsets.ts';
 import { trackingArgument } from '../../broker/streams/readers.ts';
 import { noQueue } from '../../broker/topology/topology.ts';
 import { composeMove } from '../../message/outgoing.ts';
-import { withoutExpiration } from '../../message/properties.ts';
+import { withHeaders, withoutExpiration } from '../../message/properties.ts';
 import { storedBytesOf } from '../../message/stored.ts';
 import type { Run, Work } from '../work.ts';
 import { type PushTerms, readerOf } from './definition.ts';
@@ -29,6 +29,9 @@ interface Pending {
 
 /** The reader sizes its reads by the prefetch. */
 const prefetchMin = 64;
+/** What a reader of AMQP takes by default. Larger keys and headers of Kafka's records are left out. */
+const propertiesBytesMax = 128 * 1024;
+const unpackedMin = 500;
 
 export class StreamPush implements Work {
   readonly #run: Run;
@@ -70,11 +73,15 @@ export class StreamPush implements Work {
         return hasRoom();
       },
       room: Number.POSITIVE_INFINITY,
+      propertiesBytesMax,
       deliver: (_reader, leaseOrdinal, message) => this.#take(leaseOrdinal - 1, message),
       cancelled: (_reader, reason) => fail(reason ?? noQueue(queue.vhost, queue.name)),
       confirmed: (_first, last, ok) => last === this.#lastTag && this.#published?.(ok ? null : 'it is full or away'),
       returned: () => this.#published?.('there is no such queue'),
-      publishFailed: fail,
+      publishFailed: (error) => {
+        fail(error);
+        this.#published?.(error.detail);
+      },
     });
     if (this.#isStopping) return;
     this.#channel = channel;
@@ -82,6 +89,7 @@ export class StreamPush implements Work {
     const request = {
       ...{ queue: queue.name, tag: readerOf(name), noAck: false, exclusive: false, isOnward: true },
       prefetch: Math.max(prefetchMin, 2 * batch),
+      itemsMax: Math.max(unpackedMin, 2 * batch),
       arguments: { [offsetArgument]: offset, [trackingArgument]: true },
     };
     channel.consume(request, (outcome) => {
@@ -97,11 +105,14 @@ export class StreamPush implements Work {
     this.#stopped = done;
     this.#target.stop();
     this.#delay?.cancel();
+    // A dead letter on its way would be doubled by the next work. But a disk alarm may hold it for days.
+    if (this.#published !== null) this.#run.after(this.#run.node.options.stopMilliseconds, () => this.abort());
     this.#pump();
   }
 
   abort(): void {
     this.#target.abort();
+    this.#published?.('the push has stopped');
   }
 
   #take(offset: number, message: StoredMessage): void {
@@ -135,10 +146,10 @@ export class StreamPush implements Work {
   }
 
   #pump(): void {
-    if (this.#target.inFlight > 0) return;
+    if (this.#target.inFlight > 0 || this.#published !== null) return;
     if (this.#isStopping) return this.#end();
     const [first] = this.#pending;
-    if (first === undefined || this.#delay !== null || this.#published !== null) return;
+    if (first === undefined || this.#delay !== null) return;
     if (this.#target.room() === 0) return;
     const isAlone = first.failures > 0 || this.#target.outage !== null;
     const records = isAlone ? [first] : [...this.#pending].slice(0, this.#batch);
@@ -185,7 +196,7 @@ export class StreamPush implements Work {
     // Two pushes could hand a record to each other without an end.
     if (shard !== undefined && isStream(metadata, shard)) return this.#published?.('it is a stream');
     const hidden = hiddenAfterMove({ ...message, flags: 0 }, queue.name, target);
-    const request = composeMove(message, target, principal.user, hidden, (bytes) => withoutExpiration(bytes).rest);
+    const request = composeMove(message, target, principal.user, hidden, asDeadLetter);
     session.received();
     const result = request instanceof BrokerError ? request : this.#channel!.publish(request, ++this.#lastTag);
     if (result !== 'routed') this.#published?.(result === 'unroutable' ? 'there is no such queue' : result.detail);
@@ -211,7 +222,6 @@ export class StreamPush implements Work {
     const stopped = this.#stopped;
     if (stopped === null) return;
     this.#stopped = null;
-    this.#published = null;
     if (session.isOpen) node.cluster.sendStreamPlaces();
     stopped();
   }
@@ -222,3 +232,6 @@ const asMessage = ({ offset, message, failures }: Pending): LeasedMessage => ({
   ...{ handle: '', place: { index: offset, ordinal: 0 }, message },
   ...{ redelivered: failures > 0, failures, receives: failures + 1 },
 });
+
+/** The record's expiration would end the letter, and a Kafka header `CC` would have it refused. */
+const asDeadLetter = (properties: Buffer): Buffer => withHeaders(withoutExpiration(properties).rest, ['CC', 'BCC'], []);

@@ -72,7 +72,7 @@ export class Target {
     const { node, budget } = this.#run;
     const now = node.clock.now();
     if (now < this.#notBefore) return this.#wakeAfter(this.#notBefore - now);
-    if (!budget.allows(this.inFlight)) return this.#wakeAfter(budgetLookMilliseconds);
+    if (!budget.allows(this.inFlight, now)) return this.#wakeAfter(budgetLookMilliseconds);
     const room = this.outage === null ? free : 1;
     const { rate } = this.#terms;
     if (rate === undefined) return room;
@@ -85,11 +85,13 @@ export class Target {
   send(messages: readonly LeasedMessage[], done: Done): number {
     const { node, budget, progress, compartment } = this.#run;
     const { clock, requests } = node;
+    const began = clock.now();
     const composed = this.#formats.compose(messages);
+    const sentAt = clock.now();
+    budget.spend(began, sentAt);
     if (typeof composed === 'string') return this.#refuse(composed, done);
     const { post, ids } = composed;
     const isProbe = this.outage !== null;
-    const sentAt = clock.now();
     const count = (change: 1 | -1) => {
       budget.count(change, post.body.length);
       progress.inFlight += change;

@@ -8,7 +8,7 @@ import { readStored } from '../../message/stored.ts';
 import type { SqsContext } from './context.ts';
 import { findDead, moveDead } from './dead-letters.ts';
 import { attributesMd5, fromHeaders, type MessageAttribute, md5 } from './message-attributes.ts';
-import { messageIdOf } from './message-ids.ts';
+import { idOf } from './message-ids.ts';
 import { Queues } from './queues.ts';
 import { systemAttributes } from './receiving.ts';
 import { signPost, usualRegion } from './signature.ts';
@@ -31,7 +31,8 @@ export function sqsDialect(
       const body = bytes.toString(isText ? 'utf8' : 'base64');
       const firstReceive = leased.receives === 1 ? wall() : null;
       return {
-        messageId: messageIdOf(queue, leased.place, headers),
+        // Not a dead letter's first id: that is a header, which any publisher can repeat.
+        messageId: idOf(queue, leased.place),
         receiptHandle: leased.handle,
         body,
         ...(!isText && { isBase64Encoded: true }),

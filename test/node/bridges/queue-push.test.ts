@@ -274,6 +274,13 @@ describe('the format lambda', () => {
     expect([world.texts, world.inFlightMax]).toEqual([['0,1,2,3', '0,1,2,3', '0', '1,2,3,4', '5'], 1]);
   });
 
+  it('lets no publisher choose the id', async () => {
+    const world = await PushWorld.start();
+    await world.publish(['a', 'b'], { headers: { 'x-death-message-id': 'same' } });
+    await world.define({ format: 'lambda' });
+    expect(new Set(world.seen[0]!.records.map(({ messageId }) => messageId)).size).toBe(2);
+  });
+
   it('keeps bytes that are no text', async () => {
     const world = await PushWorld.start();
     await world.publish([Buffer.of(0xff, 0)]);

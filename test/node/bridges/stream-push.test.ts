@@ -2,6 +2,8 @@
 
 import { expect, it } from 'vitest';
 import { PlaceFlag } from '../../../cluster/index.ts';
+import type { Topic } from '../../../node/broker/topics/api.ts';
+import { type KafkaRecord, writeBatch } from '../../../node/message/kafka-batch/batch.ts';
 import { answer, failing, numbers, PushWorld, timedOut } from '../../support/push-world.ts';
 
 const stream = { 'x-queue-type': 'stream' };
@@ -148,4 +150,62 @@ it('keeps its place when a runner that was cut off stores an earlier one', async
     return world.texts.join('');
   };
   expect([await replay(1, PlaceFlag.onward), await replay(2, 0)]).toEqual(['0123', '012323']);
+});
+
+function produce(world: PushWorld, count: number, headers: KafkaRecord['headers'] = []): void {
+  const { topics } = world.client().connection;
+  const records = numbers(count).map((text) => ({ time: 0, key: null, value: Buffer.from(text), headers }));
+  topics.append((topics.find('q', 'write') as Topic).partitions[0]!, writeBatch(records, 0), count, () => {});
+}
+
+it("unpacks Kafka's batches for many pushes over several turns", async () => {
+  const world = await PushWorld.start(stream);
+  for (const name of numbers(50)) await world.define({}, name);
+  let early = 0;
+  world.milliseconds = () => {
+    if (world.seen.length === 1) world.memory.clock.soon(() => (early = world.seen.length));
+    return 20_000;
+  };
+  produce(world, 2_000);
+  await world.until(() => world.seen.length === 50, 1_000);
+  expect(early).toBeLessThan(50);
+});
+
+it('leaves out a huge header of Kafka, and makes a dead letter despite a header CC', async () => {
+  const world = await PushWorld.start(stream);
+  world.handler = () => answer(500);
+  produce(world, 1, [
+    ['huge', Buffer.alloc(200_000, 1)],
+    ['CC', Buffer.from('x')],
+  ]);
+  await world.define({ format: 'lambda', tries: 1, 'dead-letter-queue': 'dead' });
+  expect(await world.drain('dead')).toEqual(['0']);
+  expect(`${world.seen[0]!.body}`).toMatch(/x-kafka-problem":"left out.*: huge"/);
+});
+
+it('stores its place behind a dead letter that is on its way at a stop', async () => {
+  const world = await PushWorld.start(stream);
+  world.handler = () => {
+    world.memory.clock.soon(() => void world.bridges[1]!.stop());
+    return answer(500);
+  };
+  await world.publish(['a']);
+  await world.define({ tries: 1, 'dead-letter-queue': 'dead' });
+  await world.run(500);
+  world.bridges[1]!.start();
+  await world.define({ tries: 1, 'dead-letter-queue': 'dead' });
+  expect(await world.drain('dead')).toEqual(['a']);
+});
+
+it('does not wait for the request of another push after a move', async () => {
+  const world = await PushWorld.start(stream, { nodes: 3 });
+  await world.run(15_000);
+  world.milliseconds = () => 20_000;
+  await world.publish(['a']);
+  await world.define();
+  world.memory.node(world.seen[0]!.node).cluster.drain(true);
+  await world.run(3_000);
+  await world.define({}, 'other');
+  await world.run(200);
+  expect([world.status()?.state, world.status('other')?.state]).toEqual(['starting', 'running']);
 });
