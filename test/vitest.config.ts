@@ -37,6 +37,7 @@ const slow = [
   'test/cluster/machine/{metadata/topics,shard/model,shard/picks}.test.ts',
   'test/cluster/streams/{linking,segments,time-search}.test.ts',
   'test/golden/golden.test.ts',
+  'test/node/bridges/queue-push.test.ts',
   'test/node/broker/{publish/wide-relays,streams/disk-alarm,transactions/questions}.test.ts',
   'test/node/{cli/commands/cluster,client/http-client}.test.ts',
   'test/node/doors/{amqp/send-timeout,amqp/tls,kafka/requests/reused-memory,mqtt/faults}.test.ts',

@@ -30,7 +30,7 @@ const blocked = (reason: string, hint: string): Obstacle => ({ state: 'blocked',
 const nothing = () => {};
 
 export class Runner {
-  /** The same in all processes, and short, because thousands must fit into one answer. */
+  /** Names the bridge to other processes. A short hash, because thousands must fit into one answer. */
   readonly id: string;
   readonly #node: BridgeNode;
   readonly #budget: Budget;

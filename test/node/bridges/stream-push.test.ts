@@ -160,15 +160,13 @@ function produce(world: PushWorld, count: number, headers: KafkaRecord['headers'
 
 it("unpacks Kafka's batches for many pushes over several turns", async () => {
   const world = await PushWorld.start(stream);
-  for (const name of numbers(50)) await world.define({}, name);
-  let early = 0;
-  world.milliseconds = () => {
-    if (world.seen.length === 1) world.memory.clock.soon(() => (early = world.seen.length));
-    return 20_000;
-  };
+  for (const name of numbers(12)) await world.define({ format: 'lambda', batch: 1_000 }, name);
+  const { clock } = world.memory;
+  clock.nextTurn = (task) => void clock.after(200, task);
+  world.milliseconds = () => 20_000;
   produce(world, 2_000);
-  await world.until(() => world.seen.length === 50, 1_000);
-  expect(early).toBeLessThan(50);
+  await world.until(() => world.seen.length === 12, 2_000);
+  expect(world.gaps.flatMap((gap, at) => (gap > 100 ? at + 1 : []))).toEqual([5, 10]);
 });
 
 it('leaves out a huge header of Kafka, and makes a dead letter despite a header CC', async () => {
