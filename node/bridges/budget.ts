@@ -1,24 +1,52 @@
 // Bounds the sockets, memory and time that the requests of all bridges take in one process.
 //
-// State owned: the number and the bytes of the requests in flight; the bytes that were read ahead; the time that was spent, and that of the last deep look.
+// State owned: the number and the bytes of the requests in flight; the bytes of records and dead letters; the time that was spent, and that of the last deep look.
 
 import type { BridgeOptions } from './ports.ts';
 
 const burstMilliseconds = 100;
 const deepLookMilliseconds = 100;
 
+/** How often a bridge without room looks again. */
+export const budgetLookMilliseconds = 100;
+
+/** Bytes that sessions hold. The last one that finds room may exceed it. */
+class Share {
+  readonly #bytesMax: number;
+  readonly #held = new Map<object, number>();
+  #bytes = 0;
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
+  }
+
+  get hasRoom(): boolean {
+    return this.#bytes < this.#bytesMax;
+  }
+
+  /** `bytes`: all that the session holds now. */
+  hold(session: object, bytes: number): void {
+    this.#bytes += bytes - (this.#held.get(session) ?? 0);
+    if (bytes === 0) this.#held.delete(session);
+    else this.#held.set(session, bytes);
+  }
+}
+
 export class Budget {
+  /** Records that were read ahead. They count apart from requests, because a target that is down keeps them for long. */
+  readonly ahead: Share;
+  /** Dead letters without a confirm. No socket slows them down, as it does other publishers. */
+  readonly letters: Share;
   readonly #options: BridgeOptions;
   #requests = 0;
   #bytes = 0;
-  /** Records that were read ahead, by their sessions. They count apart, because a target that is down keeps them for long. */
-  readonly #held = new Map<object, number>();
-  #heldBytes = 0;
   #busyUntil = Number.NEGATIVE_INFINITY;
   #lookedAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: BridgeOptions) {
     this.#options = options;
+    this.ahead = new Share(options.bytesMax / 2);
+    this.letters = new Share(options.bytesMax / 32);
   }
 
   /** A bridge's only request may use what is kept from all others, so that slow targets do not stop it. */
@@ -31,17 +59,6 @@ export class Budget {
   /** A request was made between these times. That work gets half of the process's time; a pause of the machine in it must not count in full. */
   spend(began: number, now: number): void {
     this.#busyUntil = Math.max(this.#busyUntil, began - burstMilliseconds) + 2 * Math.min(now - began, 1_000);
-  }
-
-  get mayReadAhead(): boolean {
-    return this.#heldBytes < this.#options.bytesMax / 2;
-  }
-
-  /** `bytes`: all that the session holds now. */
-  hold(session: object, bytes: number): void {
-    this.#heldBytes += bytes - (this.#held.get(session) ?? 0);
-    if (bytes === 0) this.#held.delete(session);
-    else this.#held.set(session, bytes);
   }
 
   /** Whether a probe may lease many messages now. One outage can make all pushes want that. */

@@ -191,7 +191,7 @@ export class Runner {
     if (this.#running !== running) return;
     this.#running = null;
     running.session.close();
-    this.#budget.hold(running.session, 0);
+    for (const share of [this.#budget.ahead, this.#budget.letters]) share.hold(running.session, 0);
     this.#begin();
   }
 

@@ -16,6 +16,7 @@ import { noQueue } from '../../broker/topology/topology.ts';
 import { composeMove } from '../../message/outgoing.ts';
 import { withHeaders, withoutExpiration } from '../../message/properties.ts';
 import { storedBytesOf } from '../../message/stored.ts';
+import { budgetLookMilliseconds } from '../budget.ts';
 import type { Run, Work } from '../work.ts';
 import { type PushTerms, readerOf } from './definition.ts';
 import { Target } from './target.ts';
@@ -65,7 +66,7 @@ export class StreamPush implements Work {
     const hasRoom = () => {
       const { size } = this.#pending;
       return (
-        size === 0 || (size < this.#terms.batch && this.#bytes < node.options.eventBytesMax && budget.mayReadAhead)
+        size === 0 || (size < this.#terms.batch && this.#bytes < node.options.eventBytesMax && budget.ahead.hasRoom)
       );
     };
     const channel = session.openChannel({
@@ -120,7 +121,7 @@ export class StreamPush implements Work {
     if (offset > this.#expected) this.#countSkipped(this.#expected, offset);
     this.#expected = offset + 1;
     this.#pending.add({ offset, message, failures: 0 });
-    this.#run.budget.hold(this.#run.session, (this.#bytes += storedBytesOf(message)));
+    this.#run.budget.ahead.hold(this.#run.session, (this.#bytes += storedBytesOf(message)));
     if (this.#isPumpDue) return;
     this.#isPumpDue = true;
     // The records of one turn make a batch.
@@ -180,13 +181,27 @@ export class StreamPush implements Work {
     };
     const queue = this.#terms['dead-letter-queue'];
     if (queue === undefined) return block('', 'mend the handler, or give the push a dead-letter-queue');
+    this.#deadLetter(first, queue, (problem) =>
+      block(`, and cannot go to queue '${queue}': ${problem}`, 'mend the handler, or the dead-letter queue'),
+    );
+  }
+
+  /** Makes a dead letter of the record, once the process has room for that. */
+  #deadLetter(record: Pending, queue: string, refused: (problem: string) => void): void {
+    const { budget, session, after } = this.#run;
+    this.#delay = budget.letters.hasRoom
+      ? null
+      : after(budgetLookMilliseconds, () => this.#deadLetter(record, queue, refused));
+    if (this.#delay !== null) return;
+    budget.letters.hold(session, storedBytesOf(record.message));
     this.#published = (problem) => {
       this.#published = null;
-      if (problem === null) this.#settle(first);
-      else block(`, and cannot go to queue '${queue}': ${problem}`, 'mend the handler, or the dead-letter queue');
+      budget.letters.hold(session, 0);
+      if (problem === null) this.#settle(record);
+      else refused(problem);
       this.#pump();
     };
-    this.#publish(first, queue);
+    this.#publish(record, queue);
   }
 
   #publish({ message }: Pending, target: string): void {
@@ -211,7 +226,7 @@ export class StreamPush implements Work {
 
   #settle(record: Pending): void {
     this.#pending.delete(record);
-    this.#run.budget.hold(this.#run.session, (this.#bytes -= storedBytesOf(record.message)));
+    this.#run.budget.ahead.hold(this.#run.session, (this.#bytes -= storedBytesOf(record.message)));
     if (record.failures > 0) this.#run.report(null);
     if (this.#run.session.isOpen) this.#channel!.settle('accept', this.#reader, record.offset + 1, 1);
   }

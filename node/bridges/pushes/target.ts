@@ -10,6 +10,7 @@
 import type { Timer } from '../../../cluster/index.ts';
 import type { LeasedMessage } from '../../broker/api.ts';
 import { backoff } from '../backoff.ts';
+import { budgetLookMilliseconds } from '../budget.ts';
 import type { Run } from '../work.ts';
 import type { PushTerms } from './definition.ts';
 import { Formats } from './formats.ts';
@@ -21,7 +22,6 @@ type Done = (verdict: Verdict | null) => void;
 const firstProbeMilliseconds = 100;
 /** What a slow answer gives back of the request that a timeout has taken. */
 const slowGrowth = 1 / 16;
-const budgetLookMilliseconds = 100;
 /** Requests of this time may go together, because each waits for a commit first. */
 const burstMilliseconds = 40;
 

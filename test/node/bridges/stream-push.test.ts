@@ -207,3 +207,14 @@ it('does not wait for the request of another push after a move', async () => {
   await world.run(200);
   expect([world.status()?.state, world.status('other')?.state]).toEqual(['starting', 'running']);
 });
+
+it('lets the large dead letters of several pushes take turns', async () => {
+  const world = await PushWorld.start(stream, { bytesMax: 32_000 });
+  world.handler = () => answer(500);
+  for (const name of numbers(3)) await world.define({ tries: 1, 'dead-letter-queue': 'dead' }, name);
+  await world.publish(['x'.repeat(2_000)]);
+  await world.run(60);
+  expect([world.seen.length, (await world.client().state('dead')).messages]).toEqual([3, 1]);
+  await world.run(1_000);
+  expect([world.seen.length, (await world.drain('dead')).length]).toEqual([3, 3]);
+});
