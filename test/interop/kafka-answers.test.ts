@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { isDeepStrictEqual, promisify } from 'node:util';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
+import { offsetFetch } from '../../node/doors/kafka/schemas/groups.ts';
 import { initProducerId } from '../../node/doors/kafka/schemas/records.ts';
 import { createTopics } from '../../node/doors/kafka/schemas/topics.ts';
 import { classPath, KafkaBrokers } from '../bench/kafka-brokers.ts';
@@ -238,7 +239,7 @@ async function ask({ operation, api, version, given: fields, mistake, members }:
   const answer = await speak(known.port, (speaker) => speaker.ask(api, version, request));
   const stateAfter =
     producer && (await speak(known.port, (speaker) => describeId(speaker, producer.transactionalId))).transactionState;
-  const groupAfter = members && (await describeGroup(known));
+  const groupAfter = members && (await describeStoredGroup(known));
   const names = new Map<unknown, string>([
     [known.producer?.transactionalId, 'TRANSACTIONAL_ID'],
     [known.group, 'GROUP'],
@@ -266,6 +267,13 @@ async function ask({ operation, api, version, given: fields, mistake, members }:
   return answer === null
     ? 'disconnected'
     : JSON.parse(JSON.stringify({ ...Object(answer), stateAfter, groupAfter }, replace));
+}
+
+/** Kafka may answer JoinGroup before it has stored the change, and describes only what is stored. A fetch of stable offsets waits for earlier writes. */
+async function describeStoredGroup(scene: Scene) {
+  const asked = { groupId: scene.group, topics: [], groups: [], requireStable: true };
+  expect(await speak(scene.port, (speaker) => speaker.ask(offsetFetch, 7, asked))).toMatchObject({ errorCode: 0 });
+  return describeGroup(scene);
 }
 
 const rank = ({ memberId }: { memberId: string }) => ['ann', 'bob', 'cy'].indexOf(memberId);
