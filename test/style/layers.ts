@@ -22,7 +22,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'node/bridges': ['outbound pushes shovels'],
   'node/broker': [
     'topology',
-    'publish',
+    'notifications publish',
     'consume streams',
     'topics',
     'consumer-groups lists search subscriptions',
