@@ -175,7 +175,9 @@ function readWildcard(pattern: string): { fits: (text: string) => boolean; point
   const finders = parts.slice(1, -1).map(makeFinder);
   const fits = (text: string) => {
     const end = text.length - tail.length;
-    if (end < head.length || !text.startsWith(head) || !text.endsWith(tail)) return false;
+    // Comparing slices is many times faster than `startsWith` for long parts.
+    if (end < head.length || (head && text.slice(0, head.length) !== head)) return false;
+    if (tail && text.slice(end) !== tail) return false;
     let at = head.length;
     for (const find of finders) at = find(text, at);
     return at <= end;
@@ -187,19 +189,16 @@ function readWildcard(pattern: string): { fits: (text: string) => boolean; point
 function makeFinder(part: string): (text: string, from: number) => number {
   const codes = Uint16Array.from({ length: part.length }, (_, at) => part.charCodeAt(at));
   const fallbacks = new Int32Array(part.length + 1);
-  const advance = (before: number, code: number) => {
-    let matched = before;
-    while (codes[matched] !== code) {
-      if (matched === 0) return 0;
-      matched = fallbacks[matched]!;
-    }
-    return matched + 1;
-  };
-  for (let at = 1; at < codes.length; at++) fallbacks[at + 1] = advance(fallbacks[at]!, codes[at]!);
+  for (let at = 1, matched = 0; at < codes.length; at++) {
+    while (matched > 0 && codes[matched] !== codes[at]) matched = fallbacks[matched]!;
+    if (codes[matched] === codes[at]) matched++;
+    fallbacks[at + 1] = matched;
+  }
   return (text, from) => {
-    for (let at = from, matched = 0; at < text.length; at++) {
-      matched = advance(matched, text.charCodeAt(at));
-      if (matched === codes.length) return at + 1;
+    for (let at = from, matched = 0, end = text.length, whole = codes.length; at < end; at++) {
+      const code = text.charCodeAt(at);
+      while (matched > 0 && codes[matched] !== code) matched = fallbacks[matched]!;
+      if (codes[matched] === code && ++matched === whole) return at + 1;
     }
     return text.length + 1;
   };

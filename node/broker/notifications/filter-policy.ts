@@ -60,14 +60,17 @@ const isBranches = (value: unknown): value is object[] =>
   value.every((item) => isObject(item) && !Object.keys(item).some((key) => reserved.has(key)));
 
 function readObject(policy: object, path: readonly string[], depth: number, wildcards: Wildcards): Part {
-  // Each level and each `$or` adds a combination, so that limit bounds the recursion too.
+  // Each level and each `$or` adds a combination, so that limit bounds the depth too. A dot in a key adds to the depth.
   if (depth > combinationsMax) refuse(tooComplex);
   const parts = Object.entries(policy).map(([key, value]): Part => {
     if (key === '$or' && isBranches(value))
       return joinBranches(value.map((branch) => readObject(branch, path, depth + 1, wildcards)));
-    const below = [...path, key];
-    const part = isObject(value) ? readObject(value, below, depth + 1, wildcards) : readLeaf(value, below, wildcards);
     const steps = key.split('.');
+    if (depth + steps.length - 1 > combinationsMax) refuse(tooComplex);
+    const below = [...path, key];
+    const part = isObject(value)
+      ? readObject(value, below, depth + steps.length, wildcards)
+      : readLeaf(value, below, wildcards);
     return { ...part, test: (values) => part.test(steps.reduce((parent, step) => parent.child(step), values)) };
   });
   if (parts.length === 0) refuse('Empty objects are not allowed');

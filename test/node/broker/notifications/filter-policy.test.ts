@@ -95,7 +95,7 @@ describe('a filter policy', () => {
 
   test('matches bodies of any depth and width', () => {
     expect(matches({ a: [1] }, `{"a":${deep('[', '1', ']', 200_000)}}`)).toBe(true);
-    expect(matches({ [`${'a.'.repeat(19_999)}a`]: [1] }, deep('{"a":', '1', '}', 20_000))).toBe(true);
+    expect(matches({ 'a.a': [{ exists: false }] }, deep('{"a":', '1', '}', 20_000))).toBe(true);
     expect(matches({ a: [1] }, { a: times(150_000, Number) })).toBe(true);
   });
 
@@ -148,6 +148,7 @@ describe('a filter policy', () => {
     ['nested values', 25, 'too complex', (count) => ({ a: { b: times(count, Number) }, c: [1, 2, 3] })],
     ['branches', 75, 'too complex', (count) => ({ a: [1, 2], $or: times(count, (at) => ({ [at]: [1] })) })],
     ['excluded prefixes', 150, 'too complex', (count) => ({ a: [but({ prefix: times(count, String) })] })],
+    ['steps of a path', 150, 'too complex', (count) => ({ 'a.a': { ['.'.repeat(count - 3)]: [1] } })],
     ['stars', 3, '3 wildcards', (count) => ({ a: [{ wildcard: 'a*'.repeat(count) }] })],
     ['wildcards', 10, '100 points', (count) => ({ $or: times(count, () => ({ a: [{ wildcard: 'a*' }] })) })],
     ['double wildcards', 4, '100 points', (count) => ({ a: times(count, () => ({ wildcard: '*a*' })) })],
