@@ -102,6 +102,7 @@ export { answeredBit, pinnedBit } from './machine/queue/standing.ts';
 export { idleArgument } from './machine/queue/terms.ts';
 export type { WaitingPage } from './machine/queue/waiting-pages.ts';
 export { createMatcher, isHeadersBinding, type Matcher, type RoutingEntry } from './machine/routing.ts';
+export type { FanOutCommand } from './machine/shard/fan-outs.ts';
 export { type ForwardCommand, forwardedMax } from './machine/shard/forwards.ts';
 export type { SessionCommand } from './machine/shard/sessions.ts';
 export { streamBounds } from './machine/streams/bounds.ts';

@@ -343,6 +343,10 @@ export class BatchBuilder {
   addForward(json: string): number {
     return this.#json(CommandKind.forward, 8, json);
   }
+  /** `json`: a `FanOutCommand`. */
+  addFanOut(json: string): number {
+    return this.#json(CommandKind.fanOut, 8, json);
+  }
   /** `json`: a `ListCommand`. */
   addList(json: string): number {
     return this.#json(CommandKind.list, 8, json);

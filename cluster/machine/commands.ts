@@ -65,6 +65,8 @@ export const CommandKind = {
   transaction: 29,
   /** Passes on the publishes that follow it, for a shovel (`ForwardCommand` as JSON). Since machine version 28. */
   forward: 30,
+  /** Gives the publishes that follow it to all their queues, for a topic of SNS (`FanOutCommand` as JSON). Since machine version 29. */
+  fanOut: 31,
 } as const;
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 
@@ -275,6 +277,7 @@ const fixedBytes: Record<CommandKind, number> = {
   28: 12,
   29: 12,
   30: 8,
+  31: 8,
 };
 /** Bytes of a receiver's lease time, which follows its tag. */
 const leaseBytes = 4;
@@ -311,6 +314,7 @@ export function commandBytes(view: DataView, offset: number, end: number): numbe
     case CommandKind.compaction:
     case CommandKind.consumerGroup:
     case CommandKind.entries:
+    case CommandKind.fanOut:
     case CommandKind.forward:
     case CommandKind.list:
     case CommandKind.metadata:

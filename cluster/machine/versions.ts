@@ -24,6 +24,7 @@ import {
   twentyEighthStoreBounds,
   twentyFirstStoreBounds,
   twentyFourthStoreBounds,
+  twentyNinthStoreBounds,
   twentySecondStoreBounds,
   twentyThirdStoreBounds,
 } from './queue/bounds.ts';
@@ -96,6 +97,7 @@ export const shardVersions: readonly StoreBounds[] = [
   twentyFourthStoreBounds,
   twentyFourthStoreBounds,
   twentyEighthStoreBounds,
+  twentyNinthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -135,6 +137,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   eighteenthMetadataRules,
   eighteenthMetadataRules,
   twentySecondMetadataRules,
+  twentyThirdMetadataRules,
   twentyThirdMetadataRules,
   twentyThirdMetadataRules,
   twentyThirdMetadataRules,
@@ -221,6 +224,8 @@ export const since = {
   pushes: 27,
   /** Parameters of the component `shovel`; `CommandKind.forward`, `ConsumeFlag.forwards`, `TransferFlag.forwarded`; `expects` of `clearParameter`. */
   shovels: 28,
+  /** `CommandKind.fanOut`; pushes with a `topic`. */
+  notifications: 29,
 } as const;
 export type Novelty = keyof typeof since;
 

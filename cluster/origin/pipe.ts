@@ -45,6 +45,7 @@ import {
 } from '../machine/commands.ts';
 import { isVolatileGroup } from '../machine/groups.ts';
 import type { Fingerprint } from '../machine/queue/elements.ts';
+import type { FanOutCommand } from '../machine/shard/fan-outs.ts';
 import type { ForwardCommand } from '../machine/shard/forwards.ts';
 import type { SessionCommand } from '../machine/shard/sessions.ts';
 import type { GroupCommand } from '../machine/streams/consumer-groups.ts';
@@ -258,6 +259,26 @@ export class Pipe {
       return ordinal;
     };
     this.#command(this.#laneOf(source, isLarge), source, add, reply);
+  }
+
+  /** `messages`: the copies without their heads. With the command they must fit into one entry (`takesWhole`). */
+  fanOut(
+    source: Source,
+    command: FanOutCommand,
+    heads: readonly Buffer[],
+    messages: readonly NewMessage[],
+    reply: CommandReply,
+  ): void {
+    this.#addParts(heads.flatMap((head) => splitBody([head], head.length)));
+    const add = (builder: BatchBuilder) => {
+      const ordinal = builder.addFanOut(JSON.stringify(command));
+      for (const [i, message] of messages.entries()) {
+        const hasHead = command.copies[i]![0] > 0;
+        builder.addPublish(relayedTo, hasHead ? { ...message, flags: message.flags | PublishFlag.parts } : message);
+      }
+      return ordinal;
+    };
+    this.#command(this.#laneOf(source, heads.length > 0), source, add, reply);
   }
 
   /**

@@ -46,7 +46,7 @@ export interface LetterPolicy {
    * `relayed`: no dead letters but messages of transactions (`shard/commits.ts`), which go where they were published. `redriven`: messages of a
    * dead-letter queue that leave it again (`queue/redrive.ts`); `routingKey` is the queue they go to, null: each goes to where it died. `postponed`:
    * delayed messages that an exchange has kept (`postponed.ts`). `moved`: messages of a transaction that moves them (`shard/commits.ts`).
-   * `awaited`: messages of sessions (`awaited.ts`). `forwarded`: messages of shovels, which are only in the outbox (`shard/forwards.ts`).
+   * `awaited`: messages of sessions (`awaited.ts`). `forwarded`: messages of shovels and fan-outs, which are only in the outbox (`shard/forwards.ts`).
    */
   readonly kind: (typeof kinds)[number];
 }
@@ -96,7 +96,7 @@ export class Letters {
   #nextPolicy = 1;
   /** The policy for the messages of each `RelayKind` and virtual host. */
   readonly #relays = new Map<string, Policy>();
-  /** The policies of forwarded messages, by the uid of their source; 0: of streams. */
+  /** The policies of forwarded messages, by the uid of their source; 0: of streams and fan-outs. */
   readonly #forwards = new Map<number, Policy>();
   /** By queue: its messages that have left and not arrived, counted once per target. Follows from the rest of the state. */
   readonly #departing = new Map<number, number>();

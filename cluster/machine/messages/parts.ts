@@ -1,9 +1,9 @@
 // Bodies in parts: the parts of each pipe that wait for their message, and the parts of each message. PURE.
 //
 // Invariants:
-//   - A pipe has waiting parts of at most one message. They begin with a first part, and are dropped when the pipe ends.
+//   - A pipe has waiting parts of at most one message, or of one fan-out. They begin with a first part, and are dropped when the pipe ends.
 //   - A message with parts is stored here as long as it has references: from queues, dead letters and outbox rows.
-//   - The entry of each part is counted as live once while the part waits, and once while its message is stored here.
+//   - The entry of each part is counted as live once while the part waits, and once for each of its messages that is stored here.
 
 import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
 import { unknownBytes } from '../images.ts';
@@ -84,6 +84,19 @@ export class Parts {
     this.#waiting.delete(node);
     this.#put(index, { ordinal, places: pieces.places, references: 1 });
     return pieces.bytes;
+  }
+
+  /** Whether exactly so many parts and bytes wait in the pipe of `node`. */
+  areExactly(node: number, count: number, bytes: number): boolean {
+    const pieces = this.#waiting.get(node);
+    return pieces?.places.length === count && pieces.bytes === bytes;
+  }
+
+  /** As `join`, for the waiting parts [first, first + count). They go on waiting, so other messages can begin with them too. */
+  share(node: number, first: number, count: number, index: number, ordinal: number): void {
+    const places = this.#waiting.get(node)!.places.slice(first, first + count);
+    for (const place of places) this.#live.add(place.index);
+    this.#put(index, { ordinal, places, references: 1 });
   }
 
   /** Adds a reference to the message. */

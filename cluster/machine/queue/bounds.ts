@@ -76,6 +76,8 @@ export interface StoreBounds {
   readonly servesShortened?: boolean;
   /** Shovels can pass on messages (`shard/forwards.ts`). Absent: `CommandKind.forward` is refused, and its flags have no effect. */
   readonly hasForwards?: boolean;
+  /** `CommandKind.fanOut` works, and a queue without room for deduplication ids takes forwarded messages. Absent: both are refused. */
+  readonly hasFanOuts?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -132,5 +134,6 @@ export const twentyFourthStoreBounds: StoreBounds = {
   servesShortened: true,
 };
 export const twentyEighthStoreBounds: StoreBounds = { ...twentyFourthStoreBounds, hasForwards: true };
+export const twentyNinthStoreBounds: StoreBounds = { ...twentyEighthStoreBounds, hasFanOuts: true };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

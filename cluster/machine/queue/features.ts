@@ -46,7 +46,10 @@ export function enqueueWithExtras(store: QueueStore, queue: Queue, arrival: Arri
     store.fold(queue.uid);
     return 'repeat';
   }
-  if ((queue.repeats?.length ?? 0) >= repeatsMaxOf(store) || !enqueue()) return 'refused';
+  // A message that nobody would send again is taken without its id.
+  if ((queue.repeats?.length ?? 0) >= repeatsMaxOf(store))
+    return store.arrivals.takesAll && store.bounds.hasFanOuts && enqueue() ? 'taken' : 'refused';
+  if (!enqueue()) return 'refused';
   const isFirst = queue.repeats === null;
   queue.repeats ??= new Repeats();
   queue.repeats.add(key, index, ordinal, store.now);

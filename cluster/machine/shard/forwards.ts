@@ -69,9 +69,9 @@ function judge(command: NodeCommand, forward: ForwardCommand, shard: number, pip
 }
 
 function carryOut(command: NodeCommand, forward: ForwardCommand, shard: number): void {
-  const { store, header, index, sink } = command;
+  const { store } = command;
   const consumer = consumerOf(command, forward);
-  const source = consumer?.queue.uid ?? 0;
+  const passage = { shard, source: consumer?.queue.uid ?? 0, leading: command.ordinal };
   for (const [first, count] of forward.leases)
     if (!consumer!.gone) store.consumers.settle(consumer!, SettleOperation.accept, false, first, count);
   store.assignment.assign();
@@ -79,19 +79,8 @@ function carryOut(command: NodeCommand, forward: ForwardCommand, shard: number):
   let [ordinal, rows] = [command.ordinal, 0];
   store.arrivals.takesAll = true;
   for (const [publishes, route] of forward.runs) {
-    const add = (message: NodeCommand, at: number, bytesBefore: number) => {
-      const bytes = bytesBefore + message.view.getUint32(at + publishLayout.bodyBytes, true);
-      for (const [group, uids] of route) {
-        if (group === shard) {
-          for (const uid of uids) enqueueKept(message, at, bytesBefore, uid);
-          continue;
-        }
-        const only = store.messages.letters.forwardedMark(source);
-        const mark = route.length > 1 || uids.length > 1 ? copyMarkOf(only) : only;
-        for (const uid of uids)
-          store.messages.kept.forward({ index, ordinal, mark, bytes }, group, uid, command.ordinal);
-        rows += uids.length;
-      }
+    const add = (message: NodeCommand, _at: number, bytesBefore: number) => {
+      rows += passOn(message, bytesBefore, route, passage);
       return ResultCode.ok;
     };
     for (let left = publishes; left > 0; left--) {
@@ -101,27 +90,61 @@ function carryOut(command: NodeCommand, forward: ForwardCommand, shard: number):
     }
   }
   store.arrivals.takesAll = false;
+  addTicket(command, forward.ticket, rows);
+}
+
+interface Passage {
+  readonly shard: number;
+  /** The uid of the queue that the messages come from; 0: none. */
+  readonly source: number;
+  /** The ordinal of the command that the publishes follow. */
+  readonly leading: number;
+}
+
+/** Gives the message of a publish to its queues here, and to the outbox. Returns the number of new rows there. */
+export function passOn(
+  message: NodeCommand,
+  bytesBefore: number,
+  route: readonly Destination[],
+  { shard, source, leading }: Passage,
+): number {
+  const { store, index, ordinal, at } = message;
+  const bytes = bytesBefore + message.view.getUint32(at + publishLayout.bodyBytes, true);
+  let rows = 0;
+  for (const [group, uids] of route) {
+    if (group === shard) {
+      for (const uid of uids) enqueueKept(message, at, bytesBefore, uid);
+      continue;
+    }
+    const only = store.messages.letters.forwardedMark(source);
+    const mark = route.length > 1 || uids.length > 1 ? copyMarkOf(only) : only;
+    for (const uid of uids) store.messages.kept.forward({ index, ordinal, mark, bytes }, group, uid, leading);
+    rows += uids.length;
+  }
+  return rows;
+}
+
+/** The node hears by this number when the rows of its command have arrived. */
+export function addTicket({ store, header, index, ordinal, sink }: NodeCommand, number: number, rows: number): void {
   if (rows === 0) return;
   const { letters, tickets } = store.messages;
   const { id: node, incarnation } = header;
   letters.routedBy = Math.max(letters.routedBy, header.metadataVersion);
   store.consumers.owner(node, incarnation, sink);
-  tickets.add(forwardTicket(index, command.ordinal), { node, incarnation, number: forward.ticket, left: rows });
+  tickets.add(forwardTicket(index, ordinal), { node, incarnation, number, left: rows });
 }
 
 const countPublishes = ({ runs }: ForwardCommand): number => runs.reduce((sum, [publishes]) => sum + publishes, 0);
 
 type Check = (value: unknown) => boolean;
-const pairsOf =
+export const pairsOf =
   (isFirst: Check, isSecond: Check): Check =>
   (value) =>
     isListOf(value, (pair) => Array.isArray(pair) && isFirst(pair[0]) && isSecond(pair[1]));
-const isNumbered: Check = (value) => isNode(value) && value > 0;
+export const isNumbered: Check = (value) => isNode(value) && value > 0;
 const areLeases = pairsOf(isCount, isNumbered);
-const areRuns = pairsOf(
-  isNumbered,
-  pairsOf(isNumbered, (uids) => isListOf(uids, isNumbered) && uids.length > 0),
-);
+export const isRoute = pairsOf(isNumbered, (uids) => isListOf(uids, isNumbered) && uids.length > 0);
+const areRuns = pairsOf(isNumbered, isRoute);
 
 /** Null if the command is malformed, or its publishes do not follow it. */
 function parseForward(command: NodeCommand): ForwardCommand | null {

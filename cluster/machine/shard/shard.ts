@@ -63,6 +63,7 @@ import { restoreAtOnce, restoreInSteps } from '../restoring.ts';
 import { rulesOf, shardVersions } from '../versions.ts';
 import { Watchers } from '../watchers.ts';
 import { applyCommit, type Committed, relay, relayByRoute } from './commits.ts';
+import { applyFanOut } from './fan-outs.ts';
 import { applyForward } from './forwards.ts';
 import { LeaderCommands } from './leader-commands.ts';
 import { applyNodeCommand } from './node-commands.ts';
@@ -482,9 +483,13 @@ export class ShardMachine implements Machine {
         if (committed.code !== ResultCode.ok) this.#result(header, ordinal, committed.code, 0, 0, sink);
         else store.assignment.assign();
         if (committed.isSkipped) ordinal = committed.last;
-      } else if (view.getUint8(at) === CommandKind.forward && store.bounds.hasForwards) {
+      } else if (
+        (payload[at] === CommandKind.forward && store.bounds.hasForwards) ||
+        (payload[at] === CommandKind.fanOut && store.bounds.hasFanOuts)
+      ) {
+        const apply = payload[at] === CommandKind.forward ? applyForward : applyFanOut;
         const command = { store, header, index, payload, view, ordinal, at, sink, value: 0, extra: 0 };
-        const { code, last } = applyForward(command, this.shard, this.#pipes);
+        const { code, last } = apply(command, this.shard, this.#pipes);
         if (code !== ResultCode.ok) this.#result(header, ordinal, code, command.value, 0, sink);
         ordinal = last;
       } else {
