@@ -17,6 +17,7 @@ import type { ForwardEvent, ForwardRequest, Routed } from './consume/api.ts';
 import type { GroupStore } from './consumer-groups/api.ts';
 import type { BrokerEntries } from './entries/api.ts';
 import type { BrokerLists, ListEvents } from './lists/api.ts';
+import type { FanOutRequest } from './publish/api.ts';
 import type { BrokerPubSub } from './pubsub/api.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
 import type { BrokerSubscriber, SubscriberEvents } from './subscriptions/api.ts';
@@ -452,6 +453,11 @@ export interface BrokerChannel {
    * user's rate allows; for 0 no event follows.
    */
   forward(request: ForwardRequest, tell: (event: ForwardEvent) => void): number;
+  /**
+   * Publishes the copies of a message, all or none. Replies when they have arrived, or are on a majority's disks and wait for a shard that does not
+   * answer. Heeds no limits of queues. For doors of requests, `since.notifications`.
+   */
+  fanOut(request: FanOutRequest, reply: Reply<void>): void;
   /** Replies with the consumer's number; deliveries start after the reply. */
   consume(request: ConsumeRequest, reply: Reply<Consuming>): void;
   /** Deliveries end with the reply. Unsettled messages stay with the consumer until they are settled or the channel ends. */

@@ -18,6 +18,7 @@ import {
   settleFailed,
 } from '../../cluster/index.ts';
 import { BrokerError } from '../base/errors.ts';
+import { publicationOf } from '../message/outgoing.ts';
 import { directReplyTo } from '../message/properties.ts';
 import type {
   Binding,
@@ -57,7 +58,9 @@ import { Windows } from './consume/windows.ts';
 import type { BrokerContext, ChannelContext, Consumer, SessionContext } from './context.ts';
 import { whenFresh } from './fresh.ts';
 import { shownMessage } from './hidden-headers.ts';
+import type { FanOutRequest } from './publish/api.ts';
 import { Confirms } from './publish/confirms.ts';
+import { fanOut } from './publish/fan-outs.ts';
 import { delayRefusal, isPostponed, newMessage, routeTo, type Targets, targetsOf } from './publish/publishing.ts';
 import { commit } from './publish/transactions.ts';
 import { declareReplyQueue } from './replies.ts';
@@ -419,6 +422,14 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
 
   forward(request: ForwardRequest, tell: (event: ForwardEvent) => void): number {
     return forward(this, request, tell);
+  }
+
+  fanOut(request: FanOutRequest, reply: Reply<void>): void {
+    this.#whenFresh(reply, () => {
+      const error = this.checkPublication(publicationOf(request.exchange, '', false));
+      if (error === null) fanOut(this, request, reply);
+      else reply({ ok: false, error });
+    });
   }
 
   // -- consuming ------------------------------------------------------------------------------------------------------------------

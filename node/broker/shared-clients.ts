@@ -1,7 +1,8 @@
 // Request clients that many requests share, for doors whose own clients keep no session, such as HTTP. A session for each request would cost more than
 // its publish.
 //
-// There is one for each user, virtual host and shard: a shard that is slow or has no majority holds up no publishes to others.
+// There is one for each user, virtual host and shard: a shard that is slow or has no majority holds up no publishes to others. Fan-outs have one
+// for each exchange.
 //
 // State owned: the clients, until they are idle, and publishes that wait. Invariant: each publish is answered once.
 
@@ -10,7 +11,8 @@ import { identityOf } from '../access/logins.ts';
 import type { BrokerError } from '../base/errors.ts';
 import type { OutgoingMessage } from '../message/outgoing.ts';
 import type { BrokerApi, Principal } from './api.ts';
-import { type Published, RequestClient } from './client.ts';
+import { RequestClient } from './client.ts';
+import type { FanOutRequest } from './publish/api.ts';
 import { alarmed, notStored } from './unavailable.ts';
 
 export interface SharedClientOptions {
@@ -48,8 +50,26 @@ export class SharedClients {
   async publish(principal: Principal, vhost: string, message: Omit<OutgoingMessage, 'exchange' | 'mandatory'>) {
     const { alarm } = this.#cluster;
     if (alarm !== null) throw alarmed(alarm);
-    const client = this.#clientFor(principal, vhost, message.routingKey);
-    return client.publish({ ...message, exchange: '', mandatory: true });
+    const shared = this.#clientFor(principal, vhost, message.routingKey);
+    return shared.publish((client) => client.publishPlaced({ ...message, exchange: '', mandatory: true }));
+  }
+
+  /** As `publish`, for `BrokerChannel.fanOut`. Waits while the user's copies on their way from this exchange have `windowBytes`. */
+  async fanOut(principal: Principal, vhost: string, request: FanOutRequest, windowBytes: number): Promise<void> {
+    const { alarm } = this.#cluster;
+    if (alarm !== null) throw alarmed(alarm);
+    const bytes = request.copies.reduce(
+      (sum, { properties, head, tail }) => sum + properties.length + head.length + tail.length,
+      0,
+    );
+    const shared = this.#clientOf(JSON.stringify(request.exchange), principal, vhost);
+    return shared.publish((client) =>
+      shared.underway(
+        bytes,
+        windowBytes,
+        client.ask<void>((channel, reply) => channel.fanOut(request, reply)),
+      ),
+    );
   }
 
   /** Runs requests that concern one queue. */
@@ -58,8 +78,11 @@ export class SharedClients {
   }
 
   #clientFor(principal: Principal, vhost: string, queue: string): SharedClient {
-    const shard = this.#cluster.metadata.queue(vhost, queue)?.shard ?? 0;
-    const key = `${shard} ${identityOf(principal)}\0${vhost}`;
+    return this.#clientOf(this.#cluster.metadata.queue(vhost, queue)?.shard ?? 0, principal, vhost);
+  }
+
+  #clientOf(line: number | string, principal: Principal, vhost: string): SharedClient {
+    const key = `${line} ${identityOf(principal)}\0${vhost}`;
     const known = this.#clients.get(key);
     if (known !== undefined && !known.isEnded) return known;
     void known?.close();
@@ -84,9 +107,8 @@ export class SharedClients {
 }
 
 interface Waiting {
-  readonly message: OutgoingMessage;
   readonly until: number;
-  readonly resolve: (published: Promise<Published>) => void;
+  readonly send: () => void;
   readonly reject: (error: BrokerError) => void;
 }
 
@@ -97,6 +119,8 @@ class SharedClient {
   /** Publishes that wait until the session resumes, in order. */
   readonly #waiting: Waiting[] = [];
   #isPaused = false;
+  #underwayBytes = 0;
+  #isFull = false;
   /** A timer for the first waiting publish is set. */
   #isTimed = false;
   #requests = 0;
@@ -113,8 +137,7 @@ class SharedClient {
       },
       resume: () => {
         this.#isPaused = false;
-        // Each publish may pause the session again.
-        while (!this.#isPaused && this.#waiting.length > 0) this.#send(this.#waiting.shift()!);
+        this.#sendWaiting();
       },
       blocked: (alarm) => {
         for (const { reject } of this.#waiting.splice(0)) reject(alarmed(alarm));
@@ -143,24 +166,35 @@ class SharedClient {
     }
   }
 
-  publish(message: OutgoingMessage): Promise<Published> {
+  publish<T>(run: (client: RequestClient) => Promise<T>): Promise<T> {
     return this.use((client) => {
-      if (!this.#isPaused) return client.publishPlaced(message);
-      return new Promise<Published>((resolve, reject) => {
-        this.#waiting.push({ message, until: this.#clock.now() + this.#options.waitMilliseconds, resolve, reject });
+      if (!this.#isPaused && !this.#isFull) return run(client);
+      return new Promise<T>((resolve, reject) => {
+        const until = this.#clock.now() + this.#options.waitMilliseconds;
+        this.#waiting.push({ until, send: () => resolve(run(client)), reject });
         this.#watchWaiting();
       });
     });
   }
 
+  /** Counts the bytes until `arrival` is settled. */
+  underway(bytes: number, windowBytes: number, arrival: Promise<void>): Promise<void> {
+    this.#isFull = (this.#underwayBytes += bytes) >= windowBytes;
+    return arrival.finally(() => {
+      this.#isFull = (this.#underwayBytes -= bytes) >= windowBytes;
+      this.#sendWaiting();
+    });
+  }
+
   close(): Promise<void> {
     // If the session has ended, the waiting requests fail with its error.
-    for (const waiting of this.#waiting.splice(0)) this.#send(waiting);
+    for (const waiting of this.#waiting.splice(0)) waiting.send();
     return this.#client.close();
   }
 
-  #send({ message, resolve }: Waiting): void {
-    resolve(this.#client.publishPlaced(message));
+  #sendWaiting(): void {
+    // Each publish may pause the session again.
+    while (!this.#isPaused && !this.#isFull && this.#waiting.length > 0) this.#waiting.shift()!.send();
   }
 
   /** Refuses publishes that have waited too long. */

@@ -13,6 +13,7 @@ import {
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerChannel, Publication, PublishRequest } from '../../broker/api.ts';
 import type { Forward, Routed } from '../../broker/consume/api.ts';
+import { type Limited, limitsOf, roomIn } from '../../broker/publish/room.ts';
 import { metadataUnavailable } from '../../broker/unavailable.ts';
 import type { Obstacle } from '../status.ts';
 import type { Run } from '../work.ts';
@@ -23,13 +24,6 @@ import type { Pending } from './intake.ts';
 /** `until`: what must happen before another look is worth it. */
 export interface Hindrance extends Obstacle {
   readonly until: 'change' | 'time' | 'measured';
-}
-
-/** A queue that refuses publishes beyond these limits. */
-interface Limited {
-  readonly queue: QueueRecord;
-  readonly messages: number;
-  readonly bytes: number;
 }
 
 /** Undefined: the queue has not answered. */
@@ -112,10 +106,10 @@ export class Destination {
     const asked = this.#limitedAhead(pending);
     const rooms = new Map<number, Room>();
     if (asked.size === 0) return done();
-    for (const [uid, { queue, messages, bytes }] of asked) {
+    for (const [uid, limits] of asked) {
+      const { queue } = limits;
       const note = (status: QueueStatus | undefined) => {
-        const held = (status?.ready ?? 0) + (status?.delayed ?? 0) + (status?.departing ?? 0);
-        rooms.set(uid, status && { messages: messages - held, bytes: bytes - status.bytes, isUsed: false });
+        rooms.set(uid, status && { ...roomIn(limits, status), isUsed: false });
         if (rooms.size < asked.size) return;
         this.#rooms = rooms;
         this.isJustMeasured = true;
@@ -166,7 +160,7 @@ export class Destination {
       if (cluster.pipe(shard).unappliedMilliseconds > options.patienceMilliseconds)
         return { ...unreachable, until: 'time' };
       if (isStream(metadata, shard)) way.stream = metadata.queueByUid(queues[0]!)!;
-      else for (const uid of queues) way.limited.push(...this.#limitsOf(uid));
+      else way.limited = way.limited.concat(queues.flatMap((uid) => limitsOf(metadata, uid) ?? []));
     }
     if (!metadata.usesHeaders(onward.vhost, publication.exchange)) ways.set(publication, way);
     return way;
@@ -182,15 +176,6 @@ export class Destination {
       `exchange '${exchange || 'amq.default'}' has no queue for its next message, with the routing key '${routingKey}'`,
       'bind a queue, give the exchange an alternate exchange, or set dest-unroutable to drop',
     );
-  }
-
-  #limitsOf(uid: number): Limited[] {
-    const { metadata } = this.#run.node.cluster;
-    const table = metadata.effectiveArguments(uid) ?? {};
-    if (!`${table['x-overflow']}`.startsWith('reject-publish')) return [];
-    const limit = (value: unknown) => (typeof value === 'number' && value >= 0 ? value : Number.POSITIVE_INFINITY);
-    const [messages, bytes] = [limit(table['x-max-length']), limit(table['x-max-length-bytes'])];
-    return Number.isFinite(Math.min(messages, bytes)) ? [{ queue: metadata.queueByUid(uid)!, messages, bytes }] : [];
   }
 
   #takeRoom(way: Way | Hindrance, { bodyBytes }: PublishRequest): Way | Hindrance {

@@ -80,10 +80,12 @@ export function targetsOf(
   if (traits === null || traits.wishes === null || traits.wishes.delay === 0) return shards;
   if ((mandatory && shards.length === 0) || !isInForce('exchangeDelays', metadata.machineVersion)) return shards;
   if (metadata.exchange(vhost, exchange)?.type !== 'x-delayed-message') return shards;
-  // One of the first shards, because these stay: later ones come and go, and the order would be lost.
-  const shard = (groupOf(`${vhost}\n${exchange}`) % metadata.firstShards) + 1;
-  return [{ shard, queues: relayedTo }];
+  return [{ shard: steadyShard(metadata, vhost, exchange), queues: relayedTo }];
 }
+
+/** One of the first shards, because these stay: later ones come and go, and the order of the exchange's messages would be lost. */
+export const steadyShard = (metadata: MetadataView, vhost: string, exchange: string): number =>
+  (groupOf(`${vhost}\n${exchange}`) % metadata.firstShards) + 1;
 
 /** True if a shard is to keep the message for an exchange or a session, and routes it later. */
 export const isPostponed = (targets: Targets): boolean => targets[0]?.queues === relayedTo;

@@ -356,6 +356,9 @@ export class FakeChannel implements BrokerChannel {
   forward(): never {
     throw new Error('only shovels forward');
   }
+  fanOut(): never {
+    throw new Error('only shovels forward');
+  }
 
   move(moves: readonly Move[], reply: Reply<MoveOutcome>): void {
     this.#record('move', moves.length);

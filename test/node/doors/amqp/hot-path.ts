@@ -40,6 +40,7 @@ const channelBackend: BrokerChannel = {
   move: no,
   route: no,
   forward: no,
+  fanOut: no,
   cancel: no,
   get: no,
   publish({ properties, body, bodyBytes }, confirmTag) {
