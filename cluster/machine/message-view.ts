@@ -12,7 +12,7 @@ export interface MessageView {
   readonly propertiesStart: number;
   readonly bodyStart: number;
   readonly bodyEnd: number;
-  /** Earlier parts of the body, for a message that was sent in parts; otherwise empty. */
+  /** Earlier parts of the body, for a message that was sent in parts; otherwise empty. After a fan-out a short body can have them too. */
   readonly before: readonly Buffer[];
 }
 const whole: readonly Buffer[] = [];

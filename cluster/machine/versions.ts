@@ -224,7 +224,7 @@ export const since = {
   pushes: 27,
   /** Parameters of the component `shovel`; `CommandKind.forward`, `ConsumeFlag.forwards`, `TransferFlag.forwarded`; `expects` of `clearParameter`. */
   shovels: 28,
-  /** `CommandKind.fanOut`; pushes with a `topic`. */
+  /** `CommandKind.fanOut`; pushes with a `topic`; null for `expects` of `setParameter`, which no earlier node sends. */
   notifications: 29,
 } as const;
 export type Novelty = keyof typeof since;

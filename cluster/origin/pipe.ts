@@ -422,7 +422,8 @@ export class Pipe {
     const body = parts.pop()!;
     const lane = this.#laneOf(this, parts.length > 0);
     this.#addParts(parts);
-    const flags = parts.length > 0 ? row.flags | PublishFlag.parts : row.flags;
+    // The copy of a fan-out has parts in its source, however short it is.
+    const flags = parts.length > 0 ? row.flags | PublishFlag.parts : row.flags & ~PublishFlag.parts;
     this.#command(lane, this, (builder) => builder.addTransfer({ ...row, flags, body }), reply);
   }
   metadata(json: string, reply: CommandReply | null): void {

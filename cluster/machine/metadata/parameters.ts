@@ -13,7 +13,7 @@ type CommandOf<K extends ParameterCommand['kind']> = Extract<ParameterCommand, {
 
 const keyOf = (component: string, name: string): string => JSON.stringify([component, name]);
 const isAsExpected = (present: ParameterRecord | undefined, expects: unknown): boolean =>
-  expects === undefined || JSON.stringify(expects) === JSON.stringify(present?.value);
+  expects === undefined || JSON.stringify(expects) === JSON.stringify(present?.value ?? null);
 
 export class Parameters implements ParametersView {
   readonly #vhosts: VhostTable;

@@ -235,7 +235,7 @@ export interface ParameterRecord {
 }
 
 export type ParameterCommand =
-  /** `expects`: the result is `notFound` unless this is the present value (`since.pushes`). */
+  /** `expects`: the result is `notFound` unless this is the present value (`since.pushes`). Null: none (`since.notifications`). */
   | ({ readonly kind: 'setParameter'; readonly expects?: JsonValue } & ParameterRecord)
   | ({ readonly kind: 'clearParameter'; readonly expects?: JsonValue } & Omit<ParameterRecord, 'value'>);
 
