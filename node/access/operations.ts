@@ -5,7 +5,7 @@
 //   api        routes below /api/                                name and password, or the web UI's session
 //   messages   routes below /api/ for programs                   the same
 //   http       all other routes of the HTTP port                 the same
-//   sqs        operations of Amazon SQS                          access key
+//   sqs, sns   operations of Amazon SQS and SNS                  access key
 //   cli        commands of `warren`, which ask the routes above  name and password
 //
 // A route, SQS operation or command without an entry here does not work: add it to the row of its operation, or add a row. AMQP and other protocols
@@ -20,7 +20,7 @@ export type Tag = 'management' | 'monitoring' | 'policymaker' | 'administrator';
 export type Right = 'configure' | 'write' | 'read';
 /** `target`: the exchange that something is forwarded to. `destination` and `source`: the ends of a binding. */
 export type Thing = 'queue' | 'exchange' | 'target' | 'destination' | 'source';
-export type RequestKind = 'api' | 'messages' | 'http' | 'sqs' | 'cli';
+export type RequestKind = 'api' | 'messages' | 'http' | 'sqs' | 'sns' | 'cli';
 
 export interface Operation {
   /** `anybody`: without a login. `user`: any user; with a tag: the users that have it. */
@@ -55,6 +55,7 @@ export const operations = {
       api: ['POST exchanges/:vhost/:exchange/publish'],
       messages: ['POST queues/:vhost/:queue/messages', 'POST queues/:vhost/:queue/batch'],
       sqs: ['SendMessage', 'SendMessageBatch'],
+      sns: ['Publish', 'PublishBatch'],
       cli: ['publish'],
     },
   }),
@@ -161,6 +162,15 @@ export const operations = {
     on: { exchange: 'configure' },
     requests: {
       api: ['PUT exchanges/:vhost/:exchange', 'DELETE exchanges/:vhost/:exchange'],
+      sns: [
+        'CreateTopic',
+        'DeleteTopic',
+        'SetTopicAttributes',
+        'TagResource',
+        'UntagResource',
+        'AddPermission',
+        'RemovePermission',
+      ],
       cli: ['exchanges declare', 'exchanges delete'],
     },
   }),
@@ -179,6 +189,7 @@ export const operations = {
         'POST bindings/:vhost/e/:source/e/:name',
         'DELETE bindings/:vhost/e/:source/e/:name/:key',
       ],
+      sns: ['Subscribe', 'ConfirmSubscription', 'SetSubscriptionAttributes', 'Unsubscribe'],
       cli: ['bindings add', 'bindings delete'],
     },
   }),
@@ -197,7 +208,20 @@ export const operations = {
       ],
     },
   }),
-  'ask for one exchange': look({ who: 'user', on: { exchange: 'any' }, requests: {} }),
+  'ask for one exchange': look({
+    who: 'user',
+    on: { exchange: 'any' },
+    requests: {
+      sns: [
+        'ListTopics',
+        'GetTopicAttributes',
+        'ListTagsForResource',
+        'ListSubscriptions',
+        'ListSubscriptionsByTopic',
+        'GetSubscriptionAttributes',
+      ],
+    },
+  }),
   'see queues, exchanges and bindings': look({
     who: 'management',
     requests: {

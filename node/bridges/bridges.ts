@@ -6,13 +6,13 @@
 import { isInForce, metadataGroup, type ParameterRecord, type Timer } from '../../cluster/index.ts';
 import { Budget } from './budget.ts';
 import { HandOvers } from './hand-overs.ts';
+import { Leftovers } from './leftovers.ts';
 import type { BridgeNode } from './ports.ts';
 import { pushComponent } from './pushes/definition.ts';
 import { planPush } from './pushes/plan.ts';
 import { Runner, type Shared } from './runner.ts';
-import { partsOf, type Unsealed, unseal } from './sealed.ts';
+import { ownQueueIn, partsOf, type Unsealed, unseal } from './sealed.ts';
 import { type Onward, shovelComponent } from './shovels/definition.ts';
-import { Leftovers } from './shovels/leftovers.ts';
 import { planShovel } from './shovels/plan.ts';
 import type { BridgeStatus } from './status.ts';
 import type { Plan } from './work.ts';
@@ -125,7 +125,7 @@ export class Bridges {
     const unsealed = unseal<never>(this.#node.sealer, parameter);
     const key = JSON.stringify([parameter.vhost, parameter.component, parameter.name]);
     const plan = unsealed === null ? 'unreadable' : planners.get(parameter.component)!(parameter, unsealed);
-    return { key, parameter, plan, ownQueue: parts.fields['own-queue'] };
+    return { key, parameter, plan, ownQueue: ownQueueIn(parts.fields) };
   }
 
   #run(own: readonly Defined[]): void {

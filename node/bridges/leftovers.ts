@@ -1,11 +1,11 @@
-// Removes the own queues that no shovel has any more. They are unbound at once, and deleted when they are empty, so no message is lost with its shovel.
+// Removes the own queues that no bridge has any more. They are unbound at once, and deleted when they are empty, so no message is lost with its bridge.
 // The leader of the metadata does this, before it declares a shovel's next queue: no message gets into both.
 //
 // State owned: the names that definitions have, the queues without one, and the times of the next looks.
 
-import { metadataGroup, type QueueRecord, RemoveFlag } from '../../../cluster/index.ts';
-import { isShovelQueue } from '../../broker/names.ts';
-import type { BridgeNode } from '../ports.ts';
+import { metadataGroup, type QueueRecord, RemoveFlag } from '../../cluster/index.ts';
+import { isBridgeQueue } from '../broker/names.ts';
+import type { BridgeNode } from './ports.ts';
 
 const nothing = () => {};
 
@@ -39,7 +39,7 @@ export class Leftovers {
       this.#removeAt = now;
       this.#left = [];
       for (const queue of cluster.metadata.queues())
-        if (isShovelQueue(queue.name) && !this.#owned.has(queue.name)) this.#left.push(queue);
+        if (isBridgeQueue(queue.name) && !this.#owned.has(queue.name)) this.#left.push(queue);
     }
     if (this.#left.length === 0 || now < this.#removeAt) return;
     this.#removeAt = now + options.patienceMilliseconds;

@@ -75,6 +75,13 @@ export interface AwsKey {
   readonly secret: string;
 }
 
+/** The queue for messages that were received more often than `tries`. */
+export interface DeadLetterRule {
+  readonly vhost: string;
+  readonly name: string;
+  readonly tries: number;
+}
+
 /** How the doors for HTTP and SQS show messages, so that a pushed message looks like a received one. */
 export interface Dialects {
   /** The headers of a raw receive, and `content-encoding`. */
@@ -89,5 +96,6 @@ export interface Dialects {
     principal: Principal,
     messages: readonly LeasedMessage[],
     accept: (lease: LeaseName) => void,
+    instead?: DeadLetterRule,
   ): { readonly dead: readonly LeasedMessage[]; readonly moved: Promise<void> } | null;
 }

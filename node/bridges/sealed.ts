@@ -28,12 +28,20 @@ export function seal(
   return { kind: 'setParameter', ...name, value: { fields, sealed }, isChecked: true };
 }
 
+/** Returns the fields that are no secret. Null: an earlier release has stored the value. */
+export const fieldsOf = ({ isChecked, value }: ParameterRecord): JsonObject | null =>
+  isChecked === true ? (value as { readonly fields: JsonObject }).fields : null;
+
 /** Returns the parts of a stored definition, as `KeySealer` takes them. Null: an earlier release has stored the value. */
 export function partsOf(parameter: ParameterRecord): { fields: JsonObject; id: string; sealed: string } | null {
   if (parameter.isChecked !== true) return null;
   const { fields, sealed } = parameter.value as { readonly fields: JsonObject; readonly sealed: string };
   return { fields, id: idOf(parameter, fields), sealed };
 }
+
+/** Returns the name of the queue that a bridge has made for itself, or undefined. */
+export const ownQueueIn = (fields: JsonObject): unknown =>
+  fields.topic === undefined ? fields['own-queue'] : fields.queue;
 
 /** Null: the value is no sealed definition, or no secret of this node opens it. */
 export function unseal<Definition>(sealer: KeySealer, parameter: ParameterRecord): Unsealed<Definition> | null {

@@ -35,5 +35,5 @@ export const LeaseMark = { answered: 1, pinned: 2 } as const;
 export const ChannelKind = { plain: 'c', shard: 's', pattern: 'p' } as const;
 export type ChannelKind = (typeof ChannelKind)[keyof typeof ChannelKind];
 
-/** Whether a shovel has made this queue for the messages of its exchange. */
-export const isShovelQueue = (name: string): boolean => /^amq\.shovel\.[0-9a-f]{16}\./.test(name);
+/** Whether a bridge has made this queue: a shovel, or a push for its topic of SNS. */
+export const isBridgeQueue = (name: string): boolean => /^amq\.(shovel|sns)\.[0-9a-f]{16}\./.test(name);

@@ -10,7 +10,7 @@ import { type OperationName, operations, type Right, type Thing, type ThingOf } 
 import type { KeyFilter } from '../access/principal.ts';
 import { BrokerError } from '../base/errors.ts';
 import type { Grant, Principal, SessionInfo } from './api.ts';
-import { isShovelQueue } from './names.ts';
+import { isBridgeQueue } from './names.ts';
 
 export type Resource = 'queue' | 'exchange';
 
@@ -186,7 +186,7 @@ export class Rights {
 
   #hasRight(right: Right, resource: Resource, name: string): boolean {
     // Such a queue stands for an exclusive one, so no pattern may open it by chance.
-    if (resource === 'queue' && isShovelQueue(name)) {
+    if (resource === 'queue' && isBridgeQueue(name)) {
       if (name === this.#principal.ownQueue) return true;
       if (!this.#hasTag('administrator')) return false;
     }

@@ -10,11 +10,13 @@
 // (`broker/api.ts`) and its administration (`broker/admin/`). A door's settings are a table of `settings/index.ts`. An exception in a door ends its
 // request or connection (`base/bulkhead.ts`).
 
-import type { ListenAddress, OsNet, Random } from '../../cluster/index.ts';
+import type { ListenAddress, OsNet, ParameterRecord, Random } from '../../cluster/index.ts';
 import type { KeySealer } from '../access/access-keys.ts';
+import type { Author } from '../access/changes.ts';
 import type { Entrance } from '../access/entrance.ts';
 import type { OperationName } from '../access/operations.ts';
 import type { Turns } from '../base/turns.ts';
+import type { Unsealed } from '../bridges/sealed.ts';
 import type { Administration } from '../broker/admin/administration.ts';
 import type { BrokerApi } from '../broker/api.ts';
 import type { SharedClients } from '../broker/shared-clients.ts';
@@ -117,12 +119,26 @@ export interface RequestNode {
   wall(): number;
 }
 
+type PushName = Readonly<Record<'vhost' | 'component' | 'name', string>>;
+
+/** What other doors may do with the HTTP door's `BridgeStore`. */
+export interface PushStore {
+  open(parameter: ParameterRecord): Unsealed<object> | null;
+  put(by: Author, push: PushName, value: unknown): Promise<void>;
+  amend(by: Author, push: PushName, changes: object): Promise<void>;
+}
+
+/** The node once its management exists too. */
+export interface ManagedNode extends RequestNode {
+  readonly pushes: PushStore;
+}
+
 export interface OpenRequestDoor {
   readonly listener: DoorListener;
   /** Takes its requests at the ports of the HTTP door, too. */
   readonly guest?: HttpGuest;
   /** Called once, when the node has a broker. Requests must be refused until its phase is `running`. */
-  serve?(node: RequestNode, targets: readonly WebSocketTarget[]): void;
+  serve?(node: ManagedNode, targets: readonly WebSocketTarget[]): void;
   /** Logins since the process began, by the protocol's name in monitoring. */
   logins?(): Readonly<Record<string, LoginCounts>>;
 }

@@ -12,9 +12,9 @@ import type {
   Door,
   DoorListener,
   DoorPort,
+  ManagedNode,
   OpenRequestDoor,
   RequestDoor,
-  RequestNode,
   ServingNode,
 } from '../doors/door.ts';
 import type { HttpSources } from '../doors/http/sources.ts';
@@ -112,7 +112,7 @@ export class OpenDoors {
   }
 
   /** Gives the doors for requests the node's broker, and the doors for connections that are open by now. */
-  serveRequests(node: RequestNode): void {
+  serveRequests(node: ManagedNode): void {
     const targets = this.#forConnections.flatMap(({ door: { webSocket }, open: listener }) =>
       webSocket === undefined ? [] : [{ ...webSocket, listener }],
     );

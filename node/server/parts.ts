@@ -347,7 +347,6 @@ class Parts implements NodeParts {
       turns: new Turns(settings['http.turn.milliseconds']),
       wall: () => clock.wall(),
     };
-    this.#doors.serveRequests(node);
     const bridges = createBridges(config, this.#doors.ports, node, { cluster, broker, clock, random, bulkhead, log });
     this.#bridges = bridges;
     this.#management = createManagement(settings, {
@@ -355,6 +354,7 @@ class Parts implements NodeParts {
       ...{ name: nodeOfProcess(config.name), product, version, authentication, audit },
       ...{ statistics: statistics.cluster, listeners: this.#doors.listeners, bridges },
     });
+    this.#doors.serveRequests({ ...node, pushes: this.#management.bridges });
     this.#siblings = new Siblings(cluster, settings['question.milliseconds'], (path, query) => {
       const { status: health } = healthOf('running', this.status());
       return renderProcess({ path, query: new URLSearchParams(query) }, this.measures(), health === 'ok');

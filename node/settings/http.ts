@@ -42,6 +42,19 @@ export const httpSettings = {
     100_000,
     'values in the JSON of one request to Amazon SQS, where an object or a list counts as four',
   ),
+  'sns.message.bytes.max': bytes(
+    256 * KiB,
+    1 * KiB,
+    1 * MiB,
+    'largest message or batch for a topic of Amazon SNS, with attributes',
+  ),
+  'sns.subscriptions.max': integer(500, 1, 2_000, 'subscriptions of one topic of Amazon SNS'),
+  'sns.window.bytes': bytes(
+    16 * MiB,
+    64 * KiB,
+    1 * GiB,
+    "copies of one user's messages on their way from a topic of Amazon SNS, at which further publishes wait",
+  ),
   'http.connections.max': integer(4096, 1, 100_000, 'HTTP connections to this node on each address'),
   'http.idle.seconds': common(
     integer(

@@ -136,7 +136,7 @@ function rightsPage(): string {
       whoText({ who }),
       permissions.join(', '),
       ...ofProtocols,
-      listed(requests.sqs),
+      [listed(requests.sqs), listed(requests.sns)].filter(Boolean).join(', '),
       listed(requests.cli),
     ];
     return `| ${cells.join(' | ')} |`;
@@ -147,7 +147,7 @@ Each operation takes the same right through every door. [HTTP](http-api.md) says
 except those of [messages](http-messages.md). Whatever is in a virtual host takes permissions there; \`monitoring\` sees all virtual hosts, and \`administrator\` also changes them.
 Logins by [token](oauth.md#what-it-allows) have the same rights, by scopes.
 
-| operation | who | permission | ${protocols.map(({ name }) => name).join(' | ')} | Amazon SQS | command |
+| operation | who | permission | ${protocols.map(({ name }) => name).join(' | ')} | Amazon SQS and SNS | command |
 |---|---|---|---|---|${'---|'.repeat(protocols.length)}
 ${rows.join('\n')}
 

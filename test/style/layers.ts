@@ -39,6 +39,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'node/doors/kafka': ['wire', 'schemas groups transactions', 'requests'],
   'node/doors/kafka/groups': ['consumer'],
   'node/doors/redis': ['streams'],
+  'node/doors/sqs': ['sns'],
   'node/message': ['kafka-batch'],
   'node/observe': ['statistics', 'metrics'],
 };

@@ -34,6 +34,7 @@ import { createBroker } from './broker-client.ts';
 import { strictBulkhead, unexpected } from './bulkhead.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 import { type AccessKeyPair, signRequest } from './sign-request.ts';
+import { callSns, type SnsAnswer } from './sns-client.ts';
 
 export interface Answer {
   readonly status: number;
@@ -79,6 +80,8 @@ const noStatistics = {
 const sealer = new KeySealer('secret');
 const refusal = ({ hostname }: URL) => (hostname === 'refused.test' ? 'it is not allowed' : null);
 const guest = `Basic ${Buffer.from('guest:guest').toString('base64')}`;
+
+export const snsOptions = { messageBytesMax: 256 * 1024, subscriptionsMax: 30, windowBytes: 4 * 1024 * 1024 };
 
 export class HttpWorld {
   readonly cluster: MemoryCluster;
@@ -152,13 +155,18 @@ export class HttpWorld {
     return text === '' ? {} : JSON.parse(text);
   }
 
+  sns(operation: string, input: object, node = 1, key?: AccessKeyPair): Promise<SnsAnswer> {
+    return callSns(this.urls[node - 1]!, operation, input, key, this.cluster.clock.now());
+  }
+
   /** Makes a user with an access key for Amazon SQS. */
   async addSqsUser(
     name: string,
     permissions: readonly { readonly vhost: string; configure: string; write: string; read: string }[],
+    tags: readonly string[] = [],
   ): Promise<AccessKeyPair> {
     const { key, secret } = sealer.create();
-    const command = { kind: 'setUser', name, tags: [], accessKeys: [key], permissions } as const;
+    const command = { kind: 'setUser', name, tags, accessKeys: [key], permissions } as const;
     const { cluster } = this.cluster.node(1);
     await new Promise((resolve) => cluster.changeMetadata(command, resolve));
     return { id: key.id, secret };
@@ -207,8 +215,17 @@ export class HttpWorld {
     const management = new Management(context, authentication, { clients, publishLimits, sealer });
     const entrance = new Entrance({ loopbackUsers: [] }, this.cluster.clock, quietLog);
     const sqs = new SqsService(
-      { ...options, bodiesBytesMax: 64 * 1024 * 1024, valuesMax: 10_000 },
-      { broker, admin, clients, entrance, sealer, turns, wall: () => this.cluster.clock.now() },
+      { ...options, bodiesBytesMax: 64 * 1024 * 1024, valuesMax: 10_000, sns: snsOptions },
+      {
+        pushes: context.bridges,
+        broker,
+        admin,
+        clients,
+        entrance,
+        sealer,
+        turns,
+        wall: () => this.cluster.clock.now(),
+      },
     );
     this.managements.push(management);
     const server = createServer((request, response) => {

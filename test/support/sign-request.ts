@@ -9,9 +9,9 @@ export interface AccessKeyPair {
 }
 
 /** Returns the headers of a signed POST to `/`. `now`: milliseconds since 1970. */
-export function signRequest({ id, secret }: AccessKeyPair, host: string, body: string, now: number) {
+export function signRequest({ id, secret }: AccessKeyPair, host: string, body: string, now: number, service = 'sqs') {
   const time = new Date(now).toISOString().replace(/[-:]|\.\d+/g, '');
-  const scope = `${time.slice(0, 8)}/eu-west-1/sqs/aws4_request`;
+  const scope = `${time.slice(0, 8)}/eu-west-1/${service}/aws4_request`;
   const sha256 = (text: string) => createHash('sha256').update(text).digest('hex');
   const canonical = ['POST', '/', '', `host:${host}\nx-amz-date:${time}\n`, 'host;x-amz-date', sha256(body)].join('\n');
   const text = ['AWS4-HMAC-SHA256', time, scope, sha256(canonical)].join('\n');

@@ -1,16 +1,26 @@
 // The definition of a push, with the names of the management API. Times are in seconds. PURE.
 
+import { attributesIn, readTerms } from '../../broker/notifications/subscription-terms.ts';
+import { parseJson } from '../../broker/topology/redrive-policy.ts';
+
 export const pushComponent = 'push';
 
 /** A definition as it is stored: checked, and with only the fields that were given. */
 export interface PushDefinition extends Partial<PushDefaults> {
-  /** A queue or a stream. */
+  /** A queue or a stream; with a `topic`, the push's own queue. */
   readonly queue: string;
+  /** The push is a subscription of this topic of SNS. */
+  readonly topic?: string;
+  /** The subscription's attributes, as JSON. */
+  readonly attributes?: string;
+  /** The address has not confirmed the subscription with `token` yet. */
+  readonly pending?: boolean;
+  readonly token?: string;
   readonly url: string;
   readonly user: string;
   /** The most requests a second. */
   readonly rate?: number;
-  /** For a stream: where a record goes after its tries. */
+  /** For a stream or a topic: where a message goes after its tries. */
   readonly 'dead-letter-queue'?: string;
   /** With all three, requests are signed for AWS Lambda. */
   readonly 'aws-region'?: string;
@@ -19,7 +29,7 @@ export interface PushDefinition extends Partial<PushDefaults> {
 }
 
 interface PushDefaults {
-  readonly format: 'plain' | 'lambda';
+  readonly format: 'plain' | 'lambda' | 'sns';
   /** For a queue: the most requests in flight. */
   readonly concurrency: number;
   /** For `lambda`: the most messages of a request. */
@@ -33,7 +43,7 @@ interface PushDefaults {
   readonly keys: readonly string[];
   /** For a stream: where the push begins while it has no place there. */
   readonly offset: 'first' | 'next' | number;
-  /** For a stream: how often a record is sent. */
+  /** For a stream or a topic: how often a message is sent. */
   readonly tries: number;
   readonly paused: boolean;
 }
@@ -53,12 +63,19 @@ export const pushDefaults: PushDefaults = {
 };
 
 /** Many services put a token into the address. */
-export const secretPushFields: readonly (keyof PushDefinition)[] = ['url', 'headers', 'keys', 'aws-secret-access-key'];
+export const secretPushFields: readonly (keyof PushDefinition)[] = [
+  'url',
+  'headers',
+  'keys',
+  'aws-secret-access-key',
+  'token',
+];
 
 export type PushTerms = PushDefinition & PushDefaults;
 
 export const termsOf = (definition: PushDefinition): PushTerms => ({
   ...pushDefaults,
+  ...(definition.topic !== undefined && readTerms(attributesIn(parseJson(definition.attributes))).push),
   ...definition,
   ...(definition.format !== 'lambda' && { batch: 1 }),
 });

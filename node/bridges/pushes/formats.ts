@@ -1,8 +1,11 @@
-// Makes the request for some messages, in the format `plain` or `lambda`, and signs it. Changes nothing.
+// Makes the request for some messages, in the format `plain`, `lambda` or `sns`, and signs it. Changes nothing.
 
 import { createHash, createHmac } from 'node:crypto';
 import type { LeasedMessage } from '../../broker/api.ts';
-import { bodyOf, readKey, storedBytesOf } from '../../message/stored.ts';
+import { attributesIn } from '../../broker/notifications/subscription-terms.ts';
+import { requestHeader } from '../../broker/notifications/topics.ts';
+import { parseJson } from '../../broker/topology/redrive-policy.ts';
+import { bodyOf, propertiesOf, readKey, storedBytesOf } from '../../message/stored.ts';
 import type { Headers, Post } from '../ports.ts';
 import type { Run } from '../work.ts';
 import type { PushTerms } from './definition.ts';
@@ -44,6 +47,7 @@ export class Formats {
   }
 
   compose(messages: readonly LeasedMessage[]): Composed | Unsendable {
+    if (this.#terms.format === 'sns') return this.#notification(messages[0]!);
     return this.#terms.format === 'plain' ? this.#plain(messages[0]!) : this.#lambda(messages);
   }
 
@@ -63,6 +67,17 @@ export class Formats {
     const { routingKey } = readKey(leased.message);
     if (routingKey !== '') headers['ce-subject'] = headerValue(routingKey);
     return { post: this.#sign(id, headers, bodyOf(leased.message)), ids: [id] };
+  }
+
+  #notification(leased: LeasedMessage): Composed | Unsendable {
+    const { message } = leased;
+    // The default exchange reaches every queue, and takes no permission on the topic.
+    if (readKey(message).exchange !== this.#terms.topic) return 'a message has not come from the topic';
+    const id = this.#idOf(leased);
+    const headers = Object.entries(attributesIn(parseJson(propertiesOf(message).headers?.[requestHeader]))).filter(
+      ([name, text]) => /^(content-type|x-amz-sns-[a-z-]+)$/.test(name) && /^[ -~]*$/.test(text),
+    );
+    return { post: this.#sign(id, Object.fromEntries(headers), bodyOf(message)), ids: [id] };
   }
 
   #lambda(messages: readonly LeasedMessage[]): Composed | Unsendable {

@@ -1,18 +1,21 @@
 // Chooses the work of a push by its source. Stateless.
 
 import { isStream, type ParameterRecord } from '../../../cluster/index.ts';
+import { outgoingQueue } from '../../broker/notifications/topics.ts';
 import { Rights } from '../../broker/rights.ts';
+import { declaring, orFail } from '../declaring.ts';
 import type { Unsealed } from '../sealed.ts';
 import type { Plan } from '../work.ts';
 import { type PushDefinition, termsOf } from './definition.ts';
 import { QueuePush } from './queue-push.ts';
 import { StreamPush } from './stream-push.ts';
+import { topicLack } from './topic-needs.ts';
 
 export function planPush(parameter: ParameterRecord, { definition, userUid }: Unsealed<PushDefinition>): Plan {
   const terms = termsOf(definition);
   const { queue, url: target, user, paused: isPaused } = terms;
   const vhost = parameter.vhost!;
-  return {
+  const plan: Plan = {
     ...{ parameter, vhost, queue, target, user, userUid, isPaused },
     lack: (metadata, principal) =>
       new Rights(() => metadata.access, principal, vhost).has('read', 'queue', queue)
@@ -20,5 +23,15 @@ export function planPush(parameter: ParameterRecord, { definition, userUid }: Un
         : { reason: `its user '${user}' may not read '${queue}'`, hint: 'give the user that permission' },
     create: (run) =>
       isStream(run.node.cluster.metadata, run.queue.shard) ? new StreamPush(run, terms) : new QueuePush(run, terms),
+  };
+  if (terms.topic === undefined) return plan;
+  return {
+    ...plan,
+    ownQueue: queue,
+    lack: (metadata, principal) => topicLack(metadata, vhost, terms, principal),
+    declare: (run) =>
+      declaring(run, { vhost, name: queue }, (channel, done) =>
+        channel.declareQueue(outgoingQueue(queue), orFail(run, done)),
+      ),
   };
 }

@@ -169,7 +169,9 @@ export class QueuePush implements Work {
 
   #withoutDead(messages: Messages): Messages {
     const { node, queue, principal, compartment } = this.#run;
-    const redrive = node.dialects.redrive(queue, principal, messages, (lease) => this.#accept(lease));
+    const { topic, tries, 'dead-letter-queue': name } = this.#terms;
+    const own = topic === undefined || name === undefined ? undefined : { vhost: queue.vhost, name, tries };
+    const redrive = node.dialects.redrive(queue, principal, messages, (lease) => this.#accept(lease), own);
     if (redrive === null) return messages;
     this.#redrives++;
     redrive.moved.then(

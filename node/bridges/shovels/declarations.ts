@@ -1,37 +1,13 @@
 // Declares the queues of a shovel that are missing, and binds its own queue. Stateless.
 
 import type { BindingRecord } from '../../../cluster/index.ts';
-import type { BrokerChannel, ChannelEvents, Reply } from '../../broker/api.ts';
-import { noQueue } from '../../broker/topology/topology.ts';
-import type { Run, Work } from '../work.ts';
+import type { BrokerChannel } from '../../broker/api.ts';
+import { type Declaring, declaring, noEvents, orFail } from '../declaring.ts';
+import type { Work } from '../work.ts';
 import type { QueueEnd, ShovelTerms } from './definition.ts';
 
-type Declaring = Omit<Run, 'queue'>;
-
-const nothing = () => {};
-
-/** For a channel that neither consumes nor calls `publish`. */
-export const noEvents: ChannelEvents = {
-  ...{ canDeliver: false, room: Number.POSITIVE_INFINITY },
-  ...{ deliver: nothing, cancelled: nothing, confirmed: nothing, returned: nothing, publishFailed: nothing },
-};
-
-const orFail =
-  ({ fail, session }: Declaring, done: () => void): Reply<unknown> =>
-  (outcome) => {
-    if (!outcome.ok) fail(outcome.error);
-    else if (session.isOpen) done();
-  };
-
-/** The work of a shovel whose source is missing. Once that exists, its leader takes over. */
-export function declareSource(run: Declaring, { source, binding }: ShovelTerms): Work {
-  // If this work still runs by then, the queue was deleted before any runner saw it.
-  const declared = () =>
-    run.after(run.node.options.patienceMilliseconds, () => run.fail(noQueue(source.vhost, source.name)));
-  return workOf(() => declareMissing(run, run.session.openChannel(noEvents), source, declared, binding !== null));
-}
-
-export const workOf = (start: () => void): Work => ({ start, stop: (done) => done(), abort: nothing });
+export const declareSource = (run: Declaring, { source, binding }: ShovelTerms): Work =>
+  declaring(run, source, (channel, done) => declareMissing(run, channel, source, done, binding !== null));
 
 export function declareMissing(
   run: Declaring,

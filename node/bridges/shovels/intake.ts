@@ -9,9 +9,9 @@ import { leasesOf } from '../../broker/consume/forwards.ts';
 import { offsetArgument } from '../../broker/streams/offsets.ts';
 import { trackingArgument } from '../../broker/streams/readers.ts';
 import { noQueue } from '../../broker/topology/topology.ts';
+import { noEvents } from '../declaring.ts';
 import type { Run } from '../work.ts';
 import type { Cursor } from './cursor.ts';
-import { noEvents } from './declarations.ts';
 import { consumerOf, type ShovelTerms } from './definition.ts';
 import { Rewriter } from './rewriter.ts';
 

@@ -1,9 +1,10 @@
 // What runners know of a shovel. Stateless.
 
 import type { ParameterRecord } from '../../../cluster/index.ts';
+import { workOf } from '../declaring.ts';
 import type { Unsealed } from '../sealed.ts';
 import type { Plan } from '../work.ts';
-import { bindOwnQueue, declareSource, ownBinding, workOf } from './declarations.ts';
+import { bindOwnQueue, declareSource, ownBinding } from './declarations.ts';
 import { type StoredShovel, shovelTerms } from './definition.ts';
 import { findLack, missingExchange } from './needs.ts';
 import { Shovel } from './shovel.ts';

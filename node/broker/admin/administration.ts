@@ -32,6 +32,7 @@ import { takesWhole } from '../publish/whole-commits.ts';
 import { type ReaderSum, readerSums } from '../reader-sums.ts';
 import type { TopicPartition } from '../topics/api.ts';
 import { TransactionQuestions } from '../transactions/questions.ts';
+import { metadataUnavailable } from '../unavailable.ts';
 import { type Drain, type DrainedNode, drain } from './drain.ts';
 import { moveReader, placeOfReader, type ReaderMove } from './reader-moves.ts';
 
@@ -90,6 +91,12 @@ export class Administration {
   /** Resolves when this node has all that the queue's group has committed, or that group does not answer. */
   whenUpToDate({ shard }: QueueRecord): Promise<unknown> {
     return new Promise((resolve) => this.#cluster.pipe(shard).whenUpToDate(this, resolve));
+  }
+  /** Resolves once every node that may route has this node's copy of the metadata. */
+  whenVisible(): Promise<void> {
+    return new Promise((resolve, reject) =>
+      this.#cluster.whenVisible((isVisible) => (isVisible ? resolve() : reject(metadataUnavailable()))),
+    );
   }
   hasLeader({ shard }: QueueRecord): boolean {
     return this.#cluster.leaderOf(shard) !== 0;

@@ -43,6 +43,10 @@ export class Management {
     this.#routes = new RouteTable(apiRoutes(context, parts));
   }
 
+  get bridges(): Context['bridges'] {
+    return this.#context.bridges;
+  }
+
   /** Returns the importer for a file with definitions (`definitions/file.ts`). */
   definitionsFile(options: DefinitionsFileOptions): DefinitionsFile {
     return new DefinitionsFile(this.#context, options);

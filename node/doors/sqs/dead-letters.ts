@@ -7,6 +7,7 @@
 
 import type { Arguments } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
+import type { DeadLetterRule } from '../../bridges/ports.ts';
 import type { LeasedMessage } from '../../broker/api.ts';
 import type { RequestClient } from '../../broker/client.ts';
 import { sourceHeader } from '../../message/deaths.ts';
@@ -69,11 +70,17 @@ interface Dead {
 }
 
 /** Null: no message was received too often, or there is no dead-letter queue. */
-export function findDead(context: Context, queue: SqsQueue, received: readonly LeasedMessage[]): Dead | null {
+export function findDead(
+  context: Context,
+  queue: SqsQueue,
+  received: readonly LeasedMessage[],
+  instead?: DeadLetterRule,
+): Dead | null {
   const policy = redrivePolicyOf(queue.notes.attributes);
-  const dead = policy === null ? [] : received.filter(({ receives }) => receives > policy.maxReceiveCount);
-  if (policy === null || dead.length === 0) return null;
-  const { vhost, name } = context.queues.nameInArn(policy.deadLetterTargetArn);
+  const tries = instead?.tries ?? policy?.maxReceiveCount;
+  const dead = tries === undefined ? [] : received.filter(({ receives }) => receives > tries);
+  if (dead.length === 0) return null;
+  const { vhost, name } = instead ?? context.queues.nameInArn(policy!.deadLetterTargetArn);
   const record = context.admin.metadata.queue(vhost, name);
   return record === undefined ? null : { queue, target: context.queues.describe(record), dead };
 }

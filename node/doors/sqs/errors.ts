@@ -21,6 +21,8 @@ const shapes = {
   InvalidMessageContents: ['InvalidMessageContents', 400],
   ReceiptHandleIsInvalid: ['ReceiptHandleIsInvalid', 404],
   ResourceNotFoundException: ['ResourceNotFoundException', 404],
+  /** Only SNS has this one. */
+  TagLimitExceeded: ['TagLimitExceeded', 400],
   OverLimit: ['OverLimit', 403],
   /** SDKs wait and try again. */
   RequestThrottled: ['RequestThrottled', 429],

@@ -42,7 +42,7 @@ export function readMessageAttributes(given: Input): MessageAttributes {
 }
 
 /** The errors have the words of the service, by which some tools recognise them. */
-function readAttribute(name: string, given: unknown): MessageAttribute {
+export function readAttribute(name: string, given: unknown): MessageAttribute {
   if (!/^[A-Za-z0-9_.-]*$/.test(name))
     throw invalid(
       `The message attribute name '${name}' is invalid. Attribute name can contain A-Z, a-z, 0-9, underscore (_), hyphen (-), and period (.) characters.`,

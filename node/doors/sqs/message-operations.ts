@@ -3,17 +3,16 @@
 import { BrokerError } from '../../base/errors.ts';
 import type { LeaseOutcome } from '../../broker/api.ts';
 import type { RequestClient } from '../../broker/client.ts';
+import { eachOf, readBatch } from './batches.ts';
 import type { Caller, Operation, SqsContext } from './context.ts';
-import { invalid, missing, SqsError, toSqsError } from './errors.ts';
-import type { Input, Output } from './protocol.ts';
+import { invalid, missing, SqsError } from './errors.ts';
+import type { Input } from './protocol.ts';
 import type { SqsQueue } from './queues.ts';
 import { receive } from './receiving.ts';
 import { bytesOf, readMessage, requireGroup, senderFor } from './sending.ts';
-import { entriesIn, numberIn, textIn } from './values.ts';
+import { numberIn, textIn } from './values.ts';
 
-const batchMax = 10;
 const batchBytesMax = 1_048_576;
-const idPattern = /^[A-Za-z0-9_-]{1,80}$/;
 const visibilityMax = 43_200;
 export const messageOperations: { readonly [name: string]: Operation } = {
   async SendMessage(context, caller, input, named) {
@@ -67,45 +66,6 @@ export const messageOperations: { readonly [name: string]: Operation } = {
     });
   },
 };
-
-// -- batches --
-
-function readBatch(input: Input, kind: string): readonly Input[] {
-  const entries = entriesIn(input);
-  if (entries.length === 0)
-    throw new SqsError('EmptyBatchRequest', `There should be at least one ${kind}BatchRequestEntry in the request.`);
-  if (entries.length > batchMax)
-    throw new SqsError(
-      'TooManyEntriesInBatchRequest',
-      `Maximum number of entries per request are ${batchMax}. You have sent ${entries.length}.`,
-    );
-  const ids = entries.map((entry) => textIn(entry, 'Id'));
-  if (!ids.every((id) => idPattern.test(id)))
-    throw new SqsError(
-      'InvalidBatchEntryId',
-      'A batch entry id can only contain alphanumeric characters, hyphens and underscores. It can be at most 80 letters long.',
-    );
-  const repeated = ids.find((id, i) => ids.indexOf(id) < i);
-  if (repeated !== undefined) throw new SqsError('BatchEntryIdsNotDistinct', `Id ${repeated} repeated.`);
-  return entries;
-}
-
-/** Runs a batch. Each entry has an outcome of its own; all begin together, and so share log entries. */
-async function eachOf(entries: readonly Input[], act: (entry: Input) => Promise<Output>): Promise<Output> {
-  const [Successful, Failed]: [Output[], Output[]] = [[], []];
-  const outcomes = await Promise.allSettled(entries.map(async (entry) => act(entry)));
-  for (const [i, outcome] of outcomes.entries()) {
-    const Id = entries[i]!.Id;
-    if (outcome.status === 'fulfilled') Successful.push({ Id, ...outcome.value });
-    else {
-      const { reason } = outcome;
-      if (!(reason instanceof SqsError || reason instanceof BrokerError)) throw reason;
-      const error = toSqsError(reason);
-      Failed.push({ Id, SenderFault: error.isSenders, Code: error.code, Message: error.message });
-    }
-  }
-  return { Successful, Failed };
-}
 
 // -- settling --
 

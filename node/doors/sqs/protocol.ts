@@ -5,7 +5,9 @@ import type { IncomingMessage } from 'node:http';
 import { exceededBound, type JsonBounds } from '../http-kit/json-bounds.ts';
 import { LongText } from '../http-kit/long-text.ts';
 import { invalid, SqsError } from './errors.ts';
+import { escaped, inOrder, type Node, type RawRequest, readFields, xmlHeaders } from './forms.ts';
 
+export type { RawRequest };
 export type Input = { readonly [name: string]: unknown };
 export type Output = { readonly [name: string]: unknown };
 
@@ -16,7 +18,6 @@ export interface Call {
   readonly isXml: boolean;
   /** Writes an answer: its type and text. */
   readonly write: (output: Output, requestId: string) => Answer;
-  readonly writeError: (error: SqsError, requestId: string) => ErrorAnswer;
 }
 
 export interface Answer {
@@ -28,14 +29,6 @@ export interface Answer {
 
 export interface ErrorAnswer extends Answer {
   readonly body: string;
-}
-
-export interface RawRequest {
-  readonly method: string;
-  /** The URL as the client sent it, with the query. */
-  readonly url: string;
-  readonly header: (name: string) => string | undefined;
-  readonly body: Buffer;
 }
 
 const targetPrefix = 'AmazonSQS.';
@@ -61,16 +54,16 @@ export function readCall(request: RawRequest, limits: CallLimits): Call {
 }
 
 /** Operations split, parse and quote texts. Only the parts of a message, which have a limit of their own, may be long. */
-function checkTexts(input: object, bytesMax: number): void {
+export function checkTexts(input: object, bytesMax: number): void {
   for (const [name, value] of Object.entries(input)) {
-    if (name === 'MessageBody' || name === 'MessageAttributes') continue;
+    if (name === 'MessageBody' || name === 'Message' || name === 'MessageAttributes') continue;
     if (typeof value === 'object' && value !== null) checkTexts(value, bytesMax);
     else if (Buffer.byteLength(`${name}${value}`) > bytesMax)
       throw invalid(`The parameter ${name} has more than ${bytesMax} bytes (http.value.bytes.max).`);
   }
 }
 
-/** Writes an error that occurred before the request was understood. */
+/** Writes an error in the protocol of its request. */
 export const writeAnyError = (request: RawRequest, error: SqsError, requestId: string): ErrorAnswer =>
   request.header('x-amz-target') === undefined ? xmlError(error, requestId) : jsonError(error, requestId);
 
@@ -105,7 +98,6 @@ function readJson(target: string, body: Buffer, bounds: JsonBounds): Call {
           : JSON.stringify(withoutEmpty(output));
       return { status: 200, headers: jsonHeaders(requestId), body };
     },
-    writeError: jsonError,
   };
 }
 
@@ -168,48 +160,9 @@ const lists: { readonly [prefix: string]: { readonly name: string; readonly kind
   ChangeMessageVisibilityBatchRequestEntry: { name: 'Entries', kind: 'objects' },
 };
 
-interface Node {
-  text?: string;
-  readonly children: Map<string, Node>;
-}
-
-/** A batch of ten messages with ten attributes each has some 450 fields. */
-const fieldsMax = 2_000;
-const nameLengthMax = 400;
-/** `SendMessageBatchRequestEntry.1.MessageAttribute.1.Value.StringValue` has six parts. */
-const depthMax = 8;
-
-/** Reads the fields of a form. Counts them first: a name and a place for each take many times the bytes of the form. */
-function readForm(text: string): URLSearchParams {
-  let fields = 1;
-  for (let at = text.indexOf('&'); at >= 0; at = text.indexOf('&', at + 1))
-    if (++fields > fieldsMax)
-      throw new SqsError('SerializationException', `The request has more than ${fieldsMax} parameters.`);
-  return new URLSearchParams(text);
-}
-
-function readQuery({ method, url, header, body }: RawRequest): Call {
-  const form = readForm(url.includes('?') ? url.slice(url.indexOf('?') + 1) : '');
-  if (method === 'POST' && header('content-type')?.startsWith('application/x-www-form-urlencoded') === true)
-    for (const [name, value] of readForm(body.toString('utf8'))) form.append(name, value);
-  const operation = form.get('Action');
-  if (operation === null)
-    throw new SqsError('UnknownOperationException', 'The request names no operation: set X-Amz-Target or Action.');
-  const root: Node = { children: new Map() };
-  for (const [name, value] of form) {
-    if (name === 'Action' || name === 'Version' || name.startsWith('X-Amz-')) continue;
-    const parts = name.length > nameLengthMax ? [] : name.split('.', depthMax + 1);
-    if (parts.length === 0 || parts.length > depthMax)
-      throw new SqsError('SerializationException', `The parameter ${name.slice(0, 50)}… has no name of SQS.`);
-    let node = root;
-    for (const part of parts) {
-      let next = node.children.get(part);
-      if (next === undefined) node.children.set(part, (next = { children: new Map() }));
-      node = next;
-    }
-    node.text = value;
-  }
-  const path = url.split('?')[0]!;
+function readQuery(request: RawRequest): Call {
+  const { operation, root } = readFields(request);
+  const path = request.url.split('?')[0]!;
   const input = objectOf(root);
   const queueUrl = input.QueueUrl ?? (path.split('/').filter(Boolean).length === 2 ? path : undefined);
   return {
@@ -217,7 +170,6 @@ function readQuery({ method, url, header, body }: RawRequest): Call {
     isXml: true,
     input: queueUrl === undefined ? input : { ...input, QueueUrl: queueUrl },
     write: (output, requestId) => xmlAnswer(operation, output, requestId),
-    writeError: xmlError,
   };
 }
 
@@ -233,9 +185,6 @@ function objectOf({ children }: Node): Input {
   );
 }
 
-const inOrder = ({ children }: Node): Node[] =>
-  [...children].sort(([a], [b]) => Number(a) - Number(b)).map(([, node]) => node);
-
 function mapOf(node: Node): Input {
   const entries = inOrder(node).map((item) => {
     const value = item.children.get('Value');
@@ -244,9 +193,6 @@ function mapOf(node: Node): Input {
   });
   return Object.fromEntries(entries);
 }
-
-const xmlHeaders = (requestId: string) => ({ 'content-type': 'text/xml', 'x-amzn-requestid': requestId });
-const escaped = (text: string): string => text.replace(/[&<>"\r]/g, (each) => `&#x${each.charCodeAt(0).toString(16)};`);
 
 /** Names of repeated elements, by the member of the output that they come from. */
 const elements: { readonly [member: string]: string } = {

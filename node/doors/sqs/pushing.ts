@@ -46,8 +46,8 @@ export function sqsDialect(
       };
     },
     signForLambda: (url, headers, body, key) => signPost(url, headers, body, { ...key, service: 'lambda' }, wall()),
-    redrive(record, principal, messages, accept) {
-      const found = findDead(context, queues.describe(record), messages);
+    redrive(record, principal, messages, accept, instead) {
+      const found = findDead(context, queues.describe(record), messages, instead);
       if (found === null) return null;
       const leave = ({ handle }: LeasedMessage) => accept({ queue: record.name, handle });
       return { dead: found.dead, moved: moveDead(context, { principal, region: usualRegion }, found, [], leave) };

@@ -5,6 +5,7 @@
 import type { QueueRecord } from '../../../cluster/index.ts';
 import type { Administration } from '../../broker/admin/administration.ts';
 import { isHidden } from '../../broker/hidden-queues.ts';
+import { isBridgeQueue } from '../../broker/names.ts';
 import {
   firstVhost,
   notesArgument,
@@ -78,7 +79,7 @@ export class Queues {
 
   *list(vhost: string, prefix: string): Generator<SqsQueue> {
     for (const record of this.#admin.metadata.queues())
-      if (record.vhost === vhost && record.exclusive === null && record.name.startsWith(prefix) && !isHidden(record))
+      if (record.vhost === vhost && record.exclusive === null && record.name.startsWith(prefix) && isListed(record))
         yield this.describe(record);
   }
 
@@ -113,6 +114,8 @@ export class Queues {
     return notes;
   }
 }
+
+const isListed = (record: QueueRecord): boolean => !isHidden(record) && !isBridgeQueue(record.name);
 
 export const isFifoQueue = ({ name, arguments: declared }: Pick<QueueRecord, 'name' | 'arguments'>): boolean =>
   name.endsWith('.fifo') && declared['x-message-groups'] === true;

@@ -65,11 +65,15 @@ export class QueueRights {
     this.#admin = admin;
   }
 
+  of(principal: Principal, vhost: string): Rights {
+    const key = `${identityOf(principal)}\0${vhost}`;
+    return this.#rights.get(key, () => new Rights(() => this.#admin.metadata.access, principal, vhost));
+  }
+
   has(principal: Principal, need: Need, queue: QueueName): boolean {
     const { metadata } = this.#admin;
     const { vhost, name } = queue;
-    const key = `${identityOf(principal)}\0${vhost}`;
-    const rights = this.#rights.get(key, () => new Rights(() => metadata.access, principal, vhost));
+    const rights = this.of(principal, vhost);
     switch (need) {
       case 'publish':
         return rights.has('write', 'exchange', '');

@@ -97,7 +97,7 @@ export function readMessage(queue: SqsQueue, input: Input): Sent {
   return { ...sent, repeatId: isOfGroup ? `${group}\n${id}` : id };
 }
 
-const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
+export const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 
 export function printableIn(input: Input, name: string): string | null {
   const text = textOrNone(input, name);
@@ -129,7 +129,7 @@ export function senderFor(context: SqsContext, caller: Caller, queue: SqsQueue):
   };
 }
 
-function ownHeaders({ attributes, trace, delaySeconds, group, repeatId }: Sent): Arguments {
+export function ownHeaders({ attributes, trace, delaySeconds, group, repeatId }: Omit<Sent, 'body'>): Arguments {
   const headers: Record<string, ArgumentValue> = { ...toHeaders(attributes) };
   if (trace !== null) headers[traceHeader] = trace;
   if (delaySeconds > 0) headers[delayHeader] = delaySeconds * 1000;

@@ -1,4 +1,4 @@
-// Listens for the clients of Amazon SQS, from before the node has a broker.
+// Listens for the clients of Amazon SQS and SNS, from before the node has a broker.
 
 import { randomUUID } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -15,6 +15,11 @@ export function openSqs(settings: Settings, node: StartingNode): OpenRequestDoor
     valuesMax: settings['sqs.request.values.max'],
     valueBytesMax: settings['http.value.bytes.max'],
     depthMax: settings['http.body.depth.max'],
+    sns: {
+      messageBytesMax: settings['sns.message.bytes.max'],
+      subscriptionsMax: settings['sns.subscriptions.max'],
+      windowBytes: settings['sns.window.bytes'],
+    },
   };
   let service: SqsService | null = null;
   const guest: HttpGuest = {

@@ -1,4 +1,4 @@
-// Amazon SQS: AWS's SDKs and tools work with a node as their endpoint.
+// Amazon SQS: AWS's SDKs and tools work with a node as their endpoint. Requests to Amazon SNS have the same senders, and go on to `sns/`.
 //
 //   request ──► sender ──► protocol ──► right on the queue ──► operation ──► the broker, as the user of the access key
 //
@@ -12,7 +12,7 @@ import { BrokerError } from '../../base/errors.ts';
 import type { Turns } from '../../base/turns.ts';
 import type { Principal } from '../../broker/api.ts';
 import { notesComponent, type QueueName } from '../../broker/topology/redrive-policy.ts';
-import type { RequestNode } from '../door.ts';
+import type { ManagedNode } from '../door.ts';
 import { BodyMemory, receive } from '../http-kit/body.ts';
 import { clientAddress } from '../http-kit/client-address.ts';
 import { writePieces } from '../http-kit/writing.ts';
@@ -36,7 +36,10 @@ import {
 import { queueOperations } from './queue-operations.ts';
 import { Queues } from './queues.ts';
 import { needs, QueueRights } from './rights.ts';
-import { type Claim, Senders } from './senders.ts';
+import { Senders } from './senders.ts';
+import type { SnsOptions } from './sns/context.ts';
+import { isConfirmation, isSnsRequest, writeSnsError } from './sns/protocol.ts';
+import { SnsService } from './sns/service.ts';
 
 /** JSON may triple a body of a megabyte. */
 const bodyBytesMax = 4 * 1024 * 1024;
@@ -45,6 +48,7 @@ const usualVhost = '/';
 export interface SqsOptions extends CallLimits {
   /** Bytes of request bodies in memory, of all requests together. */
   readonly bodiesBytesMax: number;
+  readonly sns: SnsOptions;
 }
 
 export const operations = { ...queueOperations, ...messageOperations, ...moveOperations };
@@ -54,8 +58,9 @@ export class SqsService {
   readonly #memory: BodyMemory;
   readonly #limits: CallLimits;
   readonly #work: SqsContext;
+  readonly #sns: SnsService;
 
-  constructor(options: SqsOptions, node: RequestNode) {
+  constructor(options: SqsOptions, node: ManagedNode) {
     const { admin, clients, turns, wall } = node;
     this.#senders = new Senders(node);
     this.#memory = new BodyMemory(options.bodiesBytesMax);
@@ -72,6 +77,7 @@ export class SqsService {
       note: (caller, { vhost, name }, value) =>
         admin.change(caller, { kind: 'setParameter', vhost, component: notesComponent, name, value: value as never }),
     };
+    this.#sns = new SnsService(this.#work, node, options.sns, options.valueBytesMax);
   }
 
   /** Rejects only with errors of Warren itself. */
@@ -87,24 +93,7 @@ export class SqsService {
       header,
       body: Buffer.alloc(0),
     };
-    let answer: Answer;
-    let call: Call | null = null;
-    try {
-      const claim = await this.#senders.claim(head, request).catch((error) => dropBody(request, error));
-      const body = await receive(request, bodyBytesMax, this.#memory);
-      try {
-        const raw = { ...head, body };
-        await this.#senders.prove(claim, raw);
-        call = readCall(raw, this.#limits);
-        answer = call.write(await this.#run(call, claim, request, response), requestId);
-      } finally {
-        this.#memory.free(body.length);
-      }
-    } catch (error) {
-      if (!(error instanceof SqsError || error instanceof BrokerError)) throw error;
-      const known = toSqsError(error);
-      answer = call === null ? writeAnyError(head, known, requestId) : call.writeError(known, requestId);
-    }
+    const answer = await this.#answer(head, request, response, requestId);
     if (response.destroyed) return;
     if (!request.complete) response.setHeader('connection', 'close');
     const { status, headers, body } = answer;
@@ -117,39 +106,59 @@ export class SqsService {
     }
   }
 
-  async #run(
-    { operation, input, isXml }: Call,
-    { principal, region }: Claim,
+  async #answer(
+    head: RawRequest,
     request: IncomingMessage,
     response: ServerResponse,
-  ): Promise<Output> {
-    const act = Object.hasOwn(operations, operation) ? operations[operation] : undefined;
-    if (act === undefined)
-      throw new SqsError('UnknownOperationException', `The operation ${operation} is not known or not available here.`);
+    requestId: string,
+  ): Promise<Answer> {
+    const isSns = isSnsRequest(head);
     const hangUp = new AbortController();
     const closed = () => hangUp.abort();
     response.once('close', closed);
-    const caller: Caller = {
-      principal,
-      region,
-      remoteAddress: clientAddress(request),
-      origin: originOf(request),
-      vhost: this.#vhostOf(principal),
-      signal: hangUp.signal,
-      isXml,
-    };
+    let bytes = 0;
+    try {
+      if (isSns && isConfirmation(head)) return await this.#sns.confirm(head, clientAddress(request), requestId);
+      const claim = await this.#senders.claim(head, request).catch((error) => dropBody(request, error));
+      const raw = { ...head, body: await receive(request, bodyBytesMax, this.#memory) };
+      bytes = raw.body.length;
+      await this.#senders.prove(claim, raw);
+      const { principal, region, remoteAddress } = claim;
+      const call = isSns ? null : readCall(raw, this.#limits);
+      const caller: Caller = {
+        principal,
+        region,
+        remoteAddress,
+        origin: originOf(request),
+        vhost: this.#vhostOf(principal),
+        signal: hangUp.signal,
+        isXml: call?.isXml ?? true,
+      };
+      if (call === null) return await this.#sns.answer(raw, caller, requestId);
+      return call.write(await this.#run(call, caller), requestId);
+    } catch (error) {
+      if (!(error instanceof SqsError || error instanceof BrokerError)) throw error;
+      return isSns ? writeSnsError(error, requestId) : writeAnyError(head, toSqsError(error), requestId);
+    } finally {
+      this.#memory.free(bytes);
+      response.off('close', closed);
+    }
+  }
+
+  async #run({ operation, input }: Call, caller: Caller): Promise<Output> {
+    const act = Object.hasOwn(operations, operation) ? operations[operation] : undefined;
+    if (act === undefined)
+      throw new SqsError('UnknownOperationException', `The operation ${operation} is not known or not available here.`);
     let queue: QueueName | null = null;
     try {
       queue = this.#queueOf(operation, caller, input);
       const need = needs[operation]?.[1];
-      if (need !== undefined) this.#work.rights.check(principal, need, queue);
+      if (need !== undefined) this.#work.rights.check(caller.principal, need, queue);
       return await act(this.#work, caller, input, queue);
     } catch (error) {
       const target = { vhost: queue?.vhost, object: queue?.name || undefined };
       this.#work.admin.changes.refused(caller, operation, error, target);
       throw error;
-    } finally {
-      response.off('close', closed);
     }
   }
 

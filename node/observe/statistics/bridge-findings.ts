@@ -123,8 +123,8 @@ export const findingOfLeftover = ({ vhost, name }: QueueRecord, { ready, waitsSi
   kind: 'shovel-queue-left-over',
   object: { kind: 'queue', name, vhost },
   since: waitsSince,
-  text: `Queue ${name} still has ${count(ready, 'message')} of a shovel`,
-  cause: 'the shovel was deleted or got another source before it had passed them on',
+  text: `Queue ${name} still has ${count(ready, 'message')} of a ${name.startsWith('amq.sns.') ? 'push' : 'shovel'}`,
+  cause: 'that was deleted or got another source before it had passed them on',
   hint: 'move or purge the messages; the empty queue is then deleted',
 });
 

@@ -31,6 +31,7 @@ import { Management } from '../../../node/doors/http/management.ts';
 import { plainRoutes } from '../../../node/doors/http/plain-routes.ts';
 import { Sessions } from '../../../node/doors/http/sessions.ts';
 import { operations as sqsOperations } from '../../../node/doors/sqs/service.ts';
+import { snsOperations } from '../../../node/doors/sqs/sns/service.ts';
 import { OpenDoors } from '../../../node/server/open-doors.ts';
 import { createStatistics } from '../../../node/server/statistics.ts';
 import { createBroker } from '../../support/broker-client.ts';
@@ -388,7 +389,7 @@ describe('the table', () => {
       .sort();
 
   it('has no entry twice', () => {
-    for (const kind of ['api', 'messages', 'http', 'sqs', 'cli'] as const) {
+    for (const kind of ['api', 'messages', 'http', 'sqs', 'sns', 'cli'] as const) {
       const entries = entriesOf(kind);
       expect(entries.filter((entry, at) => entry === entries[at + 1])).toEqual([]);
     }
@@ -414,6 +415,7 @@ describe('the table', () => {
 
   it('has the operations of Amazon SQS', () => {
     expect(entriesOf('sqs')).toEqual(Object.keys(sqsOperations).sort());
+    expect(entriesOf('sns')).toEqual(Object.keys(snsOperations).sort());
   });
 
   it('has the commands that ask a node', () => {

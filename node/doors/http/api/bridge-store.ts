@@ -197,6 +197,12 @@ export class BridgeStore {
     if (!isDeepStrictEqual(this.open(this.find(bridge)), wanted)) await this.#write(by, bridge, wanted, 'define');
   }
 
+  /** Changes checked fields of a bridge that this node can open. Rejects with `not-found` if it has changed meanwhile. */
+  async amend(by: Author, bridge: BridgeName, changes: object): Promise<void> {
+    const stored = this.open(this.find(bridge))!;
+    await this.#write(by, bridge, { ...stored, definition: { ...stored.definition, ...changes } }, 'change');
+  }
+
   /** Keeps the user and the secrets, and undoes no change or deletion of the same moment. */
   async control(by: Author, bridge: BridgeName, verb: Control): Promise<void> {
     const present = this.get(by.principal, bridge);
@@ -224,7 +230,7 @@ export class BridgeStore {
   }
 
   /** Each write restarts the bridge. */
-  async #write(by: Author, bridge: BridgeName, wanted: Opened, verb: Control | 'define'): Promise<void> {
+  async #write(by: Author, bridge: BridgeName, wanted: Opened, verb: Control | 'define' | 'change'): Promise<void> {
     const { vhost, component, name } = bridge;
     const kind = this.#kinds[component]!;
     const command = seal(this.#rules.sealer, { vhost, component, name }, wanted, kind.sealedFields);

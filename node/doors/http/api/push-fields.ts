@@ -1,10 +1,14 @@
 // Checks the fields of a push, as far as that needs no cluster. Errors name the field, and repeat no secret. Pure.
 
+import { BrokerError } from '../../../base/errors.ts';
 import { nearest } from '../../../base/nearest.ts';
 import { type PushDefinition, readerOf, termsOf } from '../../../bridges/pushes/definition.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
+import { isBridgeQueue } from '../../../broker/names.ts';
+import { attributesIn, checkAttributes } from '../../../broker/notifications/subscription-terms.ts';
+import { parseJson } from '../../../broker/topology/redrive-policy.ts';
 import * as f from '../../http-kit/fields.ts';
-import { badRequest, type Description } from '../../http-kit/values.ts';
+import { badRequest, type Description, isObject } from '../../http-kit/values.ts';
 
 export const pushBounds = {
   /** The name of a stream's reader has at most 255 bytes. */
@@ -21,9 +25,12 @@ const seconds = (max: number) => f.optional(f.number(0.001, max, `must be a numb
 const keyForm = 'must be whsec_ and 24 to 64 bytes in base64, as from: echo whsec_$(openssl rand -base64 32)';
 const fields = {
   queue: f.shortText,
+  topic: f.optional(f.matching(/^[\w-]{1,255}$/, 'must name a topic of SNS that is not FIFO')),
+  attributes: f.optional(f.nonEmpty('must be a text with the attributes of a subscription, as JSON')),
+  pending: f.optional(f.boolean),
   url: f.nonEmpty('must be an address such as https://example.com/hook'),
   user: f.shortText,
-  format: f.optional(f.oneOf('plain', 'lambda')),
+  format: f.optional(f.oneOf('plain', 'lambda', 'sns')),
   concurrency: f.optional(f.wholeNumber(1, pushBounds.concurrency)),
   batch: f.optional(f.wholeNumber(1, pushBounds.batch)),
   timeout: seconds(pushBounds.timeoutSeconds),
@@ -39,7 +46,7 @@ const fields = {
   'aws-access-key-id': f.optional(f.matching(/^[\w-]{1,128}$/, 'must be up to 128 letters and digits')),
   'aws-secret-access-key': f.optional(f.matching(/^[!-~]{1,256}$/, 'must be up to 256 characters, without spaces')),
   paused: f.optional(f.boolean),
-} satisfies Record<keyof PushDefinition, f.Schema>;
+} satisfies Record<Exclude<keyof PushDefinition, 'token'>, f.Schema>;
 const schema = f.exactObject(fields);
 
 const awsFields = ['aws-region', 'aws-access-key-id', 'aws-secret-access-key'] as const;
@@ -51,8 +58,13 @@ export function readPushFields(value: Description, what: string): PushDefinition
   const unknown = Object.keys(value).find((name) => !Object.hasOwn(fields, name));
   const meant = unknown === undefined ? null : nearest(unknown.toLowerCase(), Object.keys(fields));
   if (meant !== null) throw badRequest(`${what}.${unknown} is unknown: is ${meant} meant?`);
-  const definition = f.check(schema, value, what) as PushDefinition;
-  const problem = urlProblem(definition.url) ?? headersProblem(definition) ?? combinationProblem(definition);
+  const given = value.topic === undefined ? value : { format: 'sns', queue: ownQueueOf(''), ...value };
+  const definition = f.check(schema, given, what) as PushDefinition;
+  const problem =
+    urlProblem(definition.url) ??
+    headersProblem(definition) ??
+    topicProblem(definition) ??
+    combinationProblem(definition);
   if (problem !== null) throw badRequest(`${what}.${problem}`);
   return definition;
 }
@@ -85,6 +97,31 @@ function headersProblem({ headers = {}, 'aws-region': region }: PushDefinition):
   return null;
 }
 
+export const ownQueueOf = (topic: string, id = '0'.repeat(16)): string => `amq.sns.${id}.${topic}`.slice(0, 255);
+
+function topicProblem(definition: PushDefinition): string | null {
+  const { topic, queue, format, attributes = '{}' } = definition;
+  if (topic === undefined) {
+    const field = (['attributes', 'pending'] as const).find((one) => definition[one] !== undefined);
+    return field === undefined && format !== 'sns'
+      ? null
+      : `${field ?? 'format sns'} needs a topic of SNS: name one, or leave it out`;
+  }
+  if (!isBridgeQueue(queue)) return 'queue: the push of a topic makes its own; leave it out';
+  if (format !== 'sns') return 'format of a topic is sns: for another one, subscribe a queue and push that';
+  if (definition.offset !== undefined) return 'offset is only for streams: leave it out';
+  const parsed = parseJson(attributes);
+  if (!isObject(parsed) || Object.values(parsed).some((one) => typeof one !== 'string'))
+    return 'attributes must be JSON of an object with texts';
+  try {
+    checkAttributes(attributesIn(parsed));
+    return null;
+  } catch (error) {
+    if (error instanceof BrokerError) return `attributes: ${error.detail}`;
+    throw error;
+  }
+}
+
 function combinationProblem(definition: PushDefinition): string | null {
   const { queue, format, offset, 'retry-min': min, 'retry-max': max } = termsOf(definition);
   for (const field of ['queue', 'dead-letter-queue'] as const) {
@@ -99,7 +136,7 @@ function combinationProblem(definition: PushDefinition): string | null {
   const missing = awsFields.filter((field) => definition[field] === undefined);
   if (missing.length % awsFields.length > 0)
     return `${missing[0]} is missing: a signature for AWS takes ${f.inWords(awsFields, 'and')}`;
-  if (format === 'plain' && (definition.batch ?? 1) > 1)
-    return 'batch needs the format lambda: plain sends one message in a request, so unset it';
+  if (format !== 'lambda' && (definition.batch ?? 1) > 1)
+    return `batch needs the format lambda: ${format} sends one message in a request, so unset it`;
   return null;
 }

@@ -1,12 +1,15 @@
 // Pushes for the store of bridges: how they are read and shown, and whether one fits the cluster. Stateless.
 
-import { isStream, type MetadataView, type QueueRecord } from '../../../../cluster/index.ts';
-import { type PushDefinition, secretPushFields } from '../../../bridges/pushes/definition.ts';
+import { randomBytes } from 'node:crypto';
+import { isInForce, isStream, type MetadataView, notYetInForce, type QueueRecord } from '../../../../cluster/index.ts';
+import { type PushDefinition, secretPushFields, termsOf } from '../../../bridges/pushes/definition.ts';
+import { topicLack } from '../../../bridges/pushes/topic-needs.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import type { Principal } from '../../../broker/api.ts';
 import { Rights } from '../../../broker/rights.ts';
+import { Unsupported } from '../../http-kit/values.ts';
 import type { BridgeKind } from './bridge-kind.ts';
-import { pushBounds, readPushFields } from './push-fields.ts';
+import { ownQueueOf, pushBounds, readPushFields } from './push-fields.ts';
 import { hidden, hideSecrets, restoreSecrets } from './push-secrets.ts';
 
 /** Why the node may not connect to an address, or null. */
@@ -18,9 +21,30 @@ export const pushKind = (admin: Administration, refusalOf: UrlRefusal): BridgeKi
   nameBytesMax: pushBounds.nameBytes,
   sealedFields: secretPushFields,
   userIn: ({ user }) => user,
-  read: (value, what, kept) => readPushFields(restoreSecrets(value, kept, what), what),
-  misfit: (vhost, definition, user) => misfit(admin.metadata, vhost, definition, user, refusalOf),
-  shown: (definition, hasSecrets) => (hasSecrets ? definition : hideSecrets(definition)),
+  read(value, what, kept) {
+    if (value.topic !== undefined && !isInForce('notifications', admin.metadata.machineVersion))
+      throw new Unsupported(notYetInForce('notifications', 'the push of a topic', admin.metadata));
+    return readPushFields(restoreSecrets(value, kept, what), what);
+  },
+  complete(_name, definition, earlier) {
+    const { topic, url } = definition;
+    if (topic === undefined) return definition;
+    // The waiting messages are only for users who may read their topic.
+    const kept = earlier?.topic === topic ? earlier : null;
+    const queue = kept?.queue ?? ownQueueOf(topic, randomBytes(8).toString('hex'));
+    return { ...definition, queue, token: kept?.url === url ? kept.token! : randomBytes(32).toString('hex') };
+  },
+  misfit(vhost, definition, user) {
+    const problem = (definition.topic === undefined ? queueMisfit : topicMisfit)(
+      admin.metadata,
+      vhost,
+      definition,
+      user,
+    );
+    const refusal = problem === null ? refusalOf(new URL(definition.url)) : null;
+    return refusal === null ? problem : `url: ${refusal}`;
+  },
+  shown: ({ token: _, ...definition }, hasSecrets) => (hasSecrets ? definition : hideSecrets(definition)),
   shownSealed: (fields) => ({ ...fields, url: hidden }),
   details: ({ queue, user, url }) => ({ queue, user, origin: new URL(url).origin }),
 });
@@ -37,12 +61,21 @@ export function partitionsMisfit(
   return `'${name}' is a topic in partitions; add one ${component} for each of its streams, ${named}`;
 }
 
-function misfit(
+function topicMisfit(
   metadata: MetadataView,
   vhost: string,
   definition: PushDefinition,
   user: Principal,
-  refusalOf: UrlRefusal,
+): string | null {
+  const lack = topicLack(metadata, vhost, termsOf(definition), user);
+  return lack && `topic: ${lack.reason}; ${lack.hint}`;
+}
+
+function queueMisfit(
+  metadata: MetadataView,
+  vhost: string,
+  definition: PushDefinition,
+  user: Principal,
 ): string | null {
   const { queue, user: name, 'dead-letter-queue': deadLetters } = definition;
   const rights = new Rights(() => metadata.access, user, vhost);
@@ -56,8 +89,7 @@ function misfit(
     return `dead-letter-queue: '${deadLetters}' is a stream; name a queue`;
   if (deadLetters !== undefined && target === undefined)
     return `dead-letter-queue: there is no queue '${deadLetters}' in vhost '${vhost}'; declare it first`;
-  const refusal = refusalOf(new URL(definition.url));
-  return refusal === null ? null : `url: ${refusal}`;
+  return null;
 }
 
 function sourceMisfit(metadata: MetadataView, vhost: string, definition: PushDefinition): string | null {

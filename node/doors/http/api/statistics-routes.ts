@@ -1,9 +1,9 @@
 // Routes for the cluster's statistics: the overview, and the findings.
 
 import { visibleVhosts } from '../../../access/roles.ts';
-import { partsOf } from '../../../bridges/sealed.ts';
+import { ownQueueIn, partsOf } from '../../../bridges/sealed.ts';
 import { shovelComponent } from '../../../bridges/shovels/definition.ts';
-import { exchangeTypes, isShovelQueue } from '../../../broker/names.ts';
+import { exchangeTypes, isBridgeQueue } from '../../../broker/names.ts';
 import { Findings, Overview } from '../../../http-answers/index.ts';
 import { shownClusterName } from '../../../observe/cluster-name.ts';
 import { findingOfBridged, findingOfLeftover } from '../../../observe/statistics/bridge-findings.ts';
@@ -95,7 +95,7 @@ async function overview(context: Context, query: RangeQuery): Promise<Overview> 
 function shovelSources({ admin, bridges }: Context) {
   const [counts, owned] = [new Map<number, number>(), new Set<unknown>()];
   for (const parameter of bridges.all()) {
-    owned.add(partsOf(parameter)!.fields['own-queue']);
+    owned.add(ownQueueIn(partsOf(parameter)!.fields));
     const source = bridges.shovelTerms(parameter)?.source;
     const uid = source && admin.metadata.queue(source.vhost, source.name)?.uid;
     if (uid !== undefined) counts.set(uid, (counts.get(uid) ?? 0) + 1);
@@ -116,7 +116,7 @@ async function findingsOf(context: Context) {
     const queue = areStuck || isWaiting || isUnread ? admin.metadata.queueByUid(depth.uid) : undefined;
     if (queue === undefined) continue;
     if (areStuck) found.push(findingOfStuck(queue, depth));
-    if (isUnread && isShovelQueue(queue.name) && !owned.has(queue.name)) found.push(findingOfLeftover(queue, depth));
+    if (isUnread && isBridgeQueue(queue.name) && !owned.has(queue.name)) found.push(findingOfLeftover(queue, depth));
     if (!isWaiting) continue;
     const isShovelled = depth.consumers <= (counts.get(depth.uid) ?? -1);
     const isPushed = isOnlyPushed(admin.metadata, depth.uid, depth.consumers);

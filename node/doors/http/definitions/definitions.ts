@@ -13,7 +13,7 @@ import {
 } from '../../../../cluster/index.ts';
 import { collect, flatMapInTurns, type Turns } from '../../../base/turns.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
-import { isShovelQueue } from '../../../broker/names.ts';
+import { isBridgeQueue } from '../../../broker/names.ts';
 import { isPassing, withTrueIdle } from '../../../broker/topology/list-queues.ts';
 import type { Definitions } from '../../../http-answers/index.ts';
 import { described, Rows } from '../../http-kit/lists.ts';
@@ -158,7 +158,7 @@ async function latest<T>(records: Iterable<T>, keyOfRecord: (record: T) => strin
 
 /** Each cluster makes its own streams for consumer groups and queues for shovels. A list that goes when it is empty is no definition either. */
 const isExported = (metadata: MetadataView, queue: QueueRecord): boolean =>
-  queue.home === null && !isHidden(queue) && !isShovelQueue(queue.name) && !isPassing(metadata, queue);
+  queue.home === null && !isHidden(queue) && !isBridgeQueue(queue.name) && !isPassing(metadata, queue);
 
 /** Yields parameters, also the limits of virtual hosts and the operator policies, which are parameters in RabbitMQ. */
 function* parametersIn(

@@ -13,7 +13,7 @@ import {
   toHeaders,
   wantedOf,
 } from '../../../../node/doors/sqs/message-attributes.ts';
-import { isSqsRequest, type RawRequest, readCall } from '../../../../node/doors/sqs/protocol.ts';
+import { isSqsRequest, type RawRequest, readCall, writeAnyError } from '../../../../node/doors/sqs/protocol.ts';
 import {
   describeAttributes,
   readAttributes,
@@ -298,12 +298,13 @@ describe('the older protocol', () => {
   });
 
   it('answers with XML, errors too', () => {
-    const { write, writeError } = call('Action=ReceiveMessage');
+    const { write } = call('Action=ReceiveMessage');
+    const form = { method: 'POST', url: '/', header: () => undefined, body: Buffer.alloc(0) };
     const message = { Body: 'a<b', Attributes: { SenderId: 'ann' } };
     expect(write({ Messages: [message] }, 'r1').body).toContain(
       '<ReceiveMessageResult><Message><Body>a&#x3c;b</Body><Attribute><Name>SenderId</Name><Value>ann</Value></Attribute></Message></ReceiveMessageResult>',
     );
-    const { status, body } = writeError(new SqsError('QueueDoesNotExist', 'none'), 'r1');
+    const { status, body } = writeAnyError(form, new SqsError('QueueDoesNotExist', 'none'), 'r1');
     expect([status, body.includes('<Code>AWS.SimpleQueueService.NonExistentQueue</Code>')]).toEqual([400, true]);
   });
 

@@ -1,0 +1,27 @@
+// What the push of a subscription to a topic of SNS needs of the cluster. Stateless.
+
+import type { MetadataView } from '../../../cluster/index.ts';
+import type { Principal } from '../../broker/api.ts';
+import { isTopic } from '../../broker/notifications/topics.ts';
+import { Rights } from '../../broker/rights.ts';
+import type { Obstacle } from '../status.ts';
+import type { PushTerms } from './definition.ts';
+
+/** Returns what is missing, or null. */
+export function topicLack(
+  metadata: MetadataView,
+  vhost: string,
+  { topic = '', 'dead-letter-queue': deadLetters }: PushTerms,
+  principal: Principal,
+): Omit<Obstacle, 'state'> | null {
+  const rights = new Rights(() => metadata.access, principal, vhost);
+  const mayNot = (what: string) => ({
+    reason: `its user '${principal.user}' may not ${what}`,
+    hint: 'give the user that permission',
+  });
+  if (!rights.has('read', 'exchange', topic)) return mayNot(`read the exchange '${topic}'`);
+  if (deadLetters !== undefined && !rights.has('write', 'queue', deadLetters))
+    return mayNot(`write to the queue '${deadLetters}'`);
+  if (isTopic(metadata.exchange(vhost, topic))) return null;
+  return { reason: `there is no topic '${topic}' of SNS`, hint: 'create it, or do without the push' };
+}

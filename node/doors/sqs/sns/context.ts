@@ -1,0 +1,28 @@
+// The context that operations of SNS get. Types only.
+
+import type { PushStore } from '../../door.ts';
+import type { Caller, SqsContext } from '../context.ts';
+import type { Input, Output } from '../protocol.ts';
+import type { Subscriptions } from './subscriptions.ts';
+import type { TopicName, Topics } from './topics.ts';
+
+/** `settings/http.ts` explains each. */
+export interface SnsOptions {
+  readonly messageBytesMax: number;
+  readonly subscriptionsMax: number;
+  readonly windowBytes: number;
+}
+
+export interface SnsContext extends Pick<SqsContext, 'admin' | 'clients' | 'queues' | 'rights' | 'turns' | 'wall'> {
+  readonly options: SnsOptions;
+  readonly topics: Topics;
+  readonly subscriptions: Subscriptions;
+  readonly pushes: PushStore;
+  /** Returns 20 digits that rise in this process, and follow its clock. */
+  nextSequence(): string;
+}
+
+/** `topic`: the one that the request names, on which the caller has the right of `access/operations.ts`. It may not exist. */
+export type SnsOperations = {
+  readonly [name: string]: (context: SnsContext, caller: Caller, input: Input, topic: TopicName) => Promise<Output>;
+};

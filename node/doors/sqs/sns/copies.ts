@@ -1,0 +1,145 @@
+// What subscribers get: a message as it was published, or in the envelope of SNS. The envelope ends with what differs between subscriptions, so
+// their copies share the rest.
+//
+// State owned: the copies of one message.
+
+import { randomUUID } from 'node:crypto';
+import type { Arguments } from '../../../../cluster/index.ts';
+import { isRaw, readTerms } from '../../../broker/notifications/subscription-terms.ts';
+import { requestHeader } from '../../../broker/notifications/topics.ts';
+import type { Copy } from '../../../broker/publish/api.ts';
+import { encodeProperties } from '../../../message/fields.ts';
+import type { Caller } from '../context.ts';
+import { sentHeader } from '../message-attributes.ts';
+import { secondsOf } from '../queue-attributes.ts';
+import type { SqsQueue } from '../queues.ts';
+import { encodeStored, ownHeaders, senderHeader } from '../sending.ts';
+import { type Notification, textFor } from './notification.ts';
+import { arnOf, type Subscription } from './subscriptions.ts';
+import type { TopicName } from './topics.ts';
+
+const empty = Buffer.alloc(0);
+/** How long an address is asked to confirm. */
+const confirmationMilliseconds = 3_600_000;
+
+const requestHeaders = (type: string, id: string, topic: TopicName, contentType = readTerms({}).contentType) => ({
+  'content-type': contentType,
+  'x-amz-sns-message-type': type,
+  'x-amz-sns-message-id': id,
+  'x-amz-sns-topic-arn': topic.arn,
+});
+
+export function confirmationCopy(topic: TopicName, origin: string, Token: string, now: number): Omit<Copy, 'queues'> {
+  const [Type, MessageId] = ['SubscriptionConfirmation', randomUUID()];
+  const body = {
+    ...{ Type, MessageId, Token, TopicArn: topic.arn },
+    Message: `You have chosen to subscribe to the topic ${topic.arn}.\nTo confirm the subscription, visit the SubscribeURL included in this message.`,
+    SubscribeURL: `${origin}/?Action=ConfirmSubscription&TopicArn=${topic.arn}&Token=${Token}`,
+    Timestamp: new Date(now).toISOString(),
+  };
+  const headers = { [requestHeader]: JSON.stringify(requestHeaders(Type, MessageId, topic)) };
+  const properties = encodeProperties({ headers, deliveryMode: 2, expiration: `${confirmationMilliseconds}` });
+  return { properties, head: Buffer.from(JSON.stringify(body)), tail: empty };
+}
+
+export class Copies {
+  readonly all: Copy[] = [];
+  /** What the publisher is told. */
+  readonly receipt: { readonly MessageId: string; readonly SequenceNumber: string | undefined };
+  readonly #topic: TopicName;
+  readonly #message: Notification;
+  readonly #caller: Caller;
+  readonly #now: number;
+  /** Heads and properties, by what they depend on. */
+  readonly #buffers = new Map<string, Buffer>();
+  /** The queues of raw copies, by their properties. */
+  readonly #rawQueues = new Map<Buffer, number[]>();
+
+  constructor(topic: TopicName, message: Notification, caller: Caller, now: number, sequence: string | undefined) {
+    this.receipt = { MessageId: randomUUID(), SequenceNumber: sequence };
+    this.#topic = topic;
+    this.#message = message;
+    this.#caller = caller;
+    this.#now = now;
+  }
+
+  add(subscription: Subscription, queue: SqsQueue): void {
+    const { protocol, attributes } = subscription;
+    const raw = isRaw(attributes);
+    const properties = protocol === 'sqs' ? this.#forQueue(queue, raw) : this.#forAddress(subscription, raw);
+    const shared = this.#rawQueues.get(properties);
+    if (shared !== undefined) return void shared.push(queue.record.uid);
+    const queues = [queue.record.uid];
+    if (raw) this.#rawQueues.set(properties, queues);
+    const link = `${this.#caller.origin}/?Action=Unsubscribe&SubscriptionArn=${arnOf(this.#topic, subscription)}`;
+    const tail = raw ? empty : Buffer.from(`,"UnsubscribeURL":${JSON.stringify(link)}}`);
+    this.all.push({ queues, properties, head: this.#head(protocol, raw), tail });
+  }
+
+  /** For queues that other doors have bound. */
+  addPlain(queues: readonly number[]): void {
+    const properties = encodeProperties({ ...this.#properties(true), deliveryMode: 2 });
+    this.all.push({ queues, properties, head: this.#head('default', true), tail: empty });
+  }
+
+  #forQueue(queue: SqsQueue, raw: boolean): Buffer {
+    const { attributes } = queue.notes;
+    const delay = secondsOf(attributes, 'DelaySeconds');
+    return this.#once(`${raw} ${delay} ${secondsOf(attributes, 'MessageRetentionPeriod')}`, () =>
+      encodeStored(queue, this.#properties(raw, delay)),
+    );
+  }
+
+  #forAddress(subscription: Subscription, raw: boolean): Buffer {
+    const request = {
+      ...requestHeaders(
+        'Notification',
+        this.receipt.MessageId,
+        this.#topic,
+        readTerms(subscription.attributes).contentType,
+      ),
+      'x-amz-sns-subscription-arn': arnOf(this.#topic, subscription),
+      ...(raw && { 'x-amz-sns-rawdelivery': 'true' }),
+    };
+    return encodeProperties({
+      ...this.#properties(false, 0, { [requestHeader]: JSON.stringify(request) }),
+      deliveryMode: 2,
+    });
+  }
+
+  #properties(hasAttributes: boolean, delaySeconds = 0, more: Arguments = {}) {
+    const { attributes, group, repeatId } = this.#message;
+    const own = ownHeaders({ attributes: hasAttributes ? attributes : {}, trace: null, delaySeconds, group, repeatId });
+    const headers = { ...own, ...more, [sentHeader]: this.#now, [senderHeader]: this.#caller.principal.user };
+    return { messageId: this.receipt.MessageId, headers };
+  }
+
+  #head(protocol: string, raw: boolean): Buffer {
+    const text = textFor(this.#message, protocol);
+    return this.#once(`${raw} ${protocol in this.#message.texts ? protocol : 'default'}`, () =>
+      Buffer.from(raw ? text : this.#envelope(text).slice(0, -1)),
+    );
+  }
+
+  #envelope(Message: string): string {
+    const { subject, attributes } = this.#message;
+    const entries = Object.entries(attributes).map(([name, { DataType, StringValue, BinaryValue }]) => [
+      name,
+      { Type: DataType, Value: StringValue ?? BinaryValue },
+    ]);
+    return JSON.stringify({
+      Type: 'Notification',
+      ...this.receipt,
+      TopicArn: this.#topic.arn,
+      Subject: subject ?? undefined,
+      Message,
+      Timestamp: new Date(this.#now).toISOString(),
+      MessageAttributes: entries.length === 0 ? undefined : Object.fromEntries(entries),
+    });
+  }
+
+  #once(key: string, make: () => Buffer): Buffer {
+    if (!this.#buffers.has(key)) this.#buffers.set(key, make());
+    return this.#buffers.get(key)!;
+  }
+}

@@ -1,0 +1,111 @@
+// The operations of SNS that publish: each message goes to all subscriptions whose filter it passes, or to none. Stateless.
+
+import { BrokerError } from '../../../base/errors.ts';
+import { Filtered } from '../../../broker/notifications/filter-policy.ts';
+import { limitsOf, roomIn } from '../../../broker/publish/room.ts';
+import { eachOf, readBatch } from '../batches.ts';
+import type { Caller } from '../context.ts';
+import { SqsError } from '../errors.ts';
+import { toHeaders } from '../message-attributes.ts';
+import type { Output } from '../protocol.ts';
+import type { SnsContext, SnsOperations } from './context.ts';
+import { Copies } from './copies.ts';
+import { declareOwnQueue } from './http-subscriptions.ts';
+import { type Notification, readNotification, textFor } from './notification.ts';
+import { invalidParameter, toSnsError } from './protocol.ts';
+import type { Audience } from './subscriptions.ts';
+import type { Topic } from './topics.ts';
+
+export const publishOperations: SnsOperations = {
+  async Publish(context, caller, input, named) {
+    const topic = context.topics.get(named);
+    const message = readNotification(topic, input);
+    const { messageBytesMax } = context.options;
+    if (message.bytes > messageBytesMax)
+      throw invalidParameter(`Message too long: it may have ${messageBytesMax} bytes (sns.message.bytes.max)`);
+    const [send] = await prepare(context, caller, topic, [message]);
+    return send!();
+  },
+
+  async PublishBatch(context, caller, input, named) {
+    const topic = context.topics.get(named);
+    const entries = readBatch({ Entries: input.PublishBatchRequestEntries }, 'Publish');
+    const messages = entries.map((entry) => readNotification(topic, entry));
+    const { messageBytesMax } = context.options;
+    if (messages.reduce((sum, { bytes }) => sum + bytes, 0) > messageBytesMax)
+      throw new SqsError(
+        'BatchRequestTooLong',
+        `The messages may have ${messageBytesMax} bytes together (sns.message.bytes.max).`,
+      );
+    const sends = await prepare(context, caller, topic, messages);
+    return eachOf(entries, (entry) => sends[entries.indexOf(entry)]!(), toSnsError);
+  },
+};
+
+/** Returns a function for each message that sends it. Calls in one turn keep their order. */
+async function prepare(
+  context: SnsContext,
+  caller: Caller,
+  topic: Topic,
+  messages: readonly Notification[],
+): Promise<readonly (() => Promise<Output>)[]> {
+  const audience = context.subscriptions.of(topic);
+  const copies: Copies[] = [];
+  for (const message of messages) copies.push(await copiesOf(context, caller, topic, audience, message));
+  await checkRoom(context, copies);
+  return copies.map(({ all, receipt }, i) => async () => {
+    const request = { exchange: topic.name, bytes: messages[i]!.bytes, isOrdered: topic.isFifo, copies: all };
+    await context.clients.fanOut(caller.principal, topic.vhost, request, context.options.windowBytes);
+    return receipt;
+  });
+}
+
+async function copiesOf(
+  context: SnsContext,
+  caller: Caller,
+  topic: Topic,
+  { subscriptions, hasOthers }: Audience,
+  message: Notification,
+): Promise<Copies> {
+  const { admin, queues, turns } = context;
+  const copies = new Copies(topic, message, caller, context.wall(), topic.isFifo ? context.nextSequence() : undefined);
+  const filtered = new Map<string, Filtered>();
+  const served = new Set<number>();
+  for (const subscription of subscriptions.values()) {
+    if (subscription.isPending) continue;
+    if (turns.isOver) await turns.next();
+    const text = textFor(message, subscription.protocol);
+    if (!filtered.has(text)) filtered.set(text, new Filtered(text, message.attributes));
+    if (context.subscriptions.filterOf(subscription)?.matches(filtered.get(text)!) === false) continue;
+    const find = () => admin.metadata.queue(topic.vhost, subscription.queue);
+    const isCurrent = () => context.subscriptions.of(topic).subscriptions.has(subscription.id);
+    if (subscription.protocol !== 'sqs' && find() === undefined && isCurrent())
+      await declareOwnQueue(context, caller, subscription);
+    const queue = find();
+    if (queue === undefined) continue;
+    served.add(queue.uid);
+    copies.add(subscription, queues.describe(queue));
+  }
+  if (hasOthers) {
+    const route = admin.metadata.route(topic.vhost, topic.name, '', () => toHeaders(message.attributes));
+    copies.addPlain((route?.shards ?? []).flatMap(({ queues }) => queues).filter((uid) => !served.has(uid)));
+  }
+  return copies;
+}
+
+/** Rejects if a queue that refuses publishes at its limit has no room for a copy. */
+async function checkRoom({ admin }: SnsContext, copies: readonly Copies[]): Promise<void> {
+  const looks = new Map<number, Promise<void>>();
+  for (const { queues, head, tail } of copies.flatMap(({ all }) => all))
+    for (const uid of queues) {
+      const limits = looks.has(uid) ? null : limitsOf(admin.metadata, uid);
+      if (limits === null) continue;
+      const look = admin.queueStatus(limits.queue).then((status) => {
+        const room = status && roomIn(limits, status);
+        if (room !== undefined && (room.messages < 1 || room.bytes < head.length + tail.length))
+          throw new BrokerError('resource-error', `nothing was published: queue '${limits.queue.name}' is full`);
+      });
+      looks.set(uid, look);
+    }
+  await Promise.all(looks.values());
+}

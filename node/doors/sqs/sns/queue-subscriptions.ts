@@ -1,0 +1,87 @@
+// Makes, changes and ends the bindings that subscribe queues. The broker checks the caller's rights for each. Stateless.
+//
+// A change binds before it unbinds, so no message falls between the two.
+
+import { randomUUID } from 'node:crypto';
+import type { BindingRecord } from '../../../../cluster/index.ts';
+import { type Attributes, isRaw } from '../../../broker/notifications/subscription-terms.ts';
+import { snsArgument } from '../../../broker/notifications/topics.ts';
+import { queueInArn } from '../../../broker/topology/redrive-policy.ts';
+import type { Caller } from '../context.ts';
+import { isFifoQueue } from '../queues.ts';
+import type { SnsContext } from './context.ts';
+import { invalidParameter } from './protocol.ts';
+import { notesIn, type QueueSubscription, subscriptionId } from './subscriptions.ts';
+import type { Topic, TopicName } from './topics.ts';
+
+/** Returns the name of the queue. Throws unless the caller may have the topic's messages put there. `field`: names the ARN in errors. */
+export function queueFor(
+  { admin, rights }: SnsContext,
+  { principal }: Caller,
+  topic: Topic,
+  arn: string,
+  field: string,
+): string {
+  const named = queueInArn(admin.metadata, arn);
+  if (named === null) throw invalidParameter(`${field}: it must be the attribute QueueArn of a queue`);
+  if (named.vhost !== topic.vhost)
+    throw invalidParameter(`${field}: the queue is in another account than the topic. A shovel connects virtual hosts`);
+  rights.check(principal, 'write', named);
+  const queue = admin.metadata.queue(named.vhost, named.name);
+  if (queue === undefined) throw invalidParameter(`${field}: there is no queue '${named.name}'. Create it first`);
+  if (isFifoQueue(queue) && !topic.isFifo)
+    throw invalidParameter(`${field}: FIFO SQS Queues can not be subscribed to standard SNS topics`);
+  return queue.name;
+}
+
+type Wanted = Pick<QueueSubscription, 'queue' | 'endpoint' | 'attributes' | 'revision'>;
+
+export async function bindQueue(
+  context: SnsContext,
+  caller: Caller,
+  { vhost, name }: TopicName,
+  wanted: Wanted,
+): Promise<BindingRecord> {
+  const { queue, endpoint, attributes, revision } = wanted;
+  // A change may have to take its binding back, so no other request must have the same one.
+  const notes = { revision, ...(revision > 0 && { change: randomUUID() }), endpoint, attributes };
+  const takesAll = isRaw(attributes) && attributes.FilterPolicy === undefined;
+  const binding: BindingRecord = {
+    ...{ vhost, source: name, destination: { kind: 'queue', name: queue } },
+    routingKey: takesAll ? '' : subscriptionId(name, 'queue', queue),
+    arguments: { [snsArgument]: JSON.stringify(notes) },
+  };
+  await context.admin.as(caller, vhost, (client) => client.ask<void>((channel, reply) => channel.bind(binding, reply)));
+  return binding;
+}
+
+/** Returns false if another request has changed or ended the subscription meanwhile. */
+export async function rebindQueue(
+  context: SnsContext,
+  caller: Caller,
+  topic: TopicName,
+  earlier: QueueSubscription,
+  attributes: Attributes,
+): Promise<boolean> {
+  const own = await bindQueue(context, caller, topic, { ...earlier, attributes, revision: earlier.revision + 1 });
+  const latest = context.subscriptions.of(topic).subscriptions.get(earlier.id);
+  const isOwn = (binding: BindingRecord) => notesIn(binding) === notesIn(own);
+  const counts = context.admin.metadata.isBound(earlier.binding) && latest?.protocol === 'sqs' && isOwn(latest.binding);
+  await unbindQueue(context, caller, topic, earlier, (binding) => isOwn(binding) !== counts);
+  return counts;
+}
+
+export async function unbindQueue(
+  { admin }: SnsContext,
+  caller: Caller,
+  { vhost, name }: TopicName,
+  { queue }: QueueSubscription,
+  isMeant: (binding: BindingRecord) => boolean = () => true,
+): Promise<void> {
+  const bindings = [...admin.metadata.bindingsTo(vhost, 'queue', queue)].filter(
+    (binding) => binding.source === name && notesIn(binding) !== null && isMeant(binding),
+  );
+  await admin.as(caller, vhost, async (client) => {
+    for (const binding of bindings) await client.ask<void>((channel, reply) => channel.unbind(binding, reply));
+  });
+}

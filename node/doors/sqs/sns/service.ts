@@ -1,0 +1,119 @@
+// Amazon SNS, for the requests whose sender the door of SQS has found.
+//
+//   request ──► protocol ──► fresh metadata ──► right on the topic ──► operation
+//
+// State owned: the last sequence number.
+
+import { isInForce, notYetInForce } from '../../../../cluster/index.ts';
+import type { Entrance } from '../../../access/entrance.ts';
+import { accessOf } from '../../../access/operations.ts';
+import { BrokerError } from '../../../base/errors.ts';
+import { metadataUnavailable } from '../../../broker/unavailable.ts';
+import type { ManagedNode } from '../../door.ts';
+import type { Caller, SqsContext } from '../context.ts';
+import { SqsError } from '../errors.ts';
+import type { Answer, Input, RawRequest } from '../protocol.ts';
+import { textIn } from '../values.ts';
+import type { SnsContext, SnsOptions } from './context.ts';
+import { findByToken } from './http-subscriptions.ts';
+import { invalidParameter, readSnsCall, writeSnsAnswer } from './protocol.ts';
+import { publishOperations } from './publishing.ts';
+import { confirm, subscriptionOperations } from './subscription-operations.ts';
+import { Subscriptions } from './subscriptions.ts';
+import { topicOperations } from './topic-operations.ts';
+import { type TopicName, Topics } from './topics.ts';
+
+export const snsOperations = { ...topicOperations, ...subscriptionOperations, ...publishOperations };
+
+export class SnsService {
+  readonly #context: SnsContext;
+  readonly #entrance: Entrance;
+  readonly #valueBytesMax: number;
+  #sequence = 0n;
+
+  constructor(sqs: SqsContext, { pushes, entrance }: ManagedNode, options: SnsOptions, valueBytesMax: number) {
+    const { admin, queues, wall } = sqs;
+    const nextSequence = () => {
+      const now = 10n ** 19n + BigInt(Math.floor(wall())) * 100_000n;
+      return `${(this.#sequence = now > this.#sequence ? now : this.#sequence + 1n)}`;
+    };
+    const [topics, subscriptions] = [new Topics(admin, queues), new Subscriptions(admin, pushes)];
+    this.#context = { ...sqs, options, pushes, topics, subscriptions, nextSequence };
+    this.#entrance = entrance;
+    this.#valueBytesMax = valueBytesMax;
+  }
+
+  async answer(request: RawRequest, caller: Caller, requestId: string): Promise<Answer> {
+    const { admin } = this.#context;
+    const { operation, input } = readSnsCall(request, this.#valueBytesMax);
+    if (!Object.hasOwn(snsOperations, operation))
+      throw new SqsError('UnknownOperationException', `The operation ${operation} is not known or not available here.`);
+    if (!isInForce('notifications', admin.metadata.machineVersion))
+      throw new BrokerError('unavailable', notYetInForce('notifications', 'Amazon SNS', admin.metadata));
+    if (!admin.isFresh) await this.#whenFresh(caller);
+    const isList = operation === 'ListTopics' || operation === 'ListSubscriptions';
+    const topic = isList ? { vhost: caller.vhost, name: '', arn: '' } : this.#topicOf(operation, caller, input);
+    try {
+      if (!isList) this.#checkRight(operation, caller, topic);
+      const output = await snsOperations[operation]!(this.#context, caller, input, topic);
+      // An operation may have found its work done by another request, whose result not every node knows yet.
+      if (!Object.hasOwn(publishOperations, operation)) await admin.whenVisible();
+      return writeSnsAnswer(operation, output, requestId);
+    } catch (error) {
+      admin.changes.refused(caller, operation, error, { vhost: topic.vhost, object: topic.name || undefined });
+      throw error;
+    }
+  }
+
+  /** Answers the visit of a `SubscribeURL`. Without the token nobody learns whether the topic exists. */
+  async confirm(request: RawRequest, remoteAddress: string, requestId: string): Promise<Answer> {
+    const { admin, topics } = this.#context;
+    const { input } = readSnsCall(request, this.#valueBytesMax);
+    const [topic, token] = [topics.nameInArn('TopicArn', textIn(input, 'TopicArn')), textIn(input, 'Token')];
+    const opened = findByToken(this.#context, topic, token)?.opened ?? null;
+    if (opened === null) {
+      if (!admin.isFresh) throw metadataUnavailable();
+      await this.#entrance.failed('', remoteAddress, 'Amazon SNS: no subscription has this token');
+      throw invalidParameter('Token');
+    }
+    const principal = { user: opened.definition.user, uid: opened.userUid, tags: [] };
+    const output = await confirm(this.#context, { principal, remoteAddress }, topic, token);
+    await admin.whenVisible();
+    return writeSnsAnswer('ConfirmSubscription', output, requestId);
+  }
+
+  /** An old copy of the metadata may lack a subscription. The broker holds any call until the copy is fresh. */
+  async #whenFresh({ principal, vhost }: Caller): Promise<void> {
+    const { admin, clients } = this.#context;
+    const any = admin.metadata.vhostExists(vhost) ? vhost : [...admin.metadata.vhosts()][0]!;
+    await clients.use({ ...principal, uid: null }, any, '', (client) =>
+      client.ask<void>((channel, reply) => channel.checkExchange('amq.direct', reply)),
+    );
+  }
+
+  #topicOf(operation: string, { vhost, region }: Caller, input: Input): TopicName {
+    const { topics } = this.#context;
+    if (operation === 'CreateTopic') return topics.named(vhost, textIn(input, 'Name'), region);
+    if (input.PhoneNumber !== undefined) throw invalidParameter('PhoneNumber: SMS is not available');
+    const field = fieldOf(operation, input);
+    return topics.nameInArn(field, textIn(input, field));
+  }
+
+  /** Throws also if there is no such topic: the error tells nothing about the topics of others. */
+  #checkRight(operation: string, { principal }: Caller, topic: TopicName): void {
+    const { on } = accessOf(operation, 'sns');
+    // Programs learn the ARN of a topic by creating it again.
+    const isLookup = operation === 'CreateTopic' && this.#context.topics.find(topic) !== null;
+    const needed = on.exchange ?? on.source!;
+    if (this.#context.rights.of(principal, topic.vhost).has(isLookup ? 'any' : needed, 'exchange', topic.name)) return;
+    const what = needed === 'any' ? 'any permission' : `the permission '${needed}'`;
+    throw new BrokerError('access-refused', `User '${principal.user}' lacks ${what} on the exchange '${topic.name}'.`);
+  }
+}
+
+/** The parameter by which an operation names its topic. */
+function fieldOf(operation: string, input: Input): string {
+  if (operation.endsWith('Resource')) return 'ResourceArn';
+  if (operation === 'Unsubscribe' || operation.endsWith('SubscriptionAttributes')) return 'SubscriptionArn';
+  return input.TopicArn === undefined && input.TargetArn !== undefined ? 'TargetArn' : 'TopicArn';
+}

@@ -1,0 +1,181 @@
+// The operations of SNS on subscriptions. Stateless.
+
+import type { Author } from '../../../access/changes.ts';
+import { hasTag } from '../../../access/roles.ts';
+import { BrokerError } from '../../../base/errors.ts';
+import { termsOf } from '../../../bridges/pushes/definition.ts';
+import { type Attributes, checkAttributes, deadLetterArn } from '../../../broker/notifications/subscription-terms.ts';
+import type { Caller } from '../context.ts';
+import { SqsError } from '../errors.ts';
+import type { Input, Output } from '../protocol.ts';
+import { textIn, textOrNone } from '../values.ts';
+import { givenAttribute, givenAttributes, hasAll, pageOf, untilDone, withChanges } from './changes.ts';
+import type { SnsContext, SnsOperations } from './context.ts';
+import {
+  askToConfirm,
+  changePush,
+  definePush,
+  deletePush,
+  endpointOf,
+  findByToken,
+  isOwner,
+  readAddress,
+} from './http-subscriptions.ts';
+import { invalidParameter } from './protocol.ts';
+import { bindQueue, queueFor, rebindQueue, unbindQueue } from './queue-subscriptions.ts';
+import { arnOf, type Subscription, subscriptionId } from './subscriptions.ts';
+import { retryPolicyOf, visibleTopics } from './topic-operations.ts';
+import { accountIn, type Topic, type TopicName } from './topics.ts';
+
+const usual = { RawMessageDelivery: 'false', FilterPolicyScope: 'MessageAttributes' };
+
+export const subscriptionOperations: SnsOperations = {
+  async Subscribe(context, caller, input, named) {
+    const topic = context.topics.get(named);
+    const protocol = textIn(input, 'Protocol').toLowerCase();
+    if (!['sqs', 'http', 'https'].includes(protocol))
+      throw invalidParameter(
+        `Protocol ${protocol} is not available: use sqs, http or https. A push calls a function from a queue`,
+      );
+    const endpoint = textIn(input, 'Endpoint');
+    const attributes = changed(context, caller, topic, {}, givenAttributes(input));
+    const address = protocol === 'sqs' ? null : readAddress(caller.principal, topic, protocol, endpoint);
+    const name = address?.name ?? queueFor(context, caller, topic, endpoint, 'SQS endpoint ARN');
+    const id = subscriptionId(topic.name, address === null ? 'queue' : 'push', name);
+    const { subscriptions } = context.subscriptions.of(topic);
+    if (!subscriptions.has(id)) {
+      const { subscriptionsMax } = context.options;
+      if (subscriptions.size >= subscriptionsMax)
+        throw new SqsError('OverLimit', `A topic may have ${subscriptionsMax} subscriptions (sns.subscriptions.max).`);
+      if (address === null) await bindQueue(context, caller, topic, { queue: name, endpoint, attributes, revision: 0 });
+      else await definePush(context, caller, topic, address, attributes);
+    }
+    const one = get(context, topic, id);
+    if (!hasAll({ ...usual, ...one.attributes }, attributes))
+      throw invalidParameter('Attributes Reason: Subscription already exists with different attributes');
+    if (one.protocol !== 'sqs') {
+      checkOwner(caller, one);
+      const { url, headers } = one.opened?.definition ?? {};
+      const password = address?.headers?.authorization;
+      if (url !== address?.url || (password !== undefined && password !== headers?.authorization))
+        throw invalidParameter(
+          `Endpoint: its push '${name}' has another address or password. Change that, or unsubscribe first`,
+        );
+      if (one.isPending) await askToConfirm(context, caller, topic, one);
+    }
+    const isTold = !one.isPending || textOrNone(input, 'ReturnSubscriptionArn')?.toLowerCase() === 'true';
+    return { SubscriptionArn: isTold ? arnOf(topic, one) : 'pending confirmation' };
+  },
+
+  ConfirmSubscription: async (context, caller, input, named) =>
+    confirm(context, caller, context.topics.get(named), textIn(input, 'Token')),
+
+  async Unsubscribe(context, caller, input, named) {
+    await untilDone(async () => {
+      const one = context.subscriptions.of(named).subscriptions.get(idIn(input));
+      if (one === undefined) return true;
+      if (!hasTag(caller.principal, 'policymaker')) checkOwner(caller, one);
+      await (one.protocol === 'sqs' ? unbindQueue(context, caller, named, one) : deletePush(context, caller, one));
+      // A change may have bound the queue again. A new subscription of it stays.
+      const left = context.subscriptions.of(named).subscriptions.get(one.id);
+      return left?.protocol !== 'sqs' || left.revision === 0;
+    });
+    return {};
+  },
+
+  async SetSubscriptionAttributes(context, caller, input, named) {
+    await untilDone(async () => {
+      const one = get(context, named, idIn(input));
+      checkOwner(caller, one);
+      const attributes = changed(context, caller, context.topics.get(named), one.attributes, givenAttribute(input));
+      return one.protocol === 'sqs'
+        ? rebindQueue(context, caller, named, one, attributes)
+        : changePush(context, caller, one, { attributes: JSON.stringify(attributes) });
+    });
+    return {};
+  },
+
+  async GetSubscriptionAttributes(context, caller, input, named) {
+    const one = get(context, named, idIn(input));
+    const { FilterPolicyScope, ...others } = { ...usual, ...one.attributes };
+    const push = one.protocol === 'sqs' ? undefined : one.opened?.definition;
+    const Attributes = {
+      ...others,
+      ...(one.attributes.FilterPolicy !== undefined && { FilterPolicyScope }),
+      ...(push && { EffectiveDeliveryPolicy: JSON.stringify({ healthyRetryPolicy: retryPolicyOf(termsOf(push)) }) }),
+      ...describe(caller, named, one),
+      PendingConfirmation: one.isPending,
+      ConfirmationWasAuthenticated: !one.isPending,
+    };
+    return { Attributes };
+  },
+
+  ListSubscriptions: async (context, caller, input) => list(context, caller, input, visibleTopics(context, caller)),
+
+  ListSubscriptionsByTopic: async (context, caller, input, named) =>
+    list(context, caller, input, [context.topics.get(named)]),
+};
+
+export async function confirm(context: SnsContext, by: Author, topic: TopicName, token: string): Promise<Output> {
+  let SubscriptionArn = '';
+  await untilDone(async () => {
+    const one = findByToken(context, topic, token);
+    if (one === undefined) throw invalidParameter('Token');
+    SubscriptionArn = arnOf(topic, one);
+    return !one.isPending || changePush(context, by, one, { pending: undefined });
+  });
+  return { SubscriptionArn };
+}
+
+const idIn = (input: Input): string => textIn(input, 'SubscriptionArn').split(':').at(-1)!;
+
+function get({ subscriptions }: SnsContext, topic: TopicName, id: string): Subscription {
+  const found = subscriptions.of(topic).subscriptions.get(id);
+  if (found === undefined) throw new BrokerError('not-found', 'Subscription does not exist');
+  return found;
+}
+
+function checkOwner({ principal }: Caller, one: Subscription): void {
+  if (one.protocol !== 'sqs' && !isOwner(principal, one))
+    throw new BrokerError('access-refused', `The subscription belongs to another user than '${principal.user}'.`);
+}
+
+/** Throws unless the result is valid, and the caller may use a new dead-letter queue. */
+function changed(
+  context: SnsContext,
+  caller: Caller,
+  topic: Topic,
+  present: Attributes,
+  changes: Attributes,
+): Attributes {
+  const attributes = withChanges(present, changes);
+  checkAttributes(attributes);
+  const deadLetters = changes.RedrivePolicy === undefined ? null : deadLetterArn(attributes);
+  if (deadLetters !== null) queueFor(context, caller, topic, deadLetters, 'RedrivePolicy');
+  return attributes;
+}
+
+const describe = ({ principal }: Caller, topic: TopicName, one: Subscription) => ({
+  SubscriptionArn: arnOf(topic, one),
+  Owner: accountIn(topic),
+  Protocol: one.protocol,
+  Endpoint: one.protocol === 'sqs' ? one.endpoint : endpointOf(principal, one),
+  TopicArn: topic.arn,
+});
+
+function list(context: SnsContext, caller: Caller, input: Input, topics: readonly TopicName[]): Output {
+  // The comma sorts before all characters of a name.
+  const [first = ''] = (textOrNone(input, 'NextToken') ?? '').split(',');
+  function* sorted() {
+    for (const topic of topics.filter(({ name }) => name >= first)) {
+      const { subscriptions } = context.subscriptions.of(topic);
+      for (const id of [...subscriptions.keys()].sort()) yield { topic, one: subscriptions.get(id)! };
+    }
+  }
+  const { items, NextToken } = pageOf(input, sorted(), ({ topic, one }) => `${topic.name},${one.id}`);
+  const Subscriptions = items.map(({ topic, one }) => ({
+    ...describe(caller, topic, one),
+    ...(one.isPending && { SubscriptionArn: 'PendingConfirmation' }),
+  }));
+  return { Subscriptions, NextToken };
+}

@@ -1,0 +1,162 @@
+// Finds the subscriptions of a topic in the metadata. Each is one record, so it is whole whenever it exists.
+//
+//   a queue           a binding whose argument `x-sns` has the attributes. During a change there are two, and the higher revision counts
+//   an HTTP address   a push with a `topic`
+//
+// State owned: what was read, until the metadata changes.
+
+import type { BindingRecord, ParameterRecord } from '../../../../cluster/index.ts';
+import { BrokerError } from '../../../base/errors.ts';
+import { type PushDefinition, pushComponent } from '../../../bridges/pushes/definition.ts';
+import { fieldsOf, type Unsealed } from '../../../bridges/sealed.ts';
+import type { Administration } from '../../../broker/admin/administration.ts';
+import type { Filter } from '../../../broker/notifications/filter-policy.ts';
+import { type Attributes, attributesIn, filterOf } from '../../../broker/notifications/subscription-terms.ts';
+import { snsArgument } from '../../../broker/notifications/topics.ts';
+import { parseJson } from '../../../broker/topology/redrive-policy.ts';
+import type { PushStore } from '../../door.ts';
+import { sha256 } from '../sending.ts';
+import type { TopicName } from './topics.ts';
+
+interface Common {
+  readonly id: string;
+  /** The queue that gets the messages. */
+  readonly queue: string;
+  readonly attributes: Attributes;
+  readonly isPending: boolean;
+}
+export interface QueueSubscription extends Common {
+  readonly protocol: 'sqs';
+  readonly binding: BindingRecord;
+  readonly revision: number;
+  /** The ARN as the subscriber has given it. */
+  readonly endpoint: string;
+}
+export interface HttpSubscription extends Common {
+  readonly protocol: 'http' | 'https';
+  readonly push: Readonly<Record<'vhost' | 'component' | 'name', string>>;
+  /** Null: no secret of this node opens it. */
+  readonly opened: Unsealed<PushDefinition> | null;
+}
+export type Subscription = QueueSubscription | HttpSubscription;
+
+export interface Audience {
+  /** By id. */
+  readonly subscriptions: ReadonlyMap<string, Subscription>;
+  /** Other doors have bound something by the empty key. */
+  readonly hasOthers: boolean;
+}
+
+/** Follows from the names, so that requests which subscribe at the same time make one subscription. */
+export const subscriptionId = (topic: string, kind: 'queue' | 'push', name: string): string =>
+  sha256(`${topic} ${kind} ${name}`).replace(/^(.{8})(.{4})(.{3})(.{3})(.{12}).*/, '$1-$2-4$3-8$4-$5');
+
+export const arnOf = (topic: TopicName, { id }: Pick<Subscription, 'id'>): string => `${topic.arn}:${id}`;
+
+export const notesIn = (binding: BindingRecord): string | null => {
+  const notes = binding.arguments[snsArgument];
+  return binding.destination.kind === 'queue' && typeof notes === 'string' ? notes : null;
+};
+
+export class Subscriptions {
+  readonly #admin: Pick<Administration, 'metadata'>;
+  readonly #store: PushStore;
+  readonly #read = new WeakMap<object, Subscription>();
+  readonly #filters = new WeakMap<Subscription, Filter | null>();
+  #appliedIndex = -1;
+  readonly #audiences = new Map<string, Audience>();
+  /** By virtual host and topic. */
+  readonly #pushes = new Map<string, Map<unknown, ParameterRecord[]>>();
+
+  constructor(admin: Pick<Administration, 'metadata'>, store: PushStore) {
+    this.#admin = admin;
+    this.#store = store;
+  }
+
+  of({ vhost, name }: TopicName): Audience {
+    const { appliedIndex } = this.#admin.metadata;
+    if (appliedIndex !== this.#appliedIndex) {
+      this.#appliedIndex = appliedIndex;
+      this.#audiences.clear();
+      this.#pushes.clear();
+    }
+    const key = `${name} ${vhost}`;
+    const audience = this.#audiences.get(key) ?? this.#find(vhost, name);
+    // Clients can ask for any name.
+    if (audience.subscriptions.size > 0 || audience.hasOthers) this.#audiences.set(key, audience);
+    return audience;
+  }
+
+  /** Null: all messages pass, also if another door has stored an invalid policy. */
+  filterOf(subscription: Subscription): Filter | null {
+    try {
+      if (!this.#filters.has(subscription)) this.#filters.set(subscription, filterOf(subscription.attributes));
+    } catch (error) {
+      if (!(error instanceof BrokerError)) throw error;
+      this.#filters.set(subscription, null);
+    }
+    return this.#filters.get(subscription) ?? null;
+  }
+
+  #find(vhost: string, topic: string): Audience {
+    const ofQueues = new Map<string, QueueSubscription>();
+    let hasOthers = false;
+    for (const binding of this.#admin.metadata.bindingsFrom(vhost, topic)) {
+      if (notesIn(binding) === null) hasOthers ||= binding.routingKey === '';
+      else {
+        const one = this.#once(binding.arguments, () => readBinding(binding));
+        // Bindings are in the order of the log, so the first of two changes wins.
+        if (one.revision > (ofQueues.get(one.id)?.revision ?? -1)) ofQueues.set(one.id, one);
+      }
+    }
+    const subscriptions = new Map<string, Subscription>(ofQueues);
+    for (const parameter of this.#pushesIn(vhost).get(topic) ?? []) {
+      const one = this.#once(parameter, () => this.#readPush(topic, parameter));
+      subscriptions.set(one.id, one);
+    }
+    return { subscriptions, hasOthers };
+  }
+
+  #once<S extends Subscription>(source: object, read: () => S): S {
+    if (!this.#read.has(source)) this.#read.set(source, read());
+    return this.#read.get(source) as S;
+  }
+
+  #pushesIn(vhost: string): ReadonlyMap<unknown, readonly ParameterRecord[]> {
+    const known = this.#pushes.get(vhost);
+    if (known !== undefined) return known;
+    const byTopic = new Map<unknown, ParameterRecord[]>();
+    for (const parameter of this.#admin.metadata.parameters.parameters(vhost)) {
+      const topic = parameter.component === pushComponent ? fieldsOf(parameter)?.topic : undefined;
+      if (topic !== undefined) (byTopic.get(topic) ?? byTopic.set(topic, []).get(topic)!).push(parameter);
+    }
+    this.#pushes.set(vhost, byTopic);
+    return byTopic;
+  }
+
+  #readPush(topic: string, parameter: ParameterRecord): HttpSubscription {
+    const { vhost, component, name } = parameter;
+    const { queue, attributes, pending } = fieldsOf(parameter)!;
+    const opened = this.#store.open(parameter) as HttpSubscription['opened'];
+    return {
+      id: subscriptionId(topic, 'push', name),
+      protocol: /^http:/i.test(opened?.definition.url ?? '') ? 'http' : 'https',
+      queue: `${queue}`,
+      attributes: attributesIn(parseJson(attributes)),
+      isPending: pending === true,
+      push: { vhost: vhost!, component, name },
+      opened,
+    };
+  }
+}
+
+function readBinding(binding: BindingRecord): QueueSubscription {
+  const { revision, endpoint, attributes } = Object(parseJson(notesIn(binding)));
+  const queue = binding.destination.name;
+  return {
+    ...{ id: subscriptionId(binding.source, 'queue', queue), protocol: 'sqs', queue, binding, isPending: false },
+    attributes: attributesIn(attributes),
+    revision: Number.isInteger(revision) && revision >= 0 && revision < 2 ** 50 ? revision : 0,
+    endpoint: typeof endpoint === 'string' ? endpoint : queue,
+  };
+}

@@ -1,0 +1,102 @@
+// Topics as Amazon SNS names them. A topic is a direct exchange whose argument `x-sns` has its attributes and tags. Later changes are stored in a
+// parameter of the component `sns`. Other doors can write anything into both.
+//
+// State owned: what was read from these.
+
+import type { ExchangeRecord } from '../../../../cluster/index.ts';
+import { BrokerError } from '../../../base/errors.ts';
+import type { Administration } from '../../../broker/admin/administration.ts';
+import { type Attributes, attributesIn } from '../../../broker/notifications/subscription-terms.ts';
+import { isTopic, snsArgument } from '../../../broker/notifications/topics.ts';
+import { fieldOf, parseJson } from '../../../broker/topology/redrive-policy.ts';
+import type { Queues } from '../queues.ts';
+import { invalidParameter } from './protocol.ts';
+
+export const topicComponent = 'sns';
+
+export interface TopicName {
+  readonly vhost: string;
+  readonly name: string;
+  /** Region and account are those that the client has used. */
+  readonly arn: string;
+}
+
+export type TopicNotes = {
+  /** Tells the topic from an earlier one of its name, which may have left its parameter. */
+  readonly id: string;
+  readonly attributes: Attributes;
+  readonly tags: Attributes;
+};
+
+export interface Topic extends TopicName {
+  readonly isFifo: boolean;
+  readonly notes: TopicNotes;
+}
+
+export const accountIn = ({ arn }: TopicName): string => arn.split(':')[4]!;
+
+export class Topics {
+  readonly #admin: Pick<Administration, 'metadata'>;
+  readonly #queues: Queues;
+  readonly #notes = new WeakMap<object, TopicNotes>();
+
+  constructor(admin: Pick<Administration, 'metadata'>, queues: Queues) {
+    this.#admin = admin;
+    this.#queues = queues;
+  }
+
+  named(vhost: string, name: string, region: string): TopicName {
+    return { vhost, name, arn: `arn:aws:sns:${region}:${this.#queues.accountOf(vhost)}:${name}` };
+  }
+
+  /** Reads the ARN of a topic, or of a subscription if that is the `field`. */
+  nameInArn(field: string, text: string): TopicName {
+    const [, arn, account, name, id] =
+      /^(arn:[\w-]{1,20}:sns:[\w-]{0,40}:(\d{1,12}):([\w.-]{1,256}))(:[\w-]+)?$/.exec(text) ?? [];
+    const needsId = field === 'SubscriptionArn';
+    if (arn === undefined || (id !== undefined) !== needsId)
+      throw invalidParameter(`${field} Reason: it must be arn:aws:sns:REGION:ACCOUNT:TOPIC${needsId ? ':ID' : ''}`);
+    return { vhost: this.#queues.vhostOf(account!), name: name!, arn };
+  }
+
+  find(named: TopicName): Topic | null {
+    const exchange = this.#admin.metadata.exchange(named.vhost, named.name);
+    return isTopic(exchange)
+      ? { ...named, isFifo: named.name.endsWith('.fifo'), notes: this.#notesOf(exchange) }
+      : null;
+  }
+
+  /** Throws if there is no such topic. */
+  get(named: TopicName): Topic {
+    const topic = this.find(named);
+    if (topic === null) throw new BrokerError('not-found', 'Topic does not exist');
+    return topic;
+  }
+
+  /** Returns the names in order. */
+  list(vhost: string): string[] {
+    return [...this.#admin.metadata.exchanges()]
+      .flatMap((one) => (one.vhost === vhost && isTopic(one) ? one.name : []))
+      .sort();
+  }
+
+  #notesOf({ vhost, name, arguments: declared }: ExchangeRecord): TopicNotes {
+    const first = this.#read(declared, () => parseJson(declared[snsArgument]));
+    const changed = this.#admin.metadata.parameters.parameter(vhost, topicComponent, name);
+    return changed !== undefined && fieldOf(changed.value, 'id') === first.id
+      ? this.#read(changed, () => changed.value)
+      : first;
+  }
+
+  #read(source: object, value: () => unknown): TopicNotes {
+    if (!this.#notes.has(source)) {
+      const { id, attributes, tags } = Object(value());
+      this.#notes.set(source, {
+        id: typeof id === 'string' ? id : '',
+        attributes: attributesIn(attributes),
+        tags: attributesIn(tags),
+      });
+    }
+    return this.#notes.get(source)!;
+  }
+}
