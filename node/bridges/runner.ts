@@ -134,7 +134,8 @@ export class Runner {
     const queue = metadata.queue(plan.vhost, plan.queue);
     if (queue === undefined && plan.declare === undefined)
       return this.#report(blocked(`there is no queue or stream '${plan.queue}'`, 'declare it'));
-    if (isAlone || plan.mayOverlap || !isStream(metadata, queue!.shard)) return this.#open(plan, queue, principal);
+    if (isAlone || plan.mayOverlap || queue === undefined || !isStream(metadata, queue.shard))
+      return this.#open(plan, queue, principal);
     this.#rest = this.#shared.handOvers.wait(this.id, () => {
       this.#rest = null;
       this.#begin(true);

@@ -7,12 +7,14 @@
 // State owned: the receives that wait. Invariants: no message is accepted before the target has taken it. A message is received only when it can be
 // sent at once, so no lease runs out here.
 
+import { BrokerError } from '../../base/errors.ts';
 import type { LeasedMessage, LeaseName } from '../../broker/api.ts';
 import { storedBytesOf } from '../../message/stored.ts';
 import type { Run, Work } from '../work.ts';
 import type { PushTerms } from './definition.ts';
 import { Suspects } from './suspects.ts';
 import { Target } from './target.ts';
+import { topicLack } from './topic-needs.ts';
 import type { Verdict } from './verdicts.ts';
 
 type Messages = readonly LeasedMessage[];
@@ -56,6 +58,14 @@ export class QueuePush implements Work {
     this.#pump();
     // A receive waits without a word, but a refusal of it comes before this.
     node.cluster.pipe(queue.shard).whenUpToDate(this, () => this.#target.outage === null && report(null));
+  }
+
+  /** No receive from an own queue would notice the loss of a right. */
+  review(): void {
+    const { node, queue, principal, fail } = this.#run;
+    const lack =
+      this.#terms.topic === undefined ? null : topicLack(node.cluster.metadata, queue.vhost, this.#terms, principal);
+    if (lack !== null) fail(new BrokerError('access-refused', lack.reason));
   }
 
   stop(done: () => void): void {

@@ -84,6 +84,10 @@ export class Administration {
   queueStatus({ shard, uid }: QueueRecord): Promise<QueueStatus | undefined> {
     return new Promise((resolve) => this.#cluster.queueStatus(shard, uid, resolve));
   }
+  /** As `queueStatus`, with all that any node has answered before. Costs an entry. */
+  latestQueueStatus({ shard, uid }: QueueRecord): Promise<QueueStatus | undefined> {
+    return new Promise((resolve) => this.#cluster.latestQueueStatus(this, shard, uid, resolve));
+  }
   /** Undefined: no replica of the stream answers. */
   streamStatus({ shard, uid }: QueueRecord): Promise<StreamStatus | undefined> {
     return new Promise((resolve) => this.#cluster.streamStatus(shard, uid, resolve));

@@ -100,7 +100,7 @@ async function checkRoom({ admin }: SnsContext, copies: readonly Copies[]): Prom
     for (const uid of queues) {
       const limits = looks.has(uid) ? null : limitsOf(admin.metadata, uid);
       if (limits === null) continue;
-      const look = admin.queueStatus(limits.queue).then((status) => {
+      const look = admin.latestQueueStatus(limits.queue).then((status) => {
         const room = status && roomIn(limits, status);
         if (room !== undefined && (room.messages < 1 || room.bytes < head.length + tail.length))
           throw new BrokerError('resource-error', `nothing was published: queue '${limits.queue.name}' is full`);
