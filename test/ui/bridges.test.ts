@@ -1,14 +1,19 @@
 // Pushes and shovels of a real node in its findings and metrics, and in a real browser.
 
 import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
-import { afterAll, describe, expect, it } from 'vitest';
+import { text } from 'node:stream/consumers';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { commands } from '../../node/cli/commands.ts';
 import { runCommand } from '../../node/cli/run.ts';
-import type { Finding } from '../../node/http-answers/index.ts';
+import type { Finding, Push } from '../../node/http-answers/index.ts';
 import { useCluster } from '../e2e/support.ts';
+import { callSns } from '../support/sns-client.ts';
 import { hasNoBrowser, useBrowser } from './browser.ts';
 
 const cluster = useCluster({
@@ -23,8 +28,12 @@ const cluster = useCluster({
 });
 const http = () => cluster().nodes[0]!.http;
 
+const bodies: string[] = [];
 /** Answers with the status that the path names. */
-const target = createServer((request, response) => response.writeHead(Number(request.resume().url!.slice(1, 4))).end());
+const target = createServer(async (request, response) => {
+  bodies.push(await text(request).catch(() => ''));
+  response.writeHead(Number(request.url!.slice(1, 4))).end();
+});
 await once(target.listen(0, '127.0.0.1'), 'listening');
 afterAll(() => void target.close());
 const urlOf = (status: number) => `http://127.0.0.1:${(target.address() as AddressInfo).port}/${status}`;
@@ -93,12 +102,13 @@ it('the push of a stream is among its readers, and in the metrics', async () => 
   expect(metrics).toContain('warren_push_failed_total{vhost="/",push="index"} 0');
 });
 
-async function shovels(line: string): Promise<string> {
+async function warren(name: string, line: string): Promise<string> {
   const out = new PassThrough();
   const surroundings = { out, errors: out, input: Readable.from([]), environment: {}, local: () => [] };
-  await runCommand('shovels', commands.shovels!, [...line.split(' '), '--http', http()], surroundings);
+  await runCommand(name, commands[name]!, [...line.split(' '), '--http', http()], surroundings);
   return `${out.read()}`;
 }
+const shovels = (line: string) => warren('shovels', line);
 
 it('a shovel that is held up says so in the command, the findings and the metrics, and its queue outlasts it', async () => {
   const add = 'add copy --src-exchange amq.fanout --dest-exchange amq.direct';
@@ -137,8 +147,84 @@ it('the flags of a shovel reach its messages in another virtual host', async () 
     .toMatchObject([{ properties: { expiration: '600000', priority: 2 } }]);
 });
 
+const key = `whsec_${'a'.repeat(32)}`;
+
+/** Makes a topic with an HTTP subscription that is not confirmed. */
+async function subscribe(Name: string) {
+  const TopicArn = (await callSns(http(), 'CreateTopic', { Name })).one('TopicArn');
+  const Attributes = { RawMessageDelivery: true };
+  await callSns(http(), 'Subscribe', { TopicArn, Protocol: 'http', Endpoint: `${urlOf(200)}?secret`, Attributes });
+  const { Token } = JSON.parse(await vi.waitUntil(() => bodies.find((body) => body.includes(TopicArn)), 30_000));
+  const { name, definition } = ((await ask('GET', 'pushes')) as Push[]).find((push) => push.definition.topic === Name)!;
+  return {
+    name,
+    confirm: () => callSns(http(), 'ConfirmSubscription', { TopicArn, Token }),
+    async expectChanged() {
+      const { pending, ...changed } = (await ask('GET', `pushes/%2F/${name}`)).definition;
+      expect(pending).toBeFalsy();
+      expect(changed).toEqual({ ...definition, pending: undefined, concurrency: 3, keys: ['(hidden)'] });
+      await callSns(http(), 'Publish', { TopicArn, Message: Name });
+      await expect.poll(() => bodies).toContain(Name);
+    },
+  };
+}
+
+it('the command shows the topic and the missing confirmation of a subscription, and changes only what is given', async () => {
+  const { name, confirm, expectChanged } = await subscribe('news');
+  const folder = mkdtempSync(join(tmpdir(), 'warren-push-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  writeFileSync(join(folder, 'key'), key);
+  expect(await warren('pushes', `pause ${name}`)).toContain('is paused');
+  await warren('pushes', `change ${name} --concurrency 3 --key-file ${join(folder, 'key')}`);
+  await warren('pushes', `resume ${name}`);
+  await expect.poll(() => warren('pushes', 'list')).toMatch(/ topic news +\S+ +unconfirmed .*SubscribeURL/s);
+  await confirm();
+  expect(await warren('pushes', 'list')).not.toContain('confirm');
+  await expectChanged();
+});
+
 describe.skipIf(hasNoBrowser)('the pages of pushes and shovels', () => {
   const visitors = useBrowser();
+
+  it('show a subscription of SNS, and keep a confirmation that arrives while its form is open', async () => {
+    const { name, confirm, expectChanged } = await subscribe('alerts');
+    const page = await visitors().enter(`${http()}/#/pushes`);
+    const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
+    await page
+      .getByRole('row', { name: /topic alerts.*Unconfirmed.*SubscribeURL/ })
+      .getByRole('link', { name })
+      .click();
+    await press('Pause');
+    await press('Resume');
+    await page.getByRole('heading', { name: 'Unconfirmed' }).waitFor();
+    await press('Change…');
+    await confirm();
+    await page.getByLabel('Requests at a time').fill('3');
+    const more = page.getByLabel('Further fields');
+    await more.fill(JSON.stringify({ ...JSON.parse(await more.inputValue()), keys: [key] }));
+    await press('Change push');
+    await page.getByText(`Push ${name} is changed.`).waitFor();
+    await expectChanged();
+    await page.getByRole('link', { name: 'topic alerts' }).click();
+    await page.getByText('Its HTTP subscriptions are').waitFor();
+  });
+
+  it("name a queue's subscription on the page of its topic, without its arguments", async () => {
+    const TopicArn = (await callSns(http(), 'CreateTopic', { Name: 'uploads' })).one('TopicArn');
+    const FilterPolicy = JSON.stringify({ kind: ['long'.repeat(5_000)] });
+    for (const [queue, Attributes] of Object.entries({ all: { RawMessageDelivery: true }, some: { FilterPolicy } })) {
+      await ask('PUT', `queues/%2F/${queue}`, { durable: true });
+      const Endpoint = `arn:aws:sqs:eu-west-1:000000000000:${queue}`;
+      await callSns(http(), 'Subscribe', { TopicArn, Protocol: 'sqs', Endpoint, Attributes });
+    }
+    const page = await visitors().enter(`${http()}/#/exchanges/%2F/uploads`);
+    const rows = page.getByRole('row', { name: /subscription of SNS (all|some)/ });
+    await expect.poll(() => rows.count()).toBe(2);
+    await rows.getByRole('link', { name: 'some' }).click();
+    await page.getByRole('definition').filter({ hasText: 'subscription of SNS' }).getByRole('button').click();
+    await page.getByRole('button', { name: 'Unbind', exact: true }).click();
+    await page.getByText('some is no longer bound').waitFor();
+  });
 
   it('add a shovel, say why nothing moves, and pause and delete it', async () => {
     await ask('PUT', 'queues/%2F/orders', { durable: true });

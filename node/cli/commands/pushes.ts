@@ -94,16 +94,18 @@ function printPushes(rows: readonly Push[], printer: Printer): void {
   const columns: Column<Push>[] = [
     ...(rows.some((row) => row.vhost !== '/') ? [vhost] : []),
     { title: 'push', of: (row) => row.name },
-    { title: 'queue', of: (row) => row.queue },
+    { title: 'queue', of: ({ queue, definition: { topic } }) => (topic === undefined ? queue : `topic ${topic}`) },
     { title: 'url', of: (row) => row.url },
-    { title: 'state', of: (row) => row.state },
+    { title: 'state', of: (row) => (row.state === 'running' && row.definition.pending ? 'unconfirmed' : row.state) },
     { title: 'waiting', of: (row) => counted(row.waiting ?? undefined), isNumber: true },
     { title: 'delivered', of: (row) => counted(row.delivered), isNumber: true },
     { title: 'failed', of: (row) => counted(row.failed), isNumber: true },
     { title: 'last answer', of: lastAnswer },
   ];
   printer.table(columns, rows, 'no pushes');
-  for (const { name, state, waiting, reason, hint, failed_in_row: failures, last_answer: last } of rows) {
+  for (const { name, definition, state, waiting, reason, hint, failed_in_row: failures, last_answer: last } of rows) {
+    if (definition.pending)
+      printer.line(printable(`${name}: gets no messages until the address confirms by its SubscribeURL`));
     if (reason !== null) printer.line(printable(`${name}: ${reason}; ${hint}`));
     else if (state === 'running' && waiting !== 0 && failures && last !== undefined)
       printer.line(printable(`${name}: messages fail: ${last.text}`));

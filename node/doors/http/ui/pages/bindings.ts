@@ -7,6 +7,10 @@ import { apiPath, post, remove } from './requests.ts';
 
 const letterOf = (kind: string): string => (kind === 'queue' ? 'q' : 'e');
 
+/** The key and the arguments of a subscription are internal to SNS. */
+export const bindingLabel = (binding: Binding): string =>
+  'x-sns' in binding.arguments ? 'subscription of SNS' : binding.routing_key;
+
 export function bindingRemoval({
   vhost,
   source,

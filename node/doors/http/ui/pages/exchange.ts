@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks';
 import type { Binding, Exchange } from '../../../../http-answers/index.ts';
-import { bindingRemoval, bindTo, whyNoList } from './bindings.ts';
+import { bindingLabel, bindingRemoval, bindTo, whyNoList } from './bindings.ts';
 import { ask } from './dialogs.ts';
 import { exchangeRate } from './figures.ts';
 import { dash, rate } from './format.ts';
@@ -42,12 +42,14 @@ export function ExchangePage({ route }: { route: Route }) {
       }),
     )
     .sort((a, b) => Number(b.isHit) - Number(a.isHit));
-  const routes = exchange.type !== 'headers';
+  const isOfSns = 'x-sns' in exchange.arguments;
+  const routes = exchange.type !== 'headers' && !isOfSns;
   return html`<section data-page="exchange">
     <div>${title}<div class="head"><h1>${shown}</h1><div class="tools">
         <button class="btn" onClick=${() => publishTo(vhost, exchange.name, key)}>Publish…</button>
         ${!isDefault && !name.startsWith('amq.') && html`<button class="btn danger" onClick=${() => removeExchange(path, exchange, why === null ? rows.length : null)}>Delete…</button>`}</div></div>
       <p class="muted">${describe(exchange)}</p></div>
+    ${isOfSns && html`<p class="panel pad">This exchange is a topic of SNS. Its HTTP subscriptions are <a href=${linkTo('pushes')}>pushes</a>.</p>`}
     ${exchange.topic !== undefined && html`<p class="panel pad">This exchange leads to the partitions of <a href=${linkTo('topics', vhost, exchange.topic)}>topic ${shown}</a>, whose page has the rates and readers of all protocols.</p>`}
     ${
       routes &&
@@ -58,7 +60,7 @@ export function ExchangePage({ route }: { route: Route }) {
       <p role="status">${key === '' && exchange.type !== 'fanout' ? 'Type a routing key to see which queues get such messages.' : html`<${Destination} rows=${rows} />`}</p></div>`
     }
     <div class="panel"><div class="head"><h2>Bindings</h2>${!isDefault && html`<button class="btn small" onClick=${() => bindTo(vhost, exchange.name, exchange.type)}>Bind…</button>`}</div>
-      <${Table} label="Bindings" columns=${columnsOf(routes, isDefault)} rows=${rows} empty=${why ?? 'No bindings: messages are dropped, or returned if they are mandatory.'}
+      <${Table} label="Bindings" columns=${columnsOf(routes, isDefault)} rows=${rows} empty=${why ?? (isOfSns ? 'No queue is subscribed.' : 'No bindings: messages are dropped, or returned if they are mandatory.')}
         keyOf=${({ binding }: Row) => `${binding.destination_type} ${binding.destination} ${binding.properties_key}`} rowClass=${({ isHit }: Row) => (isHit === false ? 'no' : '')} /></div></section>`;
 }
 
@@ -103,7 +105,7 @@ function columnsOf(routes: boolean, isDefault: boolean) {
       title: 'Binding',
       kind: 'mono',
       cell: ({ binding }: Row) =>
-        binding.routing_key ||
+        bindingLabel(binding) ||
         (Object.keys(binding.arguments).length > 0 ? JSON.stringify(binding.arguments) : '(no key)'),
     },
     {

@@ -29,10 +29,13 @@ function fieldsOf({
   format = 'plain',
   concurrency = '',
   paused: _,
+  topic,
+  attributes: _attributes,
+  pending: _pending,
   ...more
 }: Draft['definition']): Field[] {
   const rest = Object.keys(more).length === 0 ? '' : JSON.stringify(more, null, 2);
-  return [
+  const fields: Field[] = [
     { name: 'queue', label: 'Queue or stream', value: `${queue}` },
     { name: 'url', label: 'Address', value: `${url}` },
     { name: 'format', label: 'Format', type: 'choice', choices: ['plain', 'lambda'], value: `${format}` },
@@ -46,6 +49,7 @@ function fieldsOf({
     },
     { name: 'more', label: 'Further fields', type: 'area', value: rest, optional: true, help: moreHelp },
   ];
+  return fields.filter(({ name }) => topic === undefined || (name !== 'queue' && name !== 'format'));
 }
 
 function edit(draft: Draft, vhosts: readonly string[]): void {
@@ -61,10 +65,11 @@ function edit(draft: Draft, vhosts: readonly string[]): void {
     ],
     button: isNew ? 'Add push' : 'Change push',
     run: async ({ vhost = draft.vhost, name = draft.name ?? '', queue, url = '', format, concurrency, more = '' }) => {
-      // Somebody may have paused the push since the dialog was opened.
-      const paused = !isNew && ((await read(apiPath('pushes', vhost, name))) as Push).paused;
+      // The push may have been paused, or its subscription confirmed or changed, since the dialog was opened.
+      const latest = isNew ? draft : ((await read(apiPath('pushes', vhost, name))) as Push);
+      const { paused, topic, attributes, pending } = latest.definition;
       const value = {
-        ...(paused && { paused }),
+        ...{ paused, topic, attributes, pending },
         ...{ queue, url: url.trim(), format },
         ...(concurrency !== '' && { concurrency: Number(concurrency) }),
         ...readTable(more, 'Further fields'),

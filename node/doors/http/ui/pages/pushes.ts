@@ -23,15 +23,21 @@ import type { Column } from './table.ts';
 
 const isFailing = ({ state, failed_in_row: failures = 0, waiting }: Push): boolean =>
   state === 'running' && failures > 1 && waiting !== 0;
-const stateOf = (push: Push) => (isFailing(push) ? ['Messages fail', 'warn'] : states[push.state]);
+function stateOf(push: Push) {
+  if (push.state === 'running' && push.definition.pending) return ['Unconfirmed', 'warn'];
+  return isFailing(push) ? ['Messages fail', 'warn'] : states[push.state];
+}
 const queueOf = ({ vhost, queue }: Push) => html`<a href=${linkTo('queues', vhost, queue)}>${visibleName(queue)}</a>`;
+const topicOf = ({ vhost, definition: { topic } }: Push) =>
+  typeof topic === 'string' && html`<a href=${linkTo('exchanges', vhost, topic)}>topic ${topic}</a>`;
 const lastAnswerOf = ({ last_answer: last }: Push): string =>
   last === undefined ? dash : `${last.status === null ? 'none' : last.text}, ${ageOf(last.at)} ago`;
 
 const adviceOf = (push: Push): string | null =>
   isFailing(push)
     ? `The last ${count(push.failed_in_row)} tries have failed: ${push.last_answer?.text}. See the log of the handler.`
-    : obstacleOf(push);
+    : (obstacleOf(push) ??
+      (push.definition.pending ? 'It gets no messages until the address confirms by its SubscribeURL.' : null));
 
 const columns = (showsVhost: boolean): readonly Column<Push>[] => [
   {
@@ -41,7 +47,7 @@ const columns = (showsVhost: boolean): readonly Column<Push>[] => [
     cell: ({ vhost, name, url }) =>
       html`<a href=${linkTo('pushes', vhost, name)}>${visibleName(name)}</a>${showsVhost && html`<small>${vhost}</small>`}<small>${url}</small>`,
   },
-  { title: 'From', kind: 'name w2', sort: 'queue', cell: queueOf },
+  { title: 'From', kind: 'name w2', sort: 'queue', cell: (push) => topicOf(push) || queueOf(push) },
   {
     title: 'State',
     kind: 'name',
@@ -61,14 +67,14 @@ export const PushesPage = ({ route }: { route: Route }) =>
 
 export function PushesOfQueue({ queue: { vhost, name, pushes } }: { queue: Queue }) {
   const path = `${apiPath('pushes', vhost)}?queue=${encodeURIComponent(name)}&sort=name&page=1`;
-  const shown = columns(false).filter(({ cell }) => cell !== queueOf);
+  const shown = columns(false).filter(({ sort }) => sort !== 'queue');
   return useBridgesOfQueue('push', pushes === undefined ? null : path, shown);
 }
 
 export const PushPage = ({ route }: { route: Route }) =>
   useBridgePage('push', route, (push: Push) => ({
     buttons: pushButtons(push),
-    headline: `${stateOf(push)[0]}${push.since === undefined || isFailing(push) ? '' : ` for ${ageOf(push.since)}`}`,
+    headline: `${stateOf(push)[0]}${push.since === undefined || stateOf(push) !== states[push.state] ? '' : ` for ${ageOf(push.since)}`}`,
     figures: [
       [push.stream ? 'Records behind' : 'Messages waiting', push.waiting],
       ['Requests in flight', push.in_flight],
@@ -77,5 +83,5 @@ export const PushPage = ({ route }: { route: Route }) =>
     ],
     advice: adviceOf(push),
     activity: html`<dt>Last answer</dt><dd>${lastAnswerOf(push)}</dd>
-      <dt>From</dt><dd>${queueOf(push)} in virtual host ${push.vhost}</dd>${runnerFacts(push)}`,
+      <dt>From</dt><dd>${topicOf(push) && [topicOf(push), ' through ']}${queueOf(push)} in virtual host ${push.vhost}</dd>${runnerFacts(push)}`,
   }));

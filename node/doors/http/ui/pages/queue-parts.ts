@@ -1,7 +1,7 @@
 // Parts that the pages of queues and of streams have in common.
 
 import type { Binding, Queue } from '../../../../http-answers/index.ts';
-import { bindingRemoval, whyNoList } from './bindings.ts';
+import { bindingLabel, bindingRemoval, whyNoList } from './bindings.ts';
 import { counted, dash } from './format.ts';
 import { html } from './html.ts';
 import type { Answer } from './live.ts';
@@ -26,7 +26,7 @@ export function Bindings({ bindings }: { bindings: Answer<readonly Binding[]> | 
     return html`<p class="pad muted">No bindings. Messages come only through the default exchange, by the queue's name.</p>`;
   return html`<dl class="kv">${own.map(
     (binding) => html`<dt><a href=${linkTo('exchanges', binding.vhost, binding.source)}>${binding.source}</a></dt>
-      <dd><span class="mono">${binding.routing_key || '(no key)'}</span> <button class="link small" onClick=${() => bindingRemoval(binding)}>unbind</button></dd>`,
+      <dd><span class="mono">${bindingLabel(binding) || '(no key)'}</span> <button class="link small" onClick=${() => bindingRemoval(binding)}>unbind</button></dd>`,
   )}</dl>`;
 }
 
