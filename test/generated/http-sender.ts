@@ -1,18 +1,20 @@
-// Sends the samples of the HTTP and SQS doors to a bench, spoilt or as they are, and checks what every answer must be: whole, and no internal error.
+// Sends the samples of HTTP, SQS and SNS to a bench, spoilt or as they are, and checks what every answer must be: whole, and no internal error.
 //
 // State owned: the credentials of each sender; whether a request has deleted something.
 
 import { setTimeout } from 'node:timers/promises';
 import { vi } from 'vitest';
 import type { Random } from '../../cluster/ports.ts';
+import type { Subscriber } from '../interop/sqs/subscriber.ts';
 import { type AccessKeyPair, signRequest } from '../support/sign-request.ts';
 import { type Bench, guest, type Login, rightless } from './bench.ts';
 import { definitions, httpSamples, type Sample } from './http-samples.ts';
 import { bytesOf, damaged, exchange, type WireAnswer, type WireRequest } from './http-wire.ts';
 import { type Fields, oddKinds, pick, placesOf, replaced, scalingsOf, withOddName } from './json-trees.ts';
+import { snsPreparations, snsRequest, snsSamples } from './sns-samples.ts';
 import { jsonRequest, sqsQueues, sqsSamples } from './sqs-samples.ts';
 
-export type Door = 'HTTP' | 'SQS';
+export type Door = 'HTTP' | 'SQS' | 'SNS';
 export type Sender = 'guest' | 'rightless' | 'stranger';
 
 /** A request that is ready to be sent. */
@@ -28,22 +30,30 @@ export interface Generated {
 /** Repeated wrong logins are answered seconds later. */
 const loginMilliseconds = 100;
 /** Just within the limits of a request's head, of one value, and of a body. */
-const scaledBytes = { head: 15_000, HTTP: [120_000, 16_000_000], SQS: [60_000, 4_000_000] } as const;
+const scaledBytes = {
+  head: 15_000,
+  HTTP: [120_000, 16_000_000],
+  SQS: [60_000, 4_000_000],
+  SNS: [60_000, 1_000_000],
+} as const;
 
 export class HttpSender {
   readonly samples: Readonly<Record<Door, readonly Sample[]>>;
   readonly #bench: Bench;
+  readonly #subscriber: Subscriber;
   readonly #port: number;
   readonly #keys = new Map<Sender, AccessKeyPair>([['stranger', { id: 'unknown', secret: 'unknown' }]]);
   #cookie = '';
   #hasDeleted = true;
 
-  constructor(bench: Bench) {
+  constructor(bench: Bench, subscriber: Subscriber) {
+    this.#subscriber = subscriber;
     this.#bench = bench;
     this.#port = Number(new URL(bench.node.http).port);
     this.samples = {
       HTTP: httpSamples({ node: bench.node.name, lease: () => this.#lease() }),
       SQS: sqsSamples((operation, input) => this.#call(operation, input)),
+      SNS: snsSamples((operation, input) => this.#callSns(operation, input), subscriber),
     };
   }
 
@@ -54,6 +64,8 @@ export class HttpSender {
       this.#keys.set(sender, JSON.parse(await bench.insist('POST', `/api/users/${user}/access-keys`)));
     for (const input of sqsQueues)
       await vi.waitUntil(async () => 'QueueUrl' in (await this.#call('CreateQueue', input)), 30_000);
+    for (const [operation, input] of snsPreparations(this.#subscriber))
+      await vi.waitUntil(async () => Object.keys(await this.#callSns(operation, input)).length > 0, 30_000);
     this.#cookie = (await bench.ask('POST', '/ui/session', guest)).headers.get('set-cookie')!.split(';')[0]!;
   }
 
@@ -90,7 +102,7 @@ export class HttpSender {
 
   generated(sample: Sample, tree: Fields, change: string, sender: Sender): Generated {
     const bytes = bytesOf(this.#signed(sample.wire(tree), sender));
-    const isLogin = sender === 'stranger' || sample.name === 'POST /ui/session';
+    const isLogin = sender === 'stranger' || ['POST /ui/session', 'GET SubscribeURL'].includes(sample.name);
     return { sample, bytes, change: `${change} as ${sender}`, hangUpMilliseconds: isLogin ? loginMilliseconds : null };
   }
 
@@ -136,7 +148,10 @@ export class HttpSender {
     const proof =
       request.target === '/'
         ? // A node takes every local program for `guest`, unless it comes through a proxy.
-          { ...signRequest(this.#keys.get(sender)!, host, `${request.body}`, Date.now()), via: 'proxy' }
+          {
+            ...signRequest(this.#keys.get(sender)!, host, `${request.body}`, Date.now(), request.service),
+            via: 'proxy',
+          }
         : ofHttp[sender];
     return { ...request, headers: { host, ...proof, ...request.headers } };
   }
@@ -150,5 +165,12 @@ export class HttpSender {
   async #call(operation: string, input: Fields): Promise<Fields> {
     const { body } = await exchange(this.#port, bytesOf(this.#signed(jsonRequest(operation, input), 'guest')));
     return JSON.parse(body || '{}');
+  }
+
+  /** Returns only the ARN of the output. */
+  async #callSns(operation: string, input: Fields): Promise<Fields> {
+    const { body } = await exchange(this.#port, bytesOf(this.#signed(snsRequest(operation, input), 'guest')));
+    const [, name, arn] = /<(\w+Arn)>([^<]*)/.exec(body) ?? [];
+    return name === undefined ? {} : { [name]: arn };
   }
 }

@@ -8,6 +8,8 @@ export interface WireRequest {
   readonly method: string;
   /** The path with its query. */
   readonly target: string;
+  /** The service that a signature names; by default SQS. */
+  readonly service?: string;
   readonly headers: Fields;
   readonly body: Buffer;
 }

@@ -1,7 +1,8 @@
-// Generated requests for the HTTP door and the SQS door: valid ones for every route and operation, then spoilt ones. None may cause an internal error,
+// Generated requests for the HTTP door, SQS and SNS: valid ones for every route and operation, then spoilt ones. None may cause an internal error,
 // hold a node or take much memory, and what they store stays readable.
 
 import { beforeAll, describe, expect, test } from 'vitest';
+import { useSubscriber } from '../interop/sqs/subscriber.ts';
 import { createMemoryRandom } from '../support/memory-random.ts';
 import { testSeed } from '../support/seed.ts';
 import { afterwards } from './afterwards.ts';
@@ -11,10 +12,11 @@ import { type Generated, HttpSender } from './http-sender.ts';
 import type { WireAnswer } from './http-wire.ts';
 import { pick } from './json-trees.ts';
 
-const bench = useBench({ 'audit.bytes.max': '8MiB' });
+const subscriber = await useSubscriber();
+const bench = useBench({ 'audit.bytes.max': '8MiB', 'bridges.allow': subscriber.host });
 let sender: HttpSender;
 beforeAll(async () => {
-  sender = new HttpSender(bench());
+  sender = new HttpSender(bench(), subscriber);
   await sender.prepare();
 });
 
@@ -39,6 +41,7 @@ async function sendMany(count: number, together: number, make: (number: number) 
 describe.each([
   { door: 'HTTP', odd: 300, scaled: 24, damaged: 60 },
   { door: 'SQS', odd: 160, scaled: 16, damaged: 30 },
+  { door: 'SNS', odd: 160, scaled: 16, damaged: 30 },
 ] as const)('$door', ({ door, ...rounds }) => {
   /** Each test draws its own numbers. Half of its draws are among the samples that are no GET, which have most of the checks. */
   function draws(salt: number) {
@@ -60,8 +63,10 @@ describe.each([
       await expect.poll(attempt, { message: sample.name }).toBe(false);
       if (!isSuccess(answer!)) failures.push(`${sample.name}: ${answer!.status} ${answer!.body}`);
     }
-    // Some name a connection, a task or a provider that does not exist.
-    expect(failures.length, failures.join('\n')).toBeLessThanOrEqual(sender.samples[door].length / 10);
+    // Some of HTTP and SQS name a connection, a task or a provider that does not exist.
+    expect(failures.length, failures.join('\n')).toBeLessThanOrEqual(
+      door === 'SNS' ? 0 : sender.samples[door].length / 10,
+    );
   });
 
   test('odd values and names harm no node', async () => {
@@ -90,19 +95,21 @@ describe.each([
       random.integer(2) === 0 ? sender.valid(samples[at]!, who) : sender.odd(random, samples[at]!, who),
     );
     const allowed = samples.filter((_, at) => isSuccess(answers[at]!)).map(({ name }) => name);
-    expect(allowed.filter((name) => !/^(GET|ListQueues|POST \/ui\/session)/.test(name))).toEqual([]);
+    expect(
+      allowed.filter((name) => !/^(GET|ListQueues|ListTopics|ListSubscriptions$|POST \/ui\/session)/.test(name)),
+    ).toEqual([]);
   });
 });
 
 test('requests without a majority harm no node, and store no message', async () => {
   const requests: Generated[] = [];
   // The bench lets requests wait for two seconds.
-  for (const sample of [...sender.samples.HTTP, ...sender.samples.SQS])
+  for (const sample of Object.values(sender.samples).flat())
     requests.push({ ...(await sender.valid(sample)), hangUpMilliseconds: 2_500 });
   await bench().withoutMajority(async () => {
     const answers = await sender.send(requests);
     const stored = requests.filter(
-      ({ sample }, at) => /^(POST .*\/messages|SendMessage by)/.test(sample.name) && isSuccess(answers[at]!),
+      ({ sample }, at) => /^(POST .*\/messages|SendMessage by|Publish$)/.test(sample.name) && isSuccess(answers[at]!),
     );
     expect(stored.map(({ sample }) => sample.name)).toEqual([]);
   });

@@ -1,4 +1,4 @@
-// Reads all queues, streams, topics and groups of a bench through every door. Takes nothing away. Kafka and SQS read the virtual host `/` only.
+// Reads all queues, streams, topics and groups of a bench through every door. Takes nothing away. Kafka, SQS and SNS read the virtual host `/` only.
 
 import type { Message } from 'amqplib';
 import { expect } from 'vitest';
@@ -9,6 +9,7 @@ import { fetchRecords, listOffsets } from '../../node/doors/kafka/schemas/record
 import { describeConfigs } from '../../node/doors/kafka/schemas/topics.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
 import { signRequest } from '../support/sign-request.ts';
+import { callSns } from '../support/sns-client.ts';
 import { type Bench, witnesses } from './bench.ts';
 
 interface Queue {
@@ -39,6 +40,7 @@ export async function readEverything(bench: Bench): Promise<Map<string, number>>
     if (Object.values<string>(witnesses).includes(queue.name)) expect(counts, name).not.toContain(0);
   }
   await read('all topics and groups by Kafka', () => readByKafka(bench));
+  await read('all topics and subscriptions by SNS', () => readBySns(bench));
   return ends;
 }
 
@@ -107,6 +109,15 @@ async function readBySqs({ node }: Bench, { name }: Queue): Promise<number> {
     return { status: response.status, text: await response.text() };
   });
   return JSON.parse(text).Messages?.length ?? 0;
+}
+
+/** Reads the first page of each list. */
+async function readBySns({ node }: Bench): Promise<void> {
+  const ask = (operation: string, input = {}) =>
+    whenAvailable(async () => ({ ...(await callSns(node.http, operation, input)), text: operation }));
+  for (const kind of ['Topic', 'Subscription'])
+    for (const arn of (await ask(`List${kind}s`)).all(`${kind}Arn`).filter((one) => one !== 'PendingConfirmation'))
+      expect((await ask(`Get${kind}Attributes`, { [`${kind}Arn`]: arn })).code, arn).toBeNull();
 }
 
 async function readByKafka(bench: Bench): Promise<void> {

@@ -10,7 +10,7 @@ import { Embedded, type Fields, isBranch, jsonOf } from './json-trees.ts';
 export type Call = (operation: string, input: Fields) => Promise<Fields>;
 
 const urlOf = (name: string) => `http://127.0.0.1/000000000000/${name}`;
-const arnOf = (name: string) => `arn:aws:sqs:eu-west-1:000000000000:${name}`;
+export const arnOf = (name: string) => `arn:aws:sqs:eu-west-1:000000000000:${name}`;
 
 const attributes = {
   ...{ VisibilityTimeout: '30', MessageRetentionPeriod: '600', SqsManagedSseEnabled: 'true', KmsMasterKeyId: 'key' },
