@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Violation } from '../test/history/violations.ts';
-import type { PushCounts } from './types.ts';
+import type { PushCounts, SnsCounts } from './types.ts';
 
 export interface DrainReport {
   /** Publishes without an answer although their connection stayed open. */
@@ -14,6 +14,7 @@ export interface DrainReport {
   /** What readers of streams saw and should not have seen. */
   readonly violations: readonly Violation[];
   readonly pushes?: PushCounts | undefined;
+  readonly sns?: SnsCounts | undefined;
   readonly shovelled?: number | undefined;
 }
 
@@ -48,6 +49,7 @@ export function joinLoads(loads: readonly Load[]): Load {
         incomplete: reports.find((report) => report.incomplete !== null)?.incomplete ?? null,
         violations: reports.flatMap((report) => report.violations),
         pushes: reports.find((report) => report.pushes !== undefined)?.pushes,
+        sns: reports.find((report) => report.sns !== undefined)?.sns,
         shovelled: reports.find((report) => report.shovelled !== undefined)?.shovelled,
       };
     },

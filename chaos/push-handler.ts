@@ -5,7 +5,7 @@
 // State owned: the server, its condition, and the healthy messages that it has refused.
 
 import { once } from 'node:events';
-import { createServer, type ServerResponse } from 'node:http';
+import { createServer, type IncomingHttpHeaders, type ServerResponse } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { idOf, sequenceOf } from './bodies.ts';
@@ -28,10 +28,15 @@ const life = [
 ] as const;
 type Condition = (typeof life)[number][0];
 
+/** Opens an envelope of SNS. */
+export const messageIn = (envelope: Buffer): Buffer => Buffer.from(JSON.parse(envelope.toString()).Message);
+
 export class PushHandler {
   readonly url: string;
   /** Why the server could not listen; null: it could. */
   trouble: string | null = null;
+  /** Confirms a subscription of SNS; null: none has arrived. */
+  token: string | null = null;
   readonly #port: number;
   readonly #judge: PushJudge;
   readonly #refused = new Set<string>();
@@ -39,7 +44,7 @@ export class PushHandler {
   readonly #living: Promise<void>;
   readonly #server = createServer((request, response) => {
     buffer(request)
-      .then((body) => this.#answer(body, 'ce-id' in request.headers, response))
+      .then((body) => this.#answer(body, request.headers, response))
       .catch(() => response.destroy());
   });
   #condition: Condition = 'dead';
@@ -80,10 +85,13 @@ export class PushHandler {
     else if (!this.#server.listening) await once(this.#server.listen(this.#port, host), 'listening');
   }
 
-  #answer(body: Buffer, isPlain: boolean, response: ServerResponse): void {
+  #answer(body: Buffer, headers: IncomingHttpHeaders, response: ServerResponse): void {
+    const snsType = headers['x-amz-sns-message-type'];
     let text = '';
     if (this.#condition === 'unavailable') response.statusCode = 503;
-    else if (isPlain) response.statusCode = this.#take(body) ? 204 : 500;
+    else if (snsType === 'SubscriptionConfirmation') this.token = JSON.parse(body.toString()).Token;
+    else if (snsType === 'Notification') response.statusCode = this.#take(messageIn(body)) ? 204 : 500;
+    else if ('ce-id' in headers) response.statusCode = this.#take(body) ? 204 : 500;
     else {
       const records: LambdaRecord[] = JSON.parse(body.toString()).Records;
       const failed = records.filter(

@@ -18,7 +18,12 @@ export class PushJudge {
   readonly #confirmed = new Set<string>();
   readonly #taken = new Set<string>();
   readonly #dead = new Set<string>();
+  readonly #isBodyOf: typeof isBodyOf;
   #repeats = 0;
+
+  constructor(isRight = isBodyOf) {
+    this.#isBodyOf = isRight;
+  }
 
   get counts(): PushCounts {
     return { confirmed: this.#confirmed.size, taken: this.#taken.size, dead: this.#dead.size, repeats: this.#repeats };
@@ -26,7 +31,11 @@ export class PushJudge {
 
   /** Confirmed messages that have arrived nowhere. */
   get awaited(): string[] {
-    return [...this.#confirmed].filter((id) => !this.#taken.has(id) && !this.#dead.has(id));
+    return [...this.#confirmed].filter((id) => !this.has(id));
+  }
+
+  has(id: string): boolean {
+    return this.#taken.has(id) || this.#dead.has(id);
   }
 
   sent(id: string): void {
@@ -56,7 +65,7 @@ export class PushJudge {
   #arrived(body: Buffer, place: Set<string>): void {
     const id = idOf(body);
     if (!this.#sent.has(id)) this.#report('phantom', id, 'was pushed, and never published');
-    else if (!isBodyOf(id, body)) this.#report('corrupt', id, 'was pushed with another body');
+    else if (!this.#isBodyOf(id, body)) this.#report('corrupt', id, 'was pushed with another body');
     if (place.has(id)) this.#repeats++;
     place.add(id);
   }

@@ -31,12 +31,12 @@ const sources = [
   { type: 'stream', format: 'lambda' },
 ] as const;
 /** A healthy message fails once at its target, and once for each runner that dies with it. An outage that counted would use these up. */
-const deliveryLimit = 5;
-const timing = { timeout: 2, 'retry-min': 0.01, 'retry-max': 0.05 };
+export const deliveryLimit = 5;
+export const timing = { timeout: 2, 'retry-min': 0.01, 'retry-max': 0.05 };
 /** Messages a second of all publishers: a stream has one request at a time, and must catch up after its outages. */
 const rateMax = 450;
 /** A run with fewer messages proves nothing. */
-const takenMin = 100;
+export const takenMin = 100;
 const pollMilliseconds = 50;
 
 export class PushLoad implements Load {

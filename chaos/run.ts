@@ -23,6 +23,7 @@ import type { Protocol } from './options.ts';
 import { ProcessorWaits } from './processors.ts';
 import { PushLoad } from './push-load.ts';
 import { startShovelLoad } from './shovel-load.ts';
+import { SnsLoad } from './sns-load.ts';
 import { createRandom, RunningStage, recoveryMillisecondsMax } from './stage.ts';
 import type { ChaosReport, MachinesPart, Observer, Outcome, Scenario, ScenarioReport, Stall, Target } from './types.ts';
 import { type Feature, Workload } from './workload.ts';
@@ -316,7 +317,10 @@ class ScenarioRun {
     const publishers = this.#target.nodes.length + 1;
     const rate = this.#options.rate / publishers / protocols.length;
     const loads: Load[] = [];
-    for (const kind of [...protocols, ...features.filter((feature) => feature === 'pushes' || feature === 'shovels')]) {
+    for (const kind of [
+      ...protocols,
+      ...features.filter((feature) => feature === 'pushes' || feature === 'shovels' || feature === 'sns'),
+    ]) {
       loads.push(await this.#startLoad(kind, { run: `${run}-${scenario}`, publishers, rate }, declarers));
       this.#workload = joinLoads(loads);
     }
@@ -326,7 +330,7 @@ class ScenarioRun {
   }
 
   #startLoad(
-    kind: Protocol | 'pushes' | 'shovels',
+    kind: Protocol | 'pushes' | 'shovels' | 'sns',
     share: { readonly run: string; readonly publishers: number; readonly rate: number },
     declarers: readonly number[],
   ): Promise<Load> {
@@ -339,6 +343,7 @@ class ScenarioRun {
     const addresses = { urls: nodes.map(({ url }) => url), https: nodes.flatMap(({ http }) => http ?? []) };
     if (kind === 'pushes') return PushLoad.start({ ...load, ...addresses, run: `${share.run}-push`, declarers });
     if (kind === 'shovels') return startShovelLoad({ ...load, ...addresses, run: `${share.run}-shovel`, declarers });
+    if (kind === 'sns') return SnsLoad.start({ ...load, ...addresses, declarers });
     if (kind === 'amqp') {
       const consuming = { consumers: 2 * queuesCount, requeueEvery: 97, rejectEvery: 89, discardEvery: 113 };
       const queues = { queues: namesOf(share.run), declarers, features };
@@ -466,6 +471,7 @@ class ScenarioRun {
       reason,
       counts: verdict.counts,
       pushes: drained?.pushes,
+      sns: drained?.sns,
       shovelled: drained?.shovelled,
       faults: violations.slice(0, violationsShown),
       violations: violations.length,

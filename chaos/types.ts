@@ -224,6 +224,17 @@ export interface PushCounts {
   readonly repeats: number;
 }
 
+/** Publishes of `--features sns`. */
+export interface SnsCounts {
+  readonly answered: number;
+  /** Publishes with status 503, or without a connection or an answer. */
+  readonly unanswered: number;
+  readonly unansweredStored: number;
+  /** Messages in the subscribed queues. */
+  readonly copies: number;
+  readonly address: PushCounts;
+}
+
 export interface ScenarioReport extends MachinesPart {
   readonly name: string;
   readonly says: string;
@@ -236,6 +247,7 @@ export interface ScenarioReport extends MachinesPart {
   readonly reason: string;
   readonly counts: Counts | null;
   readonly pushes?: PushCounts | undefined;
+  readonly sns?: SnsCounts | undefined;
   /** Messages that have passed all shovels of `--features shovels`. */
   readonly shovelled?: number | undefined;
   /** The first violations. report.json has this field, so its name cannot change. */

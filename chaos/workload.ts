@@ -15,9 +15,20 @@ import { StreamLoad } from './stream-load.ts';
 
 /**
  * Features that queues can use. `delay`: messages wait in a separate queue until they expire into the next one. `streams`: there is also a stream, which
- * readers at every node replay. `pushes` adds the load of `push-load.ts`, and `shovels` that of `shovel-load.ts`. `transactions` is for Kafka's load alone.
+ * readers at every node replay. `pushes` adds the load of `push-load.ts`, `shovels` that of `shovel-load.ts`, and `sns` that of `sns-load.ts`.
+ * `transactions` is for Kafka's load alone.
  */
-export const features = ['dlx', 'ttl', 'delay', 'priorities', 'streams', 'pushes', 'shovels', 'transactions'] as const;
+export const features = [
+  'dlx',
+  'ttl',
+  'delay',
+  'priorities',
+  'streams',
+  'pushes',
+  'shovels',
+  'sns',
+  'transactions',
+] as const;
 export type Feature = (typeof features)[number];
 
 export interface WorkloadOptions {

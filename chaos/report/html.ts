@@ -17,6 +17,7 @@ import {
   meetsGoal,
   outcomeWords,
   pushWords,
+  snsWords,
   sumsOf,
   violationWords,
 } from './words.ts';
@@ -220,6 +221,7 @@ function figures(scenario: ScenarioReport): string {
   parts.push('</tbody></table></div>', '</div>', '<div>', '<h3>Counts</h3>', '<dl class="facts">');
   if (counts !== null) parts.push(...countFacts(counts));
   if (scenario.pushes !== undefined) parts.push(fact('pushes', pushWords(scenario.pushes)));
+  if (scenario.sns !== undefined) parts.push(fact('SNS', snsWords(scenario.sns)));
   if (scenario.shovelled !== undefined) parts.push(fact('shovelled', count(scenario.shovelled)));
   parts.push(fact('reconnects', count(reconnects)));
   const part = machinesPartOf(scenario) === '' ? '' : ` (${machinesPartOf(scenario)})`;

@@ -1,7 +1,7 @@
 // The wording of reports: numbers with units, outcomes and violations, and escaped text for HTML and XML. Pure.
 
 import type { Violation } from '../../test/history.ts';
-import type { ChaosReport, MachinesPart, Outcome, PushCounts, ScenarioReport } from '../types.ts';
+import type { ChaosReport, MachinesPart, Outcome, PushCounts, ScenarioReport, SnsCounts } from '../types.ts';
 
 const dangerous: Readonly<Record<string, string>> = {
   '&': '&amp;',
@@ -63,6 +63,9 @@ export function machinesPartOf(part: MachinesPart): string {
 
 export const pushWords = ({ confirmed, taken, dead, repeats }: PushCounts): string =>
   `${count(confirmed)} confirmed, ${count(taken)} taken, ${counted(dead, 'dead letter')}, ${counted(repeats, 'repeat')}`;
+
+export const snsWords = ({ answered, unanswered, unansweredStored, copies, address }: SnsCounts): string =>
+  `${count(answered)} answered, ${count(unanswered)} unanswered (${count(unansweredStored)} stored), ${count(copies)} copies; by HTTP ${pushWords(address)}`;
 
 export const outcomeWords: Readonly<Record<Outcome, string>> = {
   pass: 'passed',

@@ -8,6 +8,7 @@ import {
   meetsGoal,
   outcomeWords,
   pushWords,
+  snsWords,
   sumsOf,
 } from '../report/words.ts';
 import type { ScenarioReport } from '../types.ts';
@@ -33,8 +34,9 @@ export function resultOf(report: ScenarioReport): string {
     counted(spans.length, 'fault'),
     `longest stall ${duration(longestStallMilliseconds)}${notes.length === 0 ? '' : ` (${notes.join(', ')})`}`,
   ];
+  const sns = report.sns === undefined ? '' : `; SNS: ${snsWords(report.sns)}`;
   const pushes = report.pushes === undefined ? '' : `; pushes: ${pushWords(report.pushes)}`;
-  return `${name}: ${outcomeWords[outcome]}: ${parts.join(', ')}${pushes}`;
+  return `${name}: ${outcomeWords[outcome]}: ${parts.join(', ')}${pushes}${sns}`;
 }
 
 /** Returns why the scenario did not pass, and the first violations. */

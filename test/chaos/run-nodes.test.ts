@@ -28,8 +28,8 @@ describe.runIf(process.env.CI || isLong)('at length', () => {
   test('failing-disk', () => expectCleanRun('failing-disk'), scenarioMilliseconds);
 
   test(
-    'pushes of queues and a stream, while leaders and targets die',
-    () => expectCleanRun('kill-leader', { features: ['pushes'] }),
+    'pushes of queues and a stream, and topics of SNS, while leaders and targets die',
+    () => expectCleanRun('kill-leader', { features: ['pushes', 'sns'] }),
     scenarioMilliseconds,
   );
 
