@@ -2,7 +2,7 @@
 // whichever nodes restarted in between.
 
 import { afterEach, describe, expect, test } from 'vitest';
-import { defaultLimits } from '../../cluster/index.ts';
+import { defaultLimits, isInForce } from '../../cluster/index.ts';
 import { BrokerClient, createBroker } from '../support/broker-client.ts';
 import { MemoryCluster } from '../support/memory-cluster.ts';
 
@@ -84,6 +84,47 @@ describe('one unsettled message in a hundred', () => {
       expect(await cluster.until(() => reader.delivered.length === bodies.length, 10_000)).toBe(true);
       expect(reader.bodies).toEqual(bodies);
     }
+  });
+
+  test('keeps a shared head once and until its last copy has left, also for a node that was far behind', async () => {
+    cluster = new MemoryCluster(3, 13, { ...limits, shards: 1, shardsPerNode: 0 });
+    await cluster.start();
+    const { metadata } = cluster.node(1).cluster;
+    expect(await cluster.until(() => isInForce('notifications', metadata.machineVersion), 20_000)).toBe(true);
+    const [publisher, names] = [connect(1), Array.from({ length: 40 }, (_, i) => `copy-${i}`)];
+    for (const name of names) await publisher.declare(name, { durable: true });
+    cluster.kill(3);
+    await cluster.clock.run(5_000);
+    const head = Buffer.alloc(4_000, 'the shared head ');
+    const tailOf = (name: string) => Buffer.from(name === names.at(-1) ? '' : name);
+    const copies = names.map((name) => ({
+      ...{ queues: [metadata.queue('/', name)!.uid], properties: Buffer.alloc(2) },
+      ...{ head, tail: tailOf(name) },
+    }));
+    publisher.channel.fanOut({ exchange: 'amq.direct', bytes: head.length, isOrdered: false, copies }, () => {});
+    const take = async (node: number, queues: string[]) => {
+      const reader = connect(node);
+      for (const queue of queues) await reader.consume(queue, { noAck: true });
+      await cluster.clock.run(1_000);
+      expect(reader.bodies.sort()).toEqual(queues.map((name) => `${head}${tailOf(name)}`).sort());
+    };
+    const pathsOfHeads = (node: number) => {
+      const { disk } = cluster.node(node);
+      return disk.paths().flatMap(({ path }) => `${disk.contents(path)}`.split(`${head}`).slice(1).fill(path));
+    };
+    await take(1, names.slice(0, 10));
+    const before = pathsOfHeads(1);
+    await fill('q', 1000, true);
+    await cluster.restart(3);
+    await cluster.clock.run(10_000);
+    expect(pathsOfHeads(1)).not.toEqual(before);
+    expect([1, 3].map((node) => pathsOfHeads(node).length)).toEqual([1, 1]);
+    await take(3, names.slice(10, -1));
+    await fill('r', 1000, true);
+    cluster.kill(1);
+    await cluster.restart(1);
+    await cluster.clock.run(10_000);
+    await take(1, names.slice(-1));
   });
 
   test('does not keep the rest of a transient queue', async () => {

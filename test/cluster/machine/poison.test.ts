@@ -17,6 +17,7 @@ import {
   create,
   encode,
   type FurtherCommand,
+  fanOut,
   forward,
   metadataOrigin,
   nodeOrigin,
@@ -49,6 +50,10 @@ function shardBatch(origin: Origin, sequence: number): Buffer {
             ticket: 7,
           }),
           { kind: 'publish', queues: [0], bytes: 6 },
+          { kind: 'part', first: true, bytes: 30 },
+          fanOut([30], [1, ...route], [1, [3, [1]]]),
+          { kind: 'last', queues: [0], bytes: 0 },
+          { kind: 'last', queues: [0], bytes: 3 },
           { kind: 'cancel', consumer: Math.max(0, sequence - 3), returnLeases: true },
           { kind: 'purge', queue: 2 },
           { kind: 'remove', queue: 3, ifEmpty: true, ifUnused: true },
@@ -77,40 +82,43 @@ function spoil(payload: Buffer, first: number, random: (bound: number) => number
 }
 
 describe('damaged entries', () => {
-  it.each([1, since.shovels])('have the same effect on all replicas of a shard of version %i', (machineVersion) => {
-    const random = randomFrom(testSeed);
-    const replicas = [new ShardMachine(3), new ShardMachine(3)];
-    const origins = [nodeOrigin(1), nodeOrigin(2), metadataOrigin];
-    let index = 0;
-    const apply = (payload: Buffer) => {
-      index++;
-      const stamp = random(4) === 0 ? random(1_000_000) : index;
-      for (const machine of replicas) machine.apply({ index, term: 1, stamp, machineVersion, payload });
-    };
-    const further = { 'x-dead-letter-exchange': 'dlx', 'x-message-ttl': 50 };
-    const changes = [create(1, 1), create(2, 2, false, further), create(3, 3, true)];
-    apply(
-      encode({
-        origin: metadataOrigin,
-        sequence: 1,
-        acknowledged: 0,
-        settles: [],
-        commands: [{ kind: 'changes', version: 3, changes }],
-      }),
-    );
-    for (let round = 0; round < rounds; round++) {
-      const origin = origins[random(origins.length)]!;
-      // Sequence by the machine's state: unrecognisable batches are sent again, and some come too early.
-      const last =
-        origin.kind === OriginKind.node ? replicas[0]!.lastSequence({ node: origin.id, incarnation: 1 }) : round;
-      const sequence = random(30) === 0 ? last + 2 : last + 1;
-      apply(spoil(shardBatch(origin, sequence), firstSpoiled(round), random));
-      if (round % 500 === 0) for (const machine of replicas) machine.validate();
-    }
-    for (const machine of replicas) machine.validate();
-    expect(replicas[0]!.refusals.malformed, `seed ${testSeed}`).toBeGreaterThan(rounds / 20);
-    expect(replicas[0]!.stateHash(), `seed ${testSeed}`).toBe(replicas[1]!.stateHash());
-  });
+  it.each([1, since.shovels, since.notifications])(
+    'have the same effect on all replicas of a shard of version %i',
+    (machineVersion) => {
+      const random = randomFrom(testSeed);
+      const replicas = [new ShardMachine(3), new ShardMachine(3)];
+      const origins = [nodeOrigin(1), nodeOrigin(2), metadataOrigin];
+      let index = 0;
+      const apply = (payload: Buffer) => {
+        index++;
+        const stamp = random(4) === 0 ? random(1_000_000) : index;
+        for (const machine of replicas) machine.apply({ index, term: 1, stamp, machineVersion, payload });
+      };
+      const further = { 'x-dead-letter-exchange': 'dlx', 'x-message-ttl': 50 };
+      const changes = [create(1, 1), create(2, 2, false, further), create(3, 3, true)];
+      apply(
+        encode({
+          origin: metadataOrigin,
+          sequence: 1,
+          acknowledged: 0,
+          settles: [],
+          commands: [{ kind: 'changes', version: 3, changes }],
+        }),
+      );
+      for (let round = 0; round < rounds; round++) {
+        const origin = origins[random(origins.length)]!;
+        // Sequence by the machine's state: unrecognisable batches are sent again, and some come too early.
+        const last =
+          origin.kind === OriginKind.node ? replicas[0]!.lastSequence({ node: origin.id, incarnation: 1 }) : round;
+        const sequence = random(30) === 0 ? last + 2 : last + 1;
+        apply(spoil(shardBatch(origin, sequence), firstSpoiled(round), random));
+        if (round % 500 === 0) for (const machine of replicas) machine.validate();
+      }
+      for (const machine of replicas) machine.validate();
+      expect(replicas[0]!.refusals.malformed, `seed ${testSeed}`).toBeGreaterThan(rounds / 20);
+      expect(replicas[0]!.stateHash(), `seed ${testSeed}`).toBe(replicas[1]!.stateHash());
+    },
+  );
 
   it('have the same effect on all replicas of the metadata', () => {
     const random = randomFrom(testSeed);

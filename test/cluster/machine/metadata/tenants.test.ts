@@ -344,6 +344,14 @@ it('clears a parameter with `expects` only while it has that value', () => {
   expect([{ a: 2 }, null, { a: 1 }, { a: 1 }].map(clear)).toEqual([notFound, notFound, ok, notFound]);
 });
 
+it('sets a parameter with `expects: null` only while there is none', () => {
+  const bench = tenantsBench();
+  const place = { vhost: '/', component: 'c', name: 'n' };
+  const set = (value: number) => bench.run({ kind: 'setParameter', ...place, value, expects: null })[0]![0];
+  const clear = (expects: number) => bench.run({ kind: 'clearParameter', ...place, expects })[0]![0];
+  expect([set(0), set(1), clear(0), set(2)]).toEqual([ok, notFound, ok, ok]);
+});
+
 describe('invalid commands of tenants', () => {
   const [long, deep] = ['x'.repeat(5_000), JSON.parse(`${'['.repeat(40)}${']'.repeat(40)}`)];
   const policy = setPolicy('p');

@@ -19,6 +19,7 @@ import {
 } from '../../../../cluster/machine/commands.ts';
 import { type Extras, noExtras } from '../../../../cluster/machine/extras.ts';
 import type { NewLease, PipeId, PipeSink } from '../../../../cluster/machine/machine.ts';
+import type { Destination } from '../../../../cluster/machine/messages/outbox.ts';
 import type { Arguments, ShardChange } from '../../../../cluster/machine/metadata-types.ts';
 import { type StoreBounds, storeBounds } from '../../../../cluster/machine/queue/bounds.ts';
 import type { ForwardCommand } from '../../../../cluster/machine/shard/forwards.ts';
@@ -105,7 +106,7 @@ export type FurtherCommand =
       readonly isKept?: boolean;
       readonly isForwarded?: boolean;
     }
-  | { readonly kind: 'forward'; readonly json: string }
+  | { readonly kind: 'forward' | 'fanOut'; readonly json: string }
   /** A transaction of the next publish, which carries its route. */
   | { readonly kind: 'commit'; readonly ticket: number }
   | { readonly kind: 'refused'; readonly target: number; readonly row: number }
@@ -196,6 +197,9 @@ function addFurther(builder: BatchBuilder, command: FurtherCommand): void {
     }
     case 'forward':
       builder.addForward(command.json);
+      return;
+    case 'fanOut':
+      builder.addFanOut(command.json);
       return;
     case 'commit': {
       const { ticket } = command;
@@ -479,6 +483,12 @@ export const consume = (
 export const forward = (fields: Partial<ForwardCommand>): FurtherCommand => ({
   kind: 'forward',
   json: JSON.stringify({ cursor: 'c', from: 0, to: 0, consumer: 0, leases: [], runs: [], ticket: 0, ...fields }),
+});
+
+/** A fan-out with the ticket 91. */
+export const fanOut = (heads: number[], ...copies: [head: number, ...route: Destination[]][]): FurtherCommand => ({
+  kind: 'fanOut',
+  json: JSON.stringify({ heads, copies: copies.map(([head, ...route]) => [head, route]), ticket: 91 }),
 });
 
 export const settle = (
