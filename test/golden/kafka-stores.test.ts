@@ -1,8 +1,10 @@
 // Every later version must open the golden stores that clients of Kafka have written, and those with bridges.
 
 import { expect, test } from 'vitest';
+import type { Post } from '../../node/bridges/ports.ts';
 import { checkGroup } from './groups-scene.ts';
 import { openStore } from './kafka-stores.ts';
+import { checkTopic, countLong } from './notifications-scene.ts';
 import { checkPush } from './pushes-scene.ts';
 import { type Place, places } from './sessions.ts';
 import { checkShovels, cursorsOf, startBridges } from './shovels-scene.ts';
@@ -29,4 +31,18 @@ test('shovels of machine version 28 resume without a repeat, and keep their coun
   expect([saved('snapshot'), saved('log')]).toEqual([3, 0]);
   startBridges(world);
   for (const place of places) await checkShovels(world, place);
+});
+
+test('topics of machine version 29 keep their subscriptions, and the copies that share parts', async () => {
+  const { world, snapshots, files } = await openStore('notifications', 'snapshots/');
+  expect(places.filter((place) => snapshots.includes(`${place}-red`))).toEqual(['snapshot']);
+  // For sixteen subscriptions each topic has two heads, and at most two copies in other shards.
+  expect(countLong(files.values())).toBeLessThanOrEqual(8);
+  const posts: Post[] = [];
+  startBridges(world, (post, done) => {
+    posts.push(post);
+    const timer = world.cluster.clock.after(1, () => done({ kind: 'answered', status: 200, headers: {}, body: null }));
+    return () => timer.cancel();
+  });
+  for (const place of places) await checkTopic(world, place, posts);
 });

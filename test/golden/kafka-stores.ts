@@ -37,5 +37,5 @@ export async function openStore(name: string, snapshotFolder = 'streams/snapshot
   for (const [path, bytes] of files) row.disk.put(path, bytes);
   await world.restart(1);
   await world.run(5_000);
-  return { kafka: await kafkaIn(world), snapshots, world };
+  return { kafka: await kafkaIn(world), files, snapshots, world };
 }

@@ -5,6 +5,7 @@ import { deepStrictEqual, fail, strictEqual } from 'node:assert';
 import { isInForce } from '../../cluster/index.ts';
 import { KeySealer } from '../../node/access/access-keys.ts';
 import { Bridges } from '../../node/bridges/bridges.ts';
+import type { Requests } from '../../node/bridges/ports.ts';
 import { seal, unseal } from '../../node/bridges/sealed.ts';
 import { Cursor } from '../../node/bridges/shovels/cursor.ts';
 import {
@@ -27,7 +28,7 @@ import { fromFirst, stream } from '../support/shovel-world.ts';
 import { snapshotEveryEntries } from './kafka-stores.ts';
 import type { Place } from './sessions.ts';
 
-const sealer = new KeySealer('the secret of the golden store');
+export const sealer = new KeySealer('the secret of the golden store');
 const shards = [1, 2, 3];
 
 /** By the name of the shovel, which is also the name or the binding key of its source. */
@@ -97,12 +98,12 @@ export function cursorsOf(world: DoorWorld, place: Place): string[] {
   });
 }
 
-export function startBridges(world: DoorWorld): void {
+export function startBridges(world: DoorWorld, post: Requests['post'] = () => fail('a shovel sends no request')): void {
   const [{ cluster }, { clock, random }, broker] = [world.cluster.node(1), world.cluster, world.brokers[1]!];
   const clients = new SharedClients(broker, cluster, clock, { waitMilliseconds: 1_000 });
   new Bridges({
     ...{ cluster, broker, clock, random, sealer, bulkhead: strictBulkhead(), log: { info() {}, warn() {} } },
-    requests: { post: () => fail('a shovel sends no request') },
+    requests: { post },
     dialects: createDialects(cluster, { clients, wall: () => clock.wall() }),
     clusterName: () => 'golden',
     options: bridgeOptions(defaultSettings()),
@@ -126,7 +127,7 @@ async function declareTargets(world: DoorWorld, routingKey: string): Promise<voi
   }
 }
 
-async function causeSnapshots(world: DoorWorld): Promise<void> {
+export async function causeSnapshots(world: DoorWorld): Promise<void> {
   await declareTargets(world, 'filler');
   const { channel } = world.other();
   for (let value = 0; value < snapshotEveryEntries; value++) {
@@ -153,9 +154,10 @@ async function publish(world: DoorWorld, name: string, texts: readonly string[])
   await world.run(500);
 }
 
-async function drain(world: DoorWorld, queue: string): Promise<string[]> {
+export async function drain(world: DoorWorld, queue: string): Promise<string[]> {
   const client = world.other();
   await client.consume(queue, { noAck: true });
   await world.run();
+  client.close();
   return client.bodies;
 }

@@ -43,7 +43,7 @@ export interface Answer {
   readonly body: any;
 }
 
-const options = {
+export const options = {
   bodyBytesMax: 1024 * 1024,
   valueBytesMax: 1024,
   valuesMax: 100_000,
