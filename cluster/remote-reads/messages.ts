@@ -85,13 +85,18 @@ export class Messages {
             continue;
           }
           const places = replica.machine.partsOf?.(entry, ordinal) ?? [];
-          return this.#pieces(group, places, givesWay, (before) => {
+          // Parts in memory continue the loop: a call for each copy of a fan-out would overflow the stack.
+          const count = views.length;
+          let isWaiting = false;
+          this.#pieces(group, places, givesWay, (before) => {
             if (before === 'unknown') return done(null);
             views.push(before === 'gone' ? null : { ...view, before });
             bytes += view.bodyEnd - view.keyStart;
             if (before !== 'gone') for (const piece of before) bytes += piece.length;
-            next();
+            if (isWaiting) next();
           });
+          isWaiting = views.length === count;
+          if (isWaiting) return;
         }
         answer(views);
       };

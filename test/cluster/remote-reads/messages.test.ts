@@ -35,6 +35,23 @@ describe('messages here', () => {
     expect(messages.cached(1, 5)).toBeNull();
   });
 
+  test('are read from memory without a deep stack, though thousands in one entry share a part', () => {
+    const [builder, part] = [new BatchBuilder(), partOf(Buffer.from('head'))];
+    const copy = newMessage(Buffer.from('x'), { flags: PublishFlag.parts });
+    const ordinals = Array.from({ length: 4_000 }, () => builder.addPublish([7], copy));
+    const copies = builder.seal(origin, 1, 1, 0);
+    const log = {
+      has: () => true,
+      readLive: (_group: number, index: number, done: (error: null, entry: object) => void) =>
+        done(null, { kind: 'data', data: { payload: index === 1 ? part : copies } }),
+    } as unknown as Log;
+    const replica = { machine: { appliedIndex: 2, partsOf: () => [{ index: 1, ordinal: 0 }] } as unknown as Machine };
+    const messages = new Messages({ log, clock, limits, isBusy, replica: () => replica, damaged: () => {} });
+    const answers: string[][] = [];
+    messages.read(1, 2, ordinals, 1e6, true, (views) => answers.push(views!.map((view) => `${view!.before}`)));
+    expect(answers).toEqual([ordinals.map(() => 'head')]);
+  });
+
   describe('that are large', () => {
     /** A message of six parts of 100 bytes in the entries 1 to 6, and one of a single byte in entry 7. */
     const setting = () => {
