@@ -21,6 +21,7 @@ import { grouping } from './workloads/grouping.ts';
 import { interrupting } from './workloads/interrupting.ts';
 import { leasing } from './workloads/leasing.ts';
 import { lists } from './workloads/lists.ts';
+import { notifying } from './workloads/notifying.ts';
 import { pushing } from './workloads/pushing.ts';
 import { rebalancing } from './workloads/rebalancing.ts';
 import { moving, redriving } from './workloads/redriving.ts';
@@ -113,6 +114,8 @@ const rebalancingSeeds = 8;
 const pushingSeeds = 8;
 /** The same for shovels, unless it has pushes: each of the two workloads starts the bridges of a process. */
 const shovelingSeeds = 8;
+/** The same for fan-outs. */
+const notifyingSeeds = 10;
 const rareWorkloads = [transactions, repeating, redriving];
 
 export function planOf(options: SeedOptions): Plan {
@@ -178,10 +181,13 @@ export function planOf(options: SeedOptions): Plan {
   }
   const forShovels = createMemoryRandom(Math.imul(options.seed, 0xe99b_f917));
   if (!hasTopics && !chosen.includes(pushing) && forShovels.integer(shovelingSeeds) === 0) {
-    // Shovels know only the product's bound for the bodies of streams.
-    const streams = versions.streams ?? withStreams(versions, forShovels).streams!;
-    versions = { ...versions, streams: { ...streams, bodyBytesMax: streamBounds.bodyBytesMax } };
+    versions = withLargeRecords(versions, forShovels);
     chosen.push(shoveling);
+  }
+  const forFanOuts = createMemoryRandom(Math.imul(options.seed, 0xb4a1_a48f));
+  if (!hasTopics && forFanOuts.integer(notifyingSeeds) === 0) {
+    versions = withLargeRecords(versions, forFanOuts);
+    chosen.push(notifying);
   }
   return {
     upgradeMilliseconds: hasTopics ? forTopics.integer(Math.floor(busyMilliseconds / 2)) : null,
@@ -233,6 +239,12 @@ function withStreams(versions: MachineVersions, random: Random): MachineVersions
       droppedPerEntryMax: pick(1, 256),
     },
   };
+}
+
+/** Shovels and fan-outs rely on the product's bound for the bodies of streams. */
+function withLargeRecords(versions: MachineVersions, random: Random): MachineVersions {
+  const streams = versions.streams ?? withStreams(versions, random).streams!;
+  return { ...versions, streams: { ...streams, bodyBytesMax: streamBounds.bodyBytesMax } };
 }
 
 function limitsOf(pick: <T>(...from: readonly T[]) => T, shards: number): ClusterLimits {

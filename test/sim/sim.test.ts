@@ -40,6 +40,8 @@ const allTasks: readonly SeedTask[] = [
   // Shovels: with two runners, and with more nodes than replicas.
   { seed: 33, profile: 'all', nodes: null, twice: true },
   { seed: 48, profile: 'all', nodes: null, twice: false },
+  // Fan-outs.
+  { seed: 134, profile: 'all', nodes: null, twice: false },
   // Thirty nodes take as long as ten other seeds.
   { seed: 146, profile: 'all', nodes: null, twice: false },
 ];

@@ -3,6 +3,7 @@
 import type { Mutant, NoMutant } from '../museum/mutant.ts';
 import { clusterMutants, clusterNoMutants } from './cluster.ts';
 import { entryMutants } from './entries.ts';
+import { fanOutMutants } from './fan-outs.ts';
 import { listMutants } from './lists.ts';
 import { logMutants } from './log.ts';
 import { membershipMutants, membershipNoMutants } from './membership.ts';
@@ -30,6 +31,7 @@ export const mutants: readonly Mutant[] = [
   ...rebalancingMutants,
   ...pushMutants,
   ...shovelMutants,
+  ...fanOutMutants,
 ].map((mutant) => {
   const seed = seeds[mutant.name];
   return seed === undefined ? mutant : { ...mutant, seed };

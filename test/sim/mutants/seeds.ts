@@ -207,4 +207,8 @@ export const seeds: Readonly<Record<string, number>> = {
   'each-runner-finds-its-own-end': 40,
   'arrived-message-stays-live': 33,
   'ticket-outlives-its-forward': 33,
+  'ordered-fan-out-changes-its-home': 134,
+  'small-fan-out-overtakes-a-large-one': 134,
+  'copies-begin-with-the-first-head': 134,
+  'short-copy-is-relayed-with-its-flag': 134,
 };

@@ -9,9 +9,9 @@ export const sourceKinds = ['queue', 'one-try', 'stream', 'exchange'] as const;
 export type SourceKind = (typeof sourceKinds)[number];
 const destinationKinds = ['queue', 'stream', 'fan-out', 'vhost', 'full', 'late'] as const;
 
-const ofStream = { 'x-queue-type': 'stream' };
+export const ofStream = { 'x-queue-type': 'stream' };
 /** A reader's lease may run out any number of times. */
-const ofQueue = { 'x-queue-type': 'quorum', 'x-delivery-limit': -1 };
+export const ofQueue = { 'x-queue-type': 'quorum', 'x-delivery-limit': -1 };
 
 type Fields = Partial<StoredShovel>;
 

@@ -23,9 +23,11 @@ export class Reader {
   readonly store: Store;
   readonly #context: WorkloadContext;
   readonly #ids = new Map<number, string>();
+  readonly #expectedBody: (id: string) => Buffer;
   #offset = 0;
 
-  constructor(context: WorkloadContext, store: Store) {
+  constructor(context: WorkloadContext, store: Store, expectedBody = bodyOf) {
+    this.#expectedBody = expectedBody;
     this.#context = context;
     this.store = store;
   }
@@ -72,7 +74,7 @@ export class Reader {
   #note(place: number, message: StoredMessage): void {
     const body = storedBodyOf(message);
     const id = idOf(body);
-    if (id === null || !body.equals(bodyOf(id)))
+    if (id === null || !body.equals(this.#expectedBody(id)))
       throw new InvariantError('workload', `${this.store.name} has a damaged body of ${id}`);
     this.#ids.set(place, id);
   }

@@ -138,10 +138,10 @@ class Flow {
   }
 }
 
-const firstOf = (problems: readonly (string | null)[]) => problems.find((problem) => problem !== null) ?? null;
+export const firstOf = (problems: readonly (string | null)[]) => problems.find((problem) => problem !== null) ?? null;
 
 /** Returns null once several looks in a row have found nothing, or else the last problem. */
-async function lastingProblem(until: Until, look: () => string | null): Promise<string | null> {
+export async function lastingProblem(until: Until, look: () => string | null): Promise<string | null> {
   for (let looks = 0, good = 0; good < goodLooksMin; looks++) {
     const problem = look();
     if (problem !== null && looks >= looksMax) return problem;
@@ -151,7 +151,7 @@ async function lastingProblem(until: Until, look: () => string | null): Promise<
   return null;
 }
 
-function remainsIn(machine: ShardMachine, nodes: readonly number[]): string | null {
+export function remainsIn(machine: ShardMachine, nodes: readonly number[]): string | null {
   const { ready, unsettled, delayed, departing, lastValues } = machine.totals();
   const hasTickets = (node: number) =>
     machine
