@@ -7,7 +7,8 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { Entrance } from '../../access/entrance.ts';
-import type { Principal } from '../../broker/api.ts';
+import type { Outcome, Principal } from '../../broker/api.ts';
+import { metadataUnavailable } from '../../broker/unavailable.ts';
 import type { RequestNode } from '../door.ts';
 import { clientAddress } from '../http-kit/client-address.ts';
 import { SqsError } from './errors.ts';
@@ -54,6 +55,8 @@ export class Senders {
       const isLocal = isLocalProgram(request, signature?.isInQuery === true);
       const principal = isLocal ? await this.#guest(remoteAddress) : null;
       if (principal !== null) return { principal, region, remoteAddress, signed: null };
+      // The key may be newer than this node's copy of the users.
+      if (signature !== null && !this.#node.admin.isFresh) throw metadataUnavailable();
       throw await this.#refused(signature?.keyId ?? '', remoteAddress, unknownSender(signature));
     }
     const principal = { user: user.name, uid: user.uid, tags: user.tags };
@@ -81,15 +84,17 @@ export class Senders {
     return error;
   }
 
-  /** The guest, if that user still has its first password. A failure counts until the users change, so that it is no series of failed logins. */
+  /** The guest, if that user still has its first password. A refusal counts until the users change, so that it is no series of failed logins. */
   async #guest(remoteAddress: string): Promise<Principal | null> {
     const { version } = this.#node.admin.metadata.access;
     if (this.#withoutGuest === version) return null;
-    const principal = await new Promise<Principal | null>((resolve) =>
-      this.#node.broker.login(guest, guest, remoteAddress, (outcome) => resolve(outcome.ok ? outcome.value : null)),
+    const outcome = await new Promise<Outcome<Principal>>((resolve) =>
+      this.#node.broker.login(guest, guest, remoteAddress, resolve),
     );
-    if (principal === null) this.#withoutGuest = version;
-    return principal;
+    if (outcome.ok) return outcome.value;
+    if (outcome.error.code !== 'login-refused') throw outcome.error;
+    this.#withoutGuest = version;
+    return null;
   }
 }
 
