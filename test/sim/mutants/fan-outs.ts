@@ -25,6 +25,13 @@ const rows: readonly Omit<Mutant, 'simulation' | 'seedsMax' | 'pitfall'>[] = [
     replace: 'slice(0, count)',
   },
   {
+    name: 'shared-copy-reaches-one-shard',
+    mistake: 'a copy for queues of several shards goes only to the first of these',
+    file: 'cluster/machine/shard/fan-outs.ts',
+    find: 'route, passage)',
+    replace: 'route.slice(0, 1), passage)',
+  },
+  {
     name: 'short-copy-is-relayed-with-its-flag',
     mistake: 'the transfer of a short copy claims parts and has none',
     file: 'cluster/origin/pipe.ts',

@@ -210,5 +210,6 @@ export const seeds: Readonly<Record<string, number>> = {
   'ordered-fan-out-changes-its-home': 134,
   'small-fan-out-overtakes-a-large-one': 134,
   'copies-begin-with-the-first-head': 134,
+  'shared-copy-reaches-one-shard': 134,
   'short-copy-is-relayed-with-its-flag': 134,
 };
