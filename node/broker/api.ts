@@ -330,6 +330,8 @@ export interface Binding {
   readonly destination: { readonly kind: 'queue' | 'exchange'; readonly name: string };
   readonly routingKey: string;
   readonly arguments: Arguments;
+  /** The door of SNS has checked it as a subscription. */
+  readonly isSubscription?: boolean;
 }
 export interface ConsumeRequest {
   readonly queue: string;

@@ -8,7 +8,7 @@
 
 import type { Clock, Cluster } from '../../cluster/index.ts';
 import { identityOf } from '../access/logins.ts';
-import type { BrokerError } from '../base/errors.ts';
+import { BrokerError } from '../base/errors.ts';
 import type { OutgoingMessage } from '../message/outgoing.ts';
 import type { BrokerApi, Principal } from './api.ts';
 import { RequestClient } from './client.ts';
@@ -105,6 +105,12 @@ export class SharedClients {
     });
   }
 }
+
+const crowded = () =>
+  new BrokerError(
+    'too-many-requests',
+    'nothing was published: the copies of earlier messages are still on their way (sns.window.bytes)',
+  );
 
 interface Waiting {
   readonly until: number;
@@ -205,7 +211,8 @@ class SharedClient {
     this.#clock.after(Math.max(0, first.until - this.#clock.now()), () => {
       this.#isTimed = false;
       const now = this.#clock.now();
-      while (this.#waiting.length > 0 && this.#waiting[0]!.until <= now) this.#waiting.shift()!.reject(notStored());
+      while (this.#waiting.length > 0 && this.#waiting[0]!.until <= now)
+        this.#waiting.shift()!.reject(this.#isFull ? crowded() : notStored());
       this.#watchWaiting();
     });
   }

@@ -3,8 +3,8 @@
 import { createHash, createHmac } from 'node:crypto';
 import type { LeasedMessage } from '../../broker/api.ts';
 import { attributesIn } from '../../broker/notifications/subscription-terms.ts';
-import { requestHeader } from '../../broker/notifications/topics.ts';
 import { parseJson } from '../../broker/topology/redrive-policy.ts';
+import { requestHeader } from '../../broker/topology/sns-topics.ts';
 import { bodyOf, propertiesOf, readKey, storedBytesOf } from '../../message/stored.ts';
 import type { Headers, Post } from '../ports.ts';
 import type { Run } from '../work.ts';

@@ -1,8 +1,8 @@
 // Chooses the work of a push by its source. Stateless.
 
 import { isStream, type ParameterRecord } from '../../../cluster/index.ts';
-import { outgoingQueue } from '../../broker/notifications/topics.ts';
 import { Rights } from '../../broker/rights.ts';
+import { outgoingQueue } from '../../broker/topology/sns-topics.ts';
 import { declaring, orFail } from '../declaring.ts';
 import type { Unsealed } from '../sealed.ts';
 import type { Plan } from '../work.ts';

@@ -2,8 +2,8 @@
 
 import type { MetadataView } from '../../../cluster/index.ts';
 import type { Principal } from '../../broker/api.ts';
-import { isTopic } from '../../broker/notifications/topics.ts';
 import { Rights } from '../../broker/rights.ts';
+import { isTopic } from '../../broker/topology/sns-topics.ts';
 import type { Obstacle } from '../status.ts';
 import type { PushTerms } from './definition.ts';
 

@@ -55,6 +55,7 @@ import {
   withTypeOf,
 } from './list-queues.ts';
 import { notesArgument, parseJson, redriveRefusal } from './redrive-policy.ts';
+import { isTopic, notesIn, snsArgument } from './sns-topics.ts';
 import { whenDeletable } from './stream-deletion.ts';
 import { streamRefusal } from './stream-refusals.ts';
 
@@ -586,6 +587,14 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
   const wanted = { vhost, source, destination, routingKey, arguments: plain(args) };
   // The binding is already in the wanted state.
   if (cluster.metadata.isBound(wanted) === (kind === 'bind')) return succeed(reply);
+  const isOfTopic = kind === 'bind' && notesIn(wanted) !== null && isTopic(cluster.metadata.exchange(vhost, source));
+  if (isOfTopic && binding.isSubscription !== true) {
+    const text = `the argument '${snsArgument}' belongs to SNS: use its Subscribe, or bind without it`;
+    if (session.info.principal.isImporting !== true) return fail(reply, new BrokerError('precondition-failed', text));
+    // An import keeps a present subscription.
+    const present = [...cluster.metadata.bindingsTo(vhost, 'queue', destination.name)];
+    if (present.some((one) => one.source === source && notesIn(one) !== null)) return succeed(reply);
+  }
   cluster.changeMetadata({ kind, ...wanted }, (result) => {
     if (result === null) fail(reply, metadataUnavailable());
     else if (result.code === ResultCode.notFound && kind === 'unbind') succeed(reply);

@@ -6,7 +6,7 @@ type Request = Pick<IncomingMessage, 'headers'> & { readonly socket: object };
 
 const hostPattern = /^[\w.:[\]-]+$/;
 
-/** Returns `scheme://host`. A client that forges these headers gets wrong URLs only in its own answers. */
+/** Returns `scheme://host`. A client that forges these headers gets wrong URLs only in its own answers, and in its own messages to SNS. */
 export function originOf({ headers, socket }: Request): string {
   // The first proxy has written its part first.
   const [forwarded = ''] = `${headers.forwarded ?? ''}`.split(',');

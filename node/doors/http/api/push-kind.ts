@@ -1,7 +1,14 @@
 // Pushes for the store of bridges: how they are read and shown, and whether one fits the cluster. Stateless.
 
 import { randomBytes } from 'node:crypto';
-import { isInForce, isStream, type MetadataView, notYetInForce, type QueueRecord } from '../../../../cluster/index.ts';
+import {
+  isInForce,
+  isOwnQueue,
+  isStream,
+  type MetadataView,
+  notYetInForce,
+  type QueueRecord,
+} from '../../../../cluster/index.ts';
 import { type PushDefinition, secretPushFields, termsOf } from '../../../bridges/pushes/definition.ts';
 import { topicLack } from '../../../bridges/pushes/topic-needs.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
@@ -32,7 +39,10 @@ export const pushKind = (admin: Administration, refusalOf: UrlRefusal): BridgeKi
     // The waiting messages are only for users who may read their topic.
     const kept = earlier?.topic === topic ? earlier : null;
     const queue = kept?.queue ?? ownQueueOf(topic, randomBytes(8).toString('hex'));
-    return { ...definition, queue, token: kept?.url === url ? kept.token! : randomBytes(32).toString('hex') };
+    if (kept?.url !== url) return { ...definition, queue, token: randomBytes(32).toString('hex') };
+    // A definition that was read before the confirmation does not undo it.
+    const { pending, ...others } = definition;
+    return { ...others, ...(pending && kept.pending && { pending }), queue, token: kept.token! };
   },
   misfit(vhost, definition, user) {
     const problem = (definition.topic === undefined ? queueMisfit : topicMisfit)(
@@ -68,7 +78,14 @@ function topicMisfit(
   user: Principal,
 ): string | null {
   const lack = topicLack(metadata, vhost, termsOf(definition), user);
-  return lack && `topic: ${lack.reason}; ${lack.hint}`;
+  if (lack !== null) return `topic: ${lack.reason}; ${lack.hint}`;
+  // Without this queue the topic would refuse publishes.
+  const queuesMax = metadata.vhost(vhost)?.limits['max-queues'] ?? -1;
+  if (queuesMax < 0 || metadata.queue(vhost, definition.queue) !== undefined) return null;
+  const queues = [...metadata.queues()].filter((queue) => queue.vhost === vhost && !isOwnQueue(queue.name));
+  return queues.length < queuesMax
+    ? null
+    : `topic: the push needs a queue, and the vhost may have ${queuesMax}; raise its max-queues`;
 }
 
 function queueMisfit(

@@ -6,8 +6,8 @@
 import { randomUUID } from 'node:crypto';
 import type { Arguments } from '../../../../cluster/index.ts';
 import { isRaw, readTerms } from '../../../broker/notifications/subscription-terms.ts';
-import { requestHeader } from '../../../broker/notifications/topics.ts';
 import type { Copy } from '../../../broker/publish/api.ts';
+import { requestHeader } from '../../../broker/topology/sns-topics.ts';
 import { encodeProperties } from '../../../message/fields.ts';
 import type { Caller } from '../context.ts';
 import { sentHeader } from '../message-attributes.ts';
@@ -101,8 +101,10 @@ export class Copies {
       'x-amz-sns-subscription-arn': arnOf(this.#topic, subscription),
       ...(raw && { 'x-amz-sns-rawdelivery': 'true' }),
     };
+    // Only a dead letter shows the attributes.
+    const hasAttributes = raw && subscription.attributes.RedrivePolicy !== undefined;
     return encodeProperties({
-      ...this.#properties(false, 0, { [requestHeader]: JSON.stringify(request) }),
+      ...this.#properties(hasAttributes, 0, { [requestHeader]: JSON.stringify(request) }),
       deliveryMode: 2,
     });
   }

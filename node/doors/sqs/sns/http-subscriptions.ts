@@ -11,7 +11,7 @@ import { BrokerError } from '../../../base/errors.ts';
 import { pushComponent } from '../../../bridges/pushes/definition.ts';
 import type { Principal } from '../../../broker/api.ts';
 import type { Attributes } from '../../../broker/notifications/subscription-terms.ts';
-import { outgoingQueue } from '../../../broker/notifications/topics.ts';
+import { outgoingQueue } from '../../../broker/topology/sns-topics.ts';
 import type { Caller } from '../context.ts';
 import { sha256 } from '../sending.ts';
 import type { SnsContext } from './context.ts';
@@ -27,8 +27,8 @@ export interface Address {
   readonly headers?: { readonly authorization: string };
 }
 
-/** For the push's own queue, which no permission opens. */
-const withAllRights = (by: Author): Author => ({ ...by, principal: { ...by.principal, uid: null } });
+/** For what a checked request does to queues that are not its user's, such as the push's own. */
+export const withAllRights = <By extends Author>(by: By): By => ({ ...by, principal: { ...by.principal, uid: null } });
 
 /** Throws unless the user may subscribe this address. */
 export function readAddress(principal: Principal, topic: Topic, protocol: string, endpoint: string): Address {
@@ -77,7 +77,7 @@ export async function definePush(
   const value = { topic: topic.name, ...address, attributes: JSON.stringify(attributes), pending: true };
   await context.pushes.put(by, push, value).catch((error) => {
     const isInvalid = error instanceof BrokerError && error.code === 'precondition-failed';
-    throw isInvalid ? invalidParameter(error.detail.replace(/^value\.url/, 'Endpoint')) : error;
+    throw isInvalid ? invalidParameter(error.detail.replace(/^value\.(url|topic)/, 'Endpoint')) : error;
   });
 }
 

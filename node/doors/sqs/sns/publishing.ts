@@ -70,7 +70,6 @@ async function copiesOf(
   const { admin, queues, turns } = context;
   const copies = new Copies(topic, message, caller, context.wall(), topic.isFifo ? context.nextSequence() : undefined);
   const filtered = new Map<string, Filtered>();
-  const served = new Set<number>();
   for (const subscription of subscriptions.values()) {
     if (subscription.isPending) continue;
     if (turns.isOver) await turns.next();
@@ -82,11 +81,12 @@ async function copiesOf(
     if (subscription.protocol !== 'sqs' && find() === undefined && isCurrent())
       await declareOwnQueue(context, caller, subscription);
     const queue = find();
-    if (queue === undefined) continue;
-    served.add(queue.uid);
-    copies.add(subscription, queues.describe(queue));
+    if (queue !== undefined) copies.add(subscription, queues.describe(queue));
   }
   if (hasOthers) {
+    const served = new Set(
+      Array.from(subscriptions.values(), ({ queue }) => admin.metadata.queue(topic.vhost, queue)?.uid),
+    );
     const route = admin.metadata.route(topic.vhost, topic.name, '', () => toHeaders(message.attributes));
     copies.addPlain((route?.shards ?? []).flatMap(({ queues }) => queues).filter((uid) => !served.has(uid)));
   }

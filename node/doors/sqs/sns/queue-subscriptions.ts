@@ -5,13 +5,13 @@
 import { randomUUID } from 'node:crypto';
 import type { BindingRecord } from '../../../../cluster/index.ts';
 import { type Attributes, isRaw } from '../../../broker/notifications/subscription-terms.ts';
-import { snsArgument } from '../../../broker/notifications/topics.ts';
 import { queueInArn } from '../../../broker/topology/redrive-policy.ts';
+import { notesIn, snsArgument } from '../../../broker/topology/sns-topics.ts';
 import type { Caller } from '../context.ts';
 import { isFifoQueue } from '../queues.ts';
 import type { SnsContext } from './context.ts';
 import { invalidParameter } from './protocol.ts';
-import { notesIn, type QueueSubscription, subscriptionId } from './subscriptions.ts';
+import { type QueueSubscription, subscriptionId } from './subscriptions.ts';
 import type { Topic, TopicName } from './topics.ts';
 
 /** Returns the name of the queue. Throws unless the caller may have the topic's messages put there. `field`: names the ARN in errors. */
@@ -36,7 +36,7 @@ export function queueFor(
 
 type Wanted = Pick<QueueSubscription, 'queue' | 'endpoint' | 'attributes' | 'revision'>;
 
-export async function bindQueue(
+async function bindQueue(
   context: SnsContext,
   caller: Caller,
   { vhost, name }: TopicName,
@@ -51,8 +51,29 @@ export async function bindQueue(
     routingKey: takesAll ? '' : subscriptionId(name, 'queue', queue),
     arguments: { [snsArgument]: JSON.stringify(notes) },
   };
-  await context.admin.as(caller, vhost, (client) => client.ask<void>((channel, reply) => channel.bind(binding, reply)));
+  await context.admin.as(caller, vhost, (client) =>
+    client.ask<void>((channel, reply) => channel.bind({ ...binding, isSubscription: true }, reply)),
+  );
   return binding;
+}
+
+/** Returns false if requests of the same moment have filled the topic. Of two for one queue, the first counts. */
+export async function subscribeQueue(
+  context: SnsContext,
+  caller: Caller,
+  topic: TopicName,
+  wanted: Omit<Wanted, 'revision'>,
+): Promise<boolean> {
+  const own = await bindQueue(context, caller, topic, { ...wanted, revision: 0 });
+  const isOwn = (binding: BindingRecord) => notesIn(binding) === notesIn(own);
+  const all = [...context.subscriptions.of(topic).subscriptions.values()];
+  const ofQueues = all.filter((one) => one.protocol === 'sqs');
+  const at = ofQueues.findIndex(({ queue }) => queue === wanted.queue);
+  // A change that builds on this binding removes it.
+  if (ofQueues[at]?.revision !== 0) return true;
+  const fits = at + all.length - ofQueues.length < context.options.subscriptionsMax;
+  if (!fits || !isOwn(ofQueues[at].binding)) await unbindQueue(context, caller, topic, wanted, isOwn);
+  return fits;
 }
 
 /** Returns false if another request has changed or ended the subscription meanwhile. */
@@ -75,7 +96,7 @@ export async function unbindQueue(
   { admin }: SnsContext,
   caller: Caller,
   { vhost, name }: TopicName,
-  { queue }: QueueSubscription,
+  { queue }: Pick<QueueSubscription, 'queue'>,
   isMeant: (binding: BindingRecord) => boolean = () => true,
 ): Promise<void> {
   const bindings = [...admin.metadata.bindingsTo(vhost, 'queue', queue)].filter(

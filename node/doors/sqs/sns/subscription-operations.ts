@@ -1,7 +1,6 @@
 // The operations of SNS on subscriptions. Stateless.
 
 import type { Author } from '../../../access/changes.ts';
-import { hasTag } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { termsOf } from '../../../bridges/pushes/definition.ts';
 import { type Attributes, checkAttributes, deadLetterArn } from '../../../broker/notifications/subscription-terms.ts';
@@ -20,9 +19,10 @@ import {
   findByToken,
   isOwner,
   readAddress,
+  withAllRights,
 } from './http-subscriptions.ts';
 import { invalidParameter } from './protocol.ts';
-import { bindQueue, queueFor, rebindQueue, unbindQueue } from './queue-subscriptions.ts';
+import { queueFor, rebindQueue, subscribeQueue, unbindQueue } from './queue-subscriptions.ts';
 import { arnOf, type Subscription, subscriptionId } from './subscriptions.ts';
 import { retryPolicyOf, visibleTopics } from './topic-operations.ts';
 import { accountIn, type Topic, type TopicName } from './topics.ts';
@@ -45,10 +45,11 @@ export const subscriptionOperations: SnsOperations = {
     const { subscriptions } = context.subscriptions.of(topic);
     if (!subscriptions.has(id)) {
       const { subscriptionsMax } = context.options;
-      if (subscriptions.size >= subscriptionsMax)
-        throw new SqsError('OverLimit', `A topic may have ${subscriptionsMax} subscriptions (sns.subscriptions.max).`);
-      if (address === null) await bindQueue(context, caller, topic, { queue: name, endpoint, attributes, revision: 0 });
-      else await definePush(context, caller, topic, address, attributes);
+      const full = () =>
+        new SqsError('OverLimit', `A topic may have ${subscriptionsMax} subscriptions (sns.subscriptions.max).`);
+      if (subscriptions.size >= subscriptionsMax) throw full();
+      if (address !== null) await definePush(context, caller, topic, address, attributes);
+      else if (!(await subscribeQueue(context, caller, topic, { queue: name, endpoint, attributes }))) throw full();
     }
     const one = get(context, topic, id);
     if (!hasAll({ ...usual, ...one.attributes }, attributes))
@@ -74,8 +75,10 @@ export const subscriptionOperations: SnsOperations = {
     await untilDone(async () => {
       const one = context.subscriptions.of(named).subscriptions.get(idIn(input));
       if (one === undefined) return true;
-      if (!hasTag(caller.principal, 'policymaker')) checkOwner(caller, one);
-      await (one.protocol === 'sqs' ? unbindQueue(context, caller, named, one) : deletePush(context, caller, one));
+      const ownsTopic = context.rights.of(caller.principal, named.vhost).has('configure', 'exchange', named.name);
+      if (!ownsTopic) checkOwner(caller, one);
+      const by = ownsTopic ? withAllRights(caller) : caller;
+      await (one.protocol === 'sqs' ? unbindQueue(context, by, named, one) : deletePush(context, caller, one));
       // A change may have bound the queue again. A new subscription of it stays.
       const left = context.subscriptions.of(named).subscriptions.get(one.id);
       return left?.protocol !== 'sqs' || left.revision === 0;

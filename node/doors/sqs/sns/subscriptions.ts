@@ -12,8 +12,8 @@ import { fieldsOf, type Unsealed } from '../../../bridges/sealed.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import type { Filter } from '../../../broker/notifications/filter-policy.ts';
 import { type Attributes, attributesIn, filterOf } from '../../../broker/notifications/subscription-terms.ts';
-import { snsArgument } from '../../../broker/notifications/topics.ts';
 import { parseJson } from '../../../broker/topology/redrive-policy.ts';
+import { notesIn } from '../../../broker/topology/sns-topics.ts';
 import type { PushStore } from '../../door.ts';
 import { sha256 } from '../sending.ts';
 import type { TopicName } from './topics.ts';
@@ -52,11 +52,6 @@ export const subscriptionId = (topic: string, kind: 'queue' | 'push', name: stri
   sha256(`${topic} ${kind} ${name}`).replace(/^(.{8})(.{4})(.{3})(.{3})(.{12}).*/, '$1-$2-4$3-8$4-$5');
 
 export const arnOf = (topic: TopicName, { id }: Pick<Subscription, 'id'>): string => `${topic.arn}:${id}`;
-
-export const notesIn = (binding: BindingRecord): string | null => {
-  const notes = binding.arguments[snsArgument];
-  return binding.destination.kind === 'queue' && typeof notes === 'string' ? notes : null;
-};
 
 export class Subscriptions {
   readonly #admin: Pick<Administration, 'metadata'>;

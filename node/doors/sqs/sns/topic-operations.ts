@@ -1,11 +1,9 @@
 // The operations of SNS on topics: create, list, change and delete them. Stateless.
 
-import { randomUUID } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
 import { pushDefaults } from '../../../bridges/pushes/definition.ts';
 import { type Attributes, objectIn } from '../../../broker/notifications/subscription-terms.ts';
-import { isTopicName, snsArgument } from '../../../broker/notifications/topics.ts';
 import { fieldOf } from '../../../broker/topology/redrive-policy.ts';
+import { isTopicName, snsArgument } from '../../../broker/topology/sns-topics.ts';
 import { exceededBound } from '../../http-kit/json-bounds.ts';
 import type { Caller } from '../context.ts';
 import { SqsError } from '../errors.ts';
@@ -40,7 +38,9 @@ export const topicOperations: SnsOperations = {
     const tags = withTags({}, input);
     checkAttributes(name, { ...context.topics.find(named)?.notes.attributes, ...attributes });
     if (context.admin.metadata.exchange(vhost, name) === undefined) {
-      const table = { [snsArgument]: JSON.stringify({ id: randomUUID(), attributes, tags }) };
+      // Another door may have deleted an earlier topic of this name.
+      await clearChanges(context, caller, named);
+      const table = { [snsArgument]: JSON.stringify({ attributes, tags }) };
       const exchange = {
         name,
         type: 'direct',
@@ -58,7 +58,7 @@ export const topicOperations: SnsOperations = {
       throw invalidParameter(`Topic Name: '${name}' is an exchange that SNS has not made. Choose another name`);
     if (!hasAll({ ...usual, ...notes.attributes }, attributes))
       throw invalidParameter('Attributes Reason: Topic already exists with different attributes');
-    if (input.Tags !== undefined && !isDeepStrictEqual(notes.tags, tags))
+    if (Object.entries(tags).some(([key, value]) => notes.tags[key] !== value))
       throw invalidParameter('Tags Reason: Topic already exists with different tags');
     return { TopicArn: named.arn };
   },
@@ -72,9 +72,8 @@ export const topicOperations: SnsOperations = {
         client.ask<void>((channel, reply) => channel.deleteExchange(name, false, reply)),
       );
     const left = [...context.subscriptions.of(named).subscriptions.values()];
-    const hasNotes = admin.metadata.parameters.parameter(vhost, topicComponent, name) !== undefined;
     await Promise.all([
-      hasNotes && isFound(admin.change(caller, { kind: 'clearParameter', vhost, component: topicComponent, name })),
+      clearChanges(context, caller, named),
       ...left.map((one) => one.protocol !== 'sqs' && deletePush(context, caller, one)),
     ]);
     return {};
@@ -233,4 +232,10 @@ async function change(
     );
   });
   return {};
+}
+
+async function clearChanges({ admin }: SnsContext, caller: Caller, { vhost, name }: TopicName): Promise<void> {
+  const expects = admin.metadata.parameters.parameter(vhost, topicComponent, name)?.value;
+  if (expects !== undefined)
+    await isFound(admin.change(caller, { kind: 'clearParameter', vhost, component: topicComponent, name, expects }));
 }

@@ -7,8 +7,8 @@ import type { ExchangeRecord } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import { type Attributes, attributesIn } from '../../../broker/notifications/subscription-terms.ts';
-import { isTopic, snsArgument } from '../../../broker/notifications/topics.ts';
-import { fieldOf, parseJson } from '../../../broker/topology/redrive-policy.ts';
+import { parseJson } from '../../../broker/topology/redrive-policy.ts';
+import { isTopic, snsArgument } from '../../../broker/topology/sns-topics.ts';
 import type { Queues } from '../queues.ts';
 import { invalidParameter } from './protocol.ts';
 
@@ -22,8 +22,6 @@ export interface TopicName {
 }
 
 export type TopicNotes = {
-  /** Tells the topic from an earlier one of its name, which may have left its parameter. */
-  readonly id: string;
   readonly attributes: Attributes;
   readonly tags: Attributes;
 };
@@ -81,21 +79,11 @@ export class Topics {
   }
 
   #notesOf({ vhost, name, arguments: declared }: ExchangeRecord): TopicNotes {
-    const first = this.#read(declared, () => parseJson(declared[snsArgument]));
     const changed = this.#admin.metadata.parameters.parameter(vhost, topicComponent, name);
-    return changed !== undefined && fieldOf(changed.value, 'id') === first.id
-      ? this.#read(changed, () => changed.value)
-      : first;
-  }
-
-  #read(source: object, value: () => unknown): TopicNotes {
+    const source = changed ?? declared;
     if (!this.#notes.has(source)) {
-      const { id, attributes, tags } = Object(value());
-      this.#notes.set(source, {
-        id: typeof id === 'string' ? id : '',
-        attributes: attributesIn(attributes),
-        tags: attributesIn(tags),
-      });
+      const { attributes, tags } = Object(changed?.value ?? parseJson(declared[snsArgument]));
+      this.#notes.set(source, { attributes: attributesIn(attributes), tags: attributesIn(tags) });
     }
     return this.#notes.get(source)!;
   }

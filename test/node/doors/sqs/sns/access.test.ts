@@ -101,7 +101,7 @@ it('gives an address messages once it has its token confirmed, and keeps both fr
   ]);
   const change = { SubscriptionArn, AttributeName: 'FilterPolicy', AttributeValue: '{"a":[1]}' };
   expect((await as('rival', 'SetSubscriptionAttributes', change)).status).toBe(403);
-  expect((await as('all', 'Unsubscribe', { SubscriptionArn })).status).toBe(403);
+  expect((await as('rival', 'Unsubscribe', { SubscriptionArn })).status).toBe(403);
   expect((await fetch(`${world.urls[0]}/?Action=Unsubscribe&SubscriptionArn=${SubscriptionArn}`)).status).toBe(403);
   await as('hooks', 'Unsubscribe', { SubscriptionArn });
   expect([queuesOf('t-hook'), await pushOf('t-hook')]).toEqual([[], undefined]);

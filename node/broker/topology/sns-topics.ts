@@ -1,6 +1,6 @@
 // Which exchanges are topics of Amazon SNS, and the queue in which the messages for an HTTP address wait. PURE.
 
-import type { ExchangeRecord } from '../../../cluster/index.ts';
+import type { BindingRecord, ExchangeRecord } from '../../../cluster/index.ts';
 import type { QueueDeclaration } from '../api.ts';
 
 /** The argument of a topic's exchange, and of a subscription's binding, with what only SNS uses, as JSON. */
@@ -12,6 +12,12 @@ export const isTopicName = (name: string): boolean => name.length <= 255 && /^[\
 
 export const isTopic = (exchange: ExchangeRecord | undefined): exchange is ExchangeRecord =>
   exchange?.type === 'direct' && typeof exchange.arguments[snsArgument] === 'string' && isTopicName(exchange.name);
+
+/** Returns the JSON of a binding to a topic. Null: it is no subscription. */
+export const notesIn = (binding: BindingRecord): string | null => {
+  const notes = binding.arguments[snsArgument];
+  return binding.destination.kind === 'queue' && typeof notes === 'string' ? notes : null;
+};
 
 /** A classic queue has no delivery limit of its own. */
 export const outgoingQueue = (name: string): QueueDeclaration => ({
