@@ -33,11 +33,12 @@ export async function callSns(
   input: object,
   key: AccessKeyPair = { id: 'any', secret: 'any' },
   now = Date.now(),
+  headers: object = {},
 ): Promise<SnsAnswer> {
   const body = new URLSearchParams(snsFields({ Action, ...input }));
   const response = await fetch(url, {
     method: 'POST',
-    headers: signRequest(key, new URL(url).host, `${body}`, now, 'sns'),
+    headers: { ...headers, ...signRequest(key, new URL(url).host, `${body}`, now, 'sns') },
     body,
   });
   const xml = await response.text();

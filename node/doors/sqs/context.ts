@@ -23,6 +23,8 @@ export interface Caller {
   readonly signal: AbortSignal;
   /** The answer is XML, which has no control characters. */
   readonly isXml: boolean;
+  /** For SNS: the request's `X-Amzn-Trace-Id`. */
+  readonly trace?: string | undefined;
 }
 
 export interface SqsContext {

@@ -22,6 +22,9 @@ const empty = Buffer.alloc(0);
 /** How long an address is asked to confirm. */
 const confirmationMilliseconds = 3_600_000;
 
+/** Parsers insist on these fields. Validators refuse them, and no certificate can be at that host (RFC 2606). */
+const unsigned = { SignatureVersion: '1', Signature: 'unsigned', SigningCertURL: 'https://unsigned.invalid/' };
+
 const requestHeaders = (type: string, id: string, topic: TopicName, contentType = readTerms({}).contentType) => ({
   'content-type': contentType,
   'x-amz-sns-message-type': type,
@@ -36,6 +39,7 @@ export function confirmationCopy(topic: TopicName, origin: string, Token: string
     Message: `You have chosen to subscribe to the topic ${topic.arn}.\nTo confirm the subscription, visit the SubscribeURL included in this message.`,
     SubscribeURL: `${origin}/?Action=ConfirmSubscription&TopicArn=${topic.arn}&Token=${Token}`,
     Timestamp: new Date(now).toISOString(),
+    ...unsigned,
   };
   const headers = { [requestHeader]: JSON.stringify(requestHeaders(Type, MessageId, topic)) };
   const properties = encodeProperties({ headers, deliveryMode: 2, expiration: `${confirmationMilliseconds}` });
@@ -111,7 +115,13 @@ export class Copies {
 
   #properties(hasAttributes: boolean, delaySeconds = 0, more: Arguments = {}) {
     const { attributes, group, repeatId } = this.#message;
-    const own = ownHeaders({ attributes: hasAttributes ? attributes : {}, trace: null, delaySeconds, group, repeatId });
+    const own = ownHeaders({
+      attributes: hasAttributes ? attributes : {},
+      trace: this.#caller.trace ?? null,
+      delaySeconds,
+      group,
+      repeatId,
+    });
     const headers = { ...own, ...more, [sentHeader]: this.#now, [senderHeader]: this.#caller.principal.user };
     return { messageId: this.receipt.MessageId, headers };
   }
@@ -136,6 +146,7 @@ export class Copies {
       Subject: subject ?? undefined,
       Message,
       Timestamp: new Date(this.#now).toISOString(),
+      ...unsigned,
       MessageAttributes: entries.length === 0 ? undefined : Object.fromEntries(entries),
     });
   }

@@ -39,8 +39,10 @@ export function readNotification(topic: Topic, input: Input): Notification {
 }
 
 function readAttributes(given: Input): MessageAttributes {
+  // These are settings for SMS and mobile subscriptions.
+  const own = Object.entries(given).filter(([name]) => !/^AWS\.(SNS|MM)\./.test(name));
   try {
-    return Object.fromEntries(Object.entries(given).map(([name, value]) => [name, readAttribute(name, value)]));
+    return Object.fromEntries(own.map(([name, value]) => [name, readAttribute(name, value)]));
   } catch (error) {
     throw error instanceof SqsError ? new SqsError('InvalidAttributeValue', error.message) : error;
   }

@@ -55,7 +55,8 @@ export class SnsService {
     const topic = isList ? { vhost: caller.vhost, name: '', arn: '' } : this.#topicOf(operation, caller, input);
     try {
       if (!isList) this.#checkRight(operation, caller, topic);
-      const output = await snsOperations[operation]!(this.#context, caller, input, topic);
+      const trace = /^[ -~]{1,256}$/.exec(request.header('x-amzn-trace-id') ?? '')?.[0];
+      const output = await snsOperations[operation]!(this.#context, { ...caller, trace }, input, topic);
       // An operation may have found its work done by another request, whose result not every node knows yet.
       if (!Object.hasOwn(publishOperations, operation)) await admin.whenVisible();
       return writeSnsAnswer(operation, output, requestId);

@@ -1,6 +1,7 @@
 // What the queues of a topic get.
 
 import { expect, it } from 'vitest';
+import { callSns } from '../../../../support/sns-client.ts';
 import {
   api,
   bodies,
@@ -149,4 +150,16 @@ it('ends a subscription with its queue, and refuses one without a queue', async 
   expect((await world.sns('Unsubscribe', { SubscriptionArn })).code).toBeNull();
   const refused = await world.sns('Subscribe', { TopicArn, Protocol: 'sqs', Endpoint: queueArn('deleted') });
   expect(refused.one('Message')).toContain("there is no queue 'deleted'");
+});
+
+it('passes on the trace, has the fields of a signature, and leaves out settings for SMS', async () => {
+  const TopicArn = await topic('traced');
+  await subscribe(TopicArn, 'traced');
+  const input = { TopicArn, Message: 'm', MessageAttributes: { 'AWS.SNS.SMS.SenderID': text('shop') } };
+  await callSns(world.urls[0]!, 'Publish', input, undefined, 0, { 'x-amzn-trace-id': 'Root=1-2' });
+  const [{ Body, Attributes }] = await drain('traced');
+  expect(Attributes.AWSTraceHeader).toBe('Root=1-2');
+  expect(Object.keys(JSON.parse(Body)).join(' ')).toBe(
+    'Type MessageId TopicArn Message Timestamp SignatureVersion Signature SigningCertURL UnsubscribeURL',
+  );
 });
