@@ -13,7 +13,7 @@ import type { OutgoingMessage } from '../message/outgoing.ts';
 import type { BrokerApi, Principal } from './api.ts';
 import { RequestClient } from './client.ts';
 import type { FanOutRequest } from './publish/api.ts';
-import { alarmed, notStored } from './unavailable.ts';
+import { alarmed, metadataUnavailable, notStored } from './unavailable.ts';
 
 export interface SharedClientOptions {
   /** Longest wait of a publish for earlier ones to be stored, before it is sent. */
@@ -22,18 +22,21 @@ export interface SharedClientOptions {
 
 /** A client without requests closes after this time. */
 const idleMilliseconds = 10_000;
+const freshLookMilliseconds = 20;
 
 export class SharedClients {
   readonly #broker: BrokerApi;
-  readonly #cluster: Pick<Cluster, 'alarm' | 'metadata'>;
+  readonly #cluster: Pick<Cluster, 'alarm' | 'isFresh' | 'metadata'>;
   readonly #clock: Clock;
   readonly #options: SharedClientOptions;
   readonly #clients = new Map<string, SharedClient>();
   #isSweeping = false;
+  /** One timer for all requests in `whenFresh`. */
+  #nextLook: Promise<void> | null = null;
 
   constructor(
     broker: BrokerApi,
-    cluster: Pick<Cluster, 'alarm' | 'metadata'>,
+    cluster: Pick<Cluster, 'alarm' | 'isFresh' | 'metadata'>,
     clock: Clock,
     options: SharedClientOptions,
   ) {
@@ -70,6 +73,20 @@ export class SharedClients {
         client.ask<void>((channel, reply) => channel.fanOut(request, reply)),
       ),
     );
+  }
+
+  /** Resolves once this node may rely on its metadata. Waits as long as a publish would. */
+  async whenFresh(): Promise<void> {
+    const until = this.#clock.now() + this.#options.waitMilliseconds;
+    while (!this.#cluster.isFresh) {
+      if (this.#clock.now() >= until) throw metadataUnavailable();
+      await (this.#nextLook ??= new Promise((resolve) =>
+        this.#clock.after(freshLookMilliseconds, () => {
+          this.#nextLook = null;
+          resolve();
+        }),
+      ));
+    }
   }
 
   /** Runs requests that concern one queue. */

@@ -8,7 +8,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { Entrance } from '../../access/entrance.ts';
 import type { Outcome, Principal } from '../../broker/api.ts';
-import { metadataUnavailable } from '../../broker/unavailable.ts';
 import type { RequestNode } from '../door.ts';
 import { clientAddress } from '../http-kit/client-address.ts';
 import { SqsError } from './errors.ts';
@@ -30,7 +29,7 @@ export interface Claim {
 }
 
 export class Senders {
-  readonly #node: Pick<RequestNode, 'admin' | 'broker'>;
+  readonly #node: Pick<RequestNode, 'admin' | 'broker' | 'clients'>;
   readonly #entrance: Entrance;
   readonly #keys: SigningKeys;
   readonly #wall: () => number;
@@ -50,13 +49,13 @@ export class Senders {
     const signature = readSignature(head);
     const remoteAddress = clientAddress(request);
     const region = signature?.region ?? usualRegion;
+    // Old metadata may lack a new key, or still have a deleted one.
+    if (signature !== null && !this.#node.admin.isFresh) await this.#node.clients.whenFresh();
     const user = signature === null ? undefined : this.#node.admin.metadata.access.userByAccessKey(signature.keyId);
     if (signature === null || user === undefined) {
       const isLocal = isLocalProgram(request, signature?.isInQuery === true);
       const principal = isLocal ? await this.#guest(remoteAddress) : null;
       if (principal !== null) return { principal, region, remoteAddress, signed: null };
-      // The key may be newer than this node's copy of the users.
-      if (signature !== null && !this.#node.admin.isFresh) throw metadataUnavailable();
       throw await this.#refused(signature?.keyId ?? '', remoteAddress, unknownSender(signature));
     }
     const principal = { user: user.name, uid: user.uid, tags: user.tags };

@@ -8,7 +8,6 @@ import { isInForce, notYetInForce } from '../../../../cluster/index.ts';
 import type { Entrance } from '../../../access/entrance.ts';
 import { accessOf } from '../../../access/operations.ts';
 import { BrokerError } from '../../../base/errors.ts';
-import { metadataUnavailable } from '../../../broker/unavailable.ts';
 import type { ManagedNode } from '../../door.ts';
 import type { Caller, SqsContext } from '../context.ts';
 import { SqsError } from '../errors.ts';
@@ -50,7 +49,8 @@ export class SnsService {
       throw new SqsError('UnknownOperationException', `The operation ${operation} is not known or not available here.`);
     if (!isInForce('notifications', admin.metadata.machineVersion))
       throw new BrokerError('unavailable', notYetInForce('notifications', 'Amazon SNS', admin.metadata));
-    if (!admin.isFresh) await this.#whenFresh(caller);
+    // The body may have taken long, and old metadata may lack a subscription.
+    if (!admin.isFresh) await this.#context.clients.whenFresh();
     const isList = operation === 'ListTopics' || operation === 'ListSubscriptions';
     const topic = isList ? { vhost: caller.vhost, name: '', arn: '' } : this.#topicOf(operation, caller, input);
     try {
@@ -68,12 +68,12 @@ export class SnsService {
 
   /** Answers the visit of a `SubscribeURL`. Without the token nobody learns whether the topic exists. */
   async confirm(request: RawRequest, remoteAddress: string, requestId: string): Promise<Answer> {
-    const { admin, topics } = this.#context;
+    const { admin, clients, topics } = this.#context;
     const { input } = readSnsCall(request, this.#valueBytesMax);
     const [topic, token] = [topics.nameInArn('TopicArn', textIn(input, 'TopicArn')), textIn(input, 'Token')];
+    await clients.whenFresh();
     const opened = findByToken(this.#context, topic, token)?.opened ?? null;
     if (opened === null) {
-      if (!admin.isFresh) throw metadataUnavailable();
       await this.#entrance.failed('', remoteAddress, 'Amazon SNS: no subscription has this token');
       throw invalidParameter('Token');
     }
@@ -81,15 +81,6 @@ export class SnsService {
     const output = await confirm(this.#context, { principal, remoteAddress }, topic, token);
     await admin.whenVisible();
     return writeSnsAnswer('ConfirmSubscription', output, requestId);
-  }
-
-  /** An old copy of the metadata may lack a subscription. The broker holds any call until the copy is fresh. */
-  async #whenFresh({ principal, vhost }: Caller): Promise<void> {
-    const { admin, clients } = this.#context;
-    const any = admin.metadata.vhostExists(vhost) ? vhost : [...admin.metadata.vhosts()][0]!;
-    await clients.use({ ...principal, uid: null }, any, '', (client) =>
-      client.ask<void>((channel, reply) => channel.checkExchange('amq.direct', reply)),
-    );
   }
 
   #topicOf(operation: string, { vhost, region }: Caller, input: Input): TopicName {

@@ -1,26 +1,36 @@
 // A node without a majority cannot tell who a sender is. SDKs try again after 503, and never after 403.
 
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { isInForce } from '../../../../cluster/index.ts';
 import type { Reply } from '../../../../node/broker/api.ts';
 import { metadataUnavailable } from '../../../../node/broker/unavailable.ts';
 import { Senders } from '../../../../node/doors/sqs/senders.ts';
-import { signRequest } from '../../../support/sign-request.ts';
+import { HttpWorld } from '../../../support/http-world.ts';
 
-it.each([
-  ['127.0.0.1', { principal: { user: 'guest' } }],
-  ['192.0.2.1', { status: 403 }],
-])('judges an unknown key from %s only once the metadata is fresh', async (remoteAddress, later) => {
-  const admin = { isFresh: false, metadata: { access: { version: 1, userByAccessKey: () => undefined } } };
+it('judges no key by old metadata', async () => {
+  const world = await HttpWorld.start(1, 5, {}, 50);
+  onTestFinished(() => world.close());
+  const { cluster } = world.cluster.node(1);
+  await vi.waitUntil(() => isInForce('tenants', cluster.metadata.machineVersion));
+  const keys = [await world.addSqsUser('ann', []), { id: 'unknown', secret: 'any' }];
+  const errors = () =>
+    Promise.all(keys.map(async (key) => (await world.sqs('ListQueues', {}, 1, key)).__type?.split('#')[1]));
+  const isFresh = vi.spyOn(cluster, 'isFresh', 'get').mockReturnValue(false);
+  expect(await errors()).toEqual(['ServiceUnavailable', 'ServiceUnavailable']);
+  isFresh.mockRestore();
+  expect(await errors()).toEqual([undefined, undefined]);
+});
+
+it('does not take a login without an answer for the end of the guest', async () => {
+  let logins = 0;
   const login = (user: string, _password: string, _address: string, reply: Reply<object>) =>
-    reply(admin.isFresh ? { ok: true, value: { user } } : { ok: false, error: metadataUnavailable() });
-  const senders = new Senders({ admin, broker: { login }, entrance: { failed: async () => {} } } as never);
-  const headers: Record<string, string> = {
-    host: 'localhost',
-    ...signRequest({ id: 'a', secret: 'b' }, 'localhost', '', 0),
-  };
-  const head = { method: 'POST', url: '/', header: (name: string) => headers[name], body: Buffer.alloc(0) };
-  const claim = () => senders.claim(head, { headers, socket: { remoteAddress } } as never).catch((error) => error);
-  expect(await claim()).toMatchObject({ code: 'unavailable' });
-  admin.isFresh = true;
-  expect(await claim()).toMatchObject(later);
+    reply(logins++ > 0 ? { ok: true, value: { user } } : { ok: false, error: metadataUnavailable() });
+  const senders = new Senders({
+    admin: { isFresh: true, metadata: { access: { version: 1 } } },
+    broker: { login },
+  } as never);
+  const head = { method: 'POST', url: '/', header: () => undefined, body: Buffer.alloc(0) };
+  const request = { headers: { host: 'localhost', 'x-amz-target': 'any' }, socket: { remoteAddress: '127.0.0.1' } };
+  await expect(senders.claim(head, request as never)).rejects.toMatchObject({ code: 'unavailable' });
+  expect(await senders.claim(head, request as never)).toMatchObject({ principal: { user: 'guest' } });
 });
