@@ -124,7 +124,7 @@ type PushName = Readonly<Record<'vhost' | 'component' | 'name', string>>;
 /** What other doors may do with the HTTP door's `BridgeStore`. */
 export interface PushStore {
   open(parameter: ParameterRecord): Unsealed<object> | null;
-  put(by: Author, push: PushName, value: unknown): Promise<void>;
+  put(by: Author, push: PushName, value: unknown, yields: boolean): Promise<void>;
   amend(by: Author, push: PushName, changes: object): Promise<void>;
 }
 

@@ -104,7 +104,9 @@ export class Tenants {
 
   /** Returns why a new queue must be refused, or null. */
   obstacleTo(command: DeclareQueue, vhost: Vhost): Refusal | null {
-    const queuesMax = isOwnQueue(command.name) ? -1 : (vhost.record.limits['max-queues'] ?? -1);
+    // A topic of SNS takes no publish without the queues of its pushes. No node declares one before `since.notifications`.
+    const isNeeded = isOwnQueue(command.name) || /^amq\.sns\.[0-9a-f]{16}\./.test(command.name);
+    const queuesMax = isNeeded ? -1 : (vhost.record.limits['max-queues'] ?? -1);
     if (queuesMax >= 0 && vhost.queues.size >= queuesMax && this.#topology.queuesIn(vhost) >= queuesMax)
       return Refusal.queueLimit;
     return this.policies.isStale(vhost, command.policies) ? Refusal.stalePolicies : null;

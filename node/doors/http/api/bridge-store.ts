@@ -176,17 +176,19 @@ export class BridgeStore {
     return this.#kinds[bridge.component]!.misfit(bridge.vhost, this.#complete(bridge, definition), principal);
   }
 
-  /** Defines a bridge as a request asks for it. */
-  async put(by: Author, bridge: BridgeName, value: unknown): Promise<void> {
+  /** Defines a bridge as a request asks for it. `yields`: a definition of the same moment stays. */
+  async put(by: Author, bridge: BridgeName, value: unknown, yields = false): Promise<void> {
     const definition = this.read(by.principal, bridge, value, 'value');
     if (this.find(bridge) === undefined) this.checkCount(this.all().length + 1);
     const misfit = this.misfit(bridge, definition);
     if (misfit !== null) throw badRequest(`value.${misfit}`);
-    await this.store(by, bridge, definition);
+    await this.store(by, bridge, definition, yields);
   }
 
-  /** Stores what `read` has returned. */
-  async store(by: Author, bridge: BridgeName, definition: BridgeDefinition): Promise<void> {
+  /** Stores what `read` has returned. It never replaces a definition that it has not seen, whose own queue may have messages. */
+  async store(by: Author, bridge: BridgeName, definition: BridgeDefinition, yields = false): Promise<void> {
+    const find = () => this.#admin.metadata.parameters.parameter(bridge.vhost, bridge.component, bridge.name);
+    const present = find();
     const user = this.#admin.metadata.access.user(definition.user);
     if (user === undefined) throw badRequest(`there is no user '${definition.user}'`);
     const complete = this.#complete(bridge, definition);
@@ -194,13 +196,27 @@ export class BridgeStore {
       definition: (await this.#kinds[bridge.component]!.locate?.(complete)) ?? complete,
       userUid: user.uid,
     };
-    if (!isDeepStrictEqual(this.open(this.find(bridge)), wanted)) await this.#write(by, bridge, wanted, 'define');
+    if (isDeepStrictEqual(this.open(this.find(bridge)), wanted)) return;
+    try {
+      await this.#write(by, bridge, wanted, 'define', present);
+    } catch (error) {
+      if (!(error instanceof BrokerError && error.code === 'not-found' && find() !== present)) throw error;
+      if (yields) return;
+      this.checkChange(by.principal, bridge);
+      await this.store(by, bridge, definition);
+    }
   }
 
   /** Changes checked fields of a bridge that this node can open. Rejects with `not-found` if it has changed meanwhile. */
   async amend(by: Author, bridge: BridgeName, changes: object): Promise<void> {
     const stored = this.open(this.find(bridge))!;
-    await this.#write(by, bridge, { ...stored, definition: { ...stored.definition, ...changes } }, 'change');
+    await this.#write(
+      by,
+      bridge,
+      { ...stored, definition: { ...stored.definition, ...changes } },
+      'change',
+      this.find(bridge),
+    );
   }
 
   /** Keeps the user and the secrets, and undoes no change or deletion of the same moment. */
@@ -216,7 +232,7 @@ export class BridgeStore {
     if (verb === (paused ? 'pause' : 'resume')) return;
     const definition = { pause: { ...rest, paused: true }, resume: rest, restart: stored.definition }[verb];
     try {
-      await this.#write(by, bridge, { ...stored, definition }, verb);
+      await this.#write(by, bridge, { ...stored, definition }, verb, present);
     } catch (error) {
       const isChanged = (this.find(bridge) ?? present) !== present;
       if (!(error instanceof BrokerError && error.code === 'not-found' && isChanged)) throw error;
@@ -230,11 +246,18 @@ export class BridgeStore {
   }
 
   /** Each write restarts the bridge. */
-  async #write(by: Author, bridge: BridgeName, wanted: Opened, verb: Control | 'define' | 'change'): Promise<void> {
+  async #write(
+    by: Author,
+    bridge: BridgeName,
+    wanted: Opened,
+    verb: Control | 'define' | 'change',
+    present: ParameterRecord | undefined,
+  ): Promise<void> {
     const { vhost, component, name } = bridge;
     const kind = this.#kinds[component]!;
     const command = seal(this.#rules.sealer, { vhost, component, name }, wanted, kind.sealedFields);
-    await this.#admin.change(by, verb === 'define' ? command : { ...command, expects: this.find(bridge)!.value });
+    const isUnconditional = verb === 'define' && !isInForce('notifications', this.#admin.metadata.machineVersion);
+    await this.#admin.change(by, isUnconditional ? command : { ...command, expects: present?.value ?? null });
     const details = kind.details(wanted.definition);
     this.#admin.changes.note(by, { event: `${verb}${kind.title}`, vhost, object: name, result: 'ok', details });
   }

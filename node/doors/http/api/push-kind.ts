@@ -79,7 +79,7 @@ function topicMisfit(
 ): string | null {
   const lack = topicLack(metadata, vhost, termsOf(definition), user);
   if (lack !== null) return `topic: ${lack.reason}; ${lack.hint}`;
-  // Without this queue the topic would refuse publishes.
+  // Once the push is stored, its queue is made even beyond the limit.
   const queuesMax = metadata.vhost(vhost)?.limits['max-queues'] ?? -1;
   if (queuesMax < 0 || metadata.queue(vhost, definition.queue) !== undefined) return null;
   const queues = [...metadata.queues()].filter((queue) => queue.vhost === vhost && !isOwnQueue(queue.name));

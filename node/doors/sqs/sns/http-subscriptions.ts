@@ -75,7 +75,7 @@ export async function definePush(
   if (context.admin.metadata.parameters.parameter(topic.vhost, pushComponent, name) !== undefined)
     throw invalidParameter(`Endpoint: its push would be '${name}', which is another one now. Delete that first`);
   const value = { topic: topic.name, ...address, attributes: JSON.stringify(attributes), pending: true };
-  await context.pushes.put(by, push, value).catch((error) => {
+  await context.pushes.put(by, push, value, true).catch((error) => {
     const isInvalid = error instanceof BrokerError && error.code === 'precondition-failed';
     throw isInvalid ? invalidParameter(error.detail.replace(/^value\.(url|topic)/, 'Endpoint')) : error;
   });

@@ -2,6 +2,7 @@
 
 import { BrokerError } from '../../../base/errors.ts';
 import { Filtered } from '../../../broker/notifications/filter-policy.ts';
+import type { Copy } from '../../../broker/publish/api.ts';
 import { limitsOf, roomIn } from '../../../broker/publish/room.ts';
 import { eachOf, readBatch } from '../batches.ts';
 import type { Caller } from '../context.ts';
@@ -52,9 +53,15 @@ async function prepare(
   const audience = context.subscriptions.of(topic);
   const copies: Copies[] = [];
   for (const message of messages) copies.push(await copiesOf(context, caller, topic, audience, message));
-  await checkRoom(context, copies);
+  const leftOut = await checkRoom(context, copies);
+  const withRoom = (copy: Copy) => ({ ...copy, queues: copy.queues.filter((uid) => !leftOut.has(uid)) });
   return copies.map(({ all, receipt }, i) => async () => {
-    const request = { exchange: topic.name, bytes: messages[i]!.bytes, isOrdered: topic.isFifo, copies: all };
+    const request = {
+      exchange: topic.name,
+      bytes: messages[i]!.bytes,
+      isOrdered: topic.isFifo,
+      copies: leftOut.size === 0 ? all : all.map(withRoom),
+    };
     await context.clients.fanOut(caller.principal, topic.vhost, request, context.options.windowBytes);
     return receipt;
   });
@@ -93,8 +100,9 @@ async function copiesOf(
   return copies;
 }
 
-/** Rejects if a queue that refuses publishes at its limit has no room for a copy. */
-async function checkRoom({ admin }: SnsContext, copies: readonly Copies[]): Promise<void> {
+/** Rejects if a queue that refuses publishes at its limit has no room for a copy. Returns such queues that are exclusive, since no operator could unbind them. */
+async function checkRoom({ admin }: SnsContext, copies: readonly Copies[]): Promise<ReadonlySet<number>> {
+  const leftOut = new Set<number>();
   const looks = new Map<number, Promise<void>>();
   for (const { queues, head, tail } of copies.flatMap(({ all }) => all))
     for (const uid of queues) {
@@ -102,10 +110,12 @@ async function checkRoom({ admin }: SnsContext, copies: readonly Copies[]): Prom
       if (limits === null) continue;
       const look = admin.latestQueueStatus(limits.queue).then((status) => {
         const room = status && roomIn(limits, status);
-        if (room !== undefined && (room.messages < 1 || room.bytes < head.length + tail.length))
-          throw new BrokerError('resource-error', `nothing was published: queue '${limits.queue.name}' is full`);
+        if (room === undefined || (room.messages >= 1 && room.bytes >= head.length + tail.length)) return;
+        if (limits.queue.exclusive !== null) leftOut.add(uid);
+        else throw new BrokerError('resource-error', `nothing was published: queue '${limits.queue.name}' is full`);
       });
       looks.set(uid, look);
     }
   await Promise.all(looks.values());
+  return leftOut;
 }

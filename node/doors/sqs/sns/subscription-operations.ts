@@ -1,5 +1,6 @@
 // The operations of SNS on subscriptions. Stateless.
 
+import { isDeepStrictEqual } from 'node:util';
 import type { Author } from '../../../access/changes.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { termsOf } from '../../../bridges/pushes/definition.ts';
@@ -52,6 +53,9 @@ export const subscriptionOperations: SnsOperations = {
       else if (!(await subscribeQueue(context, caller, topic, { queue: name, endpoint, attributes }))) throw full();
     }
     const one = get(context, topic, id);
+    // A deletion of the topic at the same moment has not seen the push.
+    if (one.protocol !== 'sqs' && context.topics.find(named) === null) await deletePush(context, caller, one);
+    context.topics.get(named);
     if (!hasAll({ ...usual, ...one.attributes }, attributes))
       throw invalidParameter('Attributes Reason: Subscription already exists with different attributes');
     if (one.protocol !== 'sqs') {
@@ -91,6 +95,7 @@ export const subscriptionOperations: SnsOperations = {
       const one = get(context, named, idIn(input));
       checkOwner(caller, one);
       const attributes = changed(context, caller, context.topics.get(named), one.attributes, givenAttribute(input));
+      if (isDeepStrictEqual(attributes, one.attributes)) return true;
       return one.protocol === 'sqs'
         ? rebindQueue(context, caller, named, one, attributes)
         : changePush(context, caller, one, { attributes: JSON.stringify(attributes) });

@@ -1,5 +1,6 @@
 // The operations of SNS on topics: create, list, change and delete them. Stateless.
 
+import { isDeepStrictEqual } from 'node:util';
 import { pushDefaults } from '../../../bridges/pushes/definition.ts';
 import { type Attributes, objectIn } from '../../../broker/notifications/subscription-terms.ts';
 import { fieldOf } from '../../../broker/topology/redrive-policy.ts';
@@ -223,9 +224,10 @@ async function change(
   changesOf: (topic: Topic) => Partial<TopicNotes>,
 ): Promise<Output> {
   const { vhost, name } = named;
-  await untilDone(() => {
+  await untilDone(async () => {
     const topic = topics.get(named);
     const value = { ...topic.notes, ...changesOf(topic) };
+    if (isDeepStrictEqual(value, topic.notes)) return true;
     const expects = admin.metadata.parameters.parameter(vhost, topicComponent, name)?.value ?? null;
     return isFound(
       admin.change(caller, { kind: 'setParameter', vhost, component: topicComponent, name, value, expects }),

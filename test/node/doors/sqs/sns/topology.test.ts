@@ -1,6 +1,7 @@
 // Topics and subscriptions under requests that repeat or race, imports, and other doors.
 
 import { expect, it } from 'vitest';
+import { RequestClient } from '../../../../../node/broker/client.ts';
 import { snsOptions } from '../../../../support/http-world.ts';
 import { api, bodies, metadata, publish, queueArn, raw, subscribe, topic, useWorld, world } from './world.ts';
 
@@ -74,4 +75,80 @@ it('refuses an address whose queue the virtual host has no room for', async () =
   await api('DELETE', 'vhost-limits/%2F/max-queues');
   expect((await world.sns('ListSubscriptionsByTopic', { TopicArn })).all('Endpoint')).toEqual([]);
   expect(refused.one('Message')).toContain('max-queues');
+});
+
+const hook = (TopicArn: string, Attributes = {}) => ({
+  TopicArn,
+  Protocol: 'http',
+  Endpoint: 'http://a.test/',
+  Attributes,
+});
+const hooksUser = (name: string) =>
+  world.addSqsUser(name, [{ vhost: '/', configure: '', write: '', read: '.*' }], ['policymaker']);
+
+it('lets no request replace a subscription of an address that it has not seen', async () => {
+  const [TopicArn, key] = [await topic('twice'), await hooksUser('twice')];
+  const answers = await Promise.all(
+    [1, 2, 3].map((node) => world.sns('Subscribe', hook(TopicArn, { FilterPolicy: `{"a":[${node}]}` }), node, key)),
+  );
+  expect(answers.map(({ code }) => code).sort()).toEqual(['InvalidParameter', 'InvalidParameter', null]);
+  expect(world.audit.filter(({ event, user }) => event === 'definePush' && user === 'twice')).toHaveLength(1);
+});
+
+it('leaves no address subscribed to a topic that is deleted at the same moment', async () => {
+  const key = await hooksUser('deleted');
+  for (const node of [1, 2, 3]) {
+    const TopicArn = await topic('deleted');
+    await Promise.all([world.sns('DeleteTopic', { TopicArn }), world.sns('Subscribe', hook(TopicArn), node, key)]);
+    expect(JSON.stringify([...metadata().parameters.parameters()])).not.toContain('sns.deleted');
+  }
+});
+
+it('makes the queue of a stored push beyond the limit of its virtual host', async () => {
+  const TopicArn = await topic('beyond');
+  await hooksUser('beyond');
+  await api('PUT', 'parameters/push/%2F/beyond', { value: { topic: 'beyond', url: 'http://a.test/', user: 'beyond' } });
+  await api('PUT', 'vhost-limits/%2F/max-queues', { value: 0 });
+  const { code } = await publish(TopicArn, 'm');
+  await api('DELETE', 'vhost-limits/%2F/max-queues');
+  expect(code).toBeNull();
+  expect(await bodies((await api('GET', 'parameters/push/%2F/beyond')).body.value.queue)).toHaveLength(1);
+});
+
+it('answers many requests for the same change', async () => {
+  const change = {
+    SubscriptionArn: await subscribe(await topic('herd'), 'herd'),
+    AttributeName: 'RawMessageDelivery',
+    AttributeValue: 'true',
+  };
+  const answers = await Promise.all(
+    Array.from({ length: 30 }, (_, i) => world.sns('SetSubscriptionAttributes', change, 1 + (i % 3))),
+  );
+  expect([answers.filter(({ code }) => code !== null).length, bindingsOf('herd').length]).toEqual([0, 1]);
+});
+
+it('leaves out a full exclusive queue, which nobody else could unbind', async () => {
+  const TopicArn = await topic('vetoed');
+  await subscribe(TopicArn, 'served', raw);
+  const principal = { user: 'guest', uid: null, tags: [] };
+  const client = new RequestClient(world.brokers[0]!, {
+    principal,
+    vhost: '/',
+    protocol: 'test',
+    remoteAddress: '',
+    clientProperties: {},
+  });
+  const table = { 'x-max-length': 1, 'x-overflow': 'reject-publish' };
+  await client.ask((channel, reply) =>
+    channel.declareQueue({ name: 'veto', durable: false, exclusive: true, autoDelete: false, arguments: table }, reply),
+  );
+  await client.ask<void>((channel, reply) =>
+    channel.bind(
+      { source: 'vetoed', destination: { kind: 'queue', name: 'veto' }, routingKey: '', arguments: {} },
+      reply,
+    ),
+  );
+  for (const message of 'ab') await publish(TopicArn, message);
+  expect(await bodies('served')).toEqual(['a', 'b']);
+  expect(await client.get('veto', 2, 100, 'accept')).toHaveLength(1);
 });
