@@ -196,7 +196,8 @@ export class Feeds {
       this.#status(group, uid, (status, isAnswered) => done(status, isKnown && isAnswered));
     // The group does not answer in time, so the state known here must do.
     if (pipe.isStalled) return tell(false);
-    const tellBehindEntry = () => pipe.whenUpToDate(source, (result) => tell(result !== null));
+    // The group may end during a question, and its pipe answers nothing from then on.
+    const tellBehindEntry = () => pipeTo(group).whenUpToDate(source, (result) => tell(result !== null));
     // Entries are in flight to the group anyway, perhaps with requests of this source.
     if (pipe.unappliedBytes > 0) return tellBehindEntry();
     const take = (status: QueueStatus | undefined, isLatest: boolean) => {

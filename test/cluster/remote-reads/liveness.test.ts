@@ -211,3 +211,19 @@ describe('a group is dropped', () => {
     expect(answers).toEqual([null]);
   });
 });
+
+test('the latest status of a queue in the memory of a silent node is answered when that is fenced', async () => {
+  const cluster = await start(3);
+  await new BrokerClient(createBroker(cluster.node(3), cluster), cluster).declare('q', { durable: false });
+  const asker = cluster.node(1).cluster;
+  const { shard, uid } = asker.metadata.queue('/', 'q')!;
+  cluster.pause(3);
+  let open = 0;
+  for (let i = 0; i < 600 && asker.metadata.queueByUid(uid) !== undefined; i++) {
+    open++;
+    asker.latestQueueStatus({}, shard, uid, () => open--);
+    await cluster.clock.run(100);
+  }
+  await cluster.clock.run(60_000);
+  expect([asker.metadata.queueByUid(uid), open]).toEqual([undefined, 0]);
+});
