@@ -69,6 +69,11 @@ export class Senders {
   async prove({ principal, remoteAddress, signed }: Claim, raw: RawRequest): Promise<void> {
     if (signed === null) return;
     const { signature, key } = signed;
+    const { admin, clients } = this.#node;
+    // The body may have taken minutes.
+    if (!admin.isFresh) await clients.whenFresh();
+    if (admin.metadata.access.userByAccessKey(signature.keyId)?.uid !== principal.uid)
+      throw await this.#refused(signature.keyId, remoteAddress, unknownSender(signature));
     const problem = signatureProblem(raw, signature, key, this.#wall());
     if (problem !== null)
       throw await this.#refused(signature.keyId, remoteAddress, new SqsError('InvalidSignatureException', problem));
