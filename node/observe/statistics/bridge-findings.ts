@@ -124,7 +124,7 @@ export const findingOfLeftover = ({ vhost, name }: QueueRecord, { ready, waitsSi
   object: { kind: 'queue', name, vhost },
   since: waitsSince,
   text: `Queue ${name} still has ${count(ready, 'message')} of a ${name.startsWith('amq.sns.') ? 'push' : 'shovel'}`,
-  cause: 'that was deleted or got another source before it had passed them on',
+  cause: 'its owner was deleted or got another source before it had passed them on',
   hint: 'move or purge the messages; the empty queue is then deleted',
 });
 
