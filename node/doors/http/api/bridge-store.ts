@@ -200,10 +200,11 @@ export class BridgeStore {
     try {
       await this.#write(by, bridge, wanted, 'define', present);
     } catch (error) {
-      if (!(error instanceof BrokerError && error.code === 'not-found' && find() !== present)) throw error;
-      if (yields) return;
+      if (!(error instanceof BrokerError && error.code === 'not-found')) throw error;
+      this.#admin.vhost(bridge.vhost);
+      if (yields && find() !== undefined) return;
       this.checkChange(by.principal, bridge);
-      await this.store(by, bridge, definition);
+      await this.store(by, bridge, definition, yields);
     }
   }
 

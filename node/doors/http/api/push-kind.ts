@@ -11,6 +11,7 @@ import {
 } from '../../../../cluster/index.ts';
 import { type PushDefinition, secretPushFields, termsOf } from '../../../bridges/pushes/definition.ts';
 import { topicLack } from '../../../bridges/pushes/topic-needs.ts';
+import { fieldsOf } from '../../../bridges/sealed.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import type { Principal } from '../../../broker/api.ts';
 import { Rights } from '../../../broker/rights.ts';
@@ -83,7 +84,13 @@ function topicMisfit(
   const queuesMax = metadata.vhost(vhost)?.limits['max-queues'] ?? -1;
   if (queuesMax < 0 || metadata.queue(vhost, definition.queue) !== undefined) return null;
   const queues = [...metadata.queues()].filter((queue) => queue.vhost === vhost && !isOwnQueue(queue.name));
-  return queues.length < queuesMax
+  const awaited = Array.from(metadata.parameters.parameters(vhost), fieldsOf).filter(
+    (fields) =>
+      fields?.topic !== undefined &&
+      fields.queue !== definition.queue &&
+      metadata.queue(vhost, `${fields.queue}`) === undefined,
+  );
+  return queues.length + awaited.length < queuesMax
     ? null
     : `topic: the push needs a queue, and the vhost may have ${queuesMax}; raise its max-queues`;
 }

@@ -39,6 +39,13 @@ export const hasAll = (present: Attributes, wanted: Attributes): boolean =>
     );
   });
 
+/** False if the change has failed with `not-found`. */
+export const isFound = (change: Promise<void>): Promise<boolean> =>
+  change.then(
+    () => true,
+    (error) => (error instanceof BrokerError && error.code === 'not-found' ? false : Promise.reject(error)),
+  );
+
 /** Repeats a change until it says that no other one has come between. */
 export async function untilDone(change: () => Promise<boolean>): Promise<void> {
   for (let tries = 0; tries < triesMax; tries++) if (await change()) return;

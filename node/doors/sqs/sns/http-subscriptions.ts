@@ -9,11 +9,13 @@ import type { Author } from '../../../access/changes.ts';
 import { hasTag } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { pushComponent } from '../../../bridges/pushes/definition.ts';
+import { fieldsOf } from '../../../bridges/sealed.ts';
 import type { Principal } from '../../../broker/api.ts';
 import type { Attributes } from '../../../broker/notifications/subscription-terms.ts';
 import { outgoingQueue } from '../../../broker/topology/sns-topics.ts';
 import type { Caller } from '../context.ts';
 import { sha256 } from '../sending.ts';
+import { isFound, untilDone } from './changes.ts';
 import type { SnsContext } from './context.ts';
 import { confirmationCopy } from './copies.ts';
 import { invalidParameter } from './protocol.ts';
@@ -95,13 +97,6 @@ export async function changePush(
   return isFound(pushes.amend(by, push, changes));
 }
 
-/** False if the change has failed with `not-found`. */
-export const isFound = (change: Promise<void>): Promise<boolean> =>
-  change.then(
-    () => true,
-    (error) => (error instanceof BrokerError && error.code === 'not-found' ? false : Promise.reject(error)),
-  );
-
 export async function declareOwnQueue(
   { admin }: SnsContext,
   by: Author,
@@ -140,9 +135,13 @@ export function findByToken(
   });
 }
 
-/** Drops the messages that wait for the address. */
+/** Drops the messages that wait for the address. A later subscription of it has another queue, and stays. */
 export async function deletePush({ admin }: SnsContext, by: Author, { push, queue }: HttpSubscription): Promise<void> {
-  await isFound(admin.change(by, { kind: 'clearParameter', ...push }));
+  await untilDone(async () => {
+    const present = admin.metadata.parameters.parameter(push.vhost, push.component, push.name);
+    if (present === undefined || fieldsOf(present)?.queue !== queue) return true;
+    return isFound(admin.change(by, { kind: 'clearParameter', ...push, expects: present.value }));
+  });
   await admin.as(withAllRights(by), push.vhost, (client) =>
     client.ask((channel, reply) => channel.deleteQueue(queue, false, false, reply)),
   );

@@ -10,9 +10,9 @@ import type { Caller } from '../context.ts';
 import { SqsError } from '../errors.ts';
 import type { Input, Output } from '../protocol.ts';
 import { textIn, textsIn } from '../values.ts';
-import { givenAttribute, givenAttributes, hasAll, pageOf, untilDone, withChanges } from './changes.ts';
+import { givenAttribute, givenAttributes, hasAll, isFound, pageOf, untilDone, withChanges } from './changes.ts';
 import type { SnsContext, SnsOperations } from './context.ts';
-import { deletePush, isFound } from './http-subscriptions.ts';
+import { deletePush } from './http-subscriptions.ts';
 import { invalidParameter } from './protocol.ts';
 import { accountIn, type Topic, type TopicName, type TopicNotes, topicComponent } from './topics.ts';
 

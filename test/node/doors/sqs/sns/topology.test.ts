@@ -1,6 +1,6 @@
 // Topics and subscriptions under requests that repeat or race, imports, and other doors.
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { RequestClient } from '../../../../../node/broker/client.ts';
 import { snsOptions } from '../../../../support/http-world.ts';
 import { api, bodies, metadata, publish, queueArn, raw, subscribe, topic, useWorld, world } from './world.ts';
@@ -151,4 +151,42 @@ it('leaves out a full exclusive queue, which nobody else could unbind', async ()
   for (const message of 'ab') await publish(TopicArn, message);
   expect(await bodies('served')).toEqual(['a', 'b']);
   expect(await client.get('veto', 2, 100, 'accept')).toHaveLength(1);
+});
+
+/** The next change of the metadata by node 3 is sent after `before`, and answered after `after`. */
+function delayChange(before: () => Promise<unknown>, after = async (): Promise<unknown> => null): void {
+  const { cluster } = world.cluster.node(3);
+  const spy = vi.spyOn(cluster, 'changeMetadata').mockImplementation((command, reply) => {
+    spy.mockRestore();
+    void before().then(() => cluster.changeMetadata(command, (result) => void after().then(() => reply(result))));
+  });
+}
+
+it('ends no newer subscription of an address by a late request', async () => {
+  const [TopicArn, key] = [await topic('renewed'), await hooksUser('renewed')];
+  const again = () => world.sns('Subscribe', { ...hook(TopicArn), ReturnSubscriptionArn: true }, 1, key);
+  const SubscriptionArn = (await again()).one('SubscriptionArn');
+  delayChange(() => world.sns('Unsubscribe', { SubscriptionArn }).then(again));
+  await world.sns('Unsubscribe', { SubscriptionArn }, 3);
+  expect((await world.sns('GetSubscriptionAttributes', { SubscriptionArn })).code).toBeNull();
+});
+
+it('defines a push though another one has come and gone meanwhile', async () => {
+  await Promise.all([topic('passing'), hooksUser('passing')]);
+  const [path, value] = ['parameters/push/%2F/passing', { topic: 'passing', url: 'http://a.test/', user: 'passing' }];
+  delayChange(
+    () => api('PUT', path, { value }),
+    () => api('DELETE', path),
+  );
+  expect((await world.ask('PUT', `../../${path}`, { value }, {}, 3)).status).toBe(201);
+});
+
+it('counts the queues that pushes do not have yet for the limit', async () => {
+  await Promise.all([topic('counted'), hooksUser('counted')]);
+  const value = { topic: 'counted', url: 'http://a.test/', user: 'counted' };
+  await api('PUT', 'vhost-limits/%2F/max-queues', { value: [...metadata().queues()].length + 1 });
+  await api('PUT', 'parameters/push/%2F/first', { value });
+  const { body } = await api('PUT', 'parameters/push/%2F/second', { value });
+  await api('DELETE', 'vhost-limits/%2F/max-queues');
+  expect(body.reason).toContain('max-queues');
 });
