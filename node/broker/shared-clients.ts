@@ -13,6 +13,7 @@ import type { OutgoingMessage } from '../message/outgoing.ts';
 import type { BrokerApi, Principal } from './api.ts';
 import { RequestClient } from './client.ts';
 import type { FanOutRequest } from './publish/api.ts';
+import { bytesOfCopies } from './publish/fan-outs.ts';
 import { alarmed, metadataUnavailable, notStored } from './unavailable.ts';
 
 export interface SharedClientOptions {
@@ -61,10 +62,7 @@ export class SharedClients {
   async fanOut(principal: Principal, vhost: string, request: FanOutRequest, windowBytes: number): Promise<void> {
     const { alarm } = this.#cluster;
     if (alarm !== null) throw alarmed(alarm);
-    const bytes = request.copies.reduce(
-      (sum, { properties, head, tail }) => sum + properties.length + head.length + tail.length,
-      0,
-    );
+    const bytes = bytesOfCopies(request.copies);
     const shared = this.#clientOf(JSON.stringify(request.exchange), principal, vhost);
     return shared.publish((client) =>
       shared.underway(

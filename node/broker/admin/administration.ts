@@ -84,7 +84,7 @@ export class Administration {
   queueStatus({ shard, uid }: QueueRecord): Promise<QueueStatus | undefined> {
     return new Promise((resolve) => this.#cluster.queueStatus(shard, uid, resolve));
   }
-  /** As `queueStatus`, with all that any node has answered before. Costs an entry. */
+  /** As `queueStatus`, with all that any node has answered before. Asks the leader, or costs an entry. */
   latestQueueStatus({ shard, uid }: QueueRecord): Promise<QueueStatus | undefined> {
     return new Promise((resolve) => this.#cluster.latestQueueStatus(this, shard, uid, resolve));
   }

@@ -3,6 +3,7 @@
 import { BrokerError } from '../../base/errors.ts';
 import { fieldOf, parseJson, readArn } from '../topology/redrive-policy.ts';
 import { type Filter, readFilter } from './filter-policy.ts';
+import { isObject } from './filter-values.ts';
 
 export type Attributes = { readonly [name: string]: string };
 
@@ -96,6 +97,6 @@ export function deadLetterArn(attributes: Attributes): string | null {
 /** Throws unless the attribute is absent, or an object in JSON. */
 export function objectIn(attributes: Attributes, name: string): object {
   const value = parseJson(attributes[name] ?? '{}');
-  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value;
+  if (isObject(value)) return value;
   throw invalid(`${name}: failed to parse JSON. It must be an object.`);
 }

@@ -57,6 +57,9 @@ export function fanOut(channel: CommitContext, request: FanOutRequest, reply: Re
   session.published(pipe);
 }
 
+export const bytesOfCopies = (copies: readonly Copy[]): number =>
+  copies.reduce((sum, { properties, head, tail }) => sum + properties.length + head.length + tail.length, 0);
+
 function targetsOf(metadata: MetadataView, uids: readonly number[]): Targets {
   const byShard = new Map<number, number[]>();
   for (const uid of uids) {
@@ -100,10 +103,7 @@ function encode(
   home: number,
 ): Entry | BrokerError {
   const { metadata } = cluster;
-  const inlineBytes = copies.reduce(
-    (sum, { head, tail, properties }) => sum + head.length + tail.length + properties.length,
-    0,
-  );
+  const inlineBytes = bytesOfCopies(copies);
   const isInline = inlineBytes <= inlineBytesMax && cluster.pipe(home).takesWhole(2 * inlineBytes, copies.length);
   const heads = isInline ? [] : [...new Set(copies.map(({ head }) => head))].filter(({ length }) => length > 0);
   const routes = copies.map(

@@ -4,7 +4,7 @@
 
 import type { MetadataView } from '../../../cluster/index.ts';
 import { pushComponent, readerOf } from '../../bridges/pushes/definition.ts';
-import { partsOf } from '../../bridges/sealed.ts';
+import { fieldsOf } from '../../bridges/sealed.ts';
 
 type Index = ReadonlyMap<number, readonly string[]>;
 const indexes = new WeakMap<MetadataView, { readonly appliedIndex: number; readonly index: Index }>();
@@ -16,7 +16,7 @@ export function pushesByQueue(metadata: MetadataView): Index {
   if (known?.appliedIndex === appliedIndex) return known.index;
   const index = new Map<number, string[]>();
   for (const parameter of metadata.parameters.parameters()) {
-    const name = parameter.component === pushComponent ? partsOf(parameter)?.fields.queue : undefined;
+    const name = parameter.component === pushComponent ? fieldsOf(parameter)?.queue : undefined;
     const uid = typeof name === 'string' ? metadata.queue(parameter.vhost!, name)?.uid : undefined;
     if (uid !== undefined) (index.get(uid) ?? index.set(uid, []).get(uid)!).push(parameter.name);
   }

@@ -1,7 +1,7 @@
 // Routes for the cluster's statistics: the overview, and the findings.
 
 import { visibleVhosts } from '../../../access/roles.ts';
-import { ownQueueIn, partsOf } from '../../../bridges/sealed.ts';
+import { fieldsOf, ownQueueIn } from '../../../bridges/sealed.ts';
 import { shovelComponent } from '../../../bridges/shovels/definition.ts';
 import { exchangeTypes, isBridgeQueue } from '../../../broker/names.ts';
 import { Findings, Overview } from '../../../http-answers/index.ts';
@@ -95,7 +95,7 @@ async function overview(context: Context, query: RangeQuery): Promise<Overview> 
 function shovelSources({ admin, bridges }: Context) {
   const [counts, owned] = [new Map<number, number>(), new Set<unknown>()];
   for (const parameter of bridges.all()) {
-    owned.add(ownQueueIn(partsOf(parameter)!.fields));
+    owned.add(ownQueueIn(fieldsOf(parameter)!));
     const source = bridges.shovelTerms(parameter)?.source;
     const uid = source && admin.metadata.queue(source.vhost, source.name)?.uid;
     if (uid !== undefined) counts.set(uid, (counts.get(uid) ?? 0) + 1);
