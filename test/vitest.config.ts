@@ -1,4 +1,4 @@
-// Which tests run when. `npm test` runs the projects whose names begin with "quick", and the style test: about five minutes on two cores, including
+// Which tests run when. `npm test` runs the projects whose names begin with "quick", and the style test: under five minutes on two cores, including
 // real nodes and a `kill -9`. `npm run test:all` adds the simulator, the containers and the "full" ones: slow files, clients in ten languages, chaos,
 // the installed package. CI runs these; "long" and "random" are for longer searches.
 // A new test file is quick unless it, or its folder, is listed below "full".
@@ -9,6 +9,19 @@ import { compiledFiles, compiledImports } from './compiled-imports.ts';
 import { root } from './support/root.ts';
 import { filesWith, seededFiles, shortenedFiles } from './support/test-files.ts';
 
+/** Slow files with a simulated clock or none: no delay changes their results. They run with the simulator, so none may have a time limit of its own. */
+const simulated = [
+  'test/cluster/{declarations,five-nodes,follower-faults,hardships,large-snapshot,processes,relay,three-nodes}.test.ts',
+  'test/cluster/{leading/version-raiser,membership/membership,remote-reads/liveness}.test.ts',
+  'test/cluster/machine/{metadata/topics,streams/entries,streams/streams}.test.ts',
+  'test/cluster/machine/shard/{lists,locks,model,picks,snapshot}.test.ts',
+  'test/golden/golden.test.ts',
+  'test/node/broker/publish/{relayed-routes,transactions,wide-relays}.test.ts',
+  'test/node/broker/{consume/moving,streams/disk-alarm,streams/streams}.test.ts',
+  'test/node/doors/mqtt/{connection,faults}.test.ts',
+  'test/node/doors/redis/{channels,lists,queues,streams}.test.ts',
+];
+
 /** Single slow files, with what they repeat. Each has quick neighbours that test the same rules with fewer cases. */
 const thorough = [
   'test/soak/failed-seeds.test.ts',
@@ -16,32 +29,23 @@ const thorough = [
   'test/sim/museum.test.ts',
   // Structures of millions of messages, compared with a naive twin.
   'test/cluster/machine/shard/structures.test.ts',
-  'test/cluster/large-snapshot.test.ts',
-  'test/cluster/machine/shard/snapshot.test.ts',
-  // Each operation of the disk fails in its turn; more nodes, more faults at a time.
-  'test/cluster/log/faults.test.ts',
-  'test/cluster/log/damage.test.ts',
-  'test/cluster/log/{compaction,reusable-files,store}.test.ts',
-  'test/cluster/{membership/membership,processes,relay,streams}.test.ts',
-  'test/cluster/five-nodes.test.ts',
-  'test/cluster/hardships.test.ts',
-  'test/cluster/follower-faults.test.ts',
+  // Many seeds and faults.
+  'test/cluster/log/{compaction,crash,damage,faults,reusable-files,store}.test.ts',
+  'test/cluster/streams.test.ts',
   // Hashes of passwords, to compare the times of refusals.
   'test/node/access/accounts.test.ts',
 ];
 
 /** Files like those of "quick" that take more than about seven seconds. */
 const slow = [
-  'test/cluster/three-nodes.test.ts',
-  'test/cluster/{checksums/sums,leading/version-raiser,remote-reads/liveness}.test.ts',
-  'test/cluster/machine/{metadata/topics,shard/model,shard/picks}.test.ts',
+  'test/cluster/checksums/sums.test.ts',
   'test/cluster/streams/{linking,segments,time-search}.test.ts',
-  'test/golden/golden.test.ts',
   'test/node/bridges/{queue-push,shovels/once}.test.ts',
   'test/node/doors/http/api/shovels.test.ts',
-  'test/node/broker/{publish/wide-relays,streams/disk-alarm,transactions/questions}.test.ts',
+  'test/node/broker/transactions/questions.test.ts',
   'test/node/{cli/commands/cluster,client/http-client}.test.ts',
-  'test/node/doors/{amqp/send-timeout,amqp/tls,kafka/requests/reused-memory,mqtt/faults}.test.ts',
+  'test/node/doors/{amqp/send-timeout,amqp/tls,redis/many-readers}.test.ts',
+  'test/node/doors/kafka/{groups/consumer-protocol,requests/reused-memory,requests/transactions}.test.ts',
   'test/node/doors/http/{api/sent-back,definitions/definitions}.test.ts',
   'test/soak/command.test.ts',
 ];
@@ -70,7 +74,7 @@ const judgingTimes = [
 /** Tests with nine or more processes, or as many restarts, under load. Beside them a node of another test takes ten times as long to start. */
 const crowding = ['test/e2e/{all-cores,growth,secure-cluster,upgrade-hold}.test.ts'];
 
-/** The longest file. It judges times, and mostly waits: CI runs it first, with only the simulator beside it. */
+/** This file judges times, and mostly waits: CI runs it first, with only the simulator beside it. */
 const containers = ['test/chaos/compose.test.ts'];
 
 /** A client in Java ends before the optimizing compiler has paid off. */
@@ -105,13 +109,13 @@ export default defineConfig({
           'test/sim/{faults,invariants,membership}.test.ts',
         ],
         // The files of a worker share its modules, which saves a third of the time: what a test replaces in them, it restores.
-        { testTimeout: 90_000, exclude: [...thorough, ...slow, ...measuring], isolate: false },
+        { testTimeout: 90_000, exclude: [...simulated, ...thorough, ...slow, ...measuring], isolate: false },
       ),
       project('quick measures', measuring, { testTimeout: 90_000, exclude: thorough }),
       project('quick processes', quickProcesses, alone),
       // The whole cluster with a few dozen seeds: minutes of one core. The limit allows for CI, where it gets only spare processor time.
-      project('simulator', ['test/sim/sim.test.ts'], { testTimeout: 1_800_000 }),
-      project('full', thorough, { testTimeout: 90_000 }),
+      project('simulator', ['test/sim/sim.test.ts', ...simulated], { testTimeout: 1_800_000, hookTimeout: 600_000 }),
+      project('full thorough', thorough, { testTimeout: 90_000 }),
       project('full slow', slow, { testTimeout: 90_000, exclude: measuring, isolate: false }),
       // Clients of all languages, chaos, nodes that die, the installed package: most of the time they wait, so files run beside each other.
       project('full clusters', ['test/{interop,chaos,e2e,generated,package}/**/*.test.ts'], {
@@ -120,16 +124,17 @@ export default defineConfig({
         exclude: [...quickProcesses, ...judgingTimes, ...crowding, ...containers],
       }),
       project('containers', containers, processes),
-      project('full times', judgingTimes, alone),
+      // CI runs "full *" beside the simulator; the hyphen keeps this project out.
+      project('full-times', judgingTimes, alone),
       project('full crowds', crowding, alone),
-      // A real browser.
-      project('full ui', ['test/ui/**/*.test.ts'], alone),
+      // A real browser. These files mostly wait for pages, so two run at a time, with no other file beside them.
+      project('full ui', ['test/ui/**/*.test.ts'], { ...processes, maxWorkers: 2, sequence: { groupOrder: 1 } }),
       // The files with random input once more, for other seeds: `SEED=N npm run test:random`.
       project('random', [...seededFiles], { ...processes, testTimeout: 300_000, env: { TEST_ROUNDS: 'all' } }),
       project('long', ['test/long/**/*.test.ts', ...shortenedFiles], {
         ...alone,
         testTimeout: 1_800_000,
-        env: { TEST_ROUNDS: 'all' },
+        env: { ...shortJava, TEST_ROUNDS: 'all' },
       }),
     ],
   },
