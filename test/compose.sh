@@ -3,7 +3,7 @@
 # stops containers, takes all down and up again, and finds every message; then the same cluster under chaos. Before that, the pods of node/kubernetes.
 #
 #   test/compose.sh            needs `npm ci` and `npx tsc -b` before it; some five minutes
-#   test/compose.sh --short    with one scenario of chaos instead of three
+#   test/compose.sh --short    reads the configuration of the profiles monitoring and chaos, and does not start them
 #
 # An engine that answers is used. Else, for root, the installed `dockerd` is started in a folder of its own, without any rule or bridge for the
 # machine; what it has not is made from this machine's own files, since images cannot be pulled everywhere: Node.js, npm and a shell as the
@@ -288,12 +288,17 @@ say 'restart, stop, down and up: nothing lost, nothing back'
 
 # ---- profiles
 
+cp chaos/compose.env "$work/chaos.env"
+with_chaos() { "${compose[@]}" --env-file "$work/chaos.env" "$@"; }
+must 'the configuration of the profile monitoring' run --profile monitoring config
+must 'the configuration of the profile chaos' with_chaos config
+[ "${1:-}" != --short ] || exit 0
+
 have_prometheus=true
 if ! has "$prometheus"; then
   made+=("$prometheus")
   make_prometheus >/dev/null || have_prometheus=false
 fi
-must 'the configuration of the profile monitoring' run --profile monitoring config
 if $have_prometheus; then
   # Grafana's image is made from nothing that a machine has; what its panels ask for is asked here.
   must 'docker compose --profile monitoring up prometheus' run --profile monitoring up -d prometheus
@@ -315,8 +320,6 @@ else
   say "profile monitoring: only its configuration was read, there is neither $prometheus nor a prometheus here"
 fi
 
-cp chaos/compose.env "$work/chaos.env"
-with_chaos() { "${compose[@]}" --env-file "$work/chaos.env" "$@"; }
 have_toxiproxy=true
 if ! has "$toxiproxy"; then
   made+=("$toxiproxy")
@@ -325,7 +328,6 @@ fi
 if $have_toxiproxy; then
   up 'docker compose --env-file chaos/compose.env up' with_chaos
   scenarios=(--scenario partition-leader,kill-one,pause --duration 90)
-  [ "${1:-}" != --short ] || scenarios=(--scenario partition-leader --duration 30)
   say 'npm run chaos:'
   timeout --foreground 400 node dist/chaos/main.js --target compose "${scenarios[@]}" --seed 7 --plain \
     --out "$work/chaos" || fail "chaos, exit code $?"

@@ -1,5 +1,5 @@
-// docker-compose.yml on a real engine. test/compose.sh does the work and prints its measurements; this test checks them. Runs by default only in CI:
-// on a user's machine it would build an image and start containers without being asked.
+// docker-compose.yml on a real engine. test/compose.sh does the work and prints its measurements; this test checks them. Runs only in CI and the soak:
+// a user's `npm run test:all` should not build an image and start containers.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,7 +14,7 @@ const secondsMax = 1200;
 it(
   'the docker compose cluster starts, stops and survives',
   async (context) => {
-    if (!process.env.CI) context.skip('only in CI; test/compose.sh runs it anywhere');
+    if (!process.env.CI && !isLong) context.skip('only in CI and the soak; test/compose.sh runs it anywhere');
     const child = spawn(script, isLong ? [] : ['--short'], {
       stdio: ['ignore', 'pipe', 'inherit'],
       signal: context.signal,

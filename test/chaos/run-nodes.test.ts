@@ -28,12 +28,12 @@ describe.runIf(process.env.CI || isLong)('at length', () => {
   test('failing-disk', () => expectCleanRun('failing-disk'), scenarioMilliseconds);
 
   test(
-    'pushes of queues and a stream, and topics of SNS, while leaders and targets die',
-    () => expectCleanRun('kill-leader', { features: ['pushes', 'sns'] }),
+    'pushes and shovels of queues and a stream, and topics of SNS, while leaders and targets die',
+    () => expectCleanRun('kill-leader', { features: ['pushes', 'shovels', 'sns'] }),
     scenarioMilliseconds,
   );
 
-  test(
+  test.runIf(isLong)(
     'shovels from queues and a stream, while leaders die',
     () => expectCleanRun('kill-leader', { features: ['shovels'] }),
     scenarioMilliseconds,

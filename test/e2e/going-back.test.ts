@@ -9,9 +9,10 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openLog } from '../../cluster/log/index.ts';
 import type { Disk, OpenMode } from '../../cluster/ports.ts';
 import { runLogSeed } from '../cluster/log/seed.ts';
+import { rounds } from '../support/rounds.ts';
 import { buildReleased, isReleaseMissing, lastReleasedCommit } from './released.ts';
 
-const seeds = 150;
+const seeds = rounds(40, 150);
 
 describe.skipIf(isReleaseMissing(lastReleasedCommit))(
   'the log, opened by this release and by the last one in turn',

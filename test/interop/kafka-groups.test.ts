@@ -10,6 +10,7 @@ import { listGroups, offsetFetch } from '../../node/doors/kafka/schemas/groups.t
 import { createTopics } from '../../node/doors/kafka/schemas/topics.ts';
 import { describeGroup } from '../generated/kafka/members.ts';
 import { speak } from '../generated/kafka/scene.ts';
+import { rounds } from '../support/rounds.ts';
 import { classPathOf, kafkaMembers } from './kafka-clients.ts';
 import { feedDuring } from './kafka-feed.ts';
 import { type Command, linesAfter, type Program, source, useHarness } from './programs.ts';
@@ -166,7 +167,7 @@ test.skipIf(isAbsent)(
     const { groupEpoch } = await group.settle();
     // @platformatic/kafka may wait for the return of a dead coordinator: see "Answers that differ" in the manual.
     const ofOthers = partitions.filter((one) => !group.holdings.includes(`platformatickafka ${one}`));
-    for (let round = 0; round < 3; round++) {
+    for (let round = 0; round < rounds(1, 3); round++) {
       const victim = ports.indexOf(await group.coordinator());
       const survivor = (victim + 1) % 3;
       const revoked = await group.during(async (next) => {

@@ -13,6 +13,7 @@ import type { LocalCluster } from '../../chaos/local-cluster.ts';
 import { KafkaBrokers } from '../bench/kafka-brokers.ts';
 import { useCluster } from '../e2e/support.ts';
 import { root } from '../support/root.ts';
+import { isLong } from '../support/rounds.ts';
 import { classPathOf, hasClass } from './kafka-clients.ts';
 import { isMissing, manualExample } from './programs.ts';
 
@@ -36,7 +37,7 @@ describe.skipIf(isAbsent)('MirrorMaker 2', () => {
     settingsOf: (node) => ({ 'kafka.port': `${ports[node - 1]}` }),
   });
 
-  test('moves topics, records and groups as the manual says, though a node and MirrorMaker are killed', async () => {
+  test('moves topics, records and groups as the manual says, though a node is killed, and in the soak MirrorMaker', async () => {
     const kafka = await startKafka();
     const page = openPage(cluster(), kafka.address);
     const [there, here] = [`-b ${kafka.address}`, '-F warren.kcat'];
@@ -66,10 +67,12 @@ describe.skipIf(isAbsent)('MirrorMaker 2', () => {
     const { leader } = (await warren.fetchTopicMetadata({ topics: ['orders'] })).topics[0]!.partitions[0]!;
     await writeAround(() => cluster().nodes[leader - 1]!.kill('SIGKILL'));
     await catchUp();
-    await writeAround(() => stopMirror('SIGKILL'));
-    await expect(compare()).rejects.toMatchObject({ code: 1, stdout: expect.stringContaining('< orders 0') });
-    stopMirror = page.startMirror();
-    await catchUp();
+    if (isLong) {
+      await writeAround(() => stopMirror('SIGKILL'));
+      await expect(compare()).rejects.toMatchObject({ code: 1, stdout: expect.stringContaining('< orders 0') });
+      stopMirror = page.startMirror();
+      await catchUp();
+    }
 
     const billedHere = ordersIn(await page.run('4. Move consumers'));
     const repeated = billedHere.filter((order) => billedThere.includes(order));

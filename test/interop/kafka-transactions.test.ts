@@ -13,6 +13,7 @@ import { listGroups } from '../../node/doors/kafka/schemas/groups.ts';
 import { ownEpochSince } from '../../node/doors/kafka/schemas/transactions.ts';
 import { speak } from '../generated/kafka/scene.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
+import { isLong } from '../support/rounds.ts';
 import { fetchOnce, TransactionalClient } from '../support/transactional-client.ts';
 import { until } from './brokers.ts';
 import { classPathOf, hasClass, kafkaTransformers, transactionalProducers } from './kafka-clients.ts';
@@ -121,7 +122,7 @@ test.skipIf(transformers.length === 0)(
 
     let count = await feedDuring(harness().urls[0]!, inputs, 0, (next) => until(() => next() > 0));
     await awaitOutput(0);
-    for (const victim of [0, 1, 2, 0])
+    for (const victim of isLong ? [0, 1, 2, 0] : [0, 1])
       count = await feedDuring(harness().urls[(victim + 1) % 3]!, inputs, count, async (next) => {
         await awaitOutput(next());
         await harness().kill(victim);

@@ -13,6 +13,7 @@ import { LocalCluster, packageFolder } from '../../chaos/local-cluster.ts';
 import { buildReleased, isReleaseMissing, streamsCommit } from '../e2e/released.ts';
 import { runLine } from '../support/command-line.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
+import { isLong } from '../support/rounds.ts';
 import { fetchOnce } from '../support/transactional-client.ts';
 import { uniqueName } from './brokers.ts';
 import { kafkaClients, kafkaRoundLines, transactionalProducers } from './kafka-clients.ts';
@@ -21,7 +22,7 @@ import type { Command } from './programs.ts';
 const clients = kafkaClients.filter(({ isAbsent }) => !isAbsent);
 const producers = transactionalProducers.filter(({ isAbsent }) => !isAbsent);
 
-test.skipIf(isReleaseMissing(streamsCommit))(
+test.skipIf(!isLong || isReleaseMissing(streamsCommit))(
   'clients of Kafka work through an upgrade that brings ids of topics and transactions',
   { timeout: 400_000 },
   async () => {

@@ -10,7 +10,7 @@ import { describe, test } from 'vitest';
 import { directions } from '../../chaos/toxiproxy/toxics.ts';
 import { useCluster } from '../e2e/support.ts';
 import { createMemoryRandom } from '../support/memory-random.ts';
-import { isLong } from '../support/rounds.ts';
+import { isLong, rounds } from '../support/rounds.ts';
 import { testSeed } from '../support/seed.ts';
 import { until } from './brokers.ts';
 import { numbers, quorum, shortTimeout, useMigration } from './migrate-hosts.ts';
@@ -610,7 +610,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     link.addToxic(toxicOf('bandwidth', { rate: 1_000 }));
     for (const one of [link, here]) one.addToxic(toxicOf('latency', { latency: 2, jitter: 0 }));
 
-    for (let run = 0; run < Number(process.env.MIGRATE_STOPS ?? 6); run++) {
+    for (let run = 0; run < Number(process.env.MIGRATE_STOPS ?? rounds(3, 6)); run++) {
       await publish(150);
       const command = migrate(...shortTimeout);
       const awaitProgress = async () => {

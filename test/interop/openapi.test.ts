@@ -14,6 +14,7 @@ import { freePorts } from '../../chaos/free-ports.ts';
 import type { DescribedRoute } from '../../node/doors/http-kit/routes.ts';
 import { useCluster } from '../e2e/support.ts';
 import { allRoutes } from '../support/http-routes.ts';
+import { rounds } from '../support/rounds.ts';
 import { testSeed } from '../support/seed.ts';
 import { cacheFolder, isMissing, source } from './programs.ts';
 
@@ -205,9 +206,9 @@ describe.skipIf(isMissing('Python', imports))('programs that read the document',
     ]);
   });
 
-  const examples = Number(process.env.OPENAPI_EXAMPLES ?? 8);
+  const examples = Number(process.env.OPENAPI_EXAMPLES ?? rounds(3, 8));
   test('Schemathesis finds no status 500, and no answer that differs from the document', {
-    timeout: examples * 30_000,
+    timeout: Math.max(240_000, examples * 30_000),
   }, async () => {
     const encoded = Object.fromEntries(Object.entries(names).map(([name, value]) => [name, encodeURIComponent(value)]));
     const words = [cluster().nodes[0]!.http, `${examples}`, `${testSeed}`, JSON.stringify(encoded)];

@@ -172,7 +172,7 @@ describe.each(versions)('the packed tarball on Node.js $name', (version) => {
   });
 
   // `e2e/kill.test.ts` does this on the own version.
-  it.runIf(isLong || version === versions.at(-1))('loses no confirmed message when nodes get kill -9', async () => {
+  it.runIf(isLong)('loses no confirmed message when nodes get kill -9', async () => {
     const script = join(folder, 'node_modules/warren/dist/node/main.js');
     const cluster = await LocalCluster.start({ program: { node: version.node, script } });
     try {

@@ -5,6 +5,7 @@ import { ResultCode } from '../../../../cluster/machine/commands.ts';
 import { ListNote, type LockOperation, lockLength } from '../../../../cluster/machine/lists/command.ts';
 import { drain } from '../../../../cluster/machine/snapshot-pieces.ts';
 import { shardVersions, since } from '../../../../cluster/machine/versions.ts';
+import { rounds } from '../../../support/rounds.ts';
 import { testSeeds } from '../../../support/seed.ts';
 import { randomFrom } from './random.ts';
 import { create, nodeOrigin, Script } from './support.ts';
@@ -48,7 +49,7 @@ it('a snapshot keeps the token and the time of a lock, as they were when it bega
   expect(ask([type(0), type(1), type(2)])).toEqual([free, held, free]);
 });
 
-it.each(testSeeds(2))('a snapshot changes no answer about locks, and no later snapshot: seed %i', (seed) => {
+it.each(testSeeds(rounds(1, 2)))('a snapshot changes no answer about locks, and no later snapshot: seed %i', (seed) => {
   const random = randomFrom(seed);
   const [steady, restarted] = [begin(), begin()];
   const heard = new Set<number>();

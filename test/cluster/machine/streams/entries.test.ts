@@ -7,6 +7,7 @@ import { streamBounds } from '../../../../cluster/machine/streams/bounds.ts';
 import type { EntryAnswer, EntryId, EntryOperation } from '../../../../cluster/machine/streams/entries/command.ts';
 import { since } from '../../../../cluster/machine/versions.ts';
 import { newMessage } from '../../../support/new-message.ts';
+import { rounds } from '../../../support/rounds.ts';
 import { testSeeds } from '../../../support/seed.ts';
 import { randomFrom } from '../shard/random.ts';
 import { Script, small, stream } from './script.ts';
@@ -82,7 +83,7 @@ function randomOperation(random: (bound: number) => number, ids: readonly EntryI
 }
 
 describe('a snapshot', () => {
-  it.each(testSeeds(3))('changes no answer and no later snapshot, whenever it is taken: seed %i', (seed) => {
+  it.each(testSeeds(rounds(1, 3)))('changes no answer and no later snapshot, whenever it is taken: seed %i', (seed) => {
     const random = randomFrom(seed);
     const [steady, restarted] = [begin(small), begin(small)];
     const ids: EntryId[] = [];

@@ -25,6 +25,7 @@ import {
 } from '../../../../node/message/properties.ts';
 import { encodeShortString, encodeTable } from '../../../../node/message/table.ts';
 import { fc } from '../../../support/fast-check.ts';
+import { rounds } from '../../../support/rounds.ts';
 import { storedMessage } from './fake-backend.ts';
 import { methodFrame } from './harness.ts';
 
@@ -203,7 +204,7 @@ it('messages of several channels come out whole, whatever their frames, order an
       }
       if (told.join() !== take(bytes, []).join()) expect.fail('the chunks make a difference');
     }),
-    { numRuns: 4_000 },
+    { numRuns: rounds(1_000, 4_000) },
   );
 });
 
@@ -238,7 +239,7 @@ describe('the fourteen properties', () => {
         writer.deliver(1, encodeShortString('c'), 1, false, storedMessage(publication, bytes, []), null);
         if (!Buffer.concat(writer.output.take()).includes(bytes)) expect.fail('they leave otherwise');
       }),
-      { numRuns: 3_000 },
+      { numRuns: rounds(1_000, 3_000) },
     );
   });
 
@@ -259,7 +260,7 @@ describe('the fourteen properties', () => {
         const { expiration: wanted = null, ...without } = given;
         if (expiration !== wanted || !lasting.equals(encode(without))) expect.fail('expired otherwise');
       }),
-      { numRuns: 3_000 },
+      { numRuns: rounds(1_000, 3_000) },
     );
   });
 
@@ -286,7 +287,7 @@ describe('the fourteen properties', () => {
         withDeliveryCounts(Buffer.from(bytes), 1);
         withoutExpiration(Buffer.from(bytes));
       }),
-      { numRuns: 5_000 },
+      { numRuns: rounds(1_000, 5_000) },
     );
   });
 });
@@ -314,6 +315,6 @@ it('frames in any order, with some changed bytes, give errors with a code and ne
         if (take(bytes, [cut]).join() !== take(bytes, []).join()) expect.fail('the chunks make a difference');
       },
     ),
-    { numRuns: 5_000 },
+    { numRuns: rounds(1_000, 5_000) },
   );
 });
