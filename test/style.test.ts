@@ -389,7 +389,7 @@ describe('the checker', () => {
     ['node/main.ts', "const { x } = await import('../cluster/host/host.ts');"],
     ['node/main.ts', "export * from '../cluster/ports.ts';"],
     ['node/main.ts', "type Host = import('../cluster/host/host.ts').Host;"],
-    ['node/doors/amqp/frames.ts', "import { x } from './channel.ts';"],
+    ['node/amqp-wire/frames.ts', "import { x } from '../doors/amqp/channel.ts';"],
     ['node/doors/amqp/codec-table.ts', "import { x } from '../../../cluster/index.ts';"],
     ['node/doors/amqp/channel.ts', "import { x } from './server.ts';"],
     ['node/doors/amqp/channel.ts', "import type { Broker } from '../../broker/broker.ts';"],

@@ -16,8 +16,8 @@ import {
   FrameType,
   heartbeatFrame,
   protocolHeader,
-} from '../doors/amqp/frames.ts';
-import { encodeMethod, type Method, type MethodName, readMethod } from '../doors/amqp/methods.ts';
+} from '../amqp-wire/frames.ts';
+import { encodeMethod, type Method, type MethodName, readMethod } from '../amqp-wire/methods.ts';
 import { readU64 } from '../message/bytes.ts';
 import { encodeShortString } from '../message/table.ts';
 

@@ -13,8 +13,8 @@ import {
   frameOverheadBytes,
   heartbeatFrame,
   protocolHeader,
-} from '../../node/doors/amqp/frames.ts';
-import { encodeMethod, idOf, type Method, type MethodArguments, readMethod } from '../../node/doors/amqp/methods.ts';
+} from '../../node/amqp-wire/frames.ts';
+import { encodeMethod, idOf, type Method, type MethodArguments, readMethod } from '../../node/amqp-wire/methods.ts';
 
 const frameBytesMax = 131_072;
 const contentClass = 60;

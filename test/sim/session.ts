@@ -3,7 +3,7 @@
 // State owned: publishes without a result, unsettled deliveries, consumers by their tag. Names (of the session, of consumers) are unique in a run.
 // Invariant: every request gets exactly one answer, every publish with confirms exactly one result.
 
-import type { Method } from '../../node/doors/amqp/methods.ts';
+import type { Method } from '../../node/amqp-wire/methods.ts';
 import type { Answer, History, Operation, Publication, QueueTraits, Settlement, Target } from '../history.ts';
 import { bodyOf, deliveryCountOf, idOf, isIntact, propertiesOf, type Wishes } from './bodies.ts';
 import type { ClientChannel, ClientConnection, Content, Delivery, Reply } from './client.ts';

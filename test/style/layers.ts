@@ -8,7 +8,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   node: [
     'base client http-answers library',
     'settings message',
-    'access',
+    'access amqp-wire',
     'broker',
     'bridges',
     'observe',

@@ -176,7 +176,7 @@ const zones: readonly Zone[] = [
   },
   {
     name: 'codec',
-    files: /^node\/doors\/amqp\/((methods|frames|content|codec[\w-]*)\.ts$|codec\/)/,
+    files: /^node\/(amqp-wire\/|doors\/amqp\/((content|codec[\w-]*)\.ts$|codec\/))/,
     imports: ['codec', 'message', 'errors'],
     types: ['cluster/index'],
     modules: 'none',
@@ -352,7 +352,7 @@ const zones: readonly Zone[] = [
   {
     name: 'bridges',
     files: /^node\/bridges\/(?!outbound\/)/,
-    imports: ['bridges', 'broker', 'api', 'bulkhead', 'message', 'errors', 'plain', 'cluster/index'],
+    imports: ['bridges', 'broker', 'codec', 'api', 'bulkhead', 'message', 'errors', 'plain', 'cluster/index'],
     types: ['process'],
     modules: 'computing',
     globals: 'ports',

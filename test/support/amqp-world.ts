@@ -1,10 +1,10 @@
 // A cluster in memory whose nodes speak AMQP, and clients that send exactly what a test wants, each on channel 1.
 
 import type { MachineVersions } from '../../cluster/machine/versions.ts';
+import type { Method } from '../../node/amqp-wire/methods.ts';
 import type { Bulkhead } from '../../node/base/bulkhead.ts';
 import type { Arguments } from '../../node/broker/api.ts';
 import type { Broker } from '../../node/broker/broker.ts';
-import type { Method } from '../../node/doors/amqp/methods.ts';
 import { withDeath } from '../../node/message/deaths.ts';
 import { readHeaders } from '../../node/message/properties.ts';
 import { encodeTable } from '../../node/message/table.ts';

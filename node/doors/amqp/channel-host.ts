@@ -1,8 +1,8 @@
 // What a channel needs of its connection, and what its parts need of the channel. Types only.
 
+import type { MethodId } from '../../amqp-wire/methods.ts';
 import type { BrokerError } from '../../base/errors.ts';
 import type { OverdueHost } from '../listener/overdue.ts';
-import type { MethodId } from './methods.ts';
 import type { TopologyHost } from './topology.ts';
 import type { FrameWriter } from './writer.ts';
 

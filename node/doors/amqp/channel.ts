@@ -10,6 +10,8 @@
 // - A lease is settled exactly once: the client's settlement takes its delivery tag, and `backend.close` returns the rest.
 // - After its end the channel writes nothing and calls the broker no more; late replies are dropped.
 
+import { contentHeaderFixedBytes, FrameType, frameOverheadBytes, undecodable } from '../../amqp-wire/frames.ts';
+import { type Method, type MethodId, methodId, readMethod } from '../../amqp-wire/methods.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerChannel, ChannelEvents, Outcome, Reply, StoredMessage } from '../../broker/api.ts';
 import { readU32, readU64 } from '../../message/bytes.ts';
@@ -19,8 +21,6 @@ import { Backlog } from './backlog.ts';
 import type { ChannelCore, ChannelHost } from './channel-host.ts';
 import { Consumers } from './consumers.ts';
 import { Content } from './content.ts';
-import { contentHeaderFixedBytes, FrameType, frameOverheadBytes, undecodable } from './frames.ts';
-import { type Method, type MethodId, methodId, readMethod } from './methods.ts';
 import { Publishing } from './publishing.ts';
 import { Settlements } from './settlements.ts';
 import { namesAll, Topology, type TopologyMethod } from './topology.ts';

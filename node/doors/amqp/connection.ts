@@ -9,15 +9,6 @@
 // only its answer counts; the broker's connection is closed exactly once, when the connection stops running; nothing is written once closed.
 
 import type { Arguments, Timer } from '../../../cluster/index.ts';
-import { BrokerError } from '../../base/errors.ts';
-import type { BrokerApi, BrokerSession, Outcome, Principal, SessionEvents } from '../../broker/api.ts';
-import { readU32 } from '../../message/bytes.ts';
-import { tooDeep } from '../../message/table.ts';
-import type { Assembly, Sender } from '../listener/assembly.ts';
-import type { ClientLife, ConnectionFacts, Output, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
-import { Channel } from './channel.ts';
-import type { ChannelHost } from './channel-host.ts';
-import { type Mechanism, mechanismsFor, readCredentials } from './credentials.ts';
 import {
   describePayload,
   FrameReader,
@@ -27,8 +18,24 @@ import {
   frameOverheadBytes,
   protocolHeader,
   undecodable,
-} from './frames.ts';
-import { idOf, type Method, type MethodArguments, type MethodId, methodId, readMethod } from './methods.ts';
+} from '../../amqp-wire/frames.ts';
+import {
+  idOf,
+  type Method,
+  type MethodArguments,
+  type MethodId,
+  methodId,
+  readMethod,
+} from '../../amqp-wire/methods.ts';
+import { BrokerError } from '../../base/errors.ts';
+import type { BrokerApi, BrokerSession, Outcome, Principal, SessionEvents } from '../../broker/api.ts';
+import { readU32 } from '../../message/bytes.ts';
+import { tooDeep } from '../../message/table.ts';
+import type { Assembly, Sender } from '../listener/assembly.ts';
+import type { ClientLife, ConnectionFacts, Output, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
+import { Channel } from './channel.ts';
+import type { ChannelHost } from './channel-host.ts';
+import { type Mechanism, mechanismsFor, readCredentials } from './credentials.ts';
 import type { AmqpOptions } from './options.ts';
 import { FrameWriter } from './writer.ts';
 

@@ -2,6 +2,7 @@
 //
 // PURE. State owned: the consumers, and the channel-wide window of unsettled deliveries.
 
+import type { MethodArguments } from '../../amqp-wire/methods.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerChannel, Consuming, Got, StoredMessage } from '../../broker/api.ts';
 import { directReplyTo, withDeliveryCounts } from '../../message/properties.ts';
@@ -10,7 +11,6 @@ import { type LeaseRun, Overdue } from '../listener/overdue.ts';
 import type { ChannelFacts, ConsumerFacts } from '../listener/protocol.ts';
 import type { ChannelCore, ChannelHost } from './channel-host.ts';
 import type { Content } from './content.ts';
-import type { MethodArguments } from './methods.ts';
 import type { Settlements } from './settlements.ts';
 import type { Topology } from './topology.ts';
 

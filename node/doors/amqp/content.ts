@@ -5,11 +5,11 @@
 // never copied here. Buffers for kept bytes grow with the bytes received, never with the announced size, and their bytes never change. A large body
 // is passed on in such buffers only.
 
+import { basicClass, contentHeaderFixedBytes, undecodable } from '../../amqp-wire/frames.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { ByteReader, copyBytes, readU16, readU64, sameBytes } from '../../message/bytes.ts';
 import { PropertyJudge } from '../../message/traits.ts';
 import type { Publication, PublishRequest, Traits } from '../../message/types.ts';
-import { basicClass, contentHeaderFixedBytes, undecodable } from './frames.ts';
 
 /** Publications remembered per channel; a power of two. */
 const publicationsMax = 64;

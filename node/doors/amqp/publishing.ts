@@ -2,12 +2,12 @@
 //
 // PURE. State owned: the publishes that wait for a confirm.
 
+import { methodId } from '../../amqp-wire/methods.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerChannel, StoredMessage } from '../../broker/api.ts';
 import type { ChannelCore, ChannelHost } from './channel-host.ts';
 import { Confirms } from './confirms.ts';
 import type { Content } from './content.ts';
-import { methodId } from './methods.ts';
 import type { Settlements } from './settlements.ts';
 import { Transaction } from './transaction.ts';
 

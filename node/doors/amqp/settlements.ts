@@ -3,10 +3,10 @@
 // PURE. State owned: the delivery tags, the last run, and the open transaction. Invariants: a lease is settled exactly once, because a settlement takes its
 // delivery tag. Settlements reach the broker in the order in which the client sent them: before any later call, and at the latest at the end of a chunk.
 
+import type { Method } from '../../amqp-wire/methods.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerChannel, HeldSettlement, Settlement } from '../../broker/api.ts';
 import { DeliveryTags } from '../listener/delivery-tags.ts';
-import type { Method } from './methods.ts';
 import type { TopologyHost } from './topology.ts';
 import type { Transaction } from './transaction.ts';
 

@@ -4,10 +4,10 @@
 // before earlier ones are answered, but sees the result of those that share a name with it. Checks that need no metadata happen here (unknown type,
 // default exchange, no queue declared yet); the broker does the others.
 
+import type { Method, MethodArguments } from '../../amqp-wire/methods.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Binding, BrokerChannel, QueueState, Reply } from '../../broker/api.ts';
 import { isExchangeType, withoutLineBreaks } from '../../broker/names.ts';
-import type { Method, MethodArguments } from './methods.ts';
 
 export type TopologyMethod = Extract<Method, { kind: `exchange.${string}` | `queue.${string}` }>;
 

@@ -4,10 +4,6 @@
 // Invariants: no body frame is larger than `frameBytesMax` (a content header cannot be split; its publisher's limit bounds it). No other frame of the
 // same channel comes between the frames of one message.
 
-import type { StoredMessage } from '../../broker/api.ts';
-import { copyBytes, writeU32, writeU64 } from '../../message/bytes.ts';
-import { referencedBytesMin } from '../../message/stored.ts';
-import { OutputBuffer } from '../listener/output-buffer.ts';
 import {
   basicClass,
   contentHeaderFixedBytes,
@@ -18,8 +14,12 @@ import {
   frameOverheadBytes,
   heartbeatFrame,
   writeFrameHead,
-} from './frames.ts';
-import { encodeMethod, type Method, methodId } from './methods.ts';
+} from '../../amqp-wire/frames.ts';
+import { encodeMethod, type Method, methodId } from '../../amqp-wire/methods.ts';
+import type { StoredMessage } from '../../broker/api.ts';
+import { copyBytes, writeU32, writeU64 } from '../../message/bytes.ts';
+import { referencedBytesMin } from '../../message/stored.ts';
+import { OutputBuffer } from '../listener/output-buffer.ts';
 
 export class FrameWriter {
   /** The negotiated frame size, including the overhead. */

@@ -1,7 +1,7 @@
 // Generated requests for every method of AMQP's door: with boundary values, damaged, with large tables, and many in one piece.
 
 import { expect, it } from 'vitest';
-import { fieldsOf, type MethodName, methodNames } from '../../../node/doors/amqp/methods.ts';
+import { fieldsOf, type MethodName, methodNames } from '../../../node/amqp-wire/methods.ts';
 import { testSeed } from '../../support/seed.ts';
 import { afterwards } from '../afterwards.ts';
 import { guest, rightless, useBench } from '../bench.ts';

@@ -5,8 +5,8 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { FrameType, protocolHeader } from '../../../node/doors/amqp/frames.ts';
-import { type MethodName, readMethod } from '../../../node/doors/amqp/methods.ts';
+import { FrameType, protocolHeader } from '../../../node/amqp-wire/frames.ts';
+import { type MethodName, readMethod } from '../../../node/amqp-wire/methods.ts';
 import type { Login } from '../bench.ts';
 import { Dice } from '../dice.ts';
 import { generate, type Terms } from './requests.ts';

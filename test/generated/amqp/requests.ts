@@ -1,7 +1,7 @@
 // Generates the frames of AMQP's methods from their table. A field gets an ordinary value by its name, or a boundary value by its type.
 
-import { FrameType } from '../../../node/doors/amqp/frames.ts';
-import { fieldsOf, idOf, type MethodName } from '../../../node/doors/amqp/methods.ts';
+import { FrameType } from '../../../node/amqp-wire/frames.ts';
+import { fieldsOf, idOf, type MethodName } from '../../../node/amqp-wire/methods.ts';
 import { propertyKinds } from '../../../node/message/fields.ts';
 import type { Dice } from '../dice.ts';
 import { integer, oddString, oddTable, scaledTable, sized, textTable } from './tables.ts';

@@ -16,6 +16,7 @@ import {
   operations,
   type RequestKind,
 } from '../../../node/access/operations.ts';
+import { methodNames } from '../../../node/amqp-wire/methods.ts';
 import { BrokerError } from '../../../node/base/errors.ts';
 import { Turns } from '../../../node/base/turns.ts';
 import { Administration } from '../../../node/broker/admin/administration.ts';
@@ -24,7 +25,6 @@ import { SharedClients } from '../../../node/broker/shared-clients.ts';
 import { commands } from '../../../node/cli/commands.ts';
 import { defaultSettings } from '../../../node/config/config.ts';
 import { amqpDoor } from '../../../node/doors/amqp/door.ts';
-import { methodNames } from '../../../node/doors/amqp/methods.ts';
 import { Context } from '../../../node/doors/http/api/context.ts';
 import { Authentication } from '../../../node/doors/http/authentication.ts';
 import { Management } from '../../../node/doors/http/management.ts';

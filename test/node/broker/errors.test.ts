@@ -1,8 +1,8 @@
 // Invalid requests to the broker: each gets RabbitMQ's code, scope and text.
 
 import { beforeAll, describe, expect, test } from 'vitest';
+import type { Method } from '../../../node/amqp-wire/methods.ts';
 import type { Arguments } from '../../../node/broker/api.ts';
-import type { Method } from '../../../node/doors/amqp/methods.ts';
 import { AmqpWorld, declareQueue, get, type Speaker } from '../../support/amqp-world.ts';
 import { consume, methodFrame, publishFrames } from '../doors/amqp/harness.ts';
 

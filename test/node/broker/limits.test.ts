@@ -1,7 +1,7 @@
 // Limits of queues and messages, and the headers of dead letters, from the client's frames through the cluster and back.
 
 import { beforeAll, describe, expect, test } from 'vitest';
-import type { Method } from '../../../node/doors/amqp/methods.ts';
+import type { Method } from '../../../node/amqp-wire/methods.ts';
 import { AmqpWorld, declareQueue, get, headersOf, type Speaker } from '../../support/amqp-world.ts';
 import { consume } from '../doors/amqp/harness.ts';
 

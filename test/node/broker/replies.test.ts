@@ -1,7 +1,7 @@
 // Direct reply-to, from the client's frames through three nodes and back.
 
 import { beforeAll, describe, expect, test } from 'vitest';
-import type { Method } from '../../../node/doors/amqp/methods.ts';
+import type { Method } from '../../../node/amqp-wire/methods.ts';
 import { PropertyScan } from '../../../node/message/properties.ts';
 import { AmqpWorld, declareQueue, type Heard, type Speaker } from '../../support/amqp-world.ts';
 import { consume } from '../doors/amqp/harness.ts';

@@ -2,8 +2,8 @@
 // the rest, and a message that was leased and not shown has no trace of it.
 
 import { describe, expect, test } from 'vitest';
+import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import { Broker } from '../../../../node/broker/broker.ts';
-import type { Method } from '../../../../node/doors/amqp/methods.ts';
 import { createBroker } from '../../../support/broker-client.ts';
 import { MemoryCluster, statusOf } from '../../../support/memory-cluster.ts';
 import { type Client, consume, declare, type Harness, publishFrames, serve } from '../../doors/amqp/harness.ts';

@@ -1,8 +1,8 @@
 // Which consumer timeout applies, from a queue's declaration through the cluster to the consumer that loses its message.
 
 import { beforeAll, expect, test } from 'vitest';
+import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import type { Arguments } from '../../../../node/broker/api.ts';
-import type { Method } from '../../../../node/doors/amqp/methods.ts';
 import { AmqpWorld, declareQueue, type Speaker } from '../../../support/amqp-world.ts';
 import { consume } from '../../doors/amqp/harness.ts';
 

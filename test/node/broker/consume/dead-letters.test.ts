@@ -1,11 +1,11 @@
 // A channel that rejects messages and at once reads the dead-letter queue.
 
 import { describe, expect, it } from 'vitest';
+import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import type { Arguments } from '../../../../node/broker/api.ts';
 import type { Broker } from '../../../../node/broker/broker.ts';
 import { DeadLetters } from '../../../../node/broker/consume/dead-letters.ts';
 import type { Consumer } from '../../../../node/broker/context.ts';
-import type { Method } from '../../../../node/doors/amqp/methods.ts';
 import { AmqpWorld, declareQueue, get } from '../../../support/amqp-world.ts';
 import { FakeClock, methodFrame, publishFrames } from '../../doors/amqp/harness.ts';
 

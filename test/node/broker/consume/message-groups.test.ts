@@ -2,7 +2,7 @@
 
 import { beforeAll, describe, expect, it } from 'vitest';
 import { metadataVersions, shardVersions } from '../../../../cluster/machine/versions.ts';
-import type { Method } from '../../../../node/doors/amqp/methods.ts';
+import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import { encodeProperties } from '../../../../node/message/fields.ts';
 import { AmqpWorld, declareQueue, get, type Speaker } from '../../../support/amqp-world.ts';
 import { consume } from '../../doors/amqp/harness.ts';

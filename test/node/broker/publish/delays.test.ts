@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest';
 import { machineVersions, since } from '../../../../cluster/machine/versions.ts';
+import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import type { Arguments } from '../../../../node/broker/api.ts';
-import type { Method } from '../../../../node/doors/amqp/methods.ts';
 import { AmqpWorld, declareQueue, get, headers, headersOf, type Speaker } from '../../../support/amqp-world.ts';
 
 const declare = (exchange: string, type: string, args: Arguments = {}): Method => ({

@@ -2,8 +2,8 @@
 
 import { describe, expect, test, vi } from 'vitest';
 import { machineVersions } from '../../../../cluster/machine/versions.ts';
+import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import { carriedRoutes } from '../../../../node/broker/publish/whole-commits.ts';
-import type { Method } from '../../../../node/doors/amqp/methods.ts';
 import { AmqpWorld, declareQueue, get, headers } from '../../../support/amqp-world.ts';
 import { consume, publishFrames } from '../../doors/amqp/harness.ts';
 

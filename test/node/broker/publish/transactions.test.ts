@@ -2,7 +2,7 @@
 
 import { beforeEach, describe, expect, test } from 'vitest';
 import { machineVersions } from '../../../../cluster/machine/versions.ts';
-import type { Method } from '../../../../node/doors/amqp/methods.ts';
+import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import { AmqpWorld, declareQueue, get, headers, type Speaker } from '../../../support/amqp-world.ts';
 import { consume } from '../../doors/amqp/harness.ts';
 

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { machineVersions } from '../../../../cluster/machine/versions.ts';
-import type { Method } from '../../../../node/doors/amqp/methods.ts';
+import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import { AmqpWorld, declareQueue, get } from '../../../support/amqp-world.ts';
 import { statusOf } from '../../../support/memory-cluster.ts';
 import { consume } from '../../doors/amqp/harness.ts';

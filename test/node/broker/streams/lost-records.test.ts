@@ -4,8 +4,8 @@ import { afterEach, expect, test } from 'vitest';
 import { streamBounds } from '../../../../cluster/machine/streams/bounds.ts';
 import { machineVersions } from '../../../../cluster/machine/versions.ts';
 import { segmentsFolder } from '../../../../cluster/streams/segments.ts';
+import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import type { Arguments } from '../../../../node/broker/api.ts';
-import type { Method } from '../../../../node/doors/amqp/methods.ts';
 import { AmqpWorld, declareQueue, headersOf, type Speaker } from '../../../support/amqp-world.ts';
 
 let world: AmqpWorld;

@@ -1,7 +1,7 @@
 // What an application does at its start: it declares over one channel, mostly objects that exist.
 
 import { describe, expect, test } from 'vitest';
-import type { Method } from '../../../../node/doors/amqp/methods.ts';
+import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import { AmqpWorld, declareQueue, get, type Speaker } from '../../../support/amqp-world.ts';
 
 const declareExchange = (exchange: string, more: Partial<Method> = {}): Method =>

@@ -1,7 +1,7 @@
 // The exchange type x-modulus-hash, from a client's declaration to the queues.
 
 import { expect, test } from 'vitest';
-import type { Method } from '../../../../node/doors/amqp/methods.ts';
+import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import { AmqpWorld, declareQueue, get } from '../../../support/amqp-world.ts';
 
 const declare: Method = {

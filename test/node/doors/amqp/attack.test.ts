@@ -2,8 +2,8 @@
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Arguments } from '../../../../cluster/index.ts';
-import { encodeFrame, protocolHeader } from '../../../../node/doors/amqp/frames.ts';
-import type { Method } from '../../../../node/doors/amqp/methods.ts';
+import { encodeFrame, protocolHeader } from '../../../../node/amqp-wire/frames.ts';
+import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import { encodeTable } from '../../../../node/message/table.ts';
 import {
   type Client,

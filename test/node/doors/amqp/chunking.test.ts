@@ -7,8 +7,8 @@ import {
   type FrameSink,
   frameOverheadBytes,
   protocolHeader,
-} from '../../../../node/doors/amqp/frames.ts';
-import type { Method } from '../../../../node/doors/amqp/methods.ts';
+} from '../../../../node/amqp-wire/frames.ts';
+import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import { fc } from '../../../support/fast-check.ts';
 import { consume, declare, fullCapabilities, harness, methodFrame, publishFrames, startOk } from './harness.ts';
 

@@ -2,8 +2,6 @@
 
 import { createRequire } from 'node:module';
 import { describe, expect, it } from 'vitest';
-import type { Arguments, ArgumentValue } from '../../../../node/broker/api.ts';
-import { readCredentials } from '../../../../node/doors/amqp/credentials.ts';
 import {
   encodeMethod,
   idOf,
@@ -12,7 +10,9 @@ import {
   methodNames,
   nameOf,
   readMethod,
-} from '../../../../node/doors/amqp/methods.ts';
+} from '../../../../node/amqp-wire/methods.ts';
+import type { Arguments, ArgumentValue } from '../../../../node/broker/api.ts';
+import { readCredentials } from '../../../../node/doors/amqp/credentials.ts';
 import { FrameWriter } from '../../../../node/doors/amqp/writer.ts';
 import { ByteReader, copyBytes, readU64, writeU64 } from '../../../../node/message/bytes.ts';
 import {

@@ -4,17 +4,17 @@
 // 20,000 inputs here, and 100,000 in garbage.test.ts. A failure prints the seed that reproduces it.
 
 import { describe, expect, it } from 'vitest';
-import { BrokerError } from '../../../../node/base/errors.ts';
-import type { Arguments } from '../../../../node/broker/api.ts';
-import { Content } from '../../../../node/doors/amqp/content.ts';
 import {
   encodeFrame,
   FrameReader,
   type FrameSink,
   FrameType,
   protocolHeader,
-} from '../../../../node/doors/amqp/frames.ts';
-import { methodId } from '../../../../node/doors/amqp/methods.ts';
+} from '../../../../node/amqp-wire/frames.ts';
+import { methodId } from '../../../../node/amqp-wire/methods.ts';
+import { BrokerError } from '../../../../node/base/errors.ts';
+import type { Arguments } from '../../../../node/broker/api.ts';
+import { Content } from '../../../../node/doors/amqp/content.ts';
 import { FrameWriter } from '../../../../node/doors/amqp/writer.ts';
 import {
   PropertyScan,

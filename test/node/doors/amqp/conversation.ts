@@ -13,8 +13,8 @@
 import { createConnection, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Connection } from '../../../../cluster/index.ts';
+import { type MethodName, readMethod } from '../../../../node/amqp-wire/methods.ts';
 import type { Broker } from '../../../../node/broker/broker.ts';
-import { type MethodName, readMethod } from '../../../../node/doors/amqp/methods.ts';
 import type { AmqpOptions } from '../../../../node/doors/amqp/options.ts';
 import { createBroker } from '../../../support/broker-client.ts';
 import { MemoryCluster } from '../../../support/memory-cluster.ts';

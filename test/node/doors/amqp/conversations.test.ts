@@ -12,7 +12,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, test } from 'vitest';
-import { type MethodName, methodNames } from '../../../../node/doors/amqp/methods.ts';
+import { type MethodName, methodNames } from '../../../../node/amqp-wire/methods.ts';
 import {
   type Conversation,
   converse,

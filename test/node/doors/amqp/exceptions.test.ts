@@ -1,12 +1,12 @@
 // Exceptions are planted in the AMQP door and in the broker: each ends one connection, or the process if shared state may be half-changed.
 
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import { ClientChannel } from '../../../../node/broker/channel.ts';
 import { ClientSession } from '../../../../node/broker/session.ts';
 import { StreamReader } from '../../../../node/broker/streams/reader.ts';
 import { AmqpConnection } from '../../../../node/doors/amqp/connection.ts';
 import { Content } from '../../../../node/doors/amqp/content.ts';
-import type { Method } from '../../../../node/doors/amqp/methods.ts';
 import { FrameWriter } from '../../../../node/doors/amqp/writer.ts';
 import { AmqpWorld, declareQueue, get, type Speaker } from '../../../support/amqp-world.ts';
 import { RecordingBulkhead } from '../../../support/bulkhead.ts';

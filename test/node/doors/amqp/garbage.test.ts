@@ -3,15 +3,15 @@
 // The inputs are frames with some changed bytes, so that most pass the first check. A failure prints the seed that reproduces it.
 
 import { expect, it } from 'vitest';
-import { BrokerError } from '../../../../node/base/errors.ts';
 import {
   encodeFrame,
   FrameReader,
   type FrameSink,
   frameOverheadBytes,
   protocolHeader,
-} from '../../../../node/doors/amqp/frames.ts';
-import { encodeMethod, type Method, readMethod } from '../../../../node/doors/amqp/methods.ts';
+} from '../../../../node/amqp-wire/frames.ts';
+import { encodeMethod, type Method, readMethod } from '../../../../node/amqp-wire/methods.ts';
+import { BrokerError } from '../../../../node/base/errors.ts';
 import { ByteReader } from '../../../../node/message/bytes.ts';
 import { encodeTable, readTable, skipTable } from '../../../../node/message/table.ts';
 import { fc } from '../../../support/fast-check.ts';

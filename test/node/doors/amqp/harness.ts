@@ -1,9 +1,9 @@
 // A server with sockets and time in memory, and a client that sends exactly what a test wants.
 
 import type { Clock, Connection, Net, Random, Timer } from '../../../../cluster/index.ts';
+import { encodeFrame, FrameReader, FrameType, protocolHeader } from '../../../../node/amqp-wire/frames.ts';
+import { encodeMethod, type Method, readMethod } from '../../../../node/amqp-wire/methods.ts';
 import type { Arguments, BrokerApi } from '../../../../node/broker/api.ts';
-import { encodeFrame, FrameReader, FrameType, protocolHeader } from '../../../../node/doors/amqp/frames.ts';
-import { encodeMethod, type Method, readMethod } from '../../../../node/doors/amqp/methods.ts';
 import { type AmqpLog, type AmqpOptions, createAmqpServer } from '../../../../node/doors/amqp/server.ts';
 import type { Listener } from '../../../../node/doors/listener/listener.ts';
 import { strictBulkhead } from '../../../support/bulkhead.ts';

@@ -1,7 +1,7 @@
 // What a client meets before connection.open: how long it may take, and the login without a password.
 
 import { describe, expect, it } from 'vitest';
-import { protocolHeader } from '../../../../node/doors/amqp/frames.ts';
+import { protocolHeader } from '../../../../node/amqp-wire/frames.ts';
 import { fullCapabilities, harness, startOk } from './harness.ts';
 
 const tuneOk = { kind: 'connection.tune-ok', channelMax: 0, frameMax: 0, heartbeat: 0 } as const;

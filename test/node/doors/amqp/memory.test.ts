@@ -4,8 +4,8 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { beforeAll, describe, expect, it } from 'vitest';
+import { FrameReader, frameOverheadBytes, protocolHeader } from '../../../../node/amqp-wire/frames.ts';
 import { Content } from '../../../../node/doors/amqp/content.ts';
-import { FrameReader, frameOverheadBytes, protocolHeader } from '../../../../node/doors/amqp/frames.ts';
 import { ByteReader } from '../../../../node/message/bytes.ts';
 import { readTable, tableDepthMax } from '../../../../node/message/table.ts';
 import { harness, publishFrames } from './harness.ts';

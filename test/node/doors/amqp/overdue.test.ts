@@ -1,7 +1,7 @@
 // Consumers that keep messages longer than their timeout.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { Method } from '../../../../node/doors/amqp/methods.ts';
+import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import { type Client, consume, declare, fullCapabilities, type Harness, harness, publishFrames } from './harness.ts';
 
 const warnings: { readonly details: object; readonly message: string }[] = [];

@@ -1,9 +1,9 @@
 // Whole sequences over a connection in memory, as a correct client sees them.
 
 import { beforeEach, describe, expect, it } from 'vitest';
+import { protocolHeader } from '../../../../node/amqp-wire/frames.ts';
+import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import { BrokerError } from '../../../../node/base/errors.ts';
-import { protocolHeader } from '../../../../node/doors/amqp/frames.ts';
-import type { Method } from '../../../../node/doors/amqp/methods.ts';
 import { type Client, consume, declare, type Harness, harness, methodFrame, publishFrames } from './harness.ts';
 
 let broker: Harness;

@@ -3,7 +3,7 @@
 import { connect as dial, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createClock, createNet, createRandom } from '../../../../cluster/os/index.ts';
-import { encodeFrame, FrameType, heartbeatFrame, protocolHeader } from '../../../../node/doors/amqp/frames.ts';
+import { encodeFrame, FrameType, heartbeatFrame, protocolHeader } from '../../../../node/amqp-wire/frames.ts';
 import { createAmqpServer } from '../../../../node/doors/amqp/server.ts';
 import type { Listener } from '../../../../node/doors/listener/listener.ts';
 import { strictBulkhead } from '../../../support/bulkhead.ts';

@@ -9,8 +9,8 @@
 // linear time. The same bytes give the same calls of `frame` and `broken` however they are split into chunks. Nothing is passed on after `stop` or
 // `broken`.
 
-import { BrokerError } from '../../base/errors.ts';
-import { readU32, writeU32 } from '../../message/bytes.ts';
+import { BrokerError } from '../base/errors.ts';
+import { readU32, writeU32 } from '../message/bytes.ts';
 
 export const FrameType = { method: 1, header: 2, body: 3, heartbeat: 8 } as const;
 

@@ -6,9 +6,9 @@
 //
 // PURE. The methods of the hot path (publish, deliver, ack) are read and written by hand elsewhere; a test compares that code with this table.
 
-import type { Arguments } from '../../../cluster/index.ts';
-import { ByteReader, readU32, writeU32, writeU64 } from '../../message/bytes.ts';
-import { encodeShortString, encodeTable, readTable } from '../../message/table.ts';
+import type { Arguments } from '../../cluster/index.ts';
+import { ByteReader, readU32, writeU32, writeU64 } from '../message/bytes.ts';
+import { encodeShortString, encodeTable, readTable } from '../message/table.ts';
 
 type FieldType = 'bit' | 'octet' | 'short' | 'long' | 'longlong' | 'shortstr' | 'longstr' | 'table';
 interface FieldValues {
