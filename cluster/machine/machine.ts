@@ -173,6 +173,8 @@ export interface QueueStatus {
   readonly active?: { readonly node: number; readonly consumer: number };
   /** The queue remembers so many deduplication ids that it may refuse some of those in the next entry. */
   readonly isShortOfIds?: boolean;
+  /** The queue has consumers, and all have a negative priority, as the links of federated queues do. */
+  readonly hasOnlyFallbacks?: boolean;
   /** The queue is empty, takes no more messages, and waits for its deletion from the metadata. */
   readonly isSealed?: boolean;
 }

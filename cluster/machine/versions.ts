@@ -98,6 +98,7 @@ export const shardVersions: readonly StoreBounds[] = [
   twentyFourthStoreBounds,
   twentyEighthStoreBounds,
   twentyNinthStoreBounds,
+  twentyNinthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -137,6 +138,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   eighteenthMetadataRules,
   eighteenthMetadataRules,
   twentySecondMetadataRules,
+  twentyThirdMetadataRules,
   twentyThirdMetadataRules,
   twentyThirdMetadataRules,
   twentyThirdMetadataRules,
@@ -226,6 +228,8 @@ export const since = {
   shovels: 28,
   /** `CommandKind.fanOut`; pushes with a `topic`; null for `expects` of `setParameter`, which no earlier node sends. */
   notifications: 29,
+  /** Shovels with a host in a URI, which an earlier release cannot read; parameters and policies of federation, which it would not run. */
+  remoteBridges: 30,
 } as const;
 export type Novelty = keyof typeof since;
 

@@ -3,8 +3,10 @@
 //
 // State owned: the runners, and the definitions as the metadata had them at the last review.
 
+import { createHash } from 'node:crypto';
 import { isInForce, metadataGroup, type ParameterRecord, type Timer } from '../../cluster/index.ts';
 import { Budget } from './budget.ts';
+import { LinkPlans } from './federation/plans.ts';
 import { HandOvers } from './hand-overs.ts';
 import { Leftovers } from './leftovers.ts';
 import type { BridgeNode } from './ports.ts';
@@ -21,10 +23,10 @@ interface Defined {
   readonly key: string;
   readonly parameter: ParameterRecord;
   readonly plan: Plan | 'unreadable';
-  readonly ownQueue: unknown;
+  readonly ownQueue?: unknown;
 }
 
-const planners = new Map<string, (parameter: ParameterRecord, unsealed: Unsealed<never>) => Plan>([
+const planners = new Map<string, (parameter: ParameterRecord, unsealed: Unsealed<never>, clusterId: string) => Plan>([
   [pushComponent, planPush],
   [shovelComponent, planShovel],
 ]);
@@ -35,6 +37,7 @@ export class Bridges {
   readonly #node: BridgeNode;
   readonly #shared: Shared;
   readonly #leftovers: Leftovers;
+  readonly #links: LinkPlans;
   readonly #runners = new Map<string, Runner>();
   /** Null: an earlier release has stored the parameter, for which it meant nothing. */
   readonly #read = new WeakMap<ParameterRecord, Defined | null>();
@@ -49,11 +52,16 @@ export class Bridges {
   constructor(node: BridgeNode) {
     this.#node = node;
     this.#leftovers = new Leftovers(node);
+    this.#links = new LinkPlans(node);
     const handOvers = new HandOvers(node, () =>
       [...this.#runners.values()].flatMap(({ id, isWorking }) => (isWorking ? id : [])),
     );
     const budget = new Budget(node.options, node.clock);
-    this.#shared = { budget, handOvers, onwardFrom: (uid) => this.#onward.get(uid) ?? [] };
+    const isInUse = (name: string) =>
+      [...this.#defined.values()].some((all) =>
+        all.some(({ plan }) => plan === 'unreadable' || plan.remoteQueue === name),
+      );
+    this.#shared = { budget, handOvers, isInUse, onwardFrom: (uid) => this.#onward.get(uid) ?? [] };
   }
 
   start(): void {
@@ -109,23 +117,33 @@ export class Bridges {
       if (!this.#read.has(parameter)) this.#read.set(parameter, this.#define(parameter));
       const defined = this.#read.get(parameter) ?? null;
       if (defined === null) continue;
-      const plan = defined.plan === 'unreadable' ? undefined : defined.plan;
-      const queue = plan && metadata.queue(plan.vhost, plan.queue);
-      if (queue !== undefined && plan?.onward !== undefined) addTo(this.#onward, queue.uid, plan.onward);
       if (defined.ownQueue !== undefined) owned.add(defined.ownQueue);
-      // A bridge without a queue needs a process too, which tells why nothing moves.
-      addTo(this.#defined, queue?.shard ?? metadataGroup, defined);
+      this.#place(defined);
     }
+    for (const link of this.#links.read()) this.#place({ ...link, key: keyOf(link.parameter) });
     this.#leftovers.follow(owned);
+  }
+
+  #place(defined: Defined): void {
+    const { metadata } = this.#node.cluster;
+    const plan = defined.plan === 'unreadable' ? undefined : defined.plan;
+    const queue = plan && metadata.queue(plan.vhost, plan.queue);
+    if (queue !== undefined && plan?.onward !== undefined) addTo(this.#onward, queue.uid, plan.onward);
+    const anyShard = () =>
+      1 + (createHash('sha256').update(defined.key).digest().readUInt32BE() % metadata.firstShards);
+    // A bridge whose queue is missing needs a process too, which tells why nothing moves.
+    addTo(this.#defined, plan?.queue === '' ? anyShard() : (queue?.shard ?? metadataGroup), defined);
   }
 
   #define(parameter: ParameterRecord): Defined | null {
     const parts = partsOf(parameter);
     if (parts === null) return null;
     const unsealed = unseal<never>(this.#node.sealer, parameter);
-    const key = JSON.stringify([parameter.vhost, parameter.component, parameter.name]);
-    const plan = unsealed === null ? 'unreadable' : planners.get(parameter.component)!(parameter, unsealed);
-    return { key, parameter, plan, ownQueue: ownQueueIn(parts.fields) };
+    const plan =
+      unsealed === null
+        ? 'unreadable'
+        : planners.get(parameter.component)!(parameter, unsealed, this.#node.broker.clusterId);
+    return { key: keyOf(parameter), parameter, plan, ownQueue: ownQueueIn(parts.fields) };
   }
 
   #run(own: readonly Defined[]): void {
@@ -138,6 +156,8 @@ export class Bridges {
     }
   }
 }
+
+const keyOf = ({ vhost, component, name }: ParameterRecord): string => JSON.stringify([vhost, component, name]);
 
 function addTo<T>(lists: Map<number, T[]>, key: number, item: T): void {
   if (!lists.has(key)) lists.set(key, []);

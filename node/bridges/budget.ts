@@ -42,6 +42,8 @@ export class Budget {
   readonly letters: Share;
   /** Large bodies that shovels have read. One that is held up gives its own back. */
   readonly large: Share;
+  /** Messages from other brokers. None is given back, because that would count as a failed delivery there. */
+  readonly incoming: Share;
   readonly reads: Line;
   readonly #options: BridgeOptions;
   readonly #clock: Clock;
@@ -57,6 +59,7 @@ export class Budget {
     this.#options = options;
     this.ahead = new Share(options.bytesMax / 2);
     this.large = new Share(options.bytesMax / 2);
+    this.incoming = new Share(options.bytesMax / 2);
     this.reads = new Line(clock, options.readsMax * heldBytesMin);
     this.letters = new Share(options.bytesMax / 32);
   }
@@ -77,7 +80,7 @@ export class Budget {
 
   /** The session has ended. */
   release(session: object): void {
-    for (const share of [this.ahead, this.large, this.letters]) share.hold(session, 0);
+    for (const share of [this.ahead, this.large, this.incoming, this.letters]) share.hold(session, 0);
     for (const line of [this.reads, ...this.#lines.values()]) line.releaseAll(session);
   }
 

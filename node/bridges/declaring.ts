@@ -3,9 +3,7 @@
 import type { BrokerChannel, ChannelEvents, Reply } from '../broker/api.ts';
 import type { QueueName } from '../broker/topology/redrive-policy.ts';
 import { noQueue } from '../broker/topology/topology.ts';
-import type { Run, Work } from './work.ts';
-
-export type Declaring = Omit<Run, 'queue'>;
+import type { BareRun, Work } from './work.ts';
 
 const nothing = () => {};
 
@@ -16,7 +14,7 @@ export const noEvents: ChannelEvents = {
 };
 
 export const orFail =
-  ({ fail, session }: Declaring, done: () => void): Reply<unknown> =>
+  ({ fail, session }: BareRun, done: () => void): Reply<unknown> =>
   (outcome) => {
     if (!outcome.ok) fail(outcome.error);
     else if (session.isOpen) done();
@@ -26,7 +24,7 @@ export const workOf = (start: () => void): Work => ({ start, stop: (done) => don
 
 /** The work of a bridge whose source is missing. Once that exists, its leader takes over. */
 export function declaring(
-  run: Declaring,
+  run: BareRun,
   source: QueueName,
   declare: (channel: BrokerChannel, done: () => void) => void,
 ): Work {

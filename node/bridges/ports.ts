@@ -3,6 +3,7 @@
 import type { Clock, Cluster, QueueRecord, Random } from '../../cluster/index.ts';
 import type { KeySealer } from '../access/access-keys.ts';
 import type { Bulkhead } from '../base/bulkhead.ts';
+import type { Place } from '../base/hosts.ts';
 import type { Log } from '../base/logger.ts';
 import type { BrokerApi, LeasedMessage, LeaseName, Principal } from '../broker/api.ts';
 
@@ -15,6 +16,7 @@ export interface BridgeNode {
   readonly bulkhead: Bulkhead;
   readonly log: Pick<Log, 'info' | 'warn'>;
   readonly requests: Requests;
+  readonly wires: Wires;
   readonly dialects: Dialects;
   readonly options: BridgeOptions;
   clusterName(): string;
@@ -37,6 +39,10 @@ export interface BridgeOptions {
   readonly windowBytes: number;
   readonly patienceMilliseconds: number;
   readonly circleStepsMax: number;
+  readonly linksMax: number;
+  readonly remoteMilliseconds: number;
+  readonly frameBytesMax: number;
+  readonly messageBytesMax: number;
 }
 
 /** Names are in lower case. */
@@ -67,6 +73,43 @@ export type Answer =
 export interface Requests {
   /** Calls `done` once, after it has returned. Returns a function that ends the request: then `done` is not called. */
   post(post: Post, done: (answer: Answer) => void): () => void;
+}
+
+/** What a URI asks of TLS. The files are named as the URI has them. */
+export interface TlsWishes {
+  readonly authorityFile: string | undefined;
+  readonly certificateFile: string | undefined;
+  readonly keyFile: string | undefined;
+  readonly keyPassword: string | undefined;
+  /** The name to send, and to expect in the certificate; undefined: the host. */
+  readonly serverName: string | undefined;
+  readonly verifies: boolean;
+}
+
+export interface WirePlace extends Place {
+  readonly tls: TlsWishes | null;
+}
+
+export interface WireEvents {
+  /** The bytes are valid until the call returns. */
+  data(chunk: Buffer): void;
+  /** The last event. `isForbidden`: the node's settings do not allow the connection. */
+  closed(reason: string, isForbidden: boolean): void;
+}
+
+/** A stream of bytes to another broker. It has no deadlines. */
+export interface Wire {
+  readonly unsentBytes: number;
+  /** May be called before the connection is made. The bytes must never change. */
+  write(pieces: readonly Buffer[]): void;
+  pause(isPaused: boolean): void;
+  /** Ends it at once. No event follows. */
+  close(): void;
+}
+
+export interface Wires {
+  /** Events come after this call has returned. `vhost`: that of the definition. */
+  open(place: WirePlace, vhost: string, events: WireEvents): Wire;
 }
 
 export interface AwsKey {

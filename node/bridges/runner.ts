@@ -11,19 +11,21 @@ import { GuardedBroker } from '../broker/guarded-broker.ts';
 import { backoff } from './backoff.ts';
 import type { HandOvers } from './hand-overs.ts';
 import type { BridgeNode } from './ports.ts';
+import { SessionWires } from './session-wires.ts';
 import type { BridgeStatus, Obstacle, Progress } from './status.ts';
-import type { Plan, Run, Work } from './work.ts';
+import type { BareRun, Plan, Run, Work } from './work.ts';
 
 /** What the runners of a process have in common. */
-export type Shared = Pick<Run, 'budget' | 'onwardFrom'> & { readonly handOvers: HandOvers };
+export type Shared = Pick<Run, 'budget' | 'onwardFrom' | 'isInUse'> & { readonly handOvers: HandOvers };
 
 interface Running {
   readonly plan: Plan;
-  /** Undefined: the work declares it. */
+  /** Undefined: the work declares it, or needs none. */
   readonly queue: QueueRecord | undefined;
   readonly broker: GuardedBroker;
   readonly session: BrokerSession;
   readonly compartment: Compartment;
+  readonly wires: SessionWires;
   readonly work: Work;
   readonly beganAt: number;
   isStopping: boolean;
@@ -132,7 +134,7 @@ export class Runner {
     const lack = plan.lack(metadata, principal);
     if (lack !== null) return this.#report(blocked(lack.reason, lack.hint));
     const queue = metadata.queue(plan.vhost, plan.queue);
-    if (queue === undefined && plan.declare === undefined)
+    if (queue === undefined && plan.withoutQueue === undefined)
       return this.#report(blocked(`there is no queue or stream '${plan.queue}'`, 'declare it'));
     if (isAlone || plan.mayOverlap || queue === undefined || !isStream(metadata, queue.shard))
       return this.#open(plan, queue, principal);
@@ -167,9 +169,10 @@ export class Runner {
     const opened = open(plan.vhost);
     if (!opened.ok) return this.#restAfter(opened.error);
     const session = opened.value;
-    const { budget, onwardFrom } = this.#shared;
-    const run: Omit<Run, 'queue'> = {
-      ...{ node, name, parameter: plan.parameter, principal, session, compartment, fail, report, budget, onwardFrom },
+    const wires = new SessionWires(node.wires, vhost, compartment);
+    const run: BareRun = {
+      ...this.#shared,
+      ...{ node, name, parameter: plan.parameter, principal, session, compartment, fail, report, dial: wires.dial },
       progress: this.#progress,
       after: (milliseconds, task) => clock.after(milliseconds, () => compartment.run(task)),
       sessionIn: (vhost) => {
@@ -178,14 +181,9 @@ export class Runner {
         return other.ok ? other.value : null;
       },
     };
-    const work = queue === undefined ? plan.declare!(run) : plan.create({ ...run, queue });
+    const work = queue === undefined ? plan.withoutQueue!(run) : plan.create({ ...run, queue });
     const running: Running = {
-      plan,
-      queue,
-      session,
-      broker,
-      compartment,
-      work,
+      ...{ plan, queue, session, broker, compartment, wires, work },
       beganAt: clock.now(),
       isStopping: false,
     };
@@ -225,6 +223,7 @@ export class Runner {
   #close(running: Running): void {
     if (this.#running !== running) return;
     this.#running = null;
+    running.wires.close();
     running.broker.closeSessions();
     this.#shared.budget.release(running.session);
     this.#begin();

@@ -5,14 +5,14 @@ import type { Compartment } from '../base/bulkhead.ts';
 import type { BrokerError } from '../base/errors.ts';
 import type { BrokerSession, Principal } from '../broker/api.ts';
 import type { Budget } from './budget.ts';
-import type { BridgeNode } from './ports.ts';
+import type { BridgeNode, Wire, WireEvents, WirePlace } from './ports.ts';
 import type { Onward } from './shovels/definition.ts';
 import type { Obstacle, Progress } from './status.ts';
 
 /** A definition, as far as runners know it. */
 export interface Plan {
   readonly parameter: ParameterRecord;
-  /** The virtual host and the name of the local queue or stream. */
+  /** The virtual host and the name of the local queue or stream. An empty name: the bridge has none. */
   readonly vhost: string;
   readonly queue: string;
   /** If this changes, requests in flight end at once. */
@@ -21,6 +21,8 @@ export interface Plan {
   readonly userUid: number;
   readonly isPaused: boolean;
   readonly ownQueue?: Principal['ownQueue'];
+  /** The name of a queue that the bridge has made for itself at another broker. */
+  readonly remoteQueue?: string | undefined;
   /** The work on a stream need not wait for that of the former leader. */
   readonly mayOverlap?: boolean;
   /** Where all messages of the queue are published again, for as long as the definition stays. */
@@ -30,19 +32,22 @@ export interface Plan {
   /** False: messages do not reach the queue yet, so even a paused bridge has work. */
   collects?(metadata: MetadataView): boolean;
   create(run: Run): Work;
-  /** The work while the queue is missing. Absent: the bridge waits for it. */
-  declare?(run: Omit<Run, 'queue'>): Work;
+  /** The work while there is no such queue. Absent: the bridge waits for it. */
+  withoutQueue?(run: BareRun): Work;
+}
+
+export interface Run extends BareRun {
+  readonly queue: QueueRecord;
 }
 
 /** One session of a bridge. */
-export interface Run {
+export interface BareRun {
   readonly node: BridgeNode;
   readonly name: string;
   readonly parameter: ParameterRecord;
-  readonly queue: QueueRecord;
   readonly principal: Principal;
   readonly session: BrokerSession;
-  /** Every callback must run in it. Those of `session` and `after` do. */
+  /** Every callback must run in it. Those of `session`, `after` and `dial` do. */
   readonly compartment: Compartment;
   readonly after: Clock['after'];
   readonly budget: Budget;
@@ -51,6 +56,10 @@ export interface Run {
   sessionIn(vhost: string): BrokerSession | null;
   /** Returns `Plan.onward` of the cluster's bridges that read a queue. */
   onwardFrom(uid: number): readonly Onward[];
+  /** Whether a bridge of the cluster has this `Plan.remoteQueue`, or may have it. */
+  isInUse(remoteQueue: string): boolean;
+  /** Opens a wire that ends with the session at the latest. */
+  dial(place: WirePlace, events: WireEvents): Wire;
   /** Tells why nothing moves; null: messages can move. */
   report(obstacle: Obstacle | null): void;
   /** The work cannot go on. It is stopped, and a new one begins later. */

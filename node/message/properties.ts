@@ -227,6 +227,15 @@ export function withoutExpiration(stored: Buffer): { readonly expiration: string
   return { expiration: properties.toString('utf8', start, end), rest };
 }
 
+/** `properties`: those of AMQP 0-9-1. */
+export function withoutUserId(properties: Buffer): Buffer {
+  const flags = properties.readUInt16BE(0);
+  if ((flags & (1 << flag.userId)) === 0 || !scratch.scan(properties, 0, properties.length)) return properties;
+  const rest = Buffer.concat([properties.subarray(0, scratch.userIdStart - 1), properties.subarray(scratch.userIdEnd)]);
+  rest.writeUInt16BE(flags & ~(1 << flag.userId));
+  return rest;
+}
+
 /** Returns the offset of the headers table: after content-type and content-encoding. */
 export function headersOffset(properties: Buffer, start = 0): number {
   const flags = properties[start]! << 8;

@@ -12,7 +12,9 @@ import { type Connect, Dialer } from '../bridges/outbound/dialer.ts';
 import { Guard } from '../bridges/outbound/guard.ts';
 import { createRequests, destinationOf } from '../bridges/outbound/requests.ts';
 import { type Lookup, Resolver } from '../bridges/outbound/resolver.ts';
-import type { BridgeNode } from '../bridges/ports.ts';
+import { TlsFiles } from '../bridges/outbound/tls-files.ts';
+import { createWires } from '../bridges/outbound/wires.ts';
+import type { BridgeNode, WirePlace } from '../bridges/ports.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { createDialects } from '../doors/dialects.ts';
 import type { DoorPort, RequestNode } from '../doors/door.ts';
@@ -22,13 +24,14 @@ import { readBridgeAuthorities } from './bridge-authorities.ts';
 
 export interface OpenBridges extends Pick<Bridges, 'start' | 'statuses' | 'stop'> {
   refusal(url: URL): string | null;
+  wireRefusal(place: WirePlace, vhost: string): string | null;
 }
 
 export function createBridges(
   config: NodeConfig,
   doors: readonly DoorPort[],
   { clients, wall, sealer }: RequestNode,
-  node: Omit<BridgeNode, 'requests' | 'dialects' | 'options' | 'sealer' | 'clusterName'>,
+  node: Omit<BridgeNode, 'requests' | 'wires' | 'dialects' | 'options' | 'sealer' | 'clusterName'>,
 ): OpenBridges {
   const { settings } = config;
   const { cluster, clock } = node;
@@ -46,15 +49,26 @@ export function createBridges(
   const resolver = new Resolver(lookUp, () => clock.now());
   const guard = new Guard(settings['bridges.allow'], resolver, { clusterPlaces, ownAddresses });
   const connections = new Connections(settings['bridges.idle.max']);
+  const dialer = new Dialer(guard, connectTo, authorities.value);
+  const files = new TlsFiles(settings['bridges.tls.folder'], authorities.value);
+  const wires = createWires(dialer, files);
   const requests = createRequests({
-    dialer: new Dialer(guard, connectTo, authorities.value),
+    dialer,
     connections,
     answerBytesMax: settings['bridges.answer.bytes.max'],
     userAgent: `Warren/${readVersion()}`,
   });
   const dialects = createDialects(cluster, { clients, wall });
   const clusterName = () => shownClusterName(cluster.metadata, cluster.status());
-  const bridges = new Bridges({ ...node, clusterName, sealer, requests, dialects, options: bridgeOptions(settings) });
+  const bridges = new Bridges({
+    ...node,
+    clusterName,
+    sealer,
+    requests,
+    wires,
+    dialects,
+    options: bridgeOptions(settings),
+  });
   let stopped: Promise<void> | null = null;
   return {
     // A node can be stopped while it joins.
@@ -62,6 +76,7 @@ export function createBridges(
     stop: () => (stopped ??= bridges.stop().then(() => connections.closeIdle())),
     statuses: () => bridges.statuses(),
     refusal: (url) => guard.refusal(destinationOf(url)),
+    wireRefusal: (place, vhost) => guard.refusal(place) ?? (place.tls && files.refusal(place.tls, vhost)),
   };
 }
 

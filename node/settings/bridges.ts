@@ -1,4 +1,4 @@
-// Settings: bridges, that is pushes and shovels.
+// Settings: bridges, that is pushes, shovels and federation.
 
 import { parseAllowedPlace } from './allowed-places.ts';
 import { bytes, GiB, integer, KiB, list, MiB, path, type Table, type Values } from './spec.ts';
@@ -9,11 +9,19 @@ export const bridgeSettings = {
     256,
     { test: (entry) => parseAllowedPlace(entry) !== null },
     'public, private, loopback, host names, *.domain, IP addresses and networks, each with an optional port, separated by commas (such as public,worker:8080,10.0.0.0/8,[fd00::/8]:443)',
-    'where pushes may connect; "warren start" adds loopback unless this is set',
+    'where pushes, shovels and federation may connect; "warren start" adds loopback unless this is set',
   ),
   'bridges.ca.file': path('', 'file with authorities that sign the certificates of targets, beside the usual ones'),
+  'bridges.tls.folder': path('', 'folder with the certificates and keys that the URIs of other brokers may name'),
   'bridges.idle.max': integer(1_024, 0, 100_000, 'idle connections to targets that a process keeps open'),
-  'bridges.max': integer(2_000, 0, 20_000, 'pushes and shovels that the cluster may have'),
+  'bridges.max': integer(2_000, 0, 20_000, 'pushes, shovels and upstreams that the cluster may have'),
+  'bridges.links.max': integer(2_000, 0, 5_000, 'links of federated queues and exchanges that the cluster runs'),
+  'bridges.remote.timeout.milliseconds': integer(
+    30_000,
+    100,
+    3_600_000,
+    'longest time for which another broker may owe an answer',
+  ),
   'bridges.requests.max': integer(
     4_096,
     1,
@@ -24,7 +32,7 @@ export const bridgeSettings = {
     256 * MiB,
     KiB,
     64 * GiB,
-    'bodies of these requests together, shared in the same way; shovels and pushes of streams read up to half as much ahead, and always one message each. Shovels have another half for bodies over 256 KiB',
+    'bodies of these requests together, shared in the same way; shovels and pushes of streams read up to half as much ahead, and always one message each. Shovels have another half for bodies over 256 KiB, and one for messages from other brokers',
   ),
   'bridges.event.bytes.max': bytes(6_000_000, KiB, 32 * MiB, 'largest request of the format lambda'),
   'bridges.answer.bytes.max': bytes(MiB, KiB, 8 * MiB, "most that is read of a target's answer"),
@@ -87,7 +95,16 @@ export const bridgeSettings = {
 
 export const bridgeOptions = (
   settings: Values<typeof bridgeSettings> &
-    Readonly<Record<'http.raw.properties.bytes.max' | 'stop.milliseconds' | 'question.milliseconds', number>>,
+    Readonly<
+      Record<
+        | 'http.raw.properties.bytes.max'
+        | 'stop.milliseconds'
+        | 'question.milliseconds'
+        | 'amqp.frame.bytes.max'
+        | 'amqp.message.bytes.max',
+        number
+      >
+    >,
 ) => ({
   reviewMilliseconds: settings['bridges.review.milliseconds'],
   stopMilliseconds: Math.min(settings['bridges.stop.milliseconds'], settings['stop.milliseconds'] / 3),
@@ -103,5 +120,9 @@ export const bridgeOptions = (
   windowBytes: settings['bridges.shovel.window.bytes'],
   patienceMilliseconds: settings['bridges.shovel.patience.milliseconds'],
   circleStepsMax: settings['bridges.shovel.circle.steps.max'],
+  linksMax: settings['bridges.links.max'],
+  remoteMilliseconds: settings['bridges.remote.timeout.milliseconds'],
+  frameBytesMax: settings['amqp.frame.bytes.max'],
+  messageBytesMax: settings['amqp.message.bytes.max'],
   propertiesBytesMax: settings['http.raw.properties.bytes.max'],
 });

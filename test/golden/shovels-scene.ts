@@ -94,7 +94,7 @@ export function cursorsOf(world: DoorWorld, place: Place): string[] {
   return Object.keys(sourcesOf(place)).map((name) => {
     const terms = shovelTerms(definitionOf(world, name));
     const queue = cluster.metadata.queue('/', terms.source.name);
-    return new Cursor({ node: { cluster }, parameter: parameterOf(world, name), queue } as Run, terms).name;
+    return new Cursor({ node: { cluster }, parameter: parameterOf(world, name) } as Run, queue!.uid, false, 1).name;
   });
 }
 
@@ -104,6 +104,7 @@ export function startBridges(world: DoorWorld, post: Requests['post'] = () => fa
   new Bridges({
     ...{ cluster, broker, clock, random, sealer, bulkhead: strictBulkhead(), log: { info() {}, warn() {} } },
     requests: { post },
+    wires: { open: () => fail('no bridge has a remote end') },
     dialects: createDialects(cluster, { clients, wall: () => clock.wall() }),
     clusterName: () => 'golden',
     options: bridgeOptions(defaultSettings()),

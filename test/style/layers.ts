@@ -19,7 +19,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'dev-cluster cli',
   ],
   'node/access': ['tokens'],
-  'node/bridges': ['outbound pushes shovels'],
+  'node/bridges': ['outbound remote', 'pushes shovels', 'federation'],
   'node/broker': [
     'topology',
     'notifications publish',

@@ -4,7 +4,7 @@ import { type Arguments, isInForce, type MetadataCommand } from '../../cluster/i
 import { KeySealer } from '../../node/access/access-keys.ts';
 import type { Bulkhead } from '../../node/base/bulkhead.ts';
 import { Bridges } from '../../node/bridges/bridges.ts';
-import type { Answer, BridgeOptions, Headers, Post } from '../../node/bridges/ports.ts';
+import type { Answer, BridgeOptions, Headers, Post, Wire, WireEvents, WirePlace } from '../../node/bridges/ports.ts';
 import { type PushDefinition, secretPushFields } from '../../node/bridges/pushes/definition.ts';
 import { seal } from '../../node/bridges/sealed.ts';
 import type { Principal } from '../../node/broker/api.ts';
@@ -56,6 +56,7 @@ export class PushWorld {
   /** Called when the request's time is over. */
   handler: (request: Seen) => Answer = () => answer(200);
   milliseconds: (request: Seen) => number = () => 5;
+  dial?: (place: WirePlace, events: WireEvents, isAlive: () => boolean) => Wire;
   inFlight = 0;
   inFlightMax = 0;
   readonly #brokers: Broker[] = [];
@@ -101,6 +102,7 @@ export class PushWorld {
       ...{ cluster, broker, clock, bulkhead, sealer: this.sealer, log: { info: note, warn: note } },
       random: { integer: (bound) => (draws += 7_919) % bound, bytes: (length) => Buffer.alloc(length) },
       requests: { post: (post, done) => (row.alive ? this.#post(node, post, done) : () => {}) },
+      wires: { open: (place, _vhost, events) => this.dial!(place, events, () => row.alive) },
       dialects: createDialects(cluster, { clients, wall: () => clock.wall() }),
       clusterName: () => 'test',
       options: { ...bridgeOptions(defaultSettings()), ...options },

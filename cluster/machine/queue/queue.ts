@@ -273,6 +273,11 @@ export class Queue {
     if (!this.terms.singleActive) this.single = null;
   }
 
+  get hasOnlyFallbacks(): boolean {
+    if (this.consumers === 0 || this.prioritised < this.consumers) return false;
+    return this.attached.every(({ mode, priority }) => mode !== ConsumerMode.active || priority < 0);
+  }
+
   /** True if active consumers are left, besides receivers. */
   get hasSubscribers(): boolean {
     return (

@@ -587,6 +587,7 @@ function statusOf(queue: Queue, store: QueueStore): QueueStatus {
   if (queue.repeats !== null && queue.repeats.length > repeatsMaxOf(store) - commandsPerBatchMax)
     status.isShortOfIds = true;
   if (sealed) status.isSealed = true;
+  if (queue.hasOnlyFallbacks) status.hasOnlyFallbacks = true;
   const active = queue.terms.singleActive ? (queue.single ?? queue.nextWaiting() ?? queue.attached[0]) : undefined;
   if (active !== undefined) status.active = { node: active.owner.node, consumer: active.number };
   return status;

@@ -9,6 +9,10 @@ import type { Guard } from './guard.ts';
 
 export interface Destination extends Place {
   readonly hasTls: boolean;
+  /** Replace the node's authorities, the host as the certificate's name, and the check of the certificate. */
+  readonly context?: SecureContext | undefined;
+  readonly serverName?: string | undefined;
+  readonly verifies?: boolean;
 }
 
 /** Returns a socket that is connecting to an IP address. */
@@ -52,14 +56,14 @@ export class Dialer {
   async #secure(plain: Socket, destination: Destination, signal: AbortSignal): Promise<Socket> {
     const own = this.#authorities;
     this.#context ??= createSecureContext(own.length === 0 ? {} : { ca: [...rootCertificates, ...own] });
-    const host = destination.host.replace(/\.$/, '');
+    const host = (destination.serverName ?? destination.host).replace(/\.$/, '');
     const socket = connectTls({
       socket: plain,
       host,
       // RFC 6066, section 3: an address is no server name.
       ...(isIP(host) === 0 && { servername: host }),
-      secureContext: this.#context,
-      rejectUnauthorized: true,
+      secureContext: destination.context ?? this.#context,
+      rejectUnauthorized: destination.verifies !== false,
     });
     const code = await failureBefore('secureConnect', socket, signal);
     if (code !== null) throw new DialFailure('unreached', tlsReason(code, placeText(destination)));

@@ -29,7 +29,7 @@ export function planPush(parameter: ParameterRecord, { definition, userUid }: Un
     ...plan,
     ownQueue: queue,
     lack: (metadata, principal) => topicLack(metadata, vhost, terms, principal),
-    declare: (run) =>
+    withoutQueue: (run) =>
       declaring(run, { vhost, name: queue }, (channel, done) =>
         channel.declareQueue(outgoingQueue(queue), orFail(run, done)),
       ),

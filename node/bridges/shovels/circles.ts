@@ -3,12 +3,12 @@
 import type { Arguments, Route } from '../../../cluster/index.ts';
 import { readHeaders } from '../../message/properties.ts';
 import type { PublishRequest } from '../../message/types.ts';
-import type { Run } from '../work.ts';
+import type { BareRun } from '../work.ts';
 import type { Onward } from './definition.ts';
 
 /** True if the shovel `own` would get the message back, and publish it in the same way again. */
 export function goesRound(
-  { node, onwardFrom }: Run,
+  { node, onwardFrom }: BareRun,
   own: Onward,
   { publication, properties }: PublishRequest,
   route: Route,

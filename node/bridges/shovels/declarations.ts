@@ -2,15 +2,15 @@
 
 import type { BindingRecord } from '../../../cluster/index.ts';
 import type { BrokerChannel } from '../../broker/api.ts';
-import { type Declaring, declaring, noEvents, orFail } from '../declaring.ts';
-import type { Work } from '../work.ts';
+import { declaring, noEvents, orFail } from '../declaring.ts';
+import type { BareRun, Work } from '../work.ts';
 import type { QueueEnd, ShovelTerms } from './definition.ts';
 
-export const declareSource = (run: Declaring, { source, binding }: ShovelTerms): Work =>
+export const declareSource = (run: BareRun, { source, binding }: ShovelTerms): Work =>
   declaring(run, source, (channel, done) => declareMissing(run, channel, source, done, binding !== null));
 
 export function declareMissing(
-  run: Declaring,
+  run: BareRun,
   channel: BrokerChannel,
   end: QueueEnd | null,
   done: () => void,
@@ -25,14 +25,14 @@ export function declareMissing(
   channel.declareQueue({ ...queue, isRestored: isOwn }, orFail(run, done));
 }
 
-/** Returns the binding that the own queue needs; null: the shovel has none. */
-export function ownBinding({ source: { vhost, name }, binding }: ShovelTerms): BindingRecord | null {
-  if (binding === null) return null;
+/** Returns the binding that the own queue needs; null: the shovel has none here. */
+export function ownBinding({ source: { vhost, name }, binding, from }: ShovelTerms): BindingRecord | null {
+  if (binding === null || from !== null) return null;
   const { exchange: source, routingKey } = binding;
   return { vhost, source, destination: { kind: 'queue', name }, routingKey, arguments: {} };
 }
 
-export function bindOwnQueue(run: Declaring, terms: ShovelTerms, done: () => void): void {
+export function bindOwnQueue(run: BareRun, terms: ShovelTerms, done: () => void): void {
   const wanted = ownBinding(terms);
   if (wanted === null || run.node.cluster.metadata.isBound(wanted)) return done();
   const channel = run.session.openChannel(noEvents);

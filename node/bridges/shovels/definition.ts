@@ -11,10 +11,11 @@ import {
 } from '../../../cluster/index.ts';
 import { offsetArgument } from '../../broker/streams/offsets.ts';
 import type { MessageProperties } from '../../message/fields.ts';
+import type { Remote } from '../remote/peer.ts';
+import { readLocalUri, type Uris } from '../remote/uris.ts';
 
 export const shovelComponent = 'shovel';
 
-type Uris = string | readonly string[];
 type Limit = 'never' | 'queue-length' | number;
 /** With the names of the management API, such as `delivery_mode`; without headers. */
 type Properties = Readonly<Record<string, string | number>>;
@@ -39,23 +40,27 @@ export interface ShovelDefinition {
   readonly 'dest-publish-properties'?: Properties;
   readonly 'dest-add-forward-headers'?: boolean;
   readonly 'dest-add-timestamp-header'?: boolean;
+  readonly 'reconnect-delay'?: number;
   // RabbitMQ's older names.
   readonly 'prefetch-count'?: number;
   readonly 'delete-after'?: Limit;
   readonly 'publish-properties'?: Properties;
   readonly 'add-forward-headers'?: boolean;
   readonly 'add-timestamp-header'?: boolean;
-  // These have no effect within a cluster.
+  // These have no effect.
   readonly 'src-protocol'?: 'amqp091' | 'local';
   readonly 'dest-protocol'?: 'amqp091' | 'local';
   readonly 'src-consumer-name'?: string;
   readonly 'ack-mode'?: 'on-confirm' | 'on-publish' | 'no-ack';
-  readonly 'reconnect-delay'?: number;
   // RabbitMQ does not have these.
   readonly user: string;
   readonly paused?: boolean;
   /** What happens to a message for which an exchange has no queue. */
   readonly 'dest-unroutable'?: 'wait' | 'drop';
+  /** A message keeps its `user_id` between brokers. */
+  readonly 'trust-user-id'?: boolean;
+  /** How many shovels between brokers a message may pass; 0: they are not counted. */
+  readonly 'max-hops'?: number;
 }
 
 /** The further fields are neither given, shown nor exported. */
@@ -88,10 +93,12 @@ export function storedShovel(
   metadata: MetadataView,
 ): StoredShovel {
   const serial = random.bytes(8).toString('hex');
-  const stays = earlier !== null && vhostOf(earlier['src-uri']) === vhostOf(definition['src-uri']);
+  const vhost = vhostOf(definition['src-uri']);
+  if (vhost === undefined) return { ...definition, serial };
+  const stays = earlier !== null && vhostOf(earlier['src-uri']) === vhost;
   const isSame = (field: keyof ShovelDefinition) => (earlier?.[field] ?? '') === (definition[field] ?? '');
   if (definition['src-queue'] !== undefined) {
-    const queue = metadata.queue(vhostOf(definition['src-uri']), definition['src-queue']);
+    const queue = metadata.queue(vhost, definition['src-queue']);
     const uid = queue && isStream(metadata, queue.shard) ? queue.uid : 0;
     const isKnown = stays && isSame('src-queue');
     const next =
@@ -104,18 +111,8 @@ export function storedShovel(
   return { ...definition, serial, 'own-queue': kept ?? `amq.shovel.${serial}.${name}` };
 }
 
-/** Reads a URI without a host, which means this cluster. Null: it has a host, or is malformed. */
-export function readLocalUri(uri: string): { readonly vhost: string; readonly user: string | null } | null {
-  const parts = /^amqps?:\/\/(?:([^:@/?#]*)(?::[^@/?#]*)?@)?(?:\/([^/?#]*))?(?:\?[^#]*)?$/i.exec(uri);
-  if (parts === null) return null;
-  try {
-    return { vhost: decodeURIComponent(parts[2] || '/'), user: decodeURIComponent(parts[1] ?? '') || null };
-  } catch {
-    return null;
-  }
-}
-
-const vhostOf = (uris: Uris): string => readLocalUri([uris].flat()[0]!)!.vhost;
+/** Undefined: the URIs are those of another broker. */
+const vhostOf = (uris: Uris): string | undefined => readLocalUri([uris].flat()[0]!)?.vhost;
 
 /** A queue at one end of a shovel. `arguments` null: the shovel does not declare it. */
 export interface QueueEnd {
@@ -131,9 +128,12 @@ export interface Onward {
   readonly routingKey: string | undefined;
 }
 
-/** What a definition means. */
+/** What a definition means. An end at another broker has an empty `vhost`, which no virtual host here has. */
 export interface ShovelTerms {
   readonly definition: StoredShovel;
+  /** Null: that end is in this cluster. */
+  readonly from: Remote | null;
+  readonly to: Remote | null;
   readonly source: QueueEnd;
   readonly binding: { readonly exchange: string; readonly routingKey: string } | null;
   readonly prefetch: number;
@@ -145,25 +145,31 @@ export interface ShovelTerms {
   readonly properties: MessageProperties;
   readonly addsHistory: boolean;
   readonly addsTime: boolean;
+  readonly keepsUserId: boolean;
+  readonly hopsMax: number;
 }
 
 const prefetchUsual = 1_000;
 const prefetchMax = 65_535;
+const hopsUsual = 32;
+const reconnectSeconds = { min: 1, usual: 5, max: 3_600 };
 
 export function shovelTerms(given: StoredShovel): ShovelTerms {
   const { 'src-exchange': exchange, 'dest-queue': queue } = given;
   const end = (side: 'src' | 'dest', name: string): QueueEnd => {
-    const isDeclared = given[`${side}-predeclared`] !== true || name === given['own-queue'];
+    const isDeclared = given[`${side}-predeclared`] !== true || (side === 'src' && exchange !== undefined);
     // A plain queue must not take the name of a deleted stream.
     const usual = side === 'src' && given['stream-uid'] ? null : {};
     const table = isDeclared ? (given[`${side}-queue-args`] ?? usual) : null;
-    return { vhost: vhostOf(given[`${side}-uri`]), name, arguments: table };
+    return { vhost: vhostOf(given[`${side}-uri`]) ?? '', name, arguments: table };
   };
   const limit = given['src-delete-after'] ?? given['delete-after'] ?? 'never';
   const properties = Object.entries(given['dest-publish-properties'] ?? given['publish-properties'] ?? {});
+  const [from, to] = [remoteOf(given, 'src-uri'), remoteOf(given, 'dest-uri')];
+  const isLocal = from === null && to === null;
   return {
-    definition: given,
-    source: end('src', given['own-queue'] ?? given['src-queue']!),
+    ...{ definition: given, from, to },
+    source: end('src', given['own-queue'] ?? given['src-queue'] ?? ''),
     binding: exchange === undefined ? null : { exchange, routingKey: given['src-exchange-key'] ?? '' },
     prefetch: Math.min(
       prefetchMax,
@@ -172,7 +178,7 @@ export function shovelTerms(given: StoredShovel): ShovelTerms {
     limit,
     offset: given['src-consumer-args']?.[offsetArgument] ?? (limit === 'queue-length' ? 'first' : 'next'),
     onward: {
-      vhost: vhostOf(given['dest-uri']),
+      vhost: vhostOf(given['dest-uri']) ?? '',
       exchange: queue === undefined ? given['dest-exchange'] : '',
       routingKey: queue ?? given['dest-exchange-key'],
     },
@@ -182,7 +188,16 @@ export function shovelTerms(given: StoredShovel): ShovelTerms {
     ),
     addsHistory: given['dest-add-forward-headers'] ?? given['add-forward-headers'] ?? false,
     addsTime: given['dest-add-timestamp-header'] ?? given['add-timestamp-header'] ?? false,
+    keepsUserId: isLocal || given['trust-user-id'] === true,
+    hopsMax: isLocal ? 0 : (given['max-hops'] ?? hopsUsual),
   };
+}
+
+function remoteOf(given: ShovelDefinition, field: 'src-uri' | 'dest-uri'): Remote | null {
+  if (vhostOf(given[field]) !== undefined) return null;
+  const { min, usual, max } = reconnectSeconds;
+  const seconds = Math.min(max, Math.max(min, given['reconnect-delay'] || usual));
+  return { uris: [given[field]].flat(), reconnectMillisecondsMax: 1_000 * seconds };
 }
 
 /** The tag of a shovel's consumer, under which a stream keeps its place. Shovels of other virtual hosts may have the same name. */

@@ -16,15 +16,10 @@ import type { Forward, Routed } from '../../broker/consume/api.ts';
 import { type Limited, limitsOf, roomIn } from '../../broker/publish/room.ts';
 import { metadataUnavailable } from '../../broker/unavailable.ts';
 import type { Obstacle } from '../status.ts';
-import type { Run } from '../work.ts';
+import type { BareRun } from '../work.ts';
 import { goesRound } from './circles.ts';
 import type { ShovelTerms } from './definition.ts';
-import type { Pending } from './intake.ts';
-
-/** `until`: what must happen before another look is worth it. */
-export interface Hindrance extends Obstacle {
-  readonly until: 'change' | 'time' | 'measured';
-}
+import type { Hindrance, Pending } from './ends.ts';
 
 /** Undefined: the queue has not answered. */
 type Room = { messages: number; bytes: number; isUsed: boolean } | undefined;
@@ -42,7 +37,7 @@ const copiesMax = 4_096;
 const routingMillisecondsMax = 5;
 
 const byItself = 'it goes on by itself once that has changed';
-const blocked = (until: Hindrance['until'], reason: string, hint: string): Hindrance => ({
+export const blocked = (until: Hindrance['until'], reason: string, hint: string): Hindrance => ({
   state: 'blocked',
   until,
   reason,
@@ -55,19 +50,21 @@ export const unreachable: Obstacle = {
   hint: 'see the findings about the nodes; no message is lost meanwhile',
 };
 
+export const unmeasured: Hindrance = { ...unreachable, until: 'measured' };
+
 export const copiesOf = ({ route }: Routed): number => route.shards.reduce((sum, { queues }) => sum + queues.length, 0);
 
 export class Destination {
   /** The room counts for the next choice, however long the shovel waits for its turn. */
   isJustMeasured = false;
-  readonly #run: Run;
+  readonly #run: BareRun;
   readonly #terms: ShovelTerms;
   readonly #channel: BrokerChannel;
   #rooms = new Map<number, Room>();
   /** Other publishers use the room too. */
   #roomsUntil = 0;
 
-  constructor(run: Run, terms: ShovelTerms, channel: BrokerChannel) {
+  constructor(run: BareRun, terms: ShovelTerms, channel: BrokerChannel) {
     this.#run = run;
     this.#terms = terms;
     this.#channel = channel;
@@ -86,11 +83,11 @@ export class Destination {
     for (let bytes = 0, copies = 0; bytes < bytesMax && copies < copiesMax && chosen.length < forwardedMax; ) {
       const next = pending[first + chosen.length];
       if (next === undefined || (next.isHollow && chosen.length > 0)) break;
-      const { publish, leaseOrdinal, position } = next;
+      const { publish, leaseOrdinal, position, fault } = next;
       const known = ways.get(publish.publication);
       const isLate = known === undefined && clock.now() > began + routingMillisecondsMax;
       if (chosen.length > 0 && (isLate || publish.bodyBytes > partBytesMax)) break;
-      const way = this.#takeRoom(known ?? this.#findWay(publish, ways), publish);
+      const way = this.#takeRoom(fault ?? known ?? this.#findWay(publish, ways), publish);
       if ('until' in way) return chosen.length === 0 ? way : chosen;
       chosen.push({ publish, leaseOrdinal, position, routed: way.routed });
       bytes += next.bytes;
@@ -191,7 +188,7 @@ export class Destination {
     for (const { queue, bytes } of limited) {
       if (bodyBytes > bytes) return tooLarge(queue, bytes);
       const room = this.#rooms.get(queue.uid);
-      if (room === undefined) return { ...unreachable, until: 'measured' };
+      if (room === undefined) return unmeasured;
       if (room.messages > 0 && room.bytes >= bodyBytes) continue;
       const hint = 'it goes on when consumers make room, or the limit is raised';
       return { state: 'down', until: 'measured', reason: `queue '${queue.name}' is full`, hint };

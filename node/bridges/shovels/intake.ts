@@ -1,62 +1,54 @@
-// One consumer of a shovel's source. It ends when a forward is refused, and the next one begins at the cursor.
+// One consumer of a shovel's source in this cluster. It ends when a forward is refused, and the next one begins at the cursor.
 //
 // State owned: the messages that were delivered and are not stored at their destination yet.
 // Invariant: a stream's reader acknowledges only records before the cursor.
 
-import { type ArgumentValue, partBytesMax } from '../../../cluster/index.ts';
-import type { BrokerChannel, PublishRequest, StoredMessage } from '../../broker/api.ts';
+import type { ArgumentValue } from '../../../cluster/index.ts';
+import type { BrokerChannel, StoredMessage } from '../../broker/api.ts';
 import { leasesOf } from '../../broker/consume/forwards.ts';
 import { offsetArgument } from '../../broker/streams/offsets.ts';
 import { trackingArgument } from '../../broker/streams/readers.ts';
 import { noQueue } from '../../broker/topology/topology.ts';
 import { noEvents } from '../declaring.ts';
+import type { Skips } from '../skips.ts';
 import type { Run } from '../work.ts';
 import type { Cursor } from './cursor.ts';
 import { consumerOf, type ShovelTerms } from './definition.ts';
+import { bytesOf, type Intake, isLarge, type Pending } from './ends.ts';
 import { Rewriter } from './rewriter.ts';
-
-export interface Pending {
-  readonly publish: PublishRequest;
-  readonly leaseOrdinal: number;
-  /** The cursor's value after this message. */
-  readonly position: number;
-  /** What it takes in a batch. */
-  readonly bytes: number;
-  /** The body was not kept, so another intake has to read the message again. */
-  readonly isHollow: boolean;
-}
+import { findEnd, findOffset, storeFirst } from './span.ts';
 
 /** What a reader of AMQP takes by default, less room for the shovel's headers. Larger keys and headers of Kafka's records are left out. */
 const propertiesBytesMax = 124 * 1024;
 const unpackedMax = 2_000;
-const publishBytes = 64;
 
-export class Intake {
+export class LocalIntake implements Intake {
   readonly pending: Pending[] = [];
-  /** How many of them are in forwards. */
+  stored = 0;
   sent = 0;
   consumer = 0;
   parkedAt: number | null = null;
   readonly #run: Run;
   readonly #terms: ShovelTerms;
   readonly #cursor: Cursor;
+  readonly #skips: Skips | null;
   readonly #rewriter: Rewriter;
   readonly #channel: BrokerChannel;
   readonly #wake: () => void;
   #state: 'starting' | 'open' | 'closed' = 'starting';
-  /** The cursor's value before the first pending message, and after the last delivered one. */
-  #stored = 0;
+  /** The cursor's value after the last delivered message. */
   #taken = 0;
   #bytes = 0;
   #largeBytes = 0;
   #reserved = 0;
 
   /** `wake`: it has begun, or has another message. */
-  constructor(run: Run, terms: ShovelTerms, cursor: Cursor, wake: () => void) {
+  constructor(run: Run, terms: ShovelTerms, cursor: Cursor, skips: Skips | null, wake: () => void) {
     const { session, queue, fail } = run;
     this.#run = run;
     this.#terms = terms;
     this.#cursor = cursor;
+    this.#skips = skips;
     this.#wake = wake;
     this.#rewriter = new Rewriter(run, terms);
     const hasRoom = () => this.#hasRoom;
@@ -72,17 +64,19 @@ export class Intake {
   }
 
   get isOpen(): boolean {
-    return this.#state === 'open';
+    return this.#state === 'open' && this.#run.session.isOpen;
   }
 
-  /** The value that the cursor has once all forwards are stored. */
-  get from(): number {
-    return this.pending[this.sent - 1]?.position ?? this.#stored;
+  get isParked(): boolean {
+    return this.parkedAt !== null;
   }
 
-  /** Everything before this position is stored at the destination, or is no message. */
+  get leaseholder(): number {
+    return this.#cursor.isOfStream ? 0 : this.consumer;
+  }
+
   get position(): number {
-    return Math.max(this.#stored, this.#channel.figuresOf(this.consumer)?.acknowledgedTo ?? 0);
+    return Math.max(this.stored, this.#channel.figuresOf(this.consumer)?.acknowledgedTo ?? 0);
   }
 
   /** `reserved`: bytes of a large first body that may be kept, however many other shovels have by then. */
@@ -92,7 +86,7 @@ export class Intake {
     this.#hold();
     // Another consumer may have taken that message.
     if (reserved > 0) after(node.options.probeMillisecondsMax, () => this.#endReservation());
-    this.#cursor.findOffset((offset, isFirst) => this.#consume(offset, isFirst));
+    findOffset(this.#run, this.#terms, this.#cursor, (offset, isFirst) => this.#consume(offset, isFirst));
   }
 
   /** Starts as a consumer that reads nothing. It knows of the first message what decides whether that can go. */
@@ -102,14 +96,14 @@ export class Intake {
     this.start(0);
   }
 
-  /** The first messages are stored at their destination. */
   settle(count: number): void {
     const settled = this.pending.splice(0, count);
     this.sent -= count;
-    this.#stored = settled.at(-1)!.position;
+    this.stored = settled.at(-1)!.position;
     for (const message of settled) this.#count(message, -1);
     this.#hold();
-    if (this.#cursor.isOfStream) this.#acknowledge(settled);
+    // A forward has ended the leases of a queue.
+    if (this.#cursor.isOfStream || this.#terms.to !== null) this.#acknowledge(settled);
     this.#channel.deliveriesResumed();
   }
 
@@ -144,7 +138,7 @@ export class Intake {
       this.consumer = outcome.value.consumer;
       // A queue's former runner could advance the cursor until this consumer has replaced it.
       const read = () => cursor.read((stored) => this.#begin(stored));
-      if (isFirst) cursor.storeFirst(this.position, read);
+      if (isFirst) storeFirst(cursor, this.position, read);
       else read();
     });
   }
@@ -154,9 +148,9 @@ export class Intake {
     const figures = this.#channel.figuresOf(this.consumer);
     // Another runner has replaced this consumer, and holds messages that the queue's length would lack.
     if (figures === null) return;
-    this.#stored = this.#taken = stored;
-    this.#cursor.skips?.begin(this.position);
-    this.#cursor.findEnd(this.position, figures.waiting ?? 0, () => {
+    this.stored = this.#taken = stored;
+    this.#skips?.begin(this.position);
+    findEnd(this.#run, this.#terms, this.#cursor, { position: this.position, leased: figures.waiting ?? 0 }, () => {
       if (this.#state === 'closed') return;
       this.#state = 'open';
       this.#channel.deliveriesResumed();
@@ -188,14 +182,20 @@ export class Intake {
   #take(leaseOrdinal: number, message: StoredMessage): void {
     // The ordinal of a record is the offset after it.
     const position = this.#cursor.isOfStream ? leaseOrdinal : this.#taken + 1;
-    if (position <= this.#stored) return this.#acknowledge([{ leaseOrdinal }]);
-    this.#cursor.skips?.read(position - 1);
+    if (position <= this.stored) return this.#acknowledge([{ leaseOrdinal }]);
+    this.#skips?.read(position - 1);
     this.#taken = position;
     this.#wake();
     if (position > this.#cursor.end) return;
     const publish = this.#rewriter.publishOf(message);
-    const bytes = publishBytes + publish.publication.key.length + publish.properties.length + publish.bodyBytes;
-    const whole = { publish, leaseOrdinal, position, bytes, isHollow: false };
+    const whole = {
+      publish,
+      leaseOrdinal,
+      position,
+      bytes: bytesOf(publish),
+      isHollow: false,
+      fault: this.#rewriter.fault,
+    };
     const isKept = !isLarge(whole) || this.#reserved > 0 || this.#run.budget.large.hasRoom;
     this.pending.push(isKept ? whole : hollow(whole));
     if (isKept) this.#count(whole, 1);
@@ -223,8 +223,6 @@ export class Intake {
     budget.large.hold(session, this.#largeBytes + this.#reserved);
   }
 }
-
-export const isLarge = ({ publish }: Pending): boolean => publish.bodyBytes > partBytesMax;
 
 function hollow(message: Pending): Pending {
   const { publish } = message;

@@ -36,25 +36,28 @@ export function findLack(metadata: MetadataView, terms: ShovelTerms, principal: 
     need(from.topicRefusal('read', name, key) === null, 'src-exchange-key', `read the topic '${key}'`);
   const { exchange } = onward;
   const { userId = principal.user } = properties;
-  return (
-    enter(from, 'src-uri', source.vhost) ??
-    enter(to, 'dest-uri', onward.vhost) ??
-    (binding === null
+  const impersonate = (isNeeded: boolean, field: Lack['field'], what: string) =>
+    need(!isNeeded || to.mayImpersonate, field, what, 'give the user the tag impersonator');
+  const take = () =>
+    binding === null
       ? (need(from.has('read', 'queue', source.name), 'src-queue', `read '${source.name}'`) ??
         declare(from, 'src-queue', source))
-      : bind(binding.exchange, binding.routingKey)) ??
+      : bind(binding.exchange, binding.routingKey);
+  const give = () =>
     need(
       exchange === undefined || to.has('write', 'exchange', exchange),
       target === null ? 'dest-exchange' : 'dest-queue',
       `write to '${exchange || 'amq.default'}'`,
     ) ??
     declare(to, 'dest-queue', target) ??
-    need(
-      userId === principal.user || to.mayImpersonate,
-      'dest-publish-properties',
-      `set the user_id '${userId}'`,
-      'give the user the tag impersonator',
-    )
+    impersonate(userId !== principal.user, 'dest-publish-properties', `set the user_id '${userId}'`) ??
+    impersonate(terms.from !== null && terms.keepsUserId, 'trust-user-id', 'pass on the user_id of another broker');
+  const [takesHere, givesHere] = [terms.from === null, terms.to === null];
+  return (
+    (takesHere ? enter(from, 'src-uri', source.vhost) : null) ??
+    (givesHere ? enter(to, 'dest-uri', onward.vhost) : null) ??
+    (takesHere ? take() : null) ??
+    (givesHere ? give() : null)
   );
 }
 

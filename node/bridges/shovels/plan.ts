@@ -1,27 +1,61 @@
 // What runners know of a shovel. Stateless.
 
 import type { ParameterRecord } from '../../../cluster/index.ts';
-import { workOf } from '../declaring.ts';
+import { declaring, workOf } from '../declaring.ts';
 import type { Unsealed } from '../sealed.ts';
-import type { Plan } from '../work.ts';
-import { bindOwnQueue, declareSource, ownBinding } from './declarations.ts';
-import { type StoredShovel, shovelTerms } from './definition.ts';
+import type { BareRun, Plan } from '../work.ts';
+import { bindOwnQueue, declareMissing, declareSource, ownBinding } from './declarations.ts';
+import { type ShovelTerms, type StoredShovel, shovelTerms } from './definition.ts';
+import { type Feed, shovelFeed } from './feed.ts';
+import { LocalSource } from './local-source.ts';
 import { findLack, missingExchange } from './needs.ts';
+import { RemoteSource } from './remote-source.ts';
 import { Shovel } from './shovel.ts';
 
-export function planShovel(parameter: ParameterRecord, { definition, userUid }: Unsealed<StoredShovel>): Plan {
+export function planShovel(
+  parameter: ParameterRecord,
+  { definition, userUid }: Unsealed<StoredShovel>,
+  clusterId: string,
+): Plan {
   const terms = shovelTerms(definition);
-  const { source, onward, limit } = terms;
+  const { source, onward, limit, from, to } = terms;
+  if (from !== null) {
+    const feed = shovelFeed(parameter, terms, clusterId);
+    return { ...planPull(parameter, terms, userUid, () => feed), remoteQueue: feed.unbind && feed.queue };
+  }
   const { user, paused: isPaused = false } = definition;
   const binding = ownBinding(terms);
   return {
     ...{ parameter, vhost: source.vhost, queue: source.name, target: '', user, userUid, isPaused, mayOverlap: true },
-    ...(!isPaused && limit === 'never' && { onward }),
-    ...(source.arguments !== null && { declare: (run) => declareSource(run, terms) }),
+    ...(!isPaused && limit === 'never' && to === null && { onward }),
+    ...(source.arguments !== null && { withoutQueue: (run) => declareSource(run, terms) }),
     ownQueue: definition['own-queue'],
     lack: (metadata, principal) =>
       findLack(metadata, terms, principal) ?? missingExchange(metadata, source.vhost, binding?.source),
     collects: (metadata) => binding === null || metadata.isBound(binding),
-    create: (run) => (isPaused ? workOf(() => bindOwnQueue(run, terms, () => {})) : new Shovel(run, terms)),
+    create: (run) =>
+      isPaused
+        ? workOf(() => bindOwnQueue(run, terms, () => {}))
+        : new Shovel(run, terms, (course) => new LocalSource(run, terms, course)),
+  };
+}
+
+/** For a source at another broker. If the messages go to a queue of this cluster, the bridge runs at its leader. */
+export function planPull(
+  parameter: ParameterRecord,
+  terms: ShovelTerms,
+  userUid: number,
+  feedOf: (run: BareRun) => Feed,
+): Plan {
+  const { user, paused: isPaused = false } = terms.definition;
+  const [vhost, queue] = terms.to === null ? [terms.onward.vhost, terms.target] : [parameter.vhost!, null];
+  const create = (run: BareRun) =>
+    new Shovel(run, terms, (course) => new RemoteSource(run, terms, feedOf(run), course));
+  const declare = (run: BareRun) =>
+    declaring(run, queue!, (channel, done) => declareMissing(run, channel, queue, done));
+  return {
+    ...{ parameter, vhost, queue: queue?.name ?? '', target: '', user, userUid, isPaused, mayOverlap: true, create },
+    ...(queue?.arguments !== null && { withoutQueue: queue === null ? create : declare }),
+    lack: (metadata, principal) => findLack(metadata, terms, principal),
   };
 }

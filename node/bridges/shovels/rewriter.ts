@@ -4,43 +4,52 @@
 
 import { Memo } from '../../../cluster/index.ts';
 import { withoutRetention } from '../../message/deaths.ts';
+import { repeatHeader, servedHeader } from '../../message/extras.ts';
 import { withProperties } from '../../message/fields.ts';
 import { readLasting } from '../../message/moved.ts';
 import { publicationOf } from '../../message/outgoing.ts';
-import { encodedHeader, longField, withHeaders } from '../../message/properties.ts';
+import { longField, withHeaders, withoutUserId } from '../../message/properties.ts';
 import { bodyBytesOf, readKey } from '../../message/stored.ts';
-import { encodeTable } from '../../message/table.ts';
 import type { Publication, PublishRequest, StoredMessage } from '../../message/types.ts';
-import type { Run } from '../work.ts';
+import { shownUri } from '../remote/uris.ts';
+import type { BareRun } from '../work.ts';
 import type { ShovelTerms } from './definition.ts';
+import { blocked } from './destination.ts';
+import type { Hindrance } from './ends.ts';
+import { encodeHeaders, readHeader, withHistory } from './headers.ts';
 
 const historyHeader = 'x-shovelled';
 const timeHeader = 'x-shovelled-timestamp';
-/** In the encoded header: its type, then the length of the array, then the items. */
-const typeAt = 1 + historyHeader.length;
-const itemsAt = typeAt + 5;
+const hopsHeader = 'x-shovelled-hops';
+/** Another broker would act on these again: route to further queues, or drop a message for the id of an earlier one. */
+const spentHeaders = ['CC', repeatHeader, servedHeader];
+const firstHop = longField(hopsHeader, 1);
 const publicationsMax = 64;
 
 export class Rewriter {
-  readonly #run: Run;
+  /** Why the latest message can never go. */
+  fault: Hindrance | null = null;
+  readonly #run: BareRun;
   readonly #terms: ShovelTerms;
   readonly #publications = new Memo<string, Publication>(publicationsMax);
   readonly #setsProperties: boolean;
   /** The header for a message that no shovel has had before; null: none is added. */
   readonly #history: Buffer | null;
 
-  constructor(run: Run, terms: ShovelTerms) {
+  constructor(run: BareRun, terms: ShovelTerms) {
     this.#run = run;
     this.#terms = terms;
     this.#setsProperties = Object.keys(terms.properties).length > 0;
     this.#history = terms.addsHistory ? historyOf(run, terms) : null;
   }
 
-  publishOf(message: StoredMessage): PublishRequest {
+  /** `received`: valid properties in place of the message's, if that has a buffer of its own. */
+  publishOf(message: StoredMessage, received?: Buffer): PublishRequest {
     const { payload, propertiesStart, bodyStart, bodyEnd, before } = message;
+    const view = payload.subarray(propertiesStart, bodyEnd);
     // A view would keep the message's whole entry of the log in memory.
-    const own = Buffer.from(payload.subarray(propertiesStart, bodyEnd));
-    const changed = this.#change(own.subarray(0, bodyStart - propertiesStart));
+    const own = received === undefined ? Buffer.from(view) : view;
+    const changed = this.#change(received ?? own.subarray(0, bodyStart - propertiesStart));
     const { properties, traits } = readLasting(changed, null)!;
     const body = [...before, own.subarray(bodyStart - propertiesStart)];
     return { publication: this.#publicationOf(message), properties, body, bodyBytes: bodyBytesOf(message), traits };
@@ -56,15 +65,30 @@ export class Rewriter {
     });
   }
 
+  /** Makes the changes for a message that goes from one broker to another. */
+  #cross(given: Buffer): Buffer {
+    const { keepsUserId, hopsMax, to } = this.#terms;
+    const properties = keepsUserId ? given : withoutUserId(given);
+    const spent = to === null ? [] : spentHeaders.filter((name) => properties.includes(name));
+    if (hopsMax === 0) return spent.length === 0 ? properties : withHeaders(properties, spent, []);
+    const counted = readHeader(properties, hopsHeader);
+    const hops = Number.isSafeInteger(counted) ? Math.max(0, counted as number) : 0;
+    this.fault =
+      hops < hopsMax
+        ? null
+        : blocked(
+            'change',
+            `its next message has passed ${hops} shovels between brokers, and may go round for ever`,
+            'open the circle, and raise max-hops of this shovel',
+          );
+    return withHeaders(properties, [...spent, hopsHeader], [hops === 0 ? firstHop : longField(hopsHeader, hops + 1)]);
+  }
+
   #change(stored: Buffer): Buffer {
     let properties = withoutRetention(stored);
+    if ((this.#terms.from ?? this.#terms.to) !== null) properties = this.#cross(properties);
     if (this.#setsProperties) properties = withProperties(properties, this.#terms.properties);
-    if (this.#history !== null)
-      properties = withHeaders(
-        properties,
-        [historyHeader],
-        [prepend(this.#history, encodedHeader(properties, historyHeader))],
-      );
+    if (this.#history !== null) properties = withHistory(properties, historyHeader, this.#history);
     if (!this.#terms.addsTime) return properties;
     return withHeaders(
       properties,
@@ -74,7 +98,7 @@ export class Rewriter {
   }
 }
 
-function historyOf({ node, parameter }: Run, { definition }: ShovelTerms): Buffer {
+function historyOf({ node, parameter }: BareRun, { definition }: ShovelTerms): Buffer {
   const table: Record<string, string> = {
     'shovelled-by': node.clusterName(),
     'shovel-type': 'dynamic',
@@ -82,17 +106,9 @@ function historyOf({ node, parameter }: Run, { definition }: ShovelTerms): Buffe
     'shovel-vhost': parameter.vhost!,
   };
   for (const side of ['src', 'dest'] as const) {
-    table[`${side}-uri`] = [definition[`${side}-uri`]].flat()[0]!.replace(/(?<=\/\/)[^/?]*@|\?.*/gs, '');
+    table[`${side}-uri`] = shownUri(definition[`${side}-uri`]);
     for (const field of [`${side}-queue`, `${side}-exchange`, `${side}-exchange-key`] as const)
       if (definition[field] !== undefined) table[field] = definition[field];
   }
-  return encodeTable({ [historyHeader]: [{ table }] }).subarray(4);
-}
-
-/** Joins two encoded headers with arrays. An earlier one of another type is replaced. */
-function prepend(latest: Buffer, earlier: Buffer | null): Buffer {
-  if (earlier === null || earlier[typeAt] !== latest[typeAt]) return latest;
-  const joined = Buffer.concat([latest, earlier.subarray(itemsAt)]);
-  joined.writeUInt32BE(joined.length - itemsAt, typeAt + 1);
-  return joined;
+  return encodeHeaders({ [historyHeader]: [{ table }] });
 }

@@ -71,6 +71,11 @@ export function startBridges({ world, random }: WorkloadContext, parts: ProcessP
     sealer,
     log: { info: write, warn: write },
     requests,
+    wires: {
+      open() {
+        throw new Error('no bridge has a remote end');
+      },
+    },
     dialects,
     options,
     clusterName: () => 'simulated',

@@ -1,7 +1,8 @@
 // Checks the fields of a shovel, as far as that needs no cluster. Errors name the field, and repeat no URI, which can have a password. Pure.
 
 import { nearest } from '../../../base/nearest.ts';
-import { readLocalUri, type ShovelDefinition, shovelTerms } from '../../../bridges/shovels/definition.ts';
+import { readLocalUri } from '../../../bridges/remote/uris.ts';
+import { type ShovelDefinition, shovelTerms } from '../../../bridges/shovels/definition.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
 import { isReplyName } from '../../../broker/replies.ts';
 import { parseExpiration } from '../../../message/properties.ts';
@@ -52,6 +53,8 @@ const fields = {
   'add-timestamp-header': flag,
   'ack-mode': f.optional(f.oneOf('on-confirm', 'on-publish', 'no-ack')),
   'reconnect-delay': f.optional(f.lenient(fromDigits, f.number(0, Number.MAX_VALUE, 'must be a number of seconds'))),
+  'trust-user-id': flag,
+  'max-hops': count,
   user: f.shortText,
   paused: flag,
 } satisfies Record<keyof ShovelDefinition, f.Schema>;

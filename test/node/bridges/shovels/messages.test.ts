@@ -1,7 +1,8 @@
 // What a shovel changes of a message, and what it leaves.
 
 import { expect, it } from 'vitest';
-import { readLocalUri } from '../../../../node/bridges/shovels/definition.ts';
+import { readLocalUri } from '../../../../node/bridges/remote/uris.ts';
+
 import { startShovels } from '../../../support/shovel-world.ts';
 
 it('keeps all properties, and lets neither CC nor the deduplication id act again', async () => {

@@ -2,7 +2,8 @@
 
 import { describe, expect, it, vi } from 'vitest';
 import { Line } from '../../../../node/bridges/line.ts';
-import { Intake, isLarge } from '../../../../node/bridges/shovels/intake.ts';
+import { isLarge } from '../../../../node/bridges/shovels/ends.ts';
+import { LocalIntake } from '../../../../node/bridges/shovels/intake.ts';
 import { numbers } from '../../../support/push-world.ts';
 import { type ShovelWorld, startShovels, stream } from '../../../support/shovel-world.ts';
 
@@ -147,9 +148,9 @@ it.each([{}, stream])('keeps one large body at a time, and none for a shovel tha
     await world.shovel({ 'src-queue': name, 'src-queue-args': type, ...to }, name);
   }
   await world.until(() => names.every((name) => world.status(name)?.state === 'running'));
-  const intakes = vi.spyOn(Intake.prototype, 'isOpen', 'get');
+  const intakes = vi.spyOn(LocalIntake.prototype, 'isOpen', 'get');
   const kept = () =>
-    [...new Set(intakes.mock.contexts as Intake[])]
+    [...new Set(intakes.mock.contexts as LocalIntake[])]
       .flatMap(({ pending }) => pending)
       .filter((one) => isLarge(one) && one.publish.body.length > 0);
   const client = world.client();

@@ -1,0 +1,71 @@
+// What runners know of the links of federation. A link is a shovel from another broker, with a feed of its own.
+//
+// State owned: the plans of the last review, since a new one would restart its link.
+
+import type { ParameterRecord } from '../../../cluster/index.ts';
+import type { BridgeNode } from '../ports.ts';
+import { ownName } from '../remote/topology.ts';
+import { unseal } from '../sealed.ts';
+import { shovelTerms } from '../shovels/definition.ts';
+import { planPull } from '../shovels/plan.ts';
+import type { Plan } from '../work.ts';
+import { linkComponent, type UpstreamDefinition } from './definition.ts';
+import { ExchangeFeed } from './exchange-feed.ts';
+import { type Link, linksIn } from './links.ts';
+import { QueueFeed } from './queue-feed.ts';
+
+interface Planned {
+  readonly parameter: ParameterRecord;
+  readonly plan: Plan | 'unreadable';
+}
+
+export class LinkPlans {
+  readonly #node: BridgeNode;
+  /** By upstream, and then by name. */
+  #known = new Map<ParameterRecord, Map<string, Planned>>();
+
+  constructor(node: BridgeNode) {
+    this.#node = node;
+  }
+
+  read(): Planned[] {
+    const { cluster, options } = this.#node;
+    const earlier = this.#known;
+    this.#known = new Map();
+    return linksIn(cluster.metadata, options.linksMax).links.map((link) => {
+      const { upstream, name } = link;
+      const planned = earlier.get(upstream)?.get(name) ?? planLink(this.#node, link);
+      this.#known.set(upstream, (this.#known.get(upstream) ?? new Map()).set(name, planned));
+      return planned;
+    });
+  }
+}
+
+function planLink({ sealer, broker }: BridgeNode, link: Link): Planned {
+  const { vhost, name, type, local, remote, upstream } = link;
+  const parameter = { vhost, component: linkComponent, name, value: null };
+  const unsealed = unseal<UpstreamDefinition>(sealer, upstream);
+  if (unsealed === null) return { parameter, plan: 'unreadable' };
+  const { definition, userUid } = unsealed;
+  const common = {
+    ...definition,
+    serial: '',
+    'max-hops': 0,
+    'src-uri': definition.uri,
+    'dest-uri': `amqp:///${encodeURIComponent(vhost)}`,
+  };
+  if (type === 'queue') {
+    // The upstream's own consumers come first.
+    const terms = shovelTerms({
+      ...common,
+      'src-consumer-args': { 'x-priority': -1 },
+      'dest-queue': local,
+      'dest-predeclared': true,
+    });
+    return { parameter, plan: planPull(parameter, terms, userUid, (run) => new QueueFeed(run, link)) };
+  }
+  const terms = shovelTerms({ ...common, 'dest-exchange': local, 'dest-unroutable': 'drop' });
+  const remoteQueue = ownName(`federation: ${remote}`, [broker.clusterId, vhost, name, remote]);
+  const plan = planPull(parameter, terms, userUid, (run) => new ExchangeFeed(run, link, definition, remoteQueue));
+  return { parameter, plan: { ...plan, remoteQueue } };
+}

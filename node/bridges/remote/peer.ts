@@ -1,0 +1,93 @@
+// Keeps a connection to another broker: after a failure it waits, and tries the next URI.
+//
+// State owned: the connection, the failures in a row, and the last one's reason.
+
+import type { Timer } from '../../../cluster/index.ts';
+import { backoff } from '../backoff.ts';
+import type { Obstacle } from '../status.ts';
+import type { BareRun } from '../work.ts';
+import { Connection, type ConnectionEvents } from './connection.ts';
+import { readAddress } from './uris.ts';
+
+/** Another broker. */
+export interface Remote {
+  /** An import can store a placeholder in place of a URI. */
+  readonly uris: readonly string[];
+  readonly reconnectMillisecondsMax: number;
+}
+
+export class Peer {
+  /** Null: it is not open. */
+  connection: Connection | null = null;
+  /** Why the last connection has ended, until `recovered` is called. Undefined: the first one has not got so far. */
+  obstacle: Obstacle | null | undefined;
+  readonly #run: BareRun;
+  readonly #remote: Remote;
+  readonly #events: ConnectionEvents;
+  #latest: Connection | null = null;
+  #turn: number;
+  #failures = 0;
+  #rest: Timer | null = null;
+  #stopped: (() => void) | null = null;
+
+  constructor(run: BareRun, remote: Remote, events: ConnectionEvents) {
+    this.#run = run;
+    this.#remote = remote;
+    this.#events = events;
+    this.#turn = run.node.random.integer(remote.uris.length);
+  }
+
+  start(): void {
+    const { uris } = this.#remote;
+    const address = readAddress(uris[this.#turn++ % uris.length]!);
+    const began = this.#run.node.clock.now();
+    if (typeof address === 'string')
+      return this.#closed(
+        {
+          state: 'blocked',
+          reason: 'it has a placeholder in place of a URI',
+          hint: 'define it again with the URI of the other broker',
+        },
+        began,
+      );
+    this.#latest = new Connection(this.#run, address, {
+      ...this.#events,
+      opened: (connection) => this.#events.opened((this.connection = connection)),
+      closed: (obstacle) => this.#closed(obstacle, began),
+    });
+  }
+
+  recovered(): void {
+    this.obstacle = null;
+  }
+
+  /** `leave`: the last requests on an open connection. */
+  stop(done: () => void, leave = (_connection: Connection, left: () => void) => left()): void {
+    const latest = this.#latest;
+    this.#rest?.cancel();
+    this.#stopped = done;
+    if (latest === null) return done();
+    if (this.connection === null) latest.close();
+    else leave(latest, () => latest.close());
+  }
+
+  /** Ends the connection at once, and makes no further one. */
+  abort(): void {
+    this.#rest?.cancel();
+    this.#stopped ??= () => {};
+    this.#latest?.fail('was left');
+  }
+
+  #closed(obstacle: Obstacle, began: number): void {
+    const { node, after } = this.#run;
+    const { uris, reconnectMillisecondsMax } = this.#remote;
+    this.connection = this.#latest = null;
+    if (this.#stopped !== null) return this.#stopped();
+    if (this.obstacle === null && node.clock.now() - began > reconnectMillisecondsMax) this.#failures = 0;
+    this.obstacle = obstacle;
+    const rounds = Math.floor(this.#failures++ / uris.length);
+    const delay = backoff(node.random, rounds, node.options.reviewMilliseconds, reconnectMillisecondsMax);
+    this.#rest = after(delay, () => this.start());
+    this.#events.closed(obstacle);
+  }
+}

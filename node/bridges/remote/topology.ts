@@ -1,0 +1,49 @@
+// Declares and removes things at another broker. Stateless.
+
+import { createHash } from 'node:crypto';
+import type { Arguments } from '../../../cluster/index.ts';
+import { cutText } from '../../message/table.ts';
+import { type Connection, ReplyCode } from './connection.ts';
+
+const usual = { ticket: 0, durable: true, exclusive: false, autoDelete: false, nowait: false };
+
+const declaration = (queue: string, table: Arguments | null) =>
+  ({ kind: 'queue.declare', ...usual, queue, passive: table === null, arguments: table ?? {} }) as const;
+
+/** Declares a queue if it is missing. One that exists keeps its arguments, and needs no right to configure. `table` null: nothing is declared. */
+export function ensureQueue(connection: Connection, queue: string, table: Arguments | null, done: () => void): void {
+  if (table === null) return done();
+  connection.ask(declaration(queue, null), done, (code) =>
+    code === ReplyCode.notFound ? connection.ask(declaration(queue, table), done) : done(),
+  );
+}
+
+export function countReady(connection: Connection, queue: string, done: (messages: number) => void): void {
+  connection.ask(declaration(queue, null), ({ messageCount }) => done(messageCount));
+}
+
+export const exchangeDeclaration = (exchange: string, type: string, internal: boolean, table: Arguments = {}) =>
+  ({ kind: 'exchange.declare', ...usual, exchange, type, passive: false, internal, arguments: table }) as const;
+
+/** An exchange that the user may not see counts as present. */
+export function findExchange(connection: Connection, name: string, done: (exists: boolean) => void): void {
+  const question = { ...exchangeDeclaration(name, 'direct', false), passive: true };
+  connection.ask(
+    question,
+    () => done(true),
+    (code) => done(code !== ReplyCode.notFound),
+  );
+}
+
+export const queueBinding = (queue: string, exchange: string, routingKey: string) => ({
+  ticket: 0,
+  queue,
+  exchange,
+  routingKey,
+  nowait: false,
+  arguments: {},
+});
+
+/** Returns the name of a bridge's own queue. `owner`: all that tells it from the queues of other bridges and clusters. */
+export const ownName = (label: string, owner: readonly unknown[]): string =>
+  `${cutText(label, 220)} -> warren:${createHash('sha256').update(JSON.stringify(owner)).digest('hex').slice(0, 16)}`;

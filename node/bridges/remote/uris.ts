@@ -1,0 +1,91 @@
+// The URIs of brokers, as RabbitMQ reads them. PURE.
+//
+//   amqp[s]://[user[:password]@][host[:port]][/vhost][?name=value&…]
+
+import type { TlsWishes, WirePlace } from '../ports.ts';
+
+/** The nodes of one broker. */
+export type Uris = string | readonly string[];
+
+export interface Address extends WirePlace {
+  readonly vhost: string;
+  readonly user: string;
+  readonly password: string;
+  readonly mechanism: 'PLAIN' | 'EXTERNAL';
+  readonly heartbeatSeconds: number;
+  /** The URI without user, password and query. */
+  readonly shown: string;
+}
+
+const heartbeatSecondsUsual = 10;
+
+/** Reads a URI without a host, which means this cluster. Null: it has a host, or is malformed. */
+export function readLocalUri(uri: string): { readonly vhost: string; readonly user: string | null } | null {
+  const parts = /^amqps?:\/\/(?:([^:@/?#]*)(?::[^@/?#]*)?@)?(?:\/([^/?#]*))?(?:\?[^#]*)?$/i.exec(uri);
+  if (parts === null) return null;
+  try {
+    return { vhost: decodeURIComponent(parts[2] || '/'), user: decodeURIComponent(parts[1] ?? '') || null };
+  } catch {
+    return null;
+  }
+}
+
+/** Reads a URI with a host. A text tells what is wrong with it, and repeats nothing of it. */
+export function readAddress(uri: string): Address | string {
+  const parts =
+    /^amqp(s?):\/\/(?:([^:@/?#]*)(?::([^@/?#]*))?@)?([\w.-]+|\[[\da-f:.]+\])(?::(\d*))?(?:\/([^@/?#]*))?(?:\?([^@#]*))?$/i.exec(
+      uri,
+    );
+  if (parts === null)
+    return 'is no URI such as amqp://USER:PASSWORD@HOST:PORT/VHOST, with %40 for @, %2F for / and so on';
+  const [, secure, user, password = 'guest', host, digits, path, search = ''] = parts;
+  const port = Number(digits || (secure ? 5671 : 5672));
+  if (port < 1 || port > 65_535) return 'needs a port from 1 to 65535';
+  const query = new URLSearchParams(search.replaceAll('+', '%2B'));
+  const problem = queryProblem(query);
+  if (problem !== null) return problem;
+  try {
+    const vhost = decodeURIComponent(path || '/');
+    if (Buffer.byteLength(vhost) > 255) return 'has a vhost of more than 255 bytes';
+    return {
+      // Only the parser of HTTP's addresses turns `0x7f.1` into the form that the guard knows.
+      host: new URL(`http://${host}`).hostname.replace(/^\[|\]$/g, ''),
+      ...{ port, vhost, user: decodeURIComponent(user || 'guest'), password: decodeURIComponent(password) },
+      tls: secure ? tlsIn(query) : null,
+      mechanism: query.get('auth_mechanism')?.toLowerCase() === 'external' ? 'EXTERNAL' : 'PLAIN',
+      heartbeatSeconds: Number(query.get('heartbeat')) || heartbeatSecondsUsual,
+      shown: shownUri(uri),
+    };
+  } catch {
+    return 'has an invalid host, or a % that begins no code: write %25 for it';
+  }
+}
+
+/** Returns the first URI without user, password and query. */
+export const shownUri = (uris: Uris): string => [uris].flat()[0]!.replace(/(?<=\/\/)[^/?]*@|\?.*/gs, '');
+
+const queryRules = {
+  heartbeat: [/^\d{1,4}$/, 'seconds, at most 9999'],
+  verify: [/^verify_(peer|none)$/, 'verify_peer or verify_none'],
+  auth_mechanism: [/^(plain|amqplain|external)$/i, 'plain or external'],
+  server_name_indication: [/^[\w.-]{1,253}$/, 'a host name'],
+} as const;
+
+function queryProblem(query: URLSearchParams): string | null {
+  for (const [name, [pattern, allowed]] of Object.entries(queryRules))
+    if (query.has(name) && !pattern.test(query.get(name)!)) return `has an invalid ${name}: give ${allowed}`;
+  return null;
+}
+
+function tlsIn(query: URLSearchParams): TlsWishes {
+  const given = (name: string) => query.get(name) || undefined;
+  const serverName = given('server_name_indication');
+  return {
+    authorityFile: given('cacertfile'),
+    certificateFile: given('certfile'),
+    keyFile: given('keyfile'),
+    keyPassword: given('password'),
+    serverName: serverName === 'disable' ? undefined : serverName,
+    verifies: given('verify') !== 'verify_none',
+  };
+}

@@ -1,0 +1,68 @@
+// The messages that another broker has delivered to a shovel, and that are not stored at their destination yet.
+//
+// State owned: those messages. Invariant: a delivery tag is acknowledged only on its own connection, and after all earlier ones are stored.
+
+import type { Connection } from '../remote/connection.ts';
+import type { Intake, Pending } from './ends.ts';
+
+export class Deliveries implements Intake {
+  readonly pending: Pending[] = [];
+  readonly isParked = false;
+  readonly leaseholder = 0;
+  sent = 0;
+  isOpen = true;
+  stored: number;
+  bytes = 0;
+  /** Null: the connection of the pending messages has ended. */
+  connection: Connection | null = null;
+  readonly #settled: () => void;
+
+  /** `settled`: is called before the broker is told. */
+  constructor(stored: number, settled: () => void) {
+    this.stored = stored;
+    this.#settled = settled;
+  }
+
+  get position(): number {
+    return this.stored;
+  }
+
+  /** The cursor's value after all pending messages. */
+  get taken(): number {
+    return this.pending.at(-1)?.position ?? this.stored;
+  }
+
+  add(message: Pending): void {
+    this.pending.push(message);
+    this.bytes += message.bytes;
+  }
+
+  settle(count: number): void {
+    const { connection } = this;
+    const last = this.#remove(0, count).at(-1)!;
+    this.sent -= count;
+    this.stored = last.position;
+    this.#settled();
+    connection?.send({ kind: 'basic.ack', deliveryTag: last.leaseOrdinal, multiple: true });
+  }
+
+  /** The broker has taken all messages back. The first one stays, and shows when the destination takes messages again. */
+  lose(): void {
+    this.connection = null;
+    this.#remove(Math.max(1, this.sent), this.pending.length);
+  }
+
+  /** Returns an intake with the same messages, for a cursor that has this value. */
+  renew(stored: number, areOffsets: boolean): Deliveries {
+    const next = new Deliveries(stored, this.#settled);
+    next.connection = this.connection;
+    for (const message of this.pending) next.add(areOffsets ? message : { ...message, position: next.taken + 1 });
+    return next;
+  }
+
+  #remove(first: number, count: number): Pending[] {
+    const removed = this.pending.splice(first, count);
+    for (const { bytes } of removed) this.bytes -= bytes;
+    return removed;
+  }
+}

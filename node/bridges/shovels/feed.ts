@@ -1,0 +1,51 @@
+// What a source reads at another broker: a queue, or a queue of its own that is bound to an exchange. Federation has further feeds.
+
+import type { ParameterRecord } from '../../../cluster/index.ts';
+import type { Received } from '../../amqp-wire/client.ts';
+import type { PublishRequest } from '../../message/types.ts';
+import type { Connection } from '../remote/connection.ts';
+import { ensureQueue, ownName, queueBinding } from '../remote/topology.ts';
+import type { ShovelTerms } from './definition.ts';
+
+export interface Feed {
+  readonly queue: string;
+  /** Declares and binds, on a new connection. */
+  prepare(connection: Connection, done: () => void): void;
+  /** The metadata may have changed. */
+  review?(connection: Connection): void;
+  /** Is called now and then, because the broker does not tell of a binding that has ended with its exchange. */
+  refresh?(connection: Connection): void;
+  /** Only for an own queue that is removed with its bridge. */
+  unbind?(connection: Connection): void;
+  /** Tells whether messages are wanted now, and when to ask again. Absent: they always are. */
+  demand?(done: (isWanted: boolean, milliseconds: number) => void): void;
+  /** Returns the publish of a message. `rewrite` makes it from valid properties. Null: the message is not for this cluster. */
+  publishOf?(
+    message: Received,
+    properties: Buffer,
+    rewrite: (properties: Buffer) => PublishRequest,
+  ): PublishRequest | null;
+}
+
+export function shovelFeed(
+  { vhost, name }: ParameterRecord,
+  { source, binding }: ShovelTerms,
+  clusterId: string,
+): Feed {
+  if (binding === null)
+    return {
+      queue: source.name,
+      prepare: (connection, done) => ensureQueue(connection, source.name, source.arguments, done),
+    };
+  const { exchange, routingKey } = binding;
+  const queue = ownName(`shovel: ${name}`, [clusterId, vhost, name, exchange, routingKey]);
+  const bound = queueBinding(queue, exchange, routingKey);
+  const bind = (connection: Connection, done?: () => void) => connection.ask({ kind: 'queue.bind', ...bound }, done);
+  return {
+    queue,
+    prepare: (connection, done) =>
+      ensureQueue(connection, queue, { 'x-queue-type': 'classic', ...source.arguments }, () => bind(connection, done)),
+    refresh: (connection) => bind(connection),
+    unbind: (connection) => connection.ask({ kind: 'queue.unbind', ...bound }),
+  };
+}

@@ -1,0 +1,276 @@
+// Gives a shovel's messages to another broker, at least once.
+//
+//   intake ──► mandatory publish ──► confirmed and not returned ──► settled, once all before it are
+//
+// After a refusal or a lost connection it sends one message, and one more at a time for each confirm, so that few overtake and few come twice.
+//
+// State owned: the publishes without an answer, the messages that were taken out of turn, and the latest refusal.
+
+import { partBytesMax, type Timer } from '../../../cluster/index.ts';
+import type { Received } from '../../amqp-wire/client.ts';
+import { bodyOf, readKey } from '../../message/stored.ts';
+import { backoff } from '../backoff.ts';
+import type { Connection } from '../remote/connection.ts';
+import { Peer } from '../remote/peer.ts';
+import { ensureQueue } from '../remote/topology.ts';
+import type { Obstacle } from '../status.ts';
+import type { BareRun } from '../work.ts';
+import type { ShovelTerms } from './definition.ts';
+import type { Course, Intake, Outlet, Pending, Source } from './ends.ts';
+
+interface Flight {
+  readonly message: Pending;
+  isReturned: boolean;
+}
+
+/** Each return is compared with all of them. */
+const flightsMax = 1_024;
+const retryMillisecondsMin = 10;
+
+export class Publisher implements Outlet {
+  readonly #run: BareRun;
+  readonly #terms: ShovelTerms;
+  readonly #source: Source;
+  readonly #course: Course;
+  readonly #peer: Peer;
+  /** Null: none has confirms yet. */
+  #connection: Connection | null = null;
+  /** By the tag of the confirm, ascending. */
+  readonly #flights = new Map<number, Flight>();
+  readonly #taken = new Set<Pending>();
+  #bytes = 0;
+  /** Returned messages that are not counted yet. */
+  #dropped = 0;
+  #window = 1;
+  /** Why a message of this round has not gone. Nothing is sent before all others have their answers. */
+  #refusal: Obstacle | null = null;
+  #lastRefusal: Obstacle | null = null;
+  #refusals = 0;
+  #rest: Timer | null = null;
+  /** Looks since a message was settled, and since an answer came. */
+  #heldLooks = 0;
+  #silentLooks = 0;
+  #hasLostQueue = false;
+  #isDue = false;
+  #isOver = false;
+  #stopped: (() => void) | null = null;
+
+  constructor(run: BareRun, terms: ShovelTerms, source: Source, course: Course) {
+    this.#run = run;
+    this.#terms = terms;
+    this.#source = source;
+    this.#course = course;
+    this.#peer = new Peer(run, terms.to!, {
+      opened: (connection) => this.#prepare(connection),
+      keeps: (bodyBytes) => bodyBytes <= partBytesMax,
+      message: (message) => this.#returned(message),
+      confirmed: (tag, isMultiple, isTaken) => this.#confirmed(tag, isMultiple, isTaken),
+      read: () => this.#goOn(),
+      closed: (obstacle) => this.#lost(obstacle),
+    });
+  }
+
+  get isIdle(): boolean {
+    return this.#flights.size === 0;
+  }
+
+  get obstacle(): Obstacle | null | undefined {
+    const connection = this.#connection;
+    if (connection === null) return this.#peer.obstacle;
+    if (connection.alarm !== null) return this.#down(`takes no messages: ${connection.alarm}`, 'see the alarms there');
+    const { patienceMilliseconds, stopMilliseconds } = this.#run.node.options;
+    if (this.#silentLooks > 1 + stopMilliseconds / patienceMilliseconds)
+      return this.#down('confirms nothing', 'see its queues; messages wait at their source');
+    return this.#heldLooks > 1 ? this.#lastRefusal : null;
+  }
+
+  start(done: () => void): void {
+    this.#peer.start();
+    done();
+  }
+
+  review(): void {}
+
+  stop(done: () => void): void {
+    this.#isOver = true;
+    this.#stopped = done;
+    this.#goOn();
+  }
+
+  abort(): void {
+    this.#stopped = null;
+    this.#rest?.cancel();
+    this.#peer.abort();
+  }
+
+  wake(): void {
+    if (this.#isDue) return;
+    const { node, compartment } = this.#run;
+    this.#isDue = true;
+    node.clock.soon(() => {
+      this.#isDue = false;
+      compartment.run(() => this.#goOn());
+    });
+  }
+
+  look(): void {
+    const { patienceMilliseconds, remoteMilliseconds, windowBytes } = this.#run.node.options;
+    const { intake } = this.#source;
+    if (intake?.isOpen !== true) return;
+    if (intake.pending.length === 0) return this.#moved();
+    if (++this.#heldLooks > 1 && this.#taken.size === 0) this.#source.park();
+    if (this.isIdle || this.#connection!.alarm !== null) return;
+    // Another node of the broker may have a majority. A large message takes longer on a slow line.
+    if (++this.#silentLooks * patienceMilliseconds > remoteMilliseconds * (1 + this.#bytes / windowBytes))
+      this.#connection!.fail('confirms nothing');
+  }
+
+  #prepare(connection: Connection): void {
+    const { target } = this.#terms;
+    ensureQueue(connection, target?.name ?? '', target?.arguments ?? null, () =>
+      connection.ask({ kind: 'confirm.select', nowait: false }, () => {
+        this.#connection = connection;
+        this.#peer.recovered();
+      }),
+    );
+  }
+
+  #lost(obstacle: Obstacle): void {
+    if (!this.isIdle) this.#refusal = obstacle;
+    this.#connection = null;
+    this.#flights.clear();
+    this.#bytes = this.#silentLooks = 0;
+    this.#window = 1;
+    this.#goOn();
+  }
+
+  /** A return has no tag. All messages that it could be count as returned, so none is lost. */
+  #returned(message: Received): void {
+    const { definition, target } = this.#terms;
+    if (definition['dest-unroutable'] === 'drop' && target === null) {
+      this.#dropped++;
+      return;
+    }
+    const [{ routingKey }, body] = [readKey(message), bodyOf(message)];
+    const flights = [...this.#flights.values()];
+    const alike = flights.filter(
+      ({ message: { publish } }) =>
+        publish.bodyBytes === message.bodyBytes &&
+        publish.publication.routingKey === routingKey &&
+        (body.length !== publish.body[0]!.length || body.equals(publish.body[0]!)),
+    );
+    for (const flight of alike.length > 0 ? alike : flights) flight.isReturned = true;
+  }
+
+  #confirmed(tag: number, isMultiple: boolean, isTaken: boolean): void {
+    for (const one of isMultiple ? this.#flights.keys() : [tag]) {
+      const flight = this.#flights.get(one);
+      if (flight === undefined || one > tag) return;
+      this.#flights.delete(one);
+      this.#bytes -= flight.message.bytes;
+      this.#silentLooks = 0;
+      if (flight.isReturned) this.#refusal ??= this.#unroutable(flight.message);
+      else if (isTaken) this.#taken.add(flight.message);
+      else
+        this.#refusal ??= this.#down(
+          'has refused its next message',
+          'a queue there is full, or has no majority; it goes on by itself',
+        );
+    }
+  }
+
+  #unroutable({ publish: { publication } }: Pending): Obstacle {
+    const { exchange, routingKey } = publication;
+    const { target } = this.#terms;
+    this.#hasLostQueue = target?.arguments != null;
+    if (target !== null) return this.#down(`has no queue '${routingKey}'`, 'declare it');
+    return this.#down(
+      `has no queue for its next message, with the exchange '${exchange}' and the routing key '${routingKey}'`,
+      'bind a queue there, or set dest-unroutable to drop',
+    );
+  }
+
+  #down(what: string, hint: string): Obstacle {
+    return { state: 'down', reason: `${this.#connection!.address.shown} ${what}`, hint };
+  }
+
+  #goOn(): void {
+    const { intake } = this.#source;
+    if (intake?.isOpen) {
+      this.#settle(intake);
+      if (!this.#isOver && this.#refusal === null && this.#rest === null) this.#send(intake);
+      if (!this.#isOver && this.#refusal !== null && this.isIdle) this.#retryLater(intake);
+    }
+    if (!this.#isOver) this.#run.progress.inFlight = this.#flights.size;
+    this.#course.changed();
+    const stopped = this.#stopped;
+    if (stopped === null || !this.isIdle) return;
+    this.#stopped = null;
+    this.#peer.stop(stopped);
+  }
+
+  #settle(intake: Intake): void {
+    const { pending, stored } = intake;
+    let count = 0;
+    while (count < pending.length && this.#taken.delete(pending[count]!)) count++;
+    if (count === 0) return;
+    const { cursor } = this.#source;
+    if (cursor.isOfStream || this.#terms.limit !== 'never') cursor.advance(stored, pending[count - 1]!.position);
+    // A source that has lost its connection has dropped the others.
+    if (count === pending.length) this.#taken.clear();
+    const dropped = Math.min(count, this.#dropped);
+    this.#dropped -= dropped;
+    this.#run.progress.dropped += dropped;
+    this.#run.progress.delivered += count - dropped;
+    this.#window = Math.min(flightsMax, this.#window + count);
+    this.#moved();
+    intake.sent = Math.max(intake.sent, count);
+    intake.settle(count);
+  }
+
+  #moved(): void {
+    this.#lastRefusal = null;
+    this.#heldLooks = this.#refusals = 0;
+  }
+
+  #send(intake: Intake): void {
+    const connection = this.#connection;
+    if (connection === null || connection.alarm !== null) return;
+    while (this.#flights.size < this.#window && this.#bytes < this.#run.node.options.windowBytes) {
+      const message = intake.pending[intake.sent];
+      if (message === undefined) return;
+      if (message.fault !== null || intake.isParked) {
+        this.#refusal = message.fault ?? this.#source.unpark();
+        return;
+      }
+      if (message.isHollow) return this.#source.park();
+      intake.sent++;
+      if (this.#taken.has(message)) continue;
+      this.#flights.set(connection.publish(message.publish), { message, isReturned: false });
+      this.#bytes += message.bytes;
+    }
+  }
+
+  #retryLater(intake: Intake): void {
+    const { node, after } = this.#run;
+    const delay = backoff(
+      node.random,
+      this.#refusals++,
+      retryMillisecondsMin,
+      this.#terms.to!.reconnectMillisecondsMax,
+    );
+    const { target } = this.#terms;
+    const hasLostQueue = this.#hasLostQueue;
+    this.#lastRefusal = this.#refusal;
+    this.#refusal = null;
+    this.#hasLostQueue = false;
+    this.#window = 1;
+    intake.sent = 0;
+    this.#rest = after(delay, () => {
+      this.#rest = null;
+      this.#goOn();
+    });
+    // The next connection declares it.
+    if (hasLostQueue) this.#connection?.fail(`has no queue '${target!.name}'`);
+  }
+}
