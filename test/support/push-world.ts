@@ -59,7 +59,7 @@ export class PushWorld {
   dial?: (place: WirePlace, events: WireEvents, isAlive: () => boolean) => Wire;
   inFlight = 0;
   inFlightMax = 0;
-  readonly #brokers: Broker[] = [];
+  readonly brokers: Broker[] = [];
 
   private constructor(nodes: number) {
     this.memory = new MemoryCluster(nodes, 1, {
@@ -94,7 +94,7 @@ export class PushWorld {
     const row = this.memory.node(node);
     const { cluster } = row;
     const { clock } = this.memory;
-    const broker = (this.#brokers[node] = createBroker(row, this.memory));
+    const broker = (this.brokers[node] = createBroker(row, this.memory));
     const clients = new SharedClients(broker, cluster, clock, { waitMilliseconds: 1_000 });
     const note = (_details: unknown, text?: string) => void this.logged.push(text!);
     let draws = 0;
@@ -141,7 +141,7 @@ export class PushWorld {
   }
 
   client(vhost = '/', principal?: Principal): BrokerClient {
-    return new BrokerClient(this.#brokers[this.cluster.node]!, this.memory, principal, vhost);
+    return new BrokerClient(this.brokers[this.cluster.node]!, this.memory, principal, vhost);
   }
 
   status(name = 'p') {

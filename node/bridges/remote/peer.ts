@@ -7,14 +7,7 @@ import { backoff } from '../backoff.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
 import { Connection, type ConnectionEvents } from './connection.ts';
-import { readAddress } from './uris.ts';
-
-/** Another broker. */
-export interface Remote {
-  /** An import can store a placeholder in place of a URI. */
-  readonly uris: readonly string[];
-  readonly reconnectMillisecondsMax: number;
-}
+import { type Remote, readAddress } from './uris.ts';
 
 export class Peer {
   /** Null: it is not open. */

@@ -7,6 +7,13 @@ import type { TlsWishes, WirePlace } from '../ports.ts';
 /** The nodes of one broker. */
 export type Uris = string | readonly string[];
 
+/** Another broker. */
+export interface Remote {
+  /** An import can store a placeholder in place of a URI. */
+  readonly uris: readonly string[];
+  readonly reconnectMillisecondsMax: number;
+}
+
 export interface Address extends WirePlace {
   readonly vhost: string;
   readonly user: string;

@@ -11,8 +11,7 @@ import {
 } from '../../../cluster/index.ts';
 import { offsetArgument } from '../../broker/streams/offsets.ts';
 import type { MessageProperties } from '../../message/fields.ts';
-import type { Remote } from '../remote/peer.ts';
-import { readLocalUri, type Uris } from '../remote/uris.ts';
+import { type Remote, readLocalUri, type Uris } from '../remote/uris.ts';
 
 export const shovelComponent = 'shovel';
 

@@ -1,0 +1,175 @@
+// Federated queues and exchanges. The upstream's queue or exchange is one of another name in the same cluster.
+
+import { describe, expect, it } from 'vitest';
+import { linksIn } from '../../../node/bridges/federation/links.ts';
+import { numbers } from '../../support/push-world.ts';
+import { startRemote } from '../../support/remote-world.ts';
+
+describe('a federated queue', () => {
+  async function start() {
+    const world = await startRemote();
+    await world.upstream({ queue: 'q', 'prefetch-count': 10 });
+    await world.policy('far');
+    return world;
+  }
+
+  it('takes messages only while its consumers have none', async () => {
+    const world = await start();
+    await world.publish(numbers(200));
+    await world.run(3_000);
+    expect(world.state('q').ready).toBe(200);
+    const slow = world.client();
+    await slow.consume('far', { prefetch: 1 });
+    await world.run(3_000);
+    expect(slow.bodies).toEqual(['0']);
+    expect(world.state('q').ready).toBeGreaterThanOrEqual(180);
+    slow.close();
+    await world.run(100);
+    expect((await world.take('far')).properties.headers).toMatchObject({
+      'x-original-routing-key': 'q',
+      'x-received-from': [{ table: { uri: 'amqp://other.test', queue: 'q' } }],
+    });
+    const fast = world.client();
+    await fast.consume('far', { noAck: true });
+    await world.run(3_000);
+    expect(fast.bodies).toEqual(numbers(199, 1));
+  });
+
+  it("lets the upstream's consumers come first", async () => {
+    const world = await start();
+    const [there, here] = [world.client(), world.client()];
+    await here.consume('far');
+    await there.consume('q', { prefetch: 3 });
+    await world.run(1_000);
+    for (const body of numbers(5)) await world.send('', 'q', body);
+    await world.run(1_000);
+    expect([there.bodies, here.bodies]).toEqual([numbers(3), numbers(2, 3)]);
+  });
+
+  it('passes nothing back and forth with a queue whose upstream it is', async () => {
+    const world = await start();
+    await world.upstream({ queue: 'far' }, 'back');
+    await world.policy('q', { 'federation-upstream': 'back' });
+    const client = world.client();
+    await client.consume('far');
+    await world.run(2_000);
+    client.close();
+    await world.run(2_000);
+    await world.publish(['a']);
+    await world.run(2_000);
+    expect(world.bridges[1]!.statuses().map(({ state, delivered }) => [state, delivered])).toEqual([
+      ['running', 0],
+      ['running', 0],
+    ]);
+  });
+
+  it('stops when its user may not write', async () => {
+    const world = await start();
+    await world.client().consume('far');
+    await world.permit({ write: '' });
+    await world.publish(['a']);
+    await world.run(3_000);
+    expect(world.state('q').ready).toBe(1);
+    expect(world.bridges[1]!.statuses()[0]!.reason).toContain("may not write to 'amq.default'");
+  });
+});
+
+describe('a federated exchange', () => {
+  async function start(type: 'topic' | 'headers' = 'topic') {
+    const world = await startRemote();
+    await world.exchange('here', type);
+    await world.upstream({ exchange: 'there' });
+    await world.policy('here');
+    const keys = (name = 'there') =>
+      Array.from(world.cluster.metadata.bindingsFrom('/', name), ({ routingKey }) => routingKey).sort();
+    const unbind = (routingKey: string) =>
+      world.change({
+        kind: 'unbind',
+        vhost: '/',
+        source: 'here',
+        destination: { kind: 'queue', name: 'far' },
+        routingKey,
+        arguments: {},
+      });
+    return Object.assign(world, { keys, unbind });
+  }
+
+  it('follows its bindings, also through an outage', async () => {
+    const world = await start();
+    for (const key of ['a.*', 'b', 'c']) await world.bind('here', 'far', key);
+    await world.run(500);
+    await world.unbind('c');
+    await world.run(500);
+    expect(world.keys()).toEqual(['a.*', 'b']);
+    world.net.down.add('other.test');
+    world.net.cut();
+    await world.unbind('b');
+    await world.bind('here', 'far', 'd');
+    for (const key of ['a.1', 'b', 'c']) await world.send('there', key, key);
+    await world.send('there', 'x', 'copy', { headers: { CC: ['a.2'] } });
+    await world.send('there', 'x', 'stale copy', { headers: { CC: ['b'] } });
+    world.net.down.clear();
+    expect(await world.bodies('far')).toEqual(['a.1', 'copy']);
+    expect(world.keys()).toEqual(['a.*', 'd']);
+    await world.change({ kind: 'clearPolicy', vhost: '/', name: 'here', isOperator: false });
+    await world.run(1_000);
+    expect([world.keys(), world.ownQueues(), world.net.sockets.size]).toEqual([[], [], 0]);
+  });
+
+  it('matches headers', async () => {
+    const world = await start('headers');
+    await world.bind('here', 'far', '', { kind: 'a' });
+    await world.bind('here', 'far', '', { 'x-match': 'all-with-x', 'x-kind': 'b' });
+    await world.run(500);
+    for (const [name, value] of [
+      ['kind', 'a'],
+      ['kind', 'c'],
+      ['x-kind', 'b'],
+    ] as const)
+      await world.send('there', '', value, { headers: { [name]: value } });
+    expect(await world.bodies('far')).toEqual(['a', 'b']);
+  });
+
+  it('binds an upstream exchange that was declared again', async () => {
+    const world = await start();
+    await world.bind('here', 'far', 'a');
+    await world.run(500);
+    const client = world.client();
+    await client.ask((reply) => client.channel.deleteExchange('there', false, reply));
+    await world.exchange('there');
+    await world.run(11_000);
+    expect(world.keys()).toEqual(['a']);
+  });
+
+  it('returns neither messages nor bindings to an exchange whose upstream it is', async () => {
+    const world = await start();
+    await world.upstream({ exchange: 'here' }, 'back');
+    await world.policy('there', { 'federation-upstream': 'back' });
+    await world.bind('here', 'far', '#');
+    await world.bind('there', 'near', '*');
+    await world.run(500);
+    for (const name of ['here', 'there']) await world.send(name, 'key', name);
+    for (const queue of ['far', 'near']) expect(await world.bodies(queue)).toEqual(['here', 'there']);
+    await world.unbind('#');
+    await world.run(500);
+    expect([world.keys('here'), world.keys()]).toEqual([['*'], ['*']]);
+  });
+});
+
+it('finds upstreams by sets and patterns, up to a limit', async () => {
+  const world = await startRemote();
+  for (const name of ['a', 'b']) await world.upstream({ paused: true }, name);
+  const value = [{ upstream: 'b', queue: 'old' }, { upstream: 'none' }, null, { upstream: 'a', queue: 7 }];
+  await world.change({ kind: 'setParameter', vhost: '/', component: 'federation-upstream-set', name: 'some', value });
+  await world.policy('q', { 'federation-upstream-set': 'all' });
+  await world.policy('near', { 'federation-upstream-set': 'some' });
+  await world.policy('far', { 'federation-upstream-pattern': '^a' });
+  const { links, hasMore } = linksIn(world.cluster.metadata, 4);
+  expect(links.map(({ local, upstream, remote }) => `${local} ${upstream.name} ${remote}`)).toEqual([
+    'q a q',
+    'q b q',
+    'near b old',
+    'far a far',
+  ]);
+  expect([hasMore, linksIn(world.cluster.metadata, 3).hasMore, world.net.dialed]).toEqual([false, true, []]);
+});

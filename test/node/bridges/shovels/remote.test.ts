@@ -1,0 +1,224 @@
+// Shovels with an end at another broker.
+
+import { describe, expect, it } from 'vitest';
+import { numbers } from '../../../support/push-world.ts';
+import { directions, other, startRemote } from '../../../support/remote-world.ts';
+import { fromFirst, stream } from '../../../support/shovel-world.ts';
+
+const full = (length: number) => ({ 'x-max-length': length, 'x-overflow': 'reject-publish' });
+const unique = (bodies: string[]) => [...new Set(bodies)];
+const empty = { ready: 0, unsettled: 0 };
+
+describe.each(Object.entries(directions))('%s other brokers', (_, ends) => {
+  it('passes on all sizes in order, and declares the destination', async () => {
+    const world = await startRemote();
+    const bodies = [...numbers(1_500), '', 'x'.repeat(700_000), 'last'];
+    await world.publish(bodies);
+    await world.shovel({ ...ends, 'dest-queue': 'new' });
+    expect(await world.bodies('new')).toEqual(bodies);
+    expect(world.state('q')).toEqual(empty);
+    expect(world.status()).toMatchObject({ state: 'running', delivered: bodies.length, inFlight: 0 });
+    await world.remove();
+    await world.run(500);
+    expect(world.net.sockets.size).toBe(0);
+  });
+
+  it.each([{}, stream])('loses nothing of %o with its connections', async (source) => {
+    const world = await startRemote(source);
+    await world.publish(numbers(600));
+    await world.shovel({ ...ends, 'src-prefetch-count': 10, ...(source === stream && fromFirst) });
+    for (const count of [50, 200, 400]) {
+      await world.until(() => world.state('far').ready > count);
+      world.net.cut();
+    }
+    const bodies = await world.bodies('far');
+    expect(unique(bodies)).toEqual(numbers(600));
+    expect(bodies.length).toBeLessThanOrEqual(660);
+  });
+
+  it.each([{}, stream])('doubles nothing of %o by a pause', async (source) => {
+    const world = await startRemote(source);
+    await world.publish(numbers(900));
+    await world.shovel({ ...ends, 'src-prefetch-count': 5, ...(source === stream && fromFirst) });
+    await world.until(() => world.state('far').ready > 20);
+    await world.store({ ...world.stored()!, paused: true });
+    await world.run(1_000);
+    expect(world.state('far').ready).toBeLessThan(900);
+    await world.store({ ...world.stored()!, paused: false });
+    expect(await world.bodies('far')).toEqual(numbers(900));
+  });
+
+  it('keeps a message without a queue, and doubles none of those behind it', async () => {
+    const world = await startRemote();
+    for (const key of 'ab') await world.bind('amq.topic', 'q', key);
+    await world.bind('amq.direct', 'far', 'a');
+    for (const [at, key] of [...'aaaabaaa'].entries()) await world.send('amq.topic', key, `${at}`);
+    await world.shovel({ ...ends, 'dest-exchange': 'amq.direct' });
+    await world.run(20_000);
+    expect(world.status()!.reason).toMatch(/has no queue for its next message.* 'b'/);
+    await world.bind('amq.direct', 'far', 'b');
+    await world.run(5_000);
+    expect((await world.bodies('far')).sort()).toEqual(numbers(8));
+    expect(world.status()!.state).toBe('running');
+  });
+
+  it('drops and counts such a message if its definition says so', async () => {
+    const world = await startRemote();
+    await world.publish(numbers(9));
+    await world.shovel({ ...ends, 'dest-exchange': 'amq.direct', 'dest-unroutable': 'drop' });
+    await world.until(() => world.depth === 0);
+    expect(world.status()).toMatchObject({ dropped: 9, delivered: 0 });
+  });
+
+  it('uses up no delivery limit while its destination is full and connections end', async () => {
+    const world = await startRemote({ 'x-queue-type': 'quorum', 'x-delivery-limit': 2 }, full(3));
+    await world.publish(numbers(20));
+    await world.shovel(ends);
+    for (let round = 0; round < 6; round++) {
+      await world.run(6_000);
+      world.net.cut();
+    }
+    await world.run(12_000);
+    expect(world.status()!.reason).toMatch(/is full|has refused/);
+    const client = world.client();
+    await client.consume('far', { noAck: true });
+    await world.until(() => unique(client.bodies).length === 20);
+  });
+
+  it.each([7, 'queue-length'] as const)('ends after %s', async (limit) => {
+    const world = await startRemote();
+    await world.publish(numbers(30));
+    await world.shovel({ ...ends, 'src-delete-after': limit, 'src-prefetch-count': 4 });
+    await world.until(() => world.parameter() === undefined);
+    const count = limit === 7 ? 7 : 30;
+    expect(await world.bodies('far')).toEqual(numbers(count));
+    expect(await world.bodies('q')).toEqual(numbers(30 - count, count));
+  });
+
+  it('declares a deleted destination again', async () => {
+    const world = await startRemote();
+    await world.shovel(ends);
+    await world.run(500);
+    const client = world.client();
+    await client.ask((reply) => client.channel.deleteQueue('far', false, false, reply));
+    await world.publish(['a']);
+    expect(await world.bodies('far')).toEqual(['a']);
+  });
+
+  it('removes the user id, routes by no CC, and counts hops', async () => {
+    const world = await startRemote();
+    await world.publish(['a'], { userId: 'guest', appId: 'shop', headers: { CC: ['near'], own: 1 } });
+    await world.shovel(ends);
+    const { properties } = await world.take('far');
+    expect(properties).toEqual({ appId: 'shop', headers: expect.objectContaining({ own: 1, 'x-shovelled-hops': 1 }) });
+    expect(await world.bodies('near')).toEqual(['a']);
+  });
+
+  it('stops a message that goes round', async () => {
+    const world = await startRemote();
+    await world.publish(['a']);
+    await world.shovel({ ...ends, 'dest-queue': 'q', 'max-hops': 5 });
+    await world.run(5_000);
+    expect(world.status()).toMatchObject({ delivered: 5, reason: expect.stringContaining('has passed 5 shovels') });
+    expect(world.depth).toBe(1);
+  });
+
+  it('leaves a silent broker', async () => {
+    const world = await startRemote();
+    await world.shovel(ends);
+    await world.run(500);
+    world.net.isSilent = true;
+    await world.publish(['a']);
+    await world.until(() => world.status()!.reason === `${other} does not answer`);
+    expect(world.depth).toBe(1);
+    world.net.isSilent = false;
+    await world.until(() => world.depth === 0);
+    expect(unique(await world.bodies('far'))).toEqual(['a']);
+  });
+});
+
+it('gives its messages back during an outage, and tries each URI', async () => {
+  const world = await startRemote();
+  world.net.down.add('a.test').add('b.test');
+  await world.publish(numbers(50));
+  await world.shovel({ 'dest-uri': ['amqp://a.test', 'amqp://b.test'] });
+  await world.run(30_000);
+  expect(world.status()).toMatchObject({ state: 'down', reason: expect.stringContaining('is gone') });
+  expect(world.state('q').ready).toBeGreaterThanOrEqual(49);
+  expect(world.net.dialed.length).toBeLessThan(25);
+  world.net.down.delete('b.test');
+  await world.run(10_000);
+  expect(await world.bodies('far')).toEqual(numbers(50));
+});
+
+it.each([
+  ['amqp://guest:wrong-secret@other.test', /^amqp:..other.test has answered 403/],
+  [`${other}/none`, /has answered 530/],
+  [`${other}?auth_mechanism=external`, /has no login by EXTERNAL/],
+  ['BROKER_URI', /placeholder/],
+])('tells why %s does not work', async (uri, reason) => {
+  const world = await startRemote();
+  await world.shovel({ 'src-uri': uri });
+  await world.run(5_000);
+  expect(world.status()!.reason).toMatch(reason);
+});
+
+it('does not log in at its own cluster', async () => {
+  const world = await startRemote();
+  world.net.clusterId = world.brokers[1]!.clusterId;
+  await world.publish(['a']);
+  await world.shovel(directions.from);
+  expect(await world.bodies('far')).toEqual([]);
+  expect(world.status()!.reason).toBe(`${other} is this cluster`);
+});
+
+it("takes another broker's user ids only as an impersonator", async () => {
+  const world = await startRemote();
+  await world.publish(['a'], { userId: 'guest' });
+  await world.shovel({ ...directions.from, 'trust-user-id': true });
+  expect(await world.bodies('far')).toEqual([]);
+  await world.change({ kind: 'setUser', name: 'ann', tags: ['impersonator'] });
+  expect((await world.take('far')).properties.userId).toBe('guest');
+});
+
+it('holds a message that is too large, without another connection', async () => {
+  const world = await startRemote({}, {}, { messageBytesMax: 1_000 });
+  await world.publish(['a', 'x'.repeat(1_001), 'b']);
+  await world.shovel(directions.from);
+  expect(await world.bodies('far')).toEqual(['a']);
+  expect([world.status()!.reason, world.depth, world.net.dialed.length]).toEqual([
+    'its next message has 1001 bytes',
+    2,
+    1,
+  ]);
+});
+
+it('reads no more than its memory holds', async () => {
+  const world = await startRemote({}, full(1), { bytesMax: 8_000_000 });
+  await world.publish(numbers(40).map((number) => number.padEnd(100_000)));
+  await world.shovel(directions.from);
+  await world.run(60_000);
+  expect(world.net.readBytes).toBeLessThan(900_000);
+  const client = world.client();
+  await client.consume('far', { noAck: true });
+  await world.until(() => client.bodies.length === 40);
+  expect(client.bodies.map((body) => body.trim())).toEqual(numbers(40));
+});
+
+it.each([0, 1])(
+  'unbinds its queue at another broker when it is deleted, and keeps it with %i messages',
+  async (left) => {
+    const world = await startRemote({}, full(1));
+    await world.shovel({ ...directions.from, 'src-exchange': 'amq.topic', 'src-exchange-key': '#' });
+    await world.run(500);
+    await world.store({ ...world.stored()!, paused: true });
+    await world.run(500);
+    for (const body of numbers(1 + left)) await world.send('amq.topic', 'key', body);
+    await world.store({ ...world.stored()!, paused: false });
+    await world.run(500);
+    await world.remove();
+    expect(await world.bodies('far')).toEqual(['0']);
+    expect(world.ownQueues().map((name) => world.state(name).ready)).toEqual(left === 0 ? [] : [1]);
+    expect([...world.cluster.metadata.bindingsFrom('/', 'amq.topic')]).toEqual([]);
+  },
+);

@@ -1,0 +1,132 @@
+// Bridges whose other broker is the AMQP door of their own cluster in memory, under another id. So a test sees both sides by the same means.
+
+import type { Arguments, Connection, JsonObject, Net } from '../../cluster/index.ts';
+import { sealedUpstreamFields, type UpstreamDefinition } from '../../node/bridges/federation/definition.ts';
+import type { Wire, WireEvents, WirePlace } from '../../node/bridges/ports.ts';
+import { seal } from '../../node/bridges/sealed.ts';
+import { createAmqpServer } from '../../node/doors/amqp/server.ts';
+import { MemorySocket, quietLog } from '../node/doors/amqp/harness.ts';
+import { strictBulkhead } from './bulkhead.ts';
+import { type ShovelWorld, startShovels } from './shovel-world.ts';
+
+export const other = 'amqp://other.test';
+export const directions = {
+  to: { 'dest-uri': other },
+  from: { 'src-uri': other },
+  between: { 'src-uri': other, 'dest-uri': other },
+};
+
+export async function startRemote(...given: Parameters<typeof startShovels>) {
+  const world = await startShovels(...given);
+  const net = new OtherBroker(world);
+  await net.listen();
+  world.dial = (place, events) => net.dial(place, events);
+  const upstream = (more: Partial<UpstreamDefinition>, name = 'up') => {
+    const userUid = world.cluster.metadata.access.user('ann')!.uid;
+    const definition = { uri: other, user: 'ann', ...more };
+    return world.change(
+      seal(
+        world.sealer,
+        { vhost: '/', component: 'federation-upstream', name },
+        { definition, userUid },
+        sealedUpstreamFields,
+      ),
+    );
+  };
+  const policy = async (name: string, definition: JsonObject = { 'federation-upstream': 'up' }) => {
+    await world.change({
+      kind: 'setPolicy',
+      vhost: '/',
+      name,
+      pattern: `^${name}$`,
+      applyTo: 'all',
+      priority: 0,
+      isOperator: false,
+      definition,
+    });
+    await world.run(1_000);
+  };
+  const exchange = (name: string, type: 'topic' | 'headers' = 'topic', table: Arguments = {}) => {
+    const client = world.client();
+    const declaration = { name, type, durable: true, autoDelete: false, internal: false, arguments: table };
+    return client.ask<void>((reply) => client.channel.declareExchange(declaration, reply));
+  };
+  const ownQueues = () =>
+    Array.from(world.cluster.metadata.queues(), ({ name }) => name).filter((name) => name.includes(' -> warren:'));
+  return Object.assign(world, { net, upstream, policy, exchange, ownQueues });
+}
+
+class OtherBroker {
+  clusterId = 'other';
+  /** Hosts that refuse connections. */
+  readonly down = new Set<string>();
+  /** The broker's bytes are lost. */
+  isSilent = false;
+  readonly dialed: string[] = [];
+  readonly sockets = new Set<MemorySocket>();
+  readBytes = 0;
+  readonly #world: ShovelWorld;
+  #accept: (socket: Connection) => void = () => {};
+
+  constructor(world: ShovelWorld) {
+    this.#world = world;
+  }
+
+  async listen(): Promise<void> {
+    const { clock, random } = this.#world.memory;
+    const broker = new Proxy(this.#world.brokers[1]!, {
+      get: (target, name) => {
+        const value = name === 'clusterId' ? this.clusterId : Reflect.get(target, name);
+        return typeof value === 'function' ? value.bind(target) : value;
+      },
+    });
+    const listen: Net['listen'] = async (_address, accept) => {
+      this.#accept = accept;
+      return { port: 5672, close: async () => {} };
+    };
+    const server = createAmqpServer({}, { clock, random, broker, bulkhead: strictBulkhead(), log: quietLog });
+    await server.listen({ host: 'memory', port: 5672 }, { listen } as Net);
+  }
+
+  cut(): void {
+    for (const socket of this.sockets) socket.close();
+  }
+
+  dial({ host }: WirePlace, events: WireEvents): Wire {
+    const later = (task: () => unknown) => void this.#world.memory.clock.after(1, task);
+    const socket = new MemorySocket();
+    const unread: Buffer[] = [];
+    let [isPaused, isClosed] = [false, false];
+    const pass = () => {
+      while (!isPaused && !isClosed && unread.length > 0) {
+        this.readBytes += unread[0]!.length;
+        events.data(unread.shift()!);
+      }
+    };
+    socket.onWrite = (bytes) => {
+      socket.writes.length = 0;
+      for (let at = 0; at < bytes.length && !this.isSilent; at += 65_536) unread.push(bytes.subarray(at, at + 65_536));
+      later(pass);
+    };
+    socket.close = () => {
+      MemorySocket.prototype.close.call(socket);
+      if (this.sockets.delete(socket)) later(() => isClosed || events.closed(`${host} is gone`, false));
+    };
+    this.dialed.push(host);
+    this.sockets.add(socket);
+    if (this.down.has(host)) socket.close();
+    else this.#accept(socket);
+    return {
+      unsentBytes: 0,
+      write: (pieces) => later(() => socket.isClosed || socket.onData(Buffer.concat(pieces))),
+      pause: (pauses) => {
+        isPaused = pauses;
+        later(pass);
+      },
+      close: () => {
+        isClosed = true;
+        later(() => socket.close());
+      },
+    };
+  }
+}
