@@ -104,7 +104,7 @@ export class ServerReader {
       protocolHeader: () => {},
       frame: (type, channel, bytes, start, end) => this.#frame(type, channel, bytes, start, end),
       chunkDone: () => {},
-      broken: () => sink.broken('a frame that is malformed or too large'),
+      broken: ({ detail }) => sink.broken(`an invalid frame (${detail})`),
     });
     // The reader expects what clients send first; servers send no header of their own.
     this.#frames.push(protocolHeader);

@@ -9,17 +9,9 @@
 import { connect as connectPlainly, type Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
 import { connect as connectSecurely } from 'node:tls';
-import {
-  contentHeaderFixedBytes,
-  encodeFrame,
-  FrameReader,
-  FrameType,
-  heartbeatFrame,
-  protocolHeader,
-} from '../amqp-wire/frames.ts';
-import { encodeMethod, type Method, type MethodName, readMethod } from '../amqp-wire/methods.ts';
-import { readU64 } from '../message/bytes.ts';
-import { encodeShortString } from '../message/table.ts';
+import { closing, login, methodFrame, type Received, ServerReader } from '../amqp-wire/client.ts';
+import { heartbeatFrame, protocolHeader } from '../amqp-wire/frames.ts';
+import type { Method, MethodName } from '../amqp-wire/methods.ts';
 
 export interface SourceAddress {
   readonly host: string;
@@ -61,12 +53,12 @@ export class SourceRefusal extends Error {
 }
 
 const frameBytesMax = 131_072;
+/** Neither RabbitMQ nor Warren can be set to take more. */
+const bodyBytesMax = 512 * 1024 * 1024;
 /** A consumer that gets no message for this share of the timeout is cancelled: the counted messages have expired, or others took them. */
 const idleShare = 1 / 6;
 /** Reading from the socket pauses when this many bytes were not taken yet. */
 const waitingBytesMax = 16 * 1024 * 1024;
-
-const closing = { replyCode: 200, replyText: '', classId: 0, methodId: 0 };
 
 type MethodOf<Kind extends MethodName> = Extract<Method, { readonly kind: Kind }>;
 
@@ -91,24 +83,13 @@ export async function openSource(
   }
 }
 
-interface Unfinished {
-  readonly tag: number;
-  readonly key: Buffer;
-  properties: Buffer;
-  /** Bytes of the body that have not arrived; -1: the content header has not arrived either. */
-  missing: number;
-  bodyBytes: number;
-  readonly body: Buffer[];
-}
-
 export class AmqpSource {
   readonly #socket: Socket;
   readonly #address: SourceAddress;
-  readonly #reader: FrameReader;
+  readonly #reader: ServerReader;
   readonly #deliveries: Delivery[] = [];
   readonly #heartbeat: NodeJS.Timeout;
   #waitingBytes = 0;
-  #unfinished: Unfinished | null = null;
   #asking: { readonly kind: MethodName; answer: Method | null } | null = null;
   #error: Error | null = null;
   /** Resumes `#until` after bytes or an error have arrived. */
@@ -126,14 +107,12 @@ export class AmqpSource {
   constructor(socket: Socket, address: SourceAddress) {
     this.#socket = socket;
     this.#address = address;
-    this.#reader = new FrameReader(frameBytesMax, {
-      protocolHeader: () => {},
-      frame: (type, _channel, bytes, start, end) => this.#frame(type, bytes, start, end),
-      chunkDone: () => {},
-      broken: (error) => this.#fail(error),
+    this.#reader = new ServerReader(frameBytesMax, {
+      method: (method) => this.#method(method),
+      keeps: (bodyBytes) => bodyBytes <= bodyBytesMax,
+      message: (message) => this.#add(message),
+      broken: (what) => this.#fail(new Error(`the broker sent ${what}`)),
     });
-    // The reader expects what clients send first; servers send no header of their own.
-    this.#reader.push(protocolHeader);
     socket.setNoDelay(true);
     socket.on('data', (chunk: Buffer) => {
       this.#reader.push(chunk);
@@ -153,51 +132,38 @@ export class AmqpSource {
       throw new Error(
         `${host}:${port} is a node of the cluster to fill: --from-amqp must name the other broker's address for AMQP`,
       );
-    const clientProperties = {
-      product: 'Warren',
-      connection_name: name,
-      capabilities: { table: { consumer_cancel_notify: true, 'basic.nack': true, authentication_failure_close: true } },
-    };
-    const response = Buffer.from(`\0${user}\0${password}`);
-    const login = {
-      kind: 'connection.start-ok',
-      clientProperties,
-      mechanism: 'PLAIN',
-      response,
-      locale: 'en_US',
-    } as const;
-    const tune = await this.#ask(0, login, 'connection.tune');
+    const tune = await this.#ask(login(name, user, password), 'connection.tune');
     const frameMax = tune.frameMax === 0 ? frameBytesMax : Math.min(tune.frameMax, frameBytesMax);
     const heartbeat = Math.ceil(timeoutMilliseconds / 2000);
-    this.#send(0, { kind: 'connection.tune-ok', channelMax: 1, frameMax, heartbeat });
+    this.#send({ kind: 'connection.tune-ok', channelMax: 1, frameMax, heartbeat });
     const opening = { kind: 'connection.open', virtualHost: vhost, reserved1: '', reserved2: false } as const;
-    await this.#ask(0, opening, 'connection.open-ok');
+    await this.#ask(opening, 'connection.open-ok');
   }
 
   /** Counts a queue. Rejects with a `SourceRefusal` if the broker does not allow it. */
   async count(queue: string): Promise<QueueCount> {
-    if (!this.#isChannelOpen) await this.#ask(1, { kind: 'channel.open', reserved1: '' }, 'channel.open-ok');
+    if (!this.#isChannelOpen) await this.#ask({ kind: 'channel.open', reserved1: '' }, 'channel.open-ok');
     this.#isChannelOpen = true;
     const flags = { passive: true, durable: false, exclusive: false, autoDelete: false, nowait: false };
     const declare = { kind: 'queue.declare', ticket: 0, queue, ...flags, arguments: {} } as const;
-    const { messageCount, consumerCount } = await this.#ask(1, declare, 'queue.declare-ok');
+    const { messageCount, consumerCount } = await this.#ask(declare, 'queue.declare-ok');
     return { ready: messageCount, consumers: consumerCount };
   }
 
   /** Requests at most `count` messages of a counted queue, without becoming its consumer. */
   get(queue: string, count: number): void {
     this.#owed = count;
-    for (let sent = 0; sent < count; sent++) this.#send(1, { kind: 'basic.get', ticket: 0, queue, noAck: false });
+    for (let sent = 0; sent < count; sent++) this.#send({ kind: 'basic.get', ticket: 0, queue, noAck: false });
   }
 
   /** Requests at most `count` messages of a counted queue as a consumer, which is faster. The consumer is cancelled when they have arrived. */
   async consume(queue: string, count: number): Promise<void> {
-    await this.#ask(1, { kind: 'basic.qos', prefetchSize: 0, prefetchCount: count, global: false }, 'basic.qos-ok');
+    await this.#ask({ kind: 'basic.qos', prefetchSize: 0, prefetchCount: count, global: false }, 'basic.qos-ok');
     const tag = `migration ${++this.#consumerCount}`;
     this.#owed = count;
     this.#consumer = { tag, isCancelling: false };
     const flags = { noLocal: false, noAck: false, exclusive: false, nowait: false };
-    this.#send(1, { kind: 'basic.consume', ticket: 0, queue, consumerTag: tag, ...flags, arguments: {} });
+    this.#send({ kind: 'basic.consume', ticket: 0, queue, consumerTag: tag, ...flags, arguments: {} });
   }
 
   /**
@@ -233,13 +199,13 @@ export class AmqpSource {
   /** Stops reading the queue. */
   async closeChannel(): Promise<void> {
     this.#stopReading();
-    await this.#ask(1, { kind: 'channel.close', ...closing }, 'channel.close-ok');
+    await this.#ask({ kind: 'channel.close', ...closing }, 'channel.close-ok');
   }
 
   /** Never rejects. */
   async close(): Promise<void> {
     this.#stopReading();
-    await this.#ask(0, { kind: 'connection.close', ...closing }, 'connection.close-ok').catch(() => {});
+    await this.#ask({ kind: 'connection.close', ...closing }, 'connection.close-ok').catch(() => {});
     this.destroy();
   }
 
@@ -251,14 +217,14 @@ export class AmqpSource {
     const consumer = this.#consumer;
     if (consumer === null || consumer.isCancelling) return;
     consumer.isCancelling = true;
-    this.#send(1, { kind: 'basic.cancel', consumerTag: consumer.tag, nowait: false });
+    this.#send({ kind: 'basic.cancel', consumerTag: consumer.tag, nowait: false });
     this.#acknowledge();
   }
 
   #acknowledge(): void {
     clearTimeout(this.#holding);
     this.#holding = undefined;
-    if (this.#settledTag > 0) this.#send(1, { kind: 'basic.ack', deliveryTag: this.#settledTag, multiple: true });
+    if (this.#settledTag > 0) this.#send({ kind: 'basic.ack', deliveryTag: this.#settledTag, multiple: true });
     this.#settledTag = 0;
   }
 
@@ -290,12 +256,12 @@ export class AmqpSource {
     }
   }
 
-  #send(channel: number, method: Method): void {
-    if (this.#error === null) this.#socket.write(encodeFrame(FrameType.method, channel, encodeMethod(method)));
+  #send(method: Method): void {
+    if (this.#error === null) this.#socket.write(methodFrame(method));
   }
 
-  #ask<Kind extends MethodName>(channel: number, method: Method, kind: Kind): Promise<MethodOf<Kind>> {
-    this.#send(channel, method);
+  #ask<Kind extends MethodName>(method: Method, kind: Kind): Promise<MethodOf<Kind>> {
+    this.#send(method);
     return this.#next(kind);
   }
 
@@ -306,54 +272,25 @@ export class AmqpSource {
     return asking.answer as MethodOf<Kind>;
   }
 
-  #frame(type: number, bytes: Buffer, start: number, end: number): void {
-    if (type === FrameType.header) this.#header(bytes, start, end);
-    else if (type === FrameType.body) this.#body(Buffer.from(bytes.subarray(start, end)));
-    else if (type === FrameType.method) {
-      const method = readMethod(bytes, start, end);
-      if (typeof method === 'string') this.#fail(new Error(`the broker sent a method that is ${method}`));
-      else this.#method(method);
-    }
-  }
-
   #method(method: Method): void {
-    if (method.kind === 'basic.deliver' || method.kind === 'basic.get-ok') {
-      const key = Buffer.concat([encodeShortString(method.exchange), encodeShortString(method.routingKey)]);
-      this.#unfinished = { tag: method.deliveryTag, key, properties: key, missing: -1, bodyBytes: 0, body: [] };
-    } else if (method.kind === 'basic.get-empty') this.#owed--;
+    if (method.kind === 'basic.get-empty') this.#owed--;
     else if (method.kind === 'basic.cancel-ok') {
       this.#consumer = null;
       this.#owed = 0;
     } else if (method.kind === 'basic.cancel') this.#fail(new Error('the broker cancelled the consumer'));
     else if (method.kind === 'connection.close' || method.kind === 'channel.close') {
-      if (method.kind === 'connection.close') this.#send(0, { kind: 'connection.close-ok' });
+      if (method.kind === 'connection.close') this.#send({ kind: 'connection.close-ok' });
       this.#fail(new SourceRefusal(method.replyCode, method.replyText));
     } else if (this.#asking?.kind === method.kind) this.#asking.answer = method;
   }
 
-  #header(bytes: Buffer, start: number, end: number): void {
-    const unfinished = this.#unfinished;
-    if (unfinished === null) return;
-    unfinished.missing = unfinished.bodyBytes = readU64(bytes, start + 4);
-    unfinished.properties = Buffer.from(bytes.subarray(start + contentHeaderFixedBytes, end));
-    this.#finish(unfinished);
-  }
-
-  #body(piece: Buffer): void {
-    const unfinished = this.#unfinished;
-    if (unfinished === null) return;
-    unfinished.body.push(piece);
-    unfinished.missing -= piece.length;
-    this.#finish(unfinished);
-  }
-
-  #finish(unfinished: Unfinished): void {
-    if (unfinished.missing > 0) return;
-    this.#unfinished = null;
-    if (!this.#isChannelOpen) return;
+  #add({ tag, payload, propertiesStart, bodyStart, bodyBytes }: Received): void {
+    if (!this.#isChannelOpen || this.#error !== null) return;
+    if (bodyBytes > bodyBytesMax) return this.#fail(new Error(`the broker sent a message of ${bodyBytes} bytes`));
     if (--this.#owed === 0) this.#cancel();
-    this.#deliveries.push(unfinished);
-    this.#waitingBytes += unfinished.bodyBytes + unfinished.properties.length;
+    const [key, properties] = [payload.subarray(0, propertiesStart), payload.subarray(propertiesStart, bodyStart)];
+    this.#deliveries.push({ tag, key, properties, body: [payload.subarray(bodyStart)], bodyBytes });
+    this.#waitingBytes += bodyBytes + properties.length;
     if (this.#waitingBytes >= waitingBytesMax) this.#socket.pause();
   }
 
