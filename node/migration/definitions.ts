@@ -2,6 +2,7 @@
 // been changed since an earlier run. PURE.
 
 import { isDeepStrictEqual } from 'node:util';
+import { readLocalUri } from '../bridges/remote/uris.ts';
 
 type Item = Readonly<Record<string, unknown>>;
 export type Definitions = Readonly<Record<string, unknown>>;
@@ -94,21 +95,23 @@ export function warningsOf(there: Definitions, here: Definitions, vhost: string 
       (one) =>
         `exchange '${one.name}' in '${one.vhost}' sends most keys to other queues here: to keep the order of a key, start its publishers here only when the moved messages are consumed`,
     ),
-    ...itemsOf(wanted, 'parameters').filter(isShovel).flatMap(warningsOfShovel),
+    ...itemsOf(wanted, 'parameters').filter(isBridge).flatMap(warningsOfBridge),
     ...differentDefinitions({ vhosts }, here, vhost, '').map(
       (line) => `${line}: make it equal now, or clients that declare a queue without a type are refused here`,
     ),
   ];
 }
 
-function warningsOfShovel(shovel: Item): string[] {
-  const value = Object(shovel.value);
+function warningsOfBridge(bridge: Item): string[] {
+  const value = Object(bridge.value);
   const texts = [
-    isCounting(shovel)
+    isCounting(bridge)
       ? 'deletes itself after some messages, so its copy here is paused: let it finish there, then delete the copy'
-      : 'still runs there: delete it there when its publishers have moved and its source is empty',
+      : isRemote(bridge)
+        ? 'connects to another broker, so its copy here is paused: check its URIs, and resume it when its clients move; then delete it there'
+        : 'still runs there: delete it there when its publishers have moved and its source is empty',
   ];
-  if (!value['dest-queue'] && !value['dest-unroutable'])
+  if (isShovel(bridge) && !value['dest-queue'] && !value['dest-unroutable'])
     texts.push(
       'waits here at a message that no queue takes: to drop those as RabbitMQ does, set dest-unroutable to drop',
     );
@@ -116,29 +119,37 @@ function warningsOfShovel(shovel: Item): string[] {
     texts.push(
       `may bring along its queue amq.gen-… at '${value['src-exchange']}', which nobody reads here: delete that afterwards`,
     );
-  return texts.map((text) => `shovel '${shovel.name}' in '${shovel.vhost}' ${text}`);
+  return texts.map((text) => `${bridge.component} '${bridge.name}' in '${bridge.vhost}' ${text}`);
 }
 
-/** A shovel that ends was meant for the messages there. Here it would count from the beginning, and take others. */
-export const withCountingPaused = (definitions: Definitions): Definitions => ({
+/** A shovel that ends would count from the beginning here, and take other messages. A bridge with a host would compete with its original, or feed the old broker. */
+export const withRivalsPaused = (definitions: Definitions): Definitions => ({
   ...definitions,
   parameters: itemsOf(definitions, 'parameters').map((one) =>
-    isCounting(one) ? { ...one, value: { ...Object(one.value), paused: true } } : one,
+    isCounting(one) || isRemote(one) ? { ...one, value: { ...Object(one.value), paused: true } } : one,
   ),
 });
 
 const isShovel = ({ component }: Item): boolean => component === 'shovel';
+const isBridge = (item: Item): boolean => isShovel(item) || item.component === 'federation-upstream';
+
+function isRemote(item: Item): boolean {
+  const uris = ['uri', 'src-uri', 'dest-uri'].flatMap((field) => Object(item.value)[field] ?? []);
+  return isBridge(item) && uris.some((uri) => readLocalUri(`${uri}`) === null);
+}
 
 function isCounting(item: Item): boolean {
   const { 'delete-after': older, 'src-delete-after': limit = older } = Object(item.value);
   return isShovel(item) && ![undefined, null, '', 'never'].includes(limit);
 }
 
-/** Warren adds a user, and keeps neither passwords nor empty fields, nor whether a number came as a text. */
-const shovelContent = (value: unknown): unknown =>
+/** Warren adds a user, shows no passwords, and keeps neither empty fields nor whether a number came as a text. */
+const bridgeContent = (value: unknown): unknown =>
   JSON.parse(JSON.stringify({ ...Object(value), user: null, paused: null, 'dest-unroutable': null }), (field, one) => {
     if (one === null || (one.length === 0 && field !== 'dest-exchange-key')) return undefined;
-    return typeof one === 'object' ? one : `${one}`.replace(/^(amqps?:\/\/[^:@/]*):[^@]*@/, '$1@');
+    return typeof one === 'object'
+      ? one
+      : `${one}`.replace(/^(amqps?:\/\/[^:@/]*):[^@]*@/, '$1@').replace(/([?&]password=)[^&]*/g, '$1');
   });
 
 const shown = (value: unknown): string => (typeof value === 'object' ? JSON.stringify(value) : `'${value}'`);
@@ -202,7 +213,7 @@ const byName = (definitions: Definitions, section: string): ReadonlyMap<string, 
 /** Returns a field in one form for all brokers and their versions. */
 function contentOf(item: Item, field: string): unknown {
   const value = item[field];
-  if (isShovel(item)) return shovelContent(value);
+  if (isBridge(item)) return bridgeContent(value);
   if (field === 'tags') return `${value}`.split(',').sort();
   if (field === 'default_queue_type')
     return /quorum|stream/.exec(`${value ?? Object(item.metadata)[field]}`)?.[0] ?? 'classic';

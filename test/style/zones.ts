@@ -295,7 +295,7 @@ const zones: readonly Zone[] = [
   {
     name: 'migration',
     files: /^node\/migration\//,
-    imports: ['migration', 'codec', 'message'],
+    imports: ['migration', 'bridges', 'codec', 'message'],
     modules: 'all',
     globals: 'all',
   },

@@ -16,9 +16,9 @@ import {
   hasItems,
   missingDefinitions,
   warningsOf,
-  withCountingPaused,
   without,
   withoutVanished,
+  withRivalsPaused,
 } from '../../migration/definitions.ts';
 import { hasExpiry, labelOf, type QueueRow } from '../../migration/queue-rules.ts';
 import { type Api, pathOf } from '../api.ts';
@@ -262,7 +262,7 @@ class Migration {
         missingDefinitions(missingDefinitions(there, known, vhost), here, vhost);
       const missing = missingBut(which === 'missing' ? {} : withoutVanished(this.#imported, here));
       if (which === 'missing' || hasItems(which === 'new' ? missingBut(this.#imported) : missing)) {
-        const safe = await withoutEndangering(withCountingPaused(missing), this.#here, this.#target, this.#noteOnce);
+        const safe = await withoutEndangering(withRivalsPaused(missing), this.#here, this.#target, this.#noteOnce);
         const taken = await importDefinitions(this.#here, '/api/definitions', safe, given.has('skip-unsupported'));
         if (isJson) printer.json(taken);
         else printImported(taken, printer);

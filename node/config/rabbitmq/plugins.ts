@@ -7,7 +7,7 @@ const noProtocol = (name: string) => unused(`Warren has no ${name}`);
 export const pluginRules: Rules = {
   'stream.': unused('clients read streams by AMQP, HTTP and the protocol of Kafka'),
   'shovel.': unused('Warren has no static shovels: add dynamic ones with "warren shovels add", or in definitions.file'),
-  'federation.': noProtocol('federation'),
+  'federation.': unused('upstreams and policies set up federation: see "warren federation --help"'),
   'tracing.': noProtocol('tracing'),
   'event_exchange.': noProtocol('exchange of events'),
   'trust_store.': unused('clients are trusted whom tls.ca.file has signed, and no others'),

@@ -5,8 +5,8 @@ import {
   differentDefinitions,
   missingDefinitions,
   warningsOf,
-  withCountingPaused,
   withoutVanished,
+  withRivalsPaused,
 } from '../../../node/migration/definitions.ts';
 
 const user = (name: string, hash: string, algorithm = 'sha256') => ({
@@ -79,10 +79,30 @@ it('a shovel equals its copy here, unless it moves other messages', () => {
   expect(differentDefinitions(there, withShovel({ ...copy, 'src-queue': 'r' }), undefined, '')).toHaveLength(1);
 });
 
-it('only a shovel that deletes itself is imported paused', () => {
+it.each([
+  ['shovel', 'src-uri'],
+  ['shovel', 'dest-uri'],
+  ['federation-upstream', 'uri'],
+])('a %s with a host in its %s is imported paused, and equals that copy', (component, field) => {
+  const having = (password: string, more = {}) => ({
+    parameters: [
+      {
+        vhost: '/',
+        component,
+        name: 's',
+        value: { [field]: [`amqps://a:${password}@far?password=${password}`], ...more },
+      },
+    ],
+  });
+  expect(withRivalsPaused(having('b'))).toEqual(having('b', { paused: true }));
+  expect(warningsOf(having('b'), {}, undefined)[0]).toContain('is paused');
+  expect(differentDefinitions(having('b'), having('(hidden)', { paused: true, user: 'u' }), undefined, '')).toEqual([]);
+});
+
+it('a shovel within the broker is imported paused only if it deletes itself', () => {
   const [endless, counting] = [{ 'src-delete-after': 'never' }, { 'delete-after': 'queue-length' }];
-  expect(withCountingPaused(withShovel(endless))).toEqual(withShovel(endless));
-  expect(withCountingPaused(withShovel(counting))).toEqual(withShovel({ ...counting, paused: true }));
+  expect(withRivalsPaused(withShovel(endless))).toEqual(withShovel(endless));
+  expect(withRivalsPaused(withShovel(counting))).toEqual(withShovel({ ...counting, paused: true }));
 });
 
 it('warns of a shovel that can meet a message without a queue, and takes the remedy for no difference', () => {
