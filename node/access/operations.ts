@@ -349,8 +349,6 @@ export const operations = {
         'GET nodes',
         'GET nodes/:node',
         'GET nodes/:node/memory',
-        'GET federation-links',
-        'GET federation-links/:vhost',
         'GET deprecated-features',
         'GET deprecated-features/used',
         'GET extensions',
@@ -570,6 +568,28 @@ export const operations = {
         'DELETE shovels/vhost/:vhost/:name/restart',
       ],
       cli: ['shovels pause', 'shovels resume'],
+    },
+  }),
+  'see federation links': look({
+    who: 'management',
+    requests: {
+      api: [
+        'GET federation-links',
+        'GET federation-links/:vhost',
+        'GET federation-links/state/down',
+        'GET federation-links/:vhost/state/down',
+      ],
+    },
+  }),
+  'pause, resume and restart federation links': change({
+    who: 'policymaker',
+    requests: {
+      api: [
+        'POST federation-upstreams/:vhost/:name/pause',
+        'POST federation-upstreams/:vhost/:name/resume',
+        'DELETE federation-upstreams/:vhost/:name/restart',
+        'DELETE federation-links/vhost/:vhost/:id/:node/restart',
+      ],
     },
   }),
   'export definitions': look({

@@ -77,5 +77,5 @@ export async function sealBridgesAnew(
         `a ${component} is not sealed anew: keep cluster.secret.previous, and restart a node`,
       );
   }
-  log.info({ sealed }, 'all shovels and all pushes are sealed with the present cluster.secret');
+  log.info({ sealed }, 'all upstreams, all shovels and all pushes are sealed with the present cluster.secret');
 }

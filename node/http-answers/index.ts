@@ -6,6 +6,7 @@ export * from './clients.ts';
 export * from './cluster.ts';
 export * from './common.ts';
 export * from './definitions.ts';
+export * from './federation.ts';
 export * from './messages.ts';
 export * from './mqtt.ts';
 export * from './pushes.ts';

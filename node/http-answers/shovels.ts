@@ -24,7 +24,10 @@ export const Shovel = v.object({
   user: text,
   paused: flag,
   definition: about(table, 'the fields that were given'),
-  status: about(v.picklist(state.options), '`down`: a queue of the destination is full or does not answer'),
+  status: about(
+    v.picklist(state.options),
+    '`down`: the other broker, or a queue of the destination, refuses or does not answer',
+  ),
   ...{ reason, hint, waiting, skipped },
   // The process that runs the shovel tells these. It counts from the moment that the shovel came to it.
   ...optional({

@@ -10,6 +10,8 @@ import {
   BridgeFindings,
   findingOfBridged,
   findingOfLeftover,
+  findingOfLinks,
+  findingOfNoUpstream,
   findingOfPlaces,
 } from '../../node/observe/statistics/bridge-findings.ts';
 import type { Figures } from '../../node/observe/statistics/cluster-statistics.ts';
@@ -113,10 +115,18 @@ function ofBridges(): (Condition | null)[] {
       skipped: 300,
       skippedAt: 0,
     },
+    {
+      component: 'federation-link',
+      name: 'queue "orders" from "old"',
+      state: 'down',
+      hint: 'start the other broker, or correct its URI',
+    },
   ].map((fields) => partly<BridgeStatus>({ component: 'push', name: 'resize', since: 0, ...fields }));
   return [
     ...new BridgeFindings({ pushMilliseconds: 0, errorMilliseconds: 1 }).findings(statuses, 0),
     findingOfPlaces(events, 1000),
+    findingOfNoUpstream({ vhost: '/', name: 'from-old' }),
+    findingOfLinks('warren', 1000),
     ...(['pushes', 'shovels'] as const).map((kind) => findingOfBridged(orders, partly<Depth>({ growth: 50 }), kind)),
     findingOfLeftover({ ...orders, name: 'amq.shovel.ID.archive' }, partly<Depth>({ ready: 20 })),
   ];

@@ -59,7 +59,7 @@ const measures = {
   clients: { counters: {}, tallies },
   statistics: {
     findings: () => [{}],
-    bridges: () => [{ component: 'push' }, { component: 'shovel' }],
+    bridges: () => [{ component: 'push' }, { component: 'shovel' }, { component: 'federation-link' }],
     transactions: () => ({}),
     groups: { series: () => [{ vhost: '', group: '', protocol: '', topic: '', partition: 0 }] },
     metadata: { parameters: { parameter: () => undefined } },

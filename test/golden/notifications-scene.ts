@@ -91,7 +91,13 @@ function clientOf(world: DoorWorld, place: Place) {
   const [wall, turns] = [() => clock.wall() + wallOffset, new Turns(Number.POSITIVE_INFINITY)];
   const admin = new Administration(cluster, broker, new Changes(quietLog, wall, () => {}), 1_000);
   const clients = new SharedClients(broker, cluster, clock, { waitMilliseconds: 1_000 });
-  const { bridges } = new Context(admin, options, turns, {} as never, { sealer, bridgesMax: 9, refusal: () => null });
+  const { bridges } = new Context(admin, options, turns, {} as never, {
+    sealer,
+    bridgesMax: 9,
+    linksMax: 0,
+    refusal: () => null,
+    wireRefusal: () => null,
+  });
   const sqs = { admin, clients, turns, wall, queues: new Queues(admin), rights: new QueueRights(admin) };
   const service = new SnsService(sqs as SqsContext, { pushes: bridges } as never, snsOptions, 1_024);
   const { uid, tags } = cluster.metadata.access.user('ann')!;

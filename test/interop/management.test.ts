@@ -194,9 +194,9 @@ describe('the management API', () => {
           vhost: '/',
           name: 'capped',
           pattern: '^taken$',
-          definition: { 'federation-upstream-set': 'all', 'max-length': 9 },
+          definition: { 'shards-per-node': 2, 'max-length': 9 },
         },
-        { vhost: '/', name: 'copied', pattern: '.*', definition: { 'federation-upstream': 'far' } },
+        { vhost: '/', name: 'copied', pattern: '.*', definition: { 'routing-key': 'far' } },
       ],
       parameters: [{ vhost: '/', component: 'shovel', name: 'far', value: {} }],
       exchanges: [{ name: 'late', vhost: '/', type: 'x-recent-history', ...durable }],
@@ -210,8 +210,8 @@ describe('the management API', () => {
       ],
     };
     const left = [
-      'policies[0].definition: Warren has no federation-upstream-set',
-      'policies[1].definition: Warren has no federation-upstream',
+      'policies[0].definition: Warren has no shards-per-node',
+      'policies[1].definition: Warren has no routing-key',
       expect.stringContaining('parameters[0].value.src-uri is missing'),
       expect.stringMatching(/^exchanges\[0\]: unknown exchange type 'x-recent-history'/),
       "queues[1]: unsupported queue type 'rabbit_mqtt_qos0_queue'",

@@ -47,8 +47,12 @@ const definitions = {
   ],
   permissions: [{ user: 'clerk', vhost: '/', ...rights }],
   topic_permissions: [{ user: 'clerk', vhost: '/', exchange: 'hub', write: '.*', read: '.*' }],
-  policies: [{ ...known, ...policy }],
+  policies: [
+    { ...known, ...policy },
+    { ...known, name: 'federated', pattern: '^known$', definition: { 'federation-upstream': 'known' } },
+  ],
   parameters: [
+    { ...known, component: 'federation-upstream', value: { uri: 'amqp://127.0.0.1:1', user: 'clerk', paused: true } },
     { ...known, component: 'notes', value: { a: 1 } },
     { ...known, component: 'operator_policy', value: policy },
     {
@@ -111,7 +115,7 @@ beforeAll(async () => {
   });
   await member.subscribe({ topic: 'events', fromBeginning: true });
   await member.run({ eachMessage: async () => {} });
-  for (const list of ['dead-letters', 'consumer-groups'])
+  for (const list of ['dead-letters', 'consumer-groups', 'federation-links/state/down'])
     await vi.waitUntil(async () => (await ask('GET', `/api/${list}`)).body.length > 0, 20_000);
   const [{ name, node }] = (await ask('GET', '/api/connections/username/clerk')).body;
   Object.assign(names, { connection: name, channel: `${name} (1)`, node });
@@ -131,7 +135,7 @@ describe('an answer has the fields of its schema, and no others', () => {
   const routeOf = (method: string, path: string) =>
     allRoutes.find((one) => one.method === method && one.path === path)!;
 
-  const isEmpty = (path: string) => /federation|deprecated|extensions/.test(path);
+  const isEmpty = (path: string) => /deprecated|extensions/.test(path);
   const apart = /^\/(metrics|cluster$)|redrive$/;
   const reads = allRoutes.filter(({ method, path }) => method === 'GET' && !apart.test(path));
   test.each(reads.map((route) => [route.path, route] as const))('GET %s', async (path, route) => {

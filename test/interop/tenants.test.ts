@@ -96,7 +96,8 @@ describe('virtual hosts, users and rights', () => {
   test('parameters that would have no effect are refused with the way out', async () => {
     for (const [component, reason] of [
       ['shovel', /value.src-uri is missing/],
-      ['federation-upstream', /Warren has no federation-upstream/],
+      ['federation-upstream', /value.uri is missing/],
+      ['federation', /Warren has no component federation: use/],
       ['vhost-limits', /vhost-limits\/VHOST\/LIMIT/],
       ['operator_policy', /operator-policies\/VHOST\/NAME/],
     ] as const) {

@@ -73,12 +73,15 @@ const limits: PublishLimits = {
 };
 /** Nodes here count nothing. */
 const noStatistics = {
-  objects: async () => ({ missing: [] }),
+  objects: async () => ({ missing: [], nodes: new Map() }),
+  depths: () => [],
   depth: () => undefined,
   queue: () => ({ counts: queueCounts.map(() => 0), rates: queueCounts.map(() => 0) }),
 } as never;
 const sealer = new KeySealer('secret');
-const refusal = ({ hostname }: URL) => (hostname === 'refused.test' ? 'it is not allowed' : null);
+const wireRefusal = ({ host }: { readonly host: string }) => (host === 'refused.test' ? 'it is not allowed' : null);
+const refusal = ({ hostname }: URL) => wireRefusal({ host: hostname });
+const bridgeRules = { sealer, bridgesMax: 150, linksMax: 5, refusal, wireRefusal };
 const guest = `Basic ${Buffer.from('guest:guest').toString('base64')}`;
 
 export const snsOptions = { messageBytesMax: 256 * 1024, subscriptionsMax: 30, windowBytes: 4 * 1024 * 1024 };
@@ -209,7 +212,7 @@ export class HttpWorld {
     const authentication = new Authentication(broker, {} as never, [], quietLog);
     const admin = new Administration(row.cluster, broker, changes, 1000);
     const turns = new Turns(5);
-    const context = new Context(admin, options, turns, noStatistics, { sealer, bridgesMax: 150, refusal });
+    const context = new Context(admin, options, turns, noStatistics, bridgeRules);
     this.contexts.push(context);
     answerForBridges(admin, () => this.pushes.get(node) ?? []);
     const management = new Management(context, authentication, { clients, publishLimits, sealer });

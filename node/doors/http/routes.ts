@@ -18,6 +18,7 @@ import type { Context } from './api/context.ts';
 import { deadLetterRoutes } from './api/dead-letter-routes.ts';
 import { drainRoutes } from './api/drain-routes.ts';
 import { exchangeRoutes } from './api/exchange-routes.ts';
+import { federationRoutes } from './api/federation-routes.ts';
 import { findRoutes } from './api/find-routes.ts';
 import { healthRoutes } from './api/health-routes.ts';
 import { mqttSessionRoutes } from './api/mqtt-session-routes.ts';
@@ -77,6 +78,7 @@ export function apiRoutes(
       policyRoutes,
       pushRoutes,
       shovelRoutes,
+      federationRoutes,
       changeRoutes,
       toolRoutes,
       auditRoutes,

@@ -8,6 +8,7 @@ import type { RequestNode } from '../door.ts';
 import type { Listener } from '../listener/listener.ts';
 import { answerAudits } from './api/audit-routes.ts';
 import { answerForBridges } from './api/bridge-statuses.ts';
+import type { BridgeRules } from './api/bridge-store.ts';
 import { answerForClients } from './api/client-answers.ts';
 import { Context } from './api/context.ts';
 import { SchemaRegistry } from './api/schema-registry.ts';
@@ -29,7 +30,7 @@ export interface ManagedNode extends RequestNode {
   /** The doors for connections. */
   readonly listeners: readonly Listener[];
   /** The bridges of this process. `refusal`: why the guard refuses an address, as far as that needs no lookup, and what to do. */
-  readonly bridges: { statuses(): BridgeStatus[]; refusal(url: URL): string | null };
+  readonly bridges: { statuses(): BridgeStatus[] } & Pick<BridgeRules, 'refusal' | 'wireRefusal'>;
 }
 
 /** From now on the node also answers what the management APIs of other nodes ask. */
@@ -64,7 +65,9 @@ export function createManagement(settings: Settings, node: ManagedNode): Managem
   const context = new Context(admin, { ...limits, product, version }, turns, node.statistics, {
     sealer: node.sealer,
     bridgesMax: settings['bridges.max'],
+    linksMax: settings['bridges.links.max'],
     refusal: (url) => node.bridges.refusal(url),
+    wireRefusal: (place, vhost) => node.bridges.wireRefusal(place, vhost),
   });
   answerForBridges(admin, () => node.bridges.statuses());
   answerAudits(admin, node.audit);

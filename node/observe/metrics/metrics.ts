@@ -5,6 +5,7 @@
 // series for each partition, and each push has some, which begin anew when it comes to this process. Settings bound their number.
 
 import { nodeOfProcess } from '../../../cluster/index.ts';
+import { linkComponent } from '../../bridges/federation/definition.ts';
 import { pushComponent } from '../../bridges/pushes/definition.ts';
 import { shovelComponent } from '../../bridges/shovels/definition.ts';
 import type { BridgeStatus } from '../../bridges/status.ts';
@@ -53,6 +54,7 @@ export function renderMetrics(
     const bridges = measures.statistics.bridges();
     writePushes(out, bridges);
     writeShovels(out, bridges);
+    writeLinks(out, bridges);
     writeRabbitmq(out, measures, measures.statistics, endpoint, channels);
   }
   return out.text();
@@ -90,12 +92,12 @@ function writeTransactions(out: Exposition, statistics: NodeStatistics): void {
   );
 }
 
-function samplesOf(bridges: readonly BridgeStatus[], component: string) {
+function samplesOf(bridges: readonly BridgeStatus[], component: string, label = component) {
   const own = bridges.filter((one) => one.component === component);
   return {
-    states: own.map(({ vhost, name, state }): Sample => [{ vhost, [component]: name, state }, 1]),
+    states: own.map(({ vhost, name, state }): Sample => [{ vhost, [label]: name, state }, 1]),
     each: (count: 'delivered' | 'failed' | 'skipped' | 'dropped') =>
-      own.map((one): Sample => [{ vhost: one.vhost, [component]: one.name }, one[count]]),
+      own.map((one): Sample => [{ vhost: one.vhost, [label]: one.name }, one[count]]),
   };
 }
 
@@ -112,6 +114,21 @@ function writeShovels(out: Exposition, bridges: readonly BridgeStatus[]): void {
     'warren_shovel_skipped_total',
     'Records that retention removed before a shovel read them.',
     each('skipped'),
+  );
+}
+
+function writeLinks(out: Exposition, bridges: readonly BridgeStatus[]): void {
+  const { states, each } = samplesOf(bridges, linkComponent, 'link');
+  out.gauge(
+    'warren_federation_link_state',
+    'Always 1, for each link that this node runs. Its state is starting, running, paused, down or blocked.',
+    states,
+  );
+  out.counter('warren_federation_link_forwarded_total', 'Messages that a link has passed on.', each('delivered'));
+  out.counter(
+    'warren_federation_link_dropped_total',
+    'Messages without a queue that a link has dropped.',
+    each('dropped'),
   );
 }
 

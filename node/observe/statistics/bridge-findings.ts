@@ -1,8 +1,16 @@
-// Findings about the pushes and shovels that one process runs, and about their queues and streams.
+// Findings about the pushes, shovels and links that one process runs, and about their queues and streams.
 //
 // State owned: the pushed streams that had nearly all their places in use at the last sample, and since when each condition has held.
 
-import { type Cluster, isStream, type QueueRecord, type StreamStatus, streamBounds } from '../../../cluster/index.ts';
+import {
+  type Cluster,
+  isStream,
+  type PolicyRecord,
+  type QueueRecord,
+  type StreamStatus,
+  streamBounds,
+} from '../../../cluster/index.ts';
+import { linkComponent } from '../../bridges/federation/definition.ts';
 import { pushComponent } from '../../bridges/pushes/definition.ts';
 import { shovelComponent } from '../../bridges/shovels/definition.ts';
 import type { BridgeStatus } from '../../bridges/status.ts';
@@ -53,7 +61,7 @@ export class BridgeFindings {
   findings(statuses: readonly BridgeStatus[], now: number): Finding[] {
     const { pushMilliseconds, errorMilliseconds } = this.#limits;
     const first = (fits: (status: BridgeStatus) => boolean) =>
-      [pushComponent, shovelComponent].flatMap((component) =>
+      [pushComponent, shovelComponent, linkComponent].flatMap((component) =>
         statuses
           .filter((one) => one.component === component && fits(one))
           .sort((a, b) => a.since - b.since)
@@ -74,13 +82,14 @@ export class BridgeFindings {
 }
 
 function findingOfObstacle({ vhost, component, name, state, since, reason, hint }: BridgeStatus): Finding {
-  if (component === shovelComponent)
+  const isLink = component === linkComponent;
+  if (isLink || component === shovelComponent)
     return {
       severity: 'warning',
-      kind: 'shovel-held-up',
-      object: { kind: 'shovel', name, vhost },
+      kind: isLink ? 'federation-link-held-up' : 'shovel-held-up',
+      object: { kind: isLink ? 'link' : 'shovel', name, vhost },
       since,
-      text: `Shovel ${name} moves no messages`,
+      text: `${isLink ? 'The link of' : 'Shovel'} ${name} moves no messages`,
       cause: reason!,
       hint: hint!,
     };
@@ -126,6 +135,24 @@ export const findingOfLeftover = ({ vhost, name }: QueueRecord, { ready, waitsSi
   text: `Queue ${name} still has ${count(ready, 'message')} of a ${name.startsWith('amq.sns.') ? 'push' : 'shovel'}`,
   cause: 'its owner was deleted or got another source before it had passed them on',
   hint: 'move or purge the messages; the empty queue is then deleted',
+});
+
+export const findingOfNoUpstream = ({ vhost, name }: Pick<PolicyRecord, 'vhost' | 'name'>): Condition => ({
+  severity: 'warning',
+  kind: 'federation-upstream-missing',
+  object: { kind: 'policy', name, vhost },
+  text: `Policy ${name} federates nothing`,
+  cause: 'it names no upstream that its virtual host has',
+  hint: 'add the upstream, or correct the policy or its set',
+});
+
+export const findingOfLinks = (clusterName: string, linksMax: number): Condition => ({
+  severity: 'warning',
+  kind: 'federation-links-too-many',
+  object: { kind: 'cluster', name: clusterName },
+  text: `Policies ask for more than ${count(linksMax, 'link')} of federation, and the further ones do not run`,
+  cause: 'each queue or exchange has a link to each of its upstreams; the newest queues come last',
+  hint: 'narrow the patterns of the policies, or raise bridges.links.max on every node',
 });
 
 export const findingOfPlaces = ({ vhost, name }: QueueRecord, places: number): Condition => ({

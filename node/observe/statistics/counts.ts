@@ -115,7 +115,17 @@ export interface Finding {
   /** The rule that found the problem, as a name for programs. */
   readonly kind: string;
   readonly object: {
-    readonly kind: 'cluster' | 'node' | 'queue' | 'shard' | 'group' | 'transaction' | 'push' | 'shovel';
+    readonly kind:
+      | 'cluster'
+      | 'node'
+      | 'queue'
+      | 'shard'
+      | 'group'
+      | 'transaction'
+      | 'push'
+      | 'shovel'
+      | 'link'
+      | 'policy';
     readonly name: string;
     readonly vhost?: string;
     /** The name of the node, for a problem of a shard's replica. */

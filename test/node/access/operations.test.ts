@@ -165,7 +165,9 @@ async function serve(): Promise<void> {
   const context = new Context(admin, options, new Turns(5), statistics.cluster, {
     sealer,
     bridgesMax: 9,
+    linksMax: 0,
     refusal: () => null,
+    wireRefusal: () => null,
   });
   management = new Management(context, authentication, { clients, publishLimits: limits, sealer });
   port = await freeHttpPort();

@@ -1,4 +1,4 @@
-// What the store of bridges must know of pushes and of shovels. Types only.
+// What the store of bridges must know of pushes, shovels and upstreams. Types only.
 
 import type { JsonObject, Novelty } from '../../../../cluster/index.ts';
 import type { Principal } from '../../../broker/api.ts';
@@ -31,6 +31,8 @@ export interface BridgeKind<Definition extends BridgeDefinition = BridgeDefiniti
   locate?(definition: Definition): Promise<Definition>;
   /** Returns why a complete definition does not fit the cluster as it is now, beginning with the field's name; or null. */
   misfit(vhost: string, definition: Definition, user: Principal): string | null;
+  /** Returns why nodes would not connect to its addresses, whoever its user is, beginning with the field's name; or null. */
+  refusal(vhost: string, definition: Definition): string | null;
   shown(definition: Definition, hasSecrets: boolean): unknown;
   /** For a definition that no secret of this node opens. */
   shownSealed(fields: JsonObject): unknown;

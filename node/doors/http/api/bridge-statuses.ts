@@ -61,11 +61,11 @@ export function answerForBridges(admin: Administration, statuses: () => readonly
   });
 }
 
-/** Returns a function that tells the standing of a bridge with its source. It asks the other processes once. */
+/** Returns a function that tells the standing of a bridge with the queue at whose leader it runs; null: it has none. It asks the other processes once. */
 export function standings(admin: Administration, wanted: Partial<BridgeName>) {
   let cluster: ClusterStatus | undefined;
   let asked: Promise<Statuses> | undefined;
-  return async (bridge: Named, queue: QueueRecord | undefined): Promise<Standing> => {
+  return async (bridge: Named, queue: QueueRecord | undefined | null): Promise<Standing> => {
     cluster ??= admin.status();
     asked ??= askStatuses(
       admin,
@@ -74,6 +74,15 @@ export function standings(admin: Administration, wanted: Partial<BridgeName>) {
     );
     return findStanding(cluster, await asked, bridge, queue);
   };
+}
+
+const timestampOf = (time: number): string => new Date(time).toISOString().slice(0, 19).replace('T', ' ');
+
+/** Returns the fields that answers about shovels and links share. */
+export function describeProgress(standing: Standing) {
+  if (standing.state === 'unknown') return { node: '', timestamp: timestampOf(Date.now()) };
+  const { node, since, delivered: forwarded, inFlight: pending, dropped } = standing;
+  return { node, timestamp: timestampOf(since), since: Math.round(since), forwarded, pending, dropped };
 }
 
 /** Returns the messages in a queue, or the lag of a stream's reader, which begins at `offset` if it has no place. Null: unknown. */
@@ -98,7 +107,7 @@ function findStanding(
   { nodes, placements, groups }: ClusterStatus,
   { found, missing }: Statuses,
   bridge: Named,
-  queue: QueueRecord | undefined,
+  queue: QueueRecord | undefined | null,
 ): Standing {
   const isItsGroup = ({ group }: { readonly group: number }) => group === (queue?.shard ?? metadataGroup);
   const leader = queue?.home?.node ?? (placements.find(isItsGroup) ?? groups.find(isItsGroup))?.leader ?? 0;
@@ -108,11 +117,13 @@ function findStanding(
     const status = found.get(node)?.get(keyOf(bridge));
     if (status !== undefined) return { node: nameOf(node), ...status };
   }
+  const hint = 'if this lasts, look at the findings about the nodes';
+  if (queue === null) return { state: 'unknown', reason: 'no node says that it runs it', hint };
   const silence = missing.find(({ node }) => node === leader)?.reason;
   const fault = silence === undefined ? 'has not started it yet' : `does not answer (${silence})`;
   const reason =
     leader === 0 ? 'its queue has no leader, which would run it' : `node ${nameOf(leader)} should run it, and ${fault}`;
-  return { state: 'unknown', reason, hint: 'if this lasts, look at the findings about the nodes' };
+  return { state: 'unknown', reason, hint };
 }
 
 async function askStatuses(

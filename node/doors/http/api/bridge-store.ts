@@ -1,6 +1,6 @@
-// Checks, stores and shows the definitions of pushes and shovels. Runners trust a sealed definition, so requests and imports store one only through this class.
+// Checks, stores and shows the definitions of pushes, shovels and upstreams. Runners trust a sealed definition, so requests and imports store one only through this class.
 //
-// State owned: the definitions that were unsealed, as long as their parameters exist.
+// State owned: the definitions that were unsealed, as long as their parameters exist; the links, until the metadata changes.
 
 import { isDeepStrictEqual } from 'node:util';
 import { isInForce, notYetInForce, type ParameterRecord } from '../../../../cluster/index.ts';
@@ -8,6 +8,8 @@ import type { KeySealer } from '../../../access/access-keys.ts';
 import type { Author } from '../../../access/changes.ts';
 import { changeableVhosts, hasTag, seesAll, visibleVhosts } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
+import { upstreamComponent } from '../../../bridges/federation/definition.ts';
+import { linksIn } from '../../../bridges/federation/links.ts';
 import { pushComponent } from '../../../bridges/pushes/definition.ts';
 import { partsOf, seal, type Unsealed, unseal } from '../../../bridges/sealed.ts';
 import {
@@ -19,22 +21,26 @@ import {
 import type { Administration } from '../../../broker/admin/administration.ts';
 import type { Principal } from '../../../broker/api.ts';
 import * as f from '../../http-kit/fields.ts';
-import { badRequest, Unsupported } from '../../http-kit/values.ts';
+import { badRequest, type Description, Unsupported } from '../../http-kit/values.ts';
 import type { BridgeDefinition, BridgeKind, BridgeName } from './bridge-kind.ts';
+import type { WireRefusal } from './broker-uris.ts';
 import { pushKind, type UrlRefusal } from './push-kind.ts';
 import { shovelKind } from './shovel-kind.ts';
+import { upstreamKind } from './upstream-kind.ts';
 
 export interface BridgeRules {
   readonly sealer: KeySealer;
   readonly bridgesMax: number;
+  readonly linksMax: number;
   readonly refusal: UrlRefusal;
+  readonly wireRefusal: WireRefusal;
 }
 
 type Opened = Unsealed<BridgeDefinition>;
 export type Control = 'pause' | 'resume' | 'restart';
 
 export const isBridgeComponent = (component: unknown): boolean =>
-  component === pushComponent || component === shovelComponent;
+  component === pushComponent || component === shovelComponent || component === upstreamComponent;
 
 /** False also for a parameter `push` that an earlier release has stored. */
 const isBridge = ({ component, isChecked }: ParameterRecord): boolean =>
@@ -45,18 +51,27 @@ export class BridgeStore {
   readonly #rules: BridgeRules;
   readonly #kinds: Readonly<Record<string, BridgeKind>>;
   readonly #opened = new WeakMap<ParameterRecord, Opened | null>();
+  #links: (ReturnType<typeof linksIn> & { readonly index: number }) | null = null;
 
   constructor(admin: Administration, rules: BridgeRules, argumentsBytesMax: number) {
     this.#admin = admin;
     this.#rules = rules;
     this.#kinds = {
       [pushComponent]: pushKind(admin, rules.refusal),
-      [shovelComponent]: shovelKind(admin, argumentsBytesMax),
+      [shovelComponent]: shovelKind(admin, argumentsBytesMax, rules.wireRefusal),
+      [upstreamComponent]: upstreamKind(admin, rules.wireRefusal),
     };
   }
 
   all(vhost?: string): ParameterRecord[] {
     return [...this.#admin.metadata.parameters.parameters(vhost)].filter(isBridge);
+  }
+
+  links(): ReturnType<typeof linksIn> {
+    const { metadata } = this.#admin;
+    const index = metadata.appliedIndex;
+    if (this.#links?.index !== index) this.#links = { ...linksIn(metadata, this.#rules.linksMax), index };
+    return this.#links;
   }
 
   visible(principal: Principal, component: string, vhost?: string): ParameterRecord[] {
@@ -130,6 +145,10 @@ export class BridgeStore {
     return isActive ? { value } : { value, inactive: true };
   }
 
+  namesUser(component: string, value: Description): boolean {
+    return this.#kinds[component]!.userIn(value) !== undefined;
+  }
+
   /** Checks a definition and its author, and returns it with its user and its secrets. `what`: names the value in errors. */
   read(author: Principal, bridge: BridgeName, value: unknown, what: string): BridgeDefinition {
     const { metadata } = this.#admin;
@@ -165,11 +184,18 @@ export class BridgeStore {
   checkCount(count: number): void {
     const { bridgesMax } = this.#rules;
     if (count > bridgesMax)
-      throw new Unsupported(`the cluster may have ${bridgesMax} pushes and shovels: delete one, or raise bridges.max`);
+      throw new Unsupported(
+        `the cluster may have ${bridgesMax} pushes, shovels and upstreams: delete one, or raise bridges.max`,
+      );
   }
 
   /** Returns why a valid definition does not fit the cluster as it is now, beginning with the field's name; or null. */
   misfit(bridge: BridgeName, definition: BridgeDefinition): string | null {
+    return this.localMisfit(bridge, definition) ?? this.#kinds[bridge.component]!.refusal(bridge.vhost, definition);
+  }
+
+  /** As `misfit`, but whatever its addresses are. */
+  localMisfit(bridge: BridgeName, definition: BridgeDefinition): string | null {
     const user = this.#admin.metadata.access.user(definition.user);
     if (user === undefined) return `user: there is no user '${definition.user}'; add it first`;
     const principal = { user: user.name, uid: user.uid, tags: user.tags };

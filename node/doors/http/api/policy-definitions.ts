@@ -1,7 +1,17 @@
 // The keys and values of a policy's definition. Most are arguments of queues without their `x-` (`topology/queue-arguments.ts`). Pure.
 
+import { isInForce, type MetadataView, notYetInForce } from '../../../../cluster/index.ts';
+import { federationSettings } from '../../../bridges/federation/definition.ts';
 import { count, text, type ValueRule } from '../../../broker/topology/argument-values.ts';
 import { queueArgumentRows } from '../../../broker/topology/queue-arguments.ts';
+import {
+  badRequest,
+  type Description,
+  type PatternLimits,
+  patternText,
+  shortText,
+  Unsupported,
+} from '../../http-kit/values.ts';
 
 const ofQueues = queueArgumentRows.flatMap(([name, { value, policy }]) =>
   policy === undefined ? [] : [{ key: name.replace(/^x-/, ''), value, isLimit: policy !== 'declared' }],
@@ -22,6 +32,8 @@ const settings: Readonly<Record<string, ValueRule | null>> = {
   ...limits,
   ...rulesOf(ofQueues),
   'alternate-exchange': text,
+  // `checkFederation` has their rules.
+  ...Object.fromEntries(federationSettings.map((name) => [name, null])),
   // Hints for RabbitMQ's placement and storage of a queue. Warren replicates every queue, so they have no effect.
   'queue-mode': null,
   'queue-version': null,
@@ -36,7 +48,7 @@ const settings: Readonly<Record<string, ValueRule | null>> = {
   'ha-promote-on-failure': null,
 };
 
-/** Returns the names in a definition that Warren does not know, such as those of RabbitMQ's federation. */
+/** Returns the names in a definition that Warren does not know, such as those of RabbitMQ's plugins. */
 export const unknownSettings = (definition: object): string[] =>
   Object.keys(definition).filter((name) => !Object.hasOwn(settings, name));
 
@@ -54,6 +66,24 @@ export function definitionProblem(
     if (rule !== null && !allows(rule, value)) return `${name} must be ${rule.allowed}`;
   }
   return retryProblem(definition);
+}
+
+/** Throws for a fault in the settings that name upstreams. These need not exist yet. `what`: names the definition in errors. */
+export function checkFederation(
+  metadata: MetadataView,
+  definition: Description,
+  what: string,
+  limits: PatternLimits,
+): void {
+  const [name, second] = federationSettings.filter((one) => one in definition);
+  if (name === undefined) return;
+  const [value, field] = [definition[name], `${what}.${name}`];
+  if (!isInForce('remoteBridges', metadata.machineVersion))
+    throw new Unsupported(notYetInForce('remoteBridges', field, metadata));
+  if (second !== undefined) throw badRequest(`${field} and ${second} exclude each other: leave one out`);
+  if (typeof value !== 'string') throw badRequest(`${field} must be text`);
+  if (name === 'federation-upstream-pattern') patternText(value, field, limits);
+  else if (shortText(value, field) === '') throw badRequest(`${field} is empty: give a name`);
 }
 
 /** Rules know values that JSON does not have, such as 64-bit integers: an object that looks like one is refused. */

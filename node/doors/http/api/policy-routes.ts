@@ -9,7 +9,7 @@ import {
 } from '../../../../cluster/index.ts';
 import { hasTag, visibleVhosts } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
-import { pushComponent } from '../../../bridges/pushes/definition.ts';
+import { upstreamComponent, upstreamSetComponent } from '../../../bridges/federation/definition.ts';
 import { shovelComponent } from '../../../bridges/shovels/definition.ts';
 import { fieldOf, notesComponent, redriveRefusal } from '../../../broker/topology/redrive-policy.ts';
 import { GlobalParameter, Parameter, Policy } from '../../../http-answers/index.ts';
@@ -22,10 +22,11 @@ import { created, done, ok, type Route, route, whenDone, whenSet } from '../../h
 import { badRequest, type PatternLimits, patternText, shortText } from '../../http-kit/values.ts';
 import { isBridgeComponent } from './bridge-store.ts';
 import type { Context } from './context.ts';
-import { definitionProblem } from './policy-definitions.ts';
+import { checkFederation, definitionProblem } from './policy-definitions.ts';
 import { awaitStart } from './shovel-routes.ts';
 import { readChanges } from './topic-definitions.ts';
 import { changeTopic, settingsAsParameter, settingsAsParameters } from './topic-routes.ts';
+import { readUpstreamSet } from './upstream-kind.ts';
 
 export const policyBody = f.object({
   pattern: f.pattern,
@@ -34,7 +35,9 @@ export const policyBody = f.object({
   'apply-to': f.optional(f.oneOf('all', 'queues', 'classic_queues', 'quorum_queues', 'streams', 'exchanges'), 'all'),
 });
 const parameterBody = f.object({ value: f.anything });
-export const secretsQuery = { secrets: f.about(f.queryFlag, 'for administrators: with the secrets of pushes') };
+export const secretsQuery = {
+  secrets: f.about(f.queryFlag, 'for administrators: with the secrets of pushes, shovels and upstreams'),
+};
 
 /** Parameters of RabbitMQ that have routes of their own here. */
 const ownRoutes: ReadonlyMap<string, string> = new Map([
@@ -45,7 +48,9 @@ const ownRoutes: ReadonlyMap<string, string> = new Map([
 
 /** Returns why a parameter must be refused, or null. Without this check it would be stored, and silently have no effect. */
 export function parameterProblem(component: string): string | null {
-  if (/^(shovel.|federation)/.test(component)) return `Warren has no ${component}: its messages would not be moved`;
+  if (component === upstreamComponent || component === upstreamSetComponent) return null;
+  if (/^(shovel.|federation)/.test(component))
+    return `Warren has no component ${component}: use shovel, ${upstreamComponent} or ${upstreamSetComponent}`;
   const path = ownRoutes.get(component);
   return path === undefined ? null : `${component} is no parameter here: use /api/${path}`;
 }
@@ -121,6 +126,7 @@ function routesOf(
         const name = shortText(names.policy, 'policy');
         const isNew = metadata.policies.policy(vhost, name, isOperator) === undefined;
         const wanted = readPolicy(await request.body(), isOperator, 'policy.', options);
+        checkFederation(metadata, wanted.definition, 'policy.definition', options);
         await context.admin.change(request, { kind: 'setPolicy', vhost, name, ...wanted });
         return isNew ? created : done;
       },
@@ -209,9 +215,9 @@ function parameterRoutes(context: Context): Route[] {
         const found = parameter(context.admin.vhost(vhost), component, name);
         if (!context.bridges.isVisible(request.principal, found))
           throw new BrokerError('not-found', `no parameter '${name}'`);
-        const hasSecrets = request.query.secrets && component === pushComponent;
+        const hasSecrets = request.query.secrets && isBridgeComponent(component);
         if (hasSecrets && !hasTag(request.principal, 'administrator'))
-          throw new BrokerError('not-authorised', 'only an administrator sees the secrets of a push');
+          throw new BrokerError('not-authorised', `only an administrator sees the secrets of a ${component}`);
         if (hasSecrets)
           context.admin.changes.note(request, { event: 'showSecrets', vhost, object: name, result: 'ok' });
         return ok(describeParameter(found, hasSecrets));
@@ -222,7 +228,7 @@ function parameterRoutes(context: Context): Route[] {
       'parameters/:component/:vhost/:name',
       {
         about:
-          'sets a parameter; the component `push` defines a [push](pushes.md), and `shovel` a [shovel](shovels.md)',
+          'sets a parameter; the component `push` defines a [push](pushes.md), `shovel` a [shovel](shovels.md), and `federation-upstream` an [upstream](federation.md)',
         body: parameterBody,
         answers: whenSet,
       },
@@ -231,7 +237,8 @@ function parameterRoutes(context: Context): Route[] {
         const problem = parameterProblem(component);
         if (problem !== null) throw badRequest(problem);
         const isNew = find(vhost, component, name) === undefined;
-        const value = await readValue(request);
+        const given = await readValue(request);
+        const value = component === upstreamSetComponent ? readUpstreamSet(metadata, name, given, 'value') : given;
         const notes = component === notesComponent ? fieldOf(value, 'notes') : null;
         const refused = redriveRefusal(metadata, request.principal, { vhost, name }, notes);
         if (refused !== null) throw refused;

@@ -45,15 +45,11 @@ export const pushKind = (admin: Administration, refusalOf: UrlRefusal): BridgeKi
     const { pending, ...others } = definition;
     return { ...others, ...(pending && kept.pending && { pending }), queue, token: kept.token! };
   },
-  misfit(vhost, definition, user) {
-    const problem = (definition.topic === undefined ? queueMisfit : topicMisfit)(
-      admin.metadata,
-      vhost,
-      definition,
-      user,
-    );
-    const refusal = problem === null ? refusalOf(new URL(definition.url)) : null;
-    return refusal === null ? problem : `url: ${refusal}`;
+  misfit: (vhost, definition, user) =>
+    (definition.topic === undefined ? queueMisfit : topicMisfit)(admin.metadata, vhost, definition, user),
+  refusal(_, { url }) {
+    const refusal = refusalOf(new URL(url));
+    return refusal === null ? null : `url: ${refusal}`;
   },
   shown: ({ token: _, ...definition }, hasSecrets) => (hasSecrets ? definition : hideSecrets(definition)),
   shownSealed: (fields) => ({ ...fields, url: hidden }),

@@ -1,25 +1,19 @@
 // Checks the fields of a shovel, as far as that needs no cluster. Errors name the field, and repeat no URI, which can have a password. Pure.
 
-import { nearest } from '../../../base/nearest.ts';
-import { readLocalUri } from '../../../bridges/remote/uris.ts';
+import type { Uris } from '../../../bridges/remote/uris.ts';
 import { type ShovelDefinition, shovelTerms } from '../../../bridges/shovels/definition.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
 import { isReplyName } from '../../../broker/replies.ts';
+import { offsetArgument } from '../../../broker/streams/offsets.ts';
 import { parseExpiration } from '../../../message/properties.ts';
 import * as f from '../../http-kit/fields.ts';
 import { badRequest, type Description, isNothing, readArguments } from '../../http-kit/values.ts';
+import { checkSpelling, commonFields, count, flag, fromDigits, name } from './bridge-fields.ts';
+import { localUri, readRemoteUris, urisMax, withQueryPassword } from './broker-uris.ts';
 import { givenProperties } from './properties.ts';
 
-const urisMax = 16;
-const uriLengthMax = 2_048;
 const localUris = 'amqp:///VHOST means this cluster, and amqp:// its vhost /';
 
-const fromDigits = (value: unknown) => (typeof value === 'string' && /^\d+$/.test(value) ? Number(value) : value);
-const name = f.optional(f.shortText);
-const flag = f.optional(
-  f.lenient((value) => (value === 'true' || value === 'false' ? value === 'true' : value), f.boolean),
-);
-const count = f.optional(f.lenient(fromDigits, f.wholeNumber(0)));
 const limit = f.optional(f.lenient(fromDigits, f.anything));
 const table = f.optional(f.anyObject);
 const protocol = f.optional(f.oneOf('amqp091', 'local'));
@@ -46,17 +40,11 @@ const fields = {
   'dest-add-forward-headers': flag,
   'dest-add-timestamp-header': flag,
   'dest-unroutable': f.optional(f.oneOf('wait', 'drop')),
-  'prefetch-count': count,
   'delete-after': limit,
   'publish-properties': table,
   'add-forward-headers': flag,
   'add-timestamp-header': flag,
-  'ack-mode': f.optional(f.oneOf('on-confirm', 'on-publish', 'no-ack')),
-  'reconnect-delay': f.optional(f.lenient(fromDigits, f.number(0, Number.MAX_VALUE, 'must be a number of seconds'))),
-  'trust-user-id': flag,
-  'max-hops': count,
-  user: f.shortText,
-  paused: flag,
+  ...commonFields,
 } satisfies Record<keyof ShovelDefinition, f.Schema>;
 const schema = f.exactObject(fields);
 
@@ -71,17 +59,17 @@ export function shovelUserIn(value: Description): unknown {
   return uris.map((uri) => localUri(uri)?.user).find((user) => typeof user === 'string');
 }
 
-/** Throws for the first fault. `what`: names the value in errors. */
-export function readShovelFields(value: Description, what: string): ShovelDefinition {
+/** Throws for the first fault. `what`: names the value in errors. `kept`: as for `BridgeKind.read`. */
+export function readShovelFields(value: Description, what: string, kept: ShovelDefinition | string): ShovelDefinition {
   const given = Object.fromEntries(Object.entries(value).filter(([field]) => isGiven(value, field)));
-  for (const side of ['src', 'dest']) {
+  for (const side of ['src', 'dest'] as const) {
     if (given[`${side}-protocol`] === 'amqp10')
       throw badRequest(`${what}.${side}-protocol: Warren has no AMQP 1.0; use amqp091`);
-    given[`${side}-uri`] = readUris(given[`${side}-uri`], given.user, `${what}.${side}-uri`);
+    const field = `${side}-uri` as const;
+    const present = typeof kept === 'string' ? kept : [kept[field]].flat();
+    given[field] = readUris(given[field], given.user, `${what}.${field}`, present);
   }
-  const unknown = Object.keys(given).find((field) => !Object.hasOwn(fields, field));
-  const meant = unknown === undefined ? null : nearest(unknown.toLowerCase(), Object.keys(fields));
-  if (meant !== null) throw badRequest(`${what}.${unknown} is unknown: is ${meant} meant?`);
+  checkSpelling(given, fields, what);
   const read = f.check(schema, given, what);
   for (const field of argumentFields) if (field in read) read[field] = readArguments(read[field], `${what}.${field}`);
   for (const field of ['dest-publish-properties', 'publish-properties'] as const)
@@ -100,23 +88,20 @@ function isGiven(value: Description, field: string): boolean {
   return (field === 'dest-exchange' || field === 'dest-exchange-key') && !isGiven(value, 'dest-queue');
 }
 
-const localUri = (uri: unknown) => (typeof uri === 'string' && uri.length <= uriLengthMax ? readLocalUri(uri) : null);
-
-/** Returns them without passwords, which no shovel within the cluster needs. */
-function readUris(given: unknown, user: unknown, what: string): string | string[] {
+/** Returns local URIs without passwords, which they do not need. */
+function readUris(given: unknown, user: unknown, what: string, kept: readonly string[] | string): Uris {
   if (given === undefined) throw badRequest(`${what} is missing: ${localUris}`);
   const uris = [given].flat();
-  if (uris.length > urisMax) throw badRequest(`${what} has more than ${urisMax} URIs: one is enough`);
+  if (uris.length > urisMax) throw badRequest(`${what} has more than ${urisMax} URIs`);
+  if (!uris.some(localUri)) return readRemoteUris(given, what, kept);
   const read = uris.map((uri) => {
     const local = localUri(uri);
     if (local === null)
-      throw badRequest(
-        `${what} must be a URI without a host, as shovels to other brokers are not there yet: ${localUris}`,
-      );
+      throw badRequest(`${what} has URIs with and without a host: a list names the nodes of one broker`);
     if (local.vhost !== localUri(uris[0])!.vhost) throw badRequest(`${what} names several vhosts: keep one`);
     if ((local.user ?? user) !== user)
       throw badRequest(`${what} names a second user, and a shovel acts as one: leave it out`);
-    return (uri as string).replace(/^(\w+:\/\/[^:@/?]*):[^@]*@/, '$1@').replace(/([?&]password=)[^&]*/gi, '$1');
+    return withQueryPassword(uri as string, '').replace(/^(\w+:\/\/[^:@/?]*):[^@]*@/, '$1@');
   });
   return Array.isArray(given) ? read : read[0]!;
 }
@@ -150,7 +135,8 @@ function endsProblem(definition: ShovelDefinition): string | null {
       return `${side}-queue and ${side}-exchange exclude each other: leave one out`;
     if (/[\r\n]/.test(queue ?? exchange ?? ''))
       return `${side}-${queue === undefined ? 'exchange' : 'queue'} has a line break: remove it`;
-    if (queue !== undefined && (isHidden({ name: queue }) || isReplyName(queue)))
+    const isLocal = [definition[`${side}-uri`]].flat().some(localUri);
+    if (isLocal && queue !== undefined && (isHidden({ name: queue }) || isReplyName(queue)))
       return `${side}-queue: '${queue}' is Warren's own; name another one`;
     if (exchange === 'amq.default') return `${side}-exchange: for the default exchange, give ${side}-queue instead`;
   }
@@ -163,8 +149,12 @@ function limitProblem(definition: ShovelDefinition): string | null {
     if (given !== 'never' && given !== 'queue-length' && !(Number.isSafeInteger(given) && given >= 0))
       return `${field} must be never, queue-length or a whole number from 0`;
   }
-  const { source, binding, onward, limit } = shovelTerms({ ...definition, serial: '' });
-  if (limit !== 'never' || source.vhost !== onward.vhost) return null;
+  const { source, binding, onward, limit, from, to: remote } = shovelTerms({ ...definition, serial: '' });
+  if (from !== null && limit !== 'never' && offsetArgument in (definition['src-consumer-args'] ?? {}))
+    return `src-delete-after is not for the stream of another broker, which ${offsetArgument} means: leave it out`;
+  const isOneVhost =
+    from && remote ? from.uris.some((uri) => remote.uris.includes(uri)) : source.vhost === onward.vhost;
+  if (limit !== 'never' || !isOneVhost) return null;
   const { exchange, routingKey } = binding ?? { exchange: '', routingKey: source.name };
   // Only for a binding is it known how the messages were published.
   const { exchange: to = binding?.exchange, routingKey: key = binding?.routingKey } = onward;

@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { type Arguments, isStream, type MetadataView } from '../../../../cluster/index.ts';
+import { type Arguments, isInForce, isStream, type MetadataView, notYetInForce } from '../../../../cluster/index.ts';
 import {
   type QueueEnd,
   type ShovelTerms,
@@ -18,8 +18,9 @@ import { readFilter } from '../../../broker/streams/filter.ts';
 import { offsetArgument, offsetsAllowed, readOffset } from '../../../broker/streams/offsets.ts';
 import { checkCount, checkInteger } from '../../../broker/topology/argument-values.ts';
 import { invalidArgument, tooLarge } from '../../../broker/topology/arguments.ts';
-import { argumentsAsJson, badRequest } from '../../http-kit/values.ts';
+import { argumentsAsJson, badRequest, Unsupported } from '../../http-kit/values.ts';
 import type { BridgeKind } from './bridge-kind.ts';
+import { hidePasswords, hostsOf, urisRefusal, type WireRefusal } from './broker-uris.ts';
 import { partitionsMisfit } from './push-kind.ts';
 import { hidden } from './push-secrets.ts';
 import { argumentFields, readShovelFields, shovelUserIn } from './shovel-fields.ts';
@@ -33,14 +34,25 @@ const storedFields: readonly string[] = [
 const givenIn = (stored: object) =>
   Object.fromEntries(Object.entries(stored).filter(([field]) => !storedFields.includes(field)));
 
-export const shovelKind = (admin: Administration, argumentsBytesMax: number): BridgeKind<StoredShovel> => ({
+export const shovelKind = (
+  admin: Administration,
+  argumentsBytesMax: number,
+  refusalOf: WireRefusal,
+): BridgeKind<StoredShovel> => ({
   title: 'Shovel',
   since: 'shovels',
   nameBytesMax: shovelNameBytesMax,
   sealedFields: sealedShovelFields,
   userIn: shovelUserIn,
-  read(value, what) {
-    const definition = readShovelFields(value, what);
+  read(value, what, kept) {
+    const definition = readShovelFields(value, what, kept);
+    const { from, to } = shovelTerms({ ...definition, serial: '' });
+    const novel =
+      (from && 'src-uri with a host') ??
+      (to && 'dest-uri with a host') ??
+      ['trust-user-id', 'max-hops'].find((field) => field in definition);
+    if (novel !== undefined && !isInForce('remoteBridges', admin.metadata.machineVersion))
+      throw new Unsupported(notYetInForce('remoteBridges', `${what}.${novel}`, admin.metadata));
     for (const field of argumentFields) {
       const error = tooLarge(definition[field] ?? {}, argumentsBytesMax, 'the shovel');
       if (error !== null) throw badRequest(`${what}.${field}: ${error.detail}`);
@@ -66,50 +78,57 @@ export const shovelKind = (admin: Administration, argumentsBytesMax: number): Br
     const lack = findLack(admin.metadata, terms, user);
     return lack === null ? endsMisfit(admin.metadata, terms) : `${lack.field}: ${lack.reason}; ${lack.hint}`;
   },
-  shown(definition) {
+  refusal: (vhost, { 'src-uri': from, 'dest-uri': to }) =>
+    urisRefusal('src-uri', from, vhost, refusalOf) ?? urisRefusal('dest-uri', to, vhost, refusalOf),
+  shown(definition, hasSecrets) {
     const tables = argumentFields.filter((field) => field in definition);
     return {
       ...givenIn(definition),
+      ...(!hasSecrets && {
+        'src-uri': hidePasswords(definition['src-uri']),
+        'dest-uri': hidePasswords(definition['dest-uri']),
+      }),
       ...Object.fromEntries(tables.map((field) => [field, argumentsAsJson(definition[field]!)])),
     };
   },
   shownSealed: (fields) => ({ ...givenIn(fields), 'src-uri': hidden, 'dest-uri': hidden }),
   vhostsOf(definition) {
     const { source, onward } = shovelTerms(definition);
-    return [source.vhost, onward.vhost];
+    return [source.vhost, onward.vhost].filter((vhost) => vhost !== '');
   },
   details(definition) {
-    const { source, onward } = shovelTerms(definition);
+    const { source, onward, from, to } = shovelTerms(definition);
     const ends = Object.entries(definition).filter(([field]) =>
       /^(src|dest)-(queue|exchange|exchange-key)$/.test(field),
     );
     return {
       user: definition.user,
-      'src-vhost': source.vhost,
-      'dest-vhost': onward.vhost,
+      ...(from === null ? { 'src-vhost': source.vhost } : { 'src-uri': hostsOf(from.uris) }),
+      ...(to === null ? { 'dest-vhost': onward.vhost } : { 'dest-uri': hostsOf(to.uris) }),
       ...Object.fromEntries(ends),
     };
   },
 });
 
 /** A missing exchange is no misfit: as in RabbitMQ, a tool may declare it after the shovel. */
-function endsMisfit(
-  metadata: MetadataView,
-  { definition, source, binding, onward, target }: ShovelTerms,
-): string | null {
+function endsMisfit(metadata: MetadataView, terms: ShovelTerms): string | null {
+  const { from, to, onward, target } = terms;
+  const problem = from === null ? sourceMisfit(metadata, terms) : null;
+  if (problem !== null || to !== null) return problem;
+  if (metadata.exchange(onward.vhost, onward.exchange ?? '')?.internal === true)
+    return `dest-exchange: '${onward.exchange}' is internal; name another one`;
+  return target && queueMisfit(metadata, 'dest-queue', target);
+}
+
+function sourceMisfit(metadata: MetadataView, { definition, source, binding }: ShovelTerms): string | null {
   const queue = metadata.queue(source.vhost, source.name);
   const partitions = queue === undefined ? partitionsMisfit(metadata, source, 'shovel') : null;
   if (partitions !== null) return `src-queue: ${partitions}`;
   const type = source.arguments?.['x-queue-type'];
-  if (metadata.exchange(onward.vhost, onward.exchange ?? '')?.internal === true)
-    return `dest-exchange: '${onward.exchange}' is internal; name another one`;
   const isOfStream = queue !== undefined ? isStream(metadata, queue.shard) : source.arguments && type === 'stream';
   const problem = consumerProblem(definition['src-consumer-args'] ?? {}, isOfStream);
   if (problem !== null) return `src-consumer-args: ${problem}`;
-  return (
-    queueMisfit(metadata, 'src-queue', source, binding !== null) ??
-    (target && queueMisfit(metadata, 'dest-queue', target))
-  );
+  return queueMisfit(metadata, 'src-queue', source, binding !== null);
 }
 
 function queueMisfit(metadata: MetadataView, field: string, end: QueueEnd, isOwn = false): string | null {

@@ -1,9 +1,10 @@
 // Routes that show what shovels do, and pause, restart and delete them. A shovel is defined as a parameter (`policy-routes.ts`).
 
 import { setTimeout } from 'node:timers/promises';
-import type { ParameterRecord } from '../../../../cluster/index.ts';
+import type { MetadataView, ParameterRecord } from '../../../../cluster/index.ts';
 import { visibleVhosts } from '../../../access/roles.ts';
-import { shovelComponent as component, consumerOf } from '../../../bridges/shovels/definition.ts';
+import { shownUri } from '../../../bridges/remote/uris.ts';
+import { shovelComponent as component, consumerOf, type ShovelTerms } from '../../../bridges/shovels/definition.ts';
 import { Shovel } from '../../../http-answers/index.ts';
 import * as f from '../../http-kit/fields.ts';
 import { type Kind, list, listing, listQuery } from '../../http-kit/lists.ts';
@@ -11,7 +12,7 @@ import type { ApiRequest } from '../../http-kit/requests.ts';
 import { done, ok, type Route, route, whenDone } from '../../http-kit/routes.ts';
 import type { Description } from '../../http-kit/values.ts';
 import type { BridgeName } from './bridge-kind.ts';
-import { type Standing, standings, waitingIn } from './bridge-statuses.ts';
+import { describeProgress, type Standing, standings, waitingIn } from './bridge-statuses.ts';
 import type { Control } from './bridge-store.ts';
 import type { Context } from './context.ts';
 
@@ -73,12 +74,18 @@ export async function awaitStart({ admin, bridges }: Context, shovel: BridgeName
   const deadline = performance.now() + startMillisecondsMax;
   for (let pause = 4; performance.now() + pause < deadline; pause *= 1.5) {
     const parameter = bridges.find(shovel);
-    const source = parameter && bridges.shovelTerms(parameter)?.source;
-    if (source === undefined) return;
-    const { state } = await standings(admin, shovel)(shovel, admin.metadata.queue(source.vhost, source.name));
+    const terms = parameter && bridges.shovelTerms(parameter);
+    if (!terms) return;
+    const { state } = await standings(admin, shovel)(shovel, homeOf(admin.metadata, terms));
     if (state !== 'starting' && state !== 'unknown') return;
     await setTimeout(pause);
   }
+}
+
+/** Returns the queue at whose leader a shovel runs. Null: neither end is a queue of this cluster. */
+function homeOf(metadata: MetadataView, { from, to, source, target }: ShovelTerms) {
+  const end = from === null ? source : to === null ? target : null;
+  return end && metadata.queue(end.vhost, end.name);
 }
 
 const askedFields = new Set(
@@ -103,17 +110,19 @@ function shovelRows(
       ...{ name: parameter.name, vhost: parameter.vhost!, type: 'dynamic' as const },
       ...{ src_protocol: 'amqp091', dest_protocol: 'amqp091' },
       ...(Object.fromEntries(ends) as Pick<Shovel, 'src_uri' | 'dest_uri'>),
-      ...(terms !== null && { src_vhost: terms.source.vhost, dest_vhost: terms.onward.vhost }),
+      ...(terms && (terms.from ? { src_uri: shownUri(terms.from.uris) } : { src_vhost: terms.source.vhost })),
+      ...(terms && (terms.to ? { dest_uri: shownUri(terms.to.uris) } : { dest_vhost: terms.onward.vhost })),
       ...{ user: `${definition.user}`, paused: definition.paused === true, definition },
     };
   };
   const describeWhole = async (parameter: ParameterRecord): Promise<Shovel> => {
     const shovel = describe(parameter);
-    const { source, offset } = bridges.shovelTerms(parameter) ?? {};
+    const terms = bridges.shovelTerms(parameter);
+    const { source, offset } = terms ?? {};
     // The user of a shovel can have lost the permissions at its source.
     const queue = source && isVisible(source.vhost) ? admin.metadata.queue(source.vhost, source.name) : undefined;
     const [standing, waiting] = await Promise.all([
-      standingOf(shovel, queue),
+      standingOf(shovel, terms?.from ? homeOf(admin.metadata, terms) : queue),
       queue === undefined ? null : waitingIn(admin, queue, consumerOf(parameter, queue.vhost), offset),
     ]);
     return { ...shovel, ...describeStanding(standing), waiting };
@@ -135,22 +144,13 @@ const states = {
   blocked: 'terminated',
 } as const;
 
-const timestampOf = (time: number): string => new Date(time).toISOString().slice(0, 19).replace('T', ' ');
-
 function describeStanding(standing: Standing) {
   const { state: status, reason, hint } = standing;
   const flow: Shovel['blocked_status'] = status === 'down' || status === 'blocked' ? 'blocked' : 'running';
   const known = { state: states[status], blocked_status: flow, status, reason, hint };
-  if (standing.state === 'unknown') return { ...known, node: '', timestamp: timestampOf(Date.now()) };
-  const { node, since, delivered: forwarded, inFlight: pending, dropped, skipped } = standing;
   return {
     ...known,
-    node,
-    timestamp: timestampOf(since),
-    since: Math.round(since),
-    forwarded,
-    pending,
-    dropped,
-    skipped,
+    ...describeProgress(standing),
+    ...(standing.state !== 'unknown' && { skipped: standing.skipped }),
   };
 }

@@ -1,12 +1,19 @@
 // Routes for the cluster's statistics: the overview, and the findings.
 
 import { visibleVhosts } from '../../../access/roles.ts';
+import { isFederating, membersOf } from '../../../bridges/federation/links.ts';
 import { fieldsOf, ownQueueIn } from '../../../bridges/sealed.ts';
 import { shovelComponent } from '../../../bridges/shovels/definition.ts';
 import { exchangeTypes, isBridgeQueue } from '../../../broker/names.ts';
 import { Findings, Overview } from '../../../http-answers/index.ts';
 import { shownClusterName } from '../../../observe/cluster-name.ts';
-import { findingOfBridged, findingOfLeftover } from '../../../observe/statistics/bridge-findings.ts';
+import {
+  findingOfBridged,
+  findingOfLeftover,
+  findingOfLinks,
+  findingOfNoUpstream,
+} from '../../../observe/statistics/bridge-findings.ts';
+import { type Condition, Conditions } from '../../../observe/statistics/conditions.ts';
 import {
   findingOfQueue,
   findingOfStuck,
@@ -23,6 +30,7 @@ import { clusterSums, queueTotals, type RangeQuery, rangeOf, rangeQuery } from '
 import { listenersOf, ratesMode } from './nodes.ts';
 
 export function statisticsRoutes(context: Context): Route[] {
+  const ofFederation = new Conditions();
   return [
     route(
       'GET',
@@ -39,7 +47,7 @@ export function statisticsRoutes(context: Context): Route[] {
       },
       async ({ principal }) => {
         const isVisible = visibleVhosts(context.admin.metadata.access, principal);
-        const { findings, missing } = await findingsOf(context);
+        const { findings, missing } = await findingsOf(context, ofFederation);
         const shown = findings.filter(({ object: { kind, vhost, name } }) => {
           if (kind !== 'shovel') return vhost === undefined || isVisible(vhost);
           // The cause can name things of other virtual hosts.
@@ -103,7 +111,19 @@ function shovelSources({ admin, bridges }: Context) {
   return { counts, owned };
 }
 
-async function findingsOf(context: Context) {
+async function federationConditions({ admin, bridges, turns }: Context): Promise<Condition[]> {
+  const { links, hasMore } = bridges.links();
+  const found = hasMore ? [findingOfLinks(admin.status().clusterName, links.length)] : [];
+  for (const policy of [...admin.metadata.policies.policies(false)]) {
+    if (!isFederating(policy.definition)) continue;
+    if (turns.isOver) await turns.next();
+    if (membersOf(admin.metadata, policy.vhost, policy.definition).length === 0)
+      found.push(findingOfNoUpstream(policy));
+  }
+  return found;
+}
+
+async function findingsOf(context: Context, ofFederation: Conditions) {
   const { admin, statistics, options } = context;
   const figures = await statistics.objects();
   const { nodes, missing } = figures;
@@ -126,6 +146,7 @@ async function findingsOf(context: Context) {
         : findingOfQueue(queue, depth, statistics.queue(depth.uid));
     if (finding !== null) found.push(finding);
   }
-  found.push(...releaseFindings(admin.status().clusterName, figures, now));
+  ofFederation.update(await federationConditions(context), now);
+  found.push(...ofFederation.all, ...releaseFindings(admin.status().clusterName, figures, now));
   return { findings: mergeFindings(found), missing };
 }

@@ -24,8 +24,6 @@ type Feature = keyof typeof features;
 
 /** Lists that tools request, and that are always empty in Warren. */
 const emptyLists = [
-  ['federation-links', 'Warren has no federation'],
-  ['federation-links/:vhost', 'Warren has no federation'],
   ['deprecated-features', 'Warren deprecates nothing'],
   ['deprecated-features/used', 'Warren deprecates nothing'],
   ['extensions', 'the web UI has no plugins'],

@@ -1,4 +1,4 @@
-// Imports the pushes and shovels of definitions, after everything else.
+// Imports the pushes, shovels and upstreams of definitions, after everything else.
 //
 // An export must import again, whatever has become of the queue, the permissions or the address of a bridge. So such a bridge is stored with a warning, and
 // waits as it did before: its runner checks these at each moment. A bridge without its user is left out.
@@ -8,13 +8,14 @@ import type { UserRecord } from '../../../../cluster/index.ts';
 import type { Author } from '../../../access/changes.ts';
 import { hasTag } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
+import { upstreamComponent } from '../../../bridges/federation/definition.ts';
 import { pushComponent } from '../../../bridges/pushes/definition.ts';
 import type { Principal } from '../../../broker/api.ts';
+import { Rights } from '../../../broker/rights.ts';
 import { isObject, shortText, Unsupported } from '../../http-kit/values.ts';
 import type { BridgeDefinition, BridgeName } from '../api/bridge-kind.ts';
 import type { Context } from '../api/context.ts';
 import type { Given } from '../api/declarations.ts';
-import { shovelUserIn } from '../api/shovel-fields.ts';
 import { type Item, keyOf } from './definitions.ts';
 import type { TenantChange, TenantPlan } from './import-tenants.ts';
 
@@ -65,7 +66,7 @@ export class BridgePlan {
     if (isPush && (!isObject(value) || (value.queue ?? value.url) === undefined))
       throw new Unsupported(`${what}.value is no push, which has a queue and a url`);
     const needsUser =
-      !isPush && isObject(value) && shovelUserIn(value) === undefined && hasTag(this.#author, 'administrator');
+      !isPush && isObject(value) && !bridges.namesUser(component, value) && hasTag(this.#author, 'administrator');
     const wanted = this.#check(bridge, needsUser ? { ...value, user: this.#author.user } : value, `${what}.value`);
     if (!needsUser && !this.#tenants.hasUser(wanted.user))
       return `there is no user '${wanted.user}' for ${component} '${name}'`;
@@ -78,7 +79,7 @@ export class BridgePlan {
     return null;
   }
 
-  /** An import can skip any shovel that is refused: RabbitMQ may take it, and earlier releases have skipped them all. */
+  /** An import can skip any shovel or upstream that is refused: RabbitMQ may take it, and earlier releases have skipped them all. */
   #check(bridge: BridgeName, value: unknown, what: string): BridgeDefinition {
     try {
       return this.#context.bridges.read(this.#author, bridge, value, what);
@@ -100,21 +101,26 @@ export class BridgePlan {
   }
 
   /**
-   * RabbitMQ's shovels run without a user. Such a shovel keeps the user that it has. A new one gets the first user who has its permissions: the author,
+   * RabbitMQ's shovels and upstreams have no user. Such a bridge keeps the user that it has. A new one gets the first user who has its permissions: the author,
    * an administrator, or any other. If none has them, it waits for those of the author or of an administrator.
    */
   async #chooseUser(bridge: PlannedBridge): Promise<string | undefined> {
     const { bridges, admin, turns } = this.#context;
-    const fits = (user: string) => bridges.misfit(bridge, { ...bridge.wanted, user }) === null;
+    const fits = (user: string) => bridges.localMisfit(bridge, { ...bridge.wanted, user }) === null;
     const stored = bridges.open(bridges.find(bridge));
     const { access } = admin.metadata;
     if (stored !== null && access.user(stored.definition.user)?.uid === stored.userUid) return stored.definition.user;
     const rank = ({ uid, tags }: UserRecord) => (uid === this.#author.uid ? 0 : tags.includes('administrator') ? 1 : 2);
     this.#users ??= [...access.users()].sort((a, b) => rank(a) - rank(b));
-    for (const { name } of this.#users) {
+    let fitting: string | undefined;
+    for (const { name, uid, tags } of this.#users) {
       if (turns.isOver) await turns.next();
-      if (fits(name)) return name;
+      if (!fits(name)) continue;
+      // An upstream fits any user of its virtual host, but its links must write.
+      const rights = new Rights(() => access, { user: name, uid, tags }, bridge.vhost);
+      if (bridge.component !== upstreamComponent || rights.has('write', 'exchange', '')) return name;
+      fitting ??= name;
     }
-    return this.#users.find((user) => rank(user) < 2)?.name;
+    return fitting ?? this.#users.find((user) => rank(user) < 2)?.name;
   }
 }

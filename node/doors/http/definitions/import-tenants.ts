@@ -10,14 +10,17 @@ import {
   userLimits,
   vhostLimits,
 } from '../../../../cluster/index.ts';
+import { BrokerError } from '../../../base/errors.ts';
+import { federationSettings, upstreamSetComponent } from '../../../bridges/federation/definition.ts';
 import * as f from '../../http-kit/fields.ts';
 import { badRequest, isObject, shortText, Unsupported } from '../../http-kit/values.ts';
 import { permissionBody, readUser, topicPermissionBody, userBody, withValidPatterns } from '../api/access-routes.ts';
 import type { ManagementOptions } from '../api/context.ts';
 import type { Given } from '../api/declarations.ts';
 import { readLimits } from '../api/limits.ts';
-import { unknownSettings } from '../api/policy-definitions.ts';
+import { checkFederation, unknownSettings } from '../api/policy-definitions.ts';
 import { parameterProblem, policyBody, readPolicy } from '../api/policy-routes.ts';
+import { readUpstreamSet } from '../api/upstream-kind.ts';
 import { defaultTypeIn, queueTypes, readVhost, vhostBody } from '../api/vhost-routes.ts';
 import { importedFileParameter } from './definitions.ts';
 
@@ -37,6 +40,13 @@ export interface TenantChange {
 type Options = Pick<ManagementOptions, 'passwords' | 'patternSizeMax'>;
 
 type Reader = (this: TenantPlan, item: Given, what: string) => TenantCommand[] | Promise<TenantCommand[]>;
+
+/** An import can skip such an item whatever its fault is: RabbitMQ may take it, and earlier releases have skipped them all. */
+function isOnlyFederation({ component, definition }: Given): boolean {
+  if (!isObject(definition)) return component === upstreamSetComponent;
+  const { length } = federationSettings.filter((name) => name in definition);
+  return length > 0 && length + unknownSettings(definition).length === Object.keys(definition).length;
+}
 
 export class TenantPlan {
   readonly changes: TenantChange[] = [];
@@ -83,10 +93,14 @@ export class TenantPlan {
   }
 
   async read(kind: string, item: Given, what: string): Promise<void> {
-    for (const command of await TenantPlan.readers[kind]!.call(this, item, what)) {
-      const problem = tenantCommandProblem(command);
-      if (problem !== null) throw badRequest(`${what}: ${problem}`);
-      this.changes.push({ what, command });
+    try {
+      for (const command of await TenantPlan.readers[kind]!.call(this, item, what)) {
+        const problem = tenantCommandProblem(command);
+        if (problem !== null) throw badRequest(`${what}: ${problem}`);
+        this.changes.push({ what, command });
+      }
+    } catch (error) {
+      throw error instanceof BrokerError && isOnlyFederation(item) ? new Unsupported(error.detail) : error;
     }
     this.counts[kind] = (this.counts[kind] ?? 0) + 1;
   }
@@ -138,17 +152,29 @@ export class TenantPlan {
     return [{ kind: 'setPolicy', vhost: this.vhostOf(item, what), name, ...this.#policy(item, false, what) }];
   }
 
-  /** Reads a policy without the settings that Warren does not support: beside those of a federation it may have a dead-letter exchange. */
+  /** Reads a policy without the settings that Warren does not support: beside those of a plugin it may have a dead-letter exchange. */
   #policy(item: Given, isOperator: boolean, what: string): ReturnType<typeof readPolicy> {
     const definition = isObject(item.definition) ? item.definition : {};
-    const unknown = unknownSettings(definition);
-    const read = (given: Given) => readPolicy(f.check(policyBody, given, what), isOperator, `${what}.`, this.#options);
-    if (unknown.length === 0) return read(item);
-    const problem = `${what}.definition: Warren has no ${unknown.join(', ')}`;
+    const federating: string[] = federationSettings.filter((name) => name in definition);
+    const unknown = [...unknownSettings(definition), ...(isOperator ? federating : [])];
+    const problems =
+      unknown.length > 0
+        ? [
+            `${what}.definition: Warren has no ${unknown.join(', ')}${isOperator && federating.length > 0 ? ' in operator policies' : ''}`,
+          ]
+        : [];
+    try {
+      if (!isOperator) checkFederation(this.#metadata, definition, `${what}.definition`, this.#options);
+    } catch (error) {
+      if (!(error instanceof BrokerError)) throw error;
+      problems.push(error.detail);
+      unknown.push(...federating);
+    }
     const known = Object.entries(definition).filter(([name]) => !unknown.includes(name));
-    if (known.length === 0) throw new Unsupported(problem);
-    this.#leaveOut(problem);
-    return read({ ...item, definition: Object.fromEntries(known) });
+    if (problems.length > 0 && known.length === 0) throw new Unsupported(problems.join('; '));
+    for (const problem of problems) this.#leaveOut(problem);
+    const given = problems.length === 0 ? item : { ...item, definition: Object.fromEntries(known) };
+    return readPolicy(f.check(policyBody, given, what), isOperator, `${what}.`, this.#options);
   }
 
   /** Some parameters are separate objects in Warren. */
@@ -160,6 +186,10 @@ export class TenantPlan {
     if (component === 'operator_policy') {
       if (!isObject(item.value)) throw badRequest(`${what}.value must be an object`);
       return [{ kind: 'setPolicy', vhost, name, ...this.#policy(item.value, true, `${what}.value`) }];
+    }
+    if (component === upstreamSetComponent) {
+      const value = readUpstreamSet(this.#metadata, name, item.value, `${what}.value`);
+      return [{ kind: 'setParameter', vhost, component, name, value }];
     }
     const problem = parameterProblem(component);
     if (problem !== null) throw new Unsupported(problem);

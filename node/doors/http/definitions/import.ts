@@ -3,7 +3,7 @@
 //
 //   read and check everything (`import-plan.ts`) ──► anything wrong: 400 with the list, and nothing has changed ──► change, many things at a time
 //
-// Unsupported items (federation, shovels to other brokers, …) are errors too, unless `?skip=unsupported` skips them. Otherwise users would notice missing items only
+// Unsupported items (exchange types of plugins, shovels of AMQP 1.0, …) are errors too, unless `?skip=unsupported` skips them. Otherwise users would notice missing items only
 // later, after they have lost messages.
 //
 // After the check, only a lost majority or simultaneous changes can interrupt an import. The error says how far the import came, and repeating it

@@ -30,8 +30,7 @@ beforeAll(async () => {
 describe('the definition of a shovel', () => {
   it.each<[object, string]>([
     [{ 'src-uri': [] }, 'src-uri is missing'],
-    [{ 'src-uri': 5 }, 'src-uri must be a URI without a host'],
-    [{ 'dest-uri': 'amqp://a:SECRET@other.test' }, 'dest-uri must be a URI without a host'],
+    [{ 'src-uri': 5 }, 'src-uri must be a URI'],
     [{ 'src-uri': ['amqp://', 'amqp:///far'] }, 'src-uri names several vhosts'],
     [{ 'src-uri': 'amqp://ann@', 'dest-uri': 'amqp://bob:SECRET@' }, 'dest-uri names a second user'],
     [{ 'dest-uri': 'amqp:///none' }, "dest-uri: its user 'guest' may not use vhost 'none'"],
@@ -177,15 +176,15 @@ it('a push and a shovel of one name each have their own status', async () => {
 describe('an import', () => {
   const item = (more: object, name = 'p') => ({ vhost: '/', component: 'shovel', name, value: { ...plain, ...more } });
 
-  it('gives a shovel a user who has its permissions, and can skip a remote one', async () => {
+  it('gives a shovel a user who has its permissions, and can skip one of AMQP 1.0', async () => {
     const definitions = {
       vhosts: [{ name: 'new' }],
       permissions: [{ vhost: 'new', user: 'ann', ...all }],
-      parameters: [item({ 'dest-uri': 'amqp:///new' }), item({ 'dest-uri': 'amqp://other.test' }, 'remote')],
+      parameters: [item({ 'dest-uri': 'amqp:///new' }), item({ 'dest-protocol': 'amqp10' }, 'remote')],
     };
     expect((await call('POST', 'definitions', definitions)).status).toBe(400);
     expect((await call('POST', 'definitions?skip=unsupported', definitions)).body).toMatchObject({
-      skipped: [expect.stringContaining('parameters[1].value.dest-uri')],
+      skipped: [expect.stringContaining('parameters[1].value.dest-protocol')],
       warnings: ["shovel 'p' names no user, and acts as 'ann'"],
     });
     await call('POST', 'definitions', { parameters: [item({})] });

@@ -1,0 +1,78 @@
+// Checks the URIs of shovels and upstreams, and hides their passwords. No error repeats a URI. Pure.
+
+import { unescape as decoded } from 'node:querystring';
+import type { WirePlace } from '../../../bridges/ports.ts';
+import { readAddress, readLocalUri, shownUri, type Uris } from '../../../bridges/remote/uris.ts';
+import { badRequest, Unsupported } from '../../http-kit/values.ts';
+import { hidden } from './push-secrets.ts';
+
+/** Why a bridge of this virtual host may not connect to a place, or null. */
+export type WireRefusal = (place: WirePlace, vhost: string) => string | null;
+
+export const urisMax = 16;
+const uriLengthMax = 2_048;
+
+const isBounded = (uri: unknown): uri is string => typeof uri === 'string' && uri.length <= uriLengthMax;
+export const localUri = (uri: unknown) => (isBounded(uri) ? readLocalUri(uri) : null);
+
+/** A word that a deployment replaces. It has none of the signs that stand around a password. */
+const isPlaceholder = (uri: string): boolean => /^[\w$%{}()<>. -]+$/.test(uri);
+
+/** For a valid URI. The names in a query can be percent-encoded too. */
+export const withQueryPassword = (uri: string, password: string): string =>
+  uri.replace(/(?<=\?).*/s, (query) =>
+    query
+      .split('&')
+      .map((pair) => (/^\??password=./is.test(decoded(pair)) ? pair.replace(/=.*/s, `=${password}`) : pair))
+      .join('&'),
+  );
+
+const hideIn = (uri: string): string =>
+  withQueryPassword(uri.replace(/^(\w+:\/\/[^:@/?]*):[^@/?]+@/, `$1:${hidden}@`), hidden);
+
+export const hidePasswords = (uris: Uris): Uris => (typeof uris === 'string' ? hideIn(uris) : uris.map(hideIn));
+
+/** For the audit log. */
+export const hostsOf = (uris: Uris): string => [uris].flat().map(shownUri).join(' ');
+
+/** Returns the URIs of another broker with their passwords. `kept`: the present ones of the same field, or why the author cannot use those. */
+export function readRemoteUris(given: unknown, what: string, kept: readonly string[] | string): Uris {
+  const uris = [given].flat();
+  if (uris.length > urisMax) throw badRequest(`${what} has more than ${urisMax} URIs`);
+  const vhosts = new Set<string>();
+  const read = uris.map((one, at) => {
+    if (!isBounded(one))
+      throw badRequest(`${what} must be a URI of at most ${uriLengthMax} characters, or a list of them`);
+    const uri = decoded(one).includes(hidden) ? restore(one, at, what, kept) : one;
+    if (isPlaceholder(uri)) return uri;
+    const address = readAddress(uri);
+    if (typeof address === 'string') throw badRequest(`${what} ${address}`);
+    vhosts.add(address.vhost);
+    return uri;
+  });
+  if (vhosts.size > 1) throw badRequest(`${what} names several vhosts: keep one`);
+  return Array.isArray(given) ? read : read[0]!;
+}
+
+/** With any other change of the URI, the author could have the password sent to another server, or without TLS. */
+function restore(uri: string, at: number, what: string, kept: readonly string[] | string): string {
+  const candidates = typeof kept === 'string' ? [] : [...kept.slice(at), ...kept];
+  const found = candidates.find((one) => hideIn(one) === uri);
+  if (found !== undefined) return found;
+  const why = typeof kept === 'string' ? kept : 'the URI has changed';
+  throw new Unsupported(`${what} has a ${hidden} password, but ${why}: give the password itself`);
+}
+
+/** Returns why nodes would not connect to one of these checked URIs, beginning with the field's name; or null. */
+export function urisRefusal(field: string, uris: Uris, vhost: string, refusalOf: WireRefusal): string | null {
+  for (const uri of [uris].flat()) {
+    if (localUri(uri) !== null) continue;
+    const address = readAddress(uri);
+    const refusal =
+      typeof address === 'string'
+        ? 'it is a placeholder; give a URI such as amqp://USER:PASSWORD@HOST:PORT/VHOST'
+        : refusalOf(address, vhost);
+    if (refusal !== null) return `${field}: ${refusal}`;
+  }
+  return null;
+}
