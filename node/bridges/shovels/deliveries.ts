@@ -5,8 +5,12 @@
 import type { Connection } from '../remote/connection.ts';
 import type { Intake, Pending } from './ends.ts';
 
+interface Delivery extends Pending {
+  readonly arrivedAt: number;
+}
+
 export class Deliveries implements Intake {
-  readonly pending: Pending[] = [];
+  readonly pending: Delivery[] = [];
   readonly isParked = false;
   readonly leaseholder = 0;
   sent = 0;
@@ -32,7 +36,7 @@ export class Deliveries implements Intake {
     return this.pending.at(-1)?.position ?? this.stored;
   }
 
-  add(message: Pending): void {
+  add(message: Delivery): void {
     this.pending.push(message);
     this.bytes += message.bytes;
   }

@@ -248,8 +248,12 @@ export class RemoteSource implements Source {
 
   #lost(): void {
     const intake = this.intake!;
-    // Brokers close a connection that is not read for long.
-    if (this.#isPaused) this.#prefetch = Math.max(1, intake.pending.length >> 1);
+    const { clock, options } = this.#run.node;
+    const waited = clock.now() - (intake.pending[0]?.arrivedAt ?? clock.now());
+    // Brokers end a consumer that reads or acknowledges too slowly. With the same prefetch that would hit the same messages again and again.
+    if (intake.connection !== null && intake.pending.length > 0)
+      this.#prefetch =
+        this.#isPaused || waited > options.remoteMilliseconds ? Math.ceil(this.#prefetch / 2) : this.#terms.prefetch;
     this.#connection = this.#emptyAt = null;
     this.#consumer = 'none';
     this.#hasSurplus = false;
@@ -302,7 +306,15 @@ export class RemoteSource implements Source {
     const fault = isValid ? this.#faultOf(message, publish.properties) : faulty('has malformed properties', '');
     // The publish refers to the whole message as it has come.
     const bytes = Math.max(bytesOf(publish), payload.length);
-    intake.add({ publish, leaseOrdinal: tag, position, bytes, isHollow: false, fault });
+    intake.add({
+      publish,
+      leaseOrdinal: tag,
+      position,
+      bytes,
+      isHollow: false,
+      fault,
+      arrivedAt: this.#run.node.clock.now(),
+    });
     this.#course.wake();
   }
 

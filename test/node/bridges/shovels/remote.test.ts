@@ -222,3 +222,21 @@ it.each([0, 1])(
     expect([...world.cluster.metadata.bindingsFrom('/', 'amq.topic')]).toEqual([]);
   },
 );
+
+it('takes fewer messages from a broker that ends slow consumers', async () => {
+  const world = await startRemote({ 'x-queue-type': 'quorum', 'x-delivery-limit': 4 }, full(1), {
+    remoteMilliseconds: 2_000,
+  });
+  await world.publish(numbers(16));
+  await world.shovel({ ...directions.from, 'src-prefetch-count': 16 });
+  const bodies: string[] = [];
+  for (let round = 0; round < 7; round++) {
+    await world.run(9_000);
+    world.net.cut();
+    for (let left = 2; left > 0; left--) bodies.push(`${(await world.take('far')).body}`);
+  }
+  const client = world.client();
+  await client.consume('far', { noAck: true });
+  await world.run(10_000);
+  expect(unique([...bodies, ...client.bodies])).toHaveLength(16);
+});
