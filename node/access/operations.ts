@@ -525,6 +525,7 @@ export const operations = {
         'GET global-parameters',
         'GET global-parameters/:name',
       ],
+      cli: ['federation upstreams'],
     },
   }),
   'change parameters': change({
@@ -535,7 +536,15 @@ export const operations = {
         'DELETE parameters/:component/:vhost/:name',
         'DELETE shovels/vhost/:vhost/:name',
       ],
-      cli: ['pushes add', 'pushes change', 'pushes delete', 'shovels add', 'shovels delete'],
+      cli: [
+        'pushes add',
+        'pushes change',
+        'pushes delete',
+        'shovels add',
+        'shovels delete',
+        'federation add',
+        'federation delete',
+      ],
     },
   }),
   'see pushes': look({
@@ -579,6 +588,7 @@ export const operations = {
         'GET federation-links/state/down',
         'GET federation-links/:vhost/state/down',
       ],
+      cli: ['federation list'],
     },
   }),
   'pause, resume and restart federation links': change({
@@ -590,6 +600,7 @@ export const operations = {
         'DELETE federation-upstreams/:vhost/:name/restart',
         'DELETE federation-links/vhost/:vhost/:id/:node/restart',
       ],
+      cli: ['federation pause', 'federation resume'],
     },
   }),
   'export definitions': look({

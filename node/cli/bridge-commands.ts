@@ -1,7 +1,7 @@
-// The entries of `warren pushes` and `warren shovels` in the table of commands.
+// The entries of `warren pushes`, `warren shovels` and `warren federation` in the table of commands.
 
 import type { Command, Flags } from './command.ts';
-import { shovelFieldFlags } from './shovel-flags.ts';
+import { shovelFieldFlags, upstreamFieldFlags, uriFlags } from './shovel-flags.ts';
 import { onlyVhost, vhost } from './vhost-flags.ts';
 
 const definitionFlags: Flags = {
@@ -68,9 +68,11 @@ const pushes: Command = {
   load: async () => (await import('./commands/pushes.ts')).pushes,
 };
 
+const asUser = { value: 'USER', about: 'for administrators: the user whose permissions it has; default: you' };
+
 const shovels: Command = {
   group: 'messages',
-  about: 'passes the messages of a queue, stream or exchange on to another, exactly once',
+  about: 'passes the messages of a queue, stream or exchange on to another, also between brokers',
   asksNode: true,
   actions: {
     list: { words: '', about: 'shows shovels, and why some move nothing', flags: { vhost: onlyVhost } },
@@ -82,16 +84,44 @@ const shovels: Command = {
         vhost,
         'src-vhost': { value: 'VHOST', about: "the source's virtual host; default: that of --vhost" },
         'dest-vhost': { value: 'VHOST', about: "the destination's virtual host; default: that of --vhost" },
+        ...uriFlags('src-uri', 'another broker as the source'),
+        ...uriFlags('dest-uri', 'another broker as the destination'),
         ...shovelFieldFlags,
-        'as-user': { value: 'USER', about: 'for administrators: the user whose permissions it has; default: you' },
+        'as-user': asUser,
       },
     },
     pause: { words: 'SHOVEL', about: 'moves no further messages; they wait in the source', flags: { vhost } },
     resume: { words: 'SHOVEL', about: 'lets a paused shovel move messages again', flags: { vhost } },
     delete: { words: 'SHOVEL', about: 'deletes a shovel; the waiting messages stay', flags: { vhost } },
   },
-  examples: [['shovels add archive --src-queue orders --dest-queue old-orders', '']],
+  examples: [
+    ['shovels add archive --src-queue orders --dest-queue old-orders', ''],
+    ['shovels add drain --src-uri amqp://app:secret@old-broker --src-queue orders --dest-queue orders', ''],
+  ],
   load: async () => (await import('./commands/shovels.ts')).shovels,
 };
 
-export const bridgeCommands = { pushes, shovels };
+const federation: Command = {
+  group: 'messages',
+  about: 'lets queues and exchanges get the messages of another broker',
+  asksNode: true,
+  actions: {
+    list: { words: '', about: 'shows the links, and why some move nothing', flags: { vhost: onlyVhost } },
+    upstreams: { words: '', about: 'shows the upstreams', flags: { vhost: onlyVhost } },
+    add: {
+      words: 'UPSTREAM',
+      about: 'makes an upstream, or replaces the one of this name. A policy links queues and exchanges to it',
+      flags: { vhost, ...uriFlags('uri', 'a node of the other broker'), ...upstreamFieldFlags, 'as-user': asUser },
+    },
+    pause: { words: 'UPSTREAM', about: 'stops its links; messages wait at the upstream', flags: { vhost } },
+    resume: { words: 'UPSTREAM', about: 'starts its links again', flags: { vhost } },
+    delete: { words: 'UPSTREAM', about: 'deletes an upstream and its links', flags: { vhost } },
+  },
+  examples: [
+    ['federation add old --uri amqp://app:secret@old-broker', ''],
+    ["policies set from-old '^orders' federation-upstream=old --apply-to queues", ''],
+  ],
+  load: async () => (await import('./commands/federation.ts')).federation,
+};
+
+export const bridgeCommands = { pushes, shovels, federation };

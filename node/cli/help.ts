@@ -13,9 +13,8 @@ export function generalHelp(): string {
     return rows.map((row, at) => `${(at === 0 ? group : '').padEnd(8)}  ${row}`);
   });
   return [
-    'usage: warren COMMAND        (where npm installed it: npx warren COMMAND)',
+    'usage: warren COMMAND     (where npm installed it: npx warren COMMAND). "warren COMMAND --help" has flags and examples.',
     ...lines,
-    '"warren COMMAND --help" has the flags and examples. Commands ask the cluster on this machine, or the node that --http names.',
   ].join('\n');
 }
 

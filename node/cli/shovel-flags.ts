@@ -1,8 +1,22 @@
-// The flags of `warren shovels add` that are fields of the definition.
+// The flags of `warren shovels add` and `warren federation add` that are fields of the definition.
 
 import type { Flags } from './command.ts';
 
 const pairs = (about: string) => ({ value: 'NAME=VALUE', about, repeats: true as const });
+
+export const uriFlags = (field: string, about: string): Flags => ({
+  [field]: { value: 'URI', about: `${about}: amqp://USER:PASSWORD@HOST/VHOST`, repeats: true },
+  [`${field}-file`]: {
+    value: 'FILE',
+    about: 'a file with that URI, so that no list of processes shows its password',
+    repeats: true,
+  },
+});
+
+const remoteFlags: Flags = {
+  'reconnect-delay': { value: 'SECONDS', about: 'the longest time between two tries to connect; default: 5' },
+  'trust-user-id': { about: 'messages keep their user_id between brokers' },
+};
 
 /** Each sets the field of its name. */
 export const shovelFieldFlags: Flags = {
@@ -27,5 +41,22 @@ export const shovelFieldFlags: Flags = {
     about: 'wait or drop, if the exchange has no queue for a message; default: wait',
     choices: ['wait', 'drop'],
   },
+  ...remoteFlags,
+  'max-hops': { value: 'COUNT', about: 'shovels between brokers that a message may pass; 0: any; default: 32' },
   paused: { about: 'the shovel moves nothing until it is resumed' },
+};
+
+export const upstreamFieldFlags: Flags = {
+  queue: { value: 'QUEUE', about: 'the queue there; default: that of the same name' },
+  exchange: { value: 'EXCHANGE', about: 'the exchange there; default: that of the same name' },
+  'prefetch-count': { value: 'COUNT', about: 'messages that a link holds at a time; default: 1000' },
+  ...remoteFlags,
+  'queue-type': {
+    value: 'TYPE',
+    about: "of the queue that an exchange's link has there; default: classic",
+    choices: ['classic', 'quorum'],
+  },
+  expires: { value: 'MILLISECONDS', about: 'that queue is deleted after this time without its link' },
+  'message-ttl': { value: 'MILLISECONDS', about: 'its messages expire after this time' },
+  paused: { about: 'the links move nothing until the upstream is resumed' },
 };

@@ -1,18 +1,45 @@
-// What `warren pushes` and `warren shovels` have in common.
+// What `warren pushes`, `warren shovels` and `warren federation` have in common.
 
 import { printable } from '../../base/text.ts';
+import type { Shovel } from '../../http-answers/index.ts';
 import { pathOf } from '../api.ts';
-import type { Call } from '../command.ts';
+import type { Call, Flags } from '../command.ts';
 import { ApiRefusal } from '../errors.ts';
 import type { Printer } from '../printer.ts';
+import { readSecretFile } from '../secret.ts';
+import type { Column } from '../table.ts';
+import { readPairs } from '../values.ts';
 
 export type Definition = Record<string, unknown>;
 
-/** `prefix`: what the path of one bridge has before its virtual host, beginning with the name of the list. */
+/** Returns the user, and a field for each of these flags that is given. */
+export function fieldsIn({ given }: Call, flags: Flags): Definition {
+  const fields: Definition = { user: given.text('as-user') };
+  for (const [flag, { value, repeats }] of Object.entries(flags))
+    if (given.has(flag))
+      fields[flag] = repeats ? readPairs(flag, given.all(flag)) : value === undefined || given.text(flag);
+  return fields;
+}
+
+export function urisIn({ given }: Call, flag: string): string | string[] | undefined {
+  const uris = [...given.all(flag), ...given.all(`${flag}-file`).map((path) => readSecretFile(`${flag}-file`, path))];
+  return uris.length > 1 ? uris : uris[0];
+}
+
+export const vhostColumn = <Row extends { readonly vhost: string }>(rows: readonly Row[]): Column<Row>[] =>
+  rows.some(({ vhost }) => vhost !== '/') ? [{ title: 'vhost', of: ({ vhost }) => vhost }] : [];
+
+export function printReasons(rows: readonly Pick<Shovel, 'name' | 'reason' | 'hint'>[], printer: Printer): void {
+  for (const { name, reason, hint } of rows)
+    if (reason !== null) printer.line(printable(`${name}: ${reason}; ${hint}`));
+}
+
+/** `prefix`: what the path of one bridge has before its virtual host. `list`: the path of the rows. */
 export function bridgePrograms<Row>(
   component: string,
   prefix: readonly string[],
   print: (rows: readonly Row[], printer: Printer) => void,
+  list = prefix[0]!,
 ) {
   const pathOfOne = ({ vhost, words: [name = ''] }: Call) => pathOf(...prefix, vhost, name);
   const pathOfDefinition = ({ vhost, words: [name = ''] }: Call) => pathOf('parameters', component, vhost, name);
@@ -49,7 +76,7 @@ export function bridgePrograms<Row>(
   };
   const programs = {
     list: async ({ api, given, isJson, printer }: Call) => {
-      const rows = await (await api()).read<Row[]>(pathOf(prefix[0]!, ...given.all('vhost')), { sort: 'name' });
+      const rows = await (await api()).read<Row[]>(pathOf(list, ...given.all('vhost')), { sort: 'name' });
       if (isJson) printer.json(rows);
       else print(rows, printer);
       return 0;

@@ -4,13 +4,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { printable } from '../../base/text.ts';
 import type { Shovel } from '../../http-answers/index.ts';
 import type { Call, Programs } from '../command.ts';
-import { ApiRefusal } from '../errors.ts';
+import { ApiRefusal, usageError } from '../errors.ts';
 import { counted } from '../format.ts';
 import type { Printer } from '../printer.ts';
 import { shovelFieldFlags } from '../shovel-flags.ts';
 import type { Column } from '../table.ts';
-import { readPairs } from '../values.ts';
-import { bridgePrograms, type Definition } from './bridges.ts';
+import { bridgePrograms, type Definition, fieldsIn, printReasons, urisIn, vhostColumn } from './bridges.ts';
 
 /** Together longer than a shovel waits by default before it tells why it is held up. */
 const looksMax = 15;
@@ -43,16 +42,14 @@ export const shovels: Programs = {
   },
 };
 
-function definitionOf({ given, vhost }: Call): Definition {
-  const uriOf = (flag: string) => `amqp:///${encodeURIComponent(given.text(flag) ?? vhost)}`;
-  const fields: Definition = {
-    'src-uri': uriOf('src-vhost'),
-    'dest-uri': uriOf('dest-vhost'),
-    user: given.text('as-user'),
-  };
-  for (const [flag, { value, repeats }] of Object.entries(shovelFieldFlags))
-    if (given.has(flag))
-      fields[flag] = repeats ? readPairs(flag, given.all(flag)) : value === undefined || given.text(flag);
+function definitionOf(call: Call): Definition {
+  const fields = fieldsIn(call, shovelFieldFlags);
+  for (const side of ['src', 'dest']) {
+    const [uris, vhost] = [urisIn(call, `${side}-uri`), call.given.text(`${side}-vhost`)];
+    if (uris !== undefined && vhost !== undefined)
+      throw usageError(`leave out --${side}-vhost: the URI ends with its vhost`);
+    fields[`${side}-uri`] = uris ?? `amqp:///${encodeURIComponent(vhost ?? call.vhost)}`;
+  }
   // An expiration is a text of digits. The node reads the numbers among the properties from texts too.
   const properties = (fields['dest-publish-properties'] ?? {}) as Definition;
   for (const [name, value] of Object.entries(properties)) if (typeof value !== 'object') properties[name] = `${value}`;
@@ -74,20 +71,16 @@ async function awaitStart(call: Call): Promise<Shovel | null> {
 }
 
 function endOf(row: Shovel, side: 'src' | 'dest'): string {
-  const [exchange, key, vhost = row.vhost] = [
-    row[`${side}_exchange`],
-    row[`${side}_exchange_key`],
-    row[`${side}_vhost`],
-  ];
+  const [exchange, key, vhost] = [row[`${side}_exchange`], row[`${side}_exchange_key`], row[`${side}_vhost`]];
   const through = exchange === undefined ? "each message's exchange" : `exchange ${exchange || 'amq.default'}`;
   const end = row[`${side}_queue`] ?? (key ? `${through}, key ${key}` : through);
+  if (vhost === undefined) return `${end} at ${row[`${side}_uri`]}`;
   return vhost === row.vhost ? end : `${end} in ${vhost}`;
 }
 
 function printShovels(rows: readonly Shovel[], printer: Printer): void {
-  const vhost: Column<Shovel> = { title: 'vhost', of: (row) => row.vhost };
   const columns: Column<Shovel>[] = [
-    ...(rows.some((row) => row.vhost !== '/') ? [vhost] : []),
+    ...vhostColumn(rows),
     { title: 'shovel', of: (row) => row.name },
     { title: 'from', of: (row) => endOf(row, 'src') },
     { title: 'to', of: (row) => endOf(row, 'dest') },
@@ -96,6 +89,5 @@ function printShovels(rows: readonly Shovel[], printer: Printer): void {
     { title: 'forwarded', of: (row) => counted(row.forwarded), isNumber: true },
   ];
   printer.table(columns, rows, 'no shovels');
-  for (const { name, reason, hint } of rows)
-    if (reason !== null) printer.line(printable(`${name}: ${reason}; ${hint}`));
+  printReasons(rows, printer);
 }
