@@ -1,4 +1,4 @@
-// What the pages of pushes and of shovels have in common.
+// What the pages of pushes, shovels and federation have in common.
 
 import type { Page, Push } from '../../../../http-answers/index.ts';
 import { ask, doNow } from './dialogs.ts';
@@ -12,11 +12,18 @@ import { go, linkTo, type Route } from './router.ts';
 import { type Column, Table } from './table.ts';
 
 type Bridge = Pick<Push, 'vhost' | 'name' | 'paused' | 'reason' | 'hint' | 'definition'>;
+type Named = Pick<Bridge, 'vhost' | 'name'>;
 type Component = keyof typeof kinds;
 
 const kinds = {
   push: { title: 'Push', plural: 'Pushes', page: 'pushes', prefix: ['pushes'] },
   shovel: { title: 'Shovel', plural: 'Shovels', page: 'shovels', prefix: ['shovels', 'vhost'] },
+  'federation-upstream': {
+    title: 'Upstream',
+    plural: 'Upstreams',
+    page: 'federation',
+    prefix: ['federation-upstreams'],
+  },
 } as const;
 
 export const states: Readonly<Record<Push['state'], readonly [title: string, kind: string]>> = {
@@ -28,11 +35,14 @@ export const states: Readonly<Record<Push['state'], readonly [title: string, kin
   unknown: ['Unknown', 'warn'],
 };
 
+/** For shovels and links, either end of which can be the cause. */
+export const passingStates = { ...states, down: ['Held up', 'bad'] } as const;
+
 export const ageOf = (time: number): string => duration((Date.now() - time) / 1000);
-export const keyOf = ({ vhost, name }: Bridge): string => `${vhost}\n${name}`;
+export const keyOf = ({ vhost, name }: Named): string => `${vhost}\n${name}`;
 
 /** Why nothing moves, and what to do; null: messages can move. */
-export function obstacleOf({ reason, hint, paused }: Bridge): string | null {
+export function obstacleOf({ reason, hint, paused }: Omit<Bridge, 'definition'>): string | null {
   // A reason can begin with a host name, which keeps its case.
   if (reason !== null) return `Cause: ${reason}. ${sentence(hint!)}`;
   return paused ? 'Messages wait until it is resumed.' : null;
@@ -46,21 +56,22 @@ export function button(title: string, run: () => void, kind = '') {
   return html`<button class=${`btn ${kind}`} disabled=${why !== undefined} title=${why} onClick=${run}>${title}</button>`;
 }
 
-export function pauseButton(component: Component, { vhost, name, paused }: Bridge, kind = '') {
+export function pauseButton(component: Component, { vhost, name, paused }: Named & Pick<Bridge, 'paused'>, kind = '') {
   const { title, prefix } = kinds[component];
   const verb = paused ? 'resume' : 'pause';
   const run = () => post(apiPath(...prefix, vhost, name, verb)).then(() => `${title} ${name} is ${verb}d.`);
   return button(paused ? 'Resume' : 'Pause', () => doNow(run), kind);
 }
 
-export function deleteButton(component: Component, { vhost, name }: Bridge, text: string) {
+export function deleteButton(component: Component, { vhost, name }: Named, text: string, kind = '') {
+  const noun = kinds[component].title.toLowerCase();
   const run = async () => {
     await remove(apiPath('parameters', component, vhost, name));
     go(linkTo(kinds[component].page));
     return `${kinds[component].title} ${name} is deleted.`;
   };
-  const dialog = { title: `Delete ${component} ${name}?`, text, button: `Delete ${component}`, isDanger: true, run };
-  return button('Delete…', () => ask(dialog), 'danger');
+  const dialog = { title: `Delete ${noun} ${name}?`, text, button: `Delete ${noun}`, isDanger: true, run };
+  return button('Delete…', () => ask(dialog), `danger ${kind}`);
 }
 
 export const define = (component: Component, vhost: string, name: string, value: object) =>

@@ -9,6 +9,7 @@ import { DeadLettersPage } from './dead-letters.ts';
 import { Box } from './dialogs.ts';
 import { ExchangePage } from './exchange.ts';
 import { ExchangesPage } from './exchanges.ts';
+import { FederationPage } from './federation.ts';
 import { count, timeOfDay } from './format.ts';
 import { GroupPage, GroupsPage } from './groups.ts';
 import { html } from './html.ts';
@@ -52,6 +53,7 @@ const places: readonly Place[] = [
   { page: 'mqtt-sessions', title: 'MQTT sessions', isRest: true, protocol: 'mqtt' },
   { page: 'pushes', title: 'Pushes', isRest: true },
   { page: 'shovels', title: 'Shovels', isRest: true },
+  { page: 'federation', title: 'Federation', isRest: true },
   { page: 'dead-letters', title: 'Dead letters', isRest: true },
   { page: 'nodes', title: 'Nodes' },
   { page: 'admin', title: 'Admin', isRest: true },
@@ -67,6 +69,7 @@ function pageOf(current: Route): ComponentType<{ route: Route }> {
   if (page === 'queues') return names.length > 1 ? QueuePage : QueuesPage;
   if (page === 'exchanges') return names.length > 1 ? ExchangePage : ExchangesPage;
   if (page === 'pushes') return names.length > 1 ? PushPage : PushesPage;
+  if (page === 'federation') return FederationPage;
   if (page === 'shovels') return names.length > 1 ? ShovelPage : ShovelsPage;
   if (page === 'groups') return names.length > 1 ? GroupPage : GroupsPage;
   if (page === 'mqtt-sessions') return names.length > 1 ? MqttSessionPage : MqttSessionsPage;

@@ -20,9 +20,21 @@ interface Props<Row> {
   readonly empty: string;
   /** Buttons to the right of the title. */
   readonly buttons?: Content;
+  /** Below the list. */
+  readonly children?: Content;
 }
 
-export function PagedList<Row>({ route: { query }, list, title, filter, columns, keyOf, empty, buttons }: Props<Row>) {
+export function PagedList<Row>({
+  route: { query },
+  list,
+  title,
+  filter,
+  columns,
+  keyOf,
+  empty,
+  buttons,
+  children,
+}: Props<Row>) {
   const { name, vhost, sorting, path } = listingOf(query, list);
   const live = useLive<Page<Row>>(path);
   const answer = useLast(live);
@@ -41,7 +53,7 @@ export function PagedList<Row>({ route: { query }, list, title, filter, columns,
       shown !== null &&
       html`<div class="panel"><${Table} label=${title} columns=${columns(vhosts.length > 1 && vhost === null)} rows=${isByName ? shown.items : steady.rows} keyOf=${keyOf} sorting=${sorting} empty=${name === '' ? empty : 'Nothing matches the filter.'} />
       <${Pager} list=${shown} /></div>`
-    }</section>`;
+    }${children}</section>`;
 }
 
 /**

@@ -8,10 +8,10 @@ import {
   deleteButton,
   keyOf,
   obstacleOf,
+  passingStates,
   pauseButton,
   runnerFacts,
   stateCell,
-  states,
   useBridgePage,
   useBridgesOfQueue,
 } from './bridges.ts';
@@ -26,14 +26,15 @@ import { linkTo, type Route } from './router.ts';
 import type { Column } from './table.ts';
 import { useVhosts, vhostField } from './vhosts.ts';
 
-const stateOf = ({ status }: Shovel) => (status === 'down' ? ['Held up', 'bad'] : states[status]);
+const stateOf = ({ status }: Shovel) => passingStates[status];
 
 function endOf(shovel: Shovel, side: 'src' | 'dest') {
-  const [queue, exchange, key, vhost = shovel.vhost] = (['queue', 'exchange', 'exchange_key', 'vhost'] as const).map(
+  const [queue, exchange, key, vhost] = (['queue', 'exchange', 'exchange_key', 'vhost'] as const).map(
     (field) => shovel[`${side}_${field}`],
   );
-  const link = (page: string, name: string) => html`<a href=${linkTo(page, vhost, name)}>${visibleName(name)}</a>`;
-  const where = vhost !== shovel.vhost && ` in ${vhost}`;
+  const link = (page: string, name: string) =>
+    vhost === undefined ? visibleName(name) : html`<a href=${linkTo(page, vhost, name)}>${visibleName(name)}</a>`;
+  const where = vhost === undefined ? ` at ${shovel[`${side}_uri`]}` : vhost !== shovel.vhost && ` in ${vhost}`;
   if (queue !== undefined) return html`${link('queues', queue)}${where}`;
   const through =
     exchange === undefined ? "each message's exchange" : html`exchange ${link('exchanges', exchange || 'amq.default')}`;
@@ -60,7 +61,7 @@ export function ShovelsPage({ route }: { route: Route }) {
   const vhosts = useVhosts();
   return html`<${PagedList} route=${route} list="shovels" title="Shovels" filter="Part of a name" columns=${columns} keyOf=${keyOf}
     buttons=${button('Add shovel…', () => add(route.query.get('vhost') ?? '/', vhosts))}
-    empty="No shovels. A shovel passes the messages of a queue, stream or exchange on to another one, also in another virtual host." />`;
+    empty="No shovels. A shovel passes the messages of a queue, stream or exchange on to another one, also in another virtual host or broker." />`;
 }
 
 const pathOfQueue = ({ vhost, name }: Queue) =>
@@ -98,6 +99,7 @@ export const ShovelPage = ({ route }: { route: Route }) =>
   }));
 
 const sameVhost = 'The same virtual host';
+const uriHelp = 'For another broker: amqp://USER:PASSWORD@HOST/VHOST';
 const moreHelp =
   'JSON, such as {"dest-exchange-key": "orders.old", "src-delete-after": "queue-length"}. An exchange as the source is bound by src-exchange-key.';
 
@@ -112,16 +114,29 @@ function add(chosen: string, vhosts: readonly string[]): void {
       { name: 'name', label: 'Name' },
       { name: 'from', label: 'From', type: 'choice', choices, value: 'queue' },
       { name: 'source', label: 'Name of the source' },
+      { name: 'fromUri', label: 'Broker of the source', optional: true, help: uriHelp },
       { name: 'to', label: 'To', type: 'choice', choices, value: 'queue' },
       { name: 'destination', label: 'Name of the destination' },
       { name: 'other', label: 'Destination is in', type: 'choice', choices: [sameVhost, ...vhosts], value: sameVhost },
+      { name: 'toUri', label: 'Or at this broker', optional: true },
       { name: 'more', label: 'Further fields', optional: true, help: moreHelp },
     ],
     button: 'Add shovel',
-    run: async ({ vhost = chosen, name = '', from, source, to, destination, other = sameVhost, more = '' }) => {
+    run: async ({
+      vhost = chosen,
+      name = '',
+      from,
+      source,
+      fromUri,
+      to,
+      destination,
+      toUri,
+      other = sameVhost,
+      more = '',
+    }) => {
       await define('shovel', vhost, name, {
-        ...{ 'src-uri': uriOf(vhost), [`src-${from}`]: source },
-        ...{ 'dest-uri': uriOf(other === sameVhost ? vhost : other), [`dest-${to}`]: destination },
+        ...{ 'src-uri': fromUri || uriOf(vhost), [`src-${from}`]: source },
+        ...{ 'dest-uri': toUri || uriOf(other === sameVhost ? vhost : other), [`dest-${to}`]: destination },
         ...readTable(more, 'Further fields'),
       });
       return `Shovel ${name} is added.`;
