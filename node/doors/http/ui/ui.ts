@@ -45,7 +45,7 @@ const credentialsBytesMax = 4096;
 const watching = accessOf('GET /ui/live', 'http');
 /** The paths that streams may watch. */
 const livePath =
-  /^\/(cluster|api\/(overview|findings|nodes|queues|topics|exchanges|bindings|connections|channels|consumers|consumer-groups|transactions|mqtt-sessions|pushes|shovels|federation-links|parameters\/federation-upstream|vhosts)([/?].*)?)$/;
+  /^\/(cluster|api\/parameters\/federation-upstream(\/[^/?]+)?|api\/(overview|findings|nodes|queues|topics|exchanges|bindings|connections|channels|consumers|consumer-groups|transactions|mqtt-sessions|pushes|shovels|federation-links|vhosts)([/?].*)?)$/;
 
 export class Ui {
   readonly #options: UiOptions;
