@@ -66,6 +66,12 @@ export const definitions = {
   topic_permissions: ['someone', 'spare'].map((user) => ({ user, vhost: '/', exchange: 'hub', write: '', read: '' })),
   policies: ['known', 'spare'].map((name) => ({ name, vhost: '/', ...policy })),
   parameters: ['known', 'spare'].flatMap((name) => [
+    {
+      name,
+      vhost: '/',
+      component: 'federation-upstream',
+      value: { uri: 'amqp://127.0.0.1:1', user: 'someone', paused: true },
+    },
     { name, vhost: '/', component: 'notes', value: { a: 1 } },
     { name, vhost: '/', component: 'operator_policy', value: policy },
     {

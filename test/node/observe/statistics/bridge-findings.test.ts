@@ -1,6 +1,7 @@
 // The findings about pushes that run in a cluster in memory.
 
 import { expect, it } from 'vitest';
+import type { BridgeStatus } from '../../../../node/bridges/status.ts';
 import { BridgeFindings } from '../../../../node/observe/statistics/bridge-findings.ts';
 import { answer, numbers, PushWorld, refused } from '../../../support/push-world.ts';
 
@@ -32,6 +33,15 @@ it('ten pushes at most are findings of one kind, and skipped records only for a 
   expect(kindsIn(world)).toEqual(new Array(10).fill('push-blocked'));
   const skipped = (ago: number) => [{ ...world.status()!, skipped: 3, skippedAt: world.memory.clock.wall() - ago }];
   expect([59_000, 60_000].map((ago) => kindsIn(world, skipped(ago)))).toEqual([['push-records-skipped'], []]);
+});
+
+it('a link of federation is a finding while it is down or blocked', () => {
+  const statuses = ['down', 'blocked', 'paused', 'running'].map(
+    (state) => ({ component: 'federation-link', vhost: '/', name: state, state, since: 0 }) as BridgeStatus,
+  );
+  expect(new BridgeFindings(limits).findings(statuses, 5_000)).toMatchObject(
+    ['down', 'blocked'].map((name) => ({ kind: 'federation-link-held-up', object: { kind: 'link', name } })),
+  );
 });
 
 it('a stream with nearly all places in use is a finding only if it has a push', async () => {
