@@ -12,6 +12,7 @@ import type { Profile } from './faults/target.ts';
 import { stretch, stretched } from './pace.ts';
 import type { Workload } from './workload.ts';
 import { workloads } from './workloads/all.ts';
+import { bridging } from './workloads/bridging.ts';
 import { compacting } from './workloads/compacting.ts';
 import { declaring } from './workloads/declaring.ts';
 import { delaying } from './workloads/delaying.ts';
@@ -114,6 +115,8 @@ const rebalancingSeeds = 8;
 const pushingSeeds = 8;
 /** The same for shovels, unless it has pushes: each of the two workloads starts the bridges of a process. */
 const shovelingSeeds = 8;
+/** The same for bridges between brokers, unless it has pushes or shovels. */
+const bridgingSeeds = 8;
 /** The same for fan-outs. */
 const notifyingSeeds = 10;
 const rareWorkloads = [transactions, repeating, redriving];
@@ -188,6 +191,12 @@ export function planOf(options: SeedOptions): Plan {
   if (!hasTopics && forFanOuts.integer(notifyingSeeds) === 0) {
     versions = withLargeRecords(versions, forFanOuts);
     chosen.push(notifying);
+  }
+  const forBridges = createMemoryRandom(Math.imul(options.seed, 0x963c_fe3b));
+  const hasBridges = chosen.includes(pushing) || chosen.includes(shoveling);
+  if (!hasTopics && !hasBridges && forBridges.integer(bridgingSeeds) === 0) {
+    versions = withLargeRecords(versions, forBridges);
+    chosen.push(bridging);
   }
   return {
     upgradeMilliseconds: hasTopics ? forTopics.integer(Math.floor(busyMilliseconds / 2)) : null,

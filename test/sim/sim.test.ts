@@ -42,6 +42,8 @@ const allTasks: readonly SeedTask[] = [
   { seed: 48, profile: 'all', nodes: null, twice: false },
   // Fan-outs.
   { seed: 134, profile: 'all', nodes: null, twice: false },
+  // Bridges between brokers.
+  { seed: 37, profile: 'all', nodes: 3, twice: true },
   // Thirty nodes take as long as ten other seeds.
   { seed: 146, profile: 'all', nodes: null, twice: false },
 ];

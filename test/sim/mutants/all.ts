@@ -10,6 +10,7 @@ import { membershipMutants, membershipNoMutants } from './membership.ts';
 import { pushMutants } from './pushes.ts';
 import { raftMutants, raftNoMutants } from './raft.ts';
 import { rebalancingMutants } from './rebalancing.ts';
+import { remoteBridgeMutants } from './remote-bridges.ts';
 import { seeds } from './seeds.ts';
 import { shovelMutants } from './shovels.ts';
 import { streamMutants, streamNoMutants } from './streams.ts';
@@ -32,6 +33,7 @@ export const mutants: readonly Mutant[] = [
   ...pushMutants,
   ...shovelMutants,
   ...fanOutMutants,
+  ...remoteBridgeMutants,
 ].map((mutant) => {
   const seed = seeds[mutant.name];
   return seed === undefined ? mutant : { ...mutant, seed };

@@ -5,7 +5,7 @@
 import type { MetadataCommand, MetadataView } from '../../../cluster/index.ts';
 import { KeySealer } from '../../../node/access/access-keys.ts';
 import { Bridges } from '../../../node/bridges/bridges.ts';
-import type { Requests } from '../../../node/bridges/ports.ts';
+import type { Requests, Wires } from '../../../node/bridges/ports.ts';
 import { type PushDefinition, pushComponent, secretPushFields } from '../../../node/bridges/pushes/definition.ts';
 import { seal, type Unsealed, unseal } from '../../../node/bridges/sealed.ts';
 import { SharedClients } from '../../../node/broker/shared-clients.ts';
@@ -37,7 +37,17 @@ class PlainSealer extends KeySealer {
 
 export const marginMilliseconds = 1_500;
 export const sealer = new PlainSealer('');
-const options = stretched({ ...bridgeOptions(defaultSettings()), marginMilliseconds, probeMillisecondsMax: 500 });
+const options = stretched({
+  ...bridgeOptions(defaultSettings()),
+  marginMilliseconds,
+  probeMillisecondsMax: 500,
+  remoteMilliseconds: 2_000,
+});
+const noWires: Wires = {
+  open() {
+    throw new Error('no bridge has a remote end');
+  },
+};
 
 /** The definition needs two headers: `edition`, which no other one has, and `in-flight-max`. */
 export function definePush(name: string, unsealed: Unsealed<PushDefinition>): MetadataCommand {
@@ -54,7 +64,12 @@ export function activeEdition(metadata: MetadataView, name: string): string | nu
   return isActive ? definition.headers!.edition! : null;
 }
 
-export function startBridges({ world, random }: WorkloadContext, parts: ProcessParts, targets: readonly PushTarget[]) {
+export function startBridges(
+  { world, random }: WorkloadContext,
+  parts: ProcessParts,
+  targets: readonly PushTarget[],
+  wires = noWires,
+) {
   const { node, cluster, broker, clock } = parts;
   const admin = {
     get metadata() {
@@ -71,11 +86,7 @@ export function startBridges({ world, random }: WorkloadContext, parts: ProcessP
     sealer,
     log: { info: write, warn: write },
     requests,
-    wires: {
-      open() {
-        throw new Error('no bridge has a remote end');
-      },
-    },
+    wires,
     dialects,
     options,
     clusterName: () => 'simulated',

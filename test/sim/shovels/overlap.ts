@@ -3,6 +3,7 @@
 import type { Cluster } from '../../../cluster/index.ts';
 import type { ProcessParts } from '../machine.ts';
 import { stretch } from '../pace.ts';
+import { replacing } from '../replacing.ts';
 import type { WorkloadContext } from '../workload.ts';
 
 /** Returns the cluster as the bridges see it: until `isOver`, the process now and then seems to lead every group of which it has a replica. */
@@ -19,10 +20,5 @@ export function withFalseLeads(
   };
   change();
   const ledTerm = (group: number) => cluster.ledTerm(group) || Number(groups.includes(group));
-  return new Proxy(cluster, {
-    get(_, name: keyof Cluster) {
-      const member = name === 'ledTerm' ? ledTerm : cluster[name];
-      return typeof member === 'function' ? member.bind(cluster) : member;
-    },
-  });
+  return replacing(cluster, { ledTerm });
 }
