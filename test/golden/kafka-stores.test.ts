@@ -6,6 +6,7 @@ import { checkGroup } from './groups-scene.ts';
 import { openStore } from './kafka-stores.ts';
 import { checkTopic, countLong } from './notifications-scene.ts';
 import { checkPush } from './pushes-scene.ts';
+import { checkRemoteBridges, startRemote, streamCursors } from './remote-bridges-scene.ts';
 import { type Place, places } from './sessions.ts';
 import { checkShovels, cursorsOf, startBridges } from './shovels-scene.ts';
 import { checkTransactions } from './transactions-scene.ts';
@@ -45,4 +46,11 @@ test('topics of machine version 29 keep their subscriptions, and the copies that
     return () => timer.cancel();
   });
   for (const place of places) await checkTopic(world, place, posts);
+});
+
+test('bridges of machine version 30 keep their cursors, and their queues at the other broker', async () => {
+  const { world, snapshots } = await openStore('remote-bridges', 'snapshots/');
+  expect(places.filter((place) => snapshots.includes(streamCursors[place]))).toEqual(['snapshot']);
+  const remote = startRemote(world);
+  for (const place of places) await checkRemoteBridges(world, remote, place);
 });

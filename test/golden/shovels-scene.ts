@@ -5,7 +5,7 @@ import { deepStrictEqual, fail, strictEqual } from 'node:assert';
 import { isInForce } from '../../cluster/index.ts';
 import { KeySealer } from '../../node/access/access-keys.ts';
 import { Bridges } from '../../node/bridges/bridges.ts';
-import type { Requests } from '../../node/bridges/ports.ts';
+import type { Requests, Wires } from '../../node/bridges/ports.ts';
 import { seal, unseal } from '../../node/bridges/sealed.ts';
 import { Cursor } from '../../node/bridges/shovels/cursor.ts';
 import {
@@ -98,13 +98,17 @@ export function cursorsOf(world: DoorWorld, place: Place): string[] {
   });
 }
 
-export function startBridges(world: DoorWorld, post: Requests['post'] = () => fail('a shovel sends no request')): void {
+export function startBridges(
+  world: DoorWorld,
+  post: Requests['post'] = () => fail('a shovel sends no request'),
+  open: Wires['open'] = () => fail('no bridge has a remote end'),
+): void {
   const [{ cluster }, { clock, random }, broker] = [world.cluster.node(1), world.cluster, world.brokers[1]!];
   const clients = new SharedClients(broker, cluster, clock, { waitMilliseconds: 1_000 });
   new Bridges({
     ...{ cluster, broker, clock, random, sealer, bulkhead: strictBulkhead(), log: { info() {}, warn() {} } },
     requests: { post },
-    wires: { open: () => fail('no bridge has a remote end') },
+    wires: { open },
     dialects: createDialects(cluster, { clients, wall: () => clock.wall() }),
     clusterName: () => 'golden',
     options: bridgeOptions(defaultSettings()),
