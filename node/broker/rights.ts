@@ -88,6 +88,11 @@ export class Rights {
     return this.#hasTag('impersonator');
   }
 
+  /** Whether the user's bridges may keep the user ids of another broker. RabbitMQ's tools ask for that by default, and an administrator can take any tag. */
+  get mayTrustUserIds(): boolean {
+    return this.mayImpersonate || this.#hasTag('administrator');
+  }
+
   #hasTag(tag: string): boolean {
     const tags =
       this.#principal.grant === undefined ? this.#access().user(this.#principal.user)?.tags : this.#principal.tags;

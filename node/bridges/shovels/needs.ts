@@ -36,8 +36,7 @@ export function findLack(metadata: MetadataView, terms: ShovelTerms, principal: 
     need(from.topicRefusal('read', name, key) === null, 'src-exchange-key', `read the topic '${key}'`);
   const { exchange } = onward;
   const { userId = principal.user } = properties;
-  const impersonate = (isNeeded: boolean, field: Lack['field'], what: string) =>
-    need(!isNeeded || to.mayImpersonate, field, what, 'give the user the tag impersonator');
+  const tagHint = 'give the user the tag impersonator';
   const take = () =>
     binding === null
       ? (need(from.has('read', 'queue', source.name), 'src-queue', `read '${source.name}'`) ??
@@ -50,8 +49,18 @@ export function findLack(metadata: MetadataView, terms: ShovelTerms, principal: 
       `write to '${exchange || 'amq.default'}'`,
     ) ??
     declare(to, 'dest-queue', target) ??
-    impersonate(userId !== principal.user, 'dest-publish-properties', `set the user_id '${userId}'`) ??
-    impersonate(terms.from !== null && terms.keepsUserId, 'trust-user-id', 'pass on the user_id of another broker');
+    need(
+      userId === principal.user || to.mayImpersonate,
+      'dest-publish-properties',
+      `set the user_id '${userId}'`,
+      tagHint,
+    ) ??
+    need(
+      terms.from === null || !terms.keepsUserId || to.mayTrustUserIds,
+      'trust-user-id',
+      'pass on the user_id of another broker',
+      tagHint,
+    );
   const [takesHere, givesHere] = [terms.from === null, terms.to === null];
   return (
     (takesHere ? enter(from, 'src-uri', source.vhost) : null) ??

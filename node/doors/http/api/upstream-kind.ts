@@ -71,7 +71,7 @@ export const upstreamKind = (admin: Administration, refusalOf: WireRefusal): Bri
   misfit(vhost, definition, user) {
     const rights = new Rights(() => admin.metadata.access, user, vhost);
     if (rights.vhostRefusal() !== null) return `user: '${user.user}' needs permissions in vhost '${vhost}'`;
-    return definition['trust-user-id'] === true && !rights.mayImpersonate
+    return definition['trust-user-id'] === true && !rights.mayTrustUserIds
       ? `trust-user-id: its user '${user.user}' may not pass on the user_id of another broker; set it to false, or give the user the tag impersonator`
       : null;
   },

@@ -172,14 +172,17 @@ it('does not log in at its own cluster', async () => {
   expect(world.status()!.reason).toBe(`${other} is this cluster`);
 });
 
-it("takes another broker's user ids only as an impersonator", async () => {
-  const world = await startRemote();
-  await world.publish(['a'], { userId: 'guest' });
-  await world.shovel({ ...directions.from, 'trust-user-id': true });
-  expect(await world.bodies('far')).toEqual([]);
-  await world.change({ kind: 'setUser', name: 'ann', tags: ['impersonator'] });
-  expect((await world.take('far')).properties.userId).toBe('guest');
-});
+it.each(['impersonator', 'administrator'])(
+  "takes another broker's user ids only with a tag such as %s",
+  async (tag) => {
+    const world = await startRemote();
+    await world.publish(['a'], { userId: 'guest' });
+    await world.shovel({ ...directions.from, 'trust-user-id': true });
+    expect(await world.bodies('far')).toEqual([]);
+    await world.change({ kind: 'setUser', name: 'ann', tags: [tag] });
+    expect((await world.take('far')).properties.userId).toBe('guest');
+  },
+);
 
 it('holds a message that is too large, without another connection', async () => {
   const world = await startRemote({}, {}, { messageBytesMax: 1_000 });

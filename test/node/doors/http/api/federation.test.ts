@@ -139,7 +139,7 @@ describe('federation', () => {
     [upstream, {}, 'uri is missing'],
     [upstream, { uri: 'amqp:///far' }, 'use a shovel'],
     [upstream, { uri, 'max-hops': 2 }, 'add an upstream for each'],
-    [upstream, { uri, 'trust-user-id': true }, 'impersonator'],
+    [upstream, { uri, 'trust-user-id': true, user: 'ann' }, 'impersonator'],
     [upstream, { uri, user: 'stranger' }, 'needs permissions'],
     [upstream, { uri, qeue: 'q' }, 'is queue meant?'],
     [set, { upstream: 'p' }, 'must be a list'],
