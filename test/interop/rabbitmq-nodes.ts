@@ -1,4 +1,4 @@
-// A real RabbitMQ on loopback: Debian's package or the one that RABBITMQ_SERVER names, on free ports, with a temporary folder.
+// A real RabbitMQ on loopback: by default Debian's package or the one that RABBITMQ_SERVER names, on free ports, with a temporary folder.
 //
 // State owned: the processes of the nodes and of their name server, and the folder; all of it is gone after `stop`.
 
@@ -20,6 +20,11 @@ export class RabbitCluster {
   readonly nodes: { readonly url: string; readonly http: string; readonly pid: number }[] = [];
   readonly #folder = mkdtempSync(join(tmpdir(), 'warren-rabbitmq-'));
   readonly #children: ChildProcess[] = [];
+  readonly #server: string;
+
+  constructor(server = rabbitServer) {
+    this.#server = server;
+  }
 
   /** `plugins` come beside the management plugin, and `flags` go to Erlang. Call `stop` also if this rejects. */
   async start(count: number, plugins: readonly string[], flags = ''): Promise<void> {
@@ -29,7 +34,7 @@ export class RabbitCluster {
       ...process.env,
       HOME: this.#folder,
       // Another RabbitMQ may have its own Erlang beside it.
-      PATH: `${dirname(rabbitServer)}${delimiter}${process.env.PATH}`,
+      PATH: `${dirname(this.#server)}${delimiter}${process.env.PATH}`,
       RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: `${erlangFlags} ${flags}`,
       ERL_EPMD_PORT: `${mapperPort}`,
       ERL_EPMD_ADDRESS: '127.0.0.1',
@@ -65,7 +70,7 @@ export class RabbitCluster {
     for (const child of this.#children.splice(0).reverse()) {
       if (child.exitCode !== null || child.signalCode !== null) continue;
       // The server is a shell with an Erlang beneath it: both are in a process group of their own.
-      process.kill(child.spawnfile === rabbitServer ? -child.pid! : child.pid!, 'SIGKILL');
+      process.kill(child.spawnfile === this.#server ? -child.pid! : child.pid!, 'SIGKILL');
       await once(child, 'exit');
     }
     rmSync(this.#folder, { recursive: true, force: true, maxRetries: 5 });
@@ -74,7 +79,7 @@ export class RabbitCluster {
   async #launch(env: NodeJS.ProcessEnv, http: string): Promise<void> {
     const path = join(this.#folder, 'output');
     const output = openSync(path, 'a');
-    this.#children.push(spawn(rabbitServer, { env, stdio: ['ignore', output, output], detached: true }));
+    this.#children.push(spawn(this.#server, { env, stdio: ['ignore', output, output], detached: true }));
     closeSync(output);
     const headers = { authorization: `Basic ${btoa('guest:guest')}` };
     for (const began = performance.now(); performance.now() - began < startMillisecondsMax; await sleep(100)) {
