@@ -14,7 +14,7 @@ import { Publisher, prepareQueues, queueNames } from './load.ts';
 import { chosenTrials, type Options } from './options.ts';
 import { usageOf } from './process-usage.ts';
 import { count, type Figure, median, type ProgressLine, tableText } from './report.ts';
-import { measureShovels } from './shovels.ts';
+import { measureLocalShovels, measureRemoteShovels } from './shovels.ts';
 import { warmUp } from './warm-up.ts';
 
 const concurrency = 50;
@@ -36,11 +36,12 @@ interface Bench {
 const trials = { rate: measureRate, wake: measureWake, idle: measureIdle };
 
 export async function measureBridges(options: Options, progress: ProgressLine): Promise<Figure[]> {
-  const chosen = chosenTrials(options.trials, ['rate', 'wake', 'idle', 'shovel'] as const);
-  const ofPushes = chosen.filter((trial) => trial !== 'shovel');
+  const chosen = chosenTrials(options.trials, ['rate', 'wake', 'idle', 'shovel', 'remote'] as const);
+  const ofPushes = chosen.filter((trial) => trial !== 'shovel' && trial !== 'remote');
   return [
     ...(ofPushes.length > 0 ? await measurePushes(ofPushes, options, progress) : []),
-    ...(chosen.includes('shovel') ? await measureShovels(options, progress) : []),
+    ...(chosen.includes('shovel') ? await measureLocalShovels(options, progress) : []),
+    ...(chosen.includes('remote') ? await measureRemoteShovels(options, progress) : []),
   ];
 }
 

@@ -124,6 +124,7 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
                 idle  processor time of the busiest node with --queues queues (default 1,000), without and with a push each
                 shovel  a local shovel moves --n messages (default 100,000) of 1 KiB between quorum queues, with a
                       --warm-up of 180, in turn with three nodes of RabbitMQ: Debian's, or the program that RABBITMQ_SERVER names
+                remote  the same to and from a second cluster of three nodes; Warren's shovel also with RabbitMQ at the other end
   checksums   no broker: CRC-32 and CRC-32C beside their plain functions
   security    starts clusters of its own: what TLS between nodes, the audit log and logins by token cost, as processor time of the nodes
   snapshot    no broker: what taking, sending and installing a snapshot of --n ready messages (default 10 million) costs the event loop

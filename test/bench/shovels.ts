@@ -1,4 +1,4 @@
-// Measures local shovels on three nodes of Warren and three of RabbitMQ. A shovel empties a backlog, so that no publisher takes processor time from it.
+// Measures shovels in and between clusters of three nodes, of Warren and of RabbitMQ. A shovel empties a backlog, so that no publisher takes processor time from it.
 
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -19,57 +19,133 @@ const pollMilliseconds = 20;
 const waitMillisecondsMax = 300_000;
 const parameter = 'parameters/shovel/%2F/bench';
 
+interface Node {
+  readonly url: string;
+  readonly http: string;
+}
+
+/** A queue, with the addresses of its leader. */
+interface Queue extends Node {
+  readonly name: string;
+}
+
+interface Broker {
+  readonly product: string;
+  readonly pids: readonly number[];
+  readonly queues: readonly Queue[];
+  /** How a shovel can reach a queue of its own cluster. */
+  readonly protocols: readonly string[];
+}
+
 interface Side {
   readonly name: string;
-  readonly node: { readonly url: string; readonly http: string };
+  /** Runs the shovel. The leader of its first queue gets the definition. */
+  readonly home: Broker;
   readonly pids: readonly number[];
-  readonly source: string;
-  readonly target: string;
+  readonly source: Queue;
+  readonly target: Queue;
   readonly protocol: string;
 }
 
-export async function measureShovels(options: Options, progress: ProgressLine): Promise<Figure[]> {
+export const measureLocalShovels = (options: Options, progress: ProgressLine): Promise<Figure[]> =>
+  withBrokers(1, progress, ([warren], rabbits) => {
+    const theirs = rabbits.flatMap((home) =>
+      home.protocols.map((protocol) => localSide(home, protocol, home.queues[1]!, protocol)),
+    );
+    const [source, ...others] = warren!.queues;
+    const ours = Object.entries({ 'the same': true, another: false }).map(([which, isSame]) =>
+      localSide(warren!, `to ${which} shard`, others.find(({ url }) => (url === source!.url) === isSame)!, 'local'),
+    );
+    return compareSides(ours, theirs, options, progress);
+  });
+
+export const measureRemoteShovels = (options: Options, progress: ProgressLine): Promise<Figure[]> =>
+  withBrokers(2, progress, async ([warren, ...farWarrens], [rabbit, ...farRabbits]) => {
+    const figures: Figure[] = [];
+    for (const direction of ['to', 'from'] as const) {
+      const ours = [...farWarrens, ...farRabbits].flatMap((far) => remoteSides(warren!, direction, far));
+      const theirs = farRabbits.flatMap((far) => remoteSides(rabbit!, direction, far));
+      figures.push(...(await compareSides(ours, theirs, options, progress)));
+    }
+    return figures;
+  });
+
+function localSide(home: Broker, how: string, target: Queue, protocol: string): Side {
+  return {
+    name: `local shovel, ${home.product}, ${how}`,
+    home,
+    pids: home.pids,
+    source: home.queues[0]!,
+    target,
+    protocol,
+  };
+}
+
+function remoteSides(home: Broker, direction: 'to' | 'from', far: Broker): Side[] {
+  const [from, to] = direction === 'to' ? [home, far] : [far, home];
+  return home.protocols.map((protocol) => ({
+    name: `shovel of ${home.product}${home.protocols.length > 1 ? ` (${protocol})` : ''} ${direction} ${far.product}`,
+    home,
+    pids: [...home.pids, ...far.pids],
+    source: from.queues[0]!,
+    target: to.queues[0]!,
+    protocol,
+  }));
+}
+
+/** Runs `count` clusters of each product during `measure`. */
+async function withBrokers(
+  count: number,
+  progress: ProgressLine,
+  measure: (warrens: Broker[], rabbits: Broker[]) => Promise<Figure[]>,
+): Promise<Figure[]> {
   progress.show('bridges · starting the clusters for shovels');
-  const warren = await LocalCluster.start({ settings: { shards: `${nodesCount}`, 'shards.per.node': '0' } });
-  const rabbit = new RabbitCluster();
+  const settings = { shards: `${nodesCount}`, 'shards.per.node': '0', 'bridges.allow': 'loopback' };
+  const warrens: LocalCluster[] = [];
+  const rabbits = existsSync(rabbitServer) ? Array.from({ length: count }, () => new RabbitCluster()) : [];
+  if (rabbits.length === 0) progress.warn(`there is no ${rabbitServer} to compare with; set RABBITMQ_SERVER`);
   // Ctrl-C does not reach RabbitMQ's process groups.
-  const interrupt = () => void rabbit.stop().then(() => process.exit(130));
+  const interrupt = () => void Promise.all(rabbits.map((rabbit) => rabbit.stop())).then(() => process.exit(130));
   process.once('SIGINT', interrupt);
   try {
-    const theirs = existsSync(rabbitServer) ? await rabbitSides(rabbit) : [];
-    if (theirs.length === 0) progress.warn(`there is no ${rabbitServer} to compare with; set RABBITMQ_SERVER`);
-    return await compareSides(await warrenSides(warren), theirs, options, progress);
+    while (warrens.length < count) warrens.push(await LocalCluster.start({ settings }));
+    for (const rabbit of rabbits) await rabbit.start(nodesCount, ['rabbitmq_shovel']);
+    const theirs = await Promise.all(rabbits.map(prepareRabbit));
+    return await measure(await Promise.all(warrens.map(prepareWarren)), theirs);
   } finally {
     process.off('SIGINT', interrupt);
-    await Promise.all([rabbit.stop(), warren.stop()]);
+    await Promise.all([...rabbits, ...warrens].map((cluster) => cluster.stop()));
   }
 }
 
 /** The API does not tell a queue's shard. Here each node leads one shard, so the leader tells it. */
-async function warrenSides({ nodes, pids }: LocalCluster): Promise<Side[]> {
+async function prepareWarren({ nodes, pids }: LocalCluster): Promise<Broker> {
   const node = nodes[0]!;
   await followersOnceStable([], () => askViews([node.http]), waitMillisecondsMax);
   const leaders = async () => new Set((await statusOf(node)).placements.map(({ leader }) => leader));
   await until('each node leads a shard', async () => (await leaders()).size === nodesCount);
-  const [source, ...others] = await declareQueues(node, 8 * nodesCount);
-  return Object.entries({ 'the same': true, another: false }).map(([which, isSame]) => {
-    const target = others.find(({ leader }) => (leader === source!.leader) === isSame)!.name;
-    return { name: `${warrenProduct}, to ${which} shard`, node, pids, source: source!.name, target, protocol: 'local' };
+  const queues = (await declareQueues(node, 8 * nodesCount)).map(({ name, leader }) => {
+    const { url, http } = nodes.find((one) => leader.endsWith(one.name))!;
+    return { name, url, http };
   });
+  return { product: warrenProduct, pids, queues, protocols: ['local'] };
 }
 
-/** One node leads both queues and gets the definition. */
-async function rabbitSides(rabbit: RabbitCluster): Promise<Side[]> {
-  await rabbit.start(nodesCount, ['rabbitmq_shovel']);
-  const [node, pids] = [rabbit.nodes[0]!, rabbit.nodes.map(({ pid }) => pid)];
+/** The node that declares the queues leads them. */
+async function prepareRabbit({ nodes }: RabbitCluster): Promise<Broker> {
+  const node = nodes[0]!;
   const product = await productAt(node.url);
-  const [source, target] = (await declareQueues(node, 2)).map(({ name }) => name) as [string, string];
+  const queues = (await declareQueues(node, 2)).map(({ name }) => ({ ...node, name }));
   const hasLocal = product.localeCompare('RabbitMQ 4.2', 'en', { numeric: true }) >= 0;
-  const protocols = hasLocal ? ['amqp091', 'local'] : ['amqp091'];
-  return protocols.map((protocol) => ({ name: `${product}, ${protocol}`, node, pids, source, target, protocol }));
+  return {
+    product,
+    pids: nodes.map(({ pid }) => pid),
+    queues,
+    protocols: hasLocal ? ['amqp091', 'local'] : ['amqp091'],
+  };
 }
 
-async function declareQueues({ url, http }: Side['node'], count: number) {
+async function declareQueues({ url, http }: Node, count: number) {
   const client = await Client.connect(url);
   await prepareQueues(client, queueNames(count), 'quorum').finally(() => client.close());
   let rows: { name: string; leader: string; members?: string[] }[] = [];
@@ -94,43 +170,50 @@ async function compareSides(ours: Side[], theirs: Side[], options: Options, prog
       side.costs.push(cost);
     }
   const fastest = Math.max(0, ...sides.slice(ours.length).map(({ rates }) => median(rates)));
-  return sides.flatMap(({ name, rates, costs }, at): Figure[] => [
-    { work: `local shovel, ${name}`, value: median(rates), unit: 'messages/s' },
-    { work: '  processor time of three nodes', value: median(costs), unit: 'us/message' },
+  return sides.flatMap(({ name, pids, rates, costs }, at): Figure[] => [
+    { work: name, value: median(rates), unit: 'messages/s' },
+    { work: `  processor time of ${pids.length} nodes`, value: median(costs), unit: 'us/message' },
     ...(at < ours.length && fastest > 0
       ? [{ work: "  beside RabbitMQ's faster protocol", value: median(rates) / fastest, unit: 'ratio' }]
       : []),
   ]);
 }
 
-async function runRound({ name, node, pids, source, target, protocol }: Side, options: Options) {
+async function runRound({ name, home, pids, source, target, protocol }: Side, options: Options) {
   const [messages, bodyBytes] = [options.messages ?? 100_000, options.size ?? 1024];
   const shape = { window: 2000, prefetch: 2000, publishers: 1, consumers: 0, queues: 1, queueType: 'quorum' };
-  await drive({ ...shape, urls: [node.url], messages, bodyBytes }, [source]);
+  await drive({ ...shape, urls: [source.url], messages, bodyBytes }, [source.name]);
   await calmDisk();
+  const endOf = (end: string, queue: Queue) => ({
+    [`${end}-uri`]: home.queues.includes(queue) ? 'amqp://' : queue.url,
+    [`${end}-protocol`]: home.queues.includes(queue) ? protocol : 'amqp091',
+    [`${end}-queue`]: queue.name,
+  });
   const value = {
-    ...{ 'src-uri': 'amqp://', 'src-protocol': protocol, 'src-queue': source },
-    ...{ 'dest-uri': 'amqp://', 'dest-protocol': protocol, 'dest-queue': target, 'ack-mode': 'on-confirm' },
+    ...endOf('src', source),
+    ...endOf('dest', target),
+    'ack-mode': 'on-confirm',
   };
-  const client = await Client.connect(node.url);
+  const { http } = home.queues[0]!;
+  const [atSource, client] = [await Client.connect(source.url), await Client.connect(target.url)];
   try {
     const { seconds, processorMilliseconds } = await usageOf(pids, async () => {
-      await askApi(node.http, 'PUT', parameter, { value });
-      await until(`${name} has moved the backlog`, async () => (await client.countReady(target)) >= messages);
+      await askApi(http, 'PUT', parameter, { value });
+      await until(`${name} has moved the backlog`, async () => (await client.countReady(target.name)) >= messages);
     });
     let [arrived, settled] = [0, 0];
     client.onDelivery = () => arrived++;
     client.onTurn = () => arrived > settled && client.settleUpTo((settled = arrived));
-    await client.consume(target, shape.prefetch);
+    await client.consume(target.name, shape.prefetch);
     await until(`${name} has delivered the backlog`, async () => arrived >= messages);
-    await askApi(node.http, 'DELETE', parameter);
+    await askApi(http, 'DELETE', parameter);
     // The next backlog must not meet this shovel.
     await calmDisk();
-    const left = (await client.countReady(source)) + (await client.countReady(target));
+    const left = (await atSource.countReady(source.name)) + (await client.countReady(target.name));
     if (arrived + left !== messages) throw new Error(`${name}: ${arrived} of ${messages} arrived, ${left} are left`);
     return { rate: messages / seconds, cost: (1000 * processorMilliseconds) / messages };
   } finally {
-    await client.close();
+    await Promise.all([atSource.close(), client.close()]);
   }
 }
 
