@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Violation } from '../test/history/violations.ts';
-import type { PushCounts, SnsCounts } from './types.ts';
+import type { PushCounts, RemoteCounts, SnsCounts } from './types.ts';
 
 export interface DrainReport {
   /** Publishes without an answer although their connection stayed open. */
@@ -15,6 +15,7 @@ export interface DrainReport {
   readonly violations: readonly Violation[];
   readonly pushes?: PushCounts | undefined;
   readonly sns?: SnsCounts | undefined;
+  readonly remote?: RemoteCounts | undefined;
   readonly shovelled?: number | undefined;
 }
 
@@ -50,6 +51,7 @@ export function joinLoads(loads: readonly Load[]): Load {
         violations: reports.flatMap((report) => report.violations),
         pushes: reports.find((report) => report.pushes !== undefined)?.pushes,
         sns: reports.find((report) => report.sns !== undefined)?.sns,
+        remote: reports.find((report) => report.remote !== undefined)?.remote,
         shovelled: reports.find((report) => report.shovelled !== undefined)?.shovelled,
       };
     },

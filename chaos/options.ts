@@ -67,7 +67,7 @@ acknowledgement. Writes a report.
                      local target
   --qos 1|2          of MQTT's publishers and subscribers; default 1. With 2 no message may come twice
   --features LIST    what the load uses: ${features.join(', ')}. The last needs --protocol kafka:
-                     workers copy each record to a second topic, exactly once. Pushes, shovels and sns need --target local
+                     workers copy each record to a second topic, exactly once. Pushes, shovels, remote and sns need --target local
   --toxiproxy WHICH  the Toxiproxy that breaks links: embedded, path (toxiproxy-server on the PATH), /the/program, or the URL
                      of a running one; default: TOXIPROXY_URL, else the one on the PATH, else embedded
   --out FOLDER       for report.html, report.json, junit.xml and the ledgers; default ${defaults.out}
@@ -183,6 +183,8 @@ function readProtocols({ protocol, target, features: wanted }: Values): Protocol
     throw new Error(`--features = "${wanted}": pushes need --target local, whose nodes reach this machine's loopback`);
   if (used.includes('shovels') && target !== 'local')
     throw new Error(`--features = "${wanted}": shovels need --target local`);
+  if (used.includes('remote') && target !== 'local')
+    throw new Error(`--features = "${wanted}": remote needs --target local`);
   if (used.includes('sns') && target !== 'local') throw new Error(`--features = "${wanted}": sns needs --target local`);
   if (!known.includes('amqp') && used.some((name) => name !== 'transactions'))
     throw new Error(`--features = "${wanted}": are those of queues, and need --protocol amqp`);

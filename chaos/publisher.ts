@@ -15,6 +15,8 @@ import { Client } from './client.ts';
 export interface PublisherOptions {
   readonly urls: readonly string[];
   readonly queues: readonly string[];
+  /** Gets the messages, with the names of the queues as keys. Default: the default exchange. */
+  readonly exchange?: string;
   readonly run: string;
   /** Messages per second; infinite: as fast as the window allows. */
   readonly rate: number;
@@ -136,7 +138,7 @@ export class Publisher {
   }
 
   #publish(channel: ConfirmChannel, session: string, { ids, places }: Unconfirmed): void {
-    const { run, queues, hasPriorities } = this.#options;
+    const { run, queues, exchange = '', hasPriorities } = this.#options;
     const id = this.#again.shift() ?? `${run}/p${this.#index}/${this.#sequence++}`;
     const sequence = sequenceOf(id);
     const queue = queues[(this.#index + sequence) % queues.length]!;
@@ -149,7 +151,7 @@ export class Publisher {
     places.set(id, place);
     const headers = { attempt: this.#attempts.get(id) ?? 1 };
     const properties = { persistent: true, mandatory: true, messageId: id, headers, ...ranked };
-    channel.publish('', queue, bodyOf(id), properties, (error: Error | null) => {
+    channel.publish(exchange, queue, bodyOf(id), properties, (error: Error | null) => {
       // When the channel ends, the client library calls back with an error for every pending publish: these got no answer.
       if (!ids.has(place) || (error && error.message !== 'message nacked')) return;
       ids.delete(place);

@@ -123,15 +123,7 @@ export class PushLoad implements Load {
 
   /** The publishers have a history of their own, because that of the run expects consumers. */
   #publish(): void {
-    const history: History = new History(
-      () => performance.now(),
-      (event) => {
-        if (event.kind === 'publish') this.#judge.sent(event.id);
-        if (event.kind !== 'outcome' || event.outcome !== 'confirmed') return;
-        const publish = history.events[event.publish];
-        if (publish?.kind === 'publish') this.#judge.confirmed(publish.id);
-      },
-    );
+    const history = historyFor(this.#judge);
     const { urls } = this.#options;
     const rate = Math.min(this.#options.rate, rateMax / urls.length);
     // Without retries of publishers, each repeat is one of a push.
@@ -154,4 +146,18 @@ export class PushLoad implements Load {
       this.#hasAllDeadLetters = false;
     }
   }
+}
+
+/** Returns a history for publishers, which tells the judge their messages and confirms. */
+export function historyFor(judge: PushJudge): History {
+  const history: History = new History(
+    () => performance.now(),
+    (event) => {
+      if (event.kind === 'publish') judge.sent(event.id);
+      if (event.kind !== 'outcome' || event.outcome !== 'confirmed') return;
+      const publish = history.events[event.publish];
+      if (publish?.kind === 'publish') judge.confirmed(publish.id);
+    },
+  );
+  return history;
 }

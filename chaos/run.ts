@@ -22,6 +22,7 @@ import { MqttLoad } from './mqtt-load.ts';
 import type { Protocol } from './options.ts';
 import { ProcessorWaits } from './processors.ts';
 import { PushLoad } from './push-load.ts';
+import { RemoteLoad } from './remote-load.ts';
 import { startShovelLoad } from './shovel-load.ts';
 import { SnsLoad } from './sns-load.ts';
 import { createRandom, RunningStage, recoveryMillisecondsMax } from './stage.ts';
@@ -61,6 +62,8 @@ export interface RunContext {
 /** Facts about the whole run, for its report. */
 export type RunAbout = Pick<ChaosReport, 'warren' | 'replay' | 'target'>;
 
+/** Features with a load of their own. The second broker starts first, while the machine is less busy. */
+const bridges = ['remote', 'pushes', 'shovels', 'sns'] as const;
 const sampleMilliseconds = 250;
 const leaderMilliseconds = 1000;
 const stableLeadersMillisecondsMax = 20_000;
@@ -317,10 +320,7 @@ class ScenarioRun {
     const publishers = this.#target.nodes.length + 1;
     const rate = this.#options.rate / publishers / protocols.length;
     const loads: Load[] = [];
-    for (const kind of [
-      ...protocols,
-      ...features.filter((feature) => feature === 'pushes' || feature === 'shovels' || feature === 'sns'),
-    ]) {
+    for (const kind of [...protocols, ...bridges.filter((bridge) => features.includes(bridge))]) {
       loads.push(await this.#startLoad(kind, { run: `${run}-${scenario}`, publishers, rate }, declarers));
       this.#workload = joinLoads(loads);
     }
@@ -330,7 +330,7 @@ class ScenarioRun {
   }
 
   #startLoad(
-    kind: Protocol | 'pushes' | 'shovels' | 'sns',
+    kind: Protocol | (typeof bridges)[number],
     share: { readonly run: string; readonly publishers: number; readonly rate: number },
     declarers: readonly number[],
   ): Promise<Load> {
@@ -343,6 +343,7 @@ class ScenarioRun {
     const addresses = { urls: nodes.map(({ url }) => url), https: nodes.flatMap(({ http }) => http ?? []) };
     if (kind === 'pushes') return PushLoad.start({ ...load, ...addresses, run: `${share.run}-push`, declarers });
     if (kind === 'shovels') return startShovelLoad({ ...load, ...addresses, run: `${share.run}-shovel`, declarers });
+    if (kind === 'remote') return RemoteLoad.start({ ...load, ...addresses, declarers });
     if (kind === 'sns') return SnsLoad.start({ ...load, ...addresses, declarers });
     if (kind === 'amqp') {
       const consuming = { consumers: 2 * queuesCount, requeueEvery: 97, rejectEvery: 89, discardEvery: 113 };
@@ -472,6 +473,7 @@ class ScenarioRun {
       counts: verdict.counts,
       pushes: drained?.pushes,
       sns: drained?.sns,
+      remote: drained?.remote,
       shovelled: drained?.shovelled,
       faults: violations.slice(0, violationsShown),
       violations: violations.length,

@@ -224,6 +224,14 @@ export interface PushCounts {
   readonly repeats: number;
 }
 
+/** Messages of `--features remote`. */
+export interface RemoteCounts {
+  readonly arrived: number;
+  readonly repeats: number;
+  /** How often the second broker was killed. */
+  readonly kills: number;
+}
+
 /** Publishes of `--features sns`. */
 export interface SnsCounts {
   readonly answered: number;
@@ -248,6 +256,7 @@ export interface ScenarioReport extends MachinesPart {
   readonly counts: Counts | null;
   readonly pushes?: PushCounts | undefined;
   readonly sns?: SnsCounts | undefined;
+  readonly remote?: RemoteCounts | undefined;
   /** Messages that have passed all shovels of `--features shovels`. */
   readonly shovelled?: number | undefined;
   /** The first violations. report.json has this field, so its name cannot change. */

@@ -15,8 +15,8 @@ import { StreamLoad } from './stream-load.ts';
 
 /**
  * Features that queues can use. `delay`: messages wait in a separate queue until they expire into the next one. `streams`: there is also a stream, which
- * readers at every node replay. `pushes` adds the load of `push-load.ts`, `shovels` that of `shovel-load.ts`, and `sns` that of `sns-load.ts`.
- * `transactions` is for Kafka's load alone.
+ * readers at every node replay. `pushes` adds the load of `push-load.ts`, `shovels` that of `shovel-load.ts`, `remote` that of `remote-load.ts`,
+ * and `sns` that of `sns-load.ts`. `transactions` is for Kafka's load alone.
  */
 export const features = [
   'dlx',
@@ -26,6 +26,7 @@ export const features = [
   'streams',
   'pushes',
   'shovels',
+  'remote',
   'sns',
   'transactions',
 ] as const;

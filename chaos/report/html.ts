@@ -17,6 +17,7 @@ import {
   meetsGoal,
   outcomeWords,
   pushWords,
+  remoteWords,
   snsWords,
   sumsOf,
   violationWords,
@@ -222,6 +223,7 @@ function figures(scenario: ScenarioReport): string {
   if (counts !== null) parts.push(...countFacts(counts));
   if (scenario.pushes !== undefined) parts.push(fact('pushes', pushWords(scenario.pushes)));
   if (scenario.sns !== undefined) parts.push(fact('SNS', snsWords(scenario.sns)));
+  if (scenario.remote !== undefined) parts.push(fact('second broker', remoteWords(scenario.remote)));
   if (scenario.shovelled !== undefined) parts.push(fact('shovelled', count(scenario.shovelled)));
   parts.push(fact('reconnects', count(reconnects)));
   const part = machinesPartOf(scenario) === '' ? '' : ` (${machinesPartOf(scenario)})`;

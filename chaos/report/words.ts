@@ -1,7 +1,15 @@
 // The wording of reports: numbers with units, outcomes and violations, and escaped text for HTML and XML. Pure.
 
 import type { Violation } from '../../test/history.ts';
-import type { ChaosReport, MachinesPart, Outcome, PushCounts, ScenarioReport, SnsCounts } from '../types.ts';
+import type {
+  ChaosReport,
+  MachinesPart,
+  Outcome,
+  PushCounts,
+  RemoteCounts,
+  ScenarioReport,
+  SnsCounts,
+} from '../types.ts';
 
 const dangerous: Readonly<Record<string, string>> = {
   '&': '&amp;',
@@ -166,3 +174,6 @@ export function faultLabel(name: string, nodes: readonly number[]): string {
   const hasNodes = nodes.every((node) => new RegExp(`(?<!\\d)${node}(?!\\d)`).test(name));
   return hasNodes ? name : `${name} ${names.join(' ')}`;
 }
+
+export const remoteWords = ({ arrived, repeats, kills }: RemoteCounts): string =>
+  `${count(arrived)} arrived, ${counted(repeats, 'repeat')}, ${counted(kills, 'kill')}`;

@@ -8,6 +8,7 @@ import {
   meetsGoal,
   outcomeWords,
   pushWords,
+  remoteWords,
   snsWords,
   sumsOf,
 } from '../report/words.ts';
@@ -34,9 +35,10 @@ export function resultOf(report: ScenarioReport): string {
     counted(spans.length, 'fault'),
     `longest stall ${duration(longestStallMilliseconds)}${notes.length === 0 ? '' : ` (${notes.join(', ')})`}`,
   ];
+  const remote = report.remote === undefined ? '' : `; second broker: ${remoteWords(report.remote)}`;
   const sns = report.sns === undefined ? '' : `; SNS: ${snsWords(report.sns)}`;
   const pushes = report.pushes === undefined ? '' : `; pushes: ${pushWords(report.pushes)}`;
-  return `${name}: ${outcomeWords[outcome]}: ${parts.join(', ')}${pushes}${sns}`;
+  return `${name}: ${outcomeWords[outcome]}: ${parts.join(', ')}${pushes}${remote}${sns}`;
 }
 
 /** Returns why the scenario did not pass, and the first violations. */

@@ -73,6 +73,7 @@ export async function expectCleanRun(
   expect(scenario.counts!.confirmed).toBeGreaterThan(100);
   if (features.includes('pushes')) expect(scenario.pushes!.dead).toBeGreaterThan(0);
   if (features.includes('shovels')) expect(scenario.shovelled).toBeGreaterThan(100);
+  if (features.includes('remote')) expect(scenario.remote!.kills).toBeGreaterThan(0);
   if (features.includes('sns')) expect(scenario.sns!.address.dead).toBeGreaterThan(0);
   expect(scenario.spans.length).toBeGreaterThan(0);
   expect(scenario.samples.length).toBeGreaterThan(20);

@@ -40,6 +40,7 @@ test.each([
   ['--protocol mqtt --target compose', 'needs --target local'],
   ['--protocol mqtt --features dlx', 'need --protocol amqp'],
   ['--features pushes --target compose', 'pushes need --target local'],
+  ['--features remote --target compose', 'remote needs --target local'],
   ['--features sns --target compose', 'sns needs --target local'],
   ['--features shovels --target compose', 'shovels need --target local'],
   ['--features transactions', 'need --protocol kafka'],

@@ -28,8 +28,8 @@ describe.runIf(process.env.CI || isLong)('at length', () => {
   test('failing-disk', () => expectCleanRun('failing-disk'), scenarioMilliseconds);
 
   test(
-    'pushes and shovels of queues and a stream, and topics of SNS, while leaders and targets die',
-    () => expectCleanRun('kill-leader', { features: ['pushes', 'shovels', 'sns'] }),
+    'pushes and shovels of queues and a stream, bridges to a second broker, and topics of SNS, while leaders and targets die',
+    () => expectCleanRun('kill-leader', { features: ['pushes', 'shovels', 'remote', 'sns'] }),
     scenarioMilliseconds,
   );
 
