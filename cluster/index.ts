@@ -49,7 +49,12 @@ export type { MessageView } from './machine/message-view.ts';
 export { routingKeyOf, viewMessage } from './machine/message-view.ts';
 export { changedKeys } from './machine/metadata/access.ts';
 export type { Difference } from './machine/metadata/arguments.ts';
-export { comparedQueueArguments, exchangeDifference, queueDifference } from './machine/metadata/arguments.ts';
+export {
+  canonicalArguments,
+  comparedQueueArguments,
+  exchangeDifference,
+  queueDifference,
+} from './machine/metadata/arguments.ts';
 export { effectiveArguments, mergeDefinitions, retryKeys } from './machine/metadata/effective.ts';
 export { letterVhostOf } from './machine/metadata/graph.ts';
 export { nodeOfProcess, nodesOf, processName } from './machine/metadata/processes.ts';

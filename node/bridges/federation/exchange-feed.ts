@@ -3,16 +3,25 @@
 //   upstream exchange ── the bindings ──► internal exchange A or B ──► the link's queue
 //
 // AMQP cannot list bindings. So each connection binds the other internal exchange, and then deletes the former one with its outdated bindings.
+// A lock keeps two runners from deleting each other's.
 //
 // State owned: the internal exchange in use, and the bindings that it has.
 
-import type { Arguments } from '../../../cluster/index.ts';
+import { type Arguments, canonicalArguments } from '../../../cluster/index.ts';
 import type { Received } from '../../amqp-wire/client.ts';
 import { encodedHeader } from '../../message/properties.ts';
 import { isList } from '../../message/table.ts';
 import type { PublishRequest } from '../../message/types.ts';
 import type { Connection } from '../remote/connection.ts';
-import { ensureQueue, exchangeDeclaration, findExchange, queueBinding } from '../remote/topology.ts';
+import {
+  deleteQueue,
+  ensureQueue,
+  exchangeDeclaration,
+  findExchange,
+  lock,
+  ownArguments,
+  queueBinding,
+} from '../remote/topology.ts';
 import type { Feed } from '../shovels/feed.ts';
 import { readHeader } from '../shovels/headers.ts';
 import type { BareRun } from '../work.ts';
@@ -28,7 +37,6 @@ interface Bound {
 /** Marks the bindings of a link, which go no further. */
 const markArgument = 'x-bound-from';
 const requestsMax = 256;
-const refreshedMax = 64;
 
 export class ExchangeFeed implements Feed {
   readonly queue: string;
@@ -58,18 +66,20 @@ export class ExchangeFeed implements Feed {
       ...(expires && { 'x-expires': expires }),
       ...(ttl !== undefined && { 'x-message-ttl': ttl }),
     };
-    const [a, b] = [`${this.queue} A`, `${this.queue} B`];
+    const [a, b, lockName] = [`${this.queue} A`, `${this.queue} B`, `${this.queue} lock`];
     const replace = (hasA: boolean) => {
       this.#inner = hasA ? b : a;
       this.#bound = new Map();
       // The exchange ends with the queue, if that expires.
       connection.ask({ ...exchangeDeclaration(this.#inner, 'fanout', true), autoDelete: true });
       this.#bindQueue(connection);
-      this.#bindAll(connection, () => remove(connection, hasA ? a : b, done));
+      this.#bindAll(connection, () => remove(connection, hasA ? a : b, () => deleteQueue(connection, lockName, done)));
     };
     this.#addOrigin = originOf(connection, this.#link);
     this.#ensureExchange(connection, () =>
-      ensureQueue(connection, this.queue, table, () => findExchange(connection, a, replace)),
+      ensureQueue(connection, this.queue, ownArguments(table), () =>
+        lock(connection, lockName, () => findExchange(connection, a, replace)),
+      ),
     );
   }
 
@@ -81,7 +91,7 @@ export class ExchangeFeed implements Feed {
   refresh(connection: Connection): void {
     if (this.#isBinding) return;
     this.#bindQueue(connection);
-    for (const [id, bound] of [...this.#bound].slice(0, refreshedMax))
+    for (const [id, bound] of [...this.#bound].slice(0, requestsMax))
       this.#change(connection, 'exchange.bind', id, bound);
   }
 
@@ -142,7 +152,7 @@ export class ExchangeFeed implements Feed {
     for (const { routingKey, destination, arguments: given } of metadata.bindingsFrom(vhost, local)) {
       if (markArgument in given || (destination.kind === 'exchange' && isOfDownstream(destination.name))) continue;
       const table = usesHeaders ? given : {};
-      wanted.set(`${usesHeaders ? JSON.stringify(table) : '{}'}${routingKey}`, { routingKey, arguments: table });
+      wanted.set(`${routingKey.length} ${routingKey}${canonicalArguments(table)}`, { routingKey, arguments: table });
     }
     return wanted;
   }

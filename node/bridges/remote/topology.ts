@@ -18,6 +18,22 @@ export function ensureQueue(connection: Connection, queue: string, table: Argume
   );
 }
 
+/** Returns the arguments of a bridge's own queue. Only RabbitMQ 4 takes -1 for no limit of deliveries. */
+export const ownArguments = (given: Arguments | null): Arguments => ({
+  'x-queue-type': 'classic',
+  ...(given?.['x-queue-type'] === 'quorum' && { 'x-delivery-limit': 1_000_000 }),
+  ...given,
+});
+
+/** Declares an exclusive queue, which another connection is refused until `deleteQueue`, or the end of this one. */
+export function lock(connection: Connection, queue: string, done: () => void): void {
+  connection.ask({ ...declaration(queue, ownArguments(null)), durable: false, exclusive: true }, done);
+}
+
+export function deleteQueue(connection: Connection, queue: string, done: () => void): void {
+  connection.ask({ kind: 'queue.delete', ticket: 0, queue, ifUnused: false, ifEmpty: false, nowait: false }, done);
+}
+
 export function countReady(connection: Connection, queue: string, done: (messages: number) => void): void {
   connection.ask(declaration(queue, null), ({ messageCount }) => done(messageCount));
 }

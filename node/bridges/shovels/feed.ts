@@ -4,7 +4,7 @@ import type { ParameterRecord } from '../../../cluster/index.ts';
 import type { Received } from '../../amqp-wire/client.ts';
 import type { PublishRequest } from '../../message/types.ts';
 import type { Connection } from '../remote/connection.ts';
-import { ensureQueue, ownName, queueBinding } from '../remote/topology.ts';
+import { ensureQueue, ownArguments, ownName, queueBinding } from '../remote/topology.ts';
 import type { ShovelTerms } from './definition.ts';
 
 export interface Feed {
@@ -44,7 +44,7 @@ export function shovelFeed(
   return {
     queue,
     prepare: (connection, done) =>
-      ensureQueue(connection, queue, { 'x-queue-type': 'classic', ...source.arguments }, () => bind(connection, done)),
+      ensureQueue(connection, queue, ownArguments(source.arguments), () => bind(connection, done)),
     refresh: (connection) => bind(connection),
     unbind: (connection) => connection.ask({ kind: 'queue.unbind', ...bound }),
   };

@@ -130,6 +130,30 @@ describe('a federated exchange', () => {
     expect(await world.bodies('far')).toEqual(['a', 'b']);
   });
 
+  it('keeps a binding whose twin has its arguments in another order', async () => {
+    const world = await start('headers');
+    await world.bind('here', 'far', '', { a: 1, b: 2 });
+    await world.bind('here', 'near', '', { b: 2, a: 1 });
+    await world.run(500);
+    const client = world.client();
+    await client.ask((reply) => client.channel.deleteQueue('near', false, false, reply));
+    await world.run(500);
+    await world.send('there', '', 'a', { headers: { a: 1, b: 2 } });
+    expect(await world.bodies('far')).toEqual(['a']);
+  });
+
+  it('replaces no bindings while another runner does', async () => {
+    const world = await start();
+    const rival = world.client();
+    await rival.declare(`${world.ownQueues()[0]} lock`, { exclusive: true, durable: false });
+    world.net.cut();
+    await world.bind('here', 'far', 'a');
+    await world.run(3_000);
+    expect(world.keys()).toEqual([]);
+    rival.close();
+    await world.until(() => world.keys().length === 1);
+  });
+
   it('binds an upstream exchange that was declared again', async () => {
     const world = await start();
     await world.bind('here', 'far', 'a');
