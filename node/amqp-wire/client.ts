@@ -91,6 +91,8 @@ const noPieces: readonly Buffer[] = [];
 export class ServerReader {
   /** Frames of messages so far. */
   contentFrames = 0;
+  /** Whole messages so far, and heartbeats between messages. */
+  signs = 0;
   readonly #frames: FrameReader;
   readonly #sink: ServerSink;
   readonly #key = Buffer.alloc(512);
@@ -120,6 +122,7 @@ export class ServerReader {
   }
 
   #frame(type: number, channel: number, bytes: Buffer, start: number, end: number): void {
+    if (type === FrameType.heartbeat && this.#head === null) this.signs++;
     if (type === FrameType.heartbeat) return;
     const due =
       channel === 0 || this.#head === null
@@ -135,6 +138,7 @@ export class ServerReader {
     const message = this.#message;
     if (message === null || this.#missing > 0 || this.#frames.isStopped) return;
     this.#head = this.#message = null;
+    this.signs++;
     this.#sink.message(message);
   }
 

@@ -48,6 +48,8 @@ export class Connection {
   /** Why the broker takes no publishes at the moment. */
   alarm: string | null = null;
   clusterName = '';
+  /** The broker has ended the connection, and said why. */
+  wasRefused = false;
   readonly #run: BareRun;
   readonly #events: ConnectionEvents;
   readonly #wire: Wire;
@@ -85,6 +87,11 @@ export class Connection {
     this.#wire.write([protocolHeader]);
     this.#expect('connection.start', (start) => this.#logIn(start));
     this.#tickLater();
+  }
+
+  /** Rises with each sign that no delivery is stuck on its way. */
+  get signs(): number {
+    return this.#reader.signs;
   }
 
   send(method: Method): void {
@@ -198,6 +205,7 @@ export class Connection {
     }
     if (kind === 'channel.close') this.send({ kind: 'connection.close', ...closing });
     this.#flush();
+    this.wasRefused = true;
     const isOfUser = replyCode === ReplyCode.accessRefused || replyCode === ReplyCode.notAllowed;
     const hint = isOfUser ? "check the URI's user, password and vhost, and the permissions there" : again;
     this.fail(`has answered ${replyCode} ${printable(replyText)}`, hint);

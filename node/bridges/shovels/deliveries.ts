@@ -5,12 +5,8 @@
 import type { Connection } from '../remote/connection.ts';
 import type { Intake, Pending } from './ends.ts';
 
-interface Delivery extends Pending {
-  readonly arrivedAt: number;
-}
-
 export class Deliveries implements Intake {
-  readonly pending: Delivery[] = [];
+  readonly pending: Pending[] = [];
   readonly isParked = false;
   readonly leaseholder = 0;
   sent = 0;
@@ -19,10 +15,10 @@ export class Deliveries implements Intake {
   bytes = 0;
   /** Null: the connection of the pending messages has ended. */
   connection: Connection | null = null;
-  readonly #settled: () => void;
+  readonly #settled: (count: number) => void;
 
-  /** `settled`: is called before the broker is told. */
-  constructor(stored: number, settled: () => void) {
+  /** `settled`: is called before the broker is told, with the number of messages that it is told of. */
+  constructor(stored: number, settled: (count: number) => void) {
     this.stored = stored;
     this.#settled = settled;
   }
@@ -36,7 +32,7 @@ export class Deliveries implements Intake {
     return this.pending.at(-1)?.position ?? this.stored;
   }
 
-  add(message: Delivery): void {
+  add(message: Pending): void {
     this.pending.push(message);
     this.bytes += message.bytes;
   }
@@ -46,7 +42,7 @@ export class Deliveries implements Intake {
     const last = this.#remove(0, count).at(-1)!;
     this.sent -= count;
     this.stored = last.position;
-    this.#settled();
+    this.#settled(connection === null ? 0 : count);
     connection?.send({ kind: 'basic.ack', deliveryTag: last.leaseOrdinal, multiple: true });
   }
 

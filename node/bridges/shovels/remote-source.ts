@@ -15,10 +15,11 @@ import { PropertyScan } from '../../message/properties.ts';
 import { budgetLookMilliseconds } from '../budget.ts';
 import type { Connection } from '../remote/connection.ts';
 import { Peer } from '../remote/peer.ts';
-import { countReady } from '../remote/topology.ts';
+import { countReady, deleteQueue } from '../remote/topology.ts';
 import { shownUri } from '../remote/uris.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
+import { Caution } from './caution.ts';
 import { Cursor } from './cursor.ts';
 import type { ShovelTerms } from './definition.ts';
 import { Deliveries } from './deliveries.ts';
@@ -32,6 +33,8 @@ import { Rewriter } from './rewriter.ts';
 const ownShare = 1 / 16;
 const scan = new PropertyScan();
 const noProperties = Buffer.alloc(2);
+
+type Wait = 'demand' | 'memory' | 'refresh' | 'rest';
 
 const crowded: Obstacle = {
   state: 'blocked',
@@ -52,7 +55,11 @@ export class RemoteSource implements Source {
   #connection: Connection | null = null;
   #consumer: 'none' | 'changing' | 'active' = 'none';
   #consumers = 0;
-  #prefetch: number;
+  readonly #caution: Caution;
+  #resting: Obstacle | null = null;
+  /** The consumer's prefetch, and `Connection.signs` before the connection's first consumer. */
+  #prefetch = 0;
+  #signs = 0;
   #isWanted: boolean;
   /** The body that is arriving. Once it is admitted it is read to its end, or sources would wait for each other's memory. */
   #arriving = { bytes: 0, isAdmitted: false };
@@ -61,7 +68,7 @@ export class RemoteSource implements Source {
   #hasSurplus = false;
   /** The position at which the last look found the queue empty. */
   #emptyAt: number | null = null;
-  readonly #timers: Partial<Record<'demand' | 'memory' | 'refresh', Timer>> = {};
+  readonly #timers: Partial<Record<Wait, Timer>> = {};
   #isOver = false;
 
   constructor(run: BareRun, terms: ShovelTerms, feed: Feed, course: Course) {
@@ -82,7 +89,7 @@ export class RemoteSource implements Source {
     this.#terms = terms;
     this.#feed = feed;
     this.#course = course;
-    this.#prefetch = terms.prefetch;
+    this.#caution = new Caution(terms.prefetch);
     this.#isWanted = feed.demand === undefined;
     this.#rewriter = new Rewriter(run, terms);
     this.#peer = new Peer(run, from!, {
@@ -90,12 +97,12 @@ export class RemoteSource implements Source {
       keeps: (bodyBytes) => this.#expect(bodyBytes),
       message: (message) => this.#take(message),
       read: () => this.#budget(),
-      closed: () => this.#lost(),
+      closed: (obstacle) => this.#lost(obstacle),
     });
   }
 
   get obstacle(): Obstacle | null | undefined {
-    return this.#isPaused && this.intake!.pending.length === 0 ? crowded : this.#peer.obstacle;
+    return this.#isPaused && this.intake!.pending.length === 0 ? crowded : (this.#resting ?? this.#peer.obstacle);
   }
 
   prepare(done: () => void): void {
@@ -105,7 +112,8 @@ export class RemoteSource implements Source {
   start(): void {
     this.cursor.read((stored) => {
       if (this.#isOver) return;
-      this.intake = new Deliveries(stored, () => {
+      this.intake = new Deliveries(stored, (count) => {
+        this.#caution.settled(count);
         this.#budget();
         this.#askDemand();
       });
@@ -163,7 +171,7 @@ export class RemoteSource implements Source {
     for (const timer of Object.values(this.#timers)) timer.cancel();
   }
 
-  #later(name: 'demand' | 'memory' | 'refresh', milliseconds: number, task: () => void): void {
+  #later(name: Wait, milliseconds: number, task: () => void): void {
     this.#timers[name]?.cancel();
     if (!this.#isOver) this.#timers[name] = this.#run.after(milliseconds, task);
   }
@@ -201,24 +209,30 @@ export class RemoteSource implements Source {
     });
   }
 
-  /** Begins or cancels the consumer. */
+  /** Begins or cancels the consumer. Only a new one gets another prefetch. */
   #steer(): void {
     const [connection, intake] = [this.#connection, this.intake!];
-    if (connection === null || this.#consumer === 'changing' || this.#isOver) return;
+    if (connection === null || this.#consumer === 'changing' || this.#resting !== null || this.#isOver) return;
     const hasOldMessages = intake.connection !== connection && intake.pending.length > 0;
     if (this.#consumer === 'none' && this.#isWanted && !hasOldMessages && intake.taken < this.cursor.end)
       this.#consume(connection);
-    else if (this.#consumer === 'active' && !this.#isWanted) this.#cancel(connection, () => this.#askDemand());
-    else if (this.#peer.obstacle !== null) {
-      this.#peer.recovered();
-      this.#course.changed();
-    }
+    else if (this.#consumer === 'active' && (!this.#isWanted || this.#prefetch < this.#caution.prefetch))
+      this.#cancel(connection, () => this.#askDemand());
+    else this.#recovered();
+  }
+
+  #recovered(): void {
+    if (this.#peer.obstacle === null) return;
+    this.#peer.recovered();
+    this.#course.changed();
   }
 
   #consume(connection: Connection): void {
     const intake = this.intake!;
     const given = this.#terms.definition['src-consumer-args'] ?? {};
     const table = this.cursor.isOfStream && intake.taken > 0 ? { ...given, [offsetArgument]: intake.taken } : given;
+    this.#prefetch = this.#caution.prefetch;
+    if (intake.connection !== connection) this.#signs = connection.signs;
     const prefetchCount = Math.min(this.#prefetch, this.cursor.end - intake.taken);
     const flags = { noLocal: false, noAck: false, exclusive: false, nowait: false };
     intake.connection = connection;
@@ -229,6 +243,7 @@ export class RemoteSource implements Source {
       { kind: 'basic.consume', ticket: 0, queue: this.#feed.queue, consumerTag: this.#tag, ...flags, arguments: table },
       () => {
         this.#consumer = 'active';
+        this.#recovered();
         this.#steer();
       },
     );
@@ -246,14 +261,26 @@ export class RemoteSource implements Source {
     });
   }
 
-  #lost(): void {
+  #rest(milliseconds: number, { reason }: Obstacle): void {
+    this.#resting = {
+      ...{ state: 'down', reason: `its connections end before their first message: ${reason}` },
+      hint: `each try may count as a failed delivery there, so it waits ${Math.ceil(milliseconds / 1_000)} seconds, or until it is paused and resumed`,
+    };
+    this.#later('rest', milliseconds, () => {
+      this.#resting = null;
+      this.#steer();
+    });
+  }
+
+  #lost(obstacle: Obstacle): void {
     const intake = this.intake!;
-    const { clock, options } = this.#run.node;
-    const waited = clock.now() - (intake.pending[0]?.arrivedAt ?? clock.now());
-    // Brokers end a consumer that reads or acknowledges too slowly. With the same prefetch that would hit the same messages again and again.
-    if (intake.connection !== null && intake.pending.length > 0)
-      this.#prefetch =
-        this.#isPaused || waited > options.remoteMilliseconds ? Math.ceil(this.#prefetch / 2) : this.#terms.prefetch;
+    const { connection } = intake;
+    const hadConsumer =
+      connection !== null &&
+      !(connection.wasRefused && this.#consumer === 'changing' && connection.signs === this.#signs);
+    // A stream counts no deliveries.
+    const rest = hadConsumer && !this.cursor.isOfStream ? this.#caution.lost(connection.signs === this.#signs) : 0;
+    if (rest > 0) this.#rest(rest, obstacle);
     this.#connection = this.#emptyAt = null;
     this.#consumer = 'none';
     this.#hasSurplus = false;
@@ -306,15 +333,7 @@ export class RemoteSource implements Source {
     const fault = isValid ? this.#faultOf(message, publish.properties) : faulty('has malformed properties', '');
     // The publish refers to the whole message as it has come.
     const bytes = Math.max(bytesOf(publish), payload.length);
-    intake.add({
-      publish,
-      leaseOrdinal: tag,
-      position,
-      bytes,
-      isHollow: false,
-      fault,
-      arrivedAt: this.#run.node.clock.now(),
-    });
+    intake.add({ publish, leaseOrdinal: tag, position, bytes, isHollow: false, fault });
     this.#course.wake();
   }
 
@@ -331,11 +350,7 @@ export class RemoteSource implements Source {
     const { node, parameter } = this.#run;
     const { queue } = this.#feed;
     const remove = (ready: number) => {
-      if (ready + this.intake!.pending.length === 0 && !this.#hasSurplus)
-        return connection.ask(
-          { kind: 'queue.delete', ticket: 0, queue, ifUnused: false, ifEmpty: false, nowait: false },
-          done,
-        );
+      if (ready + this.intake!.pending.length === 0 && !this.#hasSurplus) return deleteQueue(connection, queue, done);
       const details = { vhost: parameter.vhost, queue, uri: connection.address.shown };
       node.log.warn(details, 'a deleted bridge has left a queue with messages at another broker');
       done();

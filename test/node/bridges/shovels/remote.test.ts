@@ -243,3 +243,40 @@ it('takes fewer messages from a broker that ends slow consumers', async () => {
   await world.run(10_000);
   expect(unique([...bodies, ...client.bodies])).toHaveLength(16);
 });
+
+it.each([
+  ['within their first message', 30_000],
+  ['after a few messages', 1_000],
+])('uses up no delivery limit if its connections end %s', async (_, size) => {
+  const world = await startRemote({ 'x-queue-type': 'quorum', 'x-delivery-limit': 12 });
+  const sound = world.dial!;
+  world.dial = (place, events) => {
+    let left = 8_000;
+    const data = (chunk: Buffer) => {
+      events.data(chunk.subarray(0, Math.max(0, left)));
+      if (left > 0 && (left -= chunk.length) <= 0) world.memory.clock.after(30, () => world.net.cut());
+    };
+    return world.net.dial(place, { ...events, data });
+  };
+  await world.publish(numbers(150).map((number) => number.padEnd(size)));
+  await world.shovel({ ...directions.from, 'reconnect-delay': 1 });
+  await world.run(30_000);
+  if (size > 8_000) expect(world.status()!.reason).toContain('end before their first message');
+  world.dial = sound;
+  world.net.cut();
+  await world.until(() => world.depth === 0);
+  expect(unique(await world.bodies('far')).map((body) => body.trim())).toEqual(numbers(150));
+});
+
+it('does not wait longer and longer for a source that is missing or idle', async () => {
+  const world = await startRemote();
+  await world.shovel({ ...directions.from, 'src-queue': 'late', 'src-predeclared': true, 'reconnect-delay': 1 });
+  await world.run(20_000);
+  await world.client().declare('late');
+  for (let round = 0; round < 7; round++) {
+    await world.run(13_000);
+    world.net.cut();
+  }
+  await world.publish(['a'], {}, 'late');
+  expect(await world.bodies('far')).toEqual(['a']);
+});
