@@ -218,8 +218,4 @@ export const seeds: Readonly<Record<string, number>> = {
   'confirm-covers-earlier-publishes': 37,
   'shovel-awaits-a-lost-confirm': 37,
   'upstream-is-acknowledged-before-the-forward': 37,
-  'old-tag-is-acknowledged-on-a-new-connection': 37,
-  'remote-stream-resumes-too-far': 37,
-  'ended-connection-keeps-its-wire': 37,
-  'link-unbinds-before-it-binds': 37,
 };
