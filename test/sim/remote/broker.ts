@@ -28,6 +28,8 @@ interface Binding {
 export class RemoteBroker {
   readonly queues = new Map<string, Queue>();
   readonly exchanges = new Set<string>();
+  /** The connections of exclusive queues. */
+  readonly owners = new Map<string, { deliver(): void }>();
   readonly channels = new Set<{ deliver(): void }>();
   readonly clock: Clock;
   readonly random: Random;
@@ -54,8 +56,17 @@ export class RemoteBroker {
     if (!this.queues.has(name)) this.queues.set(name, { isStream, messages: [] });
   }
 
+  /** Returns false if the queue is exclusive to another open connection. */
+  claim(name: string, channel: { deliver(): void }): boolean {
+    const owner = this.owners.get(name) ?? channel;
+    if (owner !== channel && this.channels.has(owner)) return false;
+    this.owners.set(name, channel);
+    return true;
+  }
+
   delete(name: string): void {
     this.queues.delete(name);
+    this.owners.delete(name);
     this.exchanges.delete(name);
     this.#bindings = this.#bindings.filter(({ source, destination }) => source !== name && destination !== name);
   }

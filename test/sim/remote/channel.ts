@@ -118,7 +118,8 @@ export class RemoteChannel {
     const broker = this.#broker;
     switch (method.kind) {
       case 'queue.declare': {
-        const { queue, passive } = method;
+        const { queue, passive, exclusive } = method;
+        if (exclusive && !broker.claim(queue, this)) return this.#refuse(405);
         if (!passive) broker.declare(queue);
         const messageCount = broker.queues.get(queue)?.messages.length ?? 0;
         return this.#answer(broker.queues.has(queue), {
@@ -163,9 +164,13 @@ export class RemoteChannel {
   }
 
   #answer(isFound: boolean, answer: Method): void {
-    if (isFound) return this.send(answer);
+    if (isFound) this.send(answer);
+    else this.#refuse(404);
+  }
+
+  #refuse(replyCode: number): void {
     this.close();
-    this.send({ kind: 'channel.close', ...closing, replyCode: 404 });
+    this.send({ kind: 'channel.close', ...closing, replyCode });
   }
 
   #consume({ queue: name, consumerTag, arguments: table }: MethodArguments<'basic.consume'>): void {
