@@ -82,9 +82,10 @@ export class RabbitCluster {
     this.#children.push(spawn(this.#server, { env, stdio: ['ignore', output, output], detached: true }));
     closeSync(output);
     const headers = { authorization: `Basic ${btoa('guest:guest')}` };
+    const isOk = async (route: string) => (await fetch(`${http}/api/${route}`, { headers }).catch(() => null))?.ok;
     for (const began = performance.now(); performance.now() - began < startMillisecondsMax; await sleep(100)) {
-      const answer = await fetch(`${http}/api/health/checks/protocol-listener/amqp`, { headers }).catch(() => null);
-      if (answer?.ok) return;
+      // The overview can still fail when the health check has passed.
+      if ((await isOk('health/checks/protocol-listener/amqp')) && (await isOk('overview'))) return;
     }
     throw new Error(`RabbitMQ did not start in time\n${readFileSync(path, 'utf8')}`);
   }
