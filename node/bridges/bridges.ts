@@ -46,7 +46,8 @@ export class Bridges {
   /** By the uid of the queue that is read. */
   #onward = new Map<number, Onward[]>();
   #reviewedIndex = -1;
-  #ledGroups = '';
+  /** Null: the definitions have changed since the runners followed them. */
+  #ledGroups: string | null = null;
   #timer: Timer | null = null;
 
   constructor(node: BridgeNode) {
@@ -57,10 +58,7 @@ export class Bridges {
       [...this.#runners.values()].flatMap(({ id, isWorking }) => (isWorking ? id : [])),
     );
     const budget = new Budget(node.options, node.clock);
-    const isInUse = (name: string) =>
-      [...this.#defined.values()].some((all) =>
-        all.some(({ plan }) => plan === 'unreadable' || plan.remoteQueue === name),
-      );
+    const isInUse = (name: string) => this.#isInUse(name);
     this.#shared = { budget, handOvers, isInUse, onwardFrom: (uid) => this.#onward.get(uid) ?? [] };
   }
 
@@ -93,11 +91,10 @@ export class Bridges {
   #review(): void {
     const { cluster, bulkhead } = this.#node;
     try {
-      const isChanged = cluster.metadata.appliedIndex !== this.#reviewedIndex;
-      if (isChanged) this.#readDefinitions();
+      this.#readDefinitions();
       this.#leftovers.review();
       const led = [...this.#defined.keys()].filter((group) => cluster.ledTerm(group) > 0);
-      if (!isChanged && led.join() === this.#ledGroups) return;
+      if (led.join() === this.#ledGroups) return;
       this.#ledGroups = led.join();
       this.#run(led.flatMap((group) => this.#defined.get(group)!));
     } catch (error) {
@@ -105,9 +102,18 @@ export class Bridges {
     }
   }
 
+  #isInUse(remoteQueue: string): boolean {
+    // A session ends with its virtual host, before the next review.
+    this.#readDefinitions();
+    const mayHaveIt = ({ plan }: Defined) => plan === 'unreadable' || plan.remoteQueue === remoteQueue;
+    return this.#links.hasMore || [...this.#defined.values()].some((all) => all.some(mayHaveIt));
+  }
+
   #readDefinitions(): void {
     const { metadata } = this.#node.cluster;
+    if (this.#reviewedIndex === metadata.appliedIndex) return;
     this.#reviewedIndex = metadata.appliedIndex;
+    this.#ledGroups = null;
     this.#defined = new Map();
     this.#onward = new Map();
     const owned = new Set<unknown>();

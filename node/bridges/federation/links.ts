@@ -26,23 +26,38 @@ export interface Link {
 
 type Member = Omit<SetMember, 'upstream'> & { readonly upstream: ParameterRecord };
 
-/** Returns the links that the cluster runs: those of exchanges first, and then of the oldest queues. `hasMore`: the policies ask for further ones. */
+/** A queue or exchange whose policy names upstreams. */
+type Federated = Pick<Link, 'vhost' | 'type' | 'local'> & { readonly definition: JsonObject };
+
+/**
+ * Returns the links that the cluster runs. `hasMore`: the policies ask for further ones. Then the queues and the exchanges of each virtual host get equal
+ * shares, the oldest first, so that no tenant takes the place of the others.
+ */
 export function linksIn(
   metadata: MetadataView,
   linksMax: number,
 ): { readonly links: readonly Link[]; readonly hasMore: boolean } {
-  const links = new Map<string, Link>();
-  for (const link of allLinks(metadata)) {
-    const key = JSON.stringify([link.vhost, link.name]);
-    if (links.size === linksMax && !links.has(key)) return { links: [...links.values()], hasMore: true };
-    links.set(key, link);
+  const groups = new Map<string, Federated[]>();
+  for (const one of federatedIn(metadata)) {
+    const key = `${one.type} ${one.vhost}`;
+    if (!groups.has(key)) groups.set(key, []);
+    groups.get(key)!.push(one);
   }
-  return { links: [...links.values()], hasMore: false };
+  const links: Link[] = [];
+  const turns = Array.from(groups.values(), (group) => linksOf(metadata, group));
+  for (const turn of turns) {
+    const next = turn.next();
+    if (next.done) continue;
+    if (links.length === linksMax) return { links, hasMore: true };
+    links.push(next.value);
+    turns.push(turn);
+  }
+  return { links, hasMore: false };
 }
 
 export const isFederating = (definition: object): boolean => federationSettings.some((name) => name in definition);
 
-function* allLinks(metadata: MetadataView): Generator<Link> {
+function* federatedIn(metadata: MetadataView): Generator<Federated> {
   const { policies, parameters } = metadata;
   const vhosts = new Set(
     Array.from(parameters.parameters())
@@ -50,24 +65,32 @@ function* allLinks(metadata: MetadataView): Generator<Link> {
       .map(({ vhost }) => vhost),
   );
   if (vhosts.size === 0) return;
-  const known = new Map<string, readonly Member[]>();
-  const linksOf = (vhost: string, type: Link['type'], local: string, definition: JsonObject): Link[] => {
-    if (!isFederating(definition)) return [];
-    const key = JSON.stringify([vhost, ...federationSettings.map((name) => definition[name])]);
-    if (!known.has(key)) known.set(key, membersOf(metadata, vhost, definition));
-    return known.get(key)!.map(({ upstream, [type]: other }) => {
-      const remote = `${other || fieldsOf(upstream)![type] || local}`;
-      const name = `${type} ${JSON.stringify(local)} from ${JSON.stringify(upstream.name)}${other ? ` as ${JSON.stringify(other)}` : ''}`;
-      return { vhost, name, type, local, remote, upstream };
-    });
-  };
-  for (const { vhost, name, internal } of metadata.exchanges())
-    if (vhosts.has(vhost) && name !== '' && !internal)
-      yield* linksOf(vhost, 'exchange', name, policies.appliedToExchange(vhost, name).definition);
+  for (const { vhost, name, internal } of metadata.exchanges()) {
+    if (!vhosts.has(vhost) || name === '' || internal) continue;
+    const { definition } = policies.appliedToExchange(vhost, name);
+    if (isFederating(definition)) yield { vhost, type: 'exchange', local: name, definition };
+  }
   for (const queue of metadata.queues()) {
-    const definition = vhosts.has(queue.vhost) ? policies.appliedToQueue(queue.uid).definition : null;
-    if (definition !== null && isFederating(definition) && mayFederate(metadata, queue))
-      yield* linksOf(queue.vhost, 'queue', queue.name, definition);
+    if (!vhosts.has(queue.vhost)) continue;
+    const { definition } = policies.appliedToQueue(queue.uid);
+    if (isFederating(definition) && mayFederate(metadata, queue))
+      yield { vhost: queue.vhost, type: 'queue', local: queue.name, definition };
+  }
+}
+
+/** `group`: of one virtual host and type. */
+function* linksOf(metadata: MetadataView, group: readonly Federated[]): Generator<Link> {
+  const known = new Map<string, ReadonlyMap<string, Member>>();
+  for (const { vhost, type, local, definition } of group) {
+    const key = JSON.stringify(federationSettings.map((name) => definition[name]));
+    const nameOf = ({ upstream, [type]: other }: Member) =>
+      `${JSON.stringify(upstream.name)}${other ? ` as ${JSON.stringify(other)}` : ''}`;
+    if (!known.has(key))
+      known.set(key, new Map(membersOf(metadata, vhost, definition).map((one) => [nameOf(one), one])));
+    for (const [origin, { upstream, [type]: other }] of known.get(key)!) {
+      const remote = `${other || fieldsOf(upstream)![type] || local}`;
+      yield { vhost, name: `${type} ${JSON.stringify(local)} from ${origin}`, type, local, remote, upstream };
+    }
   }
 }
 

@@ -20,6 +20,8 @@ interface Planned {
 }
 
 export class LinkPlans {
+  /** The last review has left out links beyond the limit. */
+  hasMore = false;
   readonly #node: BridgeNode;
   /** By upstream, and then by name. */
   #known = new Map<ParameterRecord, Map<string, Planned>>();
@@ -32,7 +34,9 @@ export class LinkPlans {
     const { cluster, options } = this.#node;
     const earlier = this.#known;
     this.#known = new Map();
-    return linksIn(cluster.metadata, options.linksMax).links.map((link) => {
+    const { links, hasMore } = linksIn(cluster.metadata, options.linksMax);
+    this.hasMore = hasMore;
+    return links.map((link) => {
       const { upstream, name } = link;
       const planned = earlier.get(upstream)?.get(name) ?? planLink(this.#node, link);
       this.#known.set(upstream, (this.#known.get(upstream) ?? new Map()).set(name, planned));

@@ -12,8 +12,8 @@ export interface Lack {
   readonly hint: string;
 }
 
-/** Returns the first virtual host or permission that is missing, or null. */
-export function findLack(metadata: MetadataView, terms: ShovelTerms, principal: Principal): Lack | null {
+/** Returns the first virtual host or permission that is missing, or null. `vhost`: that of the definition. */
+export function findLack(metadata: MetadataView, terms: ShovelTerms, principal: Principal, vhost: string): Lack | null {
   const { source, binding, onward, target, properties } = terms;
   const rightsIn = (vhost: string) => new Rights(() => metadata.access, principal, vhost);
   const [from, to] = [rightsIn(source.vhost), rightsIn(onward.vhost)];
@@ -62,6 +62,7 @@ export function findLack(metadata: MetadataView, terms: ShovelTerms, principal: 
       tagHint,
     );
   const [takesHere, givesHere] = [terms.from === null, terms.to === null];
+  if (!takesHere && !givesHere) return enter(rightsIn(vhost), 'user', vhost);
   return (
     (takesHere ? enter(from, 'src-uri', source.vhost) : null) ??
     (givesHere ? enter(to, 'dest-uri', onward.vhost) : null) ??

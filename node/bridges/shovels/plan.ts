@@ -31,7 +31,8 @@ export function planShovel(
     ...(source.arguments !== null && { withoutQueue: (run) => declareSource(run, terms) }),
     ownQueue: definition['own-queue'],
     lack: (metadata, principal) =>
-      findLack(metadata, terms, principal) ?? missingExchange(metadata, source.vhost, binding?.source),
+      findLack(metadata, terms, principal, parameter.vhost!) ??
+      missingExchange(metadata, source.vhost, binding?.source),
     collects: (metadata) => binding === null || metadata.isBound(binding),
     create: (run) =>
       isPaused
@@ -56,6 +57,6 @@ export function planPull(
   return {
     ...{ parameter, vhost, queue: queue?.name ?? '', target: '', user, userUid, isPaused, mayOverlap: true, create },
     ...(queue?.arguments !== null && { withoutQueue: queue === null ? create : declare }),
-    lack: (metadata, principal) => findLack(metadata, terms, principal),
+    lack: (metadata, principal) => findLack(metadata, terms, principal, parameter.vhost!),
   };
 }

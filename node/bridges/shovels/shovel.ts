@@ -38,13 +38,7 @@ export class Shovel implements Work, Course {
   }
 
   review(): void {
-    if (this.#state !== 'running') return;
-    const { node, principal, fail } = this.#run;
-    const { metadata } = node.cluster;
-    // No operation would notice the loss of the right to read the exchange, or to set a user id.
-    const lack = metadata.access.version === this.#accessVersion ? null : findLack(metadata, this.#terms, principal);
-    this.#accessVersion = metadata.access.version;
-    if (lack !== null) return fail(new BrokerError('access-refused', lack.reason));
+    if (!this.#mayGoOn()) return;
     this.#source.review();
     this.#outlet.review();
     this.tell();
@@ -75,7 +69,7 @@ export class Shovel implements Work, Course {
   }
 
   changed(): void {
-    if (this.#state !== 'running') return;
+    if (!this.#mayGoOn()) return;
     this.#watch ??= this.#run.after(this.#run.node.options.patienceMilliseconds, () => this.#look());
     this.tell();
     if (this.#isIdle && this.#source.intake!.position >= this.#source.cursor.end) this.finish();
@@ -101,6 +95,18 @@ export class Shovel implements Work, Course {
       else if (result.code === ResultCode.ok)
         node.log.info({ vhost, shovel: name }, 'a shovel has finished, and is deleted');
     });
+  }
+
+  /** Fails the work if a right is gone. No operation would notice the loss of the right to read the exchange, or to set a user id. */
+  #mayGoOn(): boolean {
+    if (this.#state !== 'running') return false;
+    const { node, parameter, principal, fail } = this.#run;
+    const { metadata } = node.cluster;
+    if (metadata.access.version === this.#accessVersion) return true;
+    this.#accessVersion = metadata.access.version;
+    const lack = findLack(metadata, this.#terms, principal, parameter.vhost!);
+    if (lack !== null) fail(new BrokerError('access-refused', lack.reason));
+    return lack === null;
   }
 
   get #isIdle(): boolean {

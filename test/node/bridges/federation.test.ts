@@ -197,3 +197,15 @@ it('finds upstreams by sets and patterns, up to a limit', async () => {
   ]);
   expect([hasMore, linksIn(world.cluster.metadata, 3).hasMore, world.net.dialed]).toEqual([false, true, []]);
 });
+
+it('the limit of links takes neither the share of queues, nor the messages of an exchange', async () => {
+  const world = await startRemote({}, {}, { linksMax: 2 });
+  for (const name of ['older', 'here']) await world.exchange(name);
+  await world.bind('here', 'near', '#');
+  await world.upstream({ exchange: 'there', queue: 'q' });
+  for (const name of ['far', 'here', 'older']) await world.policy(name);
+  expect(linksIn(world.cluster.metadata, 2).links.map(({ local }) => local)).toEqual(['older', 'far']);
+  await world.send('there', 'key', 'a');
+  await world.change({ kind: 'clearPolicy', vhost: '/', name: 'older', isOperator: false });
+  expect(await world.bodies('near')).toEqual(['a']);
+});

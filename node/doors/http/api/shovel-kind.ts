@@ -72,10 +72,10 @@ export const shovelKind = (
     const status = await admin.streamStatus(stream);
     return status === undefined ? definition : { ...definition, 'stream-next': status.stable ?? status.next };
   },
-  misfit(_, definition, user) {
+  misfit(vhost, definition, user) {
     const terms = shovelTerms(definition);
     // Permissions come first, because the other answers tell what a virtual host has.
-    const lack = findLack(admin.metadata, terms, user);
+    const lack = findLack(admin.metadata, terms, user, vhost);
     return lack === null ? endsMisfit(admin.metadata, terms) : `${lack.field}: ${lack.reason}; ${lack.hint}`;
   },
   refusal: (vhost, { 'src-uri': from, 'dest-uri': to }) =>

@@ -280,3 +280,23 @@ it('does not wait longer and longer for a source that is missing or idle', async
   await world.publish(['a'], {}, 'late');
   expect(await world.bodies('far')).toEqual(['a']);
 });
+
+it('a shovel between other brokers stops when its user has lost its virtual host', async () => {
+  const world = await startRemote();
+  await world.shovel(directions.between);
+  await world.run(500);
+  await world.change({ kind: 'clearPermission', user: 'ann', vhost: '/' });
+  await world.run(200);
+  await world.publish(['a']);
+  expect(await world.bodies('far')).toEqual([]);
+});
+
+it('passes on no user id after the loss of its tag, even before the next review', async () => {
+  const world = await startRemote({}, {}, { reviewMilliseconds: 5_000 });
+  await world.change({ kind: 'setUser', name: 'ann', tags: ['impersonator'] });
+  await world.shovel({ ...directions.from, 'trust-user-id': true });
+  await world.until(() => world.status()?.state === 'running');
+  await world.change({ kind: 'setUser', name: 'ann', tags: [] });
+  await world.publish(['a'], { userId: 'guest' });
+  expect(await world.bodies('far')).toEqual([]);
+});
