@@ -3,6 +3,7 @@
 import {
   isStream,
   type JsonObject,
+  Memo,
   type MetadataView,
   matches,
   type ParameterRecord,
@@ -26,6 +27,10 @@ export interface Link {
 
 type Member = Omit<SetMember, 'upstream'> & { readonly upstream: ParameterRecord };
 
+/** Different sets and patterns for the queues, or the exchanges, of one virtual host. Each review goes through them all. */
+export const searchesMax = 32;
+const matched = new WeakMap<ParameterRecord, Memo<string, boolean>>();
+
 /** A queue or exchange whose policy names upstreams. */
 type Federated = Pick<Link, 'vhost' | 'type' | 'local'> & { readonly definition: JsonObject };
 
@@ -45,14 +50,16 @@ export function linksIn(
   }
   const links: Link[] = [];
   const turns = Array.from(groups.values(), (group) => linksOf(metadata, group));
+  let hasMore = false;
   for (const turn of turns) {
     const next = turn.next();
+    if (next.done) hasMore ||= next.value;
     if (next.done) continue;
     if (links.length === linksMax) return { links, hasMore: true };
     links.push(next.value);
     turns.push(turn);
   }
-  return { links, hasMore: false };
+  return { links, hasMore };
 }
 
 export const isFederating = (definition: object): boolean => federationSettings.some((name) => name in definition);
@@ -78,20 +85,29 @@ function* federatedIn(metadata: MetadataView): Generator<Federated> {
   }
 }
 
-/** `group`: of one virtual host and type. */
-function* linksOf(metadata: MetadataView, group: readonly Federated[]): Generator<Link> {
-  const known = new Map<string, ReadonlyMap<string, Member>>();
+/** `group`: of one virtual host and type. Returns whether a policy was left out. */
+function* linksOf(metadata: MetadataView, group: readonly Federated[]): Generator<Link, boolean> {
+  const known = new Map<string, readonly Member[]>();
+  let searches = 0;
   for (const { vhost, type, local, definition } of group) {
     const key = JSON.stringify(federationSettings.map((name) => definition[name]));
-    const nameOf = ({ upstream, [type]: other }: Member) =>
-      `${JSON.stringify(upstream.name)}${other ? ` as ${JSON.stringify(other)}` : ''}`;
-    if (!known.has(key))
-      known.set(key, new Map(membersOf(metadata, vhost, definition).map((one) => [nameOf(one), one])));
-    for (const [origin, { upstream, [type]: other }] of known.get(key)!) {
-      const remote = `${other || fieldsOf(upstream)![type] || local}`;
-      yield { vhost, name: `${type} ${JSON.stringify(local)} from ${origin}`, type, local, remote, upstream };
+    if (!known.has(key)) {
+      const isLeftOut = !(upstreamComponent in definition) && ++searches > searchesMax;
+      const members = isLeftOut ? [] : membersOf(metadata, vhost, definition);
+      known.set(key, [
+        ...new Map(members.map((one) => [JSON.stringify([one.upstream.name, one[type]]), one])).values(),
+      ]);
+    }
+    const names = new Set<string>();
+    for (const { upstream, [type]: other } of known.get(key)!) {
+      const usual = `${fieldsOf(upstream)![type] || local}`;
+      const remote = other || usual;
+      const name = `${type} ${JSON.stringify(local)} from ${JSON.stringify(upstream.name)}${remote === usual ? '' : ` as ${JSON.stringify(remote)}`}`;
+      if (!names.has(name)) yield { vhost, name, type, local, remote, upstream };
+      names.add(name);
     }
   }
+  return searches > searchesMax;
 }
 
 /** The queues that other brokers' bridges keep here belong to those alone. */
@@ -113,7 +129,7 @@ export function membersOf({ parameters }: MetadataView, vhost: string, definitio
   const [one, set, pattern] = federationSettings.map((name) => definition[name]);
   if (set === 'all' || typeof pattern === 'string')
     return [...parameters.parameters(vhost)]
-      .filter((parameter) => isUpstream(parameter) && (set === 'all' || matches(`${pattern}`, parameter.name)))
+      .filter((parameter) => isUpstream(parameter) && (set === 'all' || fits(parameter, `${pattern}`)))
       .map((upstream) => ({ upstream }));
   const listed =
     typeof set === 'string' ? parameters.parameter(vhost, upstreamSetComponent, set)?.value : [{ upstream: one }];
@@ -124,4 +140,9 @@ export function membersOf({ parameters }: MetadataView, vhost: string, definitio
     const upstream = isValid ? parameters.parameter(vhost, upstreamComponent, member.upstream) : undefined;
     return isUpstream(upstream) ? [{ ...member, upstream }] : [];
   });
+}
+
+function fits(upstream: ParameterRecord, pattern: string): boolean {
+  if (!matched.has(upstream)) matched.set(upstream, new Memo(4 * searchesMax));
+  return matched.get(upstream)!.get(pattern, () => matches(pattern, upstream.name));
 }

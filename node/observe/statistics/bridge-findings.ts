@@ -11,6 +11,7 @@ import {
   streamBounds,
 } from '../../../cluster/index.ts';
 import { linkComponent } from '../../bridges/federation/definition.ts';
+import { searchesMax } from '../../bridges/federation/links.ts';
 import { pushComponent } from '../../bridges/pushes/definition.ts';
 import { shovelComponent } from '../../bridges/shovels/definition.ts';
 import type { BridgeStatus } from '../../bridges/status.ts';
@@ -151,7 +152,7 @@ export const findingOfLinks = (clusterName: string, linksMax: number): Condition
   kind: 'federation-links-too-many',
   object: { kind: 'cluster', name: clusterName },
   text: `Policies ask for more than ${count(linksMax, 'link')} of federation, and the further ones do not run`,
-  cause: 'each queue or exchange has a link to each of its upstreams; the newest queues come last',
+  cause: `each queue or exchange has a link to each of its upstreams, or a vhost uses more than ${searchesMax} sets and patterns of upstreams`,
   hint: 'narrow the patterns of the policies, or raise bridges.links.max on every node',
 });
 

@@ -132,14 +132,24 @@ describe('a federated exchange', () => {
 
   it('keeps a binding whose twin has its arguments in another order', async () => {
     const world = await start('headers');
-    await world.bind('here', 'far', '', { a: 1, b: 2 });
-    await world.bind('here', 'near', '', { b: 2, a: 1 });
+    await world.bind('here', 'far', '', { a: '1', b: '2' });
+    await world.bind('here', 'near', '', { b: '2', a: '1' });
     await world.run(500);
     const client = world.client();
     await client.ask((reply) => client.channel.deleteQueue('near', false, false, reply));
     await world.run(500);
-    await world.send('there', '', 'a', { headers: { a: 1, b: 2 } });
+    await world.send('there', '', 'a', { headers: { a: '1', b: '2' } });
     expect(await world.bodies('far')).toEqual(['a']);
+  });
+
+  it.each(['all', 'any'])('leaves the numbers of a binding for %s headers to its own cluster', async (match) => {
+    const world = await start('headers');
+    await world.bind('here', 'far', '', { 'x-match': match, size: 2, kind: 'a' });
+    await world.run(500);
+    for (const size of [1, 2])
+      await world.send('there', '', `${size}`, { headers: { size, kind: match === 'all' ? 'a' : 'b' } });
+    expect(await world.bodies('far')).toEqual(['2']);
+    expect([...world.cluster.metadata.bindingsFrom('/', 'there')][0]!.arguments).not.toHaveProperty('size');
   });
 
   it('replaces no bindings while another runner does', async () => {
@@ -208,4 +218,18 @@ it('the limit of links takes neither the share of queues, nor the messages of an
   await world.send('there', 'key', 'a');
   await world.change({ kind: 'clearPolicy', vhost: '/', name: 'older', isOperator: false });
   expect(await world.bodies('near')).toEqual(['a']);
+});
+
+it('a source that a set names in two ways has one link, and sets and patterns are bounded', async () => {
+  const world = await startRemote();
+  await world.upstream({ paused: true });
+  const value = [{ upstream: 'up' }, { upstream: 'up', queue: 'q' }];
+  await world.change({ kind: 'setParameter', vhost: '/', component: 'federation-upstream-set', name: 'twice', value });
+  await world.policy('q', { 'federation-upstream-set': 'twice' });
+  expect(linksIn(world.cluster.metadata, 99)).toMatchObject({ links: { length: 1 }, hasMore: false });
+  for (const name of numbers(32)) {
+    await world.client().declare(name);
+    await world.policy(name, { 'federation-upstream-pattern': `up|${name}` });
+  }
+  expect(linksIn(world.cluster.metadata, 99)).toMatchObject({ links: { length: 32 }, hasMore: true });
 });
