@@ -25,6 +25,8 @@ export interface BridgeKind<Definition extends BridgeDefinition = BridgeDefiniti
   userIn(value: Description): unknown;
   /** Checks the fields, and throws for the first fault. `kept`: the definition whose secrets the author may keep, or why there is none. */
   read(value: Description, what: string, kept: Definition | string): Definition;
+  /** Returns a changed field that a queue at another broker has from the earlier definition, or undefined. */
+  fixedField?(bridge: BridgeName, earlier: Definition, definition: Definition): string | undefined;
   /** Adds what only a stored definition has. */
   complete?(name: string, definition: Definition, earlier: Definition | null): Definition;
   /** Adds to a complete definition what has to be asked for. */

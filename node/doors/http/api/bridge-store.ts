@@ -59,7 +59,7 @@ export class BridgeStore {
     this.#kinds = {
       [pushComponent]: pushKind(admin, rules.refusal),
       [shovelComponent]: shovelKind(admin, argumentsBytesMax, rules.wireRefusal),
-      [upstreamComponent]: upstreamKind(admin, rules.wireRefusal),
+      [upstreamComponent]: upstreamKind(admin, rules.wireRefusal, () => this.links().links),
     };
   }
 
@@ -177,7 +177,12 @@ export class BridgeStore {
     const isForeign = stored !== null && !isAdministrator && stored.userUid !== author.uid;
     const none = 'the cluster does not have it (an export has secrets only with --secrets or ?secrets=true)';
     const kept = isForeign ? `the ${component} is another user's` : (stored?.definition ?? none);
-    return kind.read({ ...given, user }, what, kept);
+    const definition = kind.read({ ...given, user }, what, kept);
+    const fixed = stored === null ? undefined : kind.fixedField?.(bridge, stored.definition, definition);
+    if (fixed === undefined) return definition;
+    throw badRequest(
+      `${what}.${fixed} cannot change, because its queue at the other broker keeps its arguments: add a ${component} of another name, and then delete this one`,
+    );
   }
 
   /** Throws if the cluster may not have so many bridges. */

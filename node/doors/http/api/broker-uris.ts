@@ -18,6 +18,9 @@ export const localUri = (uri: unknown) => (isBounded(uri) ? readLocalUri(uri) : 
 /** A word that a deployment replaces. It has none of the signs that stand around a password. */
 const isPlaceholder = (uri: string): boolean => /^[\w$%{}()<>. -]+$/.test(uri);
 
+/** Whether a node may have connected to one of these. */
+export const isReal = (uris: Uris): boolean => [uris].flat().some((uri) => typeof readAddress(uri) !== 'string');
+
 /** For a valid URI. The names in a query can be percent-encoded too. */
 export const withQueryPassword = (uri: string, password: string): string =>
   uri.replace(/(?<=\?).*/s, (query) =>

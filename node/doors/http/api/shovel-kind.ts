@@ -20,7 +20,7 @@ import { checkCount, checkInteger } from '../../../broker/topology/argument-valu
 import { invalidArgument, tooLarge } from '../../../broker/topology/arguments.ts';
 import { argumentsAsJson, badRequest, Unsupported } from '../../http-kit/values.ts';
 import type { BridgeKind } from './bridge-kind.ts';
-import { hidePasswords, hostsOf, urisRefusal, type WireRefusal } from './broker-uris.ts';
+import { hidePasswords, hostsOf, isReal, urisRefusal, type WireRefusal } from './broker-uris.ts';
 import { partitionsMisfit } from './push-kind.ts';
 import { hidden } from './push-secrets.ts';
 import { argumentFields, readShovelFields, shovelUserIn } from './shovel-fields.ts';
@@ -58,6 +58,17 @@ export const shovelKind = (
       if (error !== null) throw badRequest(`${what}.${field}: ${error.detail}`);
     }
     return { ...definition, serial: '' };
+  },
+  fixedField(_, earlier, definition) {
+    const [before, now] = [shovelTerms(earlier), shovelTerms(definition)];
+    const keepsQueue =
+      isReal(earlier['src-uri']) &&
+      now.from !== null &&
+      now.binding !== null &&
+      isDeepStrictEqual(before.binding, now.binding);
+    return keepsQueue && !isDeepStrictEqual(before.source.arguments, now.source.arguments)
+      ? 'src-queue-args'
+      : undefined;
   },
   complete(name, definition, earlier) {
     const stored = storedShovel(name, definition, earlier, { bytes: randomBytes }, admin.metadata);

@@ -6,6 +6,7 @@ import {
   type UpstreamDefinition,
   upstreamSetComponent,
 } from '../../../bridges/federation/definition.ts';
+import type { Link } from '../../../bridges/federation/links.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import { Rights } from '../../../broker/rights.ts';
 import * as f from '../../http-kit/fields.ts';
@@ -15,6 +16,7 @@ import type { BridgeKind } from './bridge-kind.ts';
 import {
   hidePasswords,
   hostsOf,
+  isReal,
   localUri,
   readRemoteUris,
   urisMax,
@@ -49,7 +51,11 @@ const isGiven = ([field, value]: [string, unknown]): boolean =>
   !(['expires', 'message-ttl', 'max-hops'].includes(field) && fromDigits(value) === 0);
 const givenIn = (value: Description): Description => Object.fromEntries(Object.entries(value).filter(isGiven));
 
-export const upstreamKind = (admin: Administration, refusalOf: WireRefusal): BridgeKind<UpstreamDefinition> => ({
+export const upstreamKind = (
+  admin: Administration,
+  refusalOf: WireRefusal,
+  links: () => readonly Link[],
+): BridgeKind<UpstreamDefinition> => ({
   title: 'Upstream',
   since: 'remoteBridges',
   nameBytesMax: 255,
@@ -66,6 +72,14 @@ export const upstreamKind = (admin: Administration, refusalOf: WireRefusal): Bri
       throw badRequest(`${what}.max-hops must be 1: add an upstream for each broker where the messages are published`);
     const uri = readRemoteUris(read.uri, `${what}.uri`, typeof kept === 'string' ? kept : [kept.uri].flat());
     return { ...read, uri } as UpstreamDefinition;
+  },
+  fixedField({ vhost, name }, earlier, definition) {
+    const hasQueue = links().some(
+      (link) => link.type === 'exchange' && link.vhost === vhost && link.upstream.name === name,
+    );
+    if (!hasQueue || earlier.exchange !== definition.exchange || !isReal(earlier.uri)) return undefined;
+    const [before, now] = [earlier, definition].map((one) => ({ 'queue-type': 'classic', ...one }));
+    return (['queue-type', 'expires', 'message-ttl'] as const).find((field) => before![field] !== now![field]);
   },
   // Policies decide where its links write, so each link checks that permission.
   misfit(vhost, definition, user) {

@@ -261,3 +261,19 @@ it('nothing of this is stored while a node runs an earlier release', async () =>
   });
   expect(body.skipped).toHaveLength(7);
 });
+
+it('the arguments of a queue at another broker cannot change', async () => {
+  await put(upstream, { uri, expires: 1 });
+  expect((await put(upstream, { uri, expires: 2 })).status).toBe(204);
+  await setPolicy({ [upstream]: 'p' });
+  await expect.poll(() => get('federation-links')).toHaveLength(2);
+  await expectRefusal(put(upstream, { uri }), 'value.expires cannot change');
+  expect((await put(upstream, { uri, expires: 2, 'queue-type': 'classic' })).status).toBe(204);
+  const bound = { ...shovel, 'src-uri': uri, 'src-queue': undefined, 'src-exchange': 'x' };
+  setStatuses();
+  await put('shovel', bound);
+  await expectRefusal(
+    put('shovel', { ...bound, 'src-queue-args': { 'x-expires': 1 } }),
+    'src-queue-args cannot change',
+  );
+});
