@@ -34,8 +34,13 @@ export function deleteQueue(connection: Connection, queue: string, done: () => v
   connection.ask({ kind: 'queue.delete', ticket: 0, queue, ifUnused: false, ifEmpty: false, nowait: false }, done);
 }
 
-export function countReady(connection: Connection, queue: string, done: (messages: number) => void): void {
-  connection.ask(declaration(queue, null), ({ messageCount }) => done(messageCount));
+/** No count has the messages that consumers hold, such as that of a dead connection which the broker has not noticed yet. */
+export function countReady(
+  connection: Connection,
+  queue: string,
+  done: (messages: number, consumers: number) => void,
+): void {
+  connection.ask(declaration(queue, null), ({ messageCount, consumerCount }) => done(messageCount, consumerCount));
 }
 
 export const exchangeDeclaration = (exchange: string, type: string, internal: boolean, table: Arguments = {}) =>

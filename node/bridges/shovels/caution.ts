@@ -1,9 +1,12 @@
 // How many messages a shovel risks at another broker. Each one that it holds when a connection ends has a failed delivery there, and enough of those drop it.
 //
-// After a lost connection the prefetch begins at one, and doubles as messages are settled, so a message is at risk only shortly before its turn. If connections
-// end before their first message, the time between tries grows without a practical bound. PURE.
+// If the source counts them, then after a lost connection the prefetch begins at one, and doubles as messages are settled, so a message is at risk only shortly before its turn. If connections
+// end before their first message, the time between tries grows without a practical bound. Other sources keep their prefetch, because
+// a change takes a new consumer, which deletes a queue with `auto-delete`. PURE.
 //
 // State owned: the prefetch, and the connections in a row that ended in this way.
+
+import { encodedHeader } from '../../message/properties.ts';
 
 const freeTries = 3;
 const restMilliseconds = { min: 1_000, factor: 3, max: 2 ** 30 };
@@ -13,9 +16,14 @@ export class Caution {
   readonly #prefetchMax: number;
   #settled = 0;
   #vainTries = 0;
+  #isCounted = false;
 
   constructor(prefetchMax: number) {
     this.prefetch = this.#prefetchMax = prefetchMax;
+  }
+
+  redelivered(properties: Buffer): void {
+    this.#isCounted ||= encodedHeader(properties, 'x-delivery-count') !== null;
   }
 
   settled(count: number): void {
@@ -27,9 +35,9 @@ export class Caution {
   /** A connection with a consumer has ended. Returns the milliseconds until the next consumer. */
   lost(wasInVain: boolean): number {
     const { min, factor, max } = restMilliseconds;
-    this.prefetch = 1;
     this.#settled = 0;
     this.#vainTries = wasInVain ? this.#vainTries + 1 : 0;
+    this.prefetch = this.#isCounted || this.#vainTries >= freeTries ? 1 : this.#prefetchMax;
     return this.#vainTries <= freeTries ? 0 : Math.min(max, min * factor ** (this.#vainTries - freeTries - 1));
   }
 }

@@ -73,6 +73,8 @@ export interface Source extends End {
   unpark(): Hindrance | null;
   /** No message has come for a while. */
   lookIdle(): void;
+  /** Takes no further messages. */
+  finish(): void;
 }
 
 export interface Outlet extends End {

@@ -84,6 +84,11 @@ export class LocalSource implements Source {
     if (this.cursor.isOfStream && this.#run.session.isOpen) this.#run.node.cluster.sendStreamPlaces();
   }
 
+  finish(): void {
+    this.#isOver = true;
+    this.intake!.close();
+  }
+
   rewind(): void {
     this.intake!.close();
     this.#run.after(this.#run.node.options.reviewMilliseconds, () => this.start());

@@ -5,14 +5,13 @@
 // That broker counts each message that returns as a failed delivery, and may drop it for that. So this source gives none back, and after a lost
 // connection it consumes again only when the destination has taken a message.
 //
-// State owned: the deliveries, the consumer, and the memory for the message that is arriving.
+// State owned: the deliveries, the consumer, and why it has none.
 
-import { partBytesMax, type Timer } from '../../../cluster/index.ts';
+import type { Timer } from '../../../cluster/index.ts';
 import type { Received } from '../../amqp-wire/client.ts';
 import { contentHeaderFixedBytes, frameOverheadBytes } from '../../amqp-wire/frames.ts';
 import { offsetArgument } from '../../broker/streams/offsets.ts';
 import { PropertyScan } from '../../message/properties.ts';
-import { budgetLookMilliseconds } from '../budget.ts';
 import type { Connection } from '../remote/connection.ts';
 import { Peer } from '../remote/peer.ts';
 import { countReady, deleteQueue } from '../remote/topology.ts';
@@ -26,21 +25,14 @@ import { Deliveries } from './deliveries.ts';
 import { blocked } from './destination.ts';
 import { bytesOf, type Course, type Hindrance, type Source } from './ends.ts';
 import type { Feed } from './feed.ts';
-import { readHeader } from './headers.ts';
+import { Inflow } from './inflow.ts';
+import { RemotePlace } from './remote-place.ts';
 import { Rewriter } from './rewriter.ts';
 
-/** One source takes this part of `bridges.bytes.max` at most, and one more message. */
-const ownShare = 1 / 16;
 const scan = new PropertyScan();
 const noProperties = Buffer.alloc(2);
 
-type Wait = 'demand' | 'memory' | 'refresh' | 'rest';
-
-const crowded: Obstacle = {
-  state: 'blocked',
-  reason: 'other messages from other brokers take the memory for its next one',
-  hint: 'pause the shovels that are held up, or raise bridges.bytes.max',
-};
+type Wait = 'demand' | 'refresh' | 'rest' | 'place';
 
 export class RemoteSource implements Source {
   readonly cursor: Cursor;
@@ -56,18 +48,18 @@ export class RemoteSource implements Source {
   #consumer: 'none' | 'changing' | 'active' = 'none';
   #consumers = 0;
   readonly #caution: Caution;
+  readonly #place: RemotePlace | null;
+  #lacking: Obstacle | null = null;
   #resting: Obstacle | null = null;
   /** The consumer's prefetch, and `Connection.signs` before the connection's first consumer. */
   #prefetch = 0;
   #signs = 0;
   #isWanted: boolean;
-  /** The body that is arriving. Once it is admitted it is read to its end, or sources would wait for each other's memory. */
-  #arriving = { bytes: 0, isAdmitted: false };
-  #isPaused = false;
+  readonly #inflow: Inflow;
   /** This connection has delivered a message that was not taken, so no later one may be. */
   #hasSurplus = false;
-  /** The position at which the last look found the queue empty. */
-  #emptyAt: number | null = null;
+  /** The position at which looks have found the queue empty, and since when. */
+  #emptyAt: { readonly taken: number; readonly time: number } | null = null;
   readonly #timers: Partial<Record<Wait, Timer>> = {};
   #isOver = false;
 
@@ -89,20 +81,26 @@ export class RemoteSource implements Source {
     this.#terms = terms;
     this.#feed = feed;
     this.#course = course;
+    this.#place = isOfStream ? new RemotePlace() : null;
+    this.#inflow = new Inflow(
+      run,
+      () => this.intake!,
+      () => course.tell(),
+    );
     this.#caution = new Caution(terms.prefetch);
     this.#isWanted = feed.demand === undefined;
     this.#rewriter = new Rewriter(run, terms);
     this.#peer = new Peer(run, from!, {
       opened: (connection) => feed.prepare(connection, () => this.#findEnd(connection)),
-      keeps: (bodyBytes) => this.#expect(bodyBytes),
+      keeps: (bodyBytes) => this.#inflow.expect(bodyBytes),
       message: (message) => this.#take(message),
-      read: () => this.#budget(),
+      read: () => this.#inflow.review(),
       closed: (obstacle) => this.#lost(obstacle),
     });
   }
 
   get obstacle(): Obstacle | null | undefined {
-    return this.#isPaused && this.intake!.pending.length === 0 ? crowded : (this.#resting ?? this.#peer.obstacle);
+    return this.#inflow.obstacle ?? this.#resting ?? this.#lacking ?? this.#peer.obstacle;
   }
 
   prepare(done: () => void): void {
@@ -114,7 +112,7 @@ export class RemoteSource implements Source {
       if (this.#isOver) return;
       this.intake = new Deliveries(stored, (count) => {
         this.#caution.settled(count);
-        this.#budget();
+        this.#inflow.review();
         this.#askDemand();
       });
       this.#peer.start();
@@ -158,16 +156,25 @@ export class RemoteSource implements Source {
   /** Other consumers may have taken the messages. A broker can count before it delivers, so two looks must agree. */
   lookIdle(): void {
     const { taken } = this.intake!;
-    if (this.#terms.limit !== 'queue-length' || this.#consumer !== 'active' || this.#isPaused) return;
-    countReady(this.#connection!, this.#feed.queue, (ready) => {
-      const isEmpty = ready === 0 && this.intake!.taken === taken;
-      if (isEmpty && this.#emptyAt === taken) this.#course.finish();
-      this.#emptyAt = isEmpty ? taken : null;
+    if (this.#terms.limit !== 'queue-length' || this.#consumer !== 'active' || this.#inflow.isPaused) return;
+    const { clock, options } = this.#run.node;
+    countReady(this.#connection!, this.#feed.queue, (ready, consumers) => {
+      const earlier = this.#emptyAt?.taken === taken ? this.#emptyAt : null;
+      this.#emptyAt = ready === 0 && this.intake!.taken === taken ? (earlier ?? { taken, time: clock.now() }) : null;
+      // Another consumer may be that of a dead runner, whose messages return.
+      const patience = consumers > 1 ? 2 * options.remoteMilliseconds : 0;
+      if (earlier !== null && this.#emptyAt !== null && clock.now() >= earlier.time + patience) this.#course.finish();
     });
+  }
+
+  /** The connection stays until the definition is gone, because only then may it remove an own queue. */
+  finish(): void {
+    this.cursor.end = 0;
   }
 
   #end(): void {
     this.#isOver = true;
+    this.#inflow.end();
     for (const timer of Object.values(this.#timers)) timer.cancel();
   }
 
@@ -195,7 +202,7 @@ export class RemoteSource implements Source {
     if (this.#feed.refresh === undefined) return;
     this.#later('refresh', this.#run.node.options.probeMillisecondsMax, () => {
       if (this.#connection !== connection) return;
-      if (!this.#isPaused) this.#feed.refresh!(connection);
+      if (!this.#inflow.isPaused) this.#feed.refresh!(connection);
       this.#refreshLater(connection);
     });
   }
@@ -230,7 +237,9 @@ export class RemoteSource implements Source {
   #consume(connection: Connection): void {
     const intake = this.intake!;
     const given = this.#terms.definition['src-consumer-args'] ?? {};
-    const table = this.cursor.isOfStream && intake.taken > 0 ? { ...given, [offsetArgument]: intake.taken } : given;
+    const table = this.#place?.resume(given, intake.taken) ?? given;
+    if (this.#place !== null)
+      this.#later('place', this.#run.node.options.remoteMilliseconds, () => this.#lack(this.#place!.obstacle));
     this.#prefetch = this.#caution.prefetch;
     if (intake.connection !== connection) this.#signs = connection.signs;
     const prefetchCount = Math.min(this.#prefetch, this.cursor.end - intake.taken);
@@ -261,6 +270,11 @@ export class RemoteSource implements Source {
     });
   }
 
+  #lack(obstacle: Obstacle | null): void {
+    this.#lacking = this.#connection === null ? null : obstacle;
+    this.#course.tell();
+  }
+
   #rest(milliseconds: number, { reason }: Obstacle): void {
     this.#resting = {
       ...{ state: 'down', reason: `its connections end before their first message: ${reason}` },
@@ -281,42 +295,19 @@ export class RemoteSource implements Source {
     // A stream counts no deliveries.
     const rest = hadConsumer && !this.cursor.isOfStream ? this.#caution.lost(connection.signs === this.#signs) : 0;
     if (rest > 0) this.#rest(rest, obstacle);
-    this.#connection = this.#emptyAt = null;
+    this.#connection = this.#emptyAt = this.#lacking = null;
     this.#consumer = 'none';
     this.#hasSurplus = false;
-    this.#arriving.bytes = 0;
+    this.#inflow.expect(0);
     intake.lose();
-    this.#budget();
+    this.#inflow.review();
     this.#course.changed();
-  }
-
-  #expect(bodyBytes: number): boolean {
-    const isKept = bodyBytes <= this.#run.node.options.messageBytesMax && !this.#isOver;
-    this.#arriving = { bytes: isKept ? bodyBytes : 0, isAdmitted: false };
-    return isKept;
-  }
-
-  /** Stops reading while there is no memory for more. */
-  #budget(): void {
-    const { node, budget, session } = this.#run;
-    if (this.#isOver || !session.isOpen) return;
-    const [{ bytes }, arriving] = [this.intake!, this.#arriving];
-    const hasRoom =
-      bytes + arriving.bytes <= partBytesMax || (budget.incoming.hasRoom && bytes < ownShare * node.options.bytesMax);
-    arriving.isAdmitted = arriving.bytes > 0 && (arriving.isAdmitted || hasRoom);
-    budget.incoming.hold(session, bytes + (arriving.isAdmitted ? arriving.bytes : 0));
-    const wasPaused = this.#isPaused;
-    this.#isPaused =
-      !hasRoom && !arriving.isAdmitted && this.#connection !== null && this.intake!.connection === this.#connection;
-    this.#connection?.pause(this.#isPaused);
-    if (this.#isPaused) this.#later('memory', budgetLookMilliseconds, () => this.#budget());
-    if (this.#isPaused !== wasPaused) this.#course.tell();
   }
 
   #take(message: Received): void {
     const [connection, intake] = [this.#peer.connection!, this.intake!];
     const { payload, propertiesStart, bodyStart, tag } = message;
-    this.#arriving.bytes = 0;
+    this.#inflow.expect(0);
     if (intake.connection !== connection || !Number.isSafeInteger(tag) || tag === 0)
       return connection.fail('has sent a message that nobody asked for');
     this.#hasSurplus ||= this.#isOver || intake.taken >= this.cursor.end;
@@ -326,10 +317,16 @@ export class RemoteSource implements Source {
     const rewrite = (changed: Buffer) => this.#rewriter.publishOf(message, changed);
     const publish =
       this.#feed.publishOf === undefined ? rewrite(properties) : this.#feed.publishOf(message, properties, rewrite);
-    if (publish === null) return connection.send({ kind: 'basic.ack', deliveryTag: tag, multiple: false });
-    const offset = this.cursor.isOfStream ? readHeader(properties, offsetArgument) : undefined;
-    const position =
-      1 + (typeof offset === 'number' && offset >= 0 && Number.isSafeInteger(offset + 1) ? offset : intake.taken);
+    const position = this.#place?.read(message, properties) ?? intake.taken + 1;
+    if (position === 'foreign')
+      return connection.fail(
+        'has another stream than before, or a queue',
+        'it reads a new stream from its first record; a queue takes no x-stream-offset',
+      );
+    if (message.isRedelivered) this.#caution.redelivered(properties);
+    if (this.#lacking !== null) this.#lack(null);
+    if (publish === null || position === 'known')
+      return connection.send({ kind: 'basic.ack', deliveryTag: tag, multiple: false });
     const fault = isValid ? this.#faultOf(message, publish.properties) : faulty('has malformed properties', '');
     // The publish refers to the whole message as it has come.
     const bytes = Math.max(bytesOf(publish), payload.length);
@@ -349,8 +346,9 @@ export class RemoteSource implements Source {
   #removeQueue(connection: Connection, done: () => void): void {
     const { node, parameter } = this.#run;
     const { queue } = this.#feed;
-    const remove = (ready: number) => {
-      if (ready + this.intake!.pending.length === 0 && !this.#hasSurplus) return deleteQueue(connection, queue, done);
+    const remove = (ready: number, consumers: number) => {
+      if (ready + consumers + this.intake!.pending.length === 0 && !this.#hasSurplus)
+        return deleteQueue(connection, queue, done);
       const details = { vhost: parameter.vhost, queue, uri: connection.address.shown };
       node.log.warn(details, 'a deleted bridge has left a queue with messages at another broker');
       done();

@@ -86,8 +86,7 @@ export class Shovel implements Work, Course {
     if (this.#state !== 'running') return;
     this.#state = 'finished';
     this.#watch?.cancel();
-    // The source stays until the definition is gone, because only then may it remove a queue at another broker.
-    this.#source.cursor.end = 0;
+    this.#source.finish();
     const { node, parameter, compartment, fail } = this.#run;
     const { vhost, component, name, value: expects } = parameter;
     node.cluster.changeMetadata({ kind: 'clearParameter', vhost, component, name, expects }, (result) => {

@@ -66,9 +66,9 @@ const rows: readonly Omit<Mutant, 'simulation' | 'seedsMax' | 'pitfall'>[] = [
   {
     name: 'remote-stream-resumes-too-far',
     mistake: 'a new connection skips one record of the stream',
-    file: source,
-    find: '[offsetArgument]: intake.taken',
-    replace: '[offsetArgument]: intake.taken + 1',
+    file: 'node/bridges/shovels/remote-place.ts',
+    find: ': offsetIn(position)',
+    replace: ': offsetIn(position) + 2',
   },
   {
     name: 'ended-connection-keeps-its-wire',

@@ -300,3 +300,58 @@ it('passes on no user id after the loss of its tag, even before the next review'
   await world.publish(['a'], { userId: 'guest' });
   expect(await world.bodies('far')).toEqual([]);
 });
+
+it('reads a stream that was declared again from its beginning', async () => {
+  const world = await startRemote(stream);
+  await world.publish(numbers(5));
+  await world.shovel({ ...directions.from, ...fromFirst });
+  expect(await world.bodies('far')).toEqual(numbers(5));
+  await world.store({ ...world.stored()!, paused: true });
+  await world.run(500);
+  const client = world.client();
+  await client.ask((reply) => client.channel.deleteQueue('q', false, false, reply));
+  await client.declare('q', { arguments: stream });
+  await world.publish(numbers(2, 10));
+  await world.store({ ...world.stored()!, paused: false });
+  await world.until(() => world.status()!.reason === 'its stream has no record from the offset 4 on');
+  await world.publish(numbers(6, 12));
+  expect(await world.bodies('far')).toEqual(numbers(8, 10));
+  expect(world.status()!.state).toBe('running');
+});
+
+it('cancels no consumer of a source that counts no deliveries', async () => {
+  const world = await startRemote(stream);
+  await world.shovel(directions.from);
+  await world.run(500);
+  world.net.cut();
+  await world.run(1_000);
+  await world.publish(numbers(50));
+  expect(await world.bodies('far')).toEqual(numbers(50));
+});
+
+describe('while the consumer of a dead connection holds messages', () => {
+  it('an own queue is not deleted', async () => {
+    const world = await startRemote();
+    await world.shovel({ ...directions.from, 'src-exchange': 'amq.fanout' });
+    await world.run(500);
+    await world.client().consume(world.ownQueues()[0]!);
+    for (const body of numbers(2)) await world.send('amq.fanout', '', body);
+    await world.remove();
+    await world.run(1_000);
+    expect(world.ownQueues().map((name) => world.state(name).unsettled)).toEqual([1]);
+  });
+
+  it('queue-length does not end', async () => {
+    const world = await startRemote({}, full(1));
+    await world.publish(numbers(9));
+    await world.shovel({ ...directions.from, 'src-delete-after': 'queue-length', 'src-prefetch-count': 1 });
+    await world.run(500);
+    const [dead, client] = [world.client(), world.client()];
+    await dead.consume('q');
+    await client.consume('far', { noAck: true });
+    await world.run(25_000);
+    dead.close();
+    await world.until(() => world.parameter() === undefined);
+    expect(client.bodies).toEqual(numbers(9));
+  });
+});

@@ -1,0 +1,50 @@
+// Where a shovel goes on in the stream of another broker. AMQP tells no identity of a stream, so each consumer reads the last record again, and compares it. PURE.
+//
+//   position = (offset + 1) × 4096 + 12 bits of a checksum of the body
+//
+// State owned: the position of the record that has to come first, and whether the stream was found to be another one.
+
+import { type Arguments, crc32 } from '../../../cluster/index.ts';
+import type { Received } from '../../amqp-wire/client.ts';
+import { offsetArgument } from '../../broker/streams/offsets.ts';
+import type { Obstacle } from '../status.ts';
+import { readHeader } from './headers.ts';
+
+const checksums = 4_096;
+const checkedBytesMax = 4_096;
+
+const offsetIn = (position: number): number => Math.floor(position / checksums) - 1;
+
+export class RemotePlace {
+  #expected = 0;
+  /** The position in a stream that is gone. */
+  #outdated = -1;
+
+  /** For a consumer that has had time for its first record. */
+  get obstacle(): Obstacle | null {
+    if (this.#expected === 0) return null;
+    const hint =
+      'if the stream was declared again, add the shovel under another name; if retention has emptied it, do nothing';
+    return { state: 'down', reason: `its stream has no record from the offset ${offsetIn(this.#expected)} on`, hint };
+  }
+
+  /** Returns the arguments of a consumer that goes on after this position. */
+  resume(given: Arguments, position: number): Arguments {
+    this.#expected = position === this.#outdated ? 0 : position;
+    return position === 0 ? given : { ...given, [offsetArgument]: this.#expected === 0 ? 'first' : offsetIn(position) };
+  }
+
+  /** Returns the position after a record. `known`: it has gone already. `foreign`: the stream is not the earlier one, or is none. */
+  read({ payload, bodyStart }: Received, properties: Buffer): number | 'known' | 'foreign' {
+    const offset = readHeader(properties, offsetArgument);
+    if (typeof offset !== 'number' || offset < 0 || !Number.isSafeInteger((offset + 2) * checksums)) return 'foreign';
+    const position =
+      (offset + 1) * checksums + (crc32(payload.subarray(bodyStart, bodyStart + checkedBytesMax)) % checksums);
+    const expected = this.#expected;
+    this.#expected = 0;
+    if (offset > offsetIn(expected)) return position;
+    if (position === expected) return 'known';
+    this.#outdated = expected;
+    return 'foreign';
+  }
+}
