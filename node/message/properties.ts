@@ -8,7 +8,7 @@
 // another protocol first (`foreign.ts`).
 
 import type { Arguments } from '../../cluster/index.ts';
-import { ByteReader } from './bytes.ts';
+import { ByteReader, copyBytes } from './bytes.ts';
 import { asAmqp } from './foreign.ts';
 import { encodeShortString, readTable, skipTable, skipValue } from './table.ts';
 import type { StoredMessage } from './types.ts';
@@ -180,15 +180,19 @@ export function withHeaders(stored: Buffer, without: readonly string[], added: r
   return Buffer.concat([flags, properties.subarray(2, start), head, body, properties.subarray(end)]);
 }
 
-/** Returns the properties with one more header, given as a field of their table. `properties`: valid, with headers, and without this one. */
+/** Returns the properties with one more header, given as a field of their table. `properties`: valid, and without this header. */
 export function withMoreHeaders(properties: Buffer, field: Buffer): Buffer {
   scratch.scan(properties, 0, properties.length);
-  const { headersStart, headersEnd } = scratch;
-  const whole = Buffer.allocUnsafe(properties.length + field.length);
-  properties.copy(whole, 0, 0, headersEnd);
-  field.copy(whole, headersEnd);
-  properties.copy(whole, headersEnd + field.length, headersEnd);
-  whole.writeUInt32BE(headersEnd - headersStart - 4 + field.length, headersStart);
+  const hasTable = scratch.headersStart >= 0;
+  const start = hasTable ? scratch.headersStart : headersOffset(properties);
+  const end = hasTable ? scratch.headersEnd : start;
+  const fieldAt = hasTable ? end : start + 4;
+  const whole = Buffer.allocUnsafe(properties.length - end + fieldAt + field.length);
+  copyBytes(whole, 0, properties, 0, end);
+  copyBytes(whole, fieldAt, field, 0, field.length);
+  copyBytes(whole, fieldAt + field.length, properties, end, properties.length);
+  whole.writeUInt16BE(properties.readUInt16BE(0) | (1 << flag.headers));
+  whole.writeUInt32BE(fieldAt - start - 4 + field.length, start);
   return whole;
 }
 

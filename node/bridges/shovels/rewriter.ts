@@ -3,26 +3,30 @@
 // State owned: the latest publications, on which the broker keeps their routes.
 
 import { Memo } from '../../../cluster/index.ts';
+import { ByteReader } from '../../message/bytes.ts';
 import { withoutRetention } from '../../message/deaths.ts';
 import { repeatHeader, servedHeader } from '../../message/extras.ts';
 import { withProperties } from '../../message/fields.ts';
 import { readLasting } from '../../message/moved.ts';
 import { publicationOf } from '../../message/outgoing.ts';
-import { longField, withHeaders, withoutUserId } from '../../message/properties.ts';
+import { longField, PropertyScan, withHeaders, withMoreHeaders, withoutUserId } from '../../message/properties.ts';
 import { bodyBytesOf, readKey } from '../../message/stored.ts';
+import { FieldPicker } from '../../message/table.ts';
 import type { Publication, PublishRequest, StoredMessage } from '../../message/types.ts';
 import { shownUri } from '../remote/uris.ts';
 import type { BareRun } from '../work.ts';
 import type { ShovelTerms } from './definition.ts';
 import { blocked } from './destination.ts';
 import type { Hindrance } from './ends.ts';
-import { encodeHeaders, readHeader, withHistory } from './headers.ts';
+import { encodeHeaders, withHistory } from './headers.ts';
 
 const historyHeader = 'x-shovelled';
 const timeHeader = 'x-shovelled-timestamp';
 const hopsHeader = 'x-shovelled-hops';
 /** Another broker would act on these again: route to further queues, or drop a message for the id of an earlier one. */
 const spentHeaders = ['CC', repeatHeader, servedHeader];
+const scan = new PropertyScan();
+const crossing = new FieldPicker([hopsHeader, ...spentHeaders]);
 const firstHop = longField(hopsHeader, 1);
 const publicationsMax = 64;
 
@@ -69,9 +73,13 @@ export class Rewriter {
   #cross(given: Buffer): Buffer {
     const { keepsUserId, hopsMax, to } = this.#terms;
     const properties = keepsUserId ? given : withoutUserId(given);
-    const spent = to === null ? [] : spentHeaders.filter((name) => properties.includes(name));
+    scan.scan(properties, 0, properties.length);
+    const isPicked =
+      scan.headersStart >= 0 && crossing.pick(new ByteReader(properties, scan.headersStart, scan.headersEnd));
+    const found = isPicked ? crossing.values : {};
+    const spent = to === null ? [] : spentHeaders.filter((name) => found[name] !== undefined);
     if (hopsMax === 0) return spent.length === 0 ? properties : withHeaders(properties, spent, []);
-    const counted = readHeader(properties, hopsHeader);
+    const counted = found[hopsHeader];
     const hops = Number.isSafeInteger(counted) ? Math.max(0, counted as number) : 0;
     this.fault =
       hops < hopsMax
@@ -81,7 +89,8 @@ export class Rewriter {
             `its next message has passed ${hops} shovels between brokers, and may go round for ever`,
             'open the circle, and raise max-hops of this shovel',
           );
-    return withHeaders(properties, [...spent, hopsHeader], [hops === 0 ? firstHop : longField(hopsHeader, hops + 1)]);
+    if (counted === undefined && spent.length === 0) return withMoreHeaders(properties, firstHop);
+    return withHeaders(properties, [...spent, hopsHeader], [longField(hopsHeader, hops + 1)]);
   }
 
   #change(stored: Buffer): Buffer {

@@ -355,3 +355,11 @@ describe('while the consumer of a dead connection holds messages', () => {
     expect(client.bodies).toEqual(numbers(9));
   });
 });
+
+it('adds the count of hops to a message without headers, between its other properties', async () => {
+  const world = await startRemote();
+  const given = { contentType: 'text/plain', deliveryMode: 2, appId: 'shop' };
+  await world.publish(['a'], given);
+  await world.shovel(directions.to);
+  expect((await world.take('far')).properties).toEqual({ ...given, headers: { 'x-shovelled-hops': 1 } });
+});
