@@ -99,6 +99,9 @@ export class ServerReader {
   #head: { readonly tag: number; readonly isRedelivered: boolean; readonly keyBytes: number } | null = null;
   #message: Received | null = null;
   #missing = 0;
+  /** Sizes of the largest whole body, and of the one that has begun. A message with an invalid frame is larger than all. */
+  #largestBytes = 0;
+  #begunBytes = 0;
 
   constructor(frameBytesMax: number, sink: ServerSink) {
     this.#sink = sink;
@@ -106,10 +109,18 @@ export class ServerReader {
       protocolHeader: () => {},
       frame: (type, channel, bytes, start, end) => this.#frame(type, channel, bytes, start, end),
       chunkDone: () => {},
-      broken: ({ detail }) => sink.broken(`an invalid frame (${detail})`),
+      broken: ({ detail }) => {
+        if (this.#head !== null) this.#begunBytes = Number.POSITIVE_INFINITY;
+        sink.broken(`an invalid frame (${detail})`);
+      },
     });
     // The reader expects what clients send first; servers send no header of their own.
     this.#frames.push(protocolHeader);
+  }
+
+  /** A message has begun that is larger than all before it. */
+  get isWithinLargest(): boolean {
+    return this.#begunBytes > this.#largestBytes;
   }
 
   push(chunk: Buffer): void {
@@ -139,6 +150,7 @@ export class ServerReader {
     if (message === null || this.#missing > 0 || this.#frames.isStopped) return;
     this.#head = this.#message = null;
     this.signs++;
+    this.#largestBytes = Math.max(this.#largestBytes, message.bodyBytes);
     this.#sink.message(message);
   }
 
@@ -165,7 +177,7 @@ export class ServerReader {
   #header(bytes: Buffer, start: number, end: number): void {
     if (end - start < contentHeaderFixedBytes + 2) return this.#break('a content header that is cut off');
     const { tag, isRedelivered, keyBytes } = this.#head!;
-    const bodyBytes = (this.#missing = readU64(bytes, start + 4));
+    const bodyBytes = (this.#begunBytes = this.#missing = readU64(bytes, start + 4));
     const bodyStart = keyBytes + end - start - contentHeaderFixedBytes;
     const bodyEnd = bodyStart + (this.#sink.keeps(bodyBytes) ? bodyBytes : 0);
     const payload = Buffer.allocUnsafe(bodyEnd);

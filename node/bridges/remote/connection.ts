@@ -94,6 +94,10 @@ export class Connection {
     return this.#reader.signs;
   }
 
+  get isWithinLargest(): boolean {
+    return this.#reader.isWithinLargest;
+  }
+
   send(method: Method): void {
     this.#pieces().push(methodFrame(method));
   }

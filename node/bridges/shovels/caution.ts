@@ -1,7 +1,7 @@
 // How many messages a shovel risks at another broker. Each one that it holds when a connection ends has a failed delivery there, and enough of those drop it.
 //
 // If the source counts them, then after a lost connection the prefetch begins at one, and doubles as messages are settled, so a message is at risk only shortly before its turn. If connections
-// end before their first message, the time between tries grows without a practical bound. Other sources keep their prefetch, because
+// end before their first message, or within their largest one, the time between tries grows without a practical bound. Other sources keep their prefetch, because
 // a change takes a new consumer, which deletes a queue with `auto-delete`. PURE.
 //
 // State owned: the prefetch, and the connections in a row that ended in this way.
@@ -37,7 +37,7 @@ export class Caution {
     const { min, factor, max } = restMilliseconds;
     this.#settled = 0;
     this.#vainTries = wasInVain ? this.#vainTries + 1 : 0;
-    this.prefetch = this.#isCounted || this.#vainTries >= freeTries ? 1 : this.#prefetchMax;
+    this.prefetch = this.#isCounted ? 1 : this.#prefetchMax;
     return this.#vainTries <= freeTries ? 0 : Math.min(max, min * factor ** (this.#vainTries - freeTries - 1));
   }
 }

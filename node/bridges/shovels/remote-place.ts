@@ -11,7 +11,6 @@ import type { Obstacle } from '../status.ts';
 import { readHeader } from './headers.ts';
 
 const checksums = 4_096;
-const checkedBytesMax = 4_096;
 
 const offsetIn = (position: number): number => Math.floor(position / checksums) - 1;
 
@@ -38,8 +37,7 @@ export class RemotePlace {
   read({ payload, bodyStart }: Received, properties: Buffer): number | 'known' | 'foreign' {
     const offset = readHeader(properties, offsetArgument);
     if (typeof offset !== 'number' || offset < 0 || !Number.isSafeInteger((offset + 2) * checksums)) return 'foreign';
-    const position =
-      (offset + 1) * checksums + (crc32(payload.subarray(bodyStart, bodyStart + checkedBytesMax)) % checksums);
+    const position = (offset + 1) * checksums + (crc32(payload.subarray(bodyStart)) % checksums);
     const expected = this.#expected;
     this.#expected = 0;
     if (offset > offsetIn(expected)) return position;

@@ -277,7 +277,10 @@ export class RemoteSource implements Source {
 
   #rest(milliseconds: number, { reason }: Obstacle): void {
     this.#resting = {
-      ...{ state: 'down', reason: `its connections end before their first message: ${reason}` },
+      ...{
+        state: 'down',
+        reason: `its connections end before their first message, or within their largest: ${reason}`,
+      },
       hint: `each try may count as a failed delivery there, so it waits ${Math.ceil(milliseconds / 1_000)} seconds, or until it is paused and resumed`,
     };
     this.#later('rest', milliseconds, () => {
@@ -293,7 +296,10 @@ export class RemoteSource implements Source {
       connection !== null &&
       !(connection.wasRefused && this.#consumer === 'changing' && connection.signs === this.#signs);
     // A stream counts no deliveries.
-    const rest = hadConsumer && !this.cursor.isOfStream ? this.#caution.lost(connection.signs === this.#signs) : 0;
+    const rest =
+      hadConsumer && !this.cursor.isOfStream
+        ? this.#caution.lost(connection.signs === this.#signs || connection.isWithinLargest)
+        : 0;
     if (rest > 0) this.#rest(rest, obstacle);
     this.#connection = this.#emptyAt = this.#lacking = null;
     this.#consumer = 'none';

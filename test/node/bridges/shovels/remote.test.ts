@@ -302,28 +302,31 @@ it('passes on no user id after the loss of its tag, even before the next review'
 });
 
 it('reads a stream that was declared again from its beginning', async () => {
+  const long = (count: number, from = 0) => numbers(count, from).map((number) => number.padStart(5_000));
   const world = await startRemote(stream);
-  await world.publish(numbers(5));
+  await world.publish(long(5));
   await world.shovel({ ...directions.from, ...fromFirst });
-  expect(await world.bodies('far')).toEqual(numbers(5));
+  expect(await world.bodies('far')).toEqual(long(5));
   await world.store({ ...world.stored()!, paused: true });
   await world.run(500);
   const client = world.client();
   await client.ask((reply) => client.channel.deleteQueue('q', false, false, reply));
   await client.declare('q', { arguments: stream });
-  await world.publish(numbers(2, 10));
+  await world.publish(long(2, 10));
   await world.store({ ...world.stored()!, paused: false });
   await world.until(() => world.status()!.reason === 'its stream has no record from the offset 4 on');
-  await world.publish(numbers(6, 12));
-  expect(await world.bodies('far')).toEqual(numbers(8, 10));
+  await world.publish(long(6, 12));
+  expect(await world.bodies('far')).toEqual(long(8, 10));
   expect(world.status()!.state).toBe('running');
 });
 
 it('cancels no consumer of a source that counts no deliveries', async () => {
   const world = await startRemote(stream);
   await world.shovel(directions.from);
-  await world.run(500);
-  world.net.cut();
+  for (let round = 0; round < 3; round++) {
+    await world.run(500);
+    world.net.cut();
+  }
   await world.run(1_000);
   await world.publish(numbers(50));
   expect(await world.bodies('far')).toEqual(numbers(50));
@@ -362,4 +365,25 @@ it('adds the count of hops to a message without headers, between its other prope
   await world.publish(['a'], given);
   await world.shovel(directions.to);
   expect((await world.take('far')).properties).toEqual({ ...given, headers: { 'x-shovelled-hops': 1 } });
+});
+
+it('waits longer and longer if one message ends each connection, though others pass', async () => {
+  const world = await startRemote({ 'x-max-priority': 5 });
+  world.dial = (place, events) => {
+    let isCut = false;
+    const data = (chunk: Buffer) => {
+      if (isCut) return;
+      const at = chunk.indexOf('LARGE');
+      isCut = at >= 0;
+      events.data(isCut ? chunk.subarray(0, at) : chunk);
+      if (isCut) world.memory.clock.after(30, () => world.net.cut());
+    };
+    world.client().publish('q', 'small', false, 5);
+    return world.net.dial(place, { ...events, data });
+  };
+  await world.publish(['LARGE'.padEnd(30_000)]);
+  await world.shovel({ ...directions.from, 'reconnect-delay': 1 });
+  await world.run(30_000);
+  expect(world.state('far').ready).toBeGreaterThan(3);
+  expect(world.net.dialed.length).toBeLessThan(10);
 });
