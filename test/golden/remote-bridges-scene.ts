@@ -25,8 +25,8 @@ export const streamCursors: Record<Place, string> = { snapshot: '2Abw50rHPeR8ADP
 const ownQueues: Record<string, string> = {
   'snapshot-exchange': 'shovel: snapshot-exchange -> warren:d1dbf30ab0c57ac6',
   'log-exchange': 'shovel: log-exchange -> warren:600f355eb87b4114',
-  'snapshot-link': 'federation: snapshot-link -> warren:962b50681d9138f7',
-  'log-link': 'federation: log-link -> warren:e3934b69d2af64fc',
+  'snapshot-link': 'federation: snapshot-link -> warren:ad1007db22ec9285',
+  'log-link': 'federation: log-link -> warren:bf9de67016b41224',
 };
 
 /** Starts the node's bridges, and the empty broker that they reach. */

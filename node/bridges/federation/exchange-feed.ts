@@ -151,7 +151,7 @@ export class ExchangeFeed implements Feed {
     this.#topologyVersion = metadata.topologyVersion;
     for (const { routingKey, destination, arguments: given } of metadata.bindingsFrom(vhost, local)) {
       if (markArgument in given || (destination.kind === 'exchange' && isOfDownstream(destination.name))) continue;
-      const table = usesHeaders ? widened(given) : {};
+      const table = usesHeaders ? given : {};
       wanted.set(`${routingKey.length} ${routingKey}${canonicalArguments(table)}`, { routingKey, arguments: table });
     }
     return wanted;
@@ -184,13 +184,6 @@ export class ExchangeFeed implements Feed {
       done,
     );
   }
-}
-
-/** Stored arguments have lost the types of their numbers, which RabbitMQ compares. So only texts and flags filter there, and the others here. */
-function widened(table: Arguments): Arguments {
-  const kept = Object.entries(table).filter(([, value]) => typeof value === 'string' || typeof value === 'boolean');
-  const isAny = table['x-match'] === 'any' || table['x-match'] === 'any-with-x';
-  return isAny && kept.length < Object.keys(table).length ? {} : Object.fromEntries(kept);
 }
 
 function remove(connection: Connection, exchange: string, done?: () => void): void {

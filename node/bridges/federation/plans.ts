@@ -69,7 +69,7 @@ function planLink({ sealer, broker }: BridgeNode, link: Link): Planned {
     return { parameter, plan: planPull(parameter, terms, userUid, (run) => new QueueFeed(run, link)) };
   }
   const terms = shovelTerms({ ...common, 'dest-exchange': local, 'dest-unroutable': 'drop' });
-  const remoteQueue = ownName(`federation: ${remote}`, [broker.clusterId, vhost, name, remote]);
+  const remoteQueue = ownName(`federation: ${remote}`, [broker.clusterId, vhost, local, upstream.name, remote]);
   const plan = planPull(parameter, terms, userUid, (run) => new ExchangeFeed(run, link, definition, remoteQueue));
   return { parameter, plan: { ...plan, remoteQueue } };
 }

@@ -142,14 +142,24 @@ describe('a federated exchange', () => {
     expect(await world.bodies('far')).toEqual(['a']);
   });
 
-  it.each(['all', 'any'])('leaves the numbers of a binding for %s headers to its own cluster', async (match) => {
+  it.each(['all', 'any'])('takes from the upstream only what matches %s of its headers', async (match) => {
     const world = await start('headers');
     await world.bind('here', 'far', '', { 'x-match': match, size: 2, kind: 'a' });
     await world.run(500);
     for (const size of [1, 2])
       await world.send('there', '', `${size}`, { headers: { size, kind: match === 'all' ? 'a' : 'b' } });
     expect(await world.bodies('far')).toEqual(['2']);
-    expect([...world.cluster.metadata.bindingsFrom('/', 'there')][0]!.arguments).not.toHaveProperty('size');
+    expect(world.bridges[1]!.statuses()).toMatchObject([{ delivered: 1, dropped: 0 }]);
+  });
+
+  it('keeps its queue when a set names the same source in place of the upstream', async () => {
+    const world = await start();
+    const [before, value] = [world.ownQueues(), [{ upstream: 'up', exchange: 'there' }]];
+    await world.change({ kind: 'setParameter', vhost: '/', component: 'federation-upstream-set', name: 'one', value });
+    await world.policy('here', { 'federation-upstream-set': 'one' });
+    await world.upstream({});
+    await world.run(2_000);
+    expect(world.ownQueues()).toEqual(before);
   });
 
   it('replaces no bindings while another runner does', async () => {

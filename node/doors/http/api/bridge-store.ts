@@ -181,7 +181,7 @@ export class BridgeStore {
     const fixed = stored === null ? undefined : kind.fixedField?.(bridge, stored.definition, definition);
     if (fixed === undefined) return definition;
     throw badRequest(
-      `${what}.${fixed} cannot change, because its queue at the other broker keeps its arguments: add a ${component} of another name, and then delete this one`,
+      `${what}.${fixed} cannot change, because its queue at the other broker keeps its arguments: add a ${component} of another name, and then delete this one; while both run, messages come twice`,
     );
   }
 

@@ -77,7 +77,7 @@ export const upstreamKind = (
     const hasQueue = links().some(
       (link) => link.type === 'exchange' && link.vhost === vhost && link.upstream.name === name,
     );
-    if (!hasQueue || earlier.exchange !== definition.exchange || !isReal(earlier.uri)) return undefined;
+    if (!hasQueue || !isReal(earlier.uri)) return undefined;
     const [before, now] = [earlier, definition].map((one) => ({ 'queue-type': 'classic', ...one }));
     return (['queue-type', 'expires', 'message-ttl'] as const).find((field) => before![field] !== now![field]);
   },

@@ -267,7 +267,7 @@ it('the arguments of a queue at another broker cannot change', async () => {
   expect((await put(upstream, { uri, expires: 2 })).status).toBe(204);
   await setPolicy({ [upstream]: 'p' });
   await expect.poll(() => get('federation-links')).toHaveLength(2);
-  await expectRefusal(put(upstream, { uri }), 'value.expires cannot change');
+  await expectRefusal(put(upstream, { uri, exchange: 'amq.topic' }), 'value.expires cannot change');
   expect((await put(upstream, { uri, expires: 2, 'queue-type': 'classic' })).status).toBe(204);
   const bound = { ...shovel, 'src-uri': uri, 'src-queue': undefined, 'src-exchange': 'x' };
   setStatuses();
