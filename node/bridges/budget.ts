@@ -45,6 +45,10 @@ export class Budget {
   /** Messages from other brokers. None is given back, because that would count as a failed delivery there. */
   readonly incoming: Share;
   readonly reads: Line;
+  /** For the bindings of federated exchanges, which take only time. */
+  readonly bindings: Line;
+  /** New connections to other brokers, one at a time: a policy or an outage can start thousands. */
+  readonly dials: Line;
   readonly #options: BridgeOptions;
   readonly #clock: Clock;
   readonly #lines = new Map<number | 'large' | 'wide', Line>();
@@ -60,6 +64,8 @@ export class Budget {
     this.ahead = new Share(options.bytesMax / 2);
     this.large = new Share(options.bytesMax / 2);
     this.incoming = new Share(options.bytesMax / 2);
+    this.dials = new Line(clock, heldBytesMin);
+    this.bindings = new Line(clock, Number.POSITIVE_INFINITY);
     this.reads = new Line(clock, options.readsMax * heldBytesMin);
     this.letters = new Share(options.bytesMax / 32);
   }

@@ -7,7 +7,6 @@
 //
 // State owned: the internal exchange in use, and the bindings that it has.
 
-import { type Arguments, canonicalArguments } from '../../../cluster/index.ts';
 import type { Received } from '../../amqp-wire/client.ts';
 import { encodedHeader } from '../../message/properties.ts';
 import { isList } from '../../message/table.ts';
@@ -25,17 +24,13 @@ import {
 import type { Feed } from '../shovels/feed.ts';
 import { readHeader } from '../shovels/headers.ts';
 import type { BareRun } from '../work.ts';
+import { type Bound, type LocalBindings, markArgument, type Wanted } from './bindings.ts';
 import type { UpstreamDefinition } from './definition.ts';
-import { isOfDownstream, type Link } from './links.ts';
+import type { Link } from './links.ts';
 import { type AddOrigin, originHeader, originOf } from './origin.ts';
 
-interface Bound {
-  readonly routingKey: string;
-  readonly arguments: Arguments;
-}
+type Change = readonly ['exchange.bind' | 'exchange.unbind', Bound];
 
-/** Marks the bindings of a link, which go no further. */
-const markArgument = 'x-bound-from';
 const requestsMax = 256;
 
 export class ExchangeFeed implements Feed {
@@ -43,20 +38,29 @@ export class ExchangeFeed implements Feed {
   readonly unbind?: (connection: Connection) => void;
   readonly #run: BareRun;
   readonly #link: Link;
+  readonly #bindings: LocalBindings;
   readonly #upstream: UpstreamDefinition;
   #addOrigin: AddOrigin | null = null;
   #inner = '';
-  /** In the order in which they were last sent. */
-  #bound = new Map<string, Bound>();
+  /** Null: the link is deleted. */
+  #connection: Connection | null = null;
+  #bound: Wanted = new Map();
+  /** The bindings that this round of refreshes has not sent yet. */
+  #unrefreshed = this.#round();
   #topologyVersion = -1;
   #isBinding = false;
 
-  constructor(run: BareRun, link: Link, upstream: UpstreamDefinition, queue: string) {
+  constructor(run: BareRun, link: Link, upstream: UpstreamDefinition, queue: string, bindings: LocalBindings) {
+    this.#bindings = bindings;
     this.queue = queue;
     this.#run = run;
     this.#link = link;
     this.#upstream = upstream;
-    if (upstream['resource-cleanup-mode'] !== 'never') this.unbind = (connection) => remove(connection, this.#inner);
+    if (upstream['resource-cleanup-mode'] === 'never') return;
+    this.unbind = (connection) => {
+      this.#connection = null;
+      remove(connection, this.#inner);
+    };
   }
 
   prepare(connection: Connection, done: () => void): void {
@@ -75,6 +79,7 @@ export class ExchangeFeed implements Feed {
       this.#bindQueue(connection);
       this.#bindAll(connection, () => remove(connection, hasA ? a : b, () => deleteQueue(connection, lockName, done)));
     };
+    this.#connection = connection;
     this.#addOrigin = originOf(connection, this.#link);
     this.#ensureExchange(connection, () =>
       ensureQueue(connection, this.queue, ownArguments(table), () =>
@@ -90,9 +95,13 @@ export class ExchangeFeed implements Feed {
 
   refresh(connection: Connection): void {
     if (this.#isBinding) return;
-    this.#bindQueue(connection);
-    for (const [id, bound] of [...this.#bound].slice(0, requestsMax))
-      this.#change(connection, 'exchange.bind', id, bound);
+    this.#inTurn(connection, () => {
+      this.#bindQueue(connection);
+      this.#sendSome(connection, this.#unrefreshed, (hasMore) => {
+        if (!hasMore) this.#unrefreshed = this.#round();
+        this.#rest(connection);
+      });
+    });
   }
 
   publishOf(
@@ -125,65 +134,60 @@ export class ExchangeFeed implements Feed {
 
   /** Makes the upstream's bindings those that the exchange has now. */
   #bindAll(connection: Connection, done: () => void): void {
-    const wanted = this.#readBindings();
-    const added = [...wanted].filter(([id]) => !this.#bound.has(id));
-    const changes = [...added, ...[...this.#bound].filter(([id]) => !wanted.has(id))];
-    let [sent, answered] = [0, 0];
-    const goOn = () => {
-      for (; sent < changes.length && sent < answered + requestsMax; sent++)
-        this.#change(connection, sent < added.length ? 'exchange.bind' : 'exchange.unbind', ...changes[sent]!, () => {
-          answered++;
-          goOn();
+    this.#inTurn(connection, () => {
+      const { metadata } = this.#run.node.cluster;
+      const [before, wanted] = [this.#bound, this.#bindings.of(metadata, this.#link)];
+      this.#topologyVersion = metadata.topologyVersion;
+      this.#bound = wanted;
+      const changes = changesOf(before, wanted);
+      const goOn = () =>
+        this.#sendSome(connection, changes, (hasMore) => {
+          if (hasMore) return this.#inTurn(connection, goOn);
+          done();
+          this.#rest(connection);
         });
-      this.#isBinding = answered < changes.length;
-      if (this.#isBinding) return;
-      done();
-      this.review(connection);
-    };
-    goOn();
+      goOn();
+    });
   }
 
-  #readBindings(): Map<string, Bound> {
-    const { metadata } = this.#run.node.cluster;
-    const { vhost, local } = this.#link;
-    const wanted = new Map<string, Bound>();
-    const usesHeaders = metadata.usesHeaders(vhost, local);
-    this.#topologyVersion = metadata.topologyVersion;
-    for (const { routingKey, destination, arguments: given } of metadata.bindingsFrom(vhost, local)) {
-      if (markArgument in given || (destination.kind === 'exchange' && isOfDownstream(destination.name))) continue;
-      const table = usesHeaders ? given : {};
-      wanted.set(`${routingKey.length} ${routingKey}${canonicalArguments(table)}`, { routingKey, arguments: table });
-    }
-    return wanted;
+  /** Many links with many bindings must not hold up the process. */
+  #inTurn(connection: Connection, task: () => void): void {
+    const { budget, compartment } = this.#run;
+    this.#isBinding = true;
+    budget.bindings.whenRoom(() => connection === this.#connection && compartment.run(task));
   }
 
-  #change(
-    connection: Connection,
-    kind: 'exchange.bind' | 'exchange.unbind',
-    id: string,
-    bound: Bound,
-    done?: () => void,
-  ): void {
+  /** Yields the present bindings as far as they still exist at their turn. */
+  *#round(): Generator<Change> {
+    for (const [id, bound] of this.#bound) if (this.#bound.has(id)) yield ['exchange.bind', bound];
+  }
+
+  #rest(connection: Connection): void {
+    this.#isBinding = false;
+    this.review(connection);
+  }
+
+  #sendSome(connection: Connection, changes: Iterator<Change>, done: (hasMore: boolean) => void): void {
     const { vhost, remote: source } = this.#link;
     const mark = [{ table: { 'cluster-name': this.#run.node.broker.clusterId, vhost, hops: 1 } }];
-    // With this match the mark would be one more header that a message needs.
-    const table =
-      bound.arguments['x-match'] === 'all-with-x' ? bound.arguments : { ...bound.arguments, [markArgument]: mark };
-    this.#bound.delete(id);
-    if (kind === 'exchange.bind') this.#bound.set(id, bound);
-    connection.ask(
-      {
-        kind,
-        ticket: 0,
-        destination: this.#inner,
-        source,
-        routingKey: bound.routingKey,
-        nowait: false,
-        arguments: table,
-      },
-      done,
-    );
+    let [sent, answered] = [0, 0];
+    for (; sent < requestsMax; sent++) {
+      const next = changes.next();
+      if (next.done) break;
+      const [kind, { routingKey, arguments: given }] = next.value;
+      // With this match the mark would be one more header that a message needs.
+      const table = given['x-match'] === 'all-with-x' ? given : { ...given, [markArgument]: mark };
+      const method = { kind, ticket: 0, destination: this.#inner, source, routingKey, nowait: false, arguments: table };
+      connection.ask(method, () => ++answered === sent && done(sent === requestsMax));
+    }
+    if (sent === 0) done(false);
   }
+}
+
+function* changesOf(before: Wanted, wanted: Wanted): Generator<Change> {
+  if (before === wanted) return;
+  for (const [id, bound] of wanted) if (!before.has(id)) yield ['exchange.bind', bound];
+  for (const [id, bound] of before) if (!wanted.has(id)) yield ['exchange.unbind', bound];
 }
 
 function remove(connection: Connection, exchange: string, done?: () => void): void {

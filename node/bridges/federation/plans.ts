@@ -9,6 +9,7 @@ import { unseal } from '../sealed.ts';
 import { shovelTerms } from '../shovels/definition.ts';
 import { planPull } from '../shovels/plan.ts';
 import type { Plan } from '../work.ts';
+import { LocalBindings } from './bindings.ts';
 import { linkComponent, type UpstreamDefinition } from './definition.ts';
 import { ExchangeFeed } from './exchange-feed.ts';
 import { type Link, linksIn } from './links.ts';
@@ -23,6 +24,7 @@ export class LinkPlans {
   /** The last review has left out links beyond the limit. */
   hasMore = false;
   readonly #node: BridgeNode;
+  readonly #bindings = new LocalBindings();
   /** By upstream, and then by name. */
   #known = new Map<ParameterRecord, Map<string, Planned>>();
 
@@ -36,16 +38,17 @@ export class LinkPlans {
     this.#known = new Map();
     const { links, hasMore } = linksIn(cluster.metadata, options.linksMax);
     this.hasMore = hasMore;
+    this.#bindings.keep(links);
     return links.map((link) => {
       const { upstream, name } = link;
-      const planned = earlier.get(upstream)?.get(name) ?? planLink(this.#node, link);
+      const planned = earlier.get(upstream)?.get(name) ?? planLink(this.#node, link, this.#bindings);
       this.#known.set(upstream, (this.#known.get(upstream) ?? new Map()).set(name, planned));
       return planned;
     });
   }
 }
 
-function planLink({ sealer, broker }: BridgeNode, link: Link): Planned {
+function planLink({ sealer, broker }: BridgeNode, link: Link, bindings: LocalBindings): Planned {
   const { vhost, name, type, local, remote, upstream } = link;
   const parameter = { vhost, component: linkComponent, name, value: null };
   const unsealed = unseal<UpstreamDefinition>(sealer, upstream);
@@ -70,6 +73,11 @@ function planLink({ sealer, broker }: BridgeNode, link: Link): Planned {
   }
   const terms = shovelTerms({ ...common, 'dest-exchange': local, 'dest-unroutable': 'drop' });
   const remoteQueue = ownName(`federation: ${remote}`, [broker.clusterId, vhost, local, upstream.name, remote]);
-  const plan = planPull(parameter, terms, userUid, (run) => new ExchangeFeed(run, link, definition, remoteQueue));
+  const plan = planPull(
+    parameter,
+    terms,
+    userUid,
+    (run) => new ExchangeFeed(run, link, definition, remoteQueue, bindings),
+  );
   return { parameter, plan: { ...plan, remoteQueue } };
 }

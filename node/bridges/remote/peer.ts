@@ -9,6 +9,9 @@ import type { BareRun } from '../work.ts';
 import { Connection, type ConnectionEvents } from './connection.ts';
 import { type Remote, readAddress } from './uris.ts';
 
+/** The next connection of the process begins this much later. */
+const dialMilliseconds = 10;
+
 export class Peer {
   /** Null: it is not open. */
   connection: Connection | null = null;
@@ -31,22 +34,11 @@ export class Peer {
   }
 
   start(): void {
-    const { uris } = this.#remote;
-    const address = readAddress(uris[this.#turn++ % uris.length]!);
-    const began = this.#run.node.clock.now();
-    if (typeof address === 'string')
-      return this.#closed(
-        {
-          state: 'blocked',
-          reason: 'it has a placeholder in place of a URI',
-          hint: 'define it again with the URI of the other broker',
-        },
-        began,
-      );
-    this.#latest = new Connection(this.#run, address, {
-      ...this.#events,
-      opened: (connection) => this.#events.opened((this.connection = connection)),
-      closed: (obstacle) => this.#closed(obstacle, began),
+    const { node, budget, session, compartment } = this.#run;
+    budget.dials.whenRoom((hold) => {
+      if (this.#stopped !== null) return;
+      node.clock.after(dialMilliseconds, hold(session, 0));
+      compartment.run(() => this.#connect());
     });
   }
 
@@ -69,6 +61,26 @@ export class Peer {
     this.#rest?.cancel();
     this.#stopped ??= () => {};
     this.#latest?.fail('was left');
+  }
+
+  #connect(): void {
+    const { uris } = this.#remote;
+    const address = readAddress(uris[this.#turn++ % uris.length]!);
+    const began = this.#run.node.clock.now();
+    if (typeof address === 'string')
+      return this.#closed(
+        {
+          state: 'blocked',
+          reason: 'it has a placeholder in place of a URI',
+          hint: 'define it again with the URI of the other broker',
+        },
+        began,
+      );
+    this.#latest = new Connection(this.#run, address, {
+      ...this.#events,
+      opened: (connection) => this.#events.opened((this.connection = connection)),
+      closed: (obstacle) => this.#closed(obstacle, began),
+    });
   }
 
   #closed(obstacle: Obstacle, began: number): void {

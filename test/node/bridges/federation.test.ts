@@ -1,6 +1,6 @@
 // Federated queues and exchanges. The upstream's queue or exchange is one of another name in the same cluster.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { linksIn } from '../../../node/bridges/federation/links.ts';
 import { numbers } from '../../support/push-world.ts';
 import { startRemote } from '../../support/remote-world.ts';
@@ -160,6 +160,19 @@ describe('a federated exchange', () => {
     await world.upstream({});
     await world.run(2_000);
     expect(world.ownQueues()).toEqual(before);
+  });
+
+  it('reads its bindings once for all links, and sends more of them than fit into a turn', async () => {
+    const world = await start();
+    for (const name of 'abc') await world.upstream({ exchange: name }, name);
+    for (const key of numbers(300)) await world.bind('here', 'far', key);
+    await world.policy('here', { 'federation-upstream-set': 'all' });
+    await world.until(() => [...'abc'].every((name) => world.keys(name).length === 300));
+    await world.run(1_000);
+    const reads = vi.spyOn(world.cluster.metadata, 'bindingsFrom');
+    await world.bind('amq.direct', 'near');
+    await world.run(1_000);
+    expect(reads.mock.calls).toEqual([['/', 'here']]);
   });
 
   it('replaces no bindings while another runner does', async () => {

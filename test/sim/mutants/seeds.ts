@@ -197,7 +197,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'push-id-changes-with-each-try': 44,
   'records-pass-a-failed-one': 44,
   'forward-ignores-its-cursor': 33,
-  'forward-ignores-its-leases': 33,
+  'forward-ignores-its-leases': 48,
   'snapshot-drops-the-cursors': 33,
   'shovel-settles-an-unroutable-message': 40,
   'place-is-stored-ahead-of-the-forward': 33,

@@ -1,0 +1,52 @@
+// The bindings that federated exchanges ask their upstreams for. All links of an exchange share them, because any change of the topology reads them again.
+//
+// State owned: the latest bindings of each exchange.
+
+import { type Arguments, canonicalArguments, type MetadataView } from '../../../cluster/index.ts';
+import { isOfDownstream, type Link } from './links.ts';
+
+export interface Bound {
+  readonly routingKey: string;
+  readonly arguments: Arguments;
+}
+
+/** By a text that is the same for equal bindings. */
+export type Wanted = ReadonlyMap<string, Bound>;
+
+/** Marks the bindings of a link, which go no further. */
+export const markArgument = 'x-bound-from';
+
+const keyOf = ({ vhost, local }: Link): string => JSON.stringify([vhost, local]);
+
+export class LocalBindings {
+  readonly #known = new Map<string, { readonly topologyVersion: number; readonly wanted: Wanted }>();
+
+  /** Returns the same map for as long as the bindings stay. */
+  of(metadata: MetadataView, link: Link): Wanted {
+    const { topologyVersion } = metadata;
+    const known = this.#known.get(keyOf(link));
+    if (known?.topologyVersion === topologyVersion) return known.wanted;
+    const read = readBindings(metadata, link);
+    const isSame = known?.wanted.size === read.size && [...read.keys()].every((id) => known.wanted.has(id));
+    const wanted = isSame ? known.wanted : read;
+    this.#known.set(keyOf(link), { topologyVersion, wanted });
+    return wanted;
+  }
+
+  /** Forgets the exchanges without a link. */
+  keep(links: readonly Link[]): void {
+    const keys = new Set(links.map(keyOf));
+    for (const key of this.#known.keys()) if (!keys.has(key)) this.#known.delete(key);
+  }
+}
+
+function readBindings(metadata: MetadataView, { vhost, local }: Link): Wanted {
+  const wanted = new Map<string, Bound>();
+  const usesHeaders = metadata.usesHeaders(vhost, local);
+  for (const { routingKey, destination, arguments: given } of metadata.bindingsFrom(vhost, local)) {
+    if (markArgument in given || (destination.kind === 'exchange' && isOfDownstream(destination.name))) continue;
+    const table = usesHeaders ? given : {};
+    wanted.set(`${routingKey.length} ${routingKey}${canonicalArguments(table)}`, { routingKey, arguments: table });
+  }
+  return wanted;
+}
