@@ -99,7 +99,7 @@ export class ServerReader {
   #head: { readonly tag: number; readonly isRedelivered: boolean; readonly keyBytes: number } | null = null;
   #message: Received | null = null;
   #missing = 0;
-  /** Sizes of the largest whole body, and of the one that has begun. A message with an invalid frame is larger than all. */
+  /** Sizes of the largest whole message, and what is known of the latest one. A message with an invalid frame is larger than all. */
   #largestBytes = 0;
   #begunBytes = 0;
 
@@ -125,6 +125,7 @@ export class ServerReader {
 
   push(chunk: Buffer): void {
     this.#frames.push(chunk);
+    if (this.#head !== null) this.#begunBytes = Math.max(this.#begunBytes, this.#frames.heldBytes - frameHeadBytes);
   }
 
   stop(): void {
@@ -150,7 +151,7 @@ export class ServerReader {
     if (message === null || this.#missing > 0 || this.#frames.isStopped) return;
     this.#head = this.#message = null;
     this.signs++;
-    this.#largestBytes = Math.max(this.#largestBytes, message.bodyBytes);
+    this.#largestBytes = Math.max(this.#largestBytes, this.#begunBytes);
     this.#sink.message(message);
   }
 
@@ -177,7 +178,8 @@ export class ServerReader {
   #header(bytes: Buffer, start: number, end: number): void {
     if (end - start < contentHeaderFixedBytes + 2) return this.#break('a content header that is cut off');
     const { tag, isRedelivered, keyBytes } = this.#head!;
-    const bodyBytes = (this.#begunBytes = this.#missing = readU64(bytes, start + 4));
+    const bodyBytes = (this.#missing = readU64(bytes, start + 4));
+    this.#begunBytes = end - start + bodyBytes;
     const bodyStart = keyBytes + end - start - contentHeaderFixedBytes;
     const bodyEnd = bodyStart + (this.#sink.keeps(bodyBytes) ? bodyBytes : 0);
     const payload = Buffer.allocUnsafe(bodyEnd);

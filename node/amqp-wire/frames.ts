@@ -85,6 +85,11 @@ export class FrameReader {
     return this.#stopped;
   }
 
+  /** Bytes of the frame that has not arrived whole. */
+  get heldBytes(): number {
+    return this.#heldBytes;
+  }
+
   stop(): void {
     this.#stopped = true;
     this.#held = Buffer.alloc(0);

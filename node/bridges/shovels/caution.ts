@@ -33,11 +33,12 @@ export class Caution {
   }
 
   /** A connection with a consumer has ended. Returns the milliseconds until the next consumer. */
-  lost(wasInVain: boolean): number {
+  lost(wasSilent: boolean, wasWithinLargest: boolean): number {
     const { min, factor, max } = restMilliseconds;
     this.#settled = 0;
-    this.#vainTries = wasInVain ? this.#vainTries + 1 : 0;
-    this.prefetch = this.#isCounted ? 1 : this.#prefetchMax;
+    this.#vainTries = wasSilent || wasWithinLargest ? this.#vainTries + 1 : 0;
+    // If no message arrives whole, none can tell whether deliveries are counted.
+    this.prefetch = this.#isCounted || (wasWithinLargest && this.#vainTries > 1) ? 1 : this.#prefetchMax;
     return this.#vainTries <= freeTries ? 0 : Math.min(max, min * factor ** (this.#vainTries - freeTries - 1));
   }
 }

@@ -367,23 +367,43 @@ it('adds the count of hops to a message without headers, between its other prope
   expect((await world.take('far')).properties).toEqual({ ...given, headers: { 'x-shovelled-hops': 1 } });
 });
 
-it('waits longer and longer if one message ends each connection, though others pass', async () => {
-  const world = await startRemote({ 'x-max-priority': 5 });
-  world.dial = (place, events) => {
-    let isCut = false;
-    const data = (chunk: Buffer) => {
-      if (isCut) return;
-      const at = chunk.indexOf('LARGE');
-      isCut = at >= 0;
-      events.data(isCut ? chunk.subarray(0, at) : chunk);
-      if (isCut) world.memory.clock.after(30, () => world.net.cut());
+it.each(['body', 'header'])(
+  'waits longer and longer if one %s ends each connection, though others pass',
+  async (part) => {
+    const world = await startRemote({ 'x-max-priority': 5 });
+    world.dial = (place, events) => {
+      let isCut = false;
+      const data = (chunk: Buffer) => {
+        if (isCut) return;
+        const at = chunk.indexOf('LARGE');
+        isCut = at >= 0;
+        events.data(isCut ? chunk.subarray(0, at) : chunk);
+        if (isCut) world.memory.clock.after(30, () => world.net.cut());
+      };
+      world.client().publish('q', 'small', false, 5);
+      return world.net.dial(place, { ...events, data });
     };
-    world.client().publish('q', 'small', false, 5);
+    const large = 'LARGE'.padStart(30_000);
+    await (part === 'body' ? world.publish([large]) : world.publish([''], { headers: { large } }));
+    await world.shovel({ ...directions.from, 'reconnect-delay': 1 });
+    await world.run(30_000);
+    expect(world.state('far').ready).toBeGreaterThan(3);
+    expect(world.net.dialed.length).toBeLessThan(10);
+  },
+);
+
+it('keeps the messages behind one that uses up a low delivery limit', async () => {
+  const world = await startRemote({ 'x-queue-type': 'quorum', 'x-delivery-limit': 3 });
+  world.dial = (place, events) => {
+    const data = (chunk: Buffer) => {
+      const at = chunk.indexOf('LARGE');
+      events.data(at < 0 ? chunk : chunk.subarray(0, at));
+      if (at >= 0) events.closed('cut', false);
+    };
     return world.net.dial(place, { ...events, data });
   };
-  await world.publish(['LARGE'.padEnd(30_000)]);
-  await world.shovel({ ...directions.from, 'reconnect-delay': 1 });
-  await world.run(30_000);
-  expect(world.state('far').ready).toBeGreaterThan(3);
-  expect(world.net.dialed.length).toBeLessThan(10);
+  await world.publish(['LARGE', ...numbers(20)]);
+  await world.shovel(directions.from);
+  await world.run(10_000);
+  expect(unique(await world.bodies('far'))).toEqual(numbers(20));
 });
