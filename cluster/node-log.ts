@@ -135,7 +135,7 @@ export class NodeLog implements Log {
       return true;
     }
     this.#opening ??= this.open().catch((error: Error) => this.onFatal(error));
-    void this.#opening.then(opened);
+    void this.#opening.then(() => this.#second !== null && opened());
     return false;
   }
 
