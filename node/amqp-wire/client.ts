@@ -118,9 +118,9 @@ export class ServerReader {
     this.#frames.push(protocolHeader);
   }
 
-  /** A message has begun that is larger than all before it. */
-  get isWithinLargest(): boolean {
-    return this.#begunBytes > this.#largestBytes;
+  /** The message that has begun, if it is larger than all before it. */
+  get unfinishedLargest(): Pick<Received, 'isRedelivered'> | null {
+    return this.#begunBytes > this.#largestBytes ? this.#head : null;
   }
 
   push(chunk: Buffer): void {

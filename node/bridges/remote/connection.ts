@@ -94,8 +94,8 @@ export class Connection {
     return this.#reader.signs;
   }
 
-  get isWithinLargest(): boolean {
-    return this.#reader.isWithinLargest;
+  get unfinishedLargest(): ServerReader['unfinishedLargest'] {
+    return this.#reader.unfinishedLargest;
   }
 
   send(method: Method): void {

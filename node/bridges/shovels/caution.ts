@@ -32,13 +32,13 @@ export class Caution {
       this.prefetch = Math.min(2 * this.prefetch, this.#prefetchMax);
   }
 
-  /** A connection with a consumer has ended. Returns the milliseconds until the next consumer. */
-  lost(wasSilent: boolean, wasWithinLargest: boolean): number {
+  /** A connection with a consumer has ended, perhaps within its `largest` message. Returns the milliseconds until the next consumer. */
+  lost(wasSilent: boolean, largest: { readonly isRedelivered: boolean } | null): number {
     const { min, factor, max } = restMilliseconds;
     this.#settled = 0;
-    this.#vainTries = wasSilent || wasWithinLargest ? this.#vainTries + 1 : 0;
-    // If no message arrives whole, none can tell whether deliveries are counted.
-    this.prefetch = this.#isCounted || (wasWithinLargest && this.#vainTries > 1) ? 1 : this.#prefetchMax;
+    this.#vainTries = wasSilent || largest !== null ? this.#vainTries + 1 : 0;
+    // If no message arrives whole, none tells whether deliveries are counted. A redelivered one shows that its queue outlasts a consumer.
+    this.prefetch = this.#isCounted || largest?.isRedelivered ? 1 : this.#prefetchMax;
     return this.#vainTries <= freeTries ? 0 : Math.min(max, min * factor ** (this.#vainTries - freeTries - 1));
   }
 }

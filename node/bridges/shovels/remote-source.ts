@@ -298,7 +298,7 @@ export class RemoteSource implements Source {
     // A stream counts no deliveries.
     const rest =
       hadConsumer && !this.cursor.isOfStream
-        ? this.#caution.lost(connection.signs === this.#signs, connection.isWithinLargest)
+        ? this.#caution.lost(connection.signs === this.#signs, connection.unfinishedLargest)
         : 0;
     if (rest > 0) this.#rest(rest, obstacle);
     this.#connection = this.#emptyAt = this.#lacking = null;

@@ -1,6 +1,7 @@
 // Shovels with an end at another broker.
 
 import { describe, expect, it } from 'vitest';
+import { Caution } from '../../../../node/bridges/shovels/caution.ts';
 import { numbers } from '../../../support/push-world.ts';
 import { directions, other, startRemote } from '../../../support/remote-world.ts';
 import { fromFirst, stream } from '../../../support/shovel-world.ts';
@@ -406,4 +407,10 @@ it('keeps the messages behind one that uses up a low delivery limit', async () =
   await world.shovel(directions.from);
   await world.run(10_000);
   expect(unique(await world.bodies('far'))).toEqual(numbers(20));
+});
+
+it('keeps its prefetch, and so its consumer, if connections end within different messages', () => {
+  const caution = new Caution(100);
+  for (let round = 0; round < 3; round++) caution.lost(true, { isRedelivered: false });
+  expect(caution.prefetch).toBe(100);
 });
