@@ -135,6 +135,8 @@ export class ImportPlan {
   /** The exchanges and queues that the definitions declare, by vhost and name. Null: the declaration is not taken. */
   readonly #exchanges = new Map<string, ExchangeDeclaration | null>();
   readonly #queues = new Map<string, QueueDeclaration | null>();
+  /** These are checked and counted, but not declared again. */
+  #repeatedQueues = 0;
 
   private constructor(context: Context, vhost: string | null, author: Principal) {
     this.#context = context;
@@ -186,7 +188,7 @@ export class ImportPlan {
       ...this.#tenants.counts,
       ...(this.#topics.count === 0 ? {} : { topics: this.#topics.count }),
       exchanges: exchanges.length,
-      queues: queues.length + this.#topics.streams.size,
+      queues: queues.length + this.#repeatedQueues + this.#topics.streams.size,
       bindings: this.#bindings.length,
     };
   }
@@ -420,7 +422,8 @@ export class ImportPlan {
       throwIfAny(invalidQueue(vhost, wanted.name, wanted, options, this.#metadata));
     }
     this.#queues.set(key, wanted);
-    this.queues.push({ vhost, what, wanted: { ...wanted, isRestored: true } });
+    if (before) this.#repeatedQueues++;
+    else this.queues.push({ vhost, what, wanted: { ...wanted, isRestored: true } });
   }
 
   #readBinding(item: Given, what: string): void {
