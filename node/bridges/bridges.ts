@@ -68,7 +68,7 @@ export class Bridges {
     this.#review();
   }
 
-  /** Returns the bridges that this process runs. */
+  /** Follows the latest definitions, and returns the bridges that this process runs. */
   statuses(): BridgeStatus[] {
     if (this.#timer !== null) this.#review();
     return [...this.#runners.values()].flatMap(({ status }) => status ?? []);

@@ -38,7 +38,7 @@ it('a copy reaches the second cluster, and a shovel drains it', async () => {
   await expect.poll(() => warren('get orders', there)).toContain('first');
   await follow('remote-shovels.md', 0);
   expect(await warren('consume orders --count 1')).toContain('first');
-  expect(await warren('shovels')).toMatch(/^drain +orders at amqp:..127.0.0.1:\d+ +orders +running/m);
+  await expect.poll(() => warren('shovels')).toMatch(/^drain +orders at amqp:..127.0.0.1:\d+ +orders +running/m);
   await warren('shovels delete drain');
 });
 
@@ -46,7 +46,7 @@ it('a consumer gets the messages of the upstream', async () => {
   await follow('federation.md', 0);
   await warren('publish orders second', there);
   expect(await warren('consume orders --count 1')).toContain('second');
-  expect(await warren('federation')).toMatch(/^queue orders +old +orders at amqp:\S+ +running +1$/m);
+  await expect.poll(() => warren('federation')).toMatch(/^queue orders +old +orders at amqp:\S+ +running +1$/m);
   expect(await warren('federation upstreams')).toContain('guest:(hidden)@');
   await warren('federation pause old');
   await expect.poll(() => warren('federation')).toContain('paused');

@@ -23,6 +23,7 @@ import type { Principal } from '../../../broker/api.ts';
 import * as f from '../../http-kit/fields.ts';
 import { badRequest, type Description, Unsupported } from '../../http-kit/values.ts';
 import type { BridgeDefinition, BridgeKind, BridgeName } from './bridge-kind.ts';
+import { whenFollowed } from './bridge-statuses.ts';
 import type { WireRefusal } from './broker-uris.ts';
 import { pushKind, type UrlRefusal } from './push-kind.ts';
 import { shovelKind } from './shovel-kind.ts';
@@ -272,6 +273,12 @@ export class BridgeStore {
     }
   }
 
+  async delete(by: Author, bridge: BridgeName): Promise<void> {
+    this.checkChange(by.principal, bridge);
+    await this.#admin.change(by, { kind: 'clearParameter', ...bridge });
+    await whenFollowed(this.#admin, bridge);
+  }
+
   #complete(bridge: BridgeName, definition: BridgeDefinition): BridgeDefinition {
     const earlier = this.open(this.find(bridge))?.definition ?? null;
     return this.#kinds[bridge.component]!.complete?.(bridge.name, definition, earlier) ?? definition;
@@ -292,5 +299,6 @@ export class BridgeStore {
     await this.#admin.change(by, isUnconditional ? command : { ...command, expects: present?.value ?? null });
     const details = kind.details(wanted.definition);
     this.#admin.changes.note(by, { event: `${verb}${kind.title}`, vhost, object: name, result: 'ok', details });
+    if (present !== undefined) await whenFollowed(this.#admin, bridge);
   }
 }

@@ -255,9 +255,9 @@ function parameterRoutes(context: Context): Route[] {
       { about: 'deletes a parameter', answers: whenDone },
       async (request, { component, vhost, name }) => {
         const { vhost: of } = parameter(context.admin.vhost(vhost), component, name);
-        context.bridges.checkChange(request.principal, { vhost, component, name });
         const isOfTopic = component === settingsComponent && metadata.topics.find(vhost, name) !== undefined;
         if (isOfTopic) await configure(request, vhost, name, {});
+        else if (isBridgeComponent(component)) await context.bridges.delete(request, { vhost, component, name });
         else await context.admin.change(request, { kind: 'clearParameter', vhost: of, component, name });
         return done;
       },

@@ -56,8 +56,7 @@ export function shovelRoutes(context: Context): Route[] {
     route('DELETE', one, { about: 'deletes a shovel', answers: whenDone }, async (request, names) => {
       const shovel = { ...names, component };
       bridges.get(request.principal, shovel);
-      bridges.checkChange(request.principal, shovel);
-      await admin.change(request, { kind: 'clearParameter', ...shovel });
+      await bridges.delete(request, shovel);
       return done;
     }),
     control('DELETE', 'restart', 'restarts a shovel; a paused one stays paused'),
