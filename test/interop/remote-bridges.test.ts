@@ -226,6 +226,23 @@ describe.skipIf(!existsSync(server) && isRabbitMissing())('with RabbitMQ', () =>
       await expect.poll(() => boundKeys(rabbit, name)).toEqual([]);
     });
 
+    test('brings what a headers binding matches, whether its number is an integer or a double', async () => {
+      const name = 'versions';
+      const [ours, theirs] = await openBoth(name);
+      const double = (value: number) => ({ '!': 'double', value });
+      await ours.channel.assertExchange(name, 'headers');
+      await ours.channel.bindQueue(name, name, '', { version: double(2), kinds: ['a'] });
+      await federate(warren, 'exchanges', name);
+      await expect
+        .poll(() => list(warren, 'federation-links'))
+        .toContainEqual(expect.objectContaining({ exchange: name, status: 'running' }));
+      for (const [text, version] of Object.entries({ other: double(3), double: double(2), integer: 2 }))
+        theirs.channel.publish(name, '', Buffer.from(text), { headers: { version, kinds: ['a'] } });
+      await expectTexts(await ours.consume(), ['double', 'integer']);
+      await ours.channel.unbindQueue(name, name, '', { version: 2, kinds: ['a'] });
+      await expect.poll(() => boundKeys(rabbit, name)).toEqual([]);
+    });
+
     test('of queues in both directions moves each message once, to the consumer', async () => {
       const [ours, theirs] = await openBoth('jobs');
       for (const broker of [warren, rabbit]) await federate(broker, 'queues', 'jobs');

@@ -46,7 +46,19 @@ function readBindings(metadata: MetadataView, { vhost, local }: Link): Wanted {
   for (const { routingKey, destination, arguments: given } of metadata.bindingsFrom(vhost, local)) {
     if (markArgument in given || (destination.kind === 'exchange' && isOfDownstream(destination.name))) continue;
     const table = usesHeaders ? given : {};
-    wanted.set(`${routingKey.length} ${routingKey}${canonicalArguments(table)}`, { routingKey, arguments: table });
+    const id = `${routingKey.length} ${routingKey}${canonicalArguments(table)}`;
+    wanted.set(id, { routingKey, arguments: table });
+    if (Object.values(table).some(Number.isSafeInteger))
+      wanted.set(`doubles ${id}`, { routingKey, arguments: withDoubles(table) });
   }
   return wanted;
 }
+
+/** A stored binding does not tell 2 from 2.0, and matches both. RabbitMQ tells them apart. */
+const withDoubles = (table: Arguments): Arguments =>
+  Object.fromEntries(
+    Object.entries(table).map(([name, value]) => [
+      name,
+      Number.isSafeInteger(value) ? { double: value as number } : value,
+    ]),
+  );
