@@ -169,8 +169,7 @@ export class DefinitionsFile {
     if (leftOut.length > 0)
       log.warn({ path, leftOut }, 'the cluster took the file of definitions.file without some items');
     const { warnings } = plan.bridges;
-    if (warnings.length > 0)
-      log.warn({ path, warnings }, 'check these pushes, shovels and upstreams of definitions.file');
+    if (warnings.length > 0) log.warn({ path, warnings }, 'check these items of definitions.file');
   }
 
   async #watch(): Promise<void> {

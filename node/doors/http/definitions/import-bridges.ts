@@ -1,4 +1,4 @@
-// Imports the pushes, shovels and upstreams of definitions, after everything else.
+// Imports the pushes, shovels and upstreams of definitions, after everything else, and checks the filters of subscribed queues.
 //
 // An export must import again, whatever has become of the queue, the permissions or the address of a bridge. So such a bridge is stored with a warning, and
 // waits as it did before: its runner checks these at each moment. A bridge without its user is left out.
@@ -10,8 +10,11 @@ import { hasTag } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { upstreamComponent } from '../../../bridges/federation/definition.ts';
 import { pushComponent } from '../../../bridges/pushes/definition.ts';
-import type { Principal } from '../../../broker/api.ts';
+import type { Binding, Principal } from '../../../broker/api.ts';
+import { attributesIn, filterOf } from '../../../broker/notifications/subscription-terms.ts';
 import { Rights } from '../../../broker/rights.ts';
+import { fieldOf, parseJson } from '../../../broker/topology/redrive-policy.ts';
+import { notesIn, snsArgument } from '../../../broker/topology/sns-topics.ts';
 import { isObject, shortText, Unsupported } from '../../http-kit/values.ts';
 import type { BridgeDefinition, BridgeName } from '../api/bridge-kind.ts';
 import type { Context } from '../api/context.ts';
@@ -23,7 +26,7 @@ import type { TenantChange, TenantPlan } from './import-tenants.ts';
 type PlannedBridge = Item<BridgeDefinition> & BridgeName & { readonly needsUser: boolean };
 
 export class BridgePlan {
-  /** About stored bridges that do not fit the cluster, and users that were chosen. */
+  /** About stored bridges that do not fit the cluster, invalid filters, and users that were chosen. */
   readonly warnings: string[] = [];
   readonly #context: Context;
   readonly #tenants: TenantPlan;
@@ -77,6 +80,20 @@ export class BridgePlan {
     }
     this.#items.set(key, { ...bridge, what, wanted, needsUser });
     return null;
+  }
+
+  /** For any binding. */
+  checkSubscription({ vhost, what, wanted }: Item<Binding>): void {
+    const notes = notesIn({ ...wanted, vhost });
+    if (notes === null) return;
+    try {
+      filterOf(attributesIn(fieldOf(parseJson(notes), 'attributes')));
+    } catch (error) {
+      if (!(error instanceof BrokerError)) throw error;
+      this.warnings.push(
+        `the filter for '${wanted.destination.name}' passes all messages: check ${what}.arguments.${snsArgument}.${error.detail}`,
+      );
+    }
   }
 
   /** An import can skip any shovel or upstream that is refused: RabbitMQ may take it, and earlier releases have skipped them all. */

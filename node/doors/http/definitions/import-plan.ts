@@ -453,6 +453,7 @@ export class ImportPlan {
     }
     if (to === undefined) throw new Unsupported(`no ${kind} '${destination.name}' in vhost '${vhost}'`);
     throwIfAny(invalidBinding(wanted, routingTypeOf(from.type, from.arguments), this.#context.options));
+    this.bridges.checkSubscription(binding);
     if (isPartition) {
       this.#topics.checkJoining(vhost, source, destination.name);
       this.#assembled.add(keyOf(vhost, source));
