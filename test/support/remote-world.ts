@@ -62,6 +62,8 @@ class OtherBroker {
   readonly down = new Set<string>();
   /** The broker's bytes are lost. */
   isSilent = false;
+  /** Connections end where the broker sends this text. */
+  cutsAt: string | null = null;
   readonly dialed: string[] = [];
   readonly sockets = new Set<MemorySocket>();
   readBytes = 0;
@@ -100,7 +102,10 @@ class OtherBroker {
     const pass = () => {
       while (!isPaused && !isClosed && unread.length > 0) {
         this.readBytes += unread[0]!.length;
-        events.data(unread.shift()!);
+        const chunk = unread.shift()!;
+        const at = this.cutsAt === null ? -1 : chunk.indexOf(this.cutsAt);
+        events.data(at < 0 ? chunk : chunk.subarray(0, at));
+        if (at >= 0) events.closed('cut', false);
       }
     };
     socket.onWrite = (bytes) => {

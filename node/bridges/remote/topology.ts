@@ -39,8 +39,13 @@ export function countReady(
   connection: Connection,
   queue: string,
   done: (messages: number, consumers: number) => void,
+  refused?: () => void,
 ): void {
-  connection.ask(declaration(queue, null), ({ messageCount, consumerCount }) => done(messageCount, consumerCount));
+  connection.ask(
+    declaration(queue, null),
+    ({ messageCount, consumerCount }) => done(messageCount, consumerCount),
+    refused,
+  );
 }
 
 export const exchangeDeclaration = (exchange: string, type: string, internal: boolean, table: Arguments = {}) =>

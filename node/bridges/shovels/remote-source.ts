@@ -32,7 +32,7 @@ import { Rewriter } from './rewriter.ts';
 const scan = new PropertyScan();
 const noProperties = Buffer.alloc(2);
 
-type Wait = 'demand' | 'refresh' | 'rest' | 'place';
+type Wait = 'demand' | 'refresh' | 'rest' | 'place' | 'touch';
 
 export class RemoteSource implements Source {
   readonly cursor: Cursor;
@@ -191,6 +191,7 @@ export class RemoteSource implements Source {
       this.review();
       this.#refreshLater(connection);
       this.#askDemand();
+      this.#touch(connection);
     };
     const propose = (count: number) => this.cursor.proposeEnd(definition.serial, this.intake!.stored + count, begin);
     if (limit === 'never') begin();
@@ -207,6 +208,20 @@ export class RemoteSource implements Source {
     });
   }
 
+  /** Until a connection's first consumer, a passive declaration keeps the queue from expiring. An empty queue has nothing to rest for. */
+  #touch(connection: Connection): void {
+    const intake = this.intake!;
+    const isWaiting = this.#resting !== null || (intake.connection !== connection && intake.pending.length > 0);
+    if (this.#connection !== connection || !isWaiting) return;
+    const counted = (ready: number, consumers: number) => {
+      this.#later('touch', this.#run.node.options.patienceMilliseconds, () => this.#touch(connection));
+      if (ready + consumers > 0) return;
+      this.#caution.foundEmpty();
+      this.#endRest();
+    };
+    countReady(connection, this.#feed.queue, counted, () => {});
+  }
+
   #askDemand(): void {
     if (this.#feed.demand === undefined) return this.#steer();
     this.#feed.demand((isWanted, milliseconds) => {
@@ -221,9 +236,12 @@ export class RemoteSource implements Source {
     const [connection, intake] = [this.#connection, this.intake!];
     if (connection === null || this.#consumer === 'changing' || this.#resting !== null || this.#isOver) return;
     const hasOldMessages = intake.connection !== connection && intake.pending.length > 0;
-    if (this.#consumer === 'none' && this.#isWanted && !hasOldMessages && intake.taken < this.cursor.end)
-      this.#consume(connection);
-    else if (this.#consumer === 'active' && (!this.#isWanted || this.#prefetch < this.#caution.prefetch))
+    const takesMore = this.#isWanted && !hasOldMessages && intake.taken < this.cursor.end;
+    const isNarrow = this.#prefetch < this.#caution.prefetch;
+    // A queue with `auto-delete` must always have a consumer. The old one keeps the order, because its one message is not acknowledged yet.
+    const overlaps = isNarrow && !this.#caution.isCounted && this.#feed.demand === undefined;
+    if (takesMore && (this.#consumer === 'none' || overlaps)) this.#consume(connection);
+    else if (this.#consumer === 'active' && (!this.#isWanted || isNarrow))
       this.#cancel(connection, () => this.#askDemand());
     else this.#recovered();
   }
@@ -244,6 +262,7 @@ export class RemoteSource implements Source {
     if (intake.connection !== connection) this.#signs = connection.signs;
     const prefetchCount = Math.min(this.#prefetch, this.cursor.end - intake.taken);
     const flags = { noLocal: false, noAck: false, exclusive: false, nowait: false };
+    const former = this.#consumer === 'active' ? this.#tag : null;
     intake.connection = connection;
     this.#consumer = 'changing';
     this.#consumers++;
@@ -256,6 +275,7 @@ export class RemoteSource implements Source {
         this.#steer();
       },
     );
+    if (former !== null) connection.ask({ kind: 'basic.cancel', consumerTag: former, nowait: false });
   }
 
   get #tag(): string {
@@ -283,10 +303,12 @@ export class RemoteSource implements Source {
       },
       hint: `each try may count as a failed delivery there, so it waits ${Math.ceil(milliseconds / 1_000)} seconds, or until it is paused and resumed`,
     };
-    this.#later('rest', milliseconds, () => {
-      this.#resting = null;
-      this.#steer();
-    });
+    this.#later('rest', milliseconds, () => this.#endRest());
+  }
+
+  #endRest(): void {
+    this.#resting = null;
+    this.#steer();
   }
 
   #lost(obstacle: Obstacle): void {

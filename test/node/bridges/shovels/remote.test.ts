@@ -395,14 +395,7 @@ it.each(['body', 'header'])(
 
 it('keeps the messages behind one that uses up a low delivery limit', async () => {
   const world = await startRemote({ 'x-queue-type': 'quorum', 'x-delivery-limit': 3 });
-  world.dial = (place, events) => {
-    const data = (chunk: Buffer) => {
-      const at = chunk.indexOf('LARGE');
-      events.data(at < 0 ? chunk : chunk.subarray(0, at));
-      if (at >= 0) events.closed('cut', false);
-    };
-    return world.net.dial(place, { ...events, data });
-  };
+  world.net.cutsAt = 'LARGE';
   await world.publish(['LARGE', ...numbers(20)]);
   await world.shovel(directions.from);
   await world.run(10_000);
@@ -413,4 +406,53 @@ it('keeps its prefetch, and so its consumer, if connections end within different
   const caution = new Caution(100);
   for (let round = 0; round < 3; round++) caution.lost(true, { isRedelivered: false });
   expect(caution.prefetch).toBe(100);
+});
+
+it('keeps a source with auto-delete when its prefetch grows', async () => {
+  const world = await startRemote();
+  const second = world.client();
+  await second.declare('brief', { autoDelete: true });
+  await second.consume('brief', { prefetch: 1 });
+  await world.publish(['held', 'LARGE'], {}, 'brief');
+  world.net.cutsAt = 'LARGE';
+  await world.shovel({ ...directions.from, 'src-queue': 'brief' });
+  await world.until(() => world.net.dialed.length > 2 && world.state('brief').ready === 1);
+  await world.take('brief');
+  await world.run(6_000);
+  second.close();
+  await world.publish(numbers(20), {}, 'brief');
+  expect((await world.bodies('far')).filter((body) => body !== 'held')).toEqual(numbers(20));
+});
+
+it('does not let an empty source expire, however often its connections end', async () => {
+  const world = await startRemote({ 'x-expires': 20_000 });
+  await world.shovel({ ...directions.from, 'src-predeclared': true, 'reconnect-delay': 1 });
+  for (let round = 0; round < 25; round++) {
+    await world.run(3_000);
+    world.net.cut();
+  }
+  await world.publish(['a']);
+  await world.run(2_000);
+  expect(await world.bodies('far')).toEqual(['a']);
+});
+
+it('does not let a source expire while it waits between tries', async () => {
+  const world = await startRemote({ 'x-expires': 10_000 });
+  world.net.cutsAt = 'LARGE';
+  await world.publish(['LARGE']);
+  await world.shovel({ ...directions.from, 'reconnect-delay': 1 });
+  await world.run(25_000);
+  world.net.cutsAt = null;
+  await world.run(25_000);
+  expect(await world.bodies('far')).toEqual(['LARGE']);
+});
+
+it('does not let a source expire while it waits for its destination after a lost connection', async () => {
+  const world = await startRemote({ 'x-expires': 10_000 }, full(1));
+  await world.publish(numbers(20));
+  await world.shovel({ ...directions.from, 'src-prefetch-count': 2 });
+  await world.run(1_000);
+  world.net.cut();
+  await world.run(25_000);
+  expect(world.state('q').ready).toBe(19);
 });
