@@ -65,12 +65,12 @@ export class Bridges {
   start(): void {
     const { clock, options } = this.#node;
     this.#timer = clock.after(options.reviewMilliseconds, () => this.start());
-    this.#review();
+    this.review();
   }
 
-  /** Follows the latest definitions, and returns the bridges that this process runs. */
+  /** Returns the bridges that this process runs. */
   statuses(): BridgeStatus[] {
-    if (this.#timer !== null) this.#review();
+    this.review();
     return [...this.#runners.values()].flatMap(({ status }) => status ?? []);
   }
 
@@ -88,7 +88,9 @@ export class Bridges {
     }
   }
 
-  #review(): void {
+  /** Starts and stops bridges as the latest definitions and leaders ask for. */
+  review(): void {
+    if (this.#timer === null) return;
     const { cluster, bulkhead } = this.#node;
     try {
       this.#readDefinitions();

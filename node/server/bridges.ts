@@ -22,7 +22,7 @@ import { shownClusterName } from '../observe/cluster-name.ts';
 import { bridgeOptions } from '../settings/bridges.ts';
 import { readBridgeAuthorities } from './bridge-authorities.ts';
 
-export interface OpenBridges extends Pick<Bridges, 'start' | 'statuses' | 'stop'> {
+export interface OpenBridges extends Pick<Bridges, 'start' | 'review' | 'statuses' | 'stop'> {
   refusal(url: URL): string | null;
   wireRefusal(place: WirePlace, vhost: string): string | null;
 }
@@ -74,6 +74,7 @@ export function createBridges(
     // A node can be stopped while it joins.
     start: () => (stopped === null ? bridges.start() : undefined),
     stop: () => (stopped ??= bridges.stop().then(() => connections.closeIdle())),
+    review: () => bridges.review(),
     statuses: () => bridges.statuses(),
     refusal: (url) => guard.refusal(destinationOf(url)),
     wireRefusal: (place, vhost) => guard.refusal(place) ?? (place.tls && files.refusal(place.tls, vhost)),

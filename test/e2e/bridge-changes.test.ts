@@ -1,4 +1,4 @@
-// Once a pause, a change or a deletion is answered, the bridge takes no new message. The periodic review is too rare here to do that.
+// Once a pause, a change or a deletion is answered, the bridge passes on no new message. The periodic review is too rare here to do that.
 
 import { connect } from 'amqplib';
 import { expect, it, onTestFinished } from 'vitest';

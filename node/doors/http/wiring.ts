@@ -7,6 +7,7 @@ import type { Settings } from '../../settings/index.ts';
 import type { RequestNode } from '../door.ts';
 import type { Listener } from '../listener/listener.ts';
 import { answerAudits } from './api/audit-routes.ts';
+import { answerReviews } from './api/bridge-reviews.ts';
 import { answerForBridges } from './api/bridge-statuses.ts';
 import type { BridgeRules } from './api/bridge-store.ts';
 import { answerForClients } from './api/client-answers.ts';
@@ -30,7 +31,7 @@ export interface ManagedNode extends RequestNode {
   /** The doors for connections. */
   readonly listeners: readonly Listener[];
   /** The bridges of this process. `refusal`: why the guard refuses an address, as far as that needs no lookup, and what to do. */
-  readonly bridges: { statuses(): BridgeStatus[] } & Pick<BridgeRules, 'refusal' | 'wireRefusal'>;
+  readonly bridges: { review(): void; statuses(): BridgeStatus[] } & Pick<BridgeRules, 'refusal' | 'wireRefusal'>;
 }
 
 /** From now on the node also answers what the management APIs of other nodes ask. */
@@ -69,6 +70,7 @@ export function createManagement(settings: Settings, node: ManagedNode): Managem
     refusal: (url) => node.bridges.refusal(url),
     wireRefusal: (place, vhost) => node.bridges.wireRefusal(place, vhost),
   });
+  answerReviews(admin, () => node.bridges.review());
   answerForBridges(admin, () => node.bridges.statuses());
   answerAudits(admin, node.audit);
   answerForClients(admin, node.name, node.listeners, turns);

@@ -61,11 +61,6 @@ export function answerForBridges(admin: Administration, statuses: () => readonly
   });
 }
 
-/** Resolves when the processes that answer have followed a change of this bridge: each reviews its bridges before it answers. */
-export async function whenFollowed(admin: Administration, { vhost, component, name }: BridgeName): Promise<void> {
-  await admin.ask(question, { vhost, component, name, after: '' });
-}
-
 /** Returns a function that tells the standing of a bridge with the queue at whose leader it runs; null: it has none. It asks the other processes once. */
 export function standings(admin: Administration, wanted: Partial<BridgeName>) {
   let cluster: ClusterStatus | undefined;

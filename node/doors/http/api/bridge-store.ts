@@ -23,7 +23,7 @@ import type { Principal } from '../../../broker/api.ts';
 import * as f from '../../http-kit/fields.ts';
 import { badRequest, type Description, Unsupported } from '../../http-kit/values.ts';
 import type { BridgeDefinition, BridgeKind, BridgeName } from './bridge-kind.ts';
-import { whenFollowed } from './bridge-statuses.ts';
+import { BridgeReviews } from './bridge-reviews.ts';
 import type { WireRefusal } from './broker-uris.ts';
 import { pushKind, type UrlRefusal } from './push-kind.ts';
 import { shovelKind } from './shovel-kind.ts';
@@ -50,6 +50,7 @@ const isBridge = ({ component, isChecked }: ParameterRecord): boolean =>
 export class BridgeStore {
   readonly #admin: Administration;
   readonly #rules: BridgeRules;
+  readonly #reviews: BridgeReviews;
   readonly #kinds: Readonly<Record<string, BridgeKind>>;
   readonly #opened = new WeakMap<ParameterRecord, Opened | null>();
   #links: (ReturnType<typeof linksIn> & { readonly index: number }) | null = null;
@@ -57,6 +58,7 @@ export class BridgeStore {
   constructor(admin: Administration, rules: BridgeRules, argumentsBytesMax: number) {
     this.#admin = admin;
     this.#rules = rules;
+    this.#reviews = new BridgeReviews(admin);
     this.#kinds = {
       [pushComponent]: pushKind(admin, rules.refusal),
       [shovelComponent]: shovelKind(admin, argumentsBytesMax, rules.wireRefusal),
@@ -228,7 +230,7 @@ export class BridgeStore {
       definition: (await this.#kinds[bridge.component]!.locate?.(complete)) ?? complete,
       userUid: user.uid,
     };
-    if (isDeepStrictEqual(this.open(this.find(bridge)), wanted)) return;
+    if (isDeepStrictEqual(this.open(this.find(bridge)), wanted)) return this.#reviews.ask();
     try {
       await this.#write(by, bridge, wanted, 'define', present);
     } catch (error) {
@@ -262,7 +264,7 @@ export class BridgeStore {
         `${bridge.component} '${bridge.name}' is sealed with another cluster secret: define it again, or name that secret with cluster.secret.previous`,
       );
     const { paused = false, ...rest } = stored.definition;
-    if (verb === (paused ? 'pause' : 'resume')) return;
+    if (verb === (paused ? 'pause' : 'resume')) return this.#reviews.ask();
     const definition = { pause: { ...rest, paused: true }, resume: rest, restart: stored.definition }[verb];
     try {
       await this.#write(by, bridge, { ...stored, definition }, verb, present);
@@ -276,7 +278,7 @@ export class BridgeStore {
   async delete(by: Author, bridge: BridgeName): Promise<void> {
     this.checkChange(by.principal, bridge);
     await this.#admin.change(by, { kind: 'clearParameter', ...bridge });
-    await whenFollowed(this.#admin, bridge);
+    await this.#reviews.ask();
   }
 
   #complete(bridge: BridgeName, definition: BridgeDefinition): BridgeDefinition {
@@ -299,6 +301,6 @@ export class BridgeStore {
     await this.#admin.change(by, isUnconditional ? command : { ...command, expects: present?.value ?? null });
     const details = kind.details(wanted.definition);
     this.#admin.changes.note(by, { event: `${verb}${kind.title}`, vhost, object: name, result: 'ok', details });
-    if (present !== undefined) await whenFollowed(this.#admin, bridge);
+    if (present !== undefined) await this.#reviews.ask();
   }
 }
