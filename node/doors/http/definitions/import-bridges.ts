@@ -15,7 +15,7 @@ import { attributesIn, filterOf } from '../../../broker/notifications/subscripti
 import { Rights } from '../../../broker/rights.ts';
 import { fieldOf, parseJson } from '../../../broker/topology/redrive-policy.ts';
 import { notesIn, snsArgument } from '../../../broker/topology/sns-topics.ts';
-import { isObject, shortText, Unsupported } from '../../http-kit/values.ts';
+import { badRequest, isObject, shortText, Unsupported } from '../../http-kit/values.ts';
 import type { BridgeDefinition, BridgeName } from '../api/bridge-kind.ts';
 import type { Context } from '../api/context.ts';
 import type { Given } from '../api/declarations.ts';
@@ -87,7 +87,10 @@ export class BridgePlan {
     const notes = notesIn({ ...wanted, vhost });
     if (notes === null) return;
     try {
-      filterOf(attributesIn(fieldOf(parseJson(notes), 'attributes')));
+      const attributes = fieldOf(parseJson(notes), 'attributes');
+      if (!isObject(attributes) || typeof (attributes.FilterPolicy ?? '') !== 'string')
+        throw badRequest('attributes: it must be an object in JSON, and its FilterPolicy a text');
+      filterOf(attributesIn(attributes));
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
       this.warnings.push(

@@ -69,13 +69,16 @@ it("imports a topic's attributes, and keeps present subscriptions and confirmati
 
 it('imports a subscription with an invalid filter only with a warning', async () => {
   await topic('edited');
-  const bindings = ['{"a":[1]}', '{"a":1}'].map((FilterPolicy, at) => ({
+  const bindings = ['{"a":[1]}', '{"a":1}', { a: [1] }].map((FilterPolicy, at) => ({
     ...{ source: 'edited', destination: `edited-${at}`, routing_key: `${at}` },
     arguments: { 'x-sns': JSON.stringify({ attributes: { FilterPolicy } }) },
   }));
   const queues = bindings.map(({ destination }) => ({ name: destination }));
   const { body } = await api('POST', 'definitions/%2F', { queues, bindings });
-  expect(body.warnings).toEqual([expect.stringMatching(/'edited-1'.*bindings\[1\].*FilterPolicy/)]);
+  expect(body.warnings).toEqual([
+    expect.stringMatching(/'edited-1'.*bindings\[1\].*FilterPolicy/),
+    expect.stringMatching(/'edited-2'.*a text/),
+  ]);
 });
 
 it('refuses an address whose queue the virtual host has no room for', async () => {
