@@ -725,7 +725,7 @@ export const commands: Readonly<Record<string, Command>> = {
       export: {
         words: '[FILE]',
         about: 'writes all definitions to a file or to standard output; no messages',
-        flags: { vhost: onlyVhost, secrets: { about: 'with the secrets of pushes, which a backup needs' } },
+        flags: { vhost: onlyVhost, secrets: { about: 'with the secrets of bridges, which a backup needs' } },
       },
       import: {
         words: 'FILE',

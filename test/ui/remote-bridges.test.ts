@@ -32,13 +32,13 @@ async function follow(page: string, block: number): Promise<void> {
 }
 
 it('a copy reaches the second cluster, and a shovel drains it', async () => {
-  await warren('exchanges declare orders --type topic');
   await follow('remote-shovels.md', 1);
   await warren('publish --exchange orders new first');
   await expect.poll(() => warren('get orders', there)).toContain('first');
   await follow('remote-shovels.md', 0);
   expect(await warren('consume orders --count 1')).toContain('first');
   await expect.poll(() => warren('shovels')).toMatch(/^drain +orders at amqp:..127.0.0.1:\d+ +orders +running/m);
+  expect(await warren('definitions export')).toContain('add --secrets');
   await warren('shovels delete drain');
 });
 

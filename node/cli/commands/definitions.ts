@@ -16,7 +16,7 @@ const largeFileBytes = 1024 * 1024;
 const pathOfAll = (vhost: string | undefined) => pathOf('definitions', ...(vhost === undefined ? [] : [vhost]));
 
 const hasHiddenSecrets = ({ component, value }: { readonly component: string; readonly value: unknown }): boolean =>
-  component === 'push' && JSON.stringify(value).includes('(hidden)');
+  ['push', 'shovel', 'federation-upstream'].includes(component) && JSON.stringify(value).includes('(hidden)');
 
 export const definitions: Programs = {
   export: async ({ api, words: [file = '-'], given, isJson, printer }) => {
@@ -29,7 +29,7 @@ export const definitions: Programs = {
       );
     if (!given.has('secrets') && (value as Definitions).parameters?.some(hasHiddenSecrets))
       printer.note(
-        'warren: the secrets of pushes are hidden, so this export cannot restore them: add --secrets for a backup',
+        'warren: the secrets of pushes, shovels or upstreams are hidden, so this export cannot restore them: add --secrets for a backup',
       );
     const text = `${JSON.stringify(value, null, 2)}\n`;
     if (file === '-') {

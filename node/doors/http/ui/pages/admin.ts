@@ -42,6 +42,6 @@ function Definitions() {
   };
   return html`<h1>Definitions</h1><div class="panel pad stack">
     <p>Definitions are all virtual hosts, users, permissions, policies, and durable queues, exchanges and bindings, without messages. RabbitMQ can import the file too.</p>
-    <label class="tools"><input type="checkbox" checked=${hasSecrets} onChange=${() => setSecrets(!hasSecrets)} /> With the secrets of pushes, which a backup needs</label>
+    <label class="tools"><input type="checkbox" checked=${hasSecrets} onChange=${() => setSecrets(!hasSecrets)} /> With the secrets of pushes, shovels and upstreams, for a backup</label>
     <div class="tools"><button class="btn first" disabled=${why !== undefined} title=${why} onClick=${() => doNow(save)}>Download definitions</button><button class="btn" disabled=${why !== undefined} title=${why} onClick=${importDefinitions}>Import definitions…</button></div></div>`;
 }
