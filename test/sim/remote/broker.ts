@@ -36,7 +36,7 @@ export class RemoteBroker {
   /** Multiplies the odds against each fault. 0: no faults. */
   calmness = 0;
   problem: string | null = null;
-  onAcknowledged: (message: Message) => void = () => {};
+  onAcknowledged: (message: Message, isMultiple: boolean) => void = () => {};
   trace: (text: string) => void = () => {};
   #bindings: Binding[] = [];
 

@@ -192,7 +192,7 @@ export class RemoteChannel {
     if (this.#former !== null) this.#blame('an acknowledgement with two consumers');
     if (!this.#unacknowledged.has(deliveryTag)) return this.#blame(`the unknown delivery tag ${deliveryTag}`);
     for (const { message } of takeUpTo(this.#unacknowledged, deliveryTag, multiple))
-      this.#broker.onAcknowledged(message);
+      this.#broker.onAcknowledged(message, multiple);
   }
 
   #confirmLater(publish: Publish): void {

@@ -8,8 +8,8 @@ import { replacing } from '../replacing.ts';
 export interface Witness {
   /** A bridge accepts this message at its source. */
   settled(id: string): void;
-  /** A shard has stored a forward with this message. */
-  forwarded(id: string): void;
+  /** A bridge has sent a forward with this message, or knows that a shard has stored it. */
+  forwarded(id: string, isStored: boolean): void;
 }
 
 /** Returns the broker as the bridges see it. */
@@ -43,9 +43,10 @@ function watchChannel(
     forward(request, told) {
       const ids = request.forwards.map(({ publish }) => idOf(publish.body[0]!)!);
       const count: number = channel.forward(request, (event) => {
-        if (event === 'stored') for (const id of ids.slice(0, count)) witness.forwarded(id);
+        if (event === 'stored') for (const id of ids.slice(0, count)) witness.forwarded(id, true);
         told(event);
       });
+      for (const id of ids.slice(0, count)) witness.forwarded(id, false);
       return count;
     },
   });

@@ -37,11 +37,11 @@ export const bridging: Workload = {
   name: 'bridging',
   start(context): RunningWorkload {
     const { world } = context;
-    const forwarded = new Set<string>();
+    const forwarded = new Map<string, boolean>();
     const flows = shapes.map((shape) => new Flow(context, shape, forwarded));
     let early: string | null = null;
     const witness: Witness = {
-      forwarded: (id) => forwarded.add(id),
+      forwarded: (id, isStored) => forwarded.set(id, isStored || forwarded.get(id) === true),
       settled(id) {
         if (!flows.some((flow) => flow.hasArrived(id))) early ??= `${id} is settled before the other broker has it`;
       },
@@ -86,7 +86,7 @@ class Flow {
   readonly #arrived = new Set<string>();
   #largeLeft: number;
 
-  constructor(context: WorkloadContext, shape: Shape, forwarded: ReadonlySet<string>) {
+  constructor(context: WorkloadContext, shape: Shape, forwarded: ReadonlyMap<string, boolean>) {
     const [{ world, random }, { way, source }] = [context, shape];
     const remote = new RemoteBroker(world.clock, random);
     this.operator = new RemoteOperator(context, shape);
@@ -97,10 +97,11 @@ class Flow {
     this.#largeLeft = context.pick([0, 0, 0, 2]);
     remote.calmness = context.pick([1, 1, 2, 8]);
     remote.trace = (text) => world.trace.line(this.name, `the other broker: ${text}`);
-    remote.onAcknowledged = ({ body }) => {
+    remote.onAcknowledged = ({ body }, isMultiple) => {
       const id = idOf(body)!;
-      if (!forwarded.has(id) && !this.hasArrived(id))
-        remote.problem ??= `${id} is acknowledged before its destination has it`;
+      // A stream's last record is read again, and acknowledged alone. Its former runner may have missed the shard's answer.
+      const isStored = source === 'stream' && !isMultiple ? forwarded.has(id) : forwarded.get(id);
+      if (!isStored && !this.hasArrived(id)) remote.problem ??= `${id} is acknowledged before its destination has it`;
     };
     remote.declare(remoteDestination);
     if (way === 'out') this.#publishHere();
