@@ -13,7 +13,9 @@ export class Deliveries implements Intake {
   isOpen = true;
   stored: number;
   bytes = 0;
-  /** Null: the connection of the pending messages has ended. */
+  /** So many of the first pending messages are of connections that have ended. */
+  old = 0;
+  /** Where the other pending messages come from. */
   connection: Connection | null = null;
   readonly #settled: (count: number) => void;
 
@@ -38,11 +40,13 @@ export class Deliveries implements Intake {
   }
 
   settle(count: number): void {
-    const { connection } = this;
+    const fresh = Math.max(0, count - this.old);
+    const connection = fresh === 0 ? null : this.connection;
     const last = this.#remove(0, count).at(-1)!;
     this.sent -= count;
+    this.old -= count - fresh;
     this.stored = last.position;
-    this.#settled(connection === null ? 0 : count);
+    this.#settled(fresh);
     connection?.send({ kind: 'basic.ack', deliveryTag: last.leaseOrdinal, multiple: true });
   }
 
@@ -50,12 +54,14 @@ export class Deliveries implements Intake {
   lose(): void {
     this.connection = null;
     this.#remove(Math.max(1, this.sent), this.pending.length);
+    this.old = this.pending.length;
   }
 
   /** Returns an intake with the same messages, for a cursor that has this value. */
   renew(stored: number, areOffsets: boolean): Deliveries {
     const next = new Deliveries(stored, this.#settled);
     next.connection = this.connection;
+    next.old = this.old;
     for (const message of this.pending) next.add(areOffsets ? message : { ...message, position: next.taken + 1 });
     return next;
   }

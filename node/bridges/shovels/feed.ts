@@ -9,6 +9,8 @@ import type { ShovelTerms } from './definition.ts';
 
 export interface Feed {
   readonly queue: string;
+  /** The definition says that the queue expires. Only a consumer keeps a quorum queue of RabbitMQ from that, so the source never waits without one. */
+  readonly expires?: boolean;
   /** Declares and binds, on a new connection. */
   prepare(connection: Connection, done: () => void): void;
   /** The metadata may have changed. */
@@ -29,12 +31,14 @@ export interface Feed {
 
 export function shovelFeed(
   { vhost, name }: ParameterRecord,
-  { source, binding }: ShovelTerms,
+  { source, binding, definition }: ShovelTerms,
   clusterId: string,
 ): Feed {
+  const expires = definition['src-queue-args']?.['x-expires'] !== undefined;
   if (binding === null)
     return {
       queue: source.name,
+      expires,
       prepare: (connection, done) => ensureQueue(connection, source.name, source.arguments, done),
     };
   const { exchange, routingKey } = binding;
@@ -43,6 +47,7 @@ export function shovelFeed(
   const bind = (connection: Connection, done?: () => void) => connection.ask({ kind: 'queue.bind', ...bound }, done);
   return {
     queue,
+    expires,
     prepare: (connection, done) =>
       ensureQueue(connection, queue, ownArguments(source.arguments), () => bind(connection, done)),
     refresh: (connection) => bind(connection),

@@ -3,7 +3,7 @@
 //   read the cursor ──► connect ──► the feed prepares ──► consume, while messages are wanted
 //
 // That broker counts each message that returns as a failed delivery, and may drop it for that. So this source gives none back, and after a lost
-// connection it consumes again only when the destination has taken a message.
+// connection it consumes again only when the destination has taken a message, unless its queue would expire meanwhile.
 //
 // State owned: the deliveries, the consumer, and why it has none.
 
@@ -208,11 +208,13 @@ export class RemoteSource implements Source {
     });
   }
 
-  /** Until a connection's first consumer, a passive declaration keeps the queue from expiring. An empty queue has nothing to rest for. */
+  get #awaitsDestination(): boolean {
+    return this.intake!.old > 0 && this.#feed.expires !== true;
+  }
+
+  /** Until a connection's first consumer, a passive declaration keeps most queues from expiring. An empty queue has nothing to rest for. */
   #touch(connection: Connection): void {
-    const intake = this.intake!;
-    const isWaiting = this.#resting !== null || (intake.connection !== connection && intake.pending.length > 0);
-    if (this.#connection !== connection || !isWaiting) return;
+    if (this.#connection !== connection || (this.#resting === null && !this.#awaitsDestination)) return;
     const counted = (ready: number, consumers: number) => {
       this.#later('touch', this.#run.node.options.patienceMilliseconds, () => this.#touch(connection));
       if (ready + consumers > 0) return;
@@ -235,8 +237,7 @@ export class RemoteSource implements Source {
   #steer(): void {
     const [connection, intake] = [this.#connection, this.intake!];
     if (connection === null || this.#consumer === 'changing' || this.#resting !== null || this.#isOver) return;
-    const hasOldMessages = intake.connection !== connection && intake.pending.length > 0;
-    const takesMore = this.#isWanted && !hasOldMessages && intake.taken < this.cursor.end;
+    const takesMore = this.#isWanted && !this.#awaitsDestination && intake.taken < this.cursor.end;
     const isNarrow = this.#prefetch < this.#caution.prefetch;
     // A queue with `auto-delete` must always have a consumer. The old one keeps the order, because its one message is not acknowledged yet.
     const overlaps = isNarrow && !this.#caution.isCounted && this.#feed.demand === undefined;
@@ -322,7 +323,7 @@ export class RemoteSource implements Source {
       hadConsumer && !this.cursor.isOfStream
         ? this.#caution.lost(connection.signs === this.#signs, connection.unfinishedLargest)
         : 0;
-    if (rest > 0) this.#rest(rest, obstacle);
+    if (rest > 0 && this.#feed.expires !== true) this.#rest(rest, obstacle);
     this.#connection = this.#emptyAt = this.#lacking = null;
     this.#consumer = 'none';
     this.#hasSurplus = false;

@@ -3,7 +3,6 @@
 import type { Mutant } from '../museum/mutant.ts';
 
 const publisher = 'node/bridges/shovels/publisher.ts';
-const source = 'node/bridges/shovels/remote-source.ts';
 
 const rows: readonly Omit<Mutant, 'simulation' | 'seedsMax' | 'pitfall'>[] = [
   {
@@ -58,9 +57,9 @@ const rows: readonly Omit<Mutant, 'simulation' | 'seedsMax' | 'pitfall'>[] = [
   },
   {
     name: 'old-tag-is-acknowledged-on-a-new-connection',
-    mistake: 'a shovel consumes again while it has deliveries of a lost connection',
-    file: source,
-    find: '&& !hasOldMessages',
+    mistake: 'a shovel takes the deliveries of a lost connection for those of the next one',
+    file: 'node/bridges/shovels/deliveries.ts',
+    find: 'this.old = this.pending.length;',
     replace: '',
   },
   {

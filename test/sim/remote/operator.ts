@@ -100,12 +100,14 @@ export class RemoteOperator {
   #ends(): object {
     const [{ way, source }, { name }] = [this.#shape, this.local];
     const uri = `amqp://${name}?heartbeat=4`;
-    if (way === 'federated') return { uri, [source]: remoteSource };
+    const expires = way !== 'out' && source !== 'stream' && this.#context.oneIn(3) ? 60_000 : undefined;
+    if (way === 'federated') return { uri, [source]: remoteSource, ...(expires && { expires }) };
     return {
       serial: '0',
       'src-uri': way === 'out' ? 'amqp://' : uri,
       [source === 'exchange' ? 'src-exchange' : 'src-queue']: way === 'out' ? name : remoteSource,
       ...(source === 'stream' && { 'src-consumer-args': { 'x-stream-offset': 'first' } }),
+      ...(expires && { 'src-queue-args': { 'x-expires': expires } }),
       'dest-uri': way === 'in' ? 'amqp://' : uri,
       'dest-queue': way === 'in' ? name : remoteDestination,
       'dest-predeclared': this.#context.oneIn(2),

@@ -456,3 +456,22 @@ it('does not let a source expire while it waits for its destination after a lost
   await world.run(25_000);
   expect(world.state('q').ready).toBe(19);
 });
+
+it('keeps a consumer at a source that it knows to expire, while its destination is full', async () => {
+  const table = { 'x-queue-type': 'quorum', 'x-expires': 10_000 };
+  const world = await startRemote(table, full(1));
+  await world.publish(numbers(20));
+  await world.shovel({ ...directions.from, 'src-queue-args': table, 'reconnect-delay': 1 });
+  for (let round = 0; round < 3; round++) {
+    await world.run(1_000);
+    world.net.cut();
+    await world.run(2_000);
+    expect(world.state('q').unsettled).toBeGreaterThan(0);
+  }
+  const client = world.client();
+  await client.consume('far', { noAck: true });
+  await world.until(() => world.depth === 0);
+  await world.run(500);
+  expect(unique(client.bodies)).toEqual(numbers(20));
+  expect(world.net.dialed).toHaveLength(4);
+});
