@@ -69,7 +69,10 @@ function planLink({ sealer, broker }: BridgeNode, link: Link, bindings: LocalBin
       'dest-queue': local,
       'dest-predeclared': true,
     });
-    return { parameter, plan: planPull(parameter, terms, userUid, (run) => new QueueFeed(run, link)) };
+    return {
+      parameter,
+      plan: planPull(parameter, terms, userUid, (run) => new QueueFeed(run, link, definition.expires)),
+    };
   }
   const terms = shovelTerms({ ...common, 'dest-exchange': local, 'dest-unroutable': 'drop' });
   const remoteQueue = ownName(`federation: ${remote}`, [broker.clusterId, vhost, local, upstream.name, remote]);

@@ -208,13 +208,10 @@ export class RemoteSource implements Source {
     });
   }
 
-  get #awaitsDestination(): boolean {
-    return this.intake!.old > 0 && this.#feed.expires !== true;
-  }
-
   /** Until a connection's first consumer, a passive declaration keeps most queues from expiring. An empty queue has nothing to rest for. */
   #touch(connection: Connection): void {
-    if (this.#connection !== connection || (this.#resting === null && !this.#awaitsDestination)) return;
+    const isWaiting = this.#resting !== null || this.intake!.old > 0;
+    if (this.#connection !== connection || this.intake!.connection !== null || !isWaiting) return;
     const counted = (ready: number, consumers: number) => {
       this.#later('touch', this.#run.node.options.patienceMilliseconds, () => this.#touch(connection));
       if (ready + consumers > 0) return;
@@ -237,7 +234,8 @@ export class RemoteSource implements Source {
   #steer(): void {
     const [connection, intake] = [this.#connection, this.intake!];
     if (connection === null || this.#consumer === 'changing' || this.#resting !== null || this.#isOver) return;
-    const takesMore = this.#isWanted && !this.#awaitsDestination && intake.taken < this.cursor.end;
+    const awaitsDestination = intake.old > 0 && this.#feed.expires === undefined;
+    const takesMore = this.#isWanted && !awaitsDestination && intake.taken < this.cursor.end;
     const isNarrow = this.#prefetch < this.#caution.prefetch;
     // A queue with `auto-delete` must always have a consumer. The old one keeps the order, because its one message is not acknowledged yet.
     const overlaps = isNarrow && !this.#caution.isCounted && this.#feed.demand === undefined;
@@ -323,7 +321,7 @@ export class RemoteSource implements Source {
       hadConsumer && !this.cursor.isOfStream
         ? this.#caution.lost(connection.signs === this.#signs, connection.unfinishedLargest)
         : 0;
-    if (rest > 0 && this.#feed.expires !== true) this.#rest(rest, obstacle);
+    if (rest > 0) this.#rest(Math.min(rest, (this.#feed.expires ?? Number.POSITIVE_INFINITY) / 2), obstacle);
     this.#connection = this.#emptyAt = this.#lacking = null;
     this.#consumer = 'none';
     this.#hasSurplus = false;

@@ -216,7 +216,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'returned-publish-is-settled': 37,
   'nacked-publish-is-settled': 37,
   'confirm-covers-earlier-publishes': 37,
-  'shovel-awaits-a-lost-confirm': 37,
+  'shovel-awaits-a-lost-confirm': 109,
   'upstream-is-acknowledged-before-the-forward': 37,
   'old-tag-is-acknowledged-on-a-new-connection': 77,
   'remote-stream-resumes-too-far': 19,

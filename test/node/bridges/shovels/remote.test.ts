@@ -447,15 +447,18 @@ it('does not let a source expire while it waits between tries', async () => {
   expect(await world.bodies('far')).toEqual(['LARGE']);
 });
 
-it('does not let a source expire while it waits for its destination after a lost connection', async () => {
-  const world = await startRemote({ 'x-expires': 10_000 }, full(1));
-  await world.publish(numbers(20));
-  await world.shovel({ ...directions.from, 'src-prefetch-count': 2 });
-  await world.run(1_000);
-  world.net.cut();
-  await world.run(25_000);
-  expect(world.state('q').ready).toBe(19);
-});
+it.each([{}, { 'src-queue-args': { 'x-expires': 10_000 }, 'src-delete-after': 2 }])(
+  'does not let a source expire while it waits for its destination after a lost connection: %j',
+  async (more) => {
+    const world = await startRemote({ 'x-expires': 10_000 }, full(1));
+    await world.publish(numbers(20));
+    await world.shovel({ ...directions.from, 'src-prefetch-count': 2, ...more });
+    await world.run(1_000);
+    world.net.cut();
+    await world.run(25_000);
+    expect(world.state('q').ready).toBe(19);
+  },
+);
 
 it('keeps a consumer at a source that it knows to expire, while its destination is full', async () => {
   const table = { 'x-queue-type': 'quorum', 'x-expires': 10_000 };
@@ -474,4 +477,20 @@ it('keeps a consumer at a source that it knows to expire, while its destination 
   await world.run(500);
   expect(unique(client.bodies)).toEqual(numbers(20));
   expect(world.net.dialed).toHaveLength(4);
+});
+
+it.each(['shovel', 'link'])('a %s waits between tries, but for less than its source takes to expire', async (kind) => {
+  const table = { 'x-expires': 20_000 };
+  const world = await startRemote(table, table);
+  const client = world.client();
+  world.net.cutsAt = 'LARGE';
+  await client.consume('far');
+  await world.publish(['LARGE']);
+  if (kind === 'shovel') await world.shovel({ ...directions.from, 'src-queue-args': table, 'reconnect-delay': 1 });
+  else await world.upstream({ queue: 'q', 'reconnect-delay': 1 }).then(() => world.policy('far'));
+  await world.run(50_000);
+  expect(world.net.dialed.length).toBeLessThan(15);
+  world.net.cutsAt = null;
+  await world.run(11_000);
+  expect(client.bodies).toEqual(['LARGE']);
 });
