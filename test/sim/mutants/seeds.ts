@@ -218,8 +218,8 @@ export const seeds: Readonly<Record<string, number>> = {
   'confirm-covers-earlier-publishes': 37,
   'shovel-awaits-a-lost-confirm': 109,
   'upstream-is-acknowledged-before-the-forward': 37,
-  'old-tag-is-acknowledged-on-a-new-connection': 77,
+  'old-tag-is-acknowledged-on-a-new-connection': 19,
   'remote-stream-resumes-too-far': 19,
   'ended-connection-keeps-its-wire': 19,
-  'link-unbinds-before-it-binds': 19,
+  'link-unbinds-before-it-binds': 37,
 };
