@@ -35,7 +35,7 @@ const requestsMax = 256;
 
 export class ExchangeFeed implements Feed {
   readonly queue: string;
-  readonly expires: number | undefined;
+  readonly expires: boolean;
   readonly unbind?: (connection: Connection) => void;
   readonly #run: BareRun;
   readonly #link: Link;
@@ -54,7 +54,7 @@ export class ExchangeFeed implements Feed {
   constructor(run: BareRun, link: Link, upstream: UpstreamDefinition, queue: string, bindings: LocalBindings) {
     this.#bindings = bindings;
     this.queue = queue;
-    this.expires = upstream.expires;
+    this.expires = upstream.expires !== undefined;
     this.#run = run;
     this.#link = link;
     this.#upstream = upstream;

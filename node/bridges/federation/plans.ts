@@ -69,10 +69,7 @@ function planLink({ sealer, broker }: BridgeNode, link: Link, bindings: LocalBin
       'dest-queue': local,
       'dest-predeclared': true,
     });
-    return {
-      parameter,
-      plan: planPull(parameter, terms, userUid, (run) => new QueueFeed(run, link, definition.expires)),
-    };
+    return { parameter, plan: planPull(parameter, terms, userUid, (run) => new QueueFeed(run, link, definition)) };
   }
   const terms = shovelTerms({ ...common, 'dest-exchange': local, 'dest-unroutable': 'drop' });
   const remoteQueue = ownName(`federation: ${remote}`, [broker.clusterId, vhost, local, upstream.name, remote]);

@@ -10,9 +10,10 @@ import type { PublishRequest } from '../../message/types.ts';
 import { backoff } from '../backoff.ts';
 import type { Connection } from '../remote/connection.ts';
 import { ensureQueue } from '../remote/topology.ts';
-import { expiresIn, type Feed } from '../shovels/feed.ts';
+import type { Feed } from '../shovels/feed.ts';
 import { encodeHeaders } from '../shovels/headers.ts';
 import type { BareRun } from '../work.ts';
+import type { UpstreamDefinition } from './definition.ts';
 import type { Link } from './links.ts';
 import { type AddOrigin, originOf } from './origin.ts';
 
@@ -21,19 +22,19 @@ const lookMillisecondsMin = 2;
 
 export class QueueFeed implements Feed {
   readonly queue: string;
-  readonly expires: number | undefined;
+  readonly expires: boolean;
   readonly #run: BareRun;
   readonly #link: Link;
   readonly #local: QueueRecord;
   #addOrigin: AddOrigin | null = null;
   #busyLooks = 0;
 
-  constructor(run: BareRun, link: Link, expires: number | undefined) {
+  constructor(run: BareRun, link: Link, upstream: UpstreamDefinition) {
     this.queue = link.remote;
     this.#run = run;
     this.#link = link;
     this.#local = run.node.cluster.metadata.queue(link.vhost, link.local)!;
-    this.expires = expiresIn(this.#local.arguments) ?? expires;
+    this.expires = (this.#local.arguments['x-expires'] ?? upstream.expires) !== undefined;
   }
 
   prepare(connection: Connection, done: () => void): void {

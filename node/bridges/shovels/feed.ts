@@ -1,6 +1,6 @@
 // What a source reads at another broker: a queue, or a queue of its own that is bound to an exchange. Federation has further feeds.
 
-import type { Arguments, ParameterRecord } from '../../../cluster/index.ts';
+import type { ParameterRecord } from '../../../cluster/index.ts';
 import type { Received } from '../../amqp-wire/client.ts';
 import type { PublishRequest } from '../../message/types.ts';
 import type { Connection } from '../remote/connection.ts';
@@ -9,8 +9,11 @@ import type { ShovelTerms } from './definition.ts';
 
 export interface Feed {
   readonly queue: string;
-  /** The milliseconds after which the queue is known to expire. Only a consumer keeps a quorum queue of RabbitMQ from that. */
-  readonly expires: number | undefined;
+  /**
+   * The queue is known to expire, and only a consumer keeps a quorum queue of RabbitMQ from that. Then no wait is safe, because the source cannot tell
+   * when that broker saw its last consumer.
+   */
+  readonly expires: boolean;
   /** Declares and binds, on a new connection. */
   prepare(connection: Connection, done: () => void): void;
   /** The metadata may have changed. */
@@ -29,15 +32,12 @@ export interface Feed {
   ): PublishRequest | null;
 }
 
-export const expiresIn = ({ 'x-expires': value }: Arguments = {}): number | undefined =>
-  typeof value === 'number' ? value : undefined;
-
 export function shovelFeed(
   { vhost, name }: ParameterRecord,
   { source, binding, definition }: ShovelTerms,
   clusterId: string,
 ): Feed {
-  const expires = expiresIn(definition['src-queue-args']);
+  const expires = definition['src-queue-args']?.['x-expires'] !== undefined;
   if (binding === null)
     return {
       queue: source.name,

@@ -234,7 +234,7 @@ export class RemoteSource implements Source {
   #steer(): void {
     const [connection, intake] = [this.#connection, this.intake!];
     if (connection === null || this.#consumer === 'changing' || this.#resting !== null || this.#isOver) return;
-    const awaitsDestination = intake.old > 0 && this.#feed.expires === undefined;
+    const awaitsDestination = intake.old > 0 && !this.#feed.expires;
     const takesMore = this.#isWanted && !awaitsDestination && intake.taken < this.cursor.end;
     const isNarrow = this.#prefetch < this.#caution.prefetch;
     // A queue with `auto-delete` must always have a consumer. The old one keeps the order, because its one message is not acknowledged yet.
@@ -321,7 +321,7 @@ export class RemoteSource implements Source {
       hadConsumer && !this.cursor.isOfStream
         ? this.#caution.lost(connection.signs === this.#signs, connection.unfinishedLargest)
         : 0;
-    if (rest > 0) this.#rest(Math.min(rest, (this.#feed.expires ?? Number.POSITIVE_INFINITY) / 2), obstacle);
+    if (rest > 0 && !this.#feed.expires) this.#rest(rest, obstacle);
     this.#connection = this.#emptyAt = this.#lacking = null;
     this.#consumer = 'none';
     this.#hasSurplus = false;

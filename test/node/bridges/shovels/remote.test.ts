@@ -479,7 +479,7 @@ it('keeps a consumer at a source that it knows to expire, while its destination 
   expect(world.net.dialed).toHaveLength(4);
 });
 
-it.each(['shovel', 'link'])('a %s waits between tries, but for less than its source takes to expire', async (kind) => {
+it.each(['shovel', 'link'])('a %s does not wait between tries for a source that it knows to expire', async (kind) => {
   const table = { 'x-expires': 20_000 };
   const world = await startRemote(table, table);
   const client = world.client();
@@ -488,9 +488,8 @@ it.each(['shovel', 'link'])('a %s waits between tries, but for less than its sou
   await world.publish(['LARGE']);
   if (kind === 'shovel') await world.shovel({ ...directions.from, 'src-queue-args': table, 'reconnect-delay': 1 });
   else await world.upstream({ queue: 'q', 'reconnect-delay': 1 }).then(() => world.policy('far'));
-  await world.run(50_000);
-  expect(world.net.dialed.length).toBeLessThan(15);
+  await world.run(20_000);
   world.net.cutsAt = null;
-  await world.run(11_000);
+  await world.run(1_500);
   expect(client.bodies).toEqual(['LARGE']);
 });
