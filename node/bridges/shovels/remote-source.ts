@@ -19,6 +19,7 @@ import { shownUri } from '../remote/uris.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
 import { Caution } from './caution.ts';
+import { checkConsumer } from './consumer-check.ts';
 import { Cursor } from './cursor.ts';
 import type { ShovelTerms } from './definition.ts';
 import { Deliveries } from './deliveries.ts';
@@ -56,6 +57,7 @@ export class RemoteSource implements Source {
   #signs = 0;
   #isWanted: boolean;
   readonly #inflow: Inflow;
+  #endCheck: (() => void) | null = null;
   /** This connection has delivered a message that was not taken, so no later one may be. */
   #hasSurplus = false;
   /** The position at which looks have found the queue empty, and since when. */
@@ -85,7 +87,7 @@ export class RemoteSource implements Source {
     this.#inflow = new Inflow(
       run,
       () => this.intake!,
-      () => course.tell(),
+      () => this.#followInflow(),
     );
     this.#caution = new Caution(terms.prefetch);
     this.#isWanted = feed.demand === undefined;
@@ -175,12 +177,24 @@ export class RemoteSource implements Source {
   #end(): void {
     this.#isOver = true;
     this.#inflow.end();
+    this.#endCheck?.();
+    this.#endCheck = null;
     for (const timer of Object.values(this.#timers)) timer.cancel();
   }
 
   #later(name: Wait, milliseconds: number, task: () => void): void {
     this.#timers[name]?.cancel();
     if (!this.#isOver) this.#timers[name] = this.#run.after(milliseconds, task);
+  }
+
+  #followInflow(): void {
+    const { expires, queue } = this.#feed;
+    const hasNone = () =>
+      this.#isWanted && this.#consumer !== 'none' && this.#connection?.fail('has lost the consumer');
+    this.#endCheck?.();
+    this.#endCheck =
+      this.#inflow.isPaused && expires ? checkConsumer(this.#run, this.#terms.from!, queue, hasNone) : null;
+    this.#course.tell();
   }
 
   #findEnd(connection: Connection): void {

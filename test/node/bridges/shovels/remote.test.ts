@@ -493,3 +493,21 @@ it.each(['shovel', 'link'])('a %s does not wait between tries for a source that 
   await world.run(1_500);
   expect(client.bodies).toEqual(['LARGE']);
 });
+
+it('notices the silent end of a connection that it does not read, before its source expires', async () => {
+  const table = { 'x-expires': 10_000 };
+  const world = await startRemote(table, full(1), { bytesMax: 2 ** 24 });
+  world.dial = (place, events) => world.net.dial(place, { ...events, closed: () => {} });
+  await world.publish(numbers(20).map((number) => number.padEnd(200_000)));
+  await world.shovel({ ...directions.from, 'src-queue-args': table, 'src-prefetch-count': 10 });
+  await world.run(15_000);
+  const [reading] = world.net.sockets;
+  expect(world.net.dialed).toHaveLength(world.net.sockets.size);
+  reading!.close();
+  await world.run(15_000);
+  const client = world.client();
+  await client.consume('far', { noAck: true });
+  await world.run(10_000);
+  expect(unique(client.bodies).map((body) => body.trim())).toEqual(numbers(20));
+  expect(world.net.sockets.size).toBe(1);
+});
