@@ -128,6 +128,13 @@ export class ServerReader {
     if (this.#head !== null) this.#begunBytes = Math.max(this.#begunBytes, this.#frames.heldBytes - frameHeadBytes);
   }
 
+  /** The body that has begun is not kept after all. */
+  dropBody(): void {
+    if (this.#message === null) return;
+    const { payload, bodyStart } = this.#message;
+    this.#message = { ...this.#message, payload: Buffer.from(payload.subarray(0, bodyStart)), bodyEnd: bodyStart };
+  }
+
   stop(): void {
     this.#frames.stop();
     this.#message = null;

@@ -118,6 +118,10 @@ export class Connection {
     return ++this.#publishes;
   }
 
+  dropBody(): void {
+    this.#reader.dropBody();
+  }
+
   pause(isPaused: boolean): void {
     if (isPaused !== this.#isPaused) this.#wire.pause(isPaused);
     this.#isPaused = isPaused;

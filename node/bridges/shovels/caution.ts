@@ -4,7 +4,7 @@
 // end before their first message, or within their largest one, the time between tries grows without a practical bound. Other sources get their whole
 // prefetch back with their first message. PURE.
 //
-// State owned: the prefetch, and the connections in a row that ended in this way.
+// State owned: the prefetch, its ceiling, and the connections in a row that ended in this way.
 
 import { encodedHeader } from '../../message/properties.ts';
 
@@ -15,11 +15,14 @@ export class Caution {
   prefetch: number;
   isCounted = false;
   readonly #prefetchMax: number;
+  #ceiling: number;
+  /** Messages until the ceiling is the greatest prefetch again. */
+  #lowFor = 0;
   #settled = 0;
   #vainTries = 0;
 
   constructor(prefetchMax: number) {
-    this.prefetch = this.#prefetchMax = prefetchMax;
+    this.prefetch = this.#ceiling = this.#prefetchMax = prefetchMax;
   }
 
   redelivered(properties: Buffer): void {
@@ -28,8 +31,17 @@ export class Caution {
 
   settled(count: number): void {
     this.#settled += count;
-    while (this.#settled >= this.prefetch && this.prefetch < this.#prefetchMax)
-      this.prefetch = this.isCounted ? Math.min(2 * this.prefetch, this.#prefetchMax) : this.#prefetchMax;
+    this.#lowFor -= count;
+    if (this.#lowFor <= 0) this.#ceiling = this.#prefetchMax;
+    while (this.#settled >= this.prefetch && this.prefetch < this.#ceiling)
+      this.prefetch = this.isCounted ? Math.min(2 * this.prefetch, this.#ceiling) : this.#ceiling;
+  }
+
+  /** So many messages have filled the memory. The prefetch stays below that until all that may be skipped now have gone. */
+  filledBy(count: number): void {
+    this.#ceiling = Math.max(1, Math.floor(Math.min(count, this.#ceiling) / 2));
+    this.#lowFor = count + 2 * this.#prefetchMax;
+    this.prefetch = Math.min(this.prefetch, this.#ceiling);
   }
 
   foundEmpty(): void {
@@ -42,7 +54,7 @@ export class Caution {
     this.#settled = 0;
     this.#vainTries = wasSilent || largest !== null ? this.#vainTries + 1 : 0;
     // If no message arrives whole, none tells whether deliveries are counted.
-    this.prefetch = this.isCounted || largest?.isRedelivered ? 1 : this.#prefetchMax;
+    this.prefetch = this.isCounted || largest?.isRedelivered ? 1 : this.#ceiling;
     return this.#vainTries <= freeTries ? 0 : Math.min(max, min * factor ** (this.#vainTries - freeTries - 1));
   }
 }

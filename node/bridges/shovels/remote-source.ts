@@ -19,7 +19,6 @@ import { shownUri } from '../remote/uris.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
 import { Caution } from './caution.ts';
-import { checkConsumer } from './consumer-check.ts';
 import { Cursor } from './cursor.ts';
 import type { ShovelTerms } from './definition.ts';
 import { Deliveries } from './deliveries.ts';
@@ -57,7 +56,6 @@ export class RemoteSource implements Source {
   #signs = 0;
   #isWanted: boolean;
   readonly #inflow: Inflow;
-  #endCheck: (() => void) | null = null;
   /** This connection has delivered a message that was not taken, so no later one may be. */
   #hasSurplus = false;
   /** The position at which looks have found the queue empty, and since when. */
@@ -84,12 +82,13 @@ export class RemoteSource implements Source {
     this.#feed = feed;
     this.#course = course;
     this.#place = isOfStream ? new RemotePlace() : null;
+    this.#caution = new Caution(terms.prefetch);
     this.#inflow = new Inflow(
       run,
+      this.#caution,
       () => this.intake!,
-      () => this.#followInflow(),
+      () => course.tell(),
     );
-    this.#caution = new Caution(terms.prefetch);
     this.#isWanted = feed.demand === undefined;
     this.#rewriter = new Rewriter(run, terms);
     this.#peer = new Peer(run, from!, {
@@ -161,6 +160,7 @@ export class RemoteSource implements Source {
     if (this.#terms.limit !== 'queue-length' || this.#consumer !== 'active' || this.#inflow.isPaused) return;
     const { clock, options } = this.#run.node;
     countReady(this.#connection!, this.#feed.queue, (ready, consumers) => {
+      if (this.#inflow.hasSkipped) return;
       const earlier = this.#emptyAt?.taken === taken ? this.#emptyAt : null;
       this.#emptyAt = ready === 0 && this.intake!.taken === taken ? (earlier ?? { taken, time: clock.now() }) : null;
       // Another consumer may be that of a dead runner, whose messages return.
@@ -177,24 +177,12 @@ export class RemoteSource implements Source {
   #end(): void {
     this.#isOver = true;
     this.#inflow.end();
-    this.#endCheck?.();
-    this.#endCheck = null;
     for (const timer of Object.values(this.#timers)) timer.cancel();
   }
 
   #later(name: Wait, milliseconds: number, task: () => void): void {
     this.#timers[name]?.cancel();
     if (!this.#isOver) this.#timers[name] = this.#run.after(milliseconds, task);
-  }
-
-  #followInflow(): void {
-    const { expires, queue } = this.#feed;
-    const hasNone = () =>
-      this.#isWanted && this.#consumer !== 'none' && this.#connection?.fail('has lost the consumer');
-    this.#endCheck?.();
-    this.#endCheck =
-      this.#inflow.isPaused && expires ? checkConsumer(this.#run, this.#terms.from!, queue, hasNone) : null;
-    this.#course.tell();
   }
 
   #findEnd(connection: Connection): void {
@@ -252,7 +240,7 @@ export class RemoteSource implements Source {
     const takesMore = this.#isWanted && !awaitsDestination && intake.taken < this.cursor.end;
     const isNarrow = this.#prefetch < this.#caution.prefetch;
     // A queue with `auto-delete` must always have a consumer. The old one keeps the order, because its one message is not acknowledged yet.
-    const overlaps = isNarrow && !this.#caution.isCounted && this.#feed.demand === undefined;
+    const overlaps = isNarrow && this.#prefetch === 1 && !this.#caution.isCounted && this.#feed.demand === undefined;
     if (takesMore && (this.#consumer === 'none' || overlaps)) this.#consume(connection);
     else if (this.#consumer === 'active' && (!this.#isWanted || isNarrow))
       this.#cancel(connection, () => this.#askDemand());
@@ -339,19 +327,18 @@ export class RemoteSource implements Source {
     this.#connection = this.#emptyAt = this.#lacking = null;
     this.#consumer = 'none';
     this.#hasSurplus = false;
-    this.#inflow.expect(0);
     intake.lose();
-    this.#inflow.review();
+    this.#inflow.lost();
     this.#course.changed();
   }
 
   #take(message: Received): void {
     const [connection, intake] = [this.#peer.connection!, this.intake!];
     const { payload, propertiesStart, bodyStart, tag } = message;
-    this.#inflow.expect(0);
+    this.#inflow.arrived();
     if (intake.connection !== connection || !Number.isSafeInteger(tag) || tag === 0)
       return connection.fail('has sent a message that nobody asked for');
-    this.#hasSurplus ||= this.#isOver || intake.taken >= this.cursor.end;
+    this.#hasSurplus ||= this.#isOver || this.#inflow.hasSkipped || intake.taken >= this.cursor.end;
     if (this.#hasSurplus) return;
     const isValid = scan.scan(payload, propertiesStart, bodyStart);
     const properties = isValid ? payload.subarray(propertiesStart, bodyStart) : noProperties;

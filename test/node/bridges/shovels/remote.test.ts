@@ -1,6 +1,7 @@
 // Shovels with an end at another broker.
 
 import { describe, expect, it } from 'vitest';
+import type { Arguments } from '../../../../cluster/index.ts';
 import { Caution } from '../../../../node/bridges/shovels/caution.ts';
 import { numbers } from '../../../support/push-world.ts';
 import { directions, other, startRemote } from '../../../support/remote-world.ts';
@@ -197,11 +198,11 @@ it('holds a message that is too large, without another connection', async () => 
   ]);
 });
 
-it('reads no more than its memory holds', async () => {
+it('reads no more than its memory holds during a short wait', async () => {
   const world = await startRemote({}, full(1), { bytesMax: 8_000_000 });
   await world.publish(numbers(40).map((number) => number.padEnd(100_000)));
   await world.shovel(directions.from);
-  await world.run(60_000);
+  await world.run(9_000);
   expect(world.net.readBytes).toBeLessThan(900_000);
   const client = world.client();
   await client.consume('far', { noAck: true });
@@ -494,20 +495,39 @@ it.each(['shovel', 'link'])('a %s does not wait between tries for a source that 
   expect(client.bodies).toEqual(['LARGE']);
 });
 
-it('notices the silent end of a connection that it does not read, before its source expires', async () => {
-  const table = { 'x-expires': 10_000 };
-  const world = await startRemote(table, full(1), { bytesMax: 2 ** 24 });
-  world.dial = (place, events) => world.net.dial(place, { ...events, closed: () => {} });
-  await world.publish(numbers(20).map((number) => number.padEnd(200_000)));
-  await world.shovel({ ...directions.from, 'src-queue-args': table, 'src-prefetch-count': 10 });
-  await world.run(15_000);
-  const [reading] = world.net.sockets;
-  expect(world.net.dialed).toHaveLength(world.net.sockets.size);
-  reading!.close();
-  await world.run(15_000);
-  const client = world.client();
-  await client.consume('far', { noAck: true });
-  await world.run(10_000);
-  expect(unique(client.bodies).map((body) => body.trim())).toEqual(numbers(20));
-  expect(world.net.sockets.size).toBe(1);
+describe('without memory for further messages', () => {
+  async function start(table: Arguments, more = {}) {
+    const world = await startRemote(table, full(1), { bytesMax: 2 ** 24 });
+    await world.publish(numbers(30).map((number) => number.padEnd(200_000)));
+    world.dial = (place, events) => world.net.dial(place, { ...events, closed: () => {} });
+    await world.shovel({ ...directions.from, ...more });
+    await world.run(15_000);
+    const drain = async () => {
+      const client = world.client();
+      await client.consume('far', { noAck: true });
+      await world.run(15_000);
+      return client.bodies.map((body) => body.trim());
+    };
+    return Object.assign(world, { drain });
+  }
+
+  it('notices the silent end of its connection before its source expires', async () => {
+    const world = await start({ 'x-expires': 40_000 }, { 'src-prefetch-count': 10 });
+    world.net.cut();
+    await world.run(60_000);
+    expect(unique(await world.drain())).toEqual(numbers(30));
+  });
+
+  it.each(['never', 'queue-length'])('reads on, and costs one failed delivery in many waits: %s', async (end) => {
+    const world = await start({ 'x-queue-type': 'quorum', 'x-delivery-limit': 1 }, { 'src-delete-after': end });
+    expect(world.net.readBytes).toBeGreaterThan(30 * 200_000);
+    const bodies: string[] = [];
+    while (bodies.length < 20) {
+      bodies.push(`${(await world.take('far')).body}`.trim());
+      await world.run(12_000);
+    }
+    expect([...bodies, ...(await world.drain())]).toEqual(numbers(30));
+    // The skipped messages take a second connection.
+    expect(world.net.dialed).toHaveLength(2);
+  });
 });
