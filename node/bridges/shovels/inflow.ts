@@ -56,7 +56,7 @@ export class Inflow {
 
   /** A body of this size comes next. Returns whether it is kept. */
   expect(bodyBytes: number): boolean {
-    if (this.#isOverdue) this.#skip();
+    if (this.#isOverdue || this.hasSkipped) this.#skip();
     const isKept = bodyBytes <= this.#run.node.options.messageBytesMax && !this.#isOver && !this.hasSkipped;
     this.#arrivingBytes = isKept ? bodyBytes : 0;
     this.#isAdmitted = false;
@@ -103,11 +103,10 @@ export class Inflow {
   }
 
   #skip(): void {
-    if (this.hasSkipped) return;
     const { connection, pending } = this.#intake();
+    this.#caution.takeSingly(this.hasSkipped ? 1 : pending.length + 1);
     this.hasSkipped = true;
     this.#arrivingBytes = 0;
-    this.#caution.filledBy(pending.length);
     connection?.dropBody();
   }
 

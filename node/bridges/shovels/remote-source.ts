@@ -232,17 +232,14 @@ export class RemoteSource implements Source {
     });
   }
 
-  /** Begins or cancels the consumer. Only a new one gets another prefetch. */
+  /** Begins or cancels the consumer. Only a new one gets another prefetch, and two at once would change the order. */
   #steer(): void {
     const [connection, intake] = [this.#connection, this.intake!];
     if (connection === null || this.#consumer === 'changing' || this.#resting !== null || this.#isOver) return;
     const awaitsDestination = intake.old > 0 && !this.#feed.expires;
-    const takesMore = this.#isWanted && !awaitsDestination && intake.taken < this.cursor.end;
-    const isNarrow = this.#prefetch < this.#caution.prefetch;
-    // A queue with `auto-delete` must always have a consumer. The old one keeps the order, because its one message is not acknowledged yet.
-    const overlaps = isNarrow && this.#prefetch === 1 && !this.#caution.isCounted && this.#feed.demand === undefined;
-    if (takesMore && (this.#consumer === 'none' || overlaps)) this.#consume(connection);
-    else if (this.#consumer === 'active' && (!this.#isWanted || isNarrow))
+    if (this.#consumer === 'none' && this.#isWanted && !awaitsDestination && intake.taken < this.cursor.end)
+      this.#consume(connection);
+    else if (this.#consumer === 'active' && (!this.#isWanted || this.#prefetch < this.#caution.prefetch))
       this.#cancel(connection, () => this.#askDemand());
     else this.#recovered();
   }
@@ -263,7 +260,6 @@ export class RemoteSource implements Source {
     if (intake.connection !== connection) this.#signs = connection.signs;
     const prefetchCount = Math.min(this.#prefetch, this.cursor.end - intake.taken);
     const flags = { noLocal: false, noAck: false, exclusive: false, nowait: false };
-    const former = this.#consumer === 'active' ? this.#tag : null;
     intake.connection = connection;
     this.#consumer = 'changing';
     this.#consumers++;
@@ -276,7 +272,6 @@ export class RemoteSource implements Source {
         this.#steer();
       },
     );
-    if (former !== null) connection.ask({ kind: 'basic.cancel', consumerTag: former, nowait: false });
   }
 
   get #tag(): string {

@@ -31,10 +31,7 @@ export class RemoteChannel {
   readonly #write: (bytes: Buffer) => void;
   readonly #unacknowledged = new Map<number, { readonly queue: Queue; readonly message: Message }>();
   readonly #unconfirmed = new Map<number, Publish>();
-  #consumer: { readonly consumerTag: string; readonly queue: Queue; readonly prefetch: number; offset: number } | null =
-    null;
-  /** A consumer without room, which must end before it gets some. */
-  #former: string | null = null;
+  #consumer: { readonly consumerTag: string; readonly queue: Queue; offset: number } | null = null;
   #arriving: Publish | null = null;
   #bodyBytes = 0;
   #prefetch = 0;
@@ -59,7 +56,7 @@ export class RemoteChannel {
 
   deliver(): void {
     const consumer = this.#consumer;
-    while (consumer !== null && (consumer.prefetch === 0 || this.#unacknowledged.size < consumer.prefetch)) {
+    while (consumer !== null && (this.#prefetch === 0 || this.#unacknowledged.size < this.#prefetch)) {
       const { queue, consumerTag, offset } = consumer;
       const message = queue.isStream ? queue.messages[offset] : queue.messages.shift();
       if (message === undefined) return;
@@ -77,7 +74,7 @@ export class RemoteChannel {
     for (const { queue, message } of [...this.#unacknowledged.values()].reverse())
       if (!queue.isStream) queue.messages.unshift({ ...message, redelivered: true });
     this.isOpen = false;
-    this.#consumer = this.#former = null;
+    this.#consumer = null;
     this.#deliveries = this.#publishes = 0;
     this.#unacknowledged.clear();
     this.#unconfirmed.clear();
@@ -154,8 +151,7 @@ export class RemoteChannel {
       case 'basic.consume':
         return this.#consume(method);
       case 'basic.cancel':
-        if (method.consumerTag === this.#former) this.#former = null;
-        else this.#consumer = null;
+        this.#consumer = null;
         return this.send({ kind: 'basic.cancel-ok', consumerTag: method.consumerTag });
       case 'basic.publish':
         this.#arriving = { ...method, properties: empty, body: empty };
@@ -179,17 +175,14 @@ export class RemoteChannel {
 
   #consume({ queue: name, consumerTag, arguments: table }: MethodArguments<'basic.consume'>): void {
     const [queue, given] = [this.#broker.queues.get(name), table[offsetArgument]];
-    const isFull = this.#consumer?.prefetch === this.#unacknowledged.size;
-    if (this.#consumer !== null && !isFull) this.#blame('a second basic.consume');
-    this.#former = this.#consumer?.consumerTag ?? null;
+    if (this.#consumer !== null) this.#blame('a second basic.consume');
     this.#answer(queue !== undefined, { kind: 'basic.consume-ok', consumerTag });
     if (queue === undefined) return;
     const offset = typeof given === 'number' ? given : given === 'first' ? 0 : queue.messages.length;
-    this.#consumer = { consumerTag, queue, offset, prefetch: this.#prefetch };
+    this.#consumer = { consumerTag, queue, offset };
   }
 
   #acknowledge({ deliveryTag, multiple }: MethodArguments<'basic.ack'>): void {
-    if (this.#former !== null) this.#blame('an acknowledgement with two consumers');
     if (!this.#unacknowledged.has(deliveryTag)) return this.#blame(`the unknown delivery tag ${deliveryTag}`);
     for (const { message } of takeUpTo(this.#unacknowledged, deliveryTag, multiple))
       this.#broker.onAcknowledged(message, multiple);

@@ -409,22 +409,6 @@ it('keeps its prefetch, and so its consumer, if connections end within different
   expect(caution.prefetch).toBe(100);
 });
 
-it('keeps a source with auto-delete when its prefetch grows', async () => {
-  const world = await startRemote();
-  const second = world.client();
-  await second.declare('brief', { autoDelete: true });
-  await second.consume('brief', { prefetch: 1 });
-  await world.publish(['held', 'LARGE'], {}, 'brief');
-  world.net.cutsAt = 'LARGE';
-  await world.shovel({ ...directions.from, 'src-queue': 'brief' });
-  await world.until(() => world.net.dialed.length > 2 && world.state('brief').ready === 1);
-  await world.take('brief');
-  await world.run(6_000);
-  second.close();
-  await world.publish(numbers(20), {}, 'brief');
-  expect((await world.bodies('far')).filter((body) => body !== 'held')).toEqual(numbers(20));
-});
-
 it('does not let an empty source expire, however often its connections end', async () => {
   const world = await startRemote({ 'x-expires': 20_000 });
   await world.shovel({ ...directions.from, 'src-predeclared': true, 'reconnect-delay': 1 });
@@ -498,7 +482,7 @@ it.each(['shovel', 'link'])('a %s does not wait between tries for a source that 
 describe('without memory for further messages', () => {
   async function start(table: Arguments, more = {}) {
     const world = await startRemote(table, full(1), { bytesMax: 2 ** 24 });
-    await world.publish(numbers(30).map((number) => number.padEnd(200_000)));
+    await world.publish(numbers(30).map((number, at) => number.padEnd(at < 12 ? 100_000 : 400_000)));
     world.dial = (place, events) => world.net.dial(place, { ...events, closed: () => {} });
     await world.shovel({ ...directions.from, ...more });
     await world.run(15_000);
@@ -512,7 +496,7 @@ describe('without memory for further messages', () => {
   }
 
   it('notices the silent end of its connection before its source expires', async () => {
-    const world = await start({ 'x-expires': 40_000 }, { 'src-prefetch-count': 10 });
+    const world = await start({ 'x-expires': 40_000 }, { 'src-prefetch-count': 15 });
     world.net.cut();
     await world.run(60_000);
     expect(unique(await world.drain())).toEqual(numbers(30));
