@@ -22,7 +22,7 @@ const awaitPlacements = () =>
   vi.waitUntil(() => {
     const { placements } = clusterAt(1).status();
     const areLed = placements.every(
-      ({ group, target, leader }) => target === null && clusterAt(leader).ledTerm(group) > 0,
+      ({ group, target, leader }) => target === null && leader > 0 && clusterAt(leader).ledTerm(group) > 0,
     );
     return areLed && new Set(placements.flatMap(({ voters }) => voters)).size === 5;
   }, patient);
