@@ -27,6 +27,10 @@ class Share {
     return this.#bytes < this.#bytesMax;
   }
 
+  get freeBytes(): number {
+    return Math.max(0, this.#bytesMax - this.#bytes);
+  }
+
   /** `bytes`: all that the session holds now. */
   hold(session: object, bytes: number): void {
     this.#bytes += bytes - (this.#held.get(session) ?? 0);
@@ -44,6 +48,8 @@ export class Budget {
   readonly large: Share;
   /** Messages from other brokers. None is given back, because that would count as a failed delivery there. */
   readonly incoming: Share;
+  /** For one such message of each source when that share is full, so that sources that are held up do not stop the others. */
+  readonly reserve: Share;
   readonly reads: Line;
   /** For the bindings of federated exchanges, which take only time. */
   readonly bindings: Line;
@@ -64,6 +70,7 @@ export class Budget {
     this.ahead = new Share(options.bytesMax / 2);
     this.large = new Share(options.bytesMax / 2);
     this.incoming = new Share(options.bytesMax / 2);
+    this.reserve = new Share(options.bytesMax / 2);
     this.dials = new Line(clock, heldBytesMin);
     this.bindings = new Line(clock, Number.POSITIVE_INFINITY);
     this.reads = new Line(clock, options.readsMax * heldBytesMin);
@@ -86,7 +93,7 @@ export class Budget {
 
   /** The session has ended. */
   release(session: object): void {
-    for (const share of [this.ahead, this.large, this.incoming, this.letters]) share.hold(session, 0);
+    for (const share of [this.ahead, this.large, this.incoming, this.reserve, this.letters]) share.hold(session, 0);
     for (const line of [this.reads, ...this.#lines.values()]) line.releaseAll(session);
   }
 

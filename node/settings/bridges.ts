@@ -32,7 +32,7 @@ export const bridgeSettings = {
     256 * MiB,
     KiB,
     64 * GiB,
-    'bodies of these requests together, shared in the same way; shovels and pushes of streams read up to half as much ahead, and always one message each. Shovels have another half for bodies over 256 KiB, and one for messages from other brokers',
+    'bodies of these requests together, shared in the same way; shovels and pushes of streams read up to half as much ahead, and always one message each. Shovels have another half for bodies over 256 KiB, and two for messages from other brokers',
   ),
   'bridges.event.bytes.max': bytes(6_000_000, KiB, 32 * MiB, 'largest request of the format lambda'),
   'bridges.answer.bytes.max': bytes(MiB, KiB, 8 * MiB, "most that is read of a target's answer"),

@@ -14,8 +14,6 @@ const restMilliseconds = { min: 1_000, factor: 3, max: 2 ** 30 };
 export class Caution {
   prefetch: number;
   readonly #prefetchMax: number;
-  /** So many messages are still taken one at a time. */
-  #singles = 0;
   #settled = 0;
   #vainTries = 0;
   #isCounted = false;
@@ -30,15 +28,8 @@ export class Caution {
 
   settled(count: number): void {
     this.#settled += count;
-    this.#singles = Math.max(0, this.#singles - count);
-    while (this.#singles === 0 && this.#settled >= this.prefetch && this.prefetch < this.#prefetchMax)
+    while (this.#settled >= this.prefetch && this.prefetch < this.#prefetchMax)
       this.prefetch = this.#isCounted ? Math.min(2 * this.prefetch, this.#prefetchMax) : this.#prefetchMax;
-  }
-
-  /** Further messages have filled the memory, or were skipped. Skipping them again would cost another delivery, and can change their order. */
-  takeSingly(count: number): void {
-    this.#singles += count;
-    this.prefetch = 1;
   }
 
   foundEmpty(): void {
@@ -51,7 +42,7 @@ export class Caution {
     this.#settled = 0;
     this.#vainTries = wasSilent || largest !== null ? this.#vainTries + 1 : 0;
     // If no message arrives whole, none tells whether deliveries are counted.
-    this.prefetch = this.#isCounted || this.#singles > 0 || largest?.isRedelivered ? 1 : this.#prefetchMax;
+    this.prefetch = this.#isCounted || largest?.isRedelivered ? 1 : this.#prefetchMax;
     return this.#vainTries <= freeTries ? 0 : Math.min(max, min * factor ** (this.#vainTries - freeTries - 1));
   }
 }

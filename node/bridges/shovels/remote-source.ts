@@ -56,7 +56,7 @@ export class RemoteSource implements Source {
   #signs = 0;
   #isWanted: boolean;
   readonly #inflow: Inflow;
-  /** This connection has delivered a message that was not taken, so no later one may be. */
+  /** This connection has delivered a message after the shovel's end. */
   #hasSurplus = false;
   /** The position at which looks have found the queue empty, and since when. */
   #emptyAt: { readonly taken: number; readonly time: number } | null = null;
@@ -85,7 +85,6 @@ export class RemoteSource implements Source {
     this.#caution = new Caution(terms.prefetch);
     this.#inflow = new Inflow(
       run,
-      this.#caution,
       () => this.intake!,
       () => course.tell(),
     );
@@ -113,7 +112,7 @@ export class RemoteSource implements Source {
       if (this.#isOver) return;
       this.intake = new Deliveries(stored, (count) => {
         this.#caution.settled(count);
-        this.#inflow.review();
+        this.#inflow.settled(count);
         this.#askDemand();
       });
       this.#peer.start();
@@ -237,9 +236,11 @@ export class RemoteSource implements Source {
     const [connection, intake] = [this.#connection, this.intake!];
     if (connection === null || this.#consumer === 'changing' || this.#resting !== null || this.#isOver) return;
     const awaitsDestination = intake.old > 0 && !this.#feed.expires;
+    // The old consumer may get a further prefetch of messages, and the new one should have twice as many.
+    const canGrow = this.#prefetch < this.#caution.prefetch && 3 * this.#prefetch <= this.#inflow.fit;
     if (this.#consumer === 'none' && this.#isWanted && !awaitsDestination && intake.taken < this.cursor.end)
       this.#consume(connection);
-    else if (this.#consumer === 'active' && (!this.#isWanted || this.#prefetch < this.#caution.prefetch))
+    else if (this.#consumer === 'active' && (!this.#isWanted || canGrow))
       this.#cancel(connection, () => this.#askDemand());
     else this.#recovered();
   }
@@ -256,11 +257,14 @@ export class RemoteSource implements Source {
     const table = this.#place?.resume(given, intake.taken) ?? given;
     if (this.#place !== null)
       this.#later('place', this.#run.node.options.remoteMilliseconds, () => this.#lack(this.#place!.obstacle));
-    this.#prefetch = this.#caution.prefetch;
-    if (intake.connection !== connection) this.#signs = connection.signs;
+    if (intake.connection !== connection) {
+      intake.connection = connection;
+      this.#signs = connection.signs;
+      this.#inflow.begin();
+    }
+    this.#prefetch = Math.min(this.#caution.prefetch, this.#inflow.fit);
     const prefetchCount = Math.min(this.#prefetch, this.cursor.end - intake.taken);
     const flags = { noLocal: false, noAck: false, exclusive: false, nowait: false };
-    intake.connection = connection;
     this.#consumer = 'changing';
     this.#consumers++;
     connection.ask({ kind: 'basic.qos', prefetchSize: 0, prefetchCount, global: false });
@@ -333,13 +337,16 @@ export class RemoteSource implements Source {
     this.#inflow.arrived();
     if (intake.connection !== connection || !Number.isSafeInteger(tag) || tag === 0)
       return connection.fail('has sent a message that nobody asked for');
-    this.#hasSurplus ||= this.#isOver || this.#inflow.hasSkipped || intake.taken >= this.cursor.end;
+    this.#hasSurplus ||= this.#isOver || intake.taken >= this.cursor.end;
     if (this.#hasSurplus) return;
     const isValid = scan.scan(payload, propertiesStart, bodyStart);
     const properties = isValid ? payload.subarray(propertiesStart, bodyStart) : noProperties;
     const rewrite = (changed: Buffer) => this.#rewriter.publishOf(message, changed);
     const publish =
       this.#feed.publishOf === undefined ? rewrite(properties) : this.#feed.publishOf(message, properties, rewrite);
+    // The publish refers to the whole message as it has come.
+    const bytes = Math.max(publish === null ? 0 : bytesOf(publish), payload.length);
+    if (this.#inflow.hasSkipped) return this.#inflow.skipped(bytes + message.bodyBytes);
     const position = this.#place?.read(message, properties) ?? intake.taken + 1;
     if (position === 'foreign')
       return connection.fail(
@@ -351,8 +358,6 @@ export class RemoteSource implements Source {
     if (publish === null || position === 'known')
       return connection.send({ kind: 'basic.ack', deliveryTag: tag, multiple: false });
     const fault = isValid ? this.#faultOf(message, publish.properties) : faulty('has malformed properties', '');
-    // The publish refers to the whole message as it has come.
-    const bytes = Math.max(bytesOf(publish), payload.length);
     intake.add({ publish, leaseOrdinal: tag, position, bytes, isHollow: false, fault });
     this.#course.wake();
   }
@@ -370,7 +375,7 @@ export class RemoteSource implements Source {
     const { node, parameter } = this.#run;
     const { queue } = this.#feed;
     const remove = (ready: number, consumers: number) => {
-      if (ready + consumers + this.intake!.pending.length === 0 && !this.#hasSurplus)
+      if (ready + consumers + this.intake!.pending.length === 0 && !this.#hasSurplus && !this.#inflow.hasSkipped)
         return deleteQueue(connection, queue, done);
       const details = { vhost: parameter.vhost, queue, uri: connection.address.shown };
       node.log.warn(details, 'a deleted bridge has left a queue with messages at another broker');

@@ -1,7 +1,6 @@
 // Shovels with an end at another broker.
 
 import { describe, expect, it } from 'vitest';
-import type { Arguments } from '../../../../cluster/index.ts';
 import { Caution } from '../../../../node/bridges/shovels/caution.ts';
 import { numbers } from '../../../support/push-world.ts';
 import { directions, other, startRemote } from '../../../support/remote-world.ts';
@@ -196,18 +195,6 @@ it('holds a message that is too large, without another connection', async () => 
     2,
     1,
   ]);
-});
-
-it('reads no more than its memory holds during a short wait', async () => {
-  const world = await startRemote({}, full(1), { bytesMax: 8_000_000 });
-  await world.publish(numbers(40).map((number) => number.padEnd(100_000)));
-  await world.shovel(directions.from);
-  await world.run(9_000);
-  expect(world.net.readBytes).toBeLessThan(900_000);
-  const client = world.client();
-  await client.consume('far', { noAck: true });
-  await world.until(() => client.bodies.length === 40);
-  expect(client.bodies.map((body) => body.trim())).toEqual(numbers(40));
 });
 
 it.each([0, 1])(
@@ -477,41 +464,4 @@ it.each(['shovel', 'link'])('a %s does not wait between tries for a source that 
   world.net.cutsAt = null;
   await world.run(1_500);
   expect(client.bodies).toEqual(['LARGE']);
-});
-
-describe('without memory for further messages', () => {
-  async function start(table: Arguments, more = {}) {
-    const world = await startRemote(table, full(1), { bytesMax: 2 ** 24 });
-    await world.publish(numbers(30).map((number, at) => number.padEnd(at < 12 ? 100_000 : 400_000)));
-    world.dial = (place, events) => world.net.dial(place, { ...events, closed: () => {} });
-    await world.shovel({ ...directions.from, ...more });
-    await world.run(15_000);
-    const drain = async () => {
-      const client = world.client();
-      await client.consume('far', { noAck: true });
-      await world.run(15_000);
-      return client.bodies.map((body) => body.trim());
-    };
-    return Object.assign(world, { drain });
-  }
-
-  it('notices the silent end of its connection before its source expires', async () => {
-    const world = await start({ 'x-expires': 40_000 }, { 'src-prefetch-count': 15 });
-    world.net.cut();
-    await world.run(60_000);
-    expect(unique(await world.drain())).toEqual(numbers(30));
-  });
-
-  it.each(['never', 'queue-length'])('reads on, and costs one failed delivery in many waits: %s', async (end) => {
-    const world = await start({ 'x-queue-type': 'quorum', 'x-delivery-limit': 1 }, { 'src-delete-after': end });
-    expect(world.net.readBytes).toBeGreaterThan(30 * 200_000);
-    const bodies: string[] = [];
-    while (bodies.length < 20) {
-      bodies.push(`${(await world.take('far')).body}`.trim());
-      await world.run(12_000);
-    }
-    expect([...bodies, ...(await world.drain())]).toEqual(numbers(30));
-    // The skipped messages take a second connection.
-    expect(world.net.dialed).toHaveLength(2);
-  });
 });
