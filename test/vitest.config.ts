@@ -81,6 +81,9 @@ const containers = ['test/chaos/compose.test.ts'];
 /** A client in Java ends before the optimizing compiler has paid off. */
 const shortJava = { JAVA_TOOL_OPTIONS: '-XX:TieredStopAtLevel=1' };
 
+/** With further authorities Node.js 20 reads all certificates at each start. Only installs from a registry need them. */
+const noAuthorities = { NODE_EXTRA_CA_CERTS: '' };
+
 /** Tests that start processes. A wait for a state ends as soon as that is there, so its limit only has to outlast a busy machine. */
 const processes = { testTimeout: 180_000, hookTimeout: 60_000, expect: { poll: { timeout: 30_000 } } };
 /** One file at a time, after all others. */
@@ -88,7 +91,16 @@ const alone = { ...processes, fileParallelism: false };
 
 const project = (name: string, include: string[], options: object = {}) => ({
   plugins: [compiledImports],
-  test: { name, root, include, environment: 'node', server: { deps: { external: [compiledFiles] } }, ...options },
+  test: {
+    name,
+    root,
+    include,
+    environment: 'node',
+    env: noAuthorities,
+    setupFiles: ['test/equal-buffers.ts'],
+    server: { deps: { external: [compiledFiles] } },
+    ...options,
+  },
 });
 
 export default defineConfig({
@@ -118,13 +130,14 @@ export default defineConfig({
       project('simulator', ['test/sim/sim.test.ts', ...simulated], { testTimeout: 1_800_000, hookTimeout: 600_000 }),
       project('full thorough', thorough, { testTimeout: 90_000 }),
       project('full slow', slow, { testTimeout: 90_000, exclude: measuring, isolate: false }),
-      // Clients of all languages, chaos, nodes that die, the installed package: most of the time they wait, so files run beside each other.
-      project('full clusters', ['test/{interop,chaos,e2e,generated,package}/**/*.test.ts'], {
+      // Clients of all languages, chaos, nodes that die: most of the time they wait, so files run beside each other.
+      project('full clusters', ['test/{interop,chaos,e2e,generated}/**/*.test.ts'], {
         ...processes,
-        env: shortJava,
+        env: { ...shortJava, ...noAuthorities },
         exclude: [...quickProcesses, ...judgingTimes, ...crowding, ...containers],
       }),
-      project('containers', containers, processes),
+      project('full package', ['test/package/**/*.test.ts'], { ...processes, env: {} }),
+      project('containers', containers, { ...processes, env: {} }),
       // CI runs "full *" beside the simulator; the hyphen keeps this project out.
       project('full-times', judgingTimes, alone),
       project('full crowds', crowding, alone),
