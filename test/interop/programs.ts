@@ -69,8 +69,9 @@ export function buildGo(name: string): Command {
   return { command: program, args: [] };
 }
 
-/** For `describe.skipIf`: whether this cannot run here, with a message. CI skips nothing. */
+/** For `describe.skipIf`: whether this cannot run here, with a message. CI skips nothing, so it spares the check: the test itself fails there. */
 export function isMissing(name: string, { command, args, environment }: Command): boolean {
+  if (process.env.CI) return false;
   const { status, error, stderr } = spawnSync(command, args, {
     encoding: 'utf8',
     timeout: 60_000,
@@ -78,7 +79,6 @@ export function isMissing(name: string, { command, args, environment }: Command)
   });
   if (status === 0) return false;
   const reason = `${name}: \`${command} ${args.join(' ')}\` failed (${error?.message ?? stderr.trim().slice(-300)}); .ci/toolchains installs it`;
-  if (process.env.CI) throw new Error(reason);
   console.log(`skipped, ${reason}`);
   return true;
 }
