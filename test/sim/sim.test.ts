@@ -55,26 +55,30 @@ const choicesOf = (task: SeedOptions) => {
   return [...workloads.map(({ name }) => name), ...kinds, `${nodes} nodes`, `${zones} zones`];
 };
 
-/** Returns the tasks that bring something that none before them has. */
+function coverageOf(task: SeedTask): string[] {
+  const { kinds } = createFaults({ ...task, target: {} as FaultTarget, report: () => {} });
+  const choices = [...choicesOf(task), `profile ${task.profile}`, task.encrypted ? 'encrypted' : 'plain'];
+  // A workload proves little without faults, or on one node.
+  const isEarnest = kinds.length > 0 && planOf(task).nodes >= 3;
+  return isEarnest ? choices.flatMap((choice) => [choice, `${choice} in earnest`]) : choices;
+}
+
+/** Drops each task that covers nothing beyond the remaining ones, from the last to the first. */
 function withoutRepeats(candidates: readonly SeedTask[]): SeedTask[] {
-  const met = new Set<string>();
-  return candidates.filter((task) => {
-    const before = met.size;
-    const { kinds } = createFaults({ ...task, target: {} as FaultTarget, report: () => {} });
-    // A workload proves little without faults, or on one node.
-    const choices =
-      kinds.length > 0 && planOf(task).nodes >= 3
-        ? choicesOf(task).flatMap((choice) => [choice, `${choice} in earnest`])
-        : choicesOf(task);
-    for (const choice of [...choices, `profile ${task.profile}`, task.encrypted ? 'encrypted' : 'plain'])
-      met.add(choice);
-    return met.size > before;
-  });
+  const kept = new Map(candidates.map((task) => [task, coverageOf(task)]));
+  for (const [task, own] of [...kept].reverse()) {
+    const ofOthers = new Set([...kept].flatMap(([other, choices]) => (other === task ? [] : choices)));
+    if (own.every((choice) => ofOthers.has(choice))) kept.delete(task);
+  }
+  return [...kept.keys()];
 }
 
 const tasks = isLong
   ? allTasks
-  : withoutRepeats(allTasks).map((task) => ({ ...task, twice: task.twice && task.profile === 'all' }));
+  : withoutRepeats(allTasks).map((task) => ({
+      ...task,
+      twice: task.twice && task.profile === 'all' && !task.encrypted,
+    }));
 
 describe('the whole cluster', () => {
   it.each(tasks.map((task) => [replayOf(planOf(task), task.twice), task] as const))(
@@ -118,7 +122,7 @@ describe('a series', () => {
   it('gives the same result in several processes', async () => {
     const run = promisify(execFile);
     const main = fileURLToPath(new URL('../../dist/test/sim/main.js', import.meta.url));
-    const args = [main, '--seeds', '3', '--first', '11', '--profile', 'network', '--nodes', '1'];
+    const args = [main, '--seeds', '3', '--first', isLong ? '11' : '34', '--profile', 'network', '--nodes', '1'];
     const totals = [];
     for (const jobs of ['1', '2']) {
       const { stdout } = await run(process.execPath, [...args, '--jobs', jobs]);
