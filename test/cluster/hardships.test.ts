@@ -3,6 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { ResultCode } from '../../cluster/index.ts';
 import { MemoryCluster } from '../support/memory-cluster.ts';
+import { rounds } from '../support/rounds.ts';
 
 const groupsLed = (cluster: MemoryCluster, node: number) =>
   cluster
@@ -60,7 +61,7 @@ describe('after faults', () => {
   });
 
   test('a node that is fenced twice in a row, the second time during its restart, serves in the end', async () => {
-    for (let seed = 40; seed < 43; seed++) {
+    for (let seed = 40; seed < rounds(41, 43); seed++) {
       const cluster = new MemoryCluster(3, seed);
       await cluster.start();
       const { cluster: zombie, feed } = cluster.node(3);
@@ -85,7 +86,7 @@ describe('after faults', () => {
   });
 
   test('a stopping node gets no leadership, not even from nodes that it has just reached again', async () => {
-    for (let seed = 50; seed < 54; seed++) {
+    for (let seed = 50; seed < rounds(52, 54); seed++) {
       const cluster = new MemoryCluster(3, seed, { shards: 6 });
       await cluster.start();
       let handed = false;

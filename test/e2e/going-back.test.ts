@@ -12,7 +12,7 @@ import { runLogSeed } from '../cluster/log/seed.ts';
 import { rounds } from '../support/rounds.ts';
 import { buildReleased, isReleaseMissing, lastReleasedCommit } from './released.ts';
 
-const seeds = rounds(40, 150);
+const seeds = rounds(15, 150);
 
 describe.skipIf(isReleaseMissing(lastReleasedCommit))(
   'the log, opened by this release and by the last one in turn',

@@ -122,7 +122,7 @@ test.skipIf(transformers.length === 0)(
 
     let count = await feedDuring(harness().urls[0]!, inputs, 0, (next) => until(() => next() > 0));
     await awaitOutput(0);
-    for (const victim of isLong ? [0, 1, 2, 0] : [0, 1])
+    for (const victim of isLong ? [0, 1, 2, 0] : [0])
       count = await feedDuring(harness().urls[(victim + 1) % 3]!, inputs, count, async (next) => {
         await awaitOutput(next());
         await harness().kill(victim);

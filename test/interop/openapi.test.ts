@@ -210,7 +210,7 @@ describe.skipIf(isMissing('Python', imports))('programs that read the document',
     ]);
   });
 
-  const examples = Number(process.env.OPENAPI_EXAMPLES ?? rounds(3, 8));
+  const examples = Number(process.env.OPENAPI_EXAMPLES ?? rounds(2, 8));
   test('Schemathesis finds no status 500, and no answer that differs from the document', {
     timeout: Math.max(240_000, examples * 30_000),
   }, async () => {

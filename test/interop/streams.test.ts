@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { type ConsumeMessage, connect } from 'amqplib';
 import { expect, test } from 'vitest';
+import { isLong } from '../support/rounds.ts';
 import { uniqueName, until } from './brokers.ts';
 import { type Command, cacheFolder, isMissing, source, useHarness } from './programs.ts';
 
@@ -20,7 +21,7 @@ async function replay(command: Command): Promise<void> {
 }
 
 const python = join(cacheFolder, 'python', 'bin', 'python');
-test.skipIf(isMissing('pika', { command: python, args: ['-c', 'import pika'] }))('pika', () =>
+test.skipIf(!isLong || isMissing('pika', { command: python, args: ['-c', 'import pika'] }))('pika', () =>
   replay({ command: python, args: [source('python/pika_replay.py')] }),
 );
 
@@ -33,7 +34,7 @@ test.skipIf(isMissing('Go', modules))('amqp091-go', async () => {
 });
 
 const classPath = ['-cp', join(cacheFolder, 'java', '*')];
-test.skipIf(isMissing('Java', { command: 'javap', args: [...classPath, 'com.rabbitmq.client.Connection'] }))(
+test.skipIf(!isLong || isMissing('Java', { command: 'javap', args: [...classPath, 'com.rabbitmq.client.Connection'] }))(
   'Java',
   () => replay({ command: 'java', args: [...classPath, source('java/Replay.java')] }),
 );

@@ -13,7 +13,7 @@ import { besideSubscribers, collectTopics, listenByMqtt } from '../subscribers.t
 import { Caller } from './caller.ts';
 import { acknowledgements, generate, type Level, type Name, names, type Packet, type Terms } from './packets.ts';
 
-const oddRounds = rounds(40, 200);
+const oddRounds = rounds(20, 200);
 const damageRounds = rounds(20, 300);
 const floodRounds = rounds(2, 12);
 const floodPackets = 500;

@@ -11,6 +11,7 @@ import {
 } from '../../../../cluster/index.ts';
 import { kafkaDefaults } from '../../../../cluster/machine/metadata/topic-limits.ts';
 import { createMemoryRandom } from '../../../support/memory-random.ts';
+import { rounds } from '../../../support/rounds.ts';
 import { testSeed } from '../../../support/seed.ts';
 import { bind, declareExchange, declareQueue, deleteExchange } from './support.ts';
 import { applyPolicies, deleteVhost, setPolicy, setVhost } from './tenants-support.ts';
@@ -302,7 +303,7 @@ describe('the limits of a stream', () => {
 });
 
 it('groups are told what topics show, and snapshots restore it, after any commands before and after the conversion', () => {
-  for (let round = 0; round < 30; round++) {
+  for (let round = 0; round < rounds(10, 30); round++) {
     const random = createMemoryRandom(testSeed + round);
     const pick = <T>(...from: readonly T[]): T => from[random.integer(from.length)]!;
     const bench = new TopicBench(withoutRecords);

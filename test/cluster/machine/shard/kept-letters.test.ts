@@ -7,6 +7,7 @@ import { type Destination, rowsAheadMax } from '../../../../cluster/machine/mess
 import type { Arguments } from '../../../../cluster/machine/metadata-types.ts';
 import { fifthStoreBounds, fourthStoreBounds } from '../../../../cluster/machine/queue/bounds.ts';
 import { shardVersions } from '../../../../cluster/machine/versions.ts';
+import { rounds } from '../../../support/rounds.ts';
 import { testSeeds } from '../../../support/seed.ts';
 import { randomFrom } from './random.ts';
 import { consume, create, type FurtherCommand, nodeOrigin, Script, settle } from './support.ts';
@@ -356,7 +357,7 @@ class World {
 }
 
 it('every kept dead letter reaches all its targets, once each, whichever node leads and however full these are', () => {
-  for (const seed of testSeeds(12)) {
+  for (const seed of testSeeds(rounds(6, 12))) {
     const random = randomFrom(seed);
     const world = new World(random);
     const count = 40;

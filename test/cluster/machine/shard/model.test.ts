@@ -311,6 +311,6 @@ function run(seed: number, entries: number, versions = versionsOf(seed)): void {
 
 describe('shard machine and its slow twin', () => {
   it('behave the same with random batches', () => {
-    for (const seed of testSeeds(rounds(histories.length + 2, 32))) run(seed, 200);
+    for (const seed of testSeeds(rounds(histories.length + 2, 2 * histories.length))) run(seed, 200);
   });
 });

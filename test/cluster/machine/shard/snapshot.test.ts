@@ -6,6 +6,7 @@ import type { SnapshotPieces } from '../../../../cluster/machine/machine.ts';
 import { type StoreBounds, storeBounds } from '../../../../cluster/machine/queue/bounds.ts';
 import { ShardMachine } from '../../../../cluster/machine/shard/shard.ts';
 import { drain } from '../../../../cluster/machine/snapshot-pieces.ts';
+import { isLong } from '../../../support/rounds.ts';
 import { testSeed } from '../../../support/seed.ts';
 import { randomFrom } from './random.ts';
 import { type Command, consume, create, nodeOrigin, Script, type Settle, settle } from './support.ts';
@@ -131,7 +132,7 @@ describe('a snapshot piece by piece', () => {
     expect(run(2, small, 80)).toBeGreaterThan(2);
   });
 
-  it('has the state of its start, also in a longer run', () => {
+  it.runIf(isLong)('has the state of its start, also in a longer run', () => {
     expect(run(testSeed, storeBounds, 120)).toBeGreaterThan(0);
   });
 

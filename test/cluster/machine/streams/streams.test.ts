@@ -7,6 +7,7 @@ import { limitsOf, parseMaxAge } from '../../../../cluster/machine/streams/limit
 import { foldRecord, recordHeadBytes } from '../../../../cluster/machine/streams/record-sum.ts';
 import { createMemoryRandom } from '../../../support/memory-random.ts';
 import { newMessage } from '../../../support/new-message.ts';
+import { rounds } from '../../../support/rounds.ts';
 import { testSeeds } from '../../../support/seed.ts';
 import { partBytes, Script, small, stream } from './script.ts';
 
@@ -255,7 +256,7 @@ function randomly(seed: number, steps: number, hook: (script: Script, step: numb
   return { script, streams };
 }
 
-describe.each(testSeeds(12))('random batches %i', (seed) => {
+describe.each(testSeeds(rounds(6, 12)))('random batches %i', (seed) => {
   it('give the records of the twin, with the checksums of each range, also after restarts from any state', () => {
     const steady = randomly(seed, 400, () => {});
     const restarted = randomly(seed, 400, (script, step) => {

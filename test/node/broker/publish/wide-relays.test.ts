@@ -5,6 +5,7 @@ import { machineVersions } from '../../../../cluster/machine/versions.ts';
 import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import { AmqpWorld, declareQueue, get } from '../../../support/amqp-world.ts';
 import { statusOf } from '../../../support/memory-cluster.ts';
+import { isLong } from '../../../support/rounds.ts';
 import { consume } from '../../doors/amqp/harness.ts';
 
 const names = Array.from({ length: 120 }, (_, i) => `q${i}`);
@@ -54,18 +55,17 @@ async function bound(termsOf = (_i: number) => ({}), versions = machineVersions)
 }
 
 describe('a kept message for many queues', () => {
-  test.each([
-    ['commit', 1_000],
-    ['reject', 1_000],
-    ['reject', 300_000],
-  ] as const)('is written only a few times: %s, %i bytes', async (how, bytes) => {
-    const queues = await bound();
-    const body = 'the body'.padEnd(bytes);
-    await queues[how](body);
-    expect(queues.logged('the body')).toBeGreaterThan(1);
-    expect(queues.logged('the body')).toBeLessThan(10);
-    expect((await queues.read()).filter((read) => read === body)).toHaveLength(names.length);
-  });
+  test.each([['commit', 1_000], ...(isLong ? [['reject', 1_000] as const] : []), ['reject', 300_000]] as const)(
+    'is written only a few times: %s, %i bytes',
+    async (how, bytes) => {
+      const queues = await bound();
+      const body = 'the body'.padEnd(bytes);
+      await queues[how](body);
+      expect(queues.logged('the body')).toBeGreaterThan(1);
+      expect(queues.logged('the body')).toBeLessThan(10);
+      expect((await queues.read()).filter((read) => read === body)).toHaveLength(names.length);
+    },
+  );
 
   test.each([17, 18])('waits only for the queues that are full, in machine version %i', async (version) => {
     const { shard, metadata } = machineVersions;
