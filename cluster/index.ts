@@ -161,6 +161,7 @@ export { type Pipe, relayedTo } from './origin/pipe.ts';
 export type { CommandReply, ConfirmTarget } from './origin/pipe-types.ts';
 export {
   certifiedName,
+  createDisk,
   createNet,
   createPeerNet,
   createPorts,

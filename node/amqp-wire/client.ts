@@ -32,6 +32,8 @@ export interface ServerSink {
   method(method: Method): void;
   /** A body of this size comes next. False: it is read and not kept. */
   keeps(bodyBytes: number): boolean;
+  /** For a message whose body is not kept. Returns what gets the pieces of that body, which are valid during the call. */
+  divert?(head: Received): ((piece: Buffer) => void) | undefined;
   message(message: Received): void;
   broken(reason: string): void;
 }
@@ -98,6 +100,7 @@ export class ServerReader {
   readonly #key = Buffer.alloc(512);
   #head: { readonly tag: number; readonly isRedelivered: boolean; readonly keyBytes: number } | null = null;
   #message: Received | null = null;
+  #diverted: ((piece: Buffer) => void) | undefined;
   #missing = 0;
   /** Sizes of the largest whole message, and what is known of the latest one. A message with an invalid frame is larger than all. */
   #largestBytes = 0;
@@ -126,13 +129,6 @@ export class ServerReader {
   push(chunk: Buffer): void {
     this.#frames.push(chunk);
     if (this.#head !== null) this.#begunBytes = Math.max(this.#begunBytes, this.#frames.heldBytes - frameHeadBytes);
-  }
-
-  /** The body that has begun is not kept after all. */
-  dropBody(): void {
-    if (this.#message === null) return;
-    const { payload, bodyStart } = this.#message;
-    this.#message = { ...this.#message, payload: Buffer.from(payload.subarray(0, bodyStart)), bodyEnd: bodyStart };
   }
 
   stop(): void {
@@ -188,7 +184,8 @@ export class ServerReader {
     const bodyBytes = (this.#missing = readU64(bytes, start + 4));
     this.#begunBytes = end - start + bodyBytes;
     const bodyStart = keyBytes + end - start - contentHeaderFixedBytes;
-    const bodyEnd = bodyStart + (this.#sink.keeps(bodyBytes) ? bodyBytes : 0);
+    const isKept = this.#sink.keeps(bodyBytes);
+    const bodyEnd = bodyStart + (isKept ? bodyBytes : 0);
     const payload = Buffer.allocUnsafe(bodyEnd);
     this.#key.copy(payload, 0, 0, keyBytes);
     bytes.copy(payload, keyBytes, start + contentHeaderFixedBytes, end);
@@ -203,12 +200,14 @@ export class ServerReader {
       bodyEnd,
       before: noPieces,
     };
+    this.#diverted = isKept ? undefined : this.#sink.divert?.(this.#message);
   }
 
   #body(bytes: Buffer, start: number, end: number): void {
     if (end - start > this.#missing) return this.#break('a body that is longer than announced');
     const { payload, bodyStart, bodyEnd } = this.#message!;
     if (bodyEnd > bodyStart) bytes.copy(payload, bodyEnd - this.#missing, start, end);
+    else this.#diverted?.(bytes.subarray(start, end));
     this.#missing -= end - start;
   }
 

@@ -27,8 +27,9 @@ class Share {
     return this.#bytes < this.#bytesMax;
   }
 
-  get freeBytes(): number {
-    return Math.max(0, this.#bytesMax - this.#bytes);
+  /** Large ones leave as much to smaller ones. */
+  canSpare(bytes: number): boolean {
+    return this.#bytes === 0 || this.#bytes + 2 * bytes <= this.#bytesMax;
   }
 
   /** `bytes`: all that the session holds now. */

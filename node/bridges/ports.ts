@@ -17,6 +17,7 @@ export interface BridgeNode {
   readonly log: Pick<Log, 'info' | 'warn'>;
   readonly requests: Requests;
   readonly wires: Wires;
+  readonly blocks: BlockStore;
   readonly dialects: Dialects;
   readonly options: BridgeOptions;
   clusterName(): string;
@@ -110,6 +111,17 @@ export interface Wire {
 export interface Wires {
   /** Events come after this call has returned. `vhost`: that of the definition. */
   open(place: WirePlace, vhost: string, events: WireEvents): Wire;
+}
+
+/** Temporary room on the disk: a row of blocks for each owner, who makes one `push` and one `shift` at a time. Callbacks come after their call has returned. */
+export interface BlockStore {
+  readonly blockBytes: number;
+  /** `isStored` false: there is no room for this owner, or the disk has failed. */
+  push(owner: object, block: Buffer, done: (isStored: boolean) => void): void;
+  /** Takes the oldest stored block. Null: it cannot be read. */
+  shift(owner: object, done: (block: Buffer | null) => void): void;
+  /** Frees the owner's blocks. No callback of an earlier call follows. */
+  clear(owner: object): void;
 }
 
 export interface AwsKey {

@@ -226,6 +226,7 @@ export class Runner {
     running.wires.close();
     running.broker.closeSessions();
     this.#shared.budget.release(running.session);
+    this.#node.blocks.clear(running.session);
     this.#begin();
   }
 

@@ -1,12 +1,13 @@
-// Connects the bridges of a process to the real network, behind the guard.
+// Connects the bridges of a process to the real network, behind the guard, and to the disk.
 
 import { lookup } from 'node:dns/promises';
 import { connect } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import type { ClusterStatus } from '../../cluster/index.ts';
+import { type ClusterStatus, createDisk } from '../../cluster/index.ts';
 import { type Place, placeOf } from '../base/hosts.ts';
 import { readVersion } from '../base/version.ts';
 import { Bridges } from '../bridges/bridges.ts';
+import { BlockFiles } from '../bridges/outbound/block-files.ts';
 import { Connections } from '../bridges/outbound/connections.ts';
 import { type Connect, Dialer } from '../bridges/outbound/dialer.ts';
 import { Guard } from '../bridges/outbound/guard.ts';
@@ -31,7 +32,7 @@ export function createBridges(
   config: NodeConfig,
   doors: readonly DoorPort[],
   { clients, wall, sealer }: RequestNode,
-  node: Omit<BridgeNode, 'requests' | 'wires' | 'dialects' | 'options' | 'sealer' | 'clusterName'>,
+  node: Omit<BridgeNode, 'requests' | 'wires' | 'blocks' | 'dialects' | 'options' | 'sealer' | 'clusterName'>,
 ): OpenBridges {
   const { settings } = config;
   const { cluster, clock } = node;
@@ -58,6 +59,9 @@ export function createBridges(
     answerBytesMax: settings['bridges.answer.bytes.max'],
     userAgent: `Warren/${readVersion()}`,
   });
+  const alarmBytes = () => cluster.status().disk.lowBytes ?? settings['disk.free.bytes.min'];
+  const limits = { bytesMax: settings['bridges.spool.bytes.max'], alarmBytes };
+  const blocks = new BlockFiles(createDisk(config.dataFolder), limits, node.log);
   const dialects = createDialects(cluster, { clients, wall });
   const clusterName = () => shownClusterName(cluster.metadata, cluster.status());
   const bridges = new Bridges({
@@ -66,6 +70,7 @@ export function createBridges(
     sealer,
     requests,
     wires,
+    blocks,
     dialects,
     options: bridgeOptions(settings),
   });

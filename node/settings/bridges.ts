@@ -34,6 +34,12 @@ export const bridgeSettings = {
     64 * GiB,
     'bodies of these requests together, shared in the same way; shovels and pushes of streams read up to half as much ahead, and always one message each. Shovels have another half for bodies over 256 KiB, and two for messages from other brokers',
   ),
+  'bridges.spool.bytes.max': bytes(
+    16 * GiB,
+    0,
+    64 * GiB,
+    'disk that a process uses for messages from other brokers that wait for memory',
+  ),
   'bridges.event.bytes.max': bytes(6_000_000, KiB, 32 * MiB, 'largest request of the format lambda'),
   'bridges.answer.bytes.max': bytes(MiB, KiB, 8 * MiB, "most that is read of a target's answer"),
   'bridges.margin.milliseconds': integer(5_000, 100, 600_000, 'a push leases messages for its timeout and this time'),

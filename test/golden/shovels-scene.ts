@@ -23,6 +23,7 @@ import { bridgeOptions } from '../../node/settings/bridges.ts';
 import { defaultSettings } from '../../node/settings/index.ts';
 import { strictBulkhead } from '../support/bulkhead.ts';
 import { type DoorWorld, foreign } from '../support/door-world.ts';
+import { MemoryBlocks } from '../support/memory-blocks.ts';
 import { numbers } from '../support/push-world.ts';
 import { fromFirst, stream } from '../support/shovel-world.ts';
 import { snapshotEveryEntries } from './kafka-stores.ts';
@@ -109,6 +110,7 @@ export function startBridges(
     ...{ cluster, broker, clock, random, sealer, bulkhead: strictBulkhead(), log: { info() {}, warn() {} } },
     requests: { post },
     wires: { open },
+    blocks: new MemoryBlocks(clock),
     dialects: createDialects(cluster, { clients, wall: () => clock.wall() }),
     clusterName: () => 'golden',
     options: bridgeOptions(defaultSettings()),

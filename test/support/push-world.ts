@@ -21,6 +21,7 @@ import { bridgeOptions } from '../../node/settings/bridges.ts';
 import { defaultSettings } from '../../node/settings/index.ts';
 import { BrokerClient, createBroker, textOf } from './broker-client.ts';
 import { strictBulkhead } from './bulkhead.ts';
+import { MemoryBlocks } from './memory-blocks.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 
 export interface Seen extends Post {
@@ -48,6 +49,7 @@ export const numbers = (count: number, from = 0): string[] => Array.from({ lengt
 
 export class PushWorld {
   readonly memory: MemoryCluster;
+  readonly blocks: MemoryBlocks;
   readonly sealer = new KeySealer('secret');
   /** By node, from 1 on. */
   readonly bridges: Bridges[] = [];
@@ -65,6 +67,7 @@ export class PushWorld {
     this.memory = new MemoryCluster(nodes, 1, {
       streams: { ...clusterLimits(defaultSettings()).streams, closeMilliseconds: 5_000 },
     });
+    this.blocks = new MemoryBlocks(this.memory.clock);
     this.memory.properties = { readHeaders, withDeath };
   }
 
@@ -103,6 +106,7 @@ export class PushWorld {
       random: { integer: (bound) => (draws += 7_919) % bound, bytes: (length) => Buffer.alloc(length) },
       requests: { post: (post, done) => (row.alive ? this.#post(node, post, done) : () => {}) },
       wires: { open: (place, _vhost, events) => this.dial!(place, events, () => row.alive) },
+      blocks: this.blocks,
       dialects: createDialects(cluster, { clients, wall: () => clock.wall() }),
       clusterName: () => 'test',
       options: { ...bridgeOptions(defaultSettings()), ...options },

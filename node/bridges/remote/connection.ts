@@ -6,7 +6,7 @@
 // Invariants: silence is never an answer. Nothing is called after `closed`. Nothing but the protocol's header goes to a server of another protocol.
 
 import type { Timer } from '../../../cluster/index.ts';
-import { addPublish, closing, login, methodFrame, type Received, ServerReader } from '../../amqp-wire/client.ts';
+import { addPublish, closing, login, methodFrame, ServerReader, type ServerSink } from '../../amqp-wire/client.ts';
 import { frameBytesMin, heartbeatFrame, protocolHeader } from '../../amqp-wire/frames.ts';
 import type { Method, MethodName } from '../../amqp-wire/methods.ts';
 import type { PublishRequest } from '../../message/types.ts';
@@ -15,11 +15,8 @@ import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
 import type { Address } from './uris.ts';
 
-export interface ConnectionEvents {
+export interface ConnectionEvents extends Pick<ServerSink, 'keeps' | 'divert' | 'message'> {
   opened(connection: Connection): void;
-  /** A body of this size comes next. False: it is read and not kept. */
-  keeps(bodyBytes: number): boolean;
-  message(message: Received): void;
   confirmed?(tag: number, isMultiple: boolean, isTaken: boolean): void;
   /** All that has arrived is passed on. */
   read(): void;
@@ -72,6 +69,7 @@ export class Connection {
     this.#reader = new ServerReader(run.node.options.frameBytesMax + frameSlackBytes, {
       method: (method) => this.#method(method),
       keeps: (bodyBytes) => this.#state === 'open' && events.keeps(bodyBytes),
+      divert: (head) => events.divert?.(head),
       message: (message) => (this.#state === 'open' ? events.message(message) : this.#broken('a message too early')),
       broken: (what) => this.#broken(what),
     });
@@ -116,10 +114,6 @@ export class Connection {
   publish(request: PublishRequest): number {
     addPublish(this.#pieces(), request, this.#frameBytesMax);
     return ++this.#publishes;
-  }
-
-  dropBody(): void {
-    this.#reader.dropBody();
   }
 
   pause(isPaused: boolean): void {

@@ -1,28 +1,28 @@
-// Stops reading from another broker while there is no memory for its messages.
+// Passes on the messages from another broker in order, as memory allows. The others wait in a backlog.
 //
-// A long pause would hide heartbeats, and RabbitMQ ends a connection that is not read for 30 seconds. So after a while it reads on, and skips the
-// messages. They stay unacknowledged, and come again on the next connection, once all before them have gone. Memory is then set aside for them.
+// A prefetch bounds no bytes, and messages can neither stay in the socket nor go back: RabbitMQ ends a connection that is not read for 30 seconds,
+// and a message that returns has a failed delivery, and may expire or change its place.
 //
-// State owned: the skipped messages, the source's part of the budget, and the size of the body that is arriving. Once that is admitted it is read to its end, or sources would wait for each other's memory.
+// State owned: the backlog, and the source's part of the budget. An admitted message is read to its end, or sources would wait for each other's memory.
 
 import { partBytesMax, type Timer } from '../../../cluster/index.ts';
+import type { Received } from '../../amqp-wire/client.ts';
 import { budgetLookMilliseconds } from '../budget.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
+import { Backlog } from './backlog.ts';
 import type { Deliveries } from './deliveries.ts';
-import { Skipped } from './skipped.ts';
+import { Spool } from './spool.ts';
+
+export interface InflowHost {
+  intake(): Deliveries;
+  take(message: Received): void;
+  /** The obstacle has changed. */
+  tell(): void;
+}
 
 /** One source takes this part of `bridges.bytes.max` at most, and one more message. */
 const ownShare = 1 / 16;
-
-/** This part of the free memory is set aside for a source's skipped messages, so some is left for the next source. */
-const promisedShare = 1 / 8;
-
-/** A pause lasts this part of `bridges.remote.timeout.milliseconds` at most. */
-const pauseShare = 1 / 3;
-
-/** The largest prefetch of AMQP. Only a broker that ignores it sends more. */
-const notesMax = 0xffff;
 
 const crowded: Obstacle = {
   state: 'blocked',
@@ -31,160 +31,130 @@ const crowded: Obstacle = {
 };
 
 export class Inflow {
-  isPaused = false;
-  /** This connection has brought a message that was not kept, so no later one may be. */
-  hasSkipped = false;
+  obstacle: Obstacle | null = null;
   readonly #run: BareRun;
-  readonly #intake: () => Deliveries;
-  readonly #changed: () => void;
-  #skipped = new Skipped();
-  /** The messages that this connection has skipped. */
-  #skips = 0;
-  #promisedBytes = 0;
-  /** The body of the first message, if the reserve has admitted it. */
+  readonly #host: InflowHost;
+  #backlog: Backlog | null = null;
+  /** The message that is arriving goes to the backlog. */
+  #isDiverted = false;
+  /** Of the message that has memory, and is not whole yet. */
+  #admittedBytes = 0;
+  /** Of the first message, if the reserve has admitted it. */
   #reservedBytes = 0;
-  #arrivingBytes = 0;
-  #isAdmitted = false;
-  #fullSince: number | null = null;
-  #idleSince: number | null = null;
-  #isOverdue = false;
-  #isLeaving = false;
   #timer: Timer | null = null;
+  #isDue = false;
   #isOver = false;
 
-  constructor(run: BareRun, intake: () => Deliveries, changed: () => void) {
+  constructor(run: BareRun, host: InflowHost) {
     this.#run = run;
-    this.#intake = intake;
-    this.#changed = changed;
+    this.#host = host;
   }
 
-  get obstacle(): Obstacle | null {
-    return (this.isPaused || (this.hasSkipped && !this.#hasRoomForOne)) && this.#intake().pending.length === 0
-      ? crowded
-      : null;
+  get hasBacklog(): boolean {
+    return this.#backlog !== null && this.#backlog.length > 0;
   }
 
-  /** The largest prefetch for a new consumer. */
-  get fit(): number {
-    const { pending, old } = this.#intake();
-    return this.hasSkipped ? 1 : Math.max(1, this.#skipped.fit - (pending.length - old));
+  get isPaused(): boolean {
+    return this.#backlog?.spool.isFull === true;
   }
 
-  /** A connection gets its first consumer. */
-  begin(): void {
-    if (this.#skipped.isEmpty) return;
-    const bytes = Math.floor(promisedShare * this.#run.budget.incoming.freeBytes);
-    this.#skipped.plan(Math.max(partBytesMax, bytes));
-    this.#promisedBytes = this.#intake().bytes + bytes;
-    this.review();
+  /** As `ServerSink.keeps`. */
+  keeps(bodyBytes: number): boolean {
+    if (this.#isOver || this.#host.intake().connection === null) return false;
+    const keptBytes = this.#keptOf(bodyBytes);
+    this.#isDiverted = this.hasBacklog || !this.#admit(keptBytes);
+    return !this.#isDiverted && keptBytes === bodyBytes;
   }
 
-  /** A body of this size comes next. Returns whether it is kept. */
-  expect(bodyBytes: number): boolean {
-    if (this.#isOverdue || this.hasSkipped) this.#skip();
-    const isKept = bodyBytes <= this.#run.node.options.messageBytesMax && !this.#isOver && !this.hasSkipped;
-    this.#arrivingBytes = isKept ? bodyBytes : 0;
-    this.#isAdmitted = false;
-    return isKept;
+  /** As `ServerSink.divert`. */
+  divert(head: Received): ((piece: Buffer) => void) | undefined {
+    if (!this.#isDiverted) return undefined;
+    const keptBytes = this.#keptOf(head.bodyBytes);
+    this.#backlog ??= new Backlog(new Spool(this.#run, { changed: () => this.review(), failed: () => this.#fail() }));
+    this.#backlog.begin(head, keptBytes);
+    return keptBytes === 0 ? undefined : (piece) => this.#backlog?.spool.add(piece);
   }
 
-  arrived(): void {
-    this.#arrivingBytes = 0;
-    this.#isAdmitted = false;
+  arrived(message: Received): void {
+    if (this.#isDiverted) this.#isDiverted = false;
+    else this.#pass(message);
   }
 
-  /** The message that has arrived would have taken these bytes. */
-  skipped(bytes: number): void {
-    const { pending, old } = this.#intake();
-    // These come again too, if the connection is lost before they are settled.
-    if (this.#skips === 0)
-      for (const [index, kept] of pending.slice(old).entries()) this.#skipped.note(index, kept.bytes);
-    if (this.#skips < notesMax) this.#skipped.note(pending.length - old + this.#skips++, bytes);
-  }
-
-  /** `count`: those of the settled messages that this connection has brought. */
-  settled(count: number): void {
-    this.#skipped.settled(count);
+  settled(): void {
+    const { node, compartment } = this.#run;
     this.#reservedBytes = 0;
-    this.#idleSince = null;
-    this.review();
+    this.#hold();
+    if (!this.hasBacklog || this.#isDue) return;
+    // The outlet is within its work, and expects no change of the intake.
+    this.#isDue = true;
+    node.clock.soon(() => {
+      this.#isDue = false;
+      compartment.run(() => this.review());
+    });
+  }
+
+  /** Bytes have come, or room. */
+  review(): void {
+    if (this.#isOver || !this.#run.session.isOpen) return;
+    let isAdmitted = true;
+    const next = () => this.#backlog?.shift((bytes) => (isAdmitted = this.#admit(bytes))) ?? null;
+    for (let message = next(); message !== null; message = next()) this.#pass(message);
+    const [{ connection, pending }, before] = [this.#host.intake(), this.obstacle];
+    this.#hold();
+    connection?.pause(this.isPaused);
+    this.obstacle = !isAdmitted && pending.length === 0 ? crowded : null;
+    this.#timer?.cancel();
+    this.#timer = this.obstacle && this.#run.after(budgetLookMilliseconds, () => this.review());
+    if (this.obstacle !== before) this.#host.tell();
   }
 
   /** The connection has ended, and the intake knows it. */
   lost(): void {
-    this.hasSkipped = this.#isLeaving = false;
-    this.#skips = this.#promisedBytes = 0;
-    this.#idleSince = null;
-    this.arrived();
-    this.review();
-  }
-
-  /** Messages have come or gone. */
-  review(): void {
-    const { node, session, after } = this.#run;
-    if (this.#isOver || !session.isOpen) return;
-    const [{ connection }, wasPaused] = [this.#intake(), this.isPaused];
-    const [isFull, now] = [!this.#admit() && connection !== null, node.clock.now()];
-    this.#fullSince = isFull ? (this.#fullSince ?? now) : null;
-    this.#isOverdue = now - (this.#fullSince ?? now) >= this.#pauseMilliseconds;
-    if (this.#isOverdue && this.#arrivingBytes > 0) this.#skip();
-    this.isPaused = isFull && !this.#isOverdue && !this.hasSkipped;
-    connection?.pause(this.isPaused);
     this.#timer?.cancel();
-    const isWatching = isFull || this.hasSkipped || (connection !== null && !this.#skipped.isEmpty);
-    this.#timer = isWatching ? after(budgetLookMilliseconds, () => this.#look()) : null;
-    if (this.isPaused !== wasPaused) this.#changed();
+    this.#backlog?.spool.close();
+    this.#backlog = this.obstacle = null;
+    this.#isDiverted = false;
+    this.#admittedBytes = 0;
+    this.#hold();
   }
 
   /** No further body is kept. */
   end(): void {
     this.#isOver = true;
-    this.#timer?.cancel();
+    this.lost();
   }
 
-  get #hasRoomForOne(): boolean {
-    return this.#run.budget.incoming.hasRoom || this.#run.budget.reserve.hasRoom;
+  #keptOf(bodyBytes: number): number {
+    return bodyBytes <= this.#run.node.options.messageBytesMax ? bodyBytes : 0;
   }
 
-  get #pauseMilliseconds(): number {
-    return pauseShare * this.#run.node.options.remoteMilliseconds;
+  #pass(message: Received): void {
+    this.#admittedBytes = 0;
+    this.#host.take(message);
   }
 
-  /** Tells the budget what the source holds. Returns whether it may read on. */
-  #admit(): boolean {
-    const { node, budget, session } = this.#run;
-    const { bytes } = this.#intake();
-    if (this.hasSkipped || this.#skipped.isEmpty) this.#promisedBytes = 0;
-    const hasRoom =
-      bytes + this.#arrivingBytes <= Math.max(partBytesMax, this.#promisedBytes) ||
-      (budget.incoming.hasRoom && bytes < ownShare * node.options.bytesMax);
-    if (this.#arrivingBytes > 0 && !this.#isAdmitted) {
-      const takesReserve = !hasRoom && bytes === 0 && budget.reserve.hasRoom;
-      if (takesReserve) this.#reservedBytes = this.#arrivingBytes;
-      this.#isAdmitted = hasRoom || takesReserve;
+  #admit(size: number): boolean {
+    const { node, budget } = this.#run;
+    const { bytes } = this.#host.intake();
+    if (bytes >= ownShare * node.options.bytesMax) return false;
+    if (bytes + size > partBytesMax && !budget.incoming.hasRoom) {
+      if (bytes > 0 || !budget.reserve.canSpare(size)) return false;
+      this.#reservedBytes = size;
     }
-    const held = bytes + (this.#isAdmitted ? this.#arrivingBytes : 0);
-    this.#reservedBytes = Math.min(this.#reservedBytes, held);
+    this.#admittedBytes = size;
+    return true;
+  }
+
+  #hold(): void {
+    const { budget, session } = this.#run;
+    if (this.#isOver || !session.isOpen) return;
+    const bytes = this.#host.intake().bytes + this.#admittedBytes;
+    this.#reservedBytes = Math.min(this.#reservedBytes, bytes);
     budget.reserve.hold(session, this.#reservedBytes);
-    budget.incoming.hold(session, Math.max(held - this.#reservedBytes, this.#promisedBytes));
-    return hasRoom || this.#isAdmitted;
+    budget.incoming.hold(session, bytes - this.#reservedBytes);
   }
 
-  #skip(): void {
-    this.hasSkipped = true;
-    this.#arrivingBytes = 0;
-    this.#intake().connection?.dropBody();
-  }
-
-  #look(): void {
-    const [{ connection, pending }, now] = [this.#intake(), this.#run.node.clock.now()];
-    const isIdle = !this.hasSkipped && pending.length + this.#arrivingBytes === 0;
-    this.#idleSince = isIdle ? (this.#idleSince ?? now) : null;
-    // The skipped messages have expired, or gone to other consumers.
-    if (now - (this.#idleSince ?? now) >= this.#pauseMilliseconds) this.#skipped = new Skipped();
-    this.review();
-    if (!this.hasSkipped || this.#isLeaving || pending.length > 0 || !this.#hasRoomForOne) return;
-    this.#isLeaving = true;
-    connection?.close();
+  #fail(): void {
+    this.#host.intake().connection?.fail("has sent messages that this node's disk has not kept");
   }
 }

@@ -56,7 +56,7 @@ export class RemoteSource implements Source {
   #signs = 0;
   #isWanted: boolean;
   readonly #inflow: Inflow;
-  /** This connection has delivered a message after the shovel's end. */
+  /** This connection has delivered a message that was not taken, so no later one may be. */
   #hasSurplus = false;
   /** The position at which looks have found the queue empty, and since when. */
   #emptyAt: { readonly taken: number; readonly time: number } | null = null;
@@ -83,17 +83,18 @@ export class RemoteSource implements Source {
     this.#course = course;
     this.#place = isOfStream ? new RemotePlace() : null;
     this.#caution = new Caution(terms.prefetch);
-    this.#inflow = new Inflow(
-      run,
-      () => this.intake!,
-      () => course.tell(),
-    );
+    this.#inflow = new Inflow(run, {
+      intake: () => this.intake!,
+      take: (message) => this.#take(message),
+      tell: () => course.tell(),
+    });
     this.#isWanted = feed.demand === undefined;
     this.#rewriter = new Rewriter(run, terms);
     this.#peer = new Peer(run, from!, {
       opened: (connection) => feed.prepare(connection, () => this.#findEnd(connection)),
-      keeps: (bodyBytes) => this.#inflow.expect(bodyBytes),
-      message: (message) => this.#take(message),
+      keeps: (bodyBytes) => this.#inflow.keeps(bodyBytes),
+      divert: (head) => this.#inflow.divert(head),
+      message: (message) => this.#inflow.arrived(message),
       read: () => this.#inflow.review(),
       closed: (obstacle) => this.#lost(obstacle),
     });
@@ -112,7 +113,7 @@ export class RemoteSource implements Source {
       if (this.#isOver) return;
       this.intake = new Deliveries(stored, (count) => {
         this.#caution.settled(count);
-        this.#inflow.settled(count);
+        this.#inflow.settled();
         this.#askDemand();
       });
       this.#peer.start();
@@ -156,10 +157,10 @@ export class RemoteSource implements Source {
   /** Other consumers may have taken the messages. A broker can count before it delivers, so two looks must agree. */
   lookIdle(): void {
     const { taken } = this.intake!;
-    if (this.#terms.limit !== 'queue-length' || this.#consumer !== 'active' || this.#inflow.isPaused) return;
+    if (this.#terms.limit !== 'queue-length' || this.#consumer !== 'active' || this.#inflow.hasBacklog) return;
     const { clock, options } = this.#run.node;
     countReady(this.#connection!, this.#feed.queue, (ready, consumers) => {
-      if (this.#inflow.hasSkipped) return;
+      if (this.#inflow.hasBacklog) return;
       const earlier = this.#emptyAt?.taken === taken ? this.#emptyAt : null;
       this.#emptyAt = ready === 0 && this.intake!.taken === taken ? (earlier ?? { taken, time: clock.now() }) : null;
       // Another consumer may be that of a dead runner, whose messages return.
@@ -175,6 +176,7 @@ export class RemoteSource implements Source {
 
   #end(): void {
     this.#isOver = true;
+    this.#hasSurplus ||= this.#inflow.hasBacklog;
     this.#inflow.end();
     for (const timer of Object.values(this.#timers)) timer.cancel();
   }
@@ -225,7 +227,8 @@ export class RemoteSource implements Source {
   #askDemand(): void {
     if (this.#feed.demand === undefined) return this.#steer();
     this.#feed.demand((isWanted, milliseconds) => {
-      this.#isWanted = isWanted;
+      // Each new consumer would add its prefetch to the backlog.
+      this.#isWanted = isWanted && (this.#isWanted || !this.#inflow.hasBacklog);
       if (this.#connection !== null) this.#later('demand', milliseconds, () => this.#askDemand());
       this.#steer();
     });
@@ -236,11 +239,9 @@ export class RemoteSource implements Source {
     const [connection, intake] = [this.#connection, this.intake!];
     if (connection === null || this.#consumer === 'changing' || this.#resting !== null || this.#isOver) return;
     const awaitsDestination = intake.old > 0 && !this.#feed.expires;
-    // The old consumer may get a further prefetch of messages, and the new one should have twice as many.
-    const canGrow = this.#prefetch < this.#caution.prefetch && 3 * this.#prefetch <= this.#inflow.fit;
     if (this.#consumer === 'none' && this.#isWanted && !awaitsDestination && intake.taken < this.cursor.end)
       this.#consume(connection);
-    else if (this.#consumer === 'active' && (!this.#isWanted || canGrow))
+    else if (this.#consumer === 'active' && (!this.#isWanted || this.#prefetch < this.#caution.prefetch))
       this.#cancel(connection, () => this.#askDemand());
     else this.#recovered();
   }
@@ -257,14 +258,11 @@ export class RemoteSource implements Source {
     const table = this.#place?.resume(given, intake.taken) ?? given;
     if (this.#place !== null)
       this.#later('place', this.#run.node.options.remoteMilliseconds, () => this.#lack(this.#place!.obstacle));
-    if (intake.connection !== connection) {
-      intake.connection = connection;
-      this.#signs = connection.signs;
-      this.#inflow.begin();
-    }
-    this.#prefetch = Math.min(this.#caution.prefetch, this.#inflow.fit);
+    this.#prefetch = this.#caution.prefetch;
+    if (intake.connection !== connection) this.#signs = connection.signs;
     const prefetchCount = Math.min(this.#prefetch, this.cursor.end - intake.taken);
     const flags = { noLocal: false, noAck: false, exclusive: false, nowait: false };
+    intake.connection = connection;
     this.#consumer = 'changing';
     this.#consumers++;
     connection.ask({ kind: 'basic.qos', prefetchSize: 0, prefetchCount, global: false });
@@ -334,7 +332,6 @@ export class RemoteSource implements Source {
   #take(message: Received): void {
     const [connection, intake] = [this.#peer.connection!, this.intake!];
     const { payload, propertiesStart, bodyStart, tag } = message;
-    this.#inflow.arrived();
     if (intake.connection !== connection || !Number.isSafeInteger(tag) || tag === 0)
       return connection.fail('has sent a message that nobody asked for');
     this.#hasSurplus ||= this.#isOver || intake.taken >= this.cursor.end;
@@ -344,9 +341,6 @@ export class RemoteSource implements Source {
     const rewrite = (changed: Buffer) => this.#rewriter.publishOf(message, changed);
     const publish =
       this.#feed.publishOf === undefined ? rewrite(properties) : this.#feed.publishOf(message, properties, rewrite);
-    // The publish refers to the whole message as it has come.
-    const bytes = Math.max(publish === null ? 0 : bytesOf(publish), payload.length);
-    if (this.#inflow.hasSkipped) return this.#inflow.skipped(bytes + message.bodyBytes);
     const position = this.#place?.read(message, properties) ?? intake.taken + 1;
     if (position === 'foreign')
       return connection.fail(
@@ -358,6 +352,8 @@ export class RemoteSource implements Source {
     if (publish === null || position === 'known')
       return connection.send({ kind: 'basic.ack', deliveryTag: tag, multiple: false });
     const fault = isValid ? this.#faultOf(message, publish.properties) : faulty('has malformed properties', '');
+    // The publish refers to the whole message as it has come.
+    const bytes = Math.max(bytesOf(publish), payload.length);
     intake.add({ publish, leaseOrdinal: tag, position, bytes, isHollow: false, fault });
     this.#course.wake();
   }
@@ -375,7 +371,7 @@ export class RemoteSource implements Source {
     const { node, parameter } = this.#run;
     const { queue } = this.#feed;
     const remove = (ready: number, consumers: number) => {
-      if (ready + consumers + this.intake!.pending.length === 0 && !this.#hasSurplus && !this.#inflow.hasSkipped)
+      if (ready + consumers + this.intake!.pending.length === 0 && !this.#hasSurplus)
         return deleteQueue(connection, queue, done);
       const details = { vhost: parameter.vhost, queue, uri: connection.address.shown };
       node.log.warn(details, 'a deleted bridge has left a queue with messages at another broker');

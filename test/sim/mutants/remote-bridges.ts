@@ -63,6 +63,20 @@ const rows: readonly Omit<Mutant, 'simulation' | 'seedsMax' | 'pitfall'>[] = [
     replace: '',
   },
   {
+    name: 'backlog-is-overtaken',
+    mistake: 'a message that finds memory does not wait for those on the disk',
+    file: 'node/bridges/shovels/inflow.ts',
+    find: 'this.hasBacklog || !this.#admit(',
+    replace: '!this.#admit(',
+  },
+  {
+    name: 'backlog-outlives-its-connection',
+    mistake: 'messages on the disk are taken for those of the next connection',
+    file: 'node/bridges/shovels/remote-source.ts',
+    find: 'this.#inflow.lost();',
+    replace: '',
+  },
+  {
     name: 'remote-stream-resumes-too-far',
     mistake: 'a new connection skips one record of the stream',
     file: 'node/bridges/shovels/remote-place.ts',

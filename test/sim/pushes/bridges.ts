@@ -12,6 +12,7 @@ import { SharedClients } from '../../../node/broker/shared-clients.ts';
 import { createDialects } from '../../../node/doors/dialects.ts';
 import { bridgeOptions } from '../../../node/settings/bridges.ts';
 import { defaultSettings } from '../../../node/settings/index.ts';
+import { MemoryBlocks } from '../../support/memory-blocks.ts';
 import type { ProcessParts } from '../machine.ts';
 import { stretched } from '../pace.ts';
 import type { WorkloadContext } from '../workload.ts';
@@ -43,6 +44,8 @@ const options = stretched({
   probeMillisecondsMax: 500,
   remoteMilliseconds: 2_000,
 });
+/** Less than a message. */
+const blockBytes = 50;
 const noWires: Wires = {
   open() {
     throw new Error('no bridge has a remote end');
@@ -69,6 +72,7 @@ export function startBridges(
   parts: ProcessParts,
   targets: readonly PushTarget[],
   wires = noWires,
+  bytesMax = options.bytesMax,
 ) {
   const { node, cluster, broker, clock } = parts;
   const admin = {
@@ -80,6 +84,8 @@ export function startBridges(
   const dialects = createDialects(admin, { clients, wall: () => clock.wall() });
   const write = (...line: unknown[]) => world.trace.line(`n${node}`, JSON.stringify(line));
   const requests = checkedRequests(parts, targets);
+  const blocks = new MemoryBlocks(clock, blockBytes);
+  blocks.fails = (operation) => random.integer(operation === 'push' ? 50 : 500) === 0;
   new Bridges({
     ...parts,
     random,
@@ -87,8 +93,9 @@ export function startBridges(
     log: { info: write, warn: write },
     requests,
     wires,
+    blocks,
     dialects,
-    options,
+    options: { ...options, bytesMax },
     clusterName: () => 'simulated',
   }).start();
 }

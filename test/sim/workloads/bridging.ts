@@ -4,6 +4,7 @@
 
 import { partBytesMax } from '../../../cluster/index.ts';
 import { noEvents as noChannelEvents } from '../../../node/bridges/declaring.ts';
+import type { Wires } from '../../../node/bridges/ports.ts';
 import { bodyOf as storedBodyOf } from '../../../node/message/stored.ts';
 import { bodyOf, idOf, messageId, propertiesOf } from '../bodies.ts';
 import type { Until } from '../drain.ts';
@@ -48,12 +49,13 @@ export const bridging: Workload = {
     };
     const overlaps = context.oneIn(2);
     const isOver = () => !overlaps || flows[0]!.operator.task !== 'meddling';
+    // With this memory a source holds about two messages, and has a backlog.
+    const bytesMax = context.oneIn(2) ? 4_096 : undefined;
     const brokerAt = (host: string) => flows.find(({ name }) => name === host)!.remote;
     world.inEachProcess((parts) => {
       const [cluster, broker] = [withFalseLeads(context, parts, isOver), withWitness(parts.broker, witness)];
-      startBridges(context, { ...parts, cluster, broker }, [], {
-        open: ({ host }, _vhost, events) => new RemoteWire(brokerAt(host), parts.clock, events),
-      });
+      const open: Wires['open'] = ({ host }, _vhost, events) => new RemoteWire(brokerAt(host), parts.clock, events);
+      startBridges(context, { ...parts, cluster, broker }, [], { open }, bytesMax);
     });
     const mistake = () =>
       early ?? firstOf(flows.map(({ name, remote }) => remote.problem && `${name}: ${remote.problem}`));

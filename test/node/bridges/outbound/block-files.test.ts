@@ -1,0 +1,83 @@
+// Blocks in files of the real disk.
+
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import type { Disk, DiskFile } from '../../../../cluster/index.ts';
+import { createDisk } from '../../../../cluster/os/index.ts';
+import { BlockFiles } from '../../../../node/bridges/outbound/block-files.ts';
+
+const blockBytes = 128 * 1024;
+const [ann, bob] = [{}, {}];
+
+/** All numbers are of blocks. */
+function start({ max = 1_000, free = 10_000, alarm = 0 } = {}) {
+  const folder = mkdtempSync(join(tmpdir(), 'warren-blocks-'));
+  const [real, files, warn] = [createDisk(folder), [] as DiskFile[], vi.fn()];
+  const disk: Disk = {
+    ...real,
+    space: async () => ({ free: files.reduce((left, { size }) => left - size, free * blockBytes), total: 0 }),
+    open: async (path, mode) => files[files.push(await real.open(path, mode)) - 1]!,
+  };
+  const limits = { bytesMax: max * blockBytes, alarmBytes: () => alarm * blockBytes };
+  const store = new BlockFiles(disk, limits, { info() {}, warn });
+  onTestFinished(() => {
+    for (const owner of [ann, bob]) store.clear(owner);
+    rmSync(folder, { recursive: true });
+  });
+  const push = (owner: object, text = 'x') =>
+    new Promise((done) => store.push(owner, Buffer.alloc(blockBytes, text.padEnd(8)), done));
+  const shift = (owner: object) =>
+    new Promise((done) => store.shift(owner, (block) => done(block && `${block.subarray(-8)}`.trim())));
+  const fill = async (owner: object) => {
+    let count = 0;
+    while (count < 100 && (await push(owner))) count++;
+    return count;
+  };
+  return { folder, files, warn, store, push, shift, fill };
+}
+
+it("keeps each owner's order across files, and leaves no name and no open file", async () => {
+  const { folder, files, push, shift } = start();
+  writeFileSync(join(folder, 'spool'), '');
+  for (let at = 0; at < 260; at++) await Promise.all([push(ann, `a${at}`), push(bob, `b${at}`)]);
+  expect(readdirSync(folder)).toEqual([]);
+  const closes = files.map((file) => vi.spyOn(file, 'close'));
+  for (let at = 0; at < 260; at++) expect([await shift(ann), await shift(bob)]).toEqual([`a${at}`, `b${at}`]);
+  expect(closes.map(({ mock }) => mock.calls.length)).toEqual([1, 1]);
+});
+
+it.each([{ max: 16 }, { free: 132, alarm: 100 }])('leaves room to others, and warns once: %o', async (limits) => {
+  const { store, warn, fill } = start(limits);
+  expect([await fill(ann), await fill(ann), await fill(bob)]).toEqual([12, 0, 3]);
+  expect(warn).toHaveBeenCalledTimes(2);
+  store.clear(ann);
+  expect(await fill(bob)).toBe(9);
+});
+
+it('writes no plain text, and notices a changed byte', async () => {
+  const { files, push, shift } = start();
+  await push(ann, 'secret');
+  const bytes = await new Promise<Buffer>((done) => files[0]!.read(0, blockBytes, (_, read) => done(read)));
+  expect([bytes.length, bytes.includes('secret')]).toEqual([blockBytes, false]);
+  await new Promise((done) => files[0]!.write([Buffer.of(bytes[9]! ^ 1)], 9, done));
+  expect(await shift(ann)).toBeNull();
+});
+
+it('goes on after a failed write', async () => {
+  const { files, push, shift } = start();
+  await push(ann, 'one');
+  vi.spyOn(files[0]!, 'write').mockImplementationOnce((_bytes, _at, done) => done(new Error('ENOSPC')));
+  expect([await push(ann, 'two'), await push(ann, 'three')]).toEqual([false, true]);
+  expect([await shift(ann), await shift(ann)]).toEqual(['one', 'three']);
+});
+
+it('forgets a block that is being written when its owner is cleared', async () => {
+  const [{ store, fill }, done] = [start({ max: 16 }), vi.fn()];
+  store.push(ann, Buffer.alloc(blockBytes), done);
+  await Promise.resolve();
+  store.clear(ann);
+  expect(await fill(ann)).toBe(12);
+  expect(done).not.toHaveBeenCalled();
+});
