@@ -1,7 +1,7 @@
 // The port `BlockStore` in files without a name, which end with their process. Blocks are encrypted and checked with a key that is only in memory.
 //
-// State owned: the files, their free slots, and each owner's blocks.
-// Invariant: one operation runs at a time, so the logs keep their threads, and no slot is written while it is read.
+// State owned: each owner's files. A file is written and read once, from its start, and then gives its room back.
+// Invariant: one operation runs at a time, so the logs keep their threads.
 
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -16,20 +16,16 @@ export interface BlockLimits {
 
 interface File {
   readonly handle: DiskFile;
-  readonly free: number[];
-}
-
-interface Block {
-  readonly file: File;
-  readonly slot: number;
-  readonly serial: number;
-  readonly tag: string;
+  readonly blocks: { readonly serial: number; readonly tag: string }[];
+  /** The number of blocks that were read. */
+  taken: number;
 }
 
 const name = 'spool';
 const cipherName = 'aes-256-gcm';
 const blockBytes = 128 * 1024;
-const fileSlots = 512;
+/** A file has this part of the room, and at most so many blocks. */
+const fileSize = { share: 1 / 64, blocksMax: 512 };
 /** Many unwritten pages would delay the syncs of the logs. */
 const unsyncedBlocksMax = 64;
 /** An owner takes at most this many times the room that it leaves to the others. */
@@ -41,14 +37,13 @@ export class BlockFiles implements BlockStore {
   readonly #limits: BlockLimits;
   readonly #log: BridgeNode['log'];
   readonly #key = randomBytes(32);
-  readonly #rows = new Map<object, Block[]>();
-  #files: File[] = [];
+  readonly #rows = new Map<object, File[]>();
   #last = Promise.resolve();
   #serial = 0;
   #used = 0;
   /** What the setting and the disk allowed at the last look. */
-  #slotsMax = 0;
-  readonly #warned = new WeakSet<Block[]>();
+  #blocksMax = 0;
+  readonly #warned = new WeakSet<File[]>();
 
   constructor(disk: Disk, limits: BlockLimits, log: BridgeNode['log']) {
     this.#disk = disk;
@@ -66,15 +61,15 @@ export class BlockFiles implements BlockStore {
   }
 
   shift(owner: object, done: (block: Buffer | null) => void): void {
-    this.#serve(owner, (row) => this.#read(row.shift()!), done);
+    this.#serve(owner, (row) => this.#read(row), done);
   }
 
   clear(owner: object): void {
     const row = this.#rows.get(owner);
-    if (this.#rows.delete(owner)) this.#last = this.#last.then(() => this.#free(row!));
+    if (this.#rows.delete(owner)) this.#last = this.#last.then(() => this.#close(row!));
   }
 
-  #serve<Result>(owner: object, work: (row: Block[]) => Promise<Result>, done: (result: Result | null) => void): void {
+  #serve<Result>(owner: object, work: (row: File[]) => Promise<Result>, done: (result: Result | null) => void): void {
     const row = this.#rows.get(owner)!;
     const failed = ({ message }: Error) => {
       if (!this.#warned.has(row))
@@ -88,32 +83,29 @@ export class BlockFiles implements BlockStore {
     });
   }
 
-  async #write(row: Block[], bytes: Buffer): Promise<void> {
+  async #write(row: File[], bytes: Buffer): Promise<void> {
     const serial = ++this.#serial;
     const isDue = serial % unsyncedBlocksMax === 0;
-    const hasRoom = () => row.length < ownFactor * (this.#slotsMax - this.#used);
-    if (isDue || row.length === 0 || !hasRoom()) await this.#measure();
+    const own = row.reduce((sum, { blocks }) => sum + blocks.length, 0);
+    const hasRoom = () => own < ownFactor * (this.#blocksMax - this.#used);
+    if (isDue || own === 0 || !hasRoom()) await this.#measure();
     if (!hasRoom()) throw new Error('their room is used up: free the disk, or raise bridges.spool.bytes.max');
-    const file = this.#files.find(({ free }) => free.length > 0) ?? (await this.#addFile());
+    if (row.length === 0 || row.at(-1)!.blocks.length >= Math.min(fileSize.blocksMax, fileSize.share * this.#blocksMax))
+      row.push({ handle: await this.#create(), blocks: [], taken: 0 });
+    const { handle, blocks } = row.at(-1)!;
     const cipher = createCipheriv(cipherName, this.#key, nonceOf(serial));
-    const sealed = cipher.update(bytes);
+    await promisify(handle.write).call(handle, [cipher.update(bytes)], blocks.length * blockBytes);
+    if (isDue) await promisify(handle.sync).call(handle);
     cipher.final();
-    const block = { file, slot: file.free.pop()!, serial, tag: cipher.getAuthTag().toString('latin1') };
+    blocks.push({ serial, tag: cipher.getAuthTag().toString('latin1') });
     this.#used++;
-    try {
-      await promisify(file.handle.write).call(file.handle, [sealed], block.slot * blockBytes);
-      if (isDue) await promisify(file.handle.sync).call(file.handle);
-    } catch (error) {
-      await this.#free([block]);
-      throw error;
-    }
-    row.push(block);
   }
 
-  async #read(block: Block): Promise<Buffer> {
-    const { file, slot, serial, tag } = block;
-    const read = promisify(file.handle.read).call(file.handle, slot * blockBytes, blockBytes);
-    const sealed = await read.finally(() => this.#free([block]));
+  async #read(row: File[]): Promise<Buffer> {
+    const file = row[0]!;
+    const { serial, tag } = file.blocks[file.taken]!;
+    const sealed = await promisify(file.handle.read).call(file.handle, file.taken * blockBytes, blockBytes);
+    if (++file.taken === file.blocks.length) await this.#close(row.splice(0, 1));
     const decipher = createDecipheriv(cipherName, this.#key, nonceOf(serial)).setAuthTag(Buffer.from(tag, 'latin1'));
     const bytes = decipher.update(sealed);
     decipher.final();
@@ -123,26 +115,23 @@ export class BlockFiles implements BlockStore {
   /** The files take at most half of the room that the disk would have above its alarm. */
   async #measure(): Promise<void> {
     const { free } = await this.#disk.space();
-    const room = this.#files.reduce((sum, { handle }) => sum + handle.size, free - this.#limits.alarmBytes());
-    this.#slotsMax = Math.floor(Math.min(this.#limits.bytesMax, room / 2) / blockBytes);
+    const room = free + this.#used * blockBytes - this.#limits.alarmBytes();
+    this.#blocksMax = Math.floor(Math.min(this.#limits.bytesMax, room / 2) / blockBytes);
   }
 
-  async #addFile(): Promise<File> {
-    // A crash may have left the name.
+  /** A crash may have left the name. A file that is opened for `write` takes one descriptor, and a new one two. */
+  async #create(): Promise<DiskFile> {
     await this.#disk.remove(name).catch(() => {});
-    const handle = await this.#disk.open(name, 'create');
+    await (await this.#disk.open(name, 'create')).close();
+    const handle = await this.#disk.open(name, 'write');
     await this.#disk.remove(name).catch((error) => handle.close().then(() => Promise.reject(error)));
-    const file = { handle, free: Array.from({ length: fileSlots }, (_, index) => fileSlots - 1 - index) };
-    this.#files.push(file);
-    return file;
+    return handle;
   }
 
-  async #free(blocks: readonly Block[]): Promise<void> {
-    for (const { file, slot } of blocks) {
-      this.#used--;
-      if (file.free.push(slot) < fileSlots) continue;
-      this.#files = this.#files.filter((other) => other !== file);
-      await file.handle.close().catch(() => {});
+  async #close(files: readonly File[]): Promise<void> {
+    for (const { handle, blocks } of files) {
+      await handle.close().catch(() => {});
+      this.#used -= blocks.length;
     }
   }
 }

@@ -18,7 +18,12 @@ function start({ max = 1_000, free = 10_000, alarm = 0 } = {}) {
   const disk: Disk = {
     ...real,
     space: async () => ({ free: files.reduce((left, { size }) => left - size, free * blockBytes), total: 0 }),
-    open: async (path, mode) => files[files.push(await real.open(path, mode)) - 1]!,
+    async open(path, mode) {
+      const file = await real.open(path, mode);
+      const close = file.close.bind(file);
+      files.push(file);
+      return Object.assign(file, { close: () => close().then(() => void files.splice(files.indexOf(file), 1)) });
+    },
   };
   const limits = { bytesMax: max * blockBytes, alarmBytes: () => alarm * blockBytes };
   const store = new BlockFiles(disk, limits, { info() {}, warn });
@@ -35,17 +40,31 @@ function start({ max = 1_000, free = 10_000, alarm = 0 } = {}) {
     while (count < 100 && (await push(owner))) count++;
     return count;
   };
-  return { folder, files, warn, store, push, shift, fill };
+  return { disk, folder, files, warn, store, push, shift, fill };
 }
 
 it("keeps each owner's order across files, and leaves no name and no open file", async () => {
   const { folder, files, push, shift } = start();
   writeFileSync(join(folder, 'spool'), '');
-  for (let at = 0; at < 260; at++) await Promise.all([push(ann, `a${at}`), push(bob, `b${at}`)]);
-  expect(readdirSync(folder)).toEqual([]);
-  const closes = files.map((file) => vi.spyOn(file, 'close'));
-  for (let at = 0; at < 260; at++) expect([await shift(ann), await shift(bob)]).toEqual([`a${at}`, `b${at}`]);
-  expect(closes.map(({ mock }) => mock.calls.length)).toEqual([1, 1]);
+  for (let at = 0; at < 40; at++) await Promise.all([push(ann, `a${at}`), push(bob, `b${at}`)]);
+  expect([readdirSync(folder), files.length]).toEqual([[], 6]);
+  for (let at = 0; at < 40; at++) expect([await shift(ann), await shift(bob)]).toEqual([`a${at}`, `b${at}`]);
+  expect(files).toEqual([]);
+});
+
+it("gives an owner's room back to the disk", async () => {
+  const { store, files, push } = start();
+  for (const owner of [ann, ann, bob, ann]) await push(owner);
+  store.clear(ann);
+  await push(bob);
+  expect(files.map(({ size }) => size)).toEqual([2 * blockBytes]);
+});
+
+it('notices that others have filled the disk', async () => {
+  const { disk, push, fill } = start();
+  await push(ann);
+  disk.space = async () => ({ free: 0, total: 0 });
+  expect(await fill(ann)).toBeLessThan(64);
 });
 
 it.each([{ max: 16 }, { free: 132, alarm: 100 }])('leaves room to others, and warns once: %o', async (limits) => {
@@ -58,9 +77,10 @@ it.each([{ max: 16 }, { free: 132, alarm: 100 }])('leaves room to others, and wa
 
 it('writes no plain text, and notices a changed byte', async () => {
   const { files, push, shift } = start();
-  await push(ann, 'secret');
-  const bytes = await new Promise<Buffer>((done) => files[0]!.read(0, blockBytes, (_, read) => done(read)));
-  expect([bytes.length, bytes.includes('secret')]).toEqual([blockBytes, false]);
+  for (const text of ['secret', 'secret']) await push(ann, text);
+  const bytes = await new Promise<Buffer>((done) => files[0]!.read(0, 2 * blockBytes, (_, read) => done(read)));
+  expect([bytes.length, bytes.includes('secret')]).toEqual([2 * blockBytes, false]);
+  expect(bytes.lastIndexOf(bytes.subarray(0, 32))).toBe(0);
   await new Promise((done) => files[0]!.write([Buffer.of(bytes[9]! ^ 1)], 9, done));
   expect(await shift(ann)).toBeNull();
 });
