@@ -1,5 +1,6 @@
 // Shovels and federation between Warren and a real RabbitMQ: the one that RABBITMQ_SERVER names, else 4.2 from `.ci/toolchains`, else Debian's.
 
+import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, type Message, type Options } from 'amqplib';
@@ -73,6 +74,25 @@ describe.skipIf(!existsSync(server) && isRabbitMissing())('with RabbitMQ', () =>
   const deleteShovel = (name: string) => askApi(warren().http, 'DELETE', `parameters/shovel/%2F/${name}`);
   const expectReason = (name: string, reason: RegExp) =>
     expect.poll(async () => (await list(warren, 'shovels')).find((row) => row.name === name)?.reason).toMatch(reason);
+
+  test.runIf(process.platform === 'linux')(
+    'a shovel that is held up keeps messages on the disk, and returns none',
+    async () => {
+      const descriptors = cluster().pids.map((pid) => `/proc/${pid}/fd`);
+      const hasSpool = () => spawnSync('ls', ['-l', ...descriptors]).stdout.includes('/spool (deleted)');
+      const source = await openQueue(rabbit, 'spool', { 'x-queue-type': 'quorum', 'x-delivery-limit': 0 });
+      const target = await openQueue(warren, 'spool', { 'x-max-length': 2, 'x-overflow': 'reject-publish' });
+      const texts = numbers(30).map((number) => ''.padEnd(1_000_000, `${number} `));
+      await source.publish(texts);
+      await defineShovel('spool', rabbit);
+      await expect.poll(hasSpool).toBe(true);
+      const messages = await target.consume();
+      await expect.poll(() => messages.length).toBe(texts.length);
+      expect(textsOf(messages).findIndex((text, at) => text !== texts[at])).toBe(-1);
+      await expect.poll(hasSpool).toBe(false);
+      await deleteShovel('spool');
+    },
+  );
 
   describe.each([
     ['to', warren, rabbit],

@@ -41,6 +41,10 @@ export class Inflow {
   #admittedBytes = 0;
   /** Of the first message, if the reserve has admitted it. */
   #reservedBytes = 0;
+  /** Of the first message, while other sources have the memory for it; also after its connection. */
+  #awaitedBytes = 0;
+  /** Ends the claim for a message that does not come. */
+  #claim: Timer | null = null;
   #timer: Timer | null = null;
   #isDue = false;
   #isOver = false;
@@ -56,6 +60,25 @@ export class Inflow {
 
   get isPaused(): boolean {
     return this.#backlog?.spool.isFull === true;
+  }
+
+  /** A source without a consumer must `claim` before it has one again. */
+  get awaitsMemory(): boolean {
+    return this.#awaitedBytes > 0;
+  }
+
+  /** Sets memory aside for the message that the last connection has brought in vain. False: there is still none. */
+  claim(): boolean {
+    if (!this.awaitsMemory) return true;
+    const { node, after } = this.#run;
+    if (this.#admit(this.#awaitedBytes))
+      this.#claim = after(node.options.remoteMilliseconds, () => {
+        this.#admittedBytes = 0;
+        this.#hold();
+      });
+    this.#hold();
+    this.#tell();
+    return !this.awaitsMemory;
   }
 
   /** As `ServerSink.keeps`. */
@@ -95,24 +118,26 @@ export class Inflow {
 
   /** Bytes have come, or room. */
   review(): void {
-    if (this.#isOver || !this.#run.session.isOpen) return;
-    let isAdmitted = true;
-    const next = () => this.#backlog?.shift((bytes) => (isAdmitted = this.#admit(bytes))) ?? null;
+    if (this.#isOver) return;
+    const { connection } = this.#host.intake();
+    // The work is about to stop.
+    if (!this.#run.session.isOpen) return connection?.pause(true);
+    const next = () => this.#backlog?.shift((bytes) => this.#admit(bytes)) ?? null;
     for (let message = next(); message !== null; message = next()) this.#pass(message);
-    const [{ connection, pending }, before] = [this.#host.intake(), this.obstacle];
     this.#hold();
     connection?.pause(this.isPaused);
-    this.obstacle = !isAdmitted && pending.length === 0 ? crowded : null;
     this.#timer?.cancel();
-    this.#timer = this.obstacle && this.#run.after(budgetLookMilliseconds, () => this.review());
-    if (this.obstacle !== before) this.#host.tell();
+    if (this.awaitsMemory && this.hasBacklog)
+      this.#timer = this.#run.after(budgetLookMilliseconds, () => this.review());
+    this.#tell();
   }
 
   /** The connection has ended, and the intake knows it. */
   lost(): void {
     this.#timer?.cancel();
+    this.#claim?.cancel();
     this.#backlog?.spool.close();
-    this.#backlog = this.obstacle = null;
+    this.#backlog = this.#claim = this.obstacle = null;
     this.#isDiverted = false;
     this.#admittedBytes = 0;
     this.#hold();
@@ -136,13 +161,16 @@ export class Inflow {
   #admit(size: number): boolean {
     const { node, budget } = this.#run;
     const { bytes } = this.#host.intake();
-    if (bytes >= ownShare * node.options.bytesMax) return false;
-    if (bytes + size > partBytesMax && !budget.incoming.hasRoom) {
-      if (bytes > 0 || !budget.reserve.canSpare(size)) return false;
-      this.#reservedBytes = size;
-    }
-    this.#admittedBytes = size;
-    return true;
+    const isClaimed = this.#claim !== null && size <= this.#admittedBytes;
+    const fits = isClaimed || bytes + size <= partBytesMax || budget.incoming.hasRoom;
+    const isAdmitted =
+      bytes > 0 ? fits && bytes < ownShare * node.options.bytesMax : fits || budget.reserve.canSpare(size);
+    if (isAdmitted && !fits) this.#reservedBytes = size;
+    this.#claim?.cancel();
+    this.#claim = null;
+    this.#admittedBytes = isAdmitted ? size : 0;
+    this.#awaitedBytes = isAdmitted || bytes > 0 ? 0 : size;
+    return isAdmitted;
   }
 
   #hold(): void {
@@ -152,6 +180,12 @@ export class Inflow {
     this.#reservedBytes = Math.min(this.#reservedBytes, bytes);
     budget.reserve.hold(session, this.#reservedBytes);
     budget.incoming.hold(session, bytes - this.#reservedBytes);
+  }
+
+  #tell(): void {
+    const [{ incoming, reserve }, before] = [this.#run.budget, this.obstacle];
+    this.obstacle = this.awaitsMemory && !incoming.hasRoom && !reserve.canSpare(this.#awaitedBytes) ? crowded : null;
+    if (this.obstacle !== before) this.#host.tell();
   }
 
   #fail(): void {

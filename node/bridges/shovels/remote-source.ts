@@ -3,7 +3,7 @@
 //   read the cursor ──► connect ──► the feed prepares ──► consume, while messages are wanted
 //
 // That broker counts each message that returns as a failed delivery, and may drop it for that. So this source gives none back, and after a lost
-// connection it consumes again only when the destination has taken a message, unless its queue would expire meanwhile.
+// connection it consumes again only when it can move a message, unless its queue would expire meanwhile.
 //
 // State owned: the deliveries, the consumer, and why it has none.
 
@@ -12,6 +12,7 @@ import type { Received } from '../../amqp-wire/client.ts';
 import { contentHeaderFixedBytes, frameOverheadBytes } from '../../amqp-wire/frames.ts';
 import { offsetArgument } from '../../broker/streams/offsets.ts';
 import { PropertyScan } from '../../message/properties.ts';
+import { budgetLookMilliseconds } from '../budget.ts';
 import type { Connection } from '../remote/connection.ts';
 import { Peer } from '../remote/peer.ts';
 import { countReady, deleteQueue } from '../remote/topology.ts';
@@ -32,7 +33,7 @@ import { Rewriter } from './rewriter.ts';
 const scan = new PropertyScan();
 const noProperties = Buffer.alloc(2);
 
-type Wait = 'demand' | 'refresh' | 'rest' | 'place' | 'touch';
+type Wait = 'demand' | 'refresh' | 'rest' | 'place' | 'touch' | 'memory';
 
 export class RemoteSource implements Source {
   readonly cursor: Cursor;
@@ -213,7 +214,7 @@ export class RemoteSource implements Source {
 
   /** Until a connection's first consumer, a passive declaration keeps most queues from expiring. An empty queue has nothing to rest for. */
   #touch(connection: Connection): void {
-    const isWaiting = this.#resting !== null || this.intake!.old > 0;
+    const isWaiting = this.#resting !== null || this.intake!.old > 0 || this.#inflow.awaitsMemory;
     if (this.#connection !== connection || this.intake!.connection !== null || !isWaiting) return;
     const counted = (ready: number, consumers: number) => {
       this.#later('touch', this.#run.node.options.patienceMilliseconds, () => this.#touch(connection));
@@ -254,6 +255,8 @@ export class RemoteSource implements Source {
 
   #consume(connection: Connection): void {
     const intake = this.intake!;
+    if (intake.connection === null && !this.#inflow.claim() && !this.#feed.expires)
+      return this.#later('memory', budgetLookMilliseconds, () => this.#steer());
     const given = this.#terms.definition['src-consumer-args'] ?? {};
     const table = this.#place?.resume(given, intake.taken) ?? given;
     if (this.#place !== null)

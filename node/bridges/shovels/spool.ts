@@ -15,8 +15,8 @@ export interface SpoolEvents {
 }
 
 const unwrittenBlocksMax = 2;
-/** A reader keeps up if it takes more than the buffers of sockets hold, in this part of `bridges.remote.timeout.milliseconds`. */
-const pace = { bytes: 8 * 1024 * 1024, share: 1 / 10 };
+/** A reader keeps up if it takes more than the buffers of sockets hold, in a tenth of the time that RabbitMQ allows. */
+const pace = { bytes: 8 * 1024 * 1024, milliseconds: 3_000 };
 const empty: Buffer = Buffer.alloc(0);
 
 export class Spool {
@@ -111,7 +111,7 @@ export class Spool {
   #wait(): void {
     const { node, after } = this.#run;
     this.#readBytes = 0;
-    this.#timer = after(pace.share * node.options.remoteMilliseconds, () => {
+    this.#timer = after(Math.min(pace.milliseconds, node.options.remoteMilliseconds / 10), () => {
       this.#timer = null;
       if (this.isFull && this.#readBytes < pace.bytes) this.#write();
       else this.#makeRoom();

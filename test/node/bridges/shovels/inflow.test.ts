@@ -38,9 +38,12 @@ async function start(options = {}) {
 }
 
 it('uses no disk while its destination keeps up', async () => {
-  const world = await start();
-  await world.add('a', mixed, { target: {} });
-  expect(await world.drain('a')).toEqual(mixed);
+  const [world, bodies] = [await start(), bodiesOf(24, MiB)];
+  await world.add('a', bodies, { target: { ...single, 'x-max-length': 3 } });
+  for (const body of bodies) {
+    expect(`${(await world.take('a.out')).body}`).toBe(body);
+    await world.run(200);
+  }
   expect(world.blocks.pushes).toBe(0);
 });
 
@@ -100,10 +103,11 @@ it('frees the disk when it is deleted, and its source has the messages again', a
 
 it('is held up by a message of its backlog that is too large', async () => {
   const [world, bodies] = [await start({ messageBytesMax: 500_000 }), bodiesOf(8, 400_000)];
-  await world.add('a', [...bodies, 'x'.repeat(500_001), 'last']);
+  await world.add('a', [...bodies, 'x'.repeat(3_000_000), 'last']);
   await world.run(5_000);
+  expect(world.blocks.bytes).toBeLessThan(2_000_000);
   expect(await world.drain('a')).toEqual(bodies);
-  expect(world.status('a')!.reason).toContain('has 500001 bytes');
+  expect(world.status('a')!.reason).toContain('has 3000000 bytes');
 });
 
 it('passes on large messages while others that are held up have filled the memory, and those keep theirs', async () => {
@@ -122,6 +126,41 @@ it('passes on large messages while others that are held up have filled the memor
   await world.run(10_000);
   for (const { bodies } of clients) expect(bodies).toEqual(large);
   expect(world.net.dialed).toHaveLength(8);
+});
+
+it('uses up no delivery limit while it waits for memory and its connections end', async () => {
+  const [world, large] = [await start({ bytesMax: 2 * MiB }), bodiesOf(3, 1.2 * MiB)];
+  for (const name of numbers(2)) await world.add(name, large, { source: {} });
+  await world.run(5_000);
+  await world.add('a', large, { source: { ...once, 'x-delivery-limit': 1, 'x-expires': 15_000 }, target: {} });
+  for (const _ of numbers(4)) {
+    await world.run(8_000);
+    expect(world.status('a')!.reason).toContain('take the memory');
+    world.net.cut();
+  }
+  await world.remove('1');
+  expect(await world.drain('a')).toEqual(large);
+});
+
+it('neither ends nor deletes its own queue while all its messages wait for memory', async () => {
+  const [world, large] = [await start({ bytesMax: 2 * MiB }), bodiesOf(2, 1.2 * MiB)];
+  for (const name of numbers(2)) await world.add(name, large);
+  await world.shovel({ ...directions.from, 'src-exchange': 'amq.topic', 'src-exchange-key': '#' });
+  await world.run(5_000);
+  await world.add('a', large, { more: { 'src-delete-after': 'queue-length' } });
+  await world.send('amq.topic', 'key', large[0]!);
+  await world.run(15_000);
+  expect(world.status('a')!.reason).toContain('take the memory');
+  await world.remove();
+  await world.run(3_000);
+  expect(world.ownQueues().map((name) => world.state(name).ready)).toEqual([1]);
+});
+
+it('reads on within seconds, however long the other broker may take for an answer', async () => {
+  const world = await start({ remoteMilliseconds: 600_000 });
+  await world.add('a', mixed);
+  await world.run(5_000);
+  expect(world.net.readBytes).toBeGreaterThan(mixed.join('').length);
 });
 
 it('a federated queue takes no further prefetch while it has a backlog', async () => {
