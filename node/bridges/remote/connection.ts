@@ -92,6 +92,10 @@ export class Connection {
     return this.#reader.signs;
   }
 
+  get awaitsAnswer(): boolean {
+    return this.#requests.length > 0;
+  }
+
   get unfinishedLargest(): ServerReader['unfinishedLargest'] {
     return this.#reader.unfinishedLargest;
   }

@@ -8,6 +8,7 @@
 import { partBytesMax, type Timer } from '../../../cluster/index.ts';
 import type { Received } from '../../amqp-wire/client.ts';
 import { budgetLookMilliseconds } from '../budget.ts';
+import type { Connection } from '../remote/connection.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
 import { Backlog } from './backlog.ts';
@@ -93,7 +94,7 @@ export class Inflow {
   divert(head: Received): ((piece: Buffer) => void) | undefined {
     if (!this.#isDiverted) return undefined;
     const keptBytes = this.#keptOf(head.bodyBytes);
-    this.#backlog ??= new Backlog(new Spool(this.#run, { changed: () => this.review(), failed: () => this.#fail() }));
+    this.#backlog ??= new Backlog(this.#openSpool(this.#host.intake().connection!));
     this.#backlog.begin(head, keptBytes);
     return keptBytes === 0 ? undefined : (piece) => this.#backlog?.spool.add(piece);
   }
@@ -125,6 +126,7 @@ export class Inflow {
     const next = () => this.#backlog?.shift((bytes) => this.#admit(bytes)) ?? null;
     for (let message = next(); message !== null; message = next()) this.#pass(message);
     this.#hold();
+    this.#backlog?.spool.makeRoom();
     connection?.pause(this.isPaused);
     this.#timer?.cancel();
     if (this.awaitsMemory && this.hasBacklog)
@@ -188,7 +190,11 @@ export class Inflow {
     if (this.obstacle !== before) this.#host.tell();
   }
 
-  #fail(): void {
-    this.#host.intake().connection?.fail("has sent messages that this node's disk has not kept");
+  #openSpool(connection: Connection): Spool {
+    return new Spool(this.#run, {
+      isUrgent: () => connection.awaitsAnswer,
+      changed: () => this.review(),
+      failed: () => connection.fail("has sent messages that this node's disk has not kept"),
+    });
   }
 }

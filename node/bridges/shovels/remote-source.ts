@@ -123,6 +123,7 @@ export class RemoteSource implements Source {
 
   review(): void {
     if (this.#connection !== null) this.#feed.review?.(this.#connection);
+    if (this.#inflow.isPaused) this.#inflow.review();
   }
 
   stop(done: () => void): void {
@@ -327,6 +328,10 @@ export class RemoteSource implements Source {
     this.#connection = this.#emptyAt = this.#lacking = null;
     this.#consumer = 'none';
     this.#hasSurplus = false;
+    const { node, parameter } = this.#run;
+    const details = { vhost: parameter.vhost, [parameter.component]: parameter.name, reason: obstacle.reason };
+    if (this.#inflow.hasBacklog)
+      node.log.warn(details, 'a bridge has lost its connection, and its backlog returns to the source');
     intake.lose();
     this.#inflow.lost();
     this.#course.changed();

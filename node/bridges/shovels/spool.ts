@@ -7,7 +7,9 @@
 import type { Timer } from '../../../cluster/index.ts';
 import type { BareRun } from '../work.ts';
 
-export interface SpoolEvents {
+export interface SpoolHost {
+  /** Something else waits behind the next bytes. */
+  isUrgent(): boolean;
   /** The spool may have bytes to read, or room. */
   changed(): void;
   /** Stored bytes are lost. */
@@ -21,7 +23,7 @@ const empty: Buffer = Buffer.alloc(0);
 
 export class Spool {
   readonly #run: BareRun;
-  readonly #events: SpoolEvents;
+  readonly #host: SpoolHost;
   readonly #unwritten: Buffer[] = [];
   #head = empty;
   #tail = empty;
@@ -31,12 +33,13 @@ export class Spool {
   #isReading = false;
   #isWriting = false;
   #readBytes = 0;
-  /** No block is written while this runs. */
+  /** The disk has refused a block, and the timer has not ended since. */
+  #isRefused = false;
   #timer: Timer | null = null;
 
-  constructor(run: BareRun, events: SpoolEvents) {
+  constructor(run: BareRun, host: SpoolHost) {
     this.#run = run;
-    this.#events = events;
+    this.#host = host;
   }
 
   /** Further bytes should wait. */
@@ -52,7 +55,6 @@ export class Spool {
       this.#tailBytes += copied;
       if (this.#tailBytes === this.#tail.length) this.#unwritten.push(this.#takeTail());
     }
-    this.#makeRoom();
   }
 
   /** Fills `target` from `start` on, as far as it can now. Returns where it has stopped. */
@@ -67,7 +69,14 @@ export class Spool {
     return at;
   }
 
-  /** No event follows. */
+  /** Must follow `add`, and a change of `isUrgent`. */
+  makeRoom(): void {
+    if (!this.isFull || this.#isWriting || this.#isRefused) return;
+    if (this.#stored > 0 || this.#host.isUrgent()) this.#write();
+    else if (this.#timer === null) this.#wait();
+  }
+
+  /** No call of the host follows. */
   close(): void {
     this.#timer?.cancel();
     this.#run.node.blocks.clear(this.#run.session);
@@ -93,19 +102,13 @@ export class Spool {
     this.#isReading = true;
     node.blocks.shift(session, (block) =>
       compartment.run(() => {
-        if (block === null) return this.#events.failed();
+        if (block === null) return this.#host.failed();
         this.#isReading = false;
         this.#stored--;
         this.#head = block;
-        this.#events.changed();
+        this.#host.changed();
       }),
     );
-  }
-
-  #makeRoom(): void {
-    if (!this.isFull || this.#isWriting || this.#timer !== null) return;
-    if (this.#stored > 0) this.#write();
-    else this.#wait();
   }
 
   #wait(): void {
@@ -113,23 +116,27 @@ export class Spool {
     this.#readBytes = 0;
     this.#timer = after(Math.min(pace.milliseconds, node.options.remoteMilliseconds / 10), () => {
       this.#timer = null;
+      this.#isRefused = false;
       if (this.isFull && this.#readBytes < pace.bytes) this.#write();
-      else this.#makeRoom();
+      else this.makeRoom();
     });
   }
 
   #write(): void {
     const { node, session, compartment } = this.#run;
+    this.#timer?.cancel();
+    this.#timer = null;
     this.#isWriting = true;
     node.blocks.push(session, this.#unwritten[0]!, (isStored) =>
       compartment.run(() => {
         this.#isWriting = false;
+        this.#isRefused = !isStored;
         if (isStored) {
           this.#unwritten.shift();
           this.#stored++;
-          this.#makeRoom();
+          this.makeRoom();
         } else this.#wait();
-        this.#events.changed();
+        this.#host.changed();
       }),
     );
   }

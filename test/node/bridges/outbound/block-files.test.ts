@@ -56,8 +56,7 @@ it("gives an owner's room back to the disk", async () => {
   const { store, files, push } = start();
   for (const owner of [ann, ann, bob, ann]) await push(owner);
   store.clear(ann);
-  await push(bob);
-  expect(files.map(({ size }) => size)).toEqual([2 * blockBytes]);
+  await expect.poll(() => files.map(({ size }) => size)).toEqual([blockBytes]);
 });
 
 it('notices that others have filled the disk', async () => {
@@ -68,10 +67,11 @@ it('notices that others have filled the disk', async () => {
 });
 
 it.each([{ max: 16 }, { free: 132, alarm: 100 }])('leaves room to others, and warns once: %o', async (limits) => {
-  const { store, warn, fill } = start(limits);
+  const { store, files, warn, fill } = start(limits);
   expect([await fill(ann), await fill(ann), await fill(bob)]).toEqual([12, 0, 3]);
   expect(warn).toHaveBeenCalledTimes(2);
   store.clear(ann);
+  await expect.poll(() => files.length).toBe(3);
   expect(await fill(bob)).toBe(9);
 });
 
@@ -93,11 +93,14 @@ it('goes on after a failed write', async () => {
   expect([await shift(ann), await shift(ann)]).toEqual(['one', 'three']);
 });
 
-it('forgets a block that is being written when its owner is cleared', async () => {
-  const [{ store, fill }, done] = [start({ max: 16 }), vi.fn()];
+it('serves others during a write, and forgets that block if its owner is cleared', async () => {
+  const [{ store, files, push, shift }, done] = [start(), vi.fn()];
+  await push(ann);
+  const write = vi.spyOn(files[0]!, 'write').mockImplementation(() => {});
   store.push(ann, Buffer.alloc(blockBytes), done);
-  await Promise.resolve();
+  expect([await push(bob, 'one'), await shift(bob)]).toEqual([true, 'one']);
   store.clear(ann);
-  expect(await fill(ann)).toBe(12);
+  write.mock.calls[0]![2](null);
+  await expect.poll(() => files.length).toBe(0);
   expect(done).not.toHaveBeenCalled();
 });

@@ -78,6 +78,7 @@ it('asks again for messages that the disk has lost', async () => {
   world.blocks.fails = (operation) => operation === 'shift' && world.net.dialed.length === 1;
   expect(unique(await world.drain('a'))).toEqual(unique(mixed));
   expect(world.net.dialed).toHaveLength(2);
+  expect(world.logged).toContain('a bridge has lost its connection, and its backlog returns to the source');
 });
 
 it('notices the silent end of its connection before its source expires', async () => {
@@ -179,4 +180,23 @@ it('a federated queue takes no further prefetch while it has a backlog', async (
     client.acceptAll();
     client.delivered.length = 0;
   }
+});
+
+it('the bindings of a federated exchange do not wait for its backlog', async () => {
+  const world = await start();
+  for (const name of ['here', 'there']) await world.exchange(name);
+  await world.client().declare('local', { arguments: single });
+  await world.bind('here', 'local', 'a');
+  await world.upstream({ exchange: 'there' });
+  await world.policy('here');
+  for (const body of bodiesOf(8, MiB)) await world.send('there', 'a', body);
+  for (const key of ['b', 'c']) {
+    await world.bind('here', 'far', key);
+    await world.run(500);
+  }
+  expect(Array.from(world.cluster.metadata.bindingsFrom('/', 'there'), ({ routingKey }) => routingKey)).toEqual([
+    'a',
+    'b',
+    'c',
+  ]);
 });
