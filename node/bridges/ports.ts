@@ -116,7 +116,7 @@ export interface Wires {
 /** Temporary room on the disk: a row of blocks for each owner, who makes one `push` and one `shift` at a time. Callbacks come after their call has returned. */
 export interface BlockStore {
   readonly blockBytes: number;
-  /** `isStored` false: there is no room for this owner, or the disk has failed. */
+  /** The block may change after `done`. `isStored` false: there is no room for this owner, or the disk has failed. */
   push(owner: object, block: Buffer, done: (isStored: boolean) => void): void;
   /** Takes the oldest stored block. Null: it cannot be read. */
   shift(owner: object, done: (block: Buffer | null) => void): void;

@@ -22,7 +22,7 @@ export class MemoryBlocks implements BlockStore {
   push(owner: object, block: Buffer, done: (isStored: boolean) => void): void {
     if (!this.#rows.has(owner)) this.#rows.set(owner, []);
     this.pushes++;
-    this.#later(owner, (row) => done(!this.fails('push') && row.push(block) > 0));
+    this.#later(owner, (row) => done(!this.fails('push') && row.push(Buffer.from(block)) > 0));
   }
 
   shift(owner: object, done: (block: Buffer | null) => void): void {

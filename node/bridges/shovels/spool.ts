@@ -25,6 +25,8 @@ export class Spool {
   readonly #run: BareRun;
   readonly #host: SpoolHost;
   readonly #unwritten: Buffer[] = [];
+  /** A written block. New ones would live long enough to cost full garbage collections. */
+  #spare: Buffer[] = [];
   #head = empty;
   #tail = empty;
   #tailBytes = 0;
@@ -49,7 +51,7 @@ export class Spool {
 
   add(bytes: Buffer): void {
     for (let at = 0; at < bytes.length; ) {
-      if (this.#tailBytes === 0) this.#tail = Buffer.allocUnsafe(this.#run.node.blocks.blockBytes);
+      if (this.#tailBytes === 0) this.#tail = this.#spare.pop() ?? Buffer.allocUnsafe(this.#run.node.blocks.blockBytes);
       const copied = bytes.copy(this.#tail, this.#tailBytes, at);
       at += copied;
       this.#tailBytes += copied;
@@ -132,7 +134,7 @@ export class Spool {
         this.#isWriting = false;
         this.#isRefused = !isStored;
         if (isStored) {
-          this.#unwritten.shift();
+          this.#spare = this.#unwritten.splice(0, 1);
           this.#stored++;
           this.makeRoom();
         } else this.#wait();
