@@ -1,6 +1,6 @@
 // Bounds the sockets, memory and time that the requests of all bridges take in one process.
 //
-// State owned: the number and the bytes of the requests in flight; the bytes of records, dead letters and forwards; the time that was spent, and that of the last deep look.
+// State owned: the number and the bytes of the requests in flight; the bytes of records, dead letters and forwards; the sources that wait for memory; the time that was spent, and that of the last deep look.
 
 import type { Clock } from '../../cluster/index.ts';
 import { heldBytesMin, Line } from './line.ts';
@@ -51,6 +51,8 @@ export class Budget {
   readonly incoming: Share;
   /** For one such message of each source when that share is full, so that sources that are held up do not stop the others. */
   readonly reserve: Share;
+  /** The sources that wait for one of these two shares, by session and in order. */
+  readonly waiting = new Map<object, { readonly bytes: number; wake(): void }>();
   readonly reads: Line;
   /** For the bindings of federated exchanges, which take only time. */
   readonly bindings: Line;
@@ -59,6 +61,7 @@ export class Budget {
   readonly #options: BridgeOptions;
   readonly #clock: Clock;
   readonly #lines = new Map<number | 'large' | 'wide', Line>();
+  #isOfferDue = false;
   #requests = 0;
   #bytes = 0;
   #busyUntil = Number.NEGATIVE_INFINITY;
@@ -92,10 +95,26 @@ export class Budget {
     return at - now;
   }
 
+  /** For a source that has no message. */
+  admitsIncoming(bytes: number): boolean {
+    return this.incoming.hasRoom || this.reserve.canSpare(bytes);
+  }
+
+  /** A source has freed memory. The waiting ones get it before a task that is deferred after this call. */
+  offerIncoming(): void {
+    if (this.#isOfferDue || this.waiting.size === 0) return;
+    this.#isOfferDue = true;
+    this.#clock.soon(() => {
+      this.#isOfferDue = false;
+      for (const { bytes, wake } of [...this.waiting.values()]) if (this.admitsIncoming(bytes)) wake();
+    });
+  }
+
   /** The session has ended. */
   release(session: object): void {
     for (const share of [this.ahead, this.large, this.incoming, this.reserve, this.letters]) share.hold(session, 0);
     for (const line of [this.reads, ...this.#lines.values()]) line.releaseAll(session);
+    this.waiting.delete(session);
   }
 
   /** A bridge's only request may use what is kept from all others, so that slow targets do not stop it. */

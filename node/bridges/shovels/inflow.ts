@@ -20,6 +20,8 @@ export interface InflowHost {
   take(message: Received): void;
   /** The obstacle has changed. */
   tell(): void;
+  /** A `claim` may succeed now. */
+  retry(): void;
 }
 
 /** One source takes this part of `bridges.bytes.max` at most, and one more message. */
@@ -28,7 +30,7 @@ const ownShare = 1 / 16;
 const crowded: Obstacle = {
   state: 'blocked',
   reason: 'other messages from other brokers take the memory for its next one',
-  hint: 'pause the shovels that are held up, or raise bridges.bytes.max',
+  hint: 'pause the shovels that are slow or held up, or raise bridges.bytes.max',
 };
 
 export class Inflow {
@@ -42,8 +44,6 @@ export class Inflow {
   #admittedBytes = 0;
   /** Of the first message, if the reserve has admitted it. */
   #reservedBytes = 0;
-  /** Of the first message, while other sources have the memory for it; also after its connection. */
-  #awaitedBytes = 0;
   /** Ends the claim for a message that does not come. */
   #claim: Timer | null = null;
   #timer: Timer | null = null;
@@ -82,6 +82,11 @@ export class Inflow {
     return !this.awaitsMemory;
   }
 
+  /** The message that had no memory may have left its queue. */
+  stopWaiting(): void {
+    this.#run.budget.waiting.delete(this.#run.session);
+  }
+
   /** As `ServerSink.keeps`. */
   keeps(bodyBytes: number): boolean {
     if (this.#isOver || this.#host.intake().connection === null) return false;
@@ -105,9 +110,10 @@ export class Inflow {
   }
 
   settled(): void {
-    const { node, compartment } = this.#run;
+    const { node, budget, compartment } = this.#run;
     this.#reservedBytes = 0;
     this.#hold();
+    budget.offerIncoming();
     if (!this.hasBacklog || this.#isDue) return;
     // The outlet is within its work, and expects no change of the intake.
     this.#isDue = true;
@@ -151,6 +157,14 @@ export class Inflow {
     this.lost();
   }
 
+  /** Of the first message, while other sources have the memory for it; also after its connection. */
+  get #awaitedBytes(): number {
+    return this.#run.budget.waiting.get(this.#run.session)?.bytes ?? 0;
+  }
+
+  readonly #wake = (): void =>
+    void this.#run.compartment.run(() => (this.hasBacklog ? this.review() : this.#host.retry()));
+
   #keptOf(bodyBytes: number): number {
     return bodyBytes <= this.#run.node.options.messageBytesMax ? bodyBytes : 0;
   }
@@ -161,7 +175,7 @@ export class Inflow {
   }
 
   #admit(size: number): boolean {
-    const { node, budget } = this.#run;
+    const { node, budget, session } = this.#run;
     const { bytes } = this.#host.intake();
     const isClaimed = this.#claim !== null && size <= this.#admittedBytes;
     const fits = isClaimed || bytes + size <= partBytesMax || budget.incoming.hasRoom;
@@ -171,7 +185,8 @@ export class Inflow {
     this.#claim?.cancel();
     this.#claim = null;
     this.#admittedBytes = isAdmitted ? size : 0;
-    this.#awaitedBytes = isAdmitted || bytes > 0 ? 0 : size;
+    if (isAdmitted) this.stopWaiting();
+    else if (bytes === 0) budget.waiting.set(session, { bytes: size, wake: this.#wake });
     return isAdmitted;
   }
 
@@ -185,8 +200,8 @@ export class Inflow {
   }
 
   #tell(): void {
-    const [{ incoming, reserve }, before] = [this.#run.budget, this.obstacle];
-    this.obstacle = this.awaitsMemory && !incoming.hasRoom && !reserve.canSpare(this.#awaitedBytes) ? crowded : null;
+    const before = this.obstacle;
+    this.obstacle = this.awaitsMemory && !this.#run.budget.admitsIncoming(this.#awaitedBytes) ? crowded : null;
     if (this.obstacle !== before) this.#host.tell();
   }
 

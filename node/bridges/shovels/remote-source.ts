@@ -88,6 +88,7 @@ export class RemoteSource implements Source {
       intake: () => this.intake!,
       take: (message) => this.#take(message),
       tell: () => course.tell(),
+      retry: () => this.#steer(),
     });
     this.#isWanted = feed.demand === undefined;
     this.#rewriter = new Rewriter(run, terms);
@@ -214,11 +215,12 @@ export class RemoteSource implements Source {
   }
 
   /** Until a connection's first consumer, a passive declaration keeps most queues from expiring. An empty queue has nothing to rest for. */
-  #touch(connection: Connection): void {
+  #touch(connection: Connection, readyBefore = 0): void {
     const isWaiting = this.#resting !== null || this.intake!.old > 0 || this.#inflow.awaitsMemory;
     if (this.#connection !== connection || this.intake!.connection !== null || !isWaiting) return;
     const counted = (ready: number, consumers: number) => {
-      this.#later('touch', this.#run.node.options.patienceMilliseconds, () => this.#touch(connection));
+      this.#later('touch', this.#run.node.options.patienceMilliseconds, () => this.#touch(connection, ready));
+      if (ready < readyBefore || ready + consumers === 0) this.#inflow.stopWaiting();
       if (ready + consumers > 0) return;
       this.#caution.foundEmpty();
       this.#endRest();

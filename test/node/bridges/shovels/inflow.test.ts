@@ -143,6 +143,31 @@ it('uses up no delivery limit while it waits for memory and its connections end'
   expect(await world.drain('a')).toEqual(large);
 });
 
+it('gets its turn at the memory before those that have just had one', async () => {
+  const [world, large] = [await start({ bytesMax: 2 * MiB }), bodiesOf(5, 1.2 * MiB)];
+  for (const name of ['0', '1', 'a', 'b']) {
+    await world.add(name, large);
+    await world.run(2_000);
+  }
+  await world.take('0.out');
+  await world.run(2_000);
+  expect(['a', 'b'].map((name) => world.state(`${name}.out`).ready)).toEqual([1, 1]);
+});
+
+it.each([0, 1])('stops waiting for the memory of a message that is gone, with %i behind it', async (behind) => {
+  const [world, large] = [await start({ bytesMax: 2 * MiB }), bodiesOf(2, 1.2 * MiB)];
+  for (const name of numbers(2)) await world.add(name, large, { source: {} });
+  await world.run(5_000);
+  await world.add('a', [large[0]!, ...numbers(behind)], { source: {}, target: {} });
+  await world.run(5_000);
+  world.net.cut();
+  await world.run(5_000);
+  await world.take('a');
+  await world.run(2_000);
+  await world.publish(['small'], {}, 'a');
+  expect(await world.bodies('a.out')).toEqual([...numbers(behind), 'small']);
+});
+
 it('neither ends nor deletes its own queue while all its messages wait for memory', async () => {
   const [world, large] = [await start({ bytesMax: 2 * MiB }), bodiesOf(2, 1.2 * MiB)];
   for (const name of numbers(2)) await world.add(name, large);
