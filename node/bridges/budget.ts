@@ -9,6 +9,7 @@ import type { BridgeOptions } from './ports.ts';
 const burstMilliseconds = 100;
 const retryRests = 20;
 const deepLookMilliseconds = 100;
+const smallBytesMax = 1024 * 1024;
 
 /** How often a bridge without room looks again. */
 export const budgetLookMilliseconds = 100;
@@ -27,16 +28,31 @@ class Share {
     return this.#bytes < this.#bytesMax;
   }
 
-  /** Large ones leave as much to smaller ones. */
-  canSpare(bytes: number): boolean {
-    return this.#bytes === 0 || this.#bytes + 2 * bytes <= this.#bytesMax;
-  }
-
   /** `bytes`: all that the session holds now. */
   hold(session: object, bytes: number): void {
     this.#bytes += bytes - (this.#held.get(session) ?? 0);
     if (bytes === 0) this.#held.delete(session);
     else this.#held.set(session, bytes);
+  }
+}
+
+/** Small and large messages have a share each, so that neither kind keeps the other out. A session holds one message. */
+class Reserve {
+  readonly #small: Share;
+  readonly #large: Share;
+
+  constructor(bytesMax: number) {
+    this.#small = new Share(bytesMax / 4);
+    this.#large = new Share((3 * bytesMax) / 4);
+  }
+
+  hasRoomFor(bytes: number): boolean {
+    return (bytes <= smallBytesMax ? this.#small : this.#large).hasRoom;
+  }
+
+  hold(session: object, bytes: number): void {
+    this.#small.hold(session, bytes <= smallBytesMax ? bytes : 0);
+    this.#large.hold(session, bytes <= smallBytesMax ? 0 : bytes);
   }
 }
 
@@ -50,7 +66,7 @@ export class Budget {
   /** Messages from other brokers. None is given back, because that would count as a failed delivery there. */
   readonly incoming: Share;
   /** For one such message of each source when that share is full, so that sources that are held up do not stop the others. */
-  readonly reserve: Share;
+  readonly reserve: Reserve;
   /** The sources that wait for one of these two shares, by session and in order. */
   readonly waiting = new Map<object, { readonly bytes: number; wake(): void }>();
   readonly reads: Line;
@@ -74,7 +90,7 @@ export class Budget {
     this.ahead = new Share(options.bytesMax / 2);
     this.large = new Share(options.bytesMax / 2);
     this.incoming = new Share(options.bytesMax / 2);
-    this.reserve = new Share(options.bytesMax / 2);
+    this.reserve = new Reserve(options.bytesMax / 2);
     this.dials = new Line(clock, heldBytesMin);
     this.bindings = new Line(clock, Number.POSITIVE_INFINITY);
     this.reads = new Line(clock, options.readsMax * heldBytesMin);
@@ -97,7 +113,7 @@ export class Budget {
 
   /** For a source that has no message. */
   admitsIncoming(bytes: number): boolean {
-    return this.incoming.hasRoom || this.reserve.canSpare(bytes);
+    return this.incoming.hasRoom || this.reserve.hasRoomFor(bytes);
   }
 
   /** A source has freed memory. The waiting ones get it before a task that is deferred after this call. */

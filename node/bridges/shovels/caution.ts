@@ -32,6 +32,11 @@ export class Caution {
       this.prefetch = this.#isCounted ? Math.min(2 * this.prefetch, this.#prefetchMax) : this.#prefetchMax;
   }
 
+  /** The next message may not be able to move. */
+  probe(): void {
+    this.prefetch = 1;
+  }
+
   foundEmpty(): void {
     this.#vainTries = 0;
   }

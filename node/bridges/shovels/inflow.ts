@@ -180,7 +180,7 @@ export class Inflow {
     const isClaimed = this.#claim !== null && size <= this.#admittedBytes;
     const fits = isClaimed || bytes + size <= partBytesMax || budget.incoming.hasRoom;
     const isAdmitted =
-      bytes > 0 ? fits && bytes < ownShare * node.options.bytesMax : fits || budget.reserve.canSpare(size);
+      bytes > 0 ? fits && bytes < ownShare * node.options.bytesMax : fits || budget.reserve.hasRoomFor(size);
     if (isAdmitted && !fits) this.#reservedBytes = size;
     this.#claim?.cancel();
     this.#claim = null;

@@ -220,7 +220,11 @@ export class RemoteSource implements Source {
     if (this.#connection !== connection || this.intake!.connection !== null || !isWaiting) return;
     const counted = (ready: number, consumers: number) => {
       this.#later('touch', this.#run.node.options.patienceMilliseconds, () => this.#touch(connection, ready));
-      if (ready < readyBefore || ready + consumers === 0) this.#inflow.stopWaiting();
+      if (this.#inflow.awaitsMemory && (ready < readyBefore || ready + consumers === 0)) {
+        // A stream counts no deliveries, and a second consumer would repeat its backlog.
+        if (this.#place === null) this.#caution.probe();
+        this.#inflow.stopWaiting();
+      }
       if (ready + consumers > 0) return;
       this.#caution.foundEmpty();
       this.#endRest();

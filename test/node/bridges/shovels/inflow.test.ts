@@ -112,7 +112,7 @@ it('is held up by a message of its backlog that is too large', async () => {
 });
 
 it('passes on large messages while others that are held up have filled the memory, and those keep theirs', async () => {
-  const [world, large] = [await start({ bytesMax: 4 * MiB }), bodiesOf(3, 700_000)];
+  const [world, large] = [await start({ bytesMax: 4 * MiB }), bodiesOf(3, 1.2 * MiB)];
   for (const name of numbers(7)) await world.add(name, large);
   await world.run(15_000);
   expect(
@@ -166,6 +166,29 @@ it.each([0, 1])('stops waiting for the memory of a message that is gone, with %i
   await world.run(2_000);
   await world.publish(['small'], {}, 'a');
   expect(await world.bodies('a.out')).toEqual([...numbers(behind), 'small']);
+});
+
+it('is not kept from the reserve by smaller messages', async () => {
+  const [world, large] = [await start({ bytesMax: 2 * MiB }), bodiesOf(2, 1.2 * MiB)];
+  await world.add('held', large);
+  await world.run(2_000);
+  await world.add('small', bodiesOf(3, 300_000));
+  await world.run(2_000);
+  await world.add('a', large, { target: {} });
+  expect(await world.bodies('a.out')).toEqual(large);
+});
+
+it('risks only one message when it looks whether the awaited one is gone', async () => {
+  const [world, large] = [await start({ bytesMax: 2 * MiB }), bodiesOf(4, 1.2 * MiB)];
+  for (const name of ['0', '1', 'a']) {
+    await world.add(name, large, { source: {} });
+    await world.run(2_000);
+  }
+  world.net.cut();
+  await world.run(5_000);
+  await world.take('a');
+  await world.run(2_000);
+  expect(world.state('a')).toEqual({ ready: 2, unsettled: 1 });
 });
 
 it('neither ends nor deletes its own queue while all its messages wait for memory', async () => {
