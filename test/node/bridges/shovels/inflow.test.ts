@@ -158,14 +158,17 @@ it.each([0, 1])('stops waiting for the memory of a message that is gone, with %i
   const [world, large] = [await start({ bytesMax: 2 * MiB }), bodiesOf(2, 1.2 * MiB)];
   for (const name of numbers(2)) await world.add(name, large, { source: {} });
   await world.run(5_000);
-  await world.add('a', [large[0]!, ...numbers(behind)], { source: {}, target: {} });
+  await world.add('a', [large[0]!, ...numbers(behind)], { source: {} });
   await world.run(5_000);
   world.net.cut();
   await world.run(5_000);
+  if (behind === 0) await world.publish(['0'], {}, 'a.out');
   await world.take('a');
   await world.run(2_000);
-  await world.publish(['small'], {}, 'a');
-  expect(await world.bodies('a.out')).toEqual([...numbers(behind), 'small']);
+  await world.publish(numbers(5, 1), {}, 'a');
+  await world.run(1_000);
+  expect(world.state('a').ready).toBe(0);
+  expect(await world.drain('a')).toEqual(numbers(6));
 });
 
 it('is not kept from the reserve by smaller messages', async () => {
