@@ -222,7 +222,7 @@ export class RemoteSource implements Source {
       this.#later('touch', this.#run.node.options.patienceMilliseconds, () => this.#touch(connection, ready));
       if (this.#inflow.awaitsMemory && (ready < readyBefore || ready + consumers === 0)) {
         // A stream counts no deliveries, and a second consumer would repeat its backlog.
-        if (ready > 0 && this.#place === null) this.#caution.probe();
+        if (ready + consumers > 0 && this.#place === null) this.#caution.probe();
         this.#inflow.stopWaiting();
       }
       if (ready + consumers > 0) return;

@@ -181,7 +181,7 @@ it('is not kept from the reserve by smaller messages', async () => {
   expect(await world.bodies('a.out')).toEqual(large);
 });
 
-it('risks only one message when it looks whether the awaited one is gone', async () => {
+it.each(['taken', 'lent'])('risks only one message when the awaited one was %s', async (how) => {
   const [world, large] = [await start({ bytesMax: 2 * MiB }), bodiesOf(4, 1.2 * MiB)];
   for (const name of ['0', '1', 'a']) {
     await world.add(name, large, { source: {} });
@@ -189,9 +189,12 @@ it('risks only one message when it looks whether the awaited one is gone', async
   }
   world.net.cut();
   await world.run(5_000);
-  await world.take('a');
+  const other = world.client();
+  await (how === 'taken' ? other.get('a') : other.consume('a'));
   await world.run(2_000);
-  expect(world.state('a')).toEqual({ ready: 2, unsettled: 1 });
+  other.close();
+  await world.run(2_000);
+  expect(world.state('a')).toEqual({ ready: how === 'taken' ? 2 : 3, unsettled: 1 });
 });
 
 it('neither ends nor deletes its own queue while all its messages wait for memory', async () => {
