@@ -153,8 +153,9 @@ it('a node that stops makes the last pops of a socket final, which has closed by
   await sleep(500);
   const got = await readJobs(socket);
   await stopped;
-  await cluster.nodes[0]!.start();
-  other = await vi.waitFor(() => connectRedis(`redis://127.0.0.1:${port}`), 30_000);
+  cluster.nodes[0]!.start();
+  await cluster.waitHealthy();
+  other = await connectRedis(`redis://127.0.0.1:${port}`);
   await expect.poll(() => other.ask('LLEN last'), { timeout: 30_000 }).toBeGreaterThan(0);
   expect([...got, ...jobsIn(await other.ask('RPOP last 10'))]).toEqual(jobs);
 });
