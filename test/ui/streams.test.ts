@@ -29,6 +29,7 @@ describe.skipIf(hasNoBrowser)('the page of a stream', () => {
     const { nodes } = cluster();
     const channel = await client(2, 'billing');
     await channel.assertQueue('events', { arguments: { 'x-queue-type': 'stream', 'x-max-age': '7D' } });
+    const published = Date.now();
     for (let number = 0; number < 45; number++)
       channel.sendToQueue('events', Buffer.from(JSON.stringify({ order: number, state: 'paid' })));
     await channel.waitForConfirms();
@@ -59,7 +60,8 @@ describe.skipIf(hasNoBrowser)('the page of a stream', () => {
     await page.getByLabel('Read from').press('Enter');
     await records.getByRole('cell', { name: '3', exact: true }).waitFor();
     expect(page.url()).toContain('from=3');
-    // Today, by the clock of the browser.
+    // Today, by the clock of the browser, which must not pass midnight.
+    await page.clock.setFixedTime(published);
     await page.getByLabel('Read from').fill('00:00');
     await page.getByLabel('Read from').press('Enter');
     await records.getByRole('cell', { name: '0', exact: true }).waitFor();
