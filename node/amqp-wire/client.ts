@@ -87,7 +87,7 @@ export function addPublish(pieces: Buffer[], request: PublishRequest, frameBytes
     }
 }
 
-const noPieces: readonly Buffer[] = [];
+export const noPieces: readonly Buffer[] = [];
 
 /** Reads what a server sends to a client with one channel. */
 export class ServerReader {

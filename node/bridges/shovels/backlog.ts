@@ -4,7 +4,7 @@
 //
 // State owned: the spool, and the part of the first record that was read.
 
-import type { Received } from '../../amqp-wire/client.ts';
+import { noPieces, type Received } from '../../amqp-wire/client.ts';
 import type { Spool } from './spool.ts';
 
 const numbers = ['tag', 'bodyBytes', 'propertiesStart', 'bodyStart', 'bodyEnd'] as const;
@@ -54,7 +54,7 @@ export class Backlog {
         propertiesStart: number('propertiesStart'),
         bodyStart: number('bodyStart'),
         bodyEnd,
-        before: [],
+        before: noPieces,
       },
     };
   }

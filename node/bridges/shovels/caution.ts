@@ -12,14 +12,20 @@ const freeTries = 3;
 const restMilliseconds = { min: 1_000, factor: 3, max: 2 ** 30 };
 
 export class Caution {
-  prefetch: number;
+  /** The next message may find no memory. */
+  isProbing = false;
+  #prefetch: number;
   readonly #prefetchMax: number;
   #settled = 0;
   #vainTries = 0;
   #isCounted = false;
 
   constructor(prefetchMax: number) {
-    this.prefetch = this.#prefetchMax = prefetchMax;
+    this.#prefetch = this.#prefetchMax = prefetchMax;
+  }
+
+  get prefetch(): number {
+    return this.isProbing ? 1 : this.#prefetch;
   }
 
   redelivered(properties: Buffer): void {
@@ -28,13 +34,8 @@ export class Caution {
 
   settled(count: number): void {
     this.#settled += count;
-    while (this.#settled >= this.prefetch && this.prefetch < this.#prefetchMax)
-      this.prefetch = this.#isCounted ? Math.min(2 * this.prefetch, this.#prefetchMax) : this.#prefetchMax;
-  }
-
-  /** The next message may not be able to move. */
-  probe(): void {
-    this.prefetch = 1;
+    while (this.#settled >= this.#prefetch && this.#prefetch < this.#prefetchMax)
+      this.#prefetch = this.#isCounted ? Math.min(2 * this.#prefetch, this.#prefetchMax) : this.#prefetchMax;
   }
 
   foundEmpty(): void {
@@ -47,7 +48,7 @@ export class Caution {
     this.#settled = 0;
     this.#vainTries = wasSilent || largest !== null ? this.#vainTries + 1 : 0;
     // If no message arrives whole, none tells whether deliveries are counted.
-    this.prefetch = this.#isCounted || largest?.isRedelivered ? 1 : this.#prefetchMax;
+    this.#prefetch = this.#isCounted || largest?.isRedelivered ? 1 : this.#prefetchMax;
     return this.#vainTries <= freeTries ? 0 : Math.min(max, min * factor ** (this.#vainTries - freeTries - 1));
   }
 }

@@ -86,7 +86,10 @@ export class RemoteSource implements Source {
     this.#caution = new Caution(terms.prefetch);
     this.#inflow = new Inflow(run, {
       intake: () => this.intake!,
-      take: (message) => this.#take(message),
+      take: (message) => {
+        this.#take(message);
+        this.#endProbe();
+      },
       tell: () => course.tell(),
       retry: () => this.#steer(),
     });
@@ -222,7 +225,7 @@ export class RemoteSource implements Source {
       this.#later('touch', this.#run.node.options.patienceMilliseconds, () => this.#touch(connection, ready));
       if (this.#inflow.awaitsMemory && (ready < readyBefore || ready + consumers === 0)) {
         // A stream counts no deliveries, and a second consumer would repeat its backlog.
-        if (ready + consumers > 0 && this.#place === null) this.#caution.probe();
+        if (ready + consumers > 0 && this.#place === null) this.#caution.isProbing = true;
         this.#inflow.stopWaiting();
       }
       if (ready + consumers > 0) return;
@@ -230,6 +233,12 @@ export class RemoteSource implements Source {
       this.#endRest();
     };
     countReady(connection, this.#feed.queue, counted, () => {});
+  }
+
+  #endProbe(): void {
+    if (!this.#caution.isProbing) return;
+    this.#caution.isProbing = false;
+    this.#steer();
   }
 
   #askDemand(): void {

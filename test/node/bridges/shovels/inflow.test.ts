@@ -197,6 +197,21 @@ it.each(['taken', 'lent'])('risks only one message when the awaited one was %s',
   expect(world.state('a')).toEqual({ ready: how === 'taken' ? 2 : 3, unsettled: 1 });
 });
 
+it('has its whole prefetch again once a message has found memory, also while its destination is full', async () => {
+  const [world, large] = [await start({ bytesMax: 2 * MiB }), bodiesOf(2, 1.2 * MiB)];
+  for (const name of numbers(2)) await world.add(name, large, { source: {} });
+  await world.run(5_000);
+  await world.add('a', [large[0]!, ...numbers(5, 1)], { source: {} });
+  await world.publish(['0'], {}, 'a.out');
+  await world.run(5_000);
+  world.net.cut();
+  await world.run(5_000);
+  await world.take('a');
+  await world.run(2_000);
+  expect(world.state('a')).toEqual({ ready: 0, unsettled: 5 });
+  expect(await world.drain('a')).toEqual(numbers(6));
+});
+
 it('neither ends nor deletes its own queue while all its messages wait for memory', async () => {
   const [world, large] = [await start({ bytesMax: 2 * MiB }), bodiesOf(2, 1.2 * MiB)];
   for (const name of numbers(2)) await world.add(name, large);
