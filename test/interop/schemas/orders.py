@@ -17,10 +17,11 @@ from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, Proto
 from confluent_kafka.serialization import SerializationContext
 from google.protobuf.json_format import MessageToDict
 
-# The test shows the stack and the producer's log if the program does not end.
+# The test shows the stack if the program does not end.
 faulthandler.dump_traceback_later(80)
 servers, url, action, argument = sys.argv[1:]
-registry = SchemaRegistryClient({"url": url})
+# The registry leaves a rare request unanswered: see the manual.
+registry = SchemaRegistryClient({"url": url, "timeout": 15})
 protos = grpc.protos("order.proto")
 
 
@@ -51,7 +52,7 @@ def write(item):
         "json": [(JSONSerializer(json.dumps(properties(id=integer)), registry), key), (JSONSerializer(plain, registry), order)],
         "protobuf": [(ProtobufSerializer(type(one), registry), one) for one in (protos.Key(**key), protos.Events.Order(**order))],
     }
-    producer = Producer({"bootstrap.servers": servers, "enable.idempotence": True, "debug": "topic,eos,protocol"})
+    producer = Producer({"bootstrap.servers": servers, "enable.idempotence": True})
     errors = []
     for topic, parts in topics.items():
         fields = {name: encode(one, SerializationContext(topic, name)) for name, (encode, one) in zip(("key", "value"), parts)}
