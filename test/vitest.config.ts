@@ -16,7 +16,7 @@ const simulated = [
   'test/cluster/machine/{metadata/topics,streams/entries,streams/streams}.test.ts',
   'test/cluster/machine/shard/{lists,locks,model,picks,snapshot}.test.ts',
   'test/golden/golden.test.ts',
-  'test/node/bridges/{remote/damage,shovels/inflow,shovels/remote}.test.ts',
+  'test/node/bridges/{remote/damage,shovels/caution,shovels/inflow,shovels/remote}.test.ts',
   'test/node/broker/publish/{relayed-routes,transactions,wide-relays}.test.ts',
   'test/node/broker/{consume/moving,streams/disk-alarm,streams/streams}.test.ts',
   'test/node/doors/mqtt/{connection,faults}.test.ts',

@@ -32,6 +32,8 @@ export interface ServerSink {
   method(method: Method): void;
   /** A body of this size comes next. False: it is read and not kept. */
   keeps(bodyBytes: number): boolean;
+  /** A message has come up to its body. */
+  begun?(head: Received): void;
   /** For a message whose body is not kept. Returns what gets the pieces of that body, which are valid during the call. */
   divert?(head: Received): ((piece: Buffer) => void) | undefined;
   message(message: Received): void;
@@ -121,9 +123,9 @@ export class ServerReader {
     this.#frames.push(protocolHeader);
   }
 
-  /** The message that has begun, if it is larger than all before it. */
-  get unfinishedLargest(): Pick<Received, 'isRedelivered'> | null {
-    return this.#begunBytes > this.#largestBytes ? this.#head : null;
+  /** A message has begun that is larger than all before it. */
+  get isWithinLargest(): boolean {
+    return this.#begunBytes > this.#largestBytes && this.#head !== null;
   }
 
   push(chunk: Buffer): void {
@@ -200,6 +202,7 @@ export class ServerReader {
       bodyEnd,
       before: noPieces,
     };
+    this.#sink.begun?.(this.#message);
     this.#diverted = isKept ? undefined : this.#sink.divert?.(this.#message);
   }
 

@@ -36,6 +36,8 @@ const requestsMax = 256;
 export class ExchangeFeed implements Feed {
   readonly queue: string;
   readonly expires: boolean;
+  /** See `ownArguments`. */
+  readonly deliveryLimit = -1;
   readonly unbind?: (connection: Connection) => void;
   readonly #run: BareRun;
   readonly #link: Link;

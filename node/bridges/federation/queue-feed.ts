@@ -23,6 +23,7 @@ const lookMillisecondsMin = 2;
 export class QueueFeed implements Feed {
   readonly queue: string;
   readonly expires: boolean;
+  readonly deliveryLimit: Feed['deliveryLimit'];
   readonly #run: BareRun;
   readonly #link: Link;
   readonly #local: QueueRecord;
@@ -35,6 +36,7 @@ export class QueueFeed implements Feed {
     this.#link = link;
     this.#local = run.node.cluster.metadata.queue(link.vhost, link.local)!;
     this.expires = (this.#local.arguments['x-expires'] ?? upstream.expires) !== undefined;
+    this.deliveryLimit = this.#local.arguments['x-delivery-limit'];
   }
 
   prepare(connection: Connection, done: () => void): void {

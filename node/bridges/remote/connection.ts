@@ -15,7 +15,7 @@ import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
 import type { Address } from './uris.ts';
 
-export interface ConnectionEvents extends Pick<ServerSink, 'keeps' | 'divert' | 'message'> {
+export interface ConnectionEvents extends Pick<ServerSink, 'keeps' | 'begun' | 'divert' | 'message'> {
   opened(connection: Connection): void;
   confirmed?(tag: number, isMultiple: boolean, isTaken: boolean): void;
   /** All that has arrived is passed on. */
@@ -69,6 +69,7 @@ export class Connection {
     this.#reader = new ServerReader(run.node.options.frameBytesMax + frameSlackBytes, {
       method: (method) => this.#method(method),
       keeps: (bodyBytes) => this.#state === 'open' && events.keeps(bodyBytes),
+      begun: (head) => events.begun?.(head),
       divert: (head) => events.divert?.(head),
       message: (message) => (this.#state === 'open' ? events.message(message) : this.#broken('a message too early')),
       broken: (what) => this.#broken(what),
@@ -96,8 +97,8 @@ export class Connection {
     return this.#requests.length > 0;
   }
 
-  get unfinishedLargest(): ServerReader['unfinishedLargest'] {
-    return this.#reader.unfinishedLargest;
+  get isWithinLargest(): boolean {
+    return this.#reader.isWithinLargest;
   }
 
   send(method: Method): void {

@@ -1,54 +1,101 @@
 // How many messages a shovel risks at another broker. Each one that it holds when a connection ends has a failed delivery there, and enough of those drop it.
 //
-// If the source counts them, then after a lost connection the prefetch begins at one, and doubles as messages are settled, so a message is at risk only shortly before its turn. If connections
-// end before their first message, or within their largest one, the time between tries grows without a practical bound. Other sources mostly keep their
-// prefetch, because a change takes a new consumer, which deletes a queue with `auto-delete`. PURE.
+// Caution has a price: messages that stay at the source can expire or change their order. So it is due only near the delivery limit. Then after a lost
+// connection the prefetch begins at one, and doubles as messages are settled, so a message is at risk only shortly before its turn. If connections
+// end before their first message, or within their largest one, the time between tries grows without a practical bound. PURE.
 //
-// State owned: the prefetch, and the connections in a row that ended in this way.
+// State owned: the prefetch, the failed deliveries, and the connections in a row that ended in this way.
 
-import { encodedHeader } from '../../message/properties.ts';
+import type { Received } from '../../amqp-wire/client.ts';
+import { PropertyScan } from '../../message/properties.ts';
+import type { Feed } from './feed.ts';
+import { readHeader } from './headers.ts';
 
+/** That of RabbitMQ 4's quorum queues. AMQP cannot ask for a limit. */
+const usualLimit = 20;
+/** With their rests, so many tries last for hours. */
+const spareDeliveries = 10;
 const freeTries = 3;
 const restMilliseconds = { min: 1_000, factor: 3, max: 2 ** 30 };
 
+const scan = new PropertyScan();
+
+/** Of one connection. `failures`: the most that a message had. `lastFailed`: the messages up to the last one with any. */
+const noCounts = () => ({ begun: 0, settled: 0, failures: 0, lastFailed: 0 });
+
 export class Caution {
-  /** The next message may find no memory. */
-  isProbing = false;
-  #prefetch: number;
+  prefetch: number;
   readonly #prefetchMax: number;
-  #settled = 0;
+  /** Null: it is not known. */
+  readonly #deliveryLimit: number | null;
+  #counts = noCounts();
+  /** The most failed deliveries that a message may have had when the last connection had ended. */
+  #failures = 0;
   #vainTries = 0;
-  #isCounted = false;
+  /** False: the last message that came again had no count. */
+  #mayCount = true;
 
-  constructor(prefetchMax: number) {
-    this.#prefetch = this.#prefetchMax = prefetchMax;
+  constructor(prefetchMax: number, deliveryLimit: Feed['deliveryLimit']) {
+    this.prefetch = this.#prefetchMax = prefetchMax;
+    this.#deliveryLimit = typeof deliveryLimit === 'number' ? deliveryLimit : null;
   }
 
-  get prefetch(): number {
-    return this.isProbing ? 1 : this.#prefetch;
+  get isDue(): boolean {
+    const limit = this.#deliveryLimit ?? usualLimit;
+    return limit >= 0 && this.#failures > 0 && limit - this.#failures <= Math.min(spareDeliveries, limit / 2);
   }
 
-  redelivered(properties: Buffer): void {
-    this.#isCounted ||= encodedHeader(properties, 'x-delivery-count') !== null;
+  /** The properties of a message have come. */
+  begun(head: Received): void {
+    const counts = this.#counts;
+    const failures = head.isRedelivered ? this.#failuresOf(head) : 0;
+    counts.begun++;
+    if (head.isRedelivered) this.#mayCount = failures !== null;
+    if (failures !== null && failures > 0) {
+      counts.failures = Math.max(counts.failures, failures);
+      counts.lastFailed = counts.begun;
+    } else {
+      // Returned messages come first, so none is left at the source.
+      this.prefetch = this.#prefetchMax;
+    }
   }
 
   settled(count: number): void {
-    this.#settled += count;
-    while (this.#settled >= this.#prefetch && this.#prefetch < this.#prefetchMax)
-      this.#prefetch = this.#isCounted ? Math.min(2 * this.#prefetch, this.#prefetchMax) : this.#prefetchMax;
+    this.#counts.settled += count;
+    while (this.#counts.settled >= this.prefetch && this.prefetch < this.#prefetchMax)
+      this.prefetch = Math.min(2 * this.prefetch, this.#prefetchMax);
+  }
+
+  /** The next message may not be able to move. */
+  probe(): void {
+    this.prefetch = 1;
   }
 
   foundEmpty(): void {
-    this.#vainTries = 0;
+    this.#vainTries = this.#failures = 0;
+    this.prefetch = this.#prefetchMax;
   }
 
-  /** A connection with a consumer has ended, perhaps within its `largest` message. Returns the milliseconds until the next consumer. */
-  lost(wasSilent: boolean, largest: { readonly isRedelivered: boolean } | null): number {
+  /** A connection with a consumer has ended; `inVain`: before its first message, or within its largest one. Returns the milliseconds until the next consumer. */
+  lost(inVain: boolean): number {
     const { min, factor, max } = restMilliseconds;
-    this.#settled = 0;
-    this.#vainTries = wasSilent || largest !== null ? this.#vainTries + 1 : 0;
-    // If no message arrives whole, none tells whether deliveries are counted.
-    this.#prefetch = this.#isCounted || largest?.isRedelivered ? 1 : this.#prefetchMax;
+    const { begun, settled, failures, lastFailed } = this.#counts;
+    const areFailedGone = begun > lastFailed && settled >= lastFailed;
+    // A try in vain may have failed for messages whose counts never came.
+    const before = Math.max(areFailedGone ? 0 : failures, inVain ? this.#failures : 0);
+    this.#counts = noCounts();
+    this.#failures = this.#mayCount ? before + 1 : 0;
+    this.#vainTries = inVain ? this.#vainTries + 1 : 0;
+    if (!this.isDue) this.#vainTries = Math.min(this.#vainTries, freeTries);
+    this.prefetch = this.isDue ? 1 : this.#prefetchMax;
     return this.#vainTries <= freeTries ? 0 : Math.min(max, min * factor ** (this.#vainTries - freeTries - 1));
+  }
+
+  /** Null: the source counts none. A classic queue of Warren can have a limit, and shows no counts. */
+  #failuresOf({ payload, propertiesStart, bodyStart }: Received): number | null {
+    const isValid = scan.scan(payload, propertiesStart, bodyStart);
+    const count = isValid && readHeader(payload.subarray(propertiesStart, bodyStart), 'x-delivery-count');
+    if (typeof count === 'number') return count;
+    return this.#deliveryLimit === null ? null : this.#failures;
   }
 }

@@ -1,6 +1,6 @@
 // What a source reads at another broker: a queue, or a queue of its own that is bound to an exchange. Federation has further feeds.
 
-import type { ParameterRecord } from '../../../cluster/index.ts';
+import type { ArgumentValue, ParameterRecord } from '../../../cluster/index.ts';
 import type { Received } from '../../amqp-wire/client.ts';
 import type { PublishRequest } from '../../message/types.ts';
 import type { Connection } from '../remote/connection.ts';
@@ -14,6 +14,8 @@ export interface Feed {
    * when that broker saw its last consumer.
    */
   readonly expires: boolean;
+  /** The queue's `x-delivery-limit`, as far as it is known; -1: none. */
+  readonly deliveryLimit: ArgumentValue | undefined;
   /** Declares and binds, on a new connection. */
   prepare(connection: Connection, done: () => void): void;
   /** The metadata may have changed. */
@@ -38,10 +40,12 @@ export function shovelFeed(
   clusterId: string,
 ): Feed {
   const expires = definition['src-queue-args']?.['x-expires'] !== undefined;
+  const deliveryLimit = definition['src-queue-args']?.['x-delivery-limit'];
   if (binding === null)
     return {
       queue: source.name,
       expires,
+      deliveryLimit,
       prepare: (connection, done) => ensureQueue(connection, source.name, source.arguments, done),
     };
   const { exchange, routingKey } = binding;
@@ -51,6 +55,7 @@ export function shovelFeed(
   return {
     queue,
     expires,
+    deliveryLimit: deliveryLimit ?? -1,
     prepare: (connection, done) =>
       ensureQueue(connection, queue, ownArguments(source.arguments), () => bind(connection, done)),
     refresh: (connection) => bind(connection),

@@ -2,8 +2,8 @@
 //
 //   read the cursor ──► connect ──► the feed prepares ──► consume, while messages are wanted
 //
-// That broker counts each message that returns as a failed delivery, and may drop it for that. So this source gives none back, and after a lost
-// connection it consumes again only when it can move a message, unless its queue would expire meanwhile.
+// That broker counts each message that returns as a failed delivery, and may drop it for that. So this source gives none back. Near the delivery limit,
+// or without memory, it consumes again after a lost connection only when it can move a message, unless its queue would expire meanwhile.
 //
 // State owned: the deliveries, the consumer, and why it has none.
 
@@ -83,13 +83,10 @@ export class RemoteSource implements Source {
     this.#feed = feed;
     this.#course = course;
     this.#place = isOfStream ? new RemotePlace() : null;
-    this.#caution = new Caution(terms.prefetch);
+    this.#caution = new Caution(terms.prefetch, feed.deliveryLimit);
     this.#inflow = new Inflow(run, {
       intake: () => this.intake!,
-      take: (message) => {
-        this.#take(message);
-        this.#endProbe();
-      },
+      take: (message) => this.#take(message),
       tell: () => course.tell(),
       retry: () => this.#steer(),
     });
@@ -98,9 +95,13 @@ export class RemoteSource implements Source {
     this.#peer = new Peer(run, from!, {
       opened: (connection) => feed.prepare(connection, () => this.#findEnd(connection)),
       keeps: (bodyBytes) => this.#inflow.keeps(bodyBytes),
+      begun: (head) => this.#caution.begun(head),
       divert: (head) => this.#inflow.divert(head),
       message: (message) => this.#inflow.arrived(message),
-      read: () => this.#inflow.review(),
+      read: () => {
+        this.#inflow.review();
+        if (this.#consumer === 'active' && this.#prefetch < this.#caution.prefetch) this.#steer();
+      },
       closed: (obstacle) => this.#lost(obstacle),
     });
   }
@@ -225,7 +226,7 @@ export class RemoteSource implements Source {
       this.#later('touch', this.#run.node.options.patienceMilliseconds, () => this.#touch(connection, ready));
       if (this.#inflow.awaitsMemory && (ready < readyBefore || ready + consumers === 0)) {
         // A stream counts no deliveries, and a second consumer would repeat its backlog.
-        if (ready + consumers > 0 && this.#place === null) this.#caution.isProbing = true;
+        if (ready + consumers > 0 && this.#place === null) this.#caution.probe();
         this.#inflow.stopWaiting();
       }
       if (ready + consumers > 0) return;
@@ -233,12 +234,6 @@ export class RemoteSource implements Source {
       this.#endRest();
     };
     countReady(connection, this.#feed.queue, counted, () => {});
-  }
-
-  #endProbe(): void {
-    if (!this.#caution.isProbing) return;
-    this.#caution.isProbing = false;
-    this.#steer();
   }
 
   #askDemand(): void {
@@ -255,7 +250,7 @@ export class RemoteSource implements Source {
   #steer(): void {
     const [connection, intake] = [this.#connection, this.intake!];
     if (connection === null || this.#consumer === 'changing' || this.#resting !== null || this.#isOver) return;
-    const awaitsDestination = intake.old > 0 && !this.#feed.expires;
+    const awaitsDestination = intake.old > 0 && this.#caution.isDue && !this.#feed.expires;
     if (this.#consumer === 'none' && this.#isWanted && !awaitsDestination && intake.taken < this.cursor.end)
       this.#consume(connection);
     else if (this.#consumer === 'active' && (!this.#isWanted || this.#prefetch < this.#caution.prefetch))
@@ -337,7 +332,7 @@ export class RemoteSource implements Source {
     // A stream counts no deliveries.
     const rest =
       hadConsumer && !this.cursor.isOfStream
-        ? this.#caution.lost(connection.signs === this.#signs, connection.unfinishedLargest)
+        ? this.#caution.lost(connection.signs === this.#signs || connection.isWithinLargest)
         : 0;
     if (rest > 0 && !this.#feed.expires) this.#rest(rest, obstacle);
     this.#connection = this.#emptyAt = this.#lacking = null;
@@ -370,7 +365,6 @@ export class RemoteSource implements Source {
         'has another stream than before, or a queue',
         'it reads a new stream from its first record; a queue takes no x-stream-offset',
       );
-    if (message.isRedelivered) this.#caution.redelivered(properties);
     if (this.#lacking !== null) this.#lack(null);
     if (publish === null || position === 'known')
       return connection.send({ kind: 'basic.ack', deliveryTag: tag, multiple: false });

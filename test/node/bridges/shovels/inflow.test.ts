@@ -7,8 +7,9 @@ import { directions, startRemote } from '../../../support/remote-world.ts';
 
 const MiB = 2 ** 20;
 const single = { 'x-max-length': 1, 'x-overflow': 'reject-publish' };
+const counting = { 'x-queue-type': 'quorum' };
 /** Loses each message that returns. */
-const once = { 'x-queue-type': 'quorum', 'x-delivery-limit': 0 };
+const once = { ...counting, 'x-delivery-limit': 0 };
 const bodiesOf = (count: number, ...sizes: number[]) =>
   numbers(count).map((number, at) => ''.padEnd(sizes[at % sizes.length]!, `${number} `));
 const mixed = bodiesOf(30, 100_000, 0, 400_000, 30, 200_000);
@@ -88,7 +89,8 @@ it('notices the silent end of its connection before its source expires', async (
   await world.run(15_000);
   world.net.cut();
   await world.run(60_000);
-  expect(world.blocks.bytes).toBe(0);
+  expect(world.net.dialed).toHaveLength(2);
+  expect(world.blocks.bytes).toBeLessThan(mixed.join('').length);
   expect(unique(await world.drain('a'))).toEqual(unique(mixed));
 });
 
@@ -184,7 +186,7 @@ it('is not kept from the reserve by smaller messages', async () => {
 it.each(['taken', 'lent'])('risks only one message when the awaited one was %s', async (how) => {
   const [world, large] = [await start({ bytesMax: 2 * MiB }), bodiesOf(4, 1.2 * MiB)];
   for (const name of ['0', '1', 'a']) {
-    await world.add(name, large, { source: {} });
+    await world.add(name, large, { source: counting });
     await world.run(2_000);
   }
   world.net.cut();
@@ -197,18 +199,23 @@ it.each(['taken', 'lent'])('risks only one message when the awaited one was %s',
   expect(world.state('a')).toEqual({ ready: how === 'taken' ? 2 : 3, unsettled: 1 });
 });
 
-it('has its whole prefetch again once a message has found memory, also while its destination is full', async () => {
+it.each([
+  ['has its whole prefetch again if the next message is new', 'after', { ready: 0, unsettled: 5 }],
+  ['risks only one message if the next one has failed too', 'before', { ready: 4, unsettled: 1 }],
+])('%s, while its destination is full', async (_, when, state) => {
   const [world, large] = [await start({ bytesMax: 2 * MiB }), bodiesOf(2, 1.2 * MiB)];
   for (const name of numbers(2)) await world.add(name, large, { source: {} });
   await world.run(5_000);
-  await world.add('a', [large[0]!, ...numbers(5, 1)], { source: {} });
+  await world.add('a', [large[0]!, ...(when === 'before' ? numbers(5, 1) : [])], { source: counting });
   await world.publish(['0'], {}, 'a.out');
   await world.run(5_000);
   world.net.cut();
+  await world.run(1_000);
+  if (when === 'after') await world.publish(numbers(5, 1), {}, 'a');
   await world.run(5_000);
   await world.take('a');
   await world.run(2_000);
-  expect(world.state('a')).toEqual({ ready: 0, unsettled: 5 });
+  expect(world.state('a')).toEqual(state);
   expect(await world.drain('a')).toEqual(numbers(6));
 });
 

@@ -1,7 +1,6 @@
 // Shovels with an end at another broker.
 
 import { describe, expect, it } from 'vitest';
-import { Caution } from '../../../../node/bridges/shovels/caution.ts';
 import { numbers } from '../../../support/push-world.ts';
 import { directions, other, startRemote } from '../../../support/remote-world.ts';
 import { fromFirst, stream } from '../../../support/shovel-world.ts';
@@ -72,9 +71,10 @@ describe.each(Object.entries(directions))('%s other brokers', (_, ends) => {
   });
 
   it('uses up no delivery limit while its destination is full and connections end', async () => {
-    const world = await startRemote({ 'x-queue-type': 'quorum', 'x-delivery-limit': 2 }, full(3));
+    const table = { 'x-queue-type': 'quorum', 'x-delivery-limit': 2 };
+    const world = await startRemote(table, full(3));
     await world.publish(numbers(20));
-    await world.shovel(ends);
+    await world.shovel({ ...ends, 'src-queue-args': table });
     for (let round = 0; round < 6; round++) {
       await world.run(6_000);
       world.net.cut();
@@ -215,61 +215,6 @@ it.each([0, 1])(
   },
 );
 
-it('takes fewer messages from a broker that ends slow consumers', async () => {
-  const world = await startRemote({ 'x-queue-type': 'quorum', 'x-delivery-limit': 4 }, full(1), {
-    remoteMilliseconds: 2_000,
-  });
-  await world.publish(numbers(16));
-  await world.shovel({ ...directions.from, 'src-prefetch-count': 16 });
-  const bodies: string[] = [];
-  for (let round = 0; round < 7; round++) {
-    await world.run(9_000);
-    world.net.cut();
-    for (let left = 2; left > 0; left--) bodies.push(`${(await world.take('far')).body}`);
-  }
-  const client = world.client();
-  await client.consume('far', { noAck: true });
-  await world.run(10_000);
-  expect(unique([...bodies, ...client.bodies])).toHaveLength(16);
-});
-
-it.each([
-  ['within their first message', 30_000],
-  ['after a few messages', 1_000],
-])('uses up no delivery limit if its connections end %s', async (_, size) => {
-  const world = await startRemote({ 'x-queue-type': 'quorum', 'x-delivery-limit': 12 });
-  const sound = world.dial!;
-  world.dial = (place, events) => {
-    let left = 8_000;
-    const data = (chunk: Buffer) => {
-      events.data(chunk.subarray(0, Math.max(0, left)));
-      if (left > 0 && (left -= chunk.length) <= 0) world.memory.clock.after(30, () => world.net.cut());
-    };
-    return world.net.dial(place, { ...events, data });
-  };
-  await world.publish(numbers(150).map((number) => number.padEnd(size)));
-  await world.shovel({ ...directions.from, 'reconnect-delay': 1 });
-  await world.run(30_000);
-  if (size > 8_000) expect(world.status()!.reason).toContain('end before their first message');
-  world.dial = sound;
-  world.net.cut();
-  await world.until(() => world.depth === 0);
-  expect(unique(await world.bodies('far')).map((body) => body.trim())).toEqual(numbers(150));
-});
-
-it('does not wait longer and longer for a source that is missing or idle', async () => {
-  const world = await startRemote();
-  await world.shovel({ ...directions.from, 'src-queue': 'late', 'src-predeclared': true, 'reconnect-delay': 1 });
-  await world.run(20_000);
-  await world.client().declare('late');
-  for (let round = 0; round < 7; round++) {
-    await world.run(13_000);
-    world.net.cut();
-  }
-  await world.publish(['a'], {}, 'late');
-  expect(await world.bodies('far')).toEqual(['a']);
-});
-
 it('a shovel between other brokers stops when its user has lost its virtual host', async () => {
   const world = await startRemote();
   await world.shovel(directions.between);
@@ -309,18 +254,6 @@ it('reads a stream that was declared again from its beginning', async () => {
   expect(world.status()!.state).toBe('running');
 });
 
-it('cancels no consumer of a source that counts no deliveries', async () => {
-  const world = await startRemote(stream);
-  await world.shovel(directions.from);
-  for (let round = 0; round < 3; round++) {
-    await world.run(500);
-    world.net.cut();
-  }
-  await world.run(1_000);
-  await world.publish(numbers(50));
-  expect(await world.bodies('far')).toEqual(numbers(50));
-});
-
 describe('while the consumer of a dead connection holds messages', () => {
   it('an own queue is not deleted', async () => {
     const world = await startRemote();
@@ -354,114 +287,4 @@ it('adds the count of hops to a message without headers, between its other prope
   await world.publish(['a'], given);
   await world.shovel(directions.to);
   expect((await world.take('far')).properties).toEqual({ ...given, headers: { 'x-shovelled-hops': 1 } });
-});
-
-it.each(['body', 'header'])(
-  'waits longer and longer if one %s ends each connection, though others pass',
-  async (part) => {
-    const world = await startRemote({ 'x-max-priority': 5 });
-    world.dial = (place, events) => {
-      let isCut = false;
-      const data = (chunk: Buffer) => {
-        if (isCut) return;
-        const at = chunk.indexOf('LARGE');
-        isCut = at >= 0;
-        events.data(isCut ? chunk.subarray(0, at) : chunk);
-        if (isCut) world.memory.clock.after(30, () => world.net.cut());
-      };
-      world.client().publish('q', 'small', false, 5);
-      return world.net.dial(place, { ...events, data });
-    };
-    const large = 'LARGE'.padStart(30_000);
-    await (part === 'body' ? world.publish([large]) : world.publish([''], { headers: { large } }));
-    await world.shovel({ ...directions.from, 'reconnect-delay': 1 });
-    await world.run(30_000);
-    expect(world.state('far').ready).toBeGreaterThan(3);
-    expect(world.net.dialed.length).toBeLessThan(10);
-  },
-);
-
-it('keeps the messages behind one that uses up a low delivery limit', async () => {
-  const world = await startRemote({ 'x-queue-type': 'quorum', 'x-delivery-limit': 3 });
-  world.net.cutsAt = 'LARGE';
-  await world.publish(['LARGE', ...numbers(20)]);
-  await world.shovel(directions.from);
-  await world.run(10_000);
-  expect(unique(await world.bodies('far'))).toEqual(numbers(20));
-});
-
-it('keeps its prefetch, and so its consumer, if connections end within different messages', () => {
-  const caution = new Caution(100);
-  for (let round = 0; round < 3; round++) caution.lost(true, { isRedelivered: false });
-  expect(caution.prefetch).toBe(100);
-});
-
-it('does not let an empty source expire, however often its connections end', async () => {
-  const world = await startRemote({ 'x-expires': 20_000 });
-  await world.shovel({ ...directions.from, 'src-predeclared': true, 'reconnect-delay': 1 });
-  for (let round = 0; round < 25; round++) {
-    await world.run(3_000);
-    world.net.cut();
-  }
-  await world.publish(['a']);
-  await world.run(2_000);
-  expect(await world.bodies('far')).toEqual(['a']);
-});
-
-it('does not let a source expire while it waits between tries', async () => {
-  const world = await startRemote({ 'x-expires': 10_000 });
-  world.net.cutsAt = 'LARGE';
-  await world.publish(['LARGE']);
-  await world.shovel({ ...directions.from, 'reconnect-delay': 1 });
-  await world.run(25_000);
-  world.net.cutsAt = null;
-  await world.run(25_000);
-  expect(await world.bodies('far')).toEqual(['LARGE']);
-});
-
-it.each([{}, { 'src-queue-args': { 'x-expires': 10_000 }, 'src-delete-after': 2 }])(
-  'does not let a source expire while it waits for its destination after a lost connection: %j',
-  async (more) => {
-    const world = await startRemote({ 'x-expires': 10_000 }, full(1));
-    await world.publish(numbers(20));
-    await world.shovel({ ...directions.from, 'src-prefetch-count': 2, ...more });
-    await world.run(1_000);
-    world.net.cut();
-    await world.run(25_000);
-    expect(world.state('q').ready).toBe(19);
-  },
-);
-
-it('keeps a consumer at a source that it knows to expire, while its destination is full', async () => {
-  const table = { 'x-queue-type': 'quorum', 'x-expires': 10_000 };
-  const world = await startRemote(table, full(1));
-  await world.publish(numbers(20));
-  await world.shovel({ ...directions.from, 'src-queue-args': table, 'reconnect-delay': 1 });
-  for (let round = 0; round < 3; round++) {
-    await world.run(1_000);
-    world.net.cut();
-    await world.run(2_000);
-    expect(world.state('q').unsettled).toBeGreaterThan(0);
-  }
-  const client = world.client();
-  await client.consume('far', { noAck: true });
-  await world.until(() => world.depth === 0);
-  await world.run(500);
-  expect(unique(client.bodies)).toEqual(numbers(20));
-  expect(world.net.dialed).toHaveLength(4);
-});
-
-it.each(['shovel', 'link'])('a %s does not wait between tries for a source that it knows to expire', async (kind) => {
-  const table = { 'x-expires': 20_000 };
-  const world = await startRemote(table, table);
-  const client = world.client();
-  world.net.cutsAt = 'LARGE';
-  await client.consume('far');
-  await world.publish(['LARGE']);
-  if (kind === 'shovel') await world.shovel({ ...directions.from, 'src-queue-args': table, 'reconnect-delay': 1 });
-  else await world.upstream({ queue: 'q', 'reconnect-delay': 1 }).then(() => world.policy('far'));
-  await world.run(20_000);
-  world.net.cutsAt = null;
-  await world.run(1_500);
-  expect(client.bodies).toEqual(['LARGE']);
 });
