@@ -1,16 +1,20 @@
 // Where a shovel goes on in the stream of another broker. AMQP tells no identity of a stream, so each consumer reads the last record again, and compares it. PURE.
 //
-//   position = (offset + 1) × 4096 + 12 bits of a checksum of the body
+//   position = (offset + 1) × 4096 + 12 bits of a checksum of the body, and of the properties from the correlation id on
+//
+// The other properties can change with a broker's version, and the whole stream would come again.
 //
 // State owned: the position of the record that has to come first, and whether the stream was found to be another one.
 
 import { type Arguments, crc32 } from '../../../cluster/index.ts';
 import type { Received } from '../../amqp-wire/client.ts';
 import { offsetArgument } from '../../broker/streams/offsets.ts';
+import { PropertyScan } from '../../message/properties.ts';
 import type { Obstacle } from '../status.ts';
 import { readHeader } from './headers.ts';
 
 const checksums = 4_096;
+const scan = new PropertyScan();
 
 const offsetIn = (position: number): number => Math.floor(position / checksums) - 1;
 
@@ -37,11 +41,15 @@ export class RemotePlace {
   read({ payload, bodyStart }: Received, properties: Buffer): number | 'known' | 'foreign' {
     const offset = readHeader(properties, offsetArgument);
     if (typeof offset !== 'number' || offset < 0 || !Number.isSafeInteger((offset + 2) * checksums)) return 'foreign';
-    const position = (offset + 1) * checksums + (crc32(payload.subarray(bodyStart)) % checksums);
+    scan.scan(properties, 0, properties.length);
+    const idsStart = scan.headersEnd + Number(scan.deliveryMode >= 0) + Number(scan.priority >= 0);
+    const [base, ofBody] = [(offset + 1) * checksums, crc32(payload.subarray(bodyStart))];
+    const position = base + (crc32(properties.subarray(idsStart), ofBody) % checksums);
     const expected = this.#expected;
     this.#expected = 0;
     if (offset > offsetIn(expected)) return position;
-    if (position === expected) return 'known';
+    // Earlier versions have stored the checksum of the body alone.
+    if (position === expected || base + (ofBody % checksums) === expected) return 'known';
     this.#outdated = expected;
     return 'foreign';
   }

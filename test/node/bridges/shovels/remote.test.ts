@@ -1,6 +1,10 @@
 // Shovels with an end at another broker.
 
 import { describe, expect, it } from 'vitest';
+import { crc32 } from '../../../../cluster/index.ts';
+import type { Received } from '../../../../node/amqp-wire/client.ts';
+import { RemotePlace } from '../../../../node/bridges/shovels/remote-place.ts';
+import { encodeProperties } from '../../../../node/message/fields.ts';
 import { numbers } from '../../../support/push-world.ts';
 import { directions, other, startRemote } from '../../../support/remote-world.ts';
 import { fromFirst, stream } from '../../../support/shovel-world.ts';
@@ -252,6 +256,20 @@ it('reads a stream that was declared again from its beginning', async () => {
   await world.publish(long(6, 12));
   expect(await world.bodies('far')).toEqual(long(8, 10));
   expect(world.status()!.state).toBe('running');
+});
+
+it('tells records with equal bodies apart by their properties, and knows a stored place without those', () => {
+  const read = (place: RemotePlace, messageId: string) => {
+    const properties = encodeProperties({ headers: { 'x-stream-offset': 4 }, messageId });
+    return place.read({ payload: Buffer.from('tick'), bodyStart: 0 } as Received, properties);
+  };
+  const resume = (position: unknown, messageId: string) => {
+    const place = new RemotePlace();
+    place.resume({}, position as number);
+    return read(place, messageId);
+  };
+  const [position, ofBody] = [read(new RemotePlace(), 'a'), 5 * 4_096 + (crc32('tick') % 4_096)];
+  expect([resume(position, 'a'), resume(position, 'b'), resume(ofBody, 'a')]).toEqual(['known', 'foreign', 'known']);
 });
 
 describe('while the consumer of a dead connection holds messages', () => {
