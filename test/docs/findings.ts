@@ -13,6 +13,7 @@ import {
   findingOfLinks,
   findingOfNoUpstream,
   findingOfPlaces,
+  findingOfUnbound,
 } from '../../node/observe/statistics/bridge-findings.ts';
 import type { Figures } from '../../node/observe/statistics/cluster-statistics.ts';
 import { type Condition, certificateConditions, conditionsOf } from '../../node/observe/statistics/conditions.ts';
@@ -126,6 +127,7 @@ function ofBridges(): (Condition | null)[] {
     ...new BridgeFindings({ pushMilliseconds: 0, errorMilliseconds: 1 }).findings(statuses, 0),
     findingOfPlaces(events, 1000),
     findingOfNoUpstream({ vhost: '/', name: 'from-old' }),
+    findingOfUnbound({ vhost: '/', name: 'amq.topic' }),
     findingOfLinks('warren', 1000),
     ...(['pushes', 'shovels'] as const).map((kind) => findingOfBridged(orders, partly<Depth>({ growth: 50 }), kind)),
     findingOfLeftover({ ...orders, name: 'amq.shovel.ID.archive' }, partly<Depth>({ ready: 20 })),

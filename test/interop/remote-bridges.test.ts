@@ -263,6 +263,22 @@ describe.skipIf(!existsSync(server) && isRabbitMissing())('with RabbitMQ', () =>
       await expect.poll(() => boundKeys(rabbit, name)).toEqual([]);
     });
 
+    test('brings what a headers binding matches by numbers of several types, or within a list', async () => {
+      const name = 'sizes';
+      const [ours, theirs] = await openBoth(name);
+      const mixed = (height: number) => ({ width: 1, height: { '!': 'double', value: height } });
+      await ours.channel.assertExchange(name, 'headers');
+      for (const table of [mixed(2), { sizes: [1, 2] }]) await ours.channel.bindQueue(name, name, '', table);
+      await federate(warren, 'exchanges', name);
+      await expect
+        .poll(() => list(warren, 'federation-links'))
+        .toContainEqual(expect.objectContaining({ exchange: name, status: 'running' }));
+      const sent = { higher: mixed(3), shorter: { sizes: [1] }, mixed: mixed(2), list: { sizes: [1, 2] } };
+      for (const [text, headers] of Object.entries(sent))
+        theirs.channel.publish(name, '', Buffer.from(text), { headers });
+      await expectTexts(await ours.consume(), ['mixed', 'list']);
+    });
+
     test('of queues in both directions moves each message once, to the consumer', async () => {
       const [ours, theirs] = await openBoth('jobs');
       for (const broker of [warren, rabbit]) await federate(broker, 'queues', 'jobs');

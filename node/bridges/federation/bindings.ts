@@ -2,7 +2,15 @@
 //
 // State owned: the latest bindings of each exchange.
 
-import { type Arguments, canonicalArguments, type MetadataView } from '../../../cluster/index.ts';
+import {
+  type Arguments,
+  type ArgumentValue,
+  type BindingRecord,
+  broadcastExchange,
+  canonicalArguments,
+  type MetadataView,
+} from '../../../cluster/index.ts';
+import { isList } from '../../message/table.ts';
 import { isOfDownstream, type Link } from './links.ts';
 
 export interface Bound {
@@ -40,18 +48,49 @@ export class LocalBindings {
   }
 }
 
+/** True if subscribers without bindings wait for the link's messages, and no binding seems to be there for them. */
+export function hasUnboundSubscribers(metadata: MetadataView, { vhost, type, local }: Link): boolean {
+  if (type !== 'exchange' || local !== broadcastExchange) return false;
+  if (metadata.route(vhost, local, '', () => ({}), [])?.broadcasts === undefined) return false;
+  for (const binding of metadata.bindingsFrom(vhost, local))
+    if (!isOfLink(binding) && (binding.destination.kind === 'exchange' || binding.routingKey === '#')) return false;
+  return true;
+}
+
+const isOfLink = ({ destination, arguments: given }: BindingRecord): boolean =>
+  markArgument in given || (destination.kind === 'exchange' && isOfDownstream(destination.name));
+
 function readBindings(metadata: MetadataView, { vhost, local }: Link): Wanted {
   const wanted = new Map<string, Bound>();
   const usesHeaders = metadata.usesHeaders(vhost, local);
-  for (const { routingKey, destination, arguments: given } of metadata.bindingsFrom(vhost, local)) {
-    if (markArgument in given || (destination.kind === 'exchange' && isOfDownstream(destination.name))) continue;
-    const table = usesHeaders ? given : {};
+  for (const binding of metadata.bindingsFrom(vhost, local)) {
+    if (isOfLink(binding)) continue;
+    const { routingKey, arguments: given } = binding;
+    const table = usesHeaders ? widened(given) : {};
     const id = `${routingKey.length} ${routingKey}${canonicalArguments(table)}`;
     wanted.set(id, { routingKey, arguments: table });
     if (Object.values(table).some(Number.isSafeInteger))
       wanted.set(`doubles ${id}`, { routingKey, arguments: withDoubles(table) });
   }
   return wanted;
+}
+
+function hasNumber(value: ArgumentValue): boolean {
+  if (value === null || typeof value !== 'object') return typeof value === 'number';
+  return isList(value) ? value.some(hasNumber) : 'table' in value && Object.values(value.table).some(hasNumber);
+}
+
+/** Where `withDoubles` does not cover all types of numbers, the upstream is asked only whether a header is there. This exchange compares its value. */
+function widened(table: Arguments): Arguments {
+  const needsAll = table['x-match'] !== 'any' && table['x-match'] !== 'any-with-x';
+  const first = Object.keys(table)
+    .sort()
+    .find((name) => !name.startsWith('x-') && Number.isSafeInteger(table[name]));
+  const isUncovered = (name: string, value: ArgumentValue) =>
+    typeof value === 'number' ? needsAll && name !== first && Number.isSafeInteger(value) : hasNumber(value);
+  return Object.fromEntries(
+    Object.entries(table).map(([name, value]) => [name, isUncovered(name, value) ? null : value]),
+  );
 }
 
 /** A stored binding does not tell 2 from 2.0, and matches both. RabbitMQ tells them apart. */

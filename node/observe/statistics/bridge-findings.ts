@@ -11,7 +11,7 @@ import {
   streamBounds,
 } from '../../../cluster/index.ts';
 import { linkComponent } from '../../bridges/federation/definition.ts';
-import { searchesMax } from '../../bridges/federation/links.ts';
+import { type Link, searchesMax } from '../../bridges/federation/links.ts';
 import { pushComponent } from '../../bridges/pushes/definition.ts';
 import { shovelComponent } from '../../bridges/shovels/definition.ts';
 import type { BridgeStatus } from '../../bridges/status.ts';
@@ -145,6 +145,15 @@ export const findingOfNoUpstream = ({ vhost, name }: Pick<PolicyRecord, 'vhost' 
   text: `Policy ${name} federates nothing`,
   cause: 'it names no upstream that its virtual host has',
   hint: 'add the upstream, or correct the policy or its set',
+});
+
+export const findingOfUnbound = ({ vhost, name }: Pick<Link, 'vhost' | 'name'>): Condition => ({
+  severity: 'warning',
+  kind: 'federation-subscribers-unbound',
+  object: { kind: 'link', name, vhost },
+  text: 'Clean sessions of MQTT and subscribers of Redis can miss the messages of an upstream',
+  cause: 'they have no bindings, and a federated exchange takes only what its bindings match',
+  hint: 'bind amq.topic with the wanted keys to an exchange that has no queues',
 });
 
 export const findingOfLinks = (clusterName: string, linksMax: number): Condition => ({

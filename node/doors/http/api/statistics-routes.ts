@@ -1,6 +1,7 @@
 // Routes for the cluster's statistics: the overview, and the findings.
 
 import { visibleVhosts } from '../../../access/roles.ts';
+import { hasUnboundSubscribers } from '../../../bridges/federation/bindings.ts';
 import { isFederating, membersOf } from '../../../bridges/federation/links.ts';
 import { fieldsOf, ownQueueIn } from '../../../bridges/sealed.ts';
 import { shovelComponent } from '../../../bridges/shovels/definition.ts';
@@ -12,6 +13,7 @@ import {
   findingOfLeftover,
   findingOfLinks,
   findingOfNoUpstream,
+  findingOfUnbound,
 } from '../../../observe/statistics/bridge-findings.ts';
 import { type Condition, Conditions } from '../../../observe/statistics/conditions.ts';
 import {
@@ -119,6 +121,11 @@ async function federationConditions({ admin, bridges, turns }: Context): Promise
     if (turns.isOver) await turns.next();
     if (membersOf(admin.metadata, policy.vhost, policy.definition).length === 0)
       found.push(findingOfNoUpstream(policy));
+  }
+  // An exchange can have many upstreams.
+  for (const link of new Map(links.map((one) => [JSON.stringify([one.vhost, one.type, one.local]), one])).values()) {
+    if (turns.isOver) await turns.next();
+    if (hasUnboundSubscribers(admin.metadata, link)) found.push(findingOfUnbound(link));
   }
   return found;
 }
