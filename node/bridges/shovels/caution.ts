@@ -32,6 +32,7 @@ export class Caution {
   /** The most failed deliveries that a message may have had when the last connection had ended. */
   #failures = 0;
   #vainTries = 0;
+  #hadMessages = false;
   /** False: the last message that came again had no count. */
   #mayCount = true;
 
@@ -40,9 +41,14 @@ export class Caution {
     this.#deliveryLimit = typeof deliveryLimit === 'number' ? deliveryLimit : null;
   }
 
+  /** Messages at the source may have failed deliveries that count towards a limit. */
+  get mayHaveFailed(): boolean {
+    return this.#failures > 0 && (this.#deliveryLimit ?? usualLimit) >= 0;
+  }
+
   get isDue(): boolean {
     const limit = this.#deliveryLimit ?? usualLimit;
-    return limit >= 0 && this.#failures > 0 && limit - this.#failures <= Math.min(spareDeliveries, limit / 2);
+    return this.mayHaveFailed && limit - this.#failures <= Math.min(spareDeliveries, limit / 2);
   }
 
   /** The properties of a message have come. */
@@ -71,9 +77,12 @@ export class Caution {
     this.prefetch = 1;
   }
 
-  foundEmpty(): void {
+  /** The source has no ready message. Returns false if a consumer may be that of the last connection, and hold the failed ones. */
+  foundEmpty(consumers: number): boolean {
+    if (consumers > 0 && this.#hadMessages) return false;
     this.#vainTries = this.#failures = 0;
     this.prefetch = this.#prefetchMax;
+    return true;
   }
 
   /** A connection with a consumer has ended; `inVain`: before its first message, or within its largest one. Returns the milliseconds until the next consumer. */
@@ -84,6 +93,7 @@ export class Caution {
     // A try in vain may have failed for messages whose counts never came.
     const before = Math.max(areFailedGone ? 0 : failures, inVain ? this.#failures : 0);
     this.#counts = noCounts();
+    this.#hadMessages = begun > 0;
     this.#failures = this.#mayCount ? before + 1 : 0;
     this.#vainTries = inVain ? this.#vainTries + 1 : 0;
     if (!this.isDue) this.#vainTries = Math.min(this.#vainTries, freeTries);

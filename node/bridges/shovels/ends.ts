@@ -80,6 +80,8 @@ export interface Source extends End {
 export interface Outlet extends End {
   /** No message is on its way. */
   readonly isIdle: boolean;
+  /** Another broker cannot be reached, or has left messages without an answer for a while. */
+  readonly isAbsent?: boolean;
   /** Calls `done` when the source may start. */
   start(done: () => void): void;
   /** The intake is new, or has more messages. */
@@ -90,6 +92,7 @@ export interface Outlet extends End {
 
 /** What both ends tell their shovel. */
 export interface Course {
+  readonly isOutletAbsent: boolean;
   /** As `Outlet.wake`. */
   wake(): void;
   /** An obstacle may have changed, or messages have moved. A look follows. */

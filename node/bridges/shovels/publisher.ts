@@ -74,6 +74,10 @@ export class Publisher implements Outlet {
     return this.#flights.size === 0;
   }
 
+  get isAbsent(): boolean {
+    return this.#connection === null || (this.#connection.alarm === null && this.#silentLooks > 1);
+  }
+
   get obstacle(): Obstacle | null | undefined {
     const connection = this.#connection;
     if (connection === null) return this.#peer.obstacle;

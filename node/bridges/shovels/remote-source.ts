@@ -3,7 +3,7 @@
 //   read the cursor ──► connect ──► the feed prepares ──► consume, while messages are wanted
 //
 // That broker counts each message that returns as a failed delivery, and may drop it for that. So this source gives none back. Near the delivery limit,
-// or without memory, it consumes again after a lost connection only when it can move a message, unless its queue would expire meanwhile.
+// without memory or without a destination, it consumes again after a lost connection only when it can move a message, unless its queue would expire meanwhile.
 //
 // State owned: the deliveries, the consumer, and why it has none.
 
@@ -83,7 +83,9 @@ export class RemoteSource implements Source {
     this.#feed = feed;
     this.#course = course;
     this.#place = isOfStream ? new RemotePlace() : null;
-    this.#caution = new Caution(terms.prefetch, feed.deliveryLimit);
+    // The prefetch does not shrink towards the end: RabbitMQ keeps the order only if all returned messages are taken again.
+    const prefetch = typeof limit === 'number' ? Math.min(limit, terms.prefetch) : terms.prefetch;
+    this.#caution = new Caution(prefetch, feed.deliveryLimit);
     this.#inflow = new Inflow(run, {
       intake: () => this.intake!,
       take: (message) => this.#take(message),
@@ -229,9 +231,8 @@ export class RemoteSource implements Source {
         if (ready + consumers > 0 && this.#place === null) this.#caution.probe();
         this.#inflow.stopWaiting();
       }
-      if (ready + consumers > 0) return;
-      this.#caution.foundEmpty();
-      this.#endRest();
+      if (ready === 0 && this.#caution.foundEmpty(consumers)) this.#resting = null;
+      this.#steer();
     };
     countReady(connection, this.#feed.queue, counted, () => {});
   }
@@ -250,7 +251,8 @@ export class RemoteSource implements Source {
   #steer(): void {
     const [connection, intake] = [this.#connection, this.intake!];
     if (connection === null || this.#consumer === 'changing' || this.#resting !== null || this.#isOver) return;
-    const awaitsDestination = intake.old > 0 && this.#caution.isDue && !this.#feed.expires;
+    const isRisky = this.#course.isOutletAbsent ? this.#caution.mayHaveFailed : this.#caution.isDue;
+    const awaitsDestination = intake.old > 0 && isRisky && !this.#feed.expires;
     if (this.#consumer === 'none' && this.#isWanted && !awaitsDestination && intake.taken < this.cursor.end)
       this.#consume(connection);
     else if (this.#consumer === 'active' && (!this.#isWanted || this.#prefetch < this.#caution.prefetch))
@@ -274,12 +276,11 @@ export class RemoteSource implements Source {
       this.#later('place', this.#run.node.options.remoteMilliseconds, () => this.#lack(this.#place!.obstacle));
     this.#prefetch = this.#caution.prefetch;
     if (intake.connection !== connection) this.#signs = connection.signs;
-    const prefetchCount = Math.min(this.#prefetch, this.cursor.end - intake.taken);
     const flags = { noLocal: false, noAck: false, exclusive: false, nowait: false };
     intake.connection = connection;
     this.#consumer = 'changing';
     this.#consumers++;
-    connection.ask({ kind: 'basic.qos', prefetchSize: 0, prefetchCount, global: false });
+    connection.ask({ kind: 'basic.qos', prefetchSize: 0, prefetchCount: this.#prefetch, global: false });
     connection.ask(
       { kind: 'basic.consume', ticket: 0, queue: this.#feed.queue, consumerTag: this.#tag, ...flags, arguments: table },
       () => {
@@ -315,12 +316,10 @@ export class RemoteSource implements Source {
       },
       hint: `each try may count as a failed delivery there, so it waits ${Math.ceil(milliseconds / 1_000)} seconds, or until it is paused and resumed`,
     };
-    this.#later('rest', milliseconds, () => this.#endRest());
-  }
-
-  #endRest(): void {
-    this.#resting = null;
-    this.#steer();
+    this.#later('rest', milliseconds, () => {
+      this.#resting = null;
+      this.#steer();
+    });
   }
 
   #lost(obstacle: Obstacle): void {

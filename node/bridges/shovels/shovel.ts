@@ -33,6 +33,10 @@ export class Shovel implements Work, Course {
     this.#outlet = new (terms.to === null ? Forwarder : Publisher)(run, terms, this.#source, this);
   }
 
+  get isOutletAbsent(): boolean {
+    return this.#outlet.isAbsent === true;
+  }
+
   start(): void {
     this.#source.prepare(() => this.#outlet.start(() => this.#state === 'running' && this.#source.start()));
   }

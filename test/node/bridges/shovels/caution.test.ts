@@ -59,6 +59,52 @@ it('does not wait between its first tries for a message that ends each connectio
   expect(await world.bodies('far')).toEqual(['LARGE']);
 });
 
+it('uses up no limit, however low and unknown, while its destination cannot be reached', async () => {
+  const world = await startRemote(limited(1));
+  world.net.down.add('a.test');
+  await world.publish(numbers(20));
+  await world.shovel({ ...quickly, 'dest-uri': 'amqp://a.test' });
+  await world.run(1_000);
+  await cutOften(world, 5);
+  world.net.down.clear();
+  expect(unique(await world.bodies('far'))).toEqual(numbers(20));
+});
+
+it('has a consumer again when its destination answers, even by refusals', async () => {
+  const world = await startRemote(limited(20), full(1));
+  await world.publish(numbers(20));
+  await world.shovel({ ...quickly, 'dest-uri': 'amqp://a.test' });
+  await world.run(1_000);
+  world.net.down.add('a.test');
+  await cutOften(world, 1);
+  expect(world.state('q').unsettled).toBe(0);
+  world.net.down.clear();
+  await world.run(4_000);
+  expect(world.state('q').unsettled).toBe(19);
+});
+
+// RabbitMQ puts a message that returns behind those that have returned before.
+it.each([20, 'queue-length'] as const)('takes all returned messages again if it ends after %s', async (end) => {
+  const world = await startRemote(limited(20), full(1));
+  await world.publish(numbers(20));
+  await world.shovel({ ...quickly, 'src-delete-after': end });
+  await world.run(1_000);
+  await cutOften(world, 2);
+  expect(world.state('q')).toEqual({ ready: 0, unsettled: 19 });
+});
+
+it('does not wait longer and longer at an empty source that has another consumer', async () => {
+  const world = await startRemote();
+  const other = world.client();
+  await other.consume('q');
+  await world.shovel(quickly);
+  await cutOften(world, 40);
+  other.close();
+  await world.publish(['a']);
+  await world.run(500);
+  expect(world.state('far').ready).toBe(1);
+});
+
 it('takes fewer messages from a broker that ends slow consumers', async () => {
   const world = await startRemote(limited(4), full(1), {
     remoteMilliseconds: 2_000,
