@@ -33,22 +33,22 @@ export class Caution {
   #failures = 0;
   #vainTries = 0;
   #hadMessages = false;
-  /** False: the last message that came again had no count. */
-  #mayCount = true;
+  /** Whether the last message that came again had a count. Null: none has come again. */
+  #isCounting: boolean | null = null;
 
   constructor(prefetchMax: number, deliveryLimit: Feed['deliveryLimit']) {
     this.prefetch = this.#prefetchMax = prefetchMax;
     this.#deliveryLimit = typeof deliveryLimit === 'number' ? deliveryLimit : null;
   }
 
-  /** Messages at the source may have failed deliveries that count towards a limit. */
-  get mayHaveFailed(): boolean {
-    return this.#failures > 0 && (this.#deliveryLimit ?? usualLimit) >= 0;
+  /** The source is known to count failed deliveries, and may have a limit for them. */
+  get hasFailures(): boolean {
+    return this.#failures > 0 && (this.#deliveryLimit === null ? this.#isCounting === true : this.#deliveryLimit >= 0);
   }
 
   get isDue(): boolean {
     const limit = this.#deliveryLimit ?? usualLimit;
-    return this.mayHaveFailed && limit - this.#failures <= Math.min(spareDeliveries, limit / 2);
+    return limit >= 0 && this.#failures > 0 && limit - this.#failures <= Math.min(spareDeliveries, limit / 2);
   }
 
   /** The properties of a message have come. */
@@ -56,7 +56,7 @@ export class Caution {
     const counts = this.#counts;
     const failures = head.isRedelivered ? this.#failuresOf(head) : 0;
     counts.begun++;
-    if (head.isRedelivered) this.#mayCount = failures !== null;
+    if (head.isRedelivered) this.#isCounting = failures !== null;
     if (failures !== null && failures > 0) {
       counts.failures = Math.max(counts.failures, failures);
       counts.lastFailed = counts.begun;
@@ -94,7 +94,7 @@ export class Caution {
     const before = Math.max(areFailedGone ? 0 : failures, inVain ? this.#failures : 0);
     this.#counts = noCounts();
     this.#hadMessages = begun > 0;
-    this.#failures = this.#mayCount ? before + 1 : 0;
+    this.#failures = this.#isCounting === false ? 0 : before + 1;
     this.#vainTries = inVain ? this.#vainTries + 1 : 0;
     if (!this.isDue) this.#vainTries = Math.min(this.#vainTries, freeTries);
     this.prefetch = this.isDue ? 1 : this.#prefetchMax;

@@ -65,6 +65,8 @@ export interface Source extends End {
   /** Makes sure that messages collect. */
   prepare(done: () => void): void;
   start(): void;
+  /** The outlet has a new connection. */
+  outletOpened?(): void;
   /** A forward was refused: closes the intake. The next one begins at the cursor. */
   rewind(): void;
   /** The first message is held up: gives back all that it can. */
@@ -77,11 +79,14 @@ export interface Source extends End {
   finish(): void;
 }
 
+/** `absent`: a destination has no connection, or no queue. `silent`: it has left messages without an answer for a while. */
+export type Presence = 'present' | 'silent' | 'absent';
+
 export interface Outlet extends End {
   /** No message is on its way. */
   readonly isIdle: boolean;
-  /** Another broker cannot be reached, or has left messages without an answer for a while. */
-  readonly isAbsent?: boolean;
+  /** Only of another broker. */
+  readonly presence?: Presence;
   /** Calls `done` when the source may start. */
   start(done: () => void): void;
   /** The intake is new, or has more messages. */
@@ -92,7 +97,8 @@ export interface Outlet extends End {
 
 /** What both ends tell their shovel. */
 export interface Course {
-  readonly isOutletAbsent: boolean;
+  /** That of the outlet. */
+  readonly presence: Presence;
   /** As `Outlet.wake`. */
   wake(): void;
   /** An obstacle may have changed, or messages have moved. A look follows. */

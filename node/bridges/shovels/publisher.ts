@@ -16,7 +16,7 @@ import { ensureQueue } from '../remote/topology.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
 import type { ShovelTerms } from './definition.ts';
-import type { Course, Intake, Outlet, Pending, Source } from './ends.ts';
+import type { Course, Intake, Outlet, Pending, Presence, Source } from './ends.ts';
 
 interface Flight {
   readonly message: Pending;
@@ -50,6 +50,8 @@ export class Publisher implements Outlet {
   /** Looks since a message was settled, and since an answer came. */
   #heldLooks = 0;
   #silentLooks = 0;
+  /** The latest answer was a return from the default exchange. */
+  #lacksQueue = false;
   #hasLostQueue = false;
   #isDue = false;
   #isOver = false;
@@ -74,8 +76,9 @@ export class Publisher implements Outlet {
     return this.#flights.size === 0;
   }
 
-  get isAbsent(): boolean {
-    return this.#connection === null || (this.#connection.alarm === null && this.#silentLooks > 1);
+  get presence(): Presence {
+    if (this.#connection === null || this.#lacksQueue) return 'absent';
+    return this.#connection.alarm === null && this.#silentLooks > 1 ? 'silent' : 'present';
   }
 
   get obstacle(): Obstacle | null | undefined {
@@ -135,6 +138,7 @@ export class Publisher implements Outlet {
       connection.ask({ kind: 'confirm.select', nowait: false }, () => {
         this.#connection = connection;
         this.#peer.recovered();
+        this.#source.outletOpened?.();
       }),
     );
   }
@@ -173,6 +177,7 @@ export class Publisher implements Outlet {
       this.#flights.delete(one);
       this.#bytes -= flight.message.bytes;
       this.#silentLooks = 0;
+      this.#lacksQueue = flight.isReturned && this.#terms.target !== null;
       if (flight.isReturned) this.#refusal ??= this.#unroutable(flight.message);
       else if (isTaken) this.#taken.add(flight.message);
       else
@@ -234,6 +239,7 @@ export class Publisher implements Outlet {
 
   #moved(): void {
     this.#lastRefusal = null;
+    this.#lacksQueue = false;
     this.#heldLooks = this.#refusals = 0;
   }
 

@@ -3,7 +3,7 @@
 //   read the cursor ──► connect ──► the feed prepares ──► consume, while messages are wanted
 //
 // That broker counts each message that returns as a failed delivery, and may drop it for that. So this source gives none back. Near the delivery limit,
-// without memory or without a destination, it consumes again after a lost connection only when it can move a message, unless its queue would expire meanwhile.
+// without memory or without a destination, a connection gets its consumer only when a message can move, unless its queue would expire meanwhile.
 //
 // State owned: the deliveries, the consumer, and why it has none.
 
@@ -133,6 +133,10 @@ export class RemoteSource implements Source {
     if (this.#inflow.isPaused) this.#inflow.review();
   }
 
+  outletOpened(): void {
+    this.#steer();
+  }
+
   stop(done: () => void): void {
     this.#end();
     this.#peer.stop(done, (connection, left) => {
@@ -222,7 +226,8 @@ export class RemoteSource implements Source {
 
   /** Until a connection's first consumer, a passive declaration keeps most queues from expiring. An empty queue has nothing to rest for. */
   #touch(connection: Connection, readyBefore = 0): void {
-    const isWaiting = this.#resting !== null || this.intake!.old > 0 || this.#inflow.awaitsMemory;
+    const isWaiting =
+      this.#resting !== null || this.intake!.old > 0 || this.#awaitsDestination || this.#inflow.awaitsMemory;
     if (this.#connection !== connection || this.intake!.connection !== null || !isWaiting) return;
     const counted = (ready: number, consumers: number) => {
       this.#later('touch', this.#run.node.options.patienceMilliseconds, () => this.#touch(connection, ready));
@@ -251,13 +256,19 @@ export class RemoteSource implements Source {
   #steer(): void {
     const [connection, intake] = [this.#connection, this.intake!];
     if (connection === null || this.#consumer === 'changing' || this.#resting !== null || this.#isOver) return;
-    const isRisky = this.#course.isOutletAbsent ? this.#caution.mayHaveFailed : this.#caution.isDue;
-    const awaitsDestination = intake.old > 0 && isRisky && !this.#feed.expires;
-    if (this.#consumer === 'none' && this.#isWanted && !awaitsDestination && intake.taken < this.cursor.end)
+    if (this.#consumer === 'none' && this.#isWanted && !this.#awaitsDestination && intake.taken < this.cursor.end)
       this.#consume(connection);
     else if (this.#consumer === 'active' && (!this.#isWanted || this.#prefetch < this.#caution.prefetch))
       this.#cancel(connection, () => this.#askDemand());
     else this.#recovered();
+  }
+
+  /** A stream counts no deliveries, and `next` would miss its records meanwhile. */
+  get #awaitsDestination(): boolean {
+    const [{ connection, old }, { presence }] = [this.intake!, this.#course];
+    if (connection !== null || this.#feed.expires || this.#place !== null) return false;
+    if (presence === 'absent') return true;
+    return old > 0 && (this.#caution.isDue || (presence === 'silent' && this.#caution.hasFailures));
   }
 
   #recovered(): void {

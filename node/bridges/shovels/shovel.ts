@@ -10,7 +10,7 @@ import { BrokerError } from '../../base/errors.ts';
 import { metadataUnavailable } from '../../broker/unavailable.ts';
 import type { BareRun, Work } from '../work.ts';
 import type { ShovelTerms } from './definition.ts';
-import type { Course, Outlet, Source } from './ends.ts';
+import type { Course, Outlet, Presence, Source } from './ends.ts';
 import { Forwarder } from './forwarder.ts';
 import { findLack } from './needs.ts';
 import { Publisher } from './publisher.ts';
@@ -33,8 +33,8 @@ export class Shovel implements Work, Course {
     this.#outlet = new (terms.to === null ? Forwarder : Publisher)(run, terms, this.#source, this);
   }
 
-  get isOutletAbsent(): boolean {
-    return this.#outlet.isAbsent === true;
+  get presence(): Presence {
+    return this.#outlet.presence ?? 'present';
   }
 
   start(): void {
