@@ -18,6 +18,13 @@ export function ensureQueue(connection: Connection, queue: string, table: Argume
   );
 }
 
+/** Ends the connection if the queue is known to be missing. */
+export function expectQueue(connection: Connection, queue: string, done: () => void): void {
+  connection.ask(declaration(queue, null), done, (code) =>
+    code === ReplyCode.notFound ? connection.fail(`has no queue '${queue}'`, 'declare it') : done(),
+  );
+}
+
 /** Returns the arguments of a bridge's own queue. Only RabbitMQ 4 takes -1 for no limit of deliveries. */
 export const ownArguments = (given: Arguments | null): Arguments => ({
   'x-queue-type': 'classic',

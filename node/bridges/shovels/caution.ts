@@ -41,9 +41,9 @@ export class Caution {
     this.#deliveryLimit = typeof deliveryLimit === 'number' ? deliveryLimit : null;
   }
 
-  /** The source is known to count failed deliveries, and may have a limit for them. */
-  get hasFailures(): boolean {
-    return this.#failures > 0 && (this.#deliveryLimit === null ? this.#isCounting === true : this.#deliveryLimit >= 0);
+  /** The source counts failed deliveries, and its limit may be lower than the usual one. */
+  get mayBeDue(): boolean {
+    return this.#failures > 0 && this.#deliveryLimit === null && this.#isCounting === true;
   }
 
   get isDue(): boolean {

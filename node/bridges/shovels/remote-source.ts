@@ -268,7 +268,7 @@ export class RemoteSource implements Source {
     const [{ connection, old }, { presence }] = [this.intake!, this.#course];
     if (connection !== null || this.#feed.expires || this.#place !== null) return false;
     if (presence === 'absent') return true;
-    return old > 0 && (this.#caution.isDue || (presence === 'silent' && this.#caution.hasFailures));
+    return old > 0 && (this.#caution.isDue || (presence === 'silent' && this.#caution.mayBeDue));
   }
 
   #recovered(): void {

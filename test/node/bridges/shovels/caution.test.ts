@@ -70,35 +70,47 @@ it('uses up no limit, however low and unknown, while its destination cannot be r
   expect(unique(await world.bodies('far'))).toEqual(numbers(20));
 });
 
-it('costs one failed delivery while the queue at its destination is missing', async () => {
-  const world = await startRemote(limited(1));
-  await world.publish(numbers(20));
+it.each([
+  [0, 'was never there'],
+  [1, 'is deleted'],
+])('costs %i failed deliveries if the queue at its destination %s', async (limit, how) => {
+  const world = await startRemote(limited(limit));
+  const client = world.client();
+  if (how === 'is deleted') await client.declare('late');
   await world.shovel({ ...quickly, 'dest-uri': 'amqp://a.test', 'dest-queue': 'late', 'dest-predeclared': true });
   await world.run(1_000);
+  await client.ask((reply) => client.channel.deleteQueue('late', false, false, reply));
+  await world.publish(numbers(20));
+  await world.run(3_000);
+  expect(world.status()!.reason).toContain("has no queue 'late'");
   await cutOften(world, 5);
   await world.client().declare('late');
   expect(unique(await world.bodies('late'))).toEqual(numbers(20));
 });
 
 it.each([
-  [{}, 20],
-  [limited(2), 0],
-])('while its destination is silent, it holds of the source %j after lost connections: %i', async (table, held) => {
-  const world = await startRemote(table);
-  let isSilent = false;
-  world.dial = (place, events) =>
-    world.net.dial(
-      place,
-      place.host === 'a.test' ? { data: (chunk) => isSilent || events.data(chunk), closed() {} } : events,
-    );
-  await world.shovel({ ...quickly, 'dest-uri': 'amqp://a.test' });
-  await world.run(1_000);
-  isSilent = true;
-  await world.publish(numbers(20));
-  await world.run(3_000);
-  await cutOften(world, 4);
-  expect(world.state('q')).toEqual({ ready: 20 - held, unsettled: held });
-});
+  [{}, 20, {}],
+  [limited(2), 0, {}],
+  [limited(1_000), 20, limited(1_000)],
+])(
+  'while its destination is silent, it holds of the source %j after lost connections: %i',
+  async (table, held, named) => {
+    const world = await startRemote(table);
+    let isSilent = false;
+    world.dial = (place, events) =>
+      world.net.dial(
+        place,
+        place.host === 'a.test' ? { data: (chunk) => isSilent || events.data(chunk), closed() {} } : events,
+      );
+    await world.shovel({ ...quickly, 'dest-uri': 'amqp://a.test', 'src-queue-args': named });
+    await world.run(1_000);
+    isSilent = true;
+    await world.publish(numbers(20));
+    await world.run(3_000);
+    await cutOften(world, 4);
+    expect(world.state('q')).toEqual({ ready: 20 - held, unsettled: held });
+  },
+);
 
 it('has a consumer again when its destination answers, even by refusals', async () => {
   const world = await startRemote(limited(20), full(1));
