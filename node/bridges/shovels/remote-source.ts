@@ -263,10 +263,11 @@ export class RemoteSource implements Source {
     else this.#recovered();
   }
 
-  /** A stream counts no deliveries, and `next` would miss its records meanwhile. */
   get #awaitsDestination(): boolean {
     const [{ connection, old }, { presence }] = [this.intake!, this.#course];
-    if (connection !== null || this.#feed.expires || this.#place !== null) return false;
+    if (connection !== null || this.#feed.expires) return false;
+    // A stream's consumer acknowledges the last record again. Without such a record, `next` would miss others during a wait.
+    if (this.#place !== null) return old > 0;
     if (presence === 'absent') return true;
     return old > 0 && (this.#caution.isDue || (presence === 'silent' && this.#caution.mayBeDue));
   }

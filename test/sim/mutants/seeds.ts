@@ -218,7 +218,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'confirm-covers-earlier-publishes': 37,
   'shovel-awaits-a-lost-confirm': 19,
   'upstream-is-acknowledged-before-the-forward': 37,
-  'old-tag-is-acknowledged-on-a-new-connection': 37,
+  'old-tag-is-acknowledged-on-a-new-connection': 91,
   'backlog-is-overtaken': 49,
   'backlog-outlives-its-connection': 37,
   'remote-stream-resumes-too-far': 19,

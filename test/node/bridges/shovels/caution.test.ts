@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { numbers } from '../../../support/push-world.ts';
 import { directions, startRemote } from '../../../support/remote-world.ts';
-import { stream } from '../../../support/shovel-world.ts';
+import { fromFirst, stream } from '../../../support/shovel-world.ts';
 
 const full = (length: number) => ({ 'x-max-length': length, 'x-overflow': 'reject-publish' });
 const unique = (bodies: string[]) => [...new Set(bodies)];
@@ -111,6 +111,17 @@ it.each([
     expect(world.state('q')).toEqual({ ready: 20 - held, unsettled: held });
   },
 );
+
+it('reads a stream again only when the record at its place has arrived', async () => {
+  const [world, bodies] = [await startRemote(stream, full(1)), numbers(3).map((number) => number.padEnd(20_000))];
+  await world.publish(bodies);
+  await world.shovel({ ...quickly, ...fromFirst });
+  await world.run(1_000);
+  const before = world.net.readBytes;
+  await cutOften(world, 1);
+  expect(world.net.readBytes - before).toBeLessThan(20_000);
+  for (const body of bodies) expect(`${(await world.take('far')).body}`).toBe(body);
+});
 
 it('has a consumer again when its destination answers, even by refusals', async () => {
   const world = await startRemote(limited(20), full(1));
