@@ -31,7 +31,7 @@ interface Request {
   readonly refused: ((code: number) => void) | undefined;
 }
 
-export const ReplyCode = { accessRefused: 403, notFound: 404, notAllowed: 530 } as const;
+export const ReplyCode = { accessRefused: 403, notFound: 404, locked: 405, notAllowed: 530 } as const;
 
 const sentFrameBytesMax = 131_072;
 /** RabbitMQ delivers properties of any size, whatever the client has asked for. */
@@ -105,7 +105,7 @@ export class Connection {
     this.#pieces().push(methodFrame(method));
   }
 
-  /** A refusal ends the connection. With `refused`, one for a missing thing or right opens a new channel instead; nothing else may use the old one. */
+  /** A refusal ends the connection. With `refused`, one for a missing thing or right, or an exclusive queue, opens a new channel instead; nothing else may use the old one. */
   ask<Kind extends MethodName>(
     method: Method & { readonly kind: Kind },
     done: (answer: MethodOf<`${Kind}-ok`>) => void = () => {},
@@ -204,7 +204,8 @@ export class Connection {
 
   #refused({ kind, replyCode, replyText }: MethodOf<'channel.close' | 'connection.close'>): void {
     const refused = this.#requests.length === 1 ? this.#requests[0]!.refused : undefined;
-    const isLack = replyCode === ReplyCode.notFound || replyCode === ReplyCode.accessRefused;
+    const isLack =
+      replyCode === ReplyCode.notFound || replyCode === ReplyCode.accessRefused || replyCode === ReplyCode.locked;
     this.send({ kind: `${kind}-ok` });
     if (kind === 'channel.close' && isLack && refused !== undefined) {
       this.#requests.length = 0;

@@ -80,3 +80,10 @@ export const queueBinding = (queue: string, exchange: string, routingKey: string
 /** Returns the name of a bridge's own queue. `owner`: all that tells it from the queues of other bridges and clusters. */
 export const ownName = (label: string, owner: readonly unknown[]): string =>
   `${cutText(label, 220)} -> warren:${createHash('sha256').update(JSON.stringify(owner)).digest('hex').slice(0, 16)}`;
+
+/** As `expectQueue`. */
+export function expectExchange(connection: Connection, name: string, done: () => void): void {
+  findExchange(connection, name, (exists) =>
+    exists ? done() : connection.fail(`has no exchange '${name}'`, 'declare it'),
+  );
+}

@@ -17,6 +17,8 @@ export class Deliveries implements Intake {
   old = 0;
   /** Where the other pending messages come from. */
   connection: Connection | null = null;
+  /** Of a record that has come again, while its first copy is among the old messages. */
+  #repeatedTag: number | null = null;
   readonly #settled: (count: number) => void;
 
   /** `settled`: is called before the broker is told, with the number of messages that it is told of. */
@@ -39,6 +41,12 @@ export class Deliveries implements Intake {
     this.bytes += message.bytes;
   }
 
+  /** The last record has come again. */
+  repeated(tag: number): void {
+    this.#repeatedTag = this.old > 0 ? tag : null;
+    if (this.old === 0) this.connection!.send({ kind: 'basic.ack', deliveryTag: tag, multiple: false });
+  }
+
   settle(count: number): void {
     const fresh = Math.max(0, count - this.old);
     const connection = fresh === 0 ? null : this.connection;
@@ -47,12 +55,13 @@ export class Deliveries implements Intake {
     this.old -= count - fresh;
     this.stored = last.position;
     this.#settled(fresh);
+    if (this.#repeatedTag !== null) this.repeated(this.#repeatedTag);
     connection?.send({ kind: 'basic.ack', deliveryTag: last.leaseOrdinal, multiple: true });
   }
 
   /** The broker has taken all messages back. The first one stays, and shows when the destination takes messages again. */
   lose(): void {
-    this.connection = null;
+    this.connection = this.#repeatedTag = null;
     this.#remove(Math.max(1, this.sent), this.pending.length);
     this.old = this.pending.length;
   }
@@ -62,6 +71,7 @@ export class Deliveries implements Intake {
     const next = new Deliveries(stored, this.#settled);
     next.connection = this.connection;
     next.old = this.old;
+    next.#repeatedTag = this.#repeatedTag;
     for (const message of this.pending) next.add(areOffsets ? message : { ...message, position: next.taken + 1 });
     return next;
   }

@@ -12,7 +12,7 @@ import { bodyOf, readKey } from '../../message/stored.ts';
 import { backoff } from '../backoff.ts';
 import type { Connection } from '../remote/connection.ts';
 import { Peer } from '../remote/peer.ts';
-import { ensureQueue, expectQueue } from '../remote/topology.ts';
+import { ensureQueue, expectExchange, expectQueue } from '../remote/topology.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
 import type { ShovelTerms } from './definition.ts';
@@ -133,14 +133,16 @@ export class Publisher implements Outlet {
   }
 
   #prepare(connection: Connection): void {
-    const { target } = this.#terms;
+    const { target, definition } = this.#terms;
+    const exchange = definition['dest-exchange'] ?? '';
     const select = () =>
       connection.ask({ kind: 'confirm.select', nowait: false }, () => {
         this.#connection = connection;
         this.#peer.recovered();
         this.#source.outletOpened?.();
       });
-    if (target === null) select();
+    if (exchange !== '') expectExchange(connection, exchange, select);
+    else if (target === null) select();
     else if (target.arguments === null) expectQueue(connection, target.name, select);
     else ensureQueue(connection, target.name, target.arguments, select);
   }

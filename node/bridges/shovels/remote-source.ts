@@ -265,9 +265,8 @@ export class RemoteSource implements Source {
 
   get #awaitsDestination(): boolean {
     const [{ connection, old }, { presence }] = [this.intake!, this.#course];
-    if (connection !== null || this.#feed.expires) return false;
-    // A stream's consumer acknowledges the last record again. Without such a record, `next` would miss others during a wait.
-    if (this.#place !== null) return old > 0;
+    // A stream counts no deliveries.
+    if (connection !== null || this.#feed.expires || this.#place !== null) return false;
     if (presence === 'absent') return true;
     return old > 0 && (this.#caution.isDue || (presence === 'silent' && this.#caution.mayBeDue));
   }
@@ -377,8 +376,8 @@ export class RemoteSource implements Source {
         'it reads a new stream from its first record; a queue takes no x-stream-offset',
       );
     if (this.#lacking !== null) this.#lack(null);
-    if (publish === null || position === 'known')
-      return connection.send({ kind: 'basic.ack', deliveryTag: tag, multiple: false });
+    if (position === 'known') return intake.repeated(tag);
+    if (publish === null) return connection.send({ kind: 'basic.ack', deliveryTag: tag, multiple: false });
     const fault = isValid ? this.#faultOf(message, publish.properties) : faulty('has malformed properties', '');
     // The publish refers to the whole message as it has come.
     const bytes = Math.max(bytesOf(publish), payload.length);

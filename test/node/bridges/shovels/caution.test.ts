@@ -112,15 +112,26 @@ it.each([
   },
 );
 
-it('reads a stream again only when the record at its place has arrived', async () => {
-  const [world, bodies] = [await startRemote(stream, full(1)), numbers(3).map((number) => number.padEnd(20_000))];
+it('reads a stream on at once, and acknowledges the record at its place only when that has arrived', async () => {
+  const [world, bodies] = [await startRemote(stream, full(1)), numbers(6).map((number) => number.padEnd(20_000))];
   await world.publish(bodies);
-  await world.shovel({ ...quickly, ...fromFirst });
+  await world.shovel({ ...quickly, ...fromFirst, 'src-prefetch-count': 1 });
   await world.run(1_000);
   const before = world.net.readBytes;
   await cutOften(world, 1);
-  expect(world.net.readBytes - before).toBeLessThan(20_000);
+  expect(Math.floor((world.net.readBytes - before) / 20_000)).toBe(1);
   for (const body of bodies) expect(`${(await world.take('far')).body}`).toBe(body);
+});
+
+it('costs no failed delivery while the exchange at its destination is missing', async () => {
+  const world = await startRemote(limited(0));
+  await world.publish(numbers(20));
+  await world.shovel({ ...quickly, 'dest-uri': 'amqp://a.test', 'dest-exchange': 'late' });
+  await cutOften(world, 3);
+  expect([world.depth, world.status()!.reason]).toEqual([20, expect.stringContaining("has no exchange 'late'")]);
+  await world.exchange('late');
+  await world.bind('late', 'far', '#');
+  expect(await world.bodies('far')).toEqual(numbers(20));
 });
 
 it('has a consumer again when its destination answers, even by refusals', async () => {

@@ -168,6 +168,17 @@ it.each([
   expect(world.status()!.reason).toMatch(reason);
 });
 
+it("writes to another client's exclusive queue", async () => {
+  const world = await startRemote();
+  const client = world.client();
+  await client.declare('own', { exclusive: true });
+  await client.consume('own');
+  await world.publish(['a']);
+  await world.shovel({ ...directions.to, 'dest-queue': 'own', 'dest-predeclared': true });
+  await world.run(2_000);
+  expect(client.bodies).toEqual(['a']);
+});
+
 it('does not log in at its own cluster', async () => {
   const world = await startRemote();
   world.net.clusterId = world.brokers[1]!.clusterId;
