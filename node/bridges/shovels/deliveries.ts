@@ -59,10 +59,10 @@ export class Deliveries implements Intake {
     connection?.send({ kind: 'basic.ack', deliveryTag: last.leaseOrdinal, multiple: true });
   }
 
-  /** The broker has taken all messages back. The first one stays, and shows when the destination takes messages again. */
-  lose(): void {
+  /** A queue has taken all messages back: the first one stays, and shows when the destination takes messages again. Records all stay, because of retention. */
+  lose(areRecords: boolean): void {
     this.connection = this.#repeatedTag = null;
-    this.#remove(Math.max(1, this.sent), this.pending.length);
+    if (!areRecords) this.#remove(Math.max(1, this.sent), this.pending.length);
     this.old = this.pending.length;
   }
 

@@ -352,7 +352,7 @@ export class RemoteSource implements Source {
     const details = { vhost: parameter.vhost, [parameter.component]: parameter.name, reason: obstacle.reason };
     if (this.#inflow.hasBacklog)
       node.log.warn(details, 'a bridge has lost its connection, and its backlog returns to the source');
-    intake.lose();
+    intake.lose(this.cursor.isOfStream);
     this.#inflow.lost();
     this.#course.changed();
   }

@@ -123,6 +123,19 @@ it('reads a stream on at once, and acknowledges the record at its place only whe
   for (const body of bodies) expect(`${(await world.take('far')).body}`).toBe(body);
 });
 
+it('keeps the records that it has when their connection ends, because the stream may not', async () => {
+  const world = await startRemote(stream, full(1));
+  await world.publish(numbers(9));
+  await world.shovel({ ...quickly, ...fromFirst, 'src-predeclared': true });
+  await world.run(1_000);
+  const client = world.client();
+  await client.ask((reply) => client.channel.deleteQueue('q', false, false, reply));
+  await cutOften(world, 1);
+  await client.consume('far', { noAck: true });
+  await world.run(5_000);
+  expect(client.bodies).toEqual(numbers(9));
+});
+
 it('costs no failed delivery while the exchange at its destination is missing', async () => {
   const world = await startRemote(limited(0));
   await world.publish(numbers(20));
