@@ -351,7 +351,7 @@ export class RemoteSource implements Source {
     const { node, parameter } = this.#run;
     const details = { vhost: parameter.vhost, [parameter.component]: parameter.name, reason: obstacle.reason };
     if (this.#inflow.hasBacklog)
-      node.log.warn(details, 'a bridge has lost its connection, and its backlog returns to the source');
+      node.log.warn(details, 'a bridge has lost its connection, and has to ask for its backlog again');
     intake.lose(this.cursor.isOfStream);
     this.#inflow.lost();
     this.#course.changed();

@@ -79,7 +79,7 @@ it('asks again for messages that the disk has lost', async () => {
   world.blocks.fails = (operation) => operation === 'shift' && world.net.dialed.length === 1;
   expect(unique(await world.drain('a'))).toEqual(unique(mixed));
   expect(world.net.dialed).toHaveLength(2);
-  expect(world.logged).toContain('a bridge has lost its connection, and its backlog returns to the source');
+  expect(world.logged).toContain('a bridge has lost its connection, and has to ask for its backlog again');
 });
 
 it('notices the silent end of its connection before its source expires', async () => {
