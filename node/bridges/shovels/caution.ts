@@ -20,7 +20,7 @@ const restMilliseconds = { min: 1_000, factor: 3, max: 2 ** 30 };
 
 const scan = new PropertyScan();
 
-/** Of one connection. `failures`: the most that a message had. `lastFailed`: the messages up to the last one with any. */
+/** The counts cover one connection. `failures` is the highest of its messages; `lastFailed` is the number of the last message with any. */
 const noCounts = () => ({ begun: 0, settled: 0, failures: 0, lastFailed: 0 });
 
 export class Caution {

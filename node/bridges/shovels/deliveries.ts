@@ -17,7 +17,7 @@ export class Deliveries implements Intake {
   old = 0;
   /** Where the other pending messages come from. */
   connection: Connection | null = null;
-  /** Of a record that has come again, while its first copy is among the old messages. */
+  /** The tag of a repeated record waits here until the old messages are stored. */
   #repeatedTag: number | null = null;
   readonly #settled: (count: number) => void;
 
