@@ -13,7 +13,7 @@ export class Deliveries implements Intake {
   isOpen = true;
   stored: number;
   bytes = 0;
-  /** So many of the first pending messages are of connections that have ended. */
+  /** So many of the first messages, pending or still spooled, are of connections that have ended. */
   old = 0;
   /** Where the other pending messages come from. */
   connection: Connection | null = null;
@@ -59,11 +59,11 @@ export class Deliveries implements Intake {
     connection?.send({ kind: 'basic.ack', deliveryTag: last.leaseOrdinal, multiple: true });
   }
 
-  /** A queue has taken all messages back: the first one stays, and shows when the destination takes messages again. Records all stay, because of retention. */
-  lose(areRecords: boolean): void {
+  /** A queue has taken all messages back: the first one stays, and shows when the destination takes messages again. A stream's records all stay. */
+  lose(spooledRecords: number | null): void {
     this.connection = this.#repeatedTag = null;
-    if (!areRecords) this.#remove(Math.max(1, this.sent), this.pending.length);
-    this.old = this.pending.length;
+    if (spooledRecords === null) this.#remove(Math.max(1, this.sent), this.pending.length);
+    this.old = this.pending.length + (spooledRecords ?? 0);
   }
 
   /** Returns an intake with the same messages, for a cursor that has this value. */

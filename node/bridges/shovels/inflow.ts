@@ -8,16 +8,18 @@
 import { partBytesMax, type Timer } from '../../../cluster/index.ts';
 import type { Received } from '../../amqp-wire/client.ts';
 import { budgetLookMilliseconds } from '../budget.ts';
-import type { Connection } from '../remote/connection.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
-import { Backlog } from './backlog.ts';
+import { type Arrival, Backlog } from './backlog.ts';
 import type { Deliveries } from './deliveries.ts';
+import type { RemotePlace } from './remote-place.ts';
 import { Spool } from './spool.ts';
 
 export interface InflowHost {
+  /** Null: the source is a queue. */
+  readonly place: RemotePlace | null;
   intake(): Deliveries;
-  take(message: Received): void;
+  take(message: Received, position: number): void;
   /** The obstacle has changed. */
   tell(): void;
   /** A `claim` may succeed now. */
@@ -68,8 +70,9 @@ export class Inflow {
     return this.#awaitedBytes > 0;
   }
 
-  /** Sets memory aside for the message that the last connection has brought in vain. False: there is still none. */
-  claim(): boolean {
+  /** Sets memory aside for the message that the last connection has brought in vain. False: there is still none, or the backlog may not grow. */
+  claim(prefetch: number): boolean {
+    if (this.hasBacklog) return !this.isPaused && this.#backlog!.length < prefetch;
     if (!this.awaitsMemory) return true;
     const { node, after } = this.#run;
     if (this.#admit(this.#awaitedBytes))
@@ -99,14 +102,21 @@ export class Inflow {
   divert(head: Received): ((piece: Buffer) => void) | undefined {
     if (!this.#isDiverted) return undefined;
     const keptBytes = this.#keptOf(head.bodyBytes);
-    this.#backlog ??= new Backlog(this.#openSpool(this.#host.intake().connection!));
-    this.#backlog.begin(head, keptBytes);
-    return keptBytes === 0 ? undefined : (piece) => this.#backlog?.spool.add(piece);
+    const { place } = this.#host;
+    this.#isDiverted = place === null || !place.isBehind(head);
+    if (this.#isDiverted) (this.#backlog ??= new Backlog(this.#openSpool())).begin(head, keptBytes);
+    else if (!this.hasBacklog) this.stopWaiting();
+    if (keptBytes === 0) return undefined;
+    return (piece) => {
+      place?.sum(piece);
+      if (this.#isDiverted) this.#backlog!.add(piece);
+    };
   }
 
-  arrived(message: Received): void {
-    if (this.#isDiverted) this.#isDiverted = false;
-    else this.#pass(message);
+  arrived(arrival: Arrival): void {
+    if (this.#isDiverted) this.#backlog!.end(arrival.position!);
+    else if (!this.hasBacklog) this.#pass(arrival);
+    this.#isDiverted = false;
   }
 
   settled(): void {
@@ -130,7 +140,7 @@ export class Inflow {
     // The work is about to stop.
     if (!this.#run.session.isOpen) return connection?.pause(true);
     const next = () => this.#backlog?.shift((bytes) => this.#admit(bytes)) ?? null;
-    for (let message = next(); message !== null; message = next()) this.#pass(message);
+    for (let arrival = next(); arrival !== null; arrival = next()) this.#pass(arrival);
     this.#hold();
     this.#backlog?.spool.makeRoom();
     connection?.pause(this.isPaused);
@@ -140,21 +150,18 @@ export class Inflow {
     this.#tell();
   }
 
-  /** The connection has ended, and the intake knows it. */
-  lost(): void {
-    this.#timer?.cancel();
-    this.#claim?.cancel();
-    this.#backlog?.spool.close();
-    this.#backlog = this.#claim = this.obstacle = null;
+  /** The connection has ended. A stream's records stay, because its retention may have removed them. */
+  lost(reason: string): void {
+    const records = this.#host.place === null ? null : (this.#backlog?.tear() ?? 0);
+    this.#host.intake().lose(records);
     this.#isDiverted = false;
-    this.#admittedBytes = 0;
-    this.#hold();
+    if (records === null || records === 0) this.#giveUp(reason);
   }
 
   /** No further body is kept. */
   end(): void {
     this.#isOver = true;
-    this.lost();
+    this.#drop();
   }
 
   /** Of the first message, while other sources have the memory for it; also after its connection. */
@@ -165,13 +172,31 @@ export class Inflow {
   readonly #wake = (): void =>
     void this.#run.compartment.run(() => (this.hasBacklog ? this.review() : this.#host.retry()));
 
+  #giveUp(reason: string): void {
+    const { node, parameter } = this.#run;
+    const details = { vhost: parameter.vhost, [parameter.component]: parameter.name, reason };
+    if (this.hasBacklog)
+      node.log.warn(details, 'a bridge has lost its connection, and has to ask for its backlog again');
+    this.#drop();
+  }
+
+  #drop(): void {
+    this.#timer?.cancel();
+    this.#claim?.cancel();
+    this.#backlog?.spool.close();
+    this.#backlog = this.#claim = this.obstacle = null;
+    this.#isDiverted = false;
+    this.#admittedBytes = 0;
+    this.#hold();
+  }
+
   #keptOf(bodyBytes: number): number {
     return bodyBytes <= this.#run.node.options.messageBytesMax ? bodyBytes : 0;
   }
 
-  #pass(message: Received): void {
+  #pass({ message, position }: Arrival): void {
     this.#admittedBytes = 0;
-    this.#host.take(message);
+    if (position !== null) this.#host.take(message, position);
   }
 
   #admit(size: number): boolean {
@@ -205,11 +230,17 @@ export class Inflow {
     if (this.obstacle !== before) this.#host.tell();
   }
 
-  #openSpool(connection: Connection): Spool {
+  #openSpool(): Spool {
     return new Spool(this.#run, {
-      isUrgent: () => connection.awaitsAnswer,
+      isUrgent: () => this.#host.intake().connection?.awaitsAnswer === true,
       changed: () => this.review(),
-      failed: () => connection.fail("has sent messages that this node's disk has not kept"),
+      failed: () => {
+        const { connection } = this.#host.intake();
+        const what = "has sent messages that this node's disk has not kept";
+        this.#giveUp(`its source ${what}`);
+        if (connection === null) this.#host.intake().lose(0);
+        else connection.fail(what);
+      },
     });
   }
 }

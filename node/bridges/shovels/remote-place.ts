@@ -4,7 +4,7 @@
 //
 // The other properties can change with a broker's version, and the whole stream would come again.
 //
-// State owned: the position of the record that has to come first, and whether the stream was found to be another one.
+// State owned: the positions of the latest record and of the one that has to come first, and whether the stream was found to be another one.
 
 import { type Arguments, crc32 } from '../../../cluster/index.ts';
 import type { Received } from '../../amqp-wire/client.ts';
@@ -18,7 +18,17 @@ const scan = new PropertyScan();
 
 const offsetIn = (position: number): number => Math.floor(position / checksums) - 1;
 
+/** Leaves the properties in `scan`. -1: the message is no record. */
+function offsetOf({ payload, propertiesStart, bodyStart }: Received): number {
+  const properties = payload.subarray(propertiesStart, bodyStart);
+  const offset = scan.scan(properties, 0, properties.length) ? readHeader(properties, offsetArgument) : null;
+  return typeof offset === 'number' && offset >= 0 && Number.isSafeInteger((offset + 2) * checksums) ? offset : -1;
+}
+
 export class RemotePlace {
+  latest = 0;
+  /** The checksum of a body that comes in pieces. */
+  #sum: number | null = null;
   #expected = 0;
   /** The position in a stream that is gone. */
   #outdated = -1;
@@ -33,21 +43,32 @@ export class RemotePlace {
 
   /** Returns the arguments of a consumer that goes on after this position. */
   resume(given: Arguments, position: number): Arguments {
+    this.#sum = null;
     this.#expected = position === this.#outdated ? 0 : position;
     return position === 0 ? given : { ...given, [offsetArgument]: this.#expected === 0 ? 'first' : offsetIn(position) };
   }
 
+  /** Whether `read` will return no position for this record. */
+  isBehind(head: Received): boolean {
+    return offsetOf(head) <= offsetIn(this.#expected);
+  }
+
+  sum(piece: Buffer): void {
+    this.#sum = crc32(piece, this.#sum ?? 0);
+  }
+
   /** Returns the position after a record. `known`: it has gone already. `foreign`: the stream is not the earlier one, or is none. */
-  read({ payload, bodyStart }: Received, properties: Buffer): number | 'known' | 'foreign' {
-    const offset = readHeader(properties, offsetArgument);
-    if (typeof offset !== 'number' || offset < 0 || !Number.isSafeInteger((offset + 2) * checksums)) return 'foreign';
-    scan.scan(properties, 0, properties.length);
+  read(message: Received): number | 'known' | 'foreign' {
+    const { payload, propertiesStart, bodyStart } = message;
+    const offset = offsetOf(message);
+    if (offset < 0) return 'foreign';
     const idsStart = scan.headersEnd + Number(scan.deliveryMode >= 0) + Number(scan.priority >= 0);
-    const [base, ofBody] = [(offset + 1) * checksums, crc32(payload.subarray(bodyStart))];
-    const position = base + (crc32(properties.subarray(idsStart), ofBody) % checksums);
+    const [base, ofBody] = [(offset + 1) * checksums, this.#sum ?? crc32(payload.subarray(bodyStart))];
+    const position = base + (crc32(payload.subarray(propertiesStart + idsStart, bodyStart), ofBody) % checksums);
     const expected = this.#expected;
     this.#expected = 0;
-    if (offset > offsetIn(expected)) return position;
+    this.#sum = null;
+    if (offset > offsetIn(expected)) return (this.latest = position);
     // Earlier versions have stored the checksum of the body alone.
     if (position === expected || base + (ofBody % checksums) === expected) return 'known';
     this.#outdated = expected;

@@ -88,7 +88,8 @@ export class RemoteSource implements Source {
     this.#caution = new Caution(prefetch, feed.deliveryLimit);
     this.#inflow = new Inflow(run, {
       intake: () => this.intake!,
-      take: (message) => this.#take(message),
+      place: this.#place,
+      take: (message, position) => this.#take(message, position),
       tell: () => course.tell(),
       retry: () => this.#steer(),
     });
@@ -99,7 +100,7 @@ export class RemoteSource implements Source {
       keeps: (bodyBytes) => this.#inflow.keeps(bodyBytes),
       begun: (head) => this.#caution.begun(head),
       divert: (head) => this.#inflow.divert(head),
-      message: (message) => this.#inflow.arrived(message),
+      message: (message) => this.#arrived(message),
       read: () => {
         this.#inflow.review();
         if (this.#consumer === 'active' && this.#prefetch < this.#caution.prefetch) this.#steer();
@@ -279,10 +280,12 @@ export class RemoteSource implements Source {
 
   #consume(connection: Connection): void {
     const intake = this.intake!;
-    if (intake.connection === null && !this.#inflow.claim() && !this.#feed.expires)
+    if (intake.connection === null && !this.#inflow.claim(this.#terms.prefetch) && !this.#feed.expires) {
+      if (this.#inflow.hasBacklog) this.#recovered();
       return this.#later('memory', budgetLookMilliseconds, () => this.#steer());
+    }
     const given = this.#terms.definition['src-consumer-args'] ?? {};
-    const table = this.#place?.resume(given, intake.taken) ?? given;
+    const table = this.#place?.resume(given, this.#inflow.hasBacklog ? this.#place.latest : intake.taken) ?? given;
     if (this.#place !== null)
       this.#later('place', this.#run.node.options.remoteMilliseconds, () => this.#lack(this.#place!.obstacle));
     this.#prefetch = this.#caution.prefetch;
@@ -334,8 +337,7 @@ export class RemoteSource implements Source {
   }
 
   #lost(obstacle: Obstacle): void {
-    const intake = this.intake!;
-    const { connection } = intake;
+    const { connection } = this.intake!;
     const hadConsumer =
       connection !== null &&
       !(connection.wasRefused && this.#consumer === 'changing' && connection.signs === this.#signs);
@@ -348,20 +350,28 @@ export class RemoteSource implements Source {
     this.#connection = this.#emptyAt = this.#lacking = null;
     this.#consumer = 'none';
     this.#hasSurplus = false;
-    const { node, parameter } = this.#run;
-    const details = { vhost: parameter.vhost, [parameter.component]: parameter.name, reason: obstacle.reason };
-    if (this.#inflow.hasBacklog)
-      node.log.warn(details, 'a bridge has lost its connection, and has to ask for its backlog again');
-    intake.lose(this.cursor.isOfStream);
-    this.#inflow.lost();
+    this.#inflow.lost(obstacle.reason);
     this.#course.changed();
   }
 
-  #take(message: Received): void {
+  #arrived(message: Received): void {
     const [connection, intake] = [this.#peer.connection!, this.intake!];
-    const { payload, propertiesStart, bodyStart, tag } = message;
-    if (intake.connection !== connection || !Number.isSafeInteger(tag) || tag === 0)
+    if (intake.connection !== connection || !Number.isSafeInteger(message.tag) || message.tag === 0)
       return connection.fail('has sent a message that nobody asked for');
+    const position = this.#place === null || this.#isOver ? 0 : this.#place.read(message);
+    if (position === 'foreign')
+      return connection.fail(
+        'has another stream than before, or a queue',
+        'it reads a new stream from its first record; a queue takes no x-stream-offset',
+      );
+    if (this.#lacking !== null) this.#lack(null);
+    if (position === 'known') intake.repeated(message.tag);
+    this.#inflow.arrived({ message, position: position === 'known' ? null : position });
+  }
+
+  #take(message: Received, ofRecord: number): void {
+    const intake = this.intake!;
+    const { payload, propertiesStart, bodyStart, tag } = message;
     this.#hasSurplus ||= this.#isOver || intake.taken >= this.cursor.end;
     if (this.#hasSurplus) return;
     const isValid = scan.scan(payload, propertiesStart, bodyStart);
@@ -369,18 +379,11 @@ export class RemoteSource implements Source {
     const rewrite = (changed: Buffer) => this.#rewriter.publishOf(message, changed);
     const publish =
       this.#feed.publishOf === undefined ? rewrite(properties) : this.#feed.publishOf(message, properties, rewrite);
-    const position = this.#place?.read(message, properties) ?? intake.taken + 1;
-    if (position === 'foreign')
-      return connection.fail(
-        'has another stream than before, or a queue',
-        'it reads a new stream from its first record; a queue takes no x-stream-offset',
-      );
-    if (this.#lacking !== null) this.#lack(null);
-    if (position === 'known') return intake.repeated(tag);
-    if (publish === null) return connection.send({ kind: 'basic.ack', deliveryTag: tag, multiple: false });
+    if (publish === null) return intake.connection!.send({ kind: 'basic.ack', deliveryTag: tag, multiple: false });
     const fault = isValid ? this.#faultOf(message, publish.properties) : faulty('has malformed properties', '');
     // The publish refers to the whole message as it has come.
     const bytes = Math.max(bytesOf(publish), payload.length);
+    const position = this.#place === null ? intake.taken + 1 : ofRecord;
     intake.add({ publish, leaseOrdinal: tag, position, bytes, isHollow: false, fault });
     this.#course.wake();
   }

@@ -59,7 +59,7 @@ const rows: readonly Omit<Mutant, 'simulation' | 'seedsMax' | 'pitfall'>[] = [
     name: 'old-tag-is-acknowledged-on-a-new-connection',
     mistake: 'a shovel takes the deliveries of a lost connection for those of the next one',
     file: 'node/bridges/shovels/deliveries.ts',
-    find: 'this.old = this.pending.length;',
+    find: 'this.old = this.pending.length + (spooledRecords ?? 0);',
     replace: '',
   },
   {
@@ -72,8 +72,8 @@ const rows: readonly Omit<Mutant, 'simulation' | 'seedsMax' | 'pitfall'>[] = [
   {
     name: 'backlog-outlives-its-connection',
     mistake: 'messages on the disk are taken for those of the next connection',
-    file: 'node/bridges/shovels/remote-source.ts',
-    find: 'this.#inflow.lost();',
+    file: 'node/bridges/shovels/inflow.ts',
+    find: 'if (records === null || records === 0) this.#giveUp(reason);',
     replace: '',
   },
   {

@@ -1,9 +1,10 @@
 // Shovels and links whose messages from another broker exceed their memory.
 
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { Arguments } from '../../../../cluster/index.ts';
 import { numbers } from '../../../support/push-world.ts';
 import { directions, startRemote } from '../../../support/remote-world.ts';
+import { fromFirst, stream } from '../../../support/shovel-world.ts';
 
 const MiB = 2 ** 20;
 const single = { 'x-max-length': 1, 'x-overflow': 'reject-publish' };
@@ -275,4 +276,74 @@ it('the bindings of a federated exchange do not wait for its backlog', async () 
     'b',
     'c',
   ]);
+});
+
+describe('with records of a stream in its spool', () => {
+  async function startStream(bodies: string[], more = {}) {
+    const world = await start();
+    const client = world.client();
+    await world.add('a', bodies, {
+      source: stream,
+      more: { ...fromFirst, 'reconnect-delay': 1, 'src-predeclared': true, ...more },
+    });
+    await world.run(5_000);
+    const cut = async (times = 1) => {
+      for (const _ of numbers(times)) {
+        world.net.cut();
+        await world.run(5_000);
+      }
+    };
+    const deleteStream = () => client.ask((reply) => client.channel.deleteQueue('a', false, false, reply));
+    return Object.assign(world, { cut, deleteStream });
+  }
+
+  it('keeps them when connections end, also within a record, and reads on behind them', async () => {
+    const [world, later] = [await startStream(mixed), ['before', 'TORN'.padStart(150_000).padEnd(300_000), 'after']];
+    world.net.cutsAt = 'TORN';
+    await world.publish(later, {}, 'a');
+    await world.until(() => world.net.dialed.length === 4);
+    world.net.cutsAt = null;
+    await world.run(5_000);
+    await world.deleteStream();
+    expect(await world.drain('a')).toEqual([...mixed, ...later]);
+    expect(world.blocks.bytes).toBe(0);
+  });
+
+  it('does not store the last one again for each connection', async () => {
+    const world = await startStream(mixed);
+    const before = world.blocks.bytes;
+    await world.cut(10);
+    expect(world.blocks.bytes - before).toBeLessThan(MiB);
+    expect(await world.drain('a')).toEqual(mixed);
+    expect(world.net.dialed).toHaveLength(11);
+  });
+
+  it('holds less than twice its prefetch there, and does not seem to be down', async () => {
+    const bodies = bodiesOf(40, 300_000);
+    const world = await startStream(bodies, { 'src-prefetch-count': 6 });
+    await world.cut(10);
+    expect(world.blocks.bytes).toBeLessThan(12 * 300_000);
+    expect(world.status('a')!.reason).not.toContain('is gone');
+    expect(await world.drain('a')).toEqual(bodies);
+  });
+
+  it('passes them on before those of a new stream', async () => {
+    const world = await startStream(mixed);
+    await world.deleteStream();
+    await world.client().declare('a', { arguments: stream });
+    await world.publish(numbers(40), {}, 'a');
+    await world.run(5_000);
+    expect(await world.drain('a')).toEqual([...mixed, ...numbers(40)]);
+  });
+
+  it.each([true, false])('reads them again if the disk has lost them; connected: %s', async (isConnected) => {
+    const world = await startStream(mixed);
+    if (!isConnected) world.net.down.add('other.test');
+    await world.cut();
+    let shifts = 0;
+    world.blocks.fails = (operation) => operation === 'shift' && ++shifts === 3;
+    world.memory.clock.after(3_000, () => world.net.down.clear());
+    expect(await world.drain('a')).toEqual(mixed);
+    expect(shifts).toBeGreaterThan(2);
+  });
 });

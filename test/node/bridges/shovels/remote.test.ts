@@ -272,7 +272,8 @@ it('reads a stream that was declared again from its beginning', async () => {
 it('tells records with equal bodies apart by their properties, and knows a stored place without those', () => {
   const read = (place: RemotePlace, messageId: string) => {
     const properties = encodeProperties({ headers: { 'x-stream-offset': 4 }, messageId });
-    return place.read({ payload: Buffer.from('tick'), bodyStart: 0 } as Received, properties);
+    const payload = Buffer.concat([properties, Buffer.from('tick')]);
+    return place.read({ payload, propertiesStart: 0, bodyStart: properties.length } as Received);
   };
   const resume = (position: unknown, messageId: string) => {
     const place = new RemotePlace();
