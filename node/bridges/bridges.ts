@@ -5,16 +5,16 @@
 
 import { createHash } from 'node:crypto';
 import { isInForce, metadataGroup, type ParameterRecord, type Timer } from '../../cluster/index.ts';
+import { pushComponent, shovelComponent } from '../base/bridge-components.ts';
 import { Budget } from './budget.ts';
 import { LinkPlans } from './federation/plans.ts';
 import { HandOvers } from './hand-overs.ts';
 import { Leftovers } from './leftovers.ts';
 import type { BridgeNode } from './ports.ts';
-import { pushComponent } from './pushes/definition.ts';
 import { planPush } from './pushes/plan.ts';
 import { Runner, type Shared } from './runner.ts';
 import { ownQueueIn, partsOf, type Unsealed, unseal } from './sealed.ts';
-import { type Onward, shovelComponent } from './shovels/definition.ts';
+import type { Onward } from './shovels/definition.ts';
 import { planShovel } from './shovels/plan.ts';
 import type { BridgeStatus } from './status.ts';
 import type { Plan } from './work.ts';

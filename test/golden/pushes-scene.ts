@@ -3,12 +3,8 @@
 import { deepStrictEqual, strictEqual } from 'node:assert';
 import type { MetadataCommand, StreamStatus } from '../../cluster/index.ts';
 import { KeySealer } from '../../node/access/access-keys.ts';
-import {
-  type PushDefinition,
-  pushComponent,
-  readerOf,
-  secretPushFields,
-} from '../../node/bridges/pushes/definition.ts';
+import { pushComponent } from '../../node/base/bridge-components.ts';
+import { type PushDefinition, readerOf, secretPushFields } from '../../node/bridges/pushes/definition.ts';
 import { seal, unseal } from '../../node/bridges/sealed.ts';
 import type { RedisWorld } from '../support/redis-world.ts';
 import { snapshotEveryEntries } from './kafka-stores.ts';

@@ -3,9 +3,10 @@
 
 import { deepStrictEqual, strictEqual } from 'node:assert';
 import { isInForce } from '../../cluster/index.ts';
-import { sealedUpstreamFields, upstreamComponent } from '../../node/bridges/federation/definition.ts';
+import { shovelComponent, upstreamComponent } from '../../node/base/bridge-components.ts';
+import { sealedUpstreamFields } from '../../node/bridges/federation/definition.ts';
 import { seal, unseal } from '../../node/bridges/sealed.ts';
-import { sealedShovelFields, shovelComponent, storedShovel } from '../../node/bridges/shovels/definition.ts';
+import { sealedShovelFields, storedShovel } from '../../node/bridges/shovels/definition.ts';
 import { RemoteBroker } from '../sim/remote/broker.ts';
 import { RemoteWire } from '../sim/remote/wire.ts';
 import type { DoorWorld } from '../support/door-world.ts';

@@ -4,6 +4,7 @@
 import { deepStrictEqual, fail, strictEqual } from 'node:assert';
 import { isInForce } from '../../cluster/index.ts';
 import { KeySealer } from '../../node/access/access-keys.ts';
+import { shovelComponent } from '../../node/base/bridge-components.ts';
 import { Bridges } from '../../node/bridges/bridges.ts';
 import type { Requests, Wires } from '../../node/bridges/ports.ts';
 import { seal, unseal } from '../../node/bridges/sealed.ts';
@@ -12,7 +13,6 @@ import {
   consumerOf,
   type StoredShovel,
   sealedShovelFields,
-  shovelComponent,
   shovelTerms,
   storedShovel,
 } from '../../node/bridges/shovels/definition.ts';

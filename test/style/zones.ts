@@ -364,7 +364,7 @@ const zones: readonly Zone[] = [
   // What a node and the commands have in common.
   {
     name: 'plain',
-    files: /^node\/base\/(exit-codes|hosts|pattern-size|quantities|topic-names|text|nearest)\.ts$/,
+    files: /^node\/base\/(exit-codes|hosts|pattern-size|quantities|bridge-components|topic-names|text|nearest)\.ts$/,
     imports: [],
     modules: 'all',
     globals: 'all',

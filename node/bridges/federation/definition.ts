@@ -2,7 +2,6 @@
 
 import type { Uris } from '../remote/uris.ts';
 
-export const upstreamComponent = 'federation-upstream';
 export const upstreamSetComponent = 'federation-upstream-set';
 /** No parameter has this component: links follow from upstreams and policies. */
 export const linkComponent = 'federation-link';

@@ -9,10 +9,11 @@ import {
   type ParameterRecord,
   type QueueRecord,
 } from '../../../cluster/index.ts';
+import { upstreamComponent } from '../../base/bridge-components.ts';
 import { isHidden } from '../../broker/hidden-queues.ts';
 import { isBridgeQueue } from '../../broker/names.ts';
 import { fieldsOf } from '../sealed.ts';
-import { federationSettings, type SetMember, upstreamComponent, upstreamSetComponent } from './definition.ts';
+import { federationSettings, type SetMember, upstreamSetComponent } from './definition.ts';
 
 export interface Link {
   readonly vhost: string;

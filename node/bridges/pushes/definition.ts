@@ -3,8 +3,6 @@
 import { attributesIn, readTerms } from '../../broker/notifications/subscription-terms.ts';
 import { parseJson } from '../../broker/topology/redrive-policy.ts';
 
-export const pushComponent = 'push';
-
 /** A definition as it is stored: checked, and with only the fields that were given. */
 export interface PushDefinition extends Partial<PushDefaults> {
   /** A queue or a stream; with a `topic`, the push's own queue. */

@@ -13,8 +13,6 @@ import { offsetArgument } from '../../broker/streams/offsets.ts';
 import type { MessageProperties } from '../../message/fields.ts';
 import { type Remote, readLocalUri, type Uris } from '../remote/uris.ts';
 
-export const shovelComponent = 'shovel';
-
 type Limit = 'never' | 'queue-length' | number;
 /** With the names of the management API, such as `delivery_mode`; without headers. */
 type Properties = Readonly<Record<string, string | number>>;

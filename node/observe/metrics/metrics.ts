@@ -5,9 +5,8 @@
 // series for each partition, and each push has some, which begin anew when it comes to this process. Settings bound their number.
 
 import { nodeOfProcess } from '../../../cluster/index.ts';
+import { pushComponent, shovelComponent } from '../../base/bridge-components.ts';
 import { linkComponent } from '../../bridges/federation/definition.ts';
-import { pushComponent } from '../../bridges/pushes/definition.ts';
-import { shovelComponent } from '../../bridges/shovels/definition.ts';
 import type { BridgeStatus } from '../../bridges/status.ts';
 import type { ChannelSums } from '../statistics/counts.ts';
 import type { Measures, ProcessMeasures } from '../statistics/measures.ts';

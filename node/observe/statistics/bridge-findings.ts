@@ -10,10 +10,9 @@ import {
   type StreamStatus,
   streamBounds,
 } from '../../../cluster/index.ts';
+import { pushComponent, shovelComponent } from '../../base/bridge-components.ts';
 import { linkComponent } from '../../bridges/federation/definition.ts';
 import { type Link, searchesMax } from '../../bridges/federation/links.ts';
-import { pushComponent } from '../../bridges/pushes/definition.ts';
-import { shovelComponent } from '../../bridges/shovels/definition.ts';
 import type { BridgeStatus } from '../../bridges/status.ts';
 import { type Condition, Conditions } from './conditions.ts';
 import type { Depth, Finding } from './counts.ts';

@@ -3,7 +3,8 @@
 // State owned: an index for each copy of the metadata, until that changes.
 
 import type { MetadataView } from '../../../cluster/index.ts';
-import { pushComponent, readerOf } from '../../bridges/pushes/definition.ts';
+import { pushComponent } from '../../base/bridge-components.ts';
+import { readerOf } from '../../bridges/pushes/definition.ts';
 import { fieldsOf } from '../../bridges/sealed.ts';
 
 type Index = ReadonlyMap<number, readonly string[]>;

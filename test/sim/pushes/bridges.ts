@@ -4,9 +4,10 @@
 
 import type { MetadataCommand, MetadataView } from '../../../cluster/index.ts';
 import { KeySealer } from '../../../node/access/access-keys.ts';
+import { pushComponent } from '../../../node/base/bridge-components.ts';
 import { Bridges } from '../../../node/bridges/bridges.ts';
 import type { Requests, Wires } from '../../../node/bridges/ports.ts';
-import { type PushDefinition, pushComponent, secretPushFields } from '../../../node/bridges/pushes/definition.ts';
+import { type PushDefinition, secretPushFields } from '../../../node/bridges/pushes/definition.ts';
 import { seal, type Unsealed, unseal } from '../../../node/bridges/sealed.ts';
 import { SharedClients } from '../../../node/broker/shared-clients.ts';
 import { createDialects } from '../../../node/doors/dialects.ts';

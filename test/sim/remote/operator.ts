@@ -3,9 +3,10 @@
 // State owned: the commands of the set-up that have not succeeded yet.
 
 import { type Cluster, type MetadataCommand, type MetadataView, ResultCode } from '../../../cluster/index.ts';
-import { sealedUpstreamFields, upstreamComponent } from '../../../node/bridges/federation/definition.ts';
+import { shovelComponent, upstreamComponent } from '../../../node/base/bridge-components.ts';
+import { sealedUpstreamFields } from '../../../node/bridges/federation/definition.ts';
 import { fieldsOf, seal } from '../../../node/bridges/sealed.ts';
-import { sealedShovelFields, shovelComponent } from '../../../node/bridges/shovels/definition.ts';
+import { sealedShovelFields } from '../../../node/bridges/shovels/definition.ts';
 import { sealer } from '../pushes/bridges.ts';
 import { ofQueue, ofStream } from '../shovels/layout.ts';
 import type { Operator } from '../shovels/operator.ts';

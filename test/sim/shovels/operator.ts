@@ -3,8 +3,9 @@
 // State owned: how far the layout is built, and the shovels whose definition was confirmed.
 
 import { type Cluster, type MetadataCommand, type MetadataView, ResultCode } from '../../../cluster/index.ts';
+import { shovelComponent } from '../../../node/base/bridge-components.ts';
 import { seal, unseal } from '../../../node/bridges/sealed.ts';
-import { type StoredShovel, sealedShovelFields, shovelComponent } from '../../../node/bridges/shovels/definition.ts';
+import { type StoredShovel, sealedShovelFields } from '../../../node/bridges/shovels/definition.ts';
 import { sealer } from '../pushes/bridges.ts';
 import type { WorkloadContext } from '../workload.ts';
 import type { Layout } from './layout.ts';

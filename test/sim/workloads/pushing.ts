@@ -4,7 +4,8 @@
 // After the faults of the nodes each target has a last outage. No lease runs out then, so a healthy message of that time must have no failure at all.
 
 import type { MetadataCommand, MetadataView } from '../../../cluster/index.ts';
-import { type PushDefinition, pushComponent } from '../../../node/bridges/pushes/definition.ts';
+import { pushComponent } from '../../../node/base/bridge-components.ts';
+import type { PushDefinition } from '../../../node/bridges/pushes/definition.ts';
 import { bodyOf } from '../../../node/message/stored.ts';
 import type { Until } from '../drain.ts';
 import { stretch } from '../pace.ts';

@@ -5,7 +5,7 @@
 
 import { type MetadataView, partBytesMax } from '../../../cluster/index.ts';
 import type { ShardMachine } from '../../../cluster/machine/shard/shard.ts';
-import { shovelComponent } from '../../../node/bridges/shovels/definition.ts';
+import { shovelComponent } from '../../../node/base/bridge-components.ts';
 import type { Until } from '../drain.ts';
 import { Publisher, type PublisherOptions } from '../publisher.ts';
 import { startBridges } from '../pushes/bridges.ts';

@@ -8,7 +8,7 @@ import {
   nodeOfProcess,
   type QueueRecord,
 } from '../../../../cluster/index.ts';
-import { pushComponent } from '../../../bridges/pushes/definition.ts';
+import { pushComponent } from '../../../base/bridge-components.ts';
 import type { BridgeStatus } from '../../../bridges/status.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import { recordsFrom } from '../../../broker/reader-sums.ts';

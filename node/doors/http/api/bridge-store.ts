@@ -7,17 +7,16 @@ import { isInForce, notYetInForce, type ParameterRecord } from '../../../../clus
 import type { KeySealer } from '../../../access/access-keys.ts';
 import type { Author } from '../../../access/changes.ts';
 import { changeableVhosts, hasTag, seesAll, visibleVhosts } from '../../../access/roles.ts';
-import { BrokerError } from '../../../base/errors.ts';
-import { upstreamComponent } from '../../../bridges/federation/definition.ts';
-import { linksIn } from '../../../bridges/federation/links.ts';
-import { pushComponent } from '../../../bridges/pushes/definition.ts';
-import { partsOf, seal, type Unsealed, unseal } from '../../../bridges/sealed.ts';
 import {
-  type ShovelTerms,
-  type StoredShovel,
+  isBridgeComponent,
+  pushComponent,
   shovelComponent,
-  shovelTerms,
-} from '../../../bridges/shovels/definition.ts';
+  upstreamComponent,
+} from '../../../base/bridge-components.ts';
+import { BrokerError } from '../../../base/errors.ts';
+import { linksIn } from '../../../bridges/federation/links.ts';
+import { partsOf, seal, type Unsealed, unseal } from '../../../bridges/sealed.ts';
+import { type ShovelTerms, type StoredShovel, shovelTerms } from '../../../bridges/shovels/definition.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import type { Principal } from '../../../broker/api.ts';
 import * as f from '../../http-kit/fields.ts';
@@ -39,9 +38,6 @@ export interface BridgeRules {
 
 type Opened = Unsealed<BridgeDefinition>;
 export type Control = 'pause' | 'resume' | 'restart';
-
-export const isBridgeComponent = (component: unknown): boolean =>
-  component === pushComponent || component === shovelComponent || component === upstreamComponent;
 
 /** False also for a parameter `push` that an earlier release has stored. */
 const isBridge = ({ component, isChecked }: ParameterRecord): boolean =>

@@ -2,12 +2,9 @@
 
 import { createHash } from 'node:crypto';
 import { visibleVhosts } from '../../../access/roles.ts';
+import { upstreamComponent as component } from '../../../base/bridge-components.ts';
 import { BrokerError } from '../../../base/errors.ts';
-import {
-  upstreamComponent as component,
-  linkComponent,
-  type UpstreamDefinition,
-} from '../../../bridges/federation/definition.ts';
+import { linkComponent, type UpstreamDefinition } from '../../../bridges/federation/definition.ts';
 import type { Link } from '../../../bridges/federation/links.ts';
 import { shownUri } from '../../../bridges/remote/uris.ts';
 import { FederationLink } from '../../../http-answers/index.ts';

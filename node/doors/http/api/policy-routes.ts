@@ -8,9 +8,9 @@ import {
   settingsComponent,
 } from '../../../../cluster/index.ts';
 import { hasTag, visibleVhosts } from '../../../access/roles.ts';
+import { isBridgeComponent, shovelComponent, upstreamComponent } from '../../../base/bridge-components.ts';
 import { BrokerError } from '../../../base/errors.ts';
-import { upstreamComponent, upstreamSetComponent } from '../../../bridges/federation/definition.ts';
-import { shovelComponent } from '../../../bridges/shovels/definition.ts';
+import { upstreamSetComponent } from '../../../bridges/federation/definition.ts';
 import { fieldOf, notesComponent, redriveRefusal } from '../../../broker/topology/redrive-policy.ts';
 import { GlobalParameter, Parameter, Policy } from '../../../http-answers/index.ts';
 import { arrayOf } from '../../../http-answers/parts.ts';
@@ -20,7 +20,6 @@ import { type Kind, list, listing } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
 import { created, done, ok, type Route, route, whenDone, whenSet } from '../../http-kit/routes.ts';
 import { badRequest, type PatternLimits, patternText, shortText } from '../../http-kit/values.ts';
-import { isBridgeComponent } from './bridge-store.ts';
 import type { Context } from './context.ts';
 import { checkFederation, definitionProblem } from './policy-definitions.ts';
 import { awaitStart } from './shovel-routes.ts';

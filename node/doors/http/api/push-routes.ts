@@ -2,7 +2,8 @@
 
 import { isStream, type ParameterRecord } from '../../../../cluster/index.ts';
 import { hasTag } from '../../../access/roles.ts';
-import { pushComponent as component, type PushDefinition, readerOf } from '../../../bridges/pushes/definition.ts';
+import { pushComponent as component } from '../../../base/bridge-components.ts';
+import { type PushDefinition, readerOf } from '../../../bridges/pushes/definition.ts';
 import type { BridgeStatus } from '../../../bridges/status.ts';
 import { Push } from '../../../http-answers/index.ts';
 import * as f from '../../http-kit/fields.ts';

@@ -3,8 +3,9 @@
 import { setTimeout } from 'node:timers/promises';
 import type { MetadataView, ParameterRecord } from '../../../../cluster/index.ts';
 import { visibleVhosts } from '../../../access/roles.ts';
+import { shovelComponent as component } from '../../../base/bridge-components.ts';
 import { shownUri } from '../../../bridges/remote/uris.ts';
-import { shovelComponent as component, consumerOf, type ShovelTerms } from '../../../bridges/shovels/definition.ts';
+import { consumerOf, type ShovelTerms } from '../../../bridges/shovels/definition.ts';
 import { Shovel } from '../../../http-answers/index.ts';
 import * as f from '../../http-kit/fields.ts';
 import { type Kind, list, listing, listQuery } from '../../http-kit/lists.ts';

@@ -1,10 +1,10 @@
 // Routes for the cluster's statistics: the overview, and the findings.
 
 import { visibleVhosts } from '../../../access/roles.ts';
+import { shovelComponent } from '../../../base/bridge-components.ts';
 import { hasUnboundSubscribers } from '../../../bridges/federation/bindings.ts';
 import { isFederating, membersOf } from '../../../bridges/federation/links.ts';
 import { fieldsOf, ownQueueIn } from '../../../bridges/sealed.ts';
-import { shovelComponent } from '../../../bridges/shovels/definition.ts';
 import { exchangeTypes, isBridgeQueue } from '../../../broker/names.ts';
 import { Findings, Overview } from '../../../http-answers/index.ts';
 import { shownClusterName } from '../../../observe/cluster-name.ts';

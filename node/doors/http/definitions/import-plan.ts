@@ -17,6 +17,7 @@ import {
   settingsComponent,
   topicExchange,
 } from '../../../../cluster/index.ts';
+import { isBridgeComponent } from '../../../base/bridge-components.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { nearest } from '../../../base/nearest.ts';
 import type { Binding, ExchangeDeclaration, Principal, QueueDeclaration } from '../../../broker/api.ts';
@@ -40,7 +41,6 @@ import {
   Unsupported,
   wellFormed,
 } from '../../http-kit/values.ts';
-import { isBridgeComponent } from '../api/bridge-store.ts';
 import type { Context } from '../api/context.ts';
 import {
   bindingBody,

@@ -6,8 +6,9 @@
 // State owned: what was read, until the metadata changes.
 
 import type { BindingRecord, ParameterRecord } from '../../../../cluster/index.ts';
+import { pushComponent } from '../../../base/bridge-components.ts';
 import { BrokerError } from '../../../base/errors.ts';
-import { type PushDefinition, pushComponent } from '../../../bridges/pushes/definition.ts';
+import type { PushDefinition } from '../../../bridges/pushes/definition.ts';
 import { fieldsOf, type Unsealed } from '../../../bridges/sealed.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import type { Filter } from '../../../broker/notifications/filter-policy.ts';
