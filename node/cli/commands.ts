@@ -2,6 +2,7 @@
 
 import { bridgeCommands } from './bridge-commands.ts';
 import type { Command, Flag, Flags } from './command.ts';
+import { definitionsCommand } from './definitions-command.ts';
 import { endFlags, otherFlags } from './migrate/flags.ts';
 import { onlyVhost, vhost } from './vhost-flags.ts';
 
@@ -717,32 +718,7 @@ export const commands: Readonly<Record<string, Command>> = {
     examples: [['vhosts add shop --description "the web shop"', '']],
     load: async () => (await import('./commands/vhosts.ts')).vhosts,
   },
-  definitions: {
-    group: 'change',
-    about: 'saves and restores queues, exchanges, bindings, users and policies',
-    asksNode: true,
-    actions: {
-      export: {
-        words: '[FILE]',
-        about: 'writes all definitions to a file or to standard output; no messages',
-        flags: { vhost: onlyVhost, secrets: { about: 'with the secrets of bridges, which a backup needs' } },
-      },
-      import: {
-        words: 'FILE',
-        about:
-          'takes definitions from a file, also one of RabbitMQ; -: standard input. Nothing changes if something in it is wrong',
-        flags: {
-          vhost: { value: 'VHOST', about: 'takes everything into this virtual host' },
-          'skip-unsupported': { about: 'leaves out what Warren does not have' },
-        },
-      },
-    },
-    examples: [
-      ['definitions export backup.json --secrets', ''],
-      ['definitions import rabbitmq.json --skip-unsupported', 'from RabbitMQ'],
-    ],
-    load: async () => (await import('./commands/definitions.ts')).definitions,
-  },
+  definitions: definitionsCommand,
   migrate: {
     group: 'change',
     about: 'brings a running RabbitMQ over: definitions, then the waiting messages',

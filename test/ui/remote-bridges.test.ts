@@ -1,9 +1,10 @@
 // The manual's commands for bridges between brokers, on two real clusters, and their pages in a real browser.
 
-import { readFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { commands } from '../../node/cli/commands.ts';
 import { runCommand } from '../../node/cli/run.ts';
 import { useCluster } from '../e2e/support.ts';
@@ -27,12 +28,29 @@ async function warren(line: string, cluster = here): Promise<string> {
 /** Runs a block of a page, with the second cluster as the other broker. */
 async function follow(page: string, block: number): Promise<void> {
   const text = [...readFileSync(join(root, 'node/docs', page), 'utf8').matchAll(/```sh\n(.*?)\n```/gs)][block]![1]!;
-  for (const line of text.replaceAll('\\\n', '').split('\n'))
-    await warren(line.replace(/^warren | # .*/g, '').replace(/amqp:\S+/, uri()));
+  const folder = mkdtempSync(join(tmpdir(), 'warren-test-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  for (const line of text.replaceAll('\\\n', '').replaceAll('copy.json', join(folder, 'copy.json')).split('\n'))
+    await warren(
+      line.replace(/^warren | # .*| --http \S+/g, '').replace(/amqp:\S+/, uri()),
+      line.includes('--http') ? there : here,
+    );
 }
 
 it('a copy reaches the second cluster, and a shovel drains it', async () => {
+  await warren('queues declare orders');
+  await warren('queues declare idle');
+  const bridges = {
+    pushes: `--queue idle --url ${uri().replace('amqp://guest:guest@', 'http://')}`,
+    shovels: '--src-queue idle --dest-queue orders',
+    federation: `--uri ${uri()}`,
+  };
+  for (const [kind, flags] of Object.entries(bridges)) await warren(`${kind} add own ${flags}`);
   await follow('remote-shovels.md', 1);
+  const pausedIn = async (cluster: typeof here) =>
+    (await warren('definitions export', cluster)).split('"paused": true').length - 1;
+  expect([await pausedIn(here), await pausedIn(there)]).toEqual([0, 3]);
+  for (const kind of Object.keys(bridges)) await warren(`${kind} delete own`);
   await warren('publish --exchange orders new first');
   await expect.poll(() => warren('get orders', there)).toContain('first');
   await follow('remote-shovels.md', 0);

@@ -2,6 +2,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
+import { isBridgeComponent } from '../../base/bridge-components.ts';
 import type { Definitions, Imported } from '../../http-answers/index.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Programs } from '../command.ts';
@@ -15,19 +16,19 @@ const largeFileBytes = 1024 * 1024;
 
 const pathOfAll = (vhost: string | undefined) => pathOf('definitions', ...(vhost === undefined ? [] : [vhost]));
 
-const hasHiddenSecrets = ({ component, value }: { readonly component: string; readonly value: unknown }): boolean =>
-  ['push', 'shovel', 'federation-upstream'].includes(component) && JSON.stringify(value).includes('(hidden)');
-
 export const definitions: Programs = {
   export: async ({ api, words: [file = '-'], given, isJson, printer }) => {
     const query = { secrets: given.has('secrets') ? 'true' : undefined };
     const value = await (await api()).read<Readonly<Record<string, unknown>>>(pathOfAll(given.text('vhost')), query);
-    const inactive = (value as Definitions).parameters?.filter((one) => one.inactive) ?? [];
+    const bridges = (value as Definitions).parameters?.filter(({ component }) => isBridgeComponent(component)) ?? [];
+    const inactive = bridges.filter((one) => one.inactive);
+    if (given.has('paused'))
+      for (const one of bridges) if (!one.inactive) Object.assign(one.value as object, { paused: true });
     if (inactive.length > 0)
       printer.note(
         `warren: an import will leave out inactive ${inactive.every((one) => one.component === 'push') ? 'pushes' : 'pushes or shovels'} (${inactive.length}): their user or cluster secret is gone, or an earlier release has stored them`,
       );
-    if (!given.has('secrets') && (value as Definitions).parameters?.some(hasHiddenSecrets))
+    if (!given.has('secrets') && bridges.some((one) => JSON.stringify(one.value).includes('(hidden)')))
       printer.note(
         'warren: the secrets of pushes, shovels or upstreams are hidden, so this export cannot restore them: add --secrets for a backup',
       );
