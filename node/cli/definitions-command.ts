@@ -10,7 +10,7 @@ export const definitionsCommand: Command = {
   actions: {
     export: {
       words: '[FILE]',
-      about: 'writes all definitions to a file or to standard output; no messages',
+      about: 'writes all definitions to a file or to standard output; no messages or access keys',
       flags: {
         vhost: onlyVhost,
         secrets: { about: 'with the secrets of bridges, which a backup needs' },

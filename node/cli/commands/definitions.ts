@@ -1,4 +1,4 @@
-// `warren definitions`: saves and restores everything but messages.
+// `warren definitions`: saves and restores users, queues, policies and the like.
 
 import { writeFileSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';

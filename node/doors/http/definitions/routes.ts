@@ -35,7 +35,7 @@ export function definitionRoutes(context: Context): Route[] {
       'definitions',
       {
         about:
-          'everything but messages, for a later import: virtual hosts, users with the hashes of their passwords, policies, queues and so on',
+          'for a later import: virtual hosts, users with the hashes of their passwords, policies, queues and so on; no messages or access keys',
         query: secretsQuery,
         answers: { 200: Definitions },
       },
