@@ -32,6 +32,12 @@ const item = {
     component: text,
     value: v.unknown(),
     inactive: v.optional(about(flag, 'a push that cannot be read, or whose user was deleted; imports leave it out')),
+    accounts: v.optional(
+      about(
+        v.record(v.string(), v.nullable(text)),
+        'for an SQS queue: the virtual hosts that its ARNs mean; null is its own',
+      ),
+    ),
   }),
   global_parameters: v.object({ name: text, value: v.unknown() }),
   topics: v.object({

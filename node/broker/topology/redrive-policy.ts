@@ -2,7 +2,7 @@
 //
 // The policy is stored in a queue's arguments or in a parameter, which other doors can write too. Its dead letters later move without a user's rights.
 
-import type { MetadataView } from '../../../cluster/index.ts';
+import type { MetadataView, QueueRecord } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Principal } from '../api.ts';
 import { Rights } from '../rights.ts';
@@ -19,6 +19,7 @@ export interface QueueName {
   readonly name: string;
 }
 
+const accountDigits = 12;
 const accountPattern = /^\d{1,12}$/;
 const vhostUidMax = 2 ** 32 - 1;
 
@@ -27,6 +28,23 @@ export function vhostOfAccount(metadata: MetadataView, account: string): string 
   if (!accountPattern.test(account)) return null;
   // Tools with an account of their own mean the only one that there is.
   return vhostWithUid(metadata, Number(account)) ?? firstVhost;
+}
+
+export function accountOf(metadata: MetadataView, vhost: string): string {
+  const uid = vhost === firstVhost ? 0 : (metadata.vhost(vhost)?.uid ?? 0);
+  return `${uid}`.padStart(accountDigits, '0');
+}
+
+/** False: the account stands for '/' in every cluster. */
+export const isOwnAccount = (account: string): boolean => Number(account) > 0 && Number(account) <= vhostUidMax;
+
+/** Returns the value of the queue's parameter. Null: there is none, or an earlier queue of this name has left it. */
+export function changedNotes(
+  metadata: MetadataView,
+  { vhost, name, uid }: QueueRecord,
+): { readonly notes?: unknown } | null {
+  const value = metadata.parameters.parameter(vhost, notesComponent, name)?.value;
+  return fieldOf(value, 'uid') === uid ? (value as object) : null;
 }
 
 function vhostWithUid(metadata: MetadataView, uid: number): string | undefined {

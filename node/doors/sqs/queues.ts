@@ -7,15 +7,15 @@ import type { Administration } from '../../broker/admin/administration.ts';
 import { isHidden } from '../../broker/hidden-queues.ts';
 import { isBridgeQueue } from '../../broker/names.ts';
 import {
-  firstVhost,
+  accountOf,
+  changedNotes,
   notesArgument,
-  notesComponent,
   parseJson,
   type QueueName,
   queueInArn,
   vhostOfAccount,
 } from '../../broker/topology/redrive-policy.ts';
-import { encodeName, isObject } from '../http-kit/values.ts';
+import { encodeName } from '../http-kit/values.ts';
 import { SqsError } from './errors.ts';
 import type { Input } from './protocol.ts';
 import { type QueueNotes, readNotes } from './stored-notes.ts';
@@ -29,9 +29,6 @@ export interface SqsQueue {
   readonly isFifo: boolean;
   readonly notes: QueueNotes;
 }
-
-/** Digits of the account in URLs and ARNs. */
-const accountDigits = 12;
 
 export class Queues {
   readonly #admin: Pick<Administration, 'metadata'>;
@@ -92,8 +89,7 @@ export class Queues {
   }
 
   accountOf(vhost: string): string {
-    const uid = vhost === firstVhost ? 0 : (this.#admin.metadata.vhost(vhost)?.uid ?? 0);
-    return `${uid}`.padStart(accountDigits, '0');
+    return accountOf(this.#admin.metadata, vhost);
   }
 
   /** Throws if the text is no account. */
@@ -103,14 +99,15 @@ export class Queues {
     return vhost;
   }
 
-  #notesOf({ vhost, name, uid, arguments: declared }: QueueRecord): QueueNotes {
-    const changed = this.#admin.metadata.parameters.parameter(vhost, notesComponent, name)?.value;
-    // An earlier queue of this name may have left its notes.
-    const isChanged = isObject(changed) && changed.uid === uid;
-    const source = isChanged ? changed : declared;
+  #notesOf(record: QueueRecord): QueueNotes {
+    const [changed, declared] = [changedNotes(this.#admin.metadata, record), record.arguments];
+    const source = changed ?? declared;
     let notes = this.#notes.get(source);
     if (notes === undefined)
-      this.#notes.set(source, (notes = readNotes(isChanged ? changed.notes : parseJson(declared[notesArgument]))));
+      this.#notes.set(
+        source,
+        (notes = readNotes(changed === null ? parseJson(declared[notesArgument]) : changed.notes)),
+      );
     return notes;
   }
 }

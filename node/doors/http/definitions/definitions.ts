@@ -15,6 +15,7 @@ import { collect, flatMapInTurns, type Turns } from '../../../base/turns.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
 import { isBridgeQueue } from '../../../broker/names.ts';
 import { isPassing, withTrueIdle } from '../../../broker/topology/list-queues.ts';
+import { fieldOf, notesComponent } from '../../../broker/topology/redrive-policy.ts';
 import type { Definitions } from '../../../http-answers/index.ts';
 import { described, Rows } from '../../http-kit/lists.ts';
 import type { Unwritten } from '../../http-kit/routes.ts';
@@ -32,6 +33,7 @@ import {
   withSettings,
   withTrueMark,
 } from '../api/topic-definitions.ts';
+import { exportedNotes } from './sqs-notes.ts';
 
 /** A checked item of an import. `what`: names it in errors. */
 export interface Item<T> {
@@ -123,14 +125,24 @@ export async function exportDefinitions(
   // A file with indents is up to three times as long.
   const defineTopic = (one: TopicState) =>
     topicDefinitions(metadata, one, options.valueBytesMax / 4).map((entry) => ({ vhost: one.vhost, ...entry }));
+  const queues = await latest(metadata.queues(), nameKey, turns);
+  const notesOf = (queue: QueueRecord) =>
+    (vhost === null || queue.vhost === vhost) && isExported(metadata, queue) ? exportedNotes(metadata, queue) : [];
   return {
     ...(vhost === null ? await tenants() : {}),
     parameters: await inVhost(
-      parametersIn(metadata, scope, (one) => bridges.exported(one, hasSecrets)),
+      [
+        ...(await collect(
+          parametersIn(metadata, scope, (one) => bridges.exported(one, hasSecrets)),
+          everything,
+          turns,
+        )),
+        ...(await flatMapInTurns(queues, notesOf, turns)),
+      ],
       (one) => ({ ...one }),
     ),
     policies: await inVhost(policies.policies(false, scope), describePolicy),
-    queues: await inVhost(await latest(metadata.queues(), nameKey, turns), defineQueue, takesQueue),
+    queues: await inVhost(queues, defineQueue, takesQueue),
     exchanges: await inVhost(
       await latest(metadata.exchanges(), nameKey, turns),
       (one) => exchangeDefinition(withTrueMark(metadata, one)),
@@ -160,6 +172,10 @@ async function latest<T>(records: Iterable<T>, keyOfRecord: (record: T) => strin
 const isExported = (metadata: MetadataView, queue: QueueRecord): boolean =>
   queue.home === null && !isHidden(queue) && !isBridgeQueue(queue.name) && !isPassing(metadata, queue);
 
+/** `exportedNotes` has those that are in force. */
+const isOfSqsQueue = ({ component, value }: ParameterRecord): boolean =>
+  component === notesComponent && fieldOf(value, 'uid') !== undefined;
+
 /** Yields parameters, also the limits of virtual hosts and the operator policies, which are parameters in RabbitMQ. */
 function* parametersIn(
   metadata: MetadataView,
@@ -174,7 +190,7 @@ function* parametersIn(
     yield { vhost: policy.vhost, component: 'operator_policy', name: policy.name, value };
   }
   for (const one of metadata.parameters.parameters(vhost))
-    if (one.component !== settingsComponent)
+    if (one.component !== settingsComponent && !isOfSqsQueue(one))
       yield { vhost: one.vhost!, component: one.component, name: one.name, ...exported(one) };
 }
 

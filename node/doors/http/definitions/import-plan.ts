@@ -284,8 +284,8 @@ export class ImportPlan {
     const { turns } = this.#context;
     const { changes } = this.#tenants;
     const order = await orderLimits(this.#metadata, changes, [...this.queues, ...this.#topics.streams.values()], turns);
-    this.changes = order.beforeQueues;
-    this.late = order.afterQueues;
+    this.changes = order.beforeQueues.filter(({ accounts }) => accounts === undefined);
+    this.late = [...order.afterQueues, ...changes.filter(({ accounts }) => accounts !== undefined)];
     this.#wrong.push(
       ...order.problems,
       ...(await limitProblems(this.#metadata, [...changes, ...this.bridges.asParameters], turns)),

@@ -12,6 +12,7 @@ import {
 } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { federationSettings, upstreamSetComponent } from '../../../bridges/federation/definition.ts';
+import { notesComponent } from '../../../broker/topology/redrive-policy.ts';
 import * as f from '../../http-kit/fields.ts';
 import { badRequest, isObject, shortText, Unsupported } from '../../http-kit/values.ts';
 import { permissionBody, readUser, topicPermissionBody, userBody, withValidPatterns } from '../api/access-routes.ts';
@@ -23,6 +24,7 @@ import { parameterProblem, policyBody, readPolicy } from '../api/policy-routes.t
 import { readUpstreamSet } from '../api/upstream-kind.ts';
 import { defaultTypeIn, queueTypes, readVhost, vhostBody } from '../api/vhost-routes.ts';
 import { importedFileParameter } from './definitions.ts';
+import { type Accounts, readAccounts } from './sqs-notes.ts';
 
 /** Parameters that describe a cluster. They are not imported into another one. */
 const ownParameters: readonly unknown[] = [
@@ -35,6 +37,8 @@ const ownParameters: readonly unknown[] = [
 export interface TenantChange {
   readonly what: string;
   readonly command: TenantCommand;
+  /** The command has the notes of an SQS queue, with the numbers of another cluster. */
+  readonly accounts?: Accounts;
 }
 
 type Options = Pick<ManagementOptions, 'passwords' | 'patternSizeMax'>;
@@ -82,10 +86,11 @@ export class TenantPlan {
   /** Returns the virtual host of an item. Throws if it neither exists nor is imported. */
   vhostOf(item: Given, what: string): string {
     const vhost = this.#vhost ?? shortText(item.vhost, `${what}.vhost`);
-    if (!this.#vhosts.has(vhost) && !this.#metadata.vhostExists(vhost))
-      throw badRequest(`there is no vhost '${vhost}'`);
+    if (!this.#hasVhost(vhost)) throw badRequest(`there is no vhost '${vhost}'`);
     return vhost;
   }
+
+  readonly #hasVhost = (vhost: string): boolean => this.#vhosts.has(vhost) || this.#metadata.vhostExists(vhost);
 
   /** True if the user exists or is imported. */
   hasUser(name: string): boolean {
@@ -97,7 +102,12 @@ export class TenantPlan {
       for (const command of await TenantPlan.readers[kind]!.call(this, item, what)) {
         const problem = tenantCommandProblem(command);
         if (problem !== null) throw badRequest(`${what}: ${problem}`);
-        this.changes.push({ what, command });
+        const isOfSqs = command.kind === 'setParameter' && command.component === notesComponent && 'accounts' in item;
+        this.changes.push({
+          what,
+          command,
+          ...(isOfSqs && { accounts: readAccounts(item.accounts, what, this.#hasVhost) }),
+        });
       }
     } catch (error) {
       throw error instanceof BrokerError && isOnlyFederation(item) ? new Unsupported(error.detail) : error;

@@ -22,6 +22,7 @@ import type { Context } from '../api/context.ts';
 import type { Item } from './definitions.ts';
 import { bindingStages, earlySettings, policyVhostOf, withPoliciesTogether } from './import-order.ts';
 import { ImportPlan } from './import-plan.ts';
+import { importedNotes } from './sqs-notes.ts';
 
 /** Changes in flight: those of one turn share an entry of the log, which every node works on in one turn, too. */
 const changesAtOnce = 100;
@@ -82,8 +83,13 @@ export async function carryOut(
   }
   function* changesOf(changes: ImportPlan['changes']) {
     for (const one of withPoliciesTogether(changes)) {
-      const { what, command } = one;
-      yield { what, length: JSON.stringify(command).length, set: policyVhostOf(one), run: () => change(command) };
+      const { what, command, accounts } = one;
+      const run = async () => {
+        const isOfSqs = accounts !== undefined && command.kind === 'setParameter';
+        const own = isOfSqs ? importedNotes(context.admin.metadata, command, accounts) : command;
+        if (own !== null) await change(own);
+      };
+      yield { what, length: JSON.stringify(command).length, set: policyVhostOf(one), run };
     }
   }
   function* bridges() {

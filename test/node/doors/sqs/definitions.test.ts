@@ -1,0 +1,73 @@
+// SQS queues that an export takes to a place where queues and virtual hosts have other numbers.
+
+import { expect, it } from 'vitest';
+import { api, metadata, useWorld, world } from './sns/world.ts';
+
+useWorld();
+
+const arn = (vhost: string, name: string) =>
+  `arn:aws:sqs:eu-west-1:${`${metadata().vhost(vhost)!.uid}`.padStart(12, '0')}:${name}`;
+const redrive = (vhost: string) => JSON.stringify({ deadLetterTargetArn: arn(vhost, 'dead'), maxReceiveCount: 1 });
+const attributesIn = (QueueUrl: string) => ({ QueueUrl, AttributeNames: ['All'] });
+
+/** Makes the virtual host, and returns a way to ask SQS there. */
+async function tenant(vhost: string) {
+  await api('PUT', `vhosts/${vhost}`, {});
+  const key = await world.addSqsUser(vhost, [{ vhost, configure: '.*', write: '.*', read: '.*' }]);
+  return (operation: string, input: object) => world.sqs(operation, input, 1, key);
+}
+
+async function copy(from: string, to: string) {
+  return api('POST', `definitions/${to}`, (await api('GET', `definitions/${from}`)).body);
+}
+
+it('keeps attributes and tags that were set later, also in a repeated import', async () => {
+  const [first, second] = [await tenant('a1'), await tenant('a2')];
+  await first('CreateQueue', { QueueName: 'jobs' });
+  await first('TagQueue', { QueueUrl: 'jobs', Tags: { team: 'shop' } });
+  for (const MessageRetentionPeriod of ['1209600', '600000']) {
+    await first('SetQueueAttributes', { QueueUrl: 'jobs', Attributes: { MessageRetentionPeriod } });
+    await copy('a1', 'a2');
+    expect((await second('GetQueueAttributes', attributesIn('jobs'))).Attributes).toMatchObject({
+      MessageRetentionPeriod,
+    });
+  }
+  expect(await second('ListQueueTags', { QueueUrl: 'jobs' })).toEqual({ Tags: { team: 'shop' } });
+});
+
+it('sends no dead letters to the virtual host that has the old account', async () => {
+  const [first, second] = [await tenant('b1'), await tenant('b2')];
+  const allow = (vhost: string) =>
+    JSON.stringify({ redrivePermission: 'byQueue', sourceQueueArns: [arn(vhost, 'jobs')] });
+  await first('CreateQueue', { QueueName: 'dead', Attributes: { RedriveAllowPolicy: allow('b1') } });
+  await first('CreateQueue', { QueueName: 'jobs', Attributes: { RedrivePolicy: redrive('b1') } });
+  await copy('b1', 'b2');
+  await second('SendMessage', { QueueUrl: 'jobs', MessageBody: 'private' });
+  const dead = async () => {
+    await second('ReceiveMessage', { QueueUrl: 'jobs', VisibilityTimeout: 0 });
+    return (await second('ReceiveMessage', { QueueUrl: 'dead' })).Messages?.[0].Body;
+  };
+  await expect.poll(dead, { timeout: 10_000 }).toBe('private');
+  expect((await second('GetQueueAttributes', attributesIn('dead'))).Attributes.RedriveAllowPolicy).toBe(allow('b2'));
+});
+
+it('finds the virtual host of a foreign dead-letter queue by its name, and refuses a missing one', async () => {
+  const [, , second] = [await tenant('c1'), await tenant('morgue'), await tenant('c2')];
+  const notes = JSON.stringify({ attributes: { RedrivePolicy: redrive('morgue') } });
+  await api('PUT', 'queues/c1/jobs', { durable: true, arguments: { 'x-sqs': notes } });
+  const { body } = await api('GET', 'definitions/c1');
+  await api('DELETE', 'vhosts/morgue');
+  expect((await api('POST', 'definitions/c2', body)).body.reason).toMatch(/^nothing was changed.*"morgue"; add it/);
+  await tenant('morgue');
+  await api('POST', 'definitions/c2', body);
+  expect((await second('GetQueueAttributes', attributesIn('jobs'))).Attributes.RedrivePolicy).toBe(redrive('morgue'));
+});
+
+it('does not export what an earlier queue of the same name has left', async () => {
+  const first = await tenant('d1');
+  await first('CreateQueue', { QueueName: 'jobs' });
+  await first('TagQueue', { QueueUrl: 'jobs', Tags: { old: 'yes' } });
+  await api('DELETE', 'queues/d1/jobs');
+  await first('CreateQueue', { QueueName: 'jobs' });
+  expect((await api('GET', 'definitions/d1')).body.parameters).toEqual([]);
+});
