@@ -6,6 +6,7 @@ import { about, flag, integer, optional, type Shape, table, text, texts } from '
 const vhost = v.optional(about(text, 'left out in the definitions of one virtual host'));
 const ignored = v.pipe(v.unknown(), v.description('of RabbitMQ; it has no effect'));
 const limits = v.record(text, integer);
+const accounts = v.optional(about(table, 'for an SQS queue: the virtual hosts that its ARNs mean; null is its own'));
 
 /** The items of each section. Imports take the names of fields from here, to find misspelt ones. */
 const item = {
@@ -32,12 +33,7 @@ const item = {
     component: text,
     value: v.unknown(),
     inactive: v.optional(about(flag, 'a push that cannot be read, or whose user was deleted; imports leave it out')),
-    accounts: v.optional(
-      about(
-        v.record(v.string(), v.nullable(text)),
-        'for an SQS queue: the virtual hosts that its ARNs mean; null is its own',
-      ),
-    ),
+    accounts,
   }),
   global_parameters: v.object({ name: text, value: v.unknown() }),
   topics: v.object({
@@ -52,6 +48,7 @@ const item = {
   queues: v.object({
     ...{ name: text, vhost },
     ...optional({ type: text, durable: flag, auto_delete: flag, exclusive: flag, arguments: table, policy: ignored }),
+    accounts,
   }),
   bindings: v.object({
     ...{ source: text, vhost, destination: text, destination_type: v.picklist(['queue', 'exchange']) },

@@ -35,8 +35,18 @@ export function accountOf(metadata: MetadataView, vhost: string): string {
   return `${uid}`.padStart(accountDigits, '0');
 }
 
-/** False: the account stands for '/' in every cluster. */
-export const isOwnAccount = (account: string): boolean => Number(account) > 0 && Number(account) <= vhostUidMax;
+/** Returns `account` if that stands for this virtual host for good, else the one that does. */
+export const accountIn = (metadata: MetadataView, vhost: string, account: string): string =>
+  vhost === firstVhost && Number(account) > vhostUidMax ? account : accountOf(metadata, vhost);
+
+/** Replaces the accounts of the usual ARNs in a text. */
+export const withAccounts = (text: string, replace: (account: string) => string): string =>
+  text.replace(/(:s[qn]s:[\w*-]{0,64}:)(\d{12})(?=:)/g, (_, front, account) => front + replace(account));
+
+export function deadLetterArnIn(notes: unknown): string | null {
+  const arn = fieldOf(parseJson(fieldOf(fieldOf(notes, 'attributes'), 'RedrivePolicy')), 'deadLetterTargetArn');
+  return typeof arn === 'string' ? arn : null;
+}
 
 /** Returns the value of the queue's parameter. Null: there is none, or an earlier queue of this name has left it. */
 export function changedNotes(
@@ -89,8 +99,8 @@ export function redriveRefusal(
   source: QueueName,
   notes: unknown,
 ): BrokerError | null {
-  const arn = fieldOf(parseJson(fieldOf(fieldOf(notes, 'attributes'), 'RedrivePolicy')), 'deadLetterTargetArn');
-  if (typeof arn !== 'string') return null;
+  const arn = deadLetterArnIn(notes);
+  if (arn === null) return null;
   const target = queueInArn(metadata, arn);
   if (target === null) return null;
   const may = (right: 'read' | 'write', { vhost, name }: QueueName) =>

@@ -15,7 +15,13 @@ import { collect, flatMapInTurns, type Turns } from '../../../base/turns.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
 import { isBridgeQueue } from '../../../broker/names.ts';
 import { isPassing, withTrueIdle } from '../../../broker/topology/list-queues.ts';
-import { fieldOf, notesComponent } from '../../../broker/topology/redrive-policy.ts';
+import {
+  changedNotes,
+  fieldOf,
+  notesArgument,
+  notesComponent,
+  parseJson,
+} from '../../../broker/topology/redrive-policy.ts';
 import type { Definitions } from '../../../http-answers/index.ts';
 import { described, Rows } from '../../http-kit/lists.ts';
 import type { Unwritten } from '../../http-kit/routes.ts';
@@ -33,7 +39,7 @@ import {
   withSettings,
   withTrueMark,
 } from '../api/topic-definitions.ts';
-import { exportedNotes } from './sqs-notes.ts';
+import { exportedAccounts } from './sqs-notes.ts';
 
 /** A checked item of an import. `what`: names it in errors. */
 export interface Item<T> {
@@ -95,8 +101,11 @@ export async function exportDefinitions(
   const topics = await collect(all, needsDefinition, turns);
   const ofStreams = new Map<number, TopicState>();
   for (const topic of topics) for (const { uid } of topic.partitions) ofStreams.set(uid, topic);
-  const defineQueue = (queue: QueueRecord) =>
-    queueDefinition(withSettings(withTrueIdle(metadata, queue), ofStreams.get(queue.uid)));
+  const defineQueue = (queue: QueueRecord) => ({
+    ...queueDefinition(withSettings(withTrueIdle(metadata, queue), ofStreams.get(queue.uid))),
+    ...(notesArgument in queue.arguments &&
+      exportedAccounts(metadata, queue.vhost, parseJson(queue.arguments[notesArgument]))),
+  });
   // A topic needs its exchange, even if that is not durable.
   const ofTopics = new Set(all.flatMap((one) => (one.isPartitioned ? keyOf(one.vhost, one.name) : [])));
   // Sections are read in different turns, and a binding needs both its ends in the file.
@@ -125,24 +134,14 @@ export async function exportDefinitions(
   // A file with indents is up to three times as long.
   const defineTopic = (one: TopicState) =>
     topicDefinitions(metadata, one, options.valueBytesMax / 4).map((entry) => ({ vhost: one.vhost, ...entry }));
-  const queues = await latest(metadata.queues(), nameKey, turns);
-  const notesOf = (queue: QueueRecord) =>
-    (vhost === null || queue.vhost === vhost) && isExported(metadata, queue) ? exportedNotes(metadata, queue) : [];
   return {
     ...(vhost === null ? await tenants() : {}),
     parameters: await inVhost(
-      [
-        ...(await collect(
-          parametersIn(metadata, scope, (one) => bridges.exported(one, hasSecrets)),
-          everything,
-          turns,
-        )),
-        ...(await flatMapInTurns(queues, notesOf, turns)),
-      ],
+      parametersIn(metadata, scope, (one) => bridges.exported(one, hasSecrets)),
       (one) => ({ ...one }),
     ),
     policies: await inVhost(policies.policies(false, scope), describePolicy),
-    queues: await inVhost(queues, defineQueue, takesQueue),
+    queues: await inVhost(await latest(metadata.queues(), nameKey, turns), defineQueue, takesQueue),
     exchanges: await inVhost(
       await latest(metadata.exchanges(), nameKey, turns),
       (one) => exchangeDefinition(withTrueMark(metadata, one)),
@@ -172,10 +171,6 @@ async function latest<T>(records: Iterable<T>, keyOfRecord: (record: T) => strin
 const isExported = (metadata: MetadataView, queue: QueueRecord): boolean =>
   queue.home === null && !isHidden(queue) && !isBridgeQueue(queue.name) && !isPassing(metadata, queue);
 
-/** `exportedNotes` has those that are in force. */
-const isOfSqsQueue = ({ component, value }: ParameterRecord): boolean =>
-  component === notesComponent && fieldOf(value, 'uid') !== undefined;
-
 /** Yields parameters, also the limits of virtual hosts and the operator policies, which are parameters in RabbitMQ. */
 function* parametersIn(
   metadata: MetadataView,
@@ -189,9 +184,14 @@ function* parametersIn(
     const { vhost: _, name, ...value } = describePolicy(policy);
     yield { vhost: policy.vhost, component: 'operator_policy', name: policy.name, value };
   }
-  for (const one of metadata.parameters.parameters(vhost))
-    if (one.component !== settingsComponent && !isOfSqsQueue(one))
-      yield { vhost: one.vhost!, component: one.component, name: one.name, ...exported(one) };
+  for (const one of metadata.parameters.parameters(vhost)) {
+    const item = { vhost: one.vhost!, component: one.component, name: one.name, ...exported(one) };
+    if (one.component === notesComponent && fieldOf(one.value, 'uid') !== undefined) {
+      const queue = metadata.queue(item.vhost, one.name);
+      const changed = queue === undefined ? null : changedNotes(metadata, queue);
+      if (changed !== null) yield { ...item, ...exportedAccounts(metadata, item.vhost, changed.notes) };
+    } else if (one.component !== settingsComponent) yield item;
+  }
 }
 
 /** Writes the fields twice: RabbitMQ reads the default queue type only from `metadata`, and its older releases read the others only beside it. */

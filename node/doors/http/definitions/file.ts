@@ -168,7 +168,7 @@ export class DefinitionsFile {
     const leftOut = [...plan.unsupported, ...plan.leftOut];
     if (leftOut.length > 0)
       log.warn({ path, leftOut }, 'the cluster took the file of definitions.file without some items');
-    const { warnings } = plan.bridges;
+    const { warnings } = plan;
     if (warnings.length > 0) log.warn({ path, warnings }, 'check these items of definitions.file');
   }
 

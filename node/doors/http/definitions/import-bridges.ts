@@ -26,7 +26,7 @@ type PlannedBridge = Item<BridgeDefinition> & BridgeName & { readonly needsUser:
 
 export class BridgePlan {
   /** About stored bridges that do not fit the cluster, invalid filters, and users that were chosen. */
-  readonly warnings: string[] = [];
+  readonly #warnings: string[];
   readonly #context: Context;
   readonly #tenants: TenantPlan;
   readonly #author: Principal;
@@ -36,7 +36,8 @@ export class BridgePlan {
   /** In the order in which they are tried for shovels. */
   #users: readonly UserRecord[] | null = null;
 
-  constructor(context: Context, tenants: TenantPlan, author: Principal) {
+  constructor(context: Context, tenants: TenantPlan, author: Principal, warnings: string[]) {
+    this.#warnings = warnings;
     this.#context = context;
     this.#tenants = tenants;
     this.#author = author;
@@ -92,7 +93,7 @@ export class BridgePlan {
       filterOf(attributesIn(attributes));
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
-      this.warnings.push(
+      this.#warnings.push(
         `the filter for '${wanted.destination.name}' passes all messages: check ${what}.arguments.${snsArgument}.${error.detail}`,
       );
     }
@@ -109,7 +110,7 @@ export class BridgePlan {
 
   async store(by: Author, bridge: PlannedBridge): Promise<void> {
     const { bridges } = this.#context;
-    const warn = (text: string) => void this.warnings.push(`${bridge.component} '${bridge.name}' ${text}`);
+    const warn = (text: string) => void this.#warnings.push(`${bridge.component} '${bridge.name}' ${text}`);
     const user = bridge.needsUser ? await this.#chooseUser(bridge) : bridge.wanted.user;
     if (user === undefined) return warn('is left out: the cluster has no user for it');
     if (user !== bridge.wanted.user) warn(`names no user, and acts as '${user}'`);

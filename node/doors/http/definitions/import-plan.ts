@@ -62,6 +62,7 @@ import { displacedProblems, markProblems, outcomeProblems } from './import-outco
 import { PartitionPlan } from './import-partitions.ts';
 import { type TenantChange, TenantPlan } from './import-tenants.ts';
 import { type Owner, TopicPlan } from './import-topics.ts';
+import { readAccounts, type WithAccounts } from './sqs-notes.ts';
 
 /** Fields that describe the cluster or the virtual host that the file is of, so ignoring them loses nothing. */
 const aboutTheExport: ReadonlySet<string> = new Set([
@@ -104,7 +105,7 @@ type Reader = (item: Given, what: string) => unknown;
 
 export class ImportPlan {
   readonly exchanges: Item<ExchangeDeclaration>[] = [];
-  readonly queues: Item<QueueDeclaration>[] = [];
+  readonly queues: Item<QueueDeclaration & WithAccounts>[] = [];
   /** The bindings to make. */
   bindings: readonly Item<Binding>[] = [];
   readonly partitions: PartitionPlan;
@@ -116,6 +117,8 @@ export class ImportPlan {
   late: readonly TenantChange[] = [];
   readonly unsupported: string[] = [];
   readonly leftOut: string[] = [];
+  /** Grows while the plan is carried out. */
+  readonly warnings: string[] = [];
   readonly #wrong: string[] = [];
   /** True if the check stopped early, because there were too many problems. */
   #isCut = false;
@@ -145,7 +148,7 @@ export class ImportPlan {
     this.partitions = new PartitionPlan(this.#metadata);
     this.#topics = new TopicPlan(this.#metadata, context.options);
     this.#tenants = new TenantPlan(this.#metadata, context.options, vhost, (problem) => this.unsupported.push(problem));
-    this.bridges = new BridgePlan(context, this.#tenants, author);
+    this.bridges = new BridgePlan(context, this.#tenants, author, this.warnings);
   }
 
   /** `sources` count as one file: each may refer to what is in another. `vhost` null: for all virtual hosts. */
@@ -421,9 +424,10 @@ export class ImportPlan {
       const { options } = this.#context;
       throwIfAny(invalidQueue(vhost, wanted.name, wanted, options, this.#metadata));
     }
+    const accounts = readAccounts(item.accounts, what, this.#tenants.hasVhost);
     this.#queues.set(key, wanted);
     if (before) this.#repeatedQueues++;
-    else this.queues.push({ vhost, what, wanted: { ...wanted, isRestored: true } });
+    else this.queues.push({ vhost, what, wanted: { ...wanted, ...accounts, isRestored: true } });
   }
 
   #readBinding(item: Given, what: string): void {

@@ -24,7 +24,7 @@ import { parameterProblem, policyBody, readPolicy } from '../api/policy-routes.t
 import { readUpstreamSet } from '../api/upstream-kind.ts';
 import { defaultTypeIn, queueTypes, readVhost, vhostBody } from '../api/vhost-routes.ts';
 import { importedFileParameter } from './definitions.ts';
-import { type Accounts, readAccounts } from './sqs-notes.ts';
+import { readAccounts, type WithAccounts } from './sqs-notes.ts';
 
 /** Parameters that describe a cluster. They are not imported into another one. */
 const ownParameters: readonly unknown[] = [
@@ -34,11 +34,9 @@ const ownParameters: readonly unknown[] = [
   ...holdParameters,
 ];
 
-export interface TenantChange {
+export interface TenantChange extends WithAccounts {
   readonly what: string;
   readonly command: TenantCommand;
-  /** The command has the notes of an SQS queue, with the numbers of another cluster. */
-  readonly accounts?: Accounts;
 }
 
 type Options = Pick<ManagementOptions, 'passwords' | 'patternSizeMax'>;
@@ -86,11 +84,11 @@ export class TenantPlan {
   /** Returns the virtual host of an item. Throws if it neither exists nor is imported. */
   vhostOf(item: Given, what: string): string {
     const vhost = this.#vhost ?? shortText(item.vhost, `${what}.vhost`);
-    if (!this.#hasVhost(vhost)) throw badRequest(`there is no vhost '${vhost}'`);
+    if (!this.hasVhost(vhost)) throw badRequest(`there is no vhost '${vhost}'`);
     return vhost;
   }
 
-  readonly #hasVhost = (vhost: string): boolean => this.#vhosts.has(vhost) || this.#metadata.vhostExists(vhost);
+  readonly hasVhost = (vhost: string): boolean => this.#vhosts.has(vhost) || this.#metadata.vhostExists(vhost);
 
   /** True if the user exists or is imported. */
   hasUser(name: string): boolean {
@@ -102,12 +100,8 @@ export class TenantPlan {
       for (const command of await TenantPlan.readers[kind]!.call(this, item, what)) {
         const problem = tenantCommandProblem(command);
         if (problem !== null) throw badRequest(`${what}: ${problem}`);
-        const isOfSqs = command.kind === 'setParameter' && command.component === notesComponent && 'accounts' in item;
-        this.changes.push({
-          what,
-          command,
-          ...(isOfSqs && { accounts: readAccounts(item.accounts, what, this.#hasVhost) }),
-        });
+        const isOfSqs = command.kind === 'setParameter' && command.component === notesComponent;
+        this.changes.push({ what, command, ...(isOfSqs && readAccounts(item.accounts, what, this.hasVhost)) });
       }
     } catch (error) {
       throw error instanceof BrokerError && isOnlyFederation(item) ? new Unsupported(error.detail) : error;

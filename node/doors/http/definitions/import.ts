@@ -22,7 +22,7 @@ import type { Context } from '../api/context.ts';
 import type { Item } from './definitions.ts';
 import { bindingStages, earlySettings, policyVhostOf, withPoliciesTogether } from './import-order.ts';
 import { ImportPlan } from './import-plan.ts';
-import { importedNotes } from './sqs-notes.ts';
+import { NotesImport } from './sqs-notes.ts';
 
 /** Changes in flight: those of one turn share an entry of the log, which every node works on in one turn, too. */
 const changesAtOnce = 100;
@@ -56,7 +56,7 @@ export async function importDefinitions(
     throw badRequest(`${refusal}${hint}`);
   }
   await carryOut(context, request, plan);
-  const { warnings } = plan.bridges;
+  const { warnings } = plan;
   return {
     imported: plan.counts,
     skipped: [...plan.unsupported, ...plan.leftOut],
@@ -71,6 +71,7 @@ export async function carryOut(
   plan: ImportPlan,
   change: (command: TenantCommand) => Promise<void> = (command) => context.admin.change(request, command),
 ): Promise<void> {
+  const notes = new NotesImport(context.admin, plan.warnings);
   // Steps are made when they are due: all at once would take a long turn.
   function* stepsOf<T extends object>(
     items: readonly Item<T>[],
@@ -83,10 +84,9 @@ export async function carryOut(
   }
   function* changesOf(changes: ImportPlan['changes']) {
     for (const one of withPoliciesTogether(changes)) {
-      const { what, command, accounts } = one;
+      const { what, command } = one;
       const run = async () => {
-        const isOfSqs = accounts !== undefined && command.kind === 'setParameter';
-        const own = isOfSqs ? importedNotes(context.admin.metadata, command, accounts) : command;
+        const own = notes.command(one);
         if (own !== null) await change(own);
       };
       yield { what, length: JSON.stringify(command).length, set: policyVhostOf(one), run };
@@ -117,9 +117,10 @@ export async function carryOut(
     stepsOf(plan.exchanges, (client, wanted) =>
       client.ask<unknown>((channel, reply) => channel.declareExchange(wanted, reply)),
     ),
-    stepsOf(plan.queues, (client, wanted) =>
-      client.ask<unknown>((channel, reply) => channel.declareQueue(wanted, reply)),
-    ),
+    stepsOf(plan.queues, async (client, wanted, vhost) => {
+      const own = notes.declaration(vhost, wanted);
+      await client.ask<unknown>((channel, reply) => channel.declareQueue(own, reply));
+    }),
     bindings(stages.founding),
     together(stages.early),
     bindings(plan.bindings.filter((one) => !staged.has(one))),

@@ -1,91 +1,102 @@
 // Takes the attributes and tags of SQS queues to another cluster. Stored ones name their queue by its uid, and virtual hosts by their accounts, and each
 // cluster gives out these numbers by itself. So an export says which virtual host an account stands for, and an import puts in its own numbers. Stateless.
+//
+// That happens after the import's checks, when the virtual hosts exist. So nothing that a tenant has stored may grow by it.
 
-import type { JsonObject, MetadataView, QueueRecord, TenantCommand } from '../../../../cluster/index.ts';
+import { type MetadataView, type TenantCommand, tenantCommandProblem } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
+import type { QueueDeclaration } from '../../../broker/api.ts';
 import {
+  accountIn,
   accountOf,
-  changedNotes,
+  deadLetterArnIn,
   fieldOf,
-  isOwnAccount,
   notesArgument,
-  notesComponent,
   parseJson,
+  type QueueName,
   readArn,
   vhostOfAccount,
+  withAccounts,
 } from '../../../broker/topology/redrive-policy.ts';
 import { badRequest, isObject } from '../../http-kit/values.ts';
 
-/** Virtual hosts by account. Null: that of the queue, whatever its name is after the import. */
-export type Accounts = Readonly<Record<string, string | null>>;
+/** A part of an item of definitions. */
+export interface WithAccounts {
+  /** Virtual hosts by account. Null: that of the queue, whatever its name is after the import. */
+  readonly accounts?: Readonly<Record<string, string | null>>;
+}
 
-/** The attributes that name queues, each with the field of its JSON that has the ARNs. */
-const arnFields = { RedrivePolicy: 'deadLetterTargetArn', RedriveAllowPolicy: 'sourceQueueArns' };
+const deadLetterAccount = (notes: unknown): string | undefined => readArn(deadLetterArnIn(notes) ?? '')?.account;
 
-/** Returns the queue's parameter for an export; none if its arguments say all. */
-export function exportedNotes(metadata: MetadataView, queue: QueueRecord) {
-  const { vhost, name, uid } = queue;
-  const changed = changedNotes(metadata, queue);
-  const notes = changed === null ? parseJson(queue.arguments[notesArgument]) : changed.notes;
-  const accounts: Record<string, string | null> = {};
-  withAccounts(notes, (account) => {
-    const named = isOwnAccount(account) ? vhostOfAccount(metadata, account) : null;
-    if (named !== null) accounts[account] = named === vhost ? null : named;
-    return account;
-  });
-  if (changed === null && Object.keys(accounts).length === 0) return [];
-  return [{ vhost, component: notesComponent, name, value: { uid, notes: flat(notes) }, accounts }];
+/** The accounts of a queue and of its dead-letter queue. */
+export function exportedAccounts(metadata: MetadataView, vhost: string, notes: unknown): WithAccounts {
+  const own = accountOf(metadata, vhost);
+  const other = deadLetterAccount(notes) ?? own;
+  const named = vhostOfAccount(metadata, other);
+  return { accounts: { [own]: null, [other]: named === vhost ? null : named } };
 }
 
 /** Throws unless each virtual host `exists`. */
-export function readAccounts(given: unknown, what: string, exists: (vhost: string) => boolean): Accounts {
-  if (!isObject(given)) throw badRequest(`${what}.accounts must be an object`);
-  for (const [account, vhost] of Object.entries(given))
+export function readAccounts(accounts: unknown, what: string, exists: (vhost: string) => boolean): WithAccounts {
+  if (accounts == null) return {};
+  if (!isObject(accounts)) throw badRequest(`${what}.accounts must be an object`);
+  for (const [account, vhost] of Object.entries(accounts))
     if (vhost !== null && (typeof vhost !== 'string' || !exists(vhost)))
       throw badRequest(
         `${what}.accounts.${account}: a redrive policy names the vhost ${JSON.stringify(vhost)}; add it, or name another one there`,
       );
-  return given as Accounts;
+  return { accounts } as WithAccounts;
 }
 
-/** Returns the command with this cluster's numbers. Null: its queue is missing. */
-export function importedNotes(
-  metadata: MetadataView,
-  command: Extract<TenantCommand, { kind: 'setParameter' }>,
-  accounts: Accounts,
-): TenantCommand | null {
-  const queue = metadata.queue(command.vhost!, command.name);
-  if (queue === undefined) return null;
-  const notes = withAccounts(fieldOf(command.value, 'notes'), (account) => {
-    if (!(account in accounts)) return account;
-    const vhost = accounts[account] ?? queue.vhost;
-    if (!metadata.vhostExists(vhost)) throw new BrokerError('not-found', `no vhost '${vhost}'`);
-    return accountOf(metadata, vhost);
-  });
-  return { ...command, value: { uid: queue.uid, notes } };
-}
+export class NotesImport {
+  readonly #admin: { readonly metadata: MetadataView };
+  readonly #warnings: string[];
 
-/** Other doors can store JSON of any depth, of which SQS reads two levels. */
-function flat(value: unknown, levels = 2): JsonObject {
-  const entries = Object.entries(isObject(value) ? value : {});
-  return Object.fromEntries(
-    entries.flatMap(([name, one]) =>
-      typeof one !== 'object' ? [[name, one]] : levels > 1 ? [[name, flat(one, 1)]] : [],
-    ),
-  ) as JsonObject;
-}
-
-function withAccounts(notes: unknown, replace: (account: string) => string): JsonObject {
-  const attributes = { ...flat(fieldOf(notes, 'attributes'), 1) };
-  const renumber = (arn: string) =>
-    readArn(arn) === null ? arn : arn.replace(/^((?:[^:]*:){4})(\d+)/, (_, front, account) => front + replace(account));
-  for (const [attribute, field] of Object.entries(arnFields)) {
-    const policy = parseJson(attributes[attribute]);
-    const named = fieldOf(policy, field);
-    const before = [named].flat().filter((arn) => typeof arn === 'string');
-    const after = before.map(renumber);
-    if (after.some((arn, at) => arn !== before[at]))
-      attributes[attribute] = JSON.stringify({ ...flat(policy, 1), [field]: Array.isArray(named) ? after : after[0] });
+  constructor(admin: { readonly metadata: MetadataView }, warnings: string[]) {
+    this.#admin = admin;
+    this.#warnings = warnings;
   }
-  return { ...flat(notes), attributes };
+
+  declaration(vhost: string, { accounts, ...wanted }: QueueDeclaration & WithAccounts): QueueDeclaration {
+    const text = wanted.arguments[notesArgument];
+    if (accounts === undefined || typeof text !== 'string') return wanted;
+    const notes = this.#renumber({ vhost, name: wanted.name }, text, accounts);
+    return { ...wanted, arguments: { ...wanted.arguments, [notesArgument]: notes } };
+  }
+
+  /** For any command. Null: it is left out. */
+  command({ command, accounts }: { readonly command: TenantCommand } & WithAccounts): TenantCommand | null {
+    if (accounts === undefined || command.kind !== 'setParameter') return command;
+    const queue = this.#admin.metadata.queue(command.vhost!, command.name);
+    if (queue === undefined) return null;
+    const notes = this.#renumber(queue, JSON.stringify(fieldOf(command.value, 'notes') ?? {}), accounts);
+    const own = { ...command, value: { uid: queue.uid, notes: JSON.parse(notes) } };
+    // The uid can have more digits.
+    if (tenantCommandProblem(own) === null) return own;
+    this.#warn(queue, 'its later attributes and tags, which are too large');
+    return null;
+  }
+
+  #renumber(queue: QueueName, text: string, accounts: Required<WithAccounts>['accounts']): string {
+    const { metadata } = this.#admin;
+    const here = (account: string) => {
+      if (!(account in accounts)) return account;
+      const vhost = accounts[account] ?? queue.vhost;
+      if (!metadata.vhostExists(vhost)) throw new BrokerError('not-found', `no vhost '${vhost}'`);
+      return accountIn(metadata, vhost, account);
+    };
+    const renumbered = withAccounts(text, here);
+    const [before, notes] = [deadLetterAccount(parseJson(text)), parseJson(renumbered)];
+    if (before === undefined || Number(here(before)) === Number(deadLetterAccount(notes))) return renumbered;
+    this.#warn(queue, 'its RedrivePolicy, whose ARN is not written as in QueueArn');
+    const { RedrivePolicy: _, ...attributes } = textsIn(fieldOf(notes, 'attributes'));
+    return JSON.stringify({ attributes, tags: textsIn(fieldOf(notes, 'tags')) });
+  }
+
+  #warn({ vhost, name }: QueueName, what: string): void {
+    this.#warnings.push(`queue '${name}' in vhost '${vhost}' is without ${what}: set that again`);
+  }
 }
+
+const textsIn = (table: unknown) =>
+  Object.fromEntries(Object.entries(isObject(table) ? table : {}).filter(([, value]) => typeof value === 'string'));

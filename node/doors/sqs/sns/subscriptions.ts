@@ -13,7 +13,7 @@ import { fieldsOf, type Unsealed } from '../../../bridges/sealed.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import type { Filter } from '../../../broker/notifications/filter-policy.ts';
 import { type Attributes, attributesIn, filterOf } from '../../../broker/notifications/subscription-terms.ts';
-import { parseJson } from '../../../broker/topology/redrive-policy.ts';
+import { accountOf, parseJson, vhostOfAccount, withAccounts } from '../../../broker/topology/redrive-policy.ts';
 import { notesIn } from '../../../broker/topology/sns-topics.ts';
 import type { PushStore } from '../../door.ts';
 import { sha256 } from '../sending.ts';
@@ -100,22 +100,37 @@ export class Subscriptions {
     for (const binding of this.#admin.metadata.bindingsFrom(vhost, topic)) {
       if (notesIn(binding) === null) hasOthers ||= binding.routingKey === '';
       else {
-        const one = this.#once(binding.arguments, () => readBinding(binding));
+        const one = this.#once(vhost, binding.arguments, () => readBinding(binding));
         // Bindings are in the order of the log, so the first of two changes wins.
         if (one.revision > (ofQueues.get(one.id)?.revision ?? -1)) ofQueues.set(one.id, one);
       }
     }
     const subscriptions = new Map<string, Subscription>(ofQueues);
     for (const parameter of this.#pushesIn(vhost).get(topic) ?? []) {
-      const one = this.#once(parameter, () => this.#readPush(topic, parameter));
+      const one = this.#once(vhost, parameter, () => this.#readPush(topic, parameter));
       subscriptions.set(one.id, one);
     }
     return { subscriptions, hasOthers };
   }
 
-  #once<S extends Subscription>(source: object, read: () => S): S {
-    if (!this.#read.has(source)) this.#read.set(source, read());
+  #once<S extends Subscription>(vhost: string, source: object, read: () => S): S {
+    if (!this.#read.has(source)) this.#read.set(source, this.#inVhost(vhost, read()));
     return this.#read.get(source) as S;
+  }
+
+  /** An imported subscription has the account of another cluster. */
+  #inVhost(vhost: string, one: Subscription): Subscription {
+    const { metadata } = this.#admin;
+    const here = (text: string) => {
+      let own: string | undefined;
+      return withAccounts(
+        text,
+        (account) => (own ??= vhostOfAccount(metadata, account) === vhost ? account : accountOf(metadata, vhost)),
+      );
+    };
+    const { RedrivePolicy: policy } = one.attributes;
+    const attributes = policy === undefined ? one.attributes : { ...one.attributes, RedrivePolicy: here(policy) };
+    return { ...one, attributes, ...(one.protocol === 'sqs' && { endpoint: here(one.endpoint) }) };
   }
 
   #pushesIn(vhost: string): ReadonlyMap<unknown, readonly ParameterRecord[]> {

@@ -14,7 +14,8 @@ const attributesIn = (QueueUrl: string) => ({ QueueUrl, AttributeNames: ['All'] 
 async function tenant(vhost: string) {
   await api('PUT', `vhosts/${vhost}`, {});
   const key = await world.addSqsUser(vhost, [{ vhost, configure: '.*', write: '.*', read: '.*' }]);
-  return (operation: string, input: object) => world.sqs(operation, input, 1, key);
+  const sns = (operation: string, input: object) => world.sns(operation, input, 1, key);
+  return Object.assign((operation: string, input: object) => world.sqs(operation, input, 1, key), { sns });
 }
 
 async function copy(from: string, to: string) {
@@ -42,6 +43,7 @@ it('sends no dead letters to the virtual host that has the old account', async (
   await first('CreateQueue', { QueueName: 'dead', Attributes: { RedriveAllowPolicy: allow('b1') } });
   await first('CreateQueue', { QueueName: 'jobs', Attributes: { RedrivePolicy: redrive('b1') } });
   await copy('b1', 'b2');
+  await api('DELETE', 'parameters/sqs/b2/jobs');
   await second('SendMessage', { QueueUrl: 'jobs', MessageBody: 'private' });
   const dead = async () => {
     await second('ReceiveMessage', { QueueUrl: 'jobs', VisibilityTimeout: 0 });
@@ -70,4 +72,36 @@ it('does not export what an earlier queue of the same name has left', async () =
   await api('DELETE', 'queues/d1/jobs');
   await first('CreateQueue', { QueueName: 'jobs' });
   expect((await api('GET', 'definitions/d1')).body.parameters).toEqual([]);
+});
+
+it('lets no short account grow, and leaves out a policy that it cannot renumber', async () => {
+  const [, second] = [await tenant('e1'), await tenant('e2')];
+  const short = (text: string) => text.replace(/:0+/, ':');
+  const RedriveAllowPolicy = JSON.stringify({
+    sourceQueueArns: Array(9).fill(short(arn('e1', '')).replace('eu-west-1', '')),
+  });
+  const attributes = { RedrivePolicy: short(redrive('e1')), RedriveAllowPolicy, DelaySeconds: '7' };
+  expect(
+    await api('PUT', 'queues/e1/jobs', { durable: true, arguments: { 'x-sqs': JSON.stringify({ attributes }) } }),
+  ).toMatchObject({ status: 201 });
+  expect((await copy('e1', 'e2')).body).toEqual(
+    expect.objectContaining({ warnings: [expect.stringContaining('without its RedrivePolicy')] }),
+  );
+  const { Attributes } = await second('GetQueueAttributes', attributesIn('jobs'));
+  expect([Attributes.RedrivePolicy, Attributes.DelaySeconds]).toEqual([undefined, '7']);
+  expect(metadata().queue('e2', 'jobs')!.arguments['x-sqs']).toContain(JSON.stringify(RedriveAllowPolicy));
+});
+
+it('lets a program repeat its setup with the new ARNs', async () => {
+  const tenants = { f1: await tenant('f1'), f2: await tenant('f2') };
+  for (const [vhost, sqs] of Object.entries(tenants)) {
+    const [Attributes, Endpoint] = [{ RedrivePolicy: redrive(vhost) }, arn(vhost, 'jobs')];
+    await sqs('CreateQueue', { QueueName: 'dead' });
+    expect(await sqs('CreateQueue', { QueueName: 'jobs', Attributes })).toHaveProperty('QueueUrl');
+    await sqs('TagQueue', { QueueUrl: 'jobs', Tags: { a: 'b' } });
+    const TopicArn = (await sqs.sns('CreateTopic', { Name: 'news' })).one('TopicArn');
+    expect((await sqs.sns('Subscribe', { TopicArn, Protocol: 'sqs', Endpoint, Attributes })).code).toBeNull();
+    expect((await sqs.sns('ListSubscriptionsByTopic', { TopicArn })).one('Endpoint')).toBe(Endpoint);
+    await copy('f1', 'f2');
+  }
 });
