@@ -41,7 +41,7 @@ export const accountIn = (metadata: MetadataView, vhost: string, account: string
 
 /** Replaces the accounts of the usual ARNs in a text. */
 export const withAccounts = (text: string, replace: (account: string) => string): string =>
-  text.replace(/(:s[qn]s:[\w*-]{0,64}:)(\d{12})(?=:)/g, (_, front, account) => front + replace(account));
+  text.replace(/(:(?:sqs|sns|iam):[\w*-]{0,64}:)(\d{12})(?=:)/g, (_, front, account) => front + replace(account));
 
 export function deadLetterArnIn(notes: unknown): string | null {
   const arn = fieldOf(parseJson(fieldOf(fieldOf(notes, 'attributes'), 'RedrivePolicy')), 'deadLetterTargetArn');

@@ -39,7 +39,7 @@ import {
   withSettings,
   withTrueMark,
 } from '../api/topic-definitions.ts';
-import { exportedAccounts } from './sqs-notes.ts';
+import { exportedAccounts, withoutBinaryNotes } from './sqs-notes.ts';
 
 /** A checked item of an import. `what`: names it in errors. */
 export interface Item<T> {
@@ -102,7 +102,7 @@ export async function exportDefinitions(
   const ofStreams = new Map<number, TopicState>();
   for (const topic of topics) for (const { uid } of topic.partitions) ofStreams.set(uid, topic);
   const defineQueue = (queue: QueueRecord) => ({
-    ...queueDefinition(withSettings(withTrueIdle(metadata, queue), ofStreams.get(queue.uid))),
+    ...queueDefinition(withSettings(withTrueIdle(metadata, withoutBinaryNotes(queue)), ofStreams.get(queue.uid))),
     ...(notesArgument in queue.arguments &&
       exportedAccounts(metadata, queue.vhost, parseJson(queue.arguments[notesArgument]))),
   });
@@ -127,7 +127,7 @@ export async function exportDefinitions(
     ...(await flatMapInTurns(topics, (one) => removedBindings(metadata, one), turns)).filter(takesBinding),
   ];
   const defineBinding = (one: BindingRecord) => ({
-    ...bindingDefinition(one),
+    ...bindingDefinition(withoutBinaryNotes(one)),
     ...('unbound' in one ? { unbound: true } : {}),
     ...(routesOnly(metadata, one) ? { routes_only: true } : {}),
   });
@@ -144,7 +144,7 @@ export async function exportDefinitions(
     queues: await inVhost(await latest(metadata.queues(), nameKey, turns), defineQueue, takesQueue),
     exchanges: await inVhost(
       await latest(metadata.exchanges(), nameKey, turns),
-      (one) => exchangeDefinition(withTrueMark(metadata, one)),
+      (one) => exchangeDefinition(withTrueMark(metadata, withoutBinaryNotes(one))),
       takesExchange,
     ),
     bindings: await inVhost(await bindings(), defineBinding),

@@ -3,7 +3,12 @@
 //
 // That happens after the import's checks, when the virtual hosts exist. So nothing that a tenant has stored may grow by it.
 
-import { type MetadataView, type TenantCommand, tenantCommandProblem } from '../../../../cluster/index.ts';
+import {
+  type Arguments,
+  type MetadataView,
+  type TenantCommand,
+  tenantCommandProblem,
+} from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { QueueDeclaration } from '../../../broker/api.ts';
 import {
@@ -11,6 +16,7 @@ import {
   accountOf,
   deadLetterArnIn,
   fieldOf,
+  firstVhost,
   notesArgument,
   parseJson,
   type QueueName,
@@ -18,6 +24,7 @@ import {
   vhostOfAccount,
   withAccounts,
 } from '../../../broker/topology/redrive-policy.ts';
+import { snsArgument } from '../../../broker/topology/sns-topics.ts';
 import { badRequest, isObject } from '../../http-kit/values.ts';
 
 /** A part of an item of definitions. */
@@ -28,6 +35,17 @@ export interface WithAccounts {
 
 const deadLetterAccount = (notes: unknown): string | undefined => readArn(deadLetterArnIn(notes) ?? '')?.account;
 
+/** Only texts count as notes, and need rights. JSON would turn bytes into a text. */
+export function withoutBinaryNotes<T extends { readonly arguments: Arguments }>(record: T): T {
+  const isVoid = (name: string) =>
+    (name === notesArgument || name === snsArgument) && typeof record.arguments[name] === 'object';
+  if (!isVoid(notesArgument) && !isVoid(snsArgument)) return record;
+  return {
+    ...record,
+    arguments: Object.fromEntries(Object.entries(record.arguments).filter(([name]) => !isVoid(name))),
+  };
+}
+
 /** The accounts of a queue and of its dead-letter queue. */
 export function exportedAccounts(metadata: MetadataView, vhost: string, notes: unknown): WithAccounts {
   const own = accountOf(metadata, vhost);
@@ -36,12 +54,12 @@ export function exportedAccounts(metadata: MetadataView, vhost: string, notes: u
   return { accounts: { [own]: null, [other]: named === vhost ? null : named } };
 }
 
-/** Throws unless each virtual host `exists`. */
+/** Throws unless each virtual host `exists`; '/' has its account anyway. */
 export function readAccounts(accounts: unknown, what: string, exists: (vhost: string) => boolean): WithAccounts {
   if (accounts == null) return {};
   if (!isObject(accounts)) throw badRequest(`${what}.accounts must be an object`);
   for (const [account, vhost] of Object.entries(accounts))
-    if (vhost !== null && (typeof vhost !== 'string' || !exists(vhost)))
+    if (vhost !== null && vhost !== firstVhost && (typeof vhost !== 'string' || !exists(vhost)))
       throw badRequest(
         `${what}.accounts.${account}: a redrive policy names the vhost ${JSON.stringify(vhost)}; add it, or name another one there`,
       );
@@ -82,15 +100,21 @@ export class NotesImport {
     const here = (account: string) => {
       if (!(account in accounts)) return account;
       const vhost = accounts[account] ?? queue.vhost;
-      if (!metadata.vhostExists(vhost)) throw new BrokerError('not-found', `no vhost '${vhost}'`);
+      if (vhost !== firstVhost && !metadata.vhostExists(vhost))
+        throw new BrokerError('not-found', `no vhost '${vhost}'`);
       return accountIn(metadata, vhost, account);
     };
     const renumbered = withAccounts(text, here);
     const [before, notes] = [deadLetterAccount(parseJson(text)), parseJson(renumbered)];
     if (before === undefined || Number(here(before)) === Number(deadLetterAccount(notes))) return renumbered;
-    this.#warn(queue, 'its RedrivePolicy, whose ARN is not written as in QueueArn');
     const { RedrivePolicy: _, ...attributes } = textsIn(fieldOf(notes, 'attributes'));
-    return JSON.stringify({ attributes, tags: textsIn(fieldOf(notes, 'tags')) });
+    const rest = JSON.stringify({ attributes, tags: textsIn(fieldOf(notes, 'tags')) });
+    const fits = Buffer.byteLength(rest) <= Buffer.byteLength(text);
+    this.#warn(
+      queue,
+      `${fits ? '' : 'all attributes and tags, because of '}its RedrivePolicy, whose ARN is not written as in QueueArn`,
+    );
+    return fits ? rest : '{}';
   }
 
   #warn({ vhost, name }: QueueName, what: string): void {

@@ -97,11 +97,35 @@ it('lets a program repeat its setup with the new ARNs', async () => {
   for (const [vhost, sqs] of Object.entries(tenants)) {
     const [Attributes, Endpoint] = [{ RedrivePolicy: redrive(vhost) }, arn(vhost, 'jobs')];
     await sqs('CreateQueue', { QueueName: 'dead' });
-    expect(await sqs('CreateQueue', { QueueName: 'jobs', Attributes })).toHaveProperty('QueueUrl');
+    const Policy = JSON.stringify({ Statement: [{ Principal: arn(vhost, 'root').replace('sqs:eu-west-1', 'iam:') }] });
+    expect(await sqs('CreateQueue', { QueueName: 'jobs', Attributes: { ...Attributes, Policy } })).toHaveProperty(
+      'QueueUrl',
+    );
     await sqs('TagQueue', { QueueUrl: 'jobs', Tags: { a: 'b' } });
     const TopicArn = (await sqs.sns('CreateTopic', { Name: 'news' })).one('TopicArn');
     expect((await sqs.sns('Subscribe', { TopicArn, Protocol: 'sqs', Endpoint, Attributes })).code).toBeNull();
     expect((await sqs.sns('ListSubscriptionsByTopic', { TopicArn })).one('Endpoint')).toBe(Endpoint);
     await copy('f1', 'f2');
   }
+});
+
+it('leaves out all notes if they would grow without their policy', async () => {
+  await tenant('g1');
+  await tenant('g2');
+  const policy = JSON.stringify(redrive('g1').replace(/:0+/, ':'));
+  const notes = `{"attributes":{"RedrivePolicy":${policy}},"tags":{"a":"${'\ud800'.repeat(80)}"}}`;
+  await api('PUT', 'queues/g1/jobs', { durable: true, arguments: { 'x-sqs': notes } });
+  expect((await copy('g1', 'g2')).body.warnings).toEqual([expect.stringContaining('without all attributes')]);
+  expect(metadata().queue('g2', 'jobs')!.arguments['x-sqs']).toBe('{}');
+});
+
+it('does not turn bytes, for which nobody has checked the rights, into a redrive policy', async () => {
+  await tenant('h1');
+  const bytes = btoa(JSON.stringify({ attributes: { RedrivePolicy: redrive('/') } }));
+  const { cluster } = world.cluster.node(1);
+  const home = { node: cluster.node, incarnation: cluster.incarnation };
+  const queue = { vhost: 'h1', name: 'jobs', durable: true, autoDelete: false, exclusive: null, home };
+  const command = { kind: 'declareQueue', ...queue, arguments: { 'x-sqs': { bytes }, kept: 1 } } as const;
+  await new Promise((resolve) => cluster.changeMetadata(command, resolve));
+  expect((await api('GET', 'definitions/h1')).body.queues[0].arguments).toEqual({ kept: 1 });
 });
