@@ -4,8 +4,12 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
-import { cachedDataVersionTag } from 'node:v8';
+import { cachedDataVersionTag, setFlagsFromString } from 'node:v8';
 import { Script } from 'node:vm';
+// This path also holds for the copy.
+import { shortV8 } from '../test/short-v8.ts';
+
+for (const flag of shortV8) setFlagsFromString(flag);
 
 const filename = `${fileURLToPath(import.meta.url)}.script`;
 /** The tag differs with V8's version and flags. */

@@ -6,6 +6,7 @@
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 import { compiledFiles, compiledImports } from './compiled-imports.ts';
+import { shortV8 } from './short-v8.ts';
 import { root } from './support/root.ts';
 import { filesWith, seededFiles, shortenedFiles } from './support/test-files.ts';
 
@@ -97,6 +98,7 @@ const project = (name: string, include: string[], options: object = {}) => ({
     include,
     environment: 'node',
     env: noAuthorities,
+    execArgv: shortV8,
     setupFiles: ['test/equal-buffers.ts'],
     server: { deps: { external: [compiledFiles] } },
     ...options,
@@ -124,10 +126,14 @@ export default defineConfig({
         // The files of a worker share its modules, which saves a third of the time: what a test replaces in them, it restores.
         { testTimeout: 90_000, exclude: [...simulated, ...thorough, ...slow, ...measuring], isolate: false },
       ),
-      project('quick measures', measuring, { testTimeout: 90_000, exclude: thorough }),
+      project('quick measures', measuring, { testTimeout: 90_000, exclude: thorough, execArgv: [] }),
       project('quick processes', quickProcesses, alone),
       // The whole cluster with a few dozen seeds: minutes of one core. The limit allows for CI, where it gets only spare processor time.
-      project('simulator', ['test/sim/sim.test.ts', ...simulated], { testTimeout: 1_800_000, hookTimeout: 600_000 }),
+      project('simulator', ['test/sim/sim.test.ts', ...simulated], {
+        testTimeout: 1_800_000,
+        hookTimeout: 600_000,
+        isolate: false,
+      }),
       project('full thorough', thorough, { testTimeout: 90_000 }),
       project('full slow', slow, { testTimeout: 90_000, exclude: measuring, isolate: false }),
       // Clients of all languages, chaos, nodes that die: most of the time they wait, so files run beside each other.
@@ -147,6 +153,7 @@ export default defineConfig({
       project('random', [...seededFiles], { ...processes, testTimeout: 300_000, env: { TEST_ROUNDS: 'all' } }),
       project('long', ['test/long/**/*.test.ts', ...shortenedFiles], {
         ...alone,
+        execArgv: [],
         testTimeout: 1_800_000,
         env: { ...shortJava, TEST_ROUNDS: 'all' },
       }),
