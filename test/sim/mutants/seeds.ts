@@ -223,5 +223,5 @@ export const seeds: Readonly<Record<string, number>> = {
   'backlog-outlives-its-connection': 49,
   'remote-stream-resumes-too-far': 19,
   'ended-connection-keeps-its-wire': 19,
-  'link-unbinds-before-it-binds': 37,
+  'link-unbinds-before-it-binds': 19,
 };
