@@ -77,6 +77,10 @@ export function queueInArn(metadata: MetadataView, arn: string): QueueName | nul
   return read === null ? null : { vhost: vhostOfAccount(metadata, read.account)!, name: read.name };
 }
 
+/** As `queueInArn`, and null after the deletion of the virtual host: nobody has checked the rights in '/'. */
+export const deadLetterQueueIn = (metadata: MetadataView, arn: string): QueueName | null =>
+  metadata.isVhostDeleted(Number(readArn(arn)?.account)) ? null : queueInArn(metadata, arn);
+
 /**
  * Returns the error if a virtual host that is made later could get the ARN's account, else null: nobody has checked the user's rights there.
  * Administrators pass, because they can give themselves any right.

@@ -1,7 +1,12 @@
 // The operations of SQS on queues: create, find, change, empty and delete them. Stateless.
 
 import { isPassing } from '../../broker/topology/list-queues.ts';
-import { notesArgument, type QueueName, unknownAccountRefusal } from '../../broker/topology/redrive-policy.ts';
+import {
+  deadLetterQueueIn,
+  notesArgument,
+  type QueueName,
+  unknownAccountRefusal,
+} from '../../broker/topology/redrive-policy.ts';
 import { asText, isObject } from '../http-kit/values.ts';
 import type { Caller, Operation, SqsContext } from './context.ts';
 import { invalid, missing, SqsError } from './errors.ts';
@@ -218,8 +223,8 @@ export const queueOperations: { readonly [name: string]: Operation } = {
 export function isSourceOf(context: SqsContext, queue: SqsQueue, target: SqsQueue): boolean {
   const policy = redrivePolicyOf(queue.notes.attributes);
   if (policy === null) return false;
-  const { vhost, name } = context.queues.nameInArn(policy.deadLetterTargetArn);
-  return vhost === target.record.vhost && name === target.record.name;
+  const named = deadLetterQueueIn(context.admin.metadata, policy.deadLetterTargetArn);
+  return named?.vhost === target.record.vhost && named.name === target.record.name;
 }
 
 interface Policy {
@@ -278,7 +283,8 @@ function withPolicies(
   const refused = unknownAccountRefusal(context.admin.metadata, principal, policy.deadLetterTargetArn);
   if (refused !== null) throw refused;
   const record = context.admin.metadata.queue(named.vhost, named.name);
-  if (record === undefined) throw refuse('Dead letter target does not exist');
+  if (record === undefined || deadLetterQueueIn(context.admin.metadata, policy.deadLetterTargetArn) === null)
+    throw refuse('Dead letter target does not exist');
   const target = context.queues.describe(record);
   if (target.isFifo !== source.name.endsWith('.fifo'))
     throw refuse('Dead-letter queue must be same type of queue as the source');

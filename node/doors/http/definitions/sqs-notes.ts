@@ -50,6 +50,7 @@ export function withoutBinaryNotes<T extends { readonly arguments: Arguments }>(
 export function exportedAccounts(metadata: MetadataView, vhost: string, notes: unknown): WithAccounts {
   const own = accountOf(metadata, vhost);
   const other = deadLetterAccount(notes) ?? own;
+  if (metadata.isVhostDeleted(Number(other))) return { accounts: { [own]: null } };
   const named = vhostOfAccount(metadata, other);
   return { accounts: { [own]: null, [other]: named === vhost ? null : named } };
 }
@@ -106,13 +107,14 @@ export class NotesImport {
     };
     const renumbered = withAccounts(text, here);
     const [before, notes] = [deadLetterAccount(parseJson(text)), parseJson(renumbered)];
-    if (before === undefined || Number(here(before)) === Number(deadLetterAccount(notes))) return renumbered;
+    if (before === undefined || (before in accounts && Number(here(before)) === Number(deadLetterAccount(notes))))
+      return renumbered;
     const { RedrivePolicy: _, ...attributes } = textsIn(fieldOf(notes, 'attributes'));
     const rest = JSON.stringify({ attributes, tags: textsIn(fieldOf(notes, 'tags')) });
     const fits = Buffer.byteLength(rest) <= Buffer.byteLength(text);
     this.#warn(
       queue,
-      `${fits ? '' : 'all attributes and tags, because of '}its RedrivePolicy, whose ARN is not written as in QueueArn`,
+      `${fits ? '' : 'all attributes and tags, because of '}its RedrivePolicy, whose ARN was no queue's QueueArn`,
     );
     return fits ? rest : '{}';
   }

@@ -129,3 +129,22 @@ it('does not turn bytes, for which nobody has checked the rights, into a redrive
   await new Promise((resolve) => cluster.changeMetadata(command, resolve));
   expect((await api('GET', 'definitions/h1')).body.queues[0].arguments).toEqual({ kept: 1 });
 });
+
+it("sends no dead letters to '/' in place of a deleted virtual host, nor after an import", async () => {
+  const tenants = [await tenant('i1'), await tenant('i2')];
+  await tenant('gone');
+  await world.sqs('CreateQueue', { QueueName: 'dead' });
+  await tenants[0]!('CreateQueue', { QueueName: 'dead' });
+  const notes = JSON.stringify({ attributes: { RedrivePolicy: redrive('gone') } });
+  await api('PUT', 'queues/i1/jobs', { durable: true, arguments: { 'x-sqs': notes } });
+  await api('DELETE', 'vhosts/gone');
+  const { warnings } = (await copy('i1', 'i2')).body;
+  for (const sqs of tenants) {
+    await sqs('SendMessage', { QueueUrl: 'jobs', MessageBody: 'private' });
+    for (let receives = 0; receives < 3; receives++)
+      expect(
+        (await sqs('ReceiveMessage', { QueueUrl: 'jobs', VisibilityTimeout: 0, WaitTimeSeconds: 5 })).Messages,
+      ).toHaveLength(1);
+  }
+  expect(warnings).toEqual([expect.stringContaining('without its RedrivePolicy')]);
+});
