@@ -500,6 +500,7 @@ describe('rights', () => {
     await allowTopics('^own[.]');
     for (let count = 0; count < 20; count++) await subscriber(world, 1, 'AUTH u u', 'PSUBSCRIBE *');
     const checks = vi.spyOn(createPattern('^own[.]') as Pattern, 'matches');
+    onTestFinished(() => checks.mockRestore());
     expect(await world.connect().all('PUBLISH other a', 'PUBLISH own. b')).toEqual([0, 20]);
     await world.run();
     // For the count, and for the delivery.
@@ -557,9 +558,10 @@ describe('rights', () => {
     const { clock } = world.cluster;
     vi.spyOn(clock, 'nextTurn').mockImplementation((task) => void clock.after(1, task));
     const checks = new Map<number, number>();
-    vi.spyOn(createPattern('^own[0-9]') as Pattern, 'matches').mockImplementation(() => {
+    const matches = vi.spyOn(createPattern('^own[0-9]') as Pattern, 'matches').mockImplementation(() => {
       return checks.set(clock.now(), (checks.get(clock.now()) ?? 0) + 1).size > 0;
     });
+    onTestFinished(() => matches.mockRestore());
     const replies = client.send(command === 'SUBSCRIBE' ? [command, ...names] : command).replies;
     await world.until(() => replies.flat().length >= names.length);
     expect(Math.max(...checks.values())).toBeLessThan(2_000);
