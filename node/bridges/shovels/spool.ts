@@ -25,9 +25,11 @@ export class Spool {
   readonly #run: BareRun;
   readonly #host: SpoolHost;
   readonly #unwritten: Buffer[] = [];
-  /** A written block. New ones would live long enough to cost full garbage collections. */
+  /** Blocks that were written or read. New ones would live long enough to cost full garbage collections. */
   #spare: Buffer[] = [];
   #head = empty;
+  /** The block that the head is in, unless that is from the disk. */
+  #headBlock = empty;
   #tail = empty;
   #tailBytes = 0;
   /** Blocks on the disk, with the one that is being read. */
@@ -93,8 +95,13 @@ export class Spool {
 
   /** Returns whether the head has bytes again. */
   #advance(): boolean {
+    if (this.#headBlock.length > 0 && this.#spare.length < unwrittenBlocksMax) this.#spare.push(this.#headBlock);
+    this.#headBlock = empty;
     if (this.#stored > 0) this.#load();
-    else if (!this.#isWriting) this.#head = this.#unwritten.shift() ?? this.#takeTail();
+    else if (!this.#isWriting) {
+      this.#headBlock = this.#unwritten[0] ?? this.#tail;
+      this.#head = this.#unwritten.shift() ?? this.#takeTail();
+    }
     return this.#head.length > 0;
   }
 
