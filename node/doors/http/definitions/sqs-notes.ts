@@ -114,7 +114,7 @@ export class NotesImport {
     const fits = Buffer.byteLength(rest) <= Buffer.byteLength(text);
     this.#warn(
       queue,
-      `${fits ? '' : 'all attributes and tags, because of '}its RedrivePolicy, whose ARN was no queue's QueueArn`,
+      `${fits ? '' : 'all attributes and tags, because of '}its RedrivePolicy, whose ARN has a deleted account or an unusual form`,
     );
     return fits ? rest : '{}';
   }
