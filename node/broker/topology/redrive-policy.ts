@@ -36,7 +36,7 @@ export function accountOf(metadata: MetadataView, vhost: string): string {
 }
 
 /** Returns `account` if that stands for this virtual host for good, else the one that does. */
-export const accountIn = (metadata: MetadataView, vhost: string, account: string): string =>
+export const lastingAccount = (metadata: MetadataView, vhost: string, account: string): string =>
   vhost === firstVhost && Number(account) > vhostUidMax ? account : accountOf(metadata, vhost);
 
 /** Replaces the accounts of the usual ARNs in a text. */

@@ -11,12 +11,13 @@ import {
 } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { QueueDeclaration } from '../../../broker/api.ts';
+import { attributesIn } from '../../../broker/notifications/subscription-terms.ts';
 import {
-  accountIn,
   accountOf,
   deadLetterArnIn,
   fieldOf,
   firstVhost,
+  lastingAccount,
   notesArgument,
   parseJson,
   type QueueName,
@@ -50,7 +51,7 @@ export function withoutBinaryNotes<T extends { readonly arguments: Arguments }>(
 export function exportedAccounts(metadata: MetadataView, vhost: string, notes: unknown): WithAccounts {
   const own = accountOf(metadata, vhost);
   const other = deadLetterAccount(notes) ?? own;
-  if (metadata.isVhostDeleted(Number(other))) return { accounts: { [own]: null } };
+  if (other === own || metadata.isVhostDeleted(Number(other))) return { accounts: { [own]: null } };
   const named = vhostOfAccount(metadata, other);
   return { accounts: { [own]: null, [other]: named === vhost ? null : named } };
 }
@@ -103,7 +104,7 @@ export class NotesImport {
       const vhost = accounts[account] ?? queue.vhost;
       if (vhost !== firstVhost && !metadata.vhostExists(vhost))
         throw new BrokerError('not-found', `no vhost '${vhost}'`);
-      return accountIn(metadata, vhost, account);
+      return lastingAccount(metadata, vhost, account);
     };
     const renumbered = withAccounts(text, here);
     const [before, notes] = [deadLetterAccount(parseJson(text)), parseJson(renumbered)];
@@ -124,5 +125,4 @@ export class NotesImport {
   }
 }
 
-const textsIn = (table: unknown) =>
-  Object.fromEntries(Object.entries(isObject(table) ? table : {}).filter(([, value]) => typeof value === 'string'));
+const textsIn = (table: unknown) => (isObject(table) ? attributesIn(table) : {});
