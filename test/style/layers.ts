@@ -34,13 +34,14 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'node/config': ['rabbitmq'],
   // Each protocol may use the two kits, and no other protocol.
   'node/doors': ['listener http-kit', '*'],
+  'node/doors/amqp': ['amqp10'],
   'node/doors/http': ['api ui', 'messages definitions'],
   'node/doors/http/ui': ['pages'],
   'node/doors/kafka': ['wire', 'schemas groups transactions', 'requests'],
   'node/doors/kafka/groups': ['consumer'],
   'node/doors/redis': ['streams'],
   'node/doors/sqs': ['sns'],
-  'node/message': ['kafka-batch'],
+  'node/message': ['amqp10 kafka-batch', 'filters'],
   'node/observe': ['statistics', 'metrics'],
 };
 

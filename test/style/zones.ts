@@ -142,7 +142,7 @@ const zones: readonly Zone[] = [
   { name: 'operations', files: /^node\/access\/operations\.ts$/, imports: [], modules: 'none', globals: 'pure' },
   {
     name: 'message',
-    files: /^node\/message\/[^/]+$/,
+    files: /^node\/message\/(amqp10\/|filters\/)?[^/]+$/,
     imports: ['message', 'errors'],
     types: ['cluster/index'],
     modules: 'none',
