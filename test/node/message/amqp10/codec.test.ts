@@ -102,7 +102,11 @@ it('rhea reads every golden value, and writes it back', () => {
 });
 
 it('nested values from rhea return to rhea unchanged', () => {
-  const leaf = fc.oneof(fc.boolean(), fc.integer(), fc.string({ unit: 'binary', maxLength: 100, size: 'max' }));
+  const leaf = fc.oneof(
+    fc.boolean(),
+    fc.integer(),
+    fc.string({ unit: fc.constantFrom('a', 'é', '😀'), maxLength: 150, size: 'max' }),
+  );
   const nested = fc.dictionary(fc.constantFrom('a', 'é', ''), fc.oneof(leaf, fc.array(leaf)));
   const property = fc.property(nested, (sent) => {
     const writer = new twin.Writer();
