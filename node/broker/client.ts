@@ -6,7 +6,7 @@
 // Calls made in one turn of the event loop share a log entry: start them together, and then wait.
 
 import { BrokerError } from '../base/errors.ts';
-import { composeMessage, composeMove, type OutgoingMessage } from '../message/outgoing.ts';
+import { composeMessage, composeMove, inFormatOf, type OutgoingMessage } from '../message/outgoing.ts';
 import { bodyBytesOf } from '../message/stored.ts';
 import type { StoredMessage } from '../message/types.ts';
 import type {
@@ -369,7 +369,8 @@ export class RequestClient {
     const hidden = hiddenAfterMove(got.whole ?? { ...got.message, flags: 0 }, from, target);
     const publish = composeMove(got.message, target, this.#user, hidden);
     if (publish instanceof BrokerError) throw publish;
-    return { got, target, publish };
+    const { payload, propertiesStart, bodyStart } = got.whole ?? got.message;
+    return { got, target, publish: inFormatOf(payload.subarray(propertiesStart, bodyStart), publish) };
   }
 
   #tryMove(all: readonly Moving[]): Promise<MoveOutcome> {

@@ -2,6 +2,7 @@
 // dead letter. Properties of another protocol are converted.
 
 import { hiddenHeaders, KeyHistory, type MessageView, type Note, PublishFlag } from '../../cluster/index.ts';
+import { amend } from '../message/amqp10/from-amqp091.ts';
 import { asAmqp, isForeign } from '../message/foreign.ts';
 import { readHeaders, withHeaders } from '../message/properties.ts';
 
@@ -9,17 +10,18 @@ const hasHiddenHeaders = PublishFlag.hiddenKeys | PublishFlag.notedDeaths;
 
 /** Returns the message as clients see it. Copies its last piece only if something changes. `takesForeign`: as in `ChannelEvents`. */
 export function shownMessage(message: MessageView, takesForeign = false): MessageView {
-  const isChanged = isForeign(message) ? !takesForeign : (message.flags & hasHiddenHeaders) !== 0;
-  return isChanged ? changed(message) : message;
+  const converts = !takesForeign && isForeign(message);
+  return converts || (message.flags & hasHiddenHeaders) !== 0 ? changed(message, converts) : message;
 }
 
-function changed(message: MessageView): MessageView {
+function changed(message: MessageView, converts: boolean): MessageView {
   const { payload, flags, keyStart, propertiesStart, bodyStart, bodyEnd, before } = message;
   const properties = payload.subarray(propertiesStart, bodyStart);
   // Most dead letters have no such headers.
   const names = hiddenHeaders(flags).filter((name) => properties.includes(name));
-  if (names.length === 0 && !isForeign(message)) return message;
-  const shown = names.length === 0 ? asAmqp(properties) : withHeaders(properties, names, []);
+  if (names.length === 0 && !converts) return message;
+  const readable = converts ? asAmqp(properties) : properties;
+  const shown = names.length === 0 ? readable : amend(readable, (all) => withHeaders(all, names, []));
   const key = payload.subarray(keyStart, propertiesStart);
   const whole = Buffer.concat([key, shown, payload.subarray(bodyStart, bodyEnd)]);
   const [newPropertiesStart, newBodyStart] = [key.length, key.length + shown.length];

@@ -6,8 +6,9 @@
 // PURE. All other headers stay as received, byte for byte.
 
 import type { Arguments, ArgumentValue, Death, Note } from '../../cluster/index.ts';
+import { amend } from './amqp10/from-amqp091.ts';
 import { encodedHeader, longField, readHeaders, withHeaders, withoutExpiration } from './properties.ts';
-import { encodeShortString, encodeTable, isList } from './table.ts';
+import { encodeShortString, encodeTable, isList, withLength } from './table.ts';
 
 /** One table of `x-death`. */
 interface Line {
@@ -20,7 +21,10 @@ interface Line {
   readonly expiration: string | null;
 }
 
-export function withDeath(properties: Buffer, death: Death): Buffer {
+export const withDeath = (stored: Buffer, death: Death): Buffer =>
+  amend(stored, (properties) => addDeath(properties, death));
+
+function addDeath(properties: Buffer, death: Death): Buffer {
   const { expiration, rest } = withoutExpiration(properties);
   const headers = readHeaders(rest);
   const lines = tablesOf(headers['x-death']).flatMap(readLine);
@@ -35,8 +39,14 @@ export function withDeath(properties: Buffer, death: Death): Buffer {
 }
 
 /** Returns the properties without the headers that tell of deaths, and with the header `kept` in place of BCC. `noted`: the name of that in `Death`. */
-export const withoutDeaths = (properties: Buffer, noted: string, kept: Note): Buffer =>
-  withNotes(withoutRetention(properties), [kept], ['x-death', ...firstNames, ...lastNames, ...doorNames, noted, 'BCC']);
+export const withoutDeaths = (stored: Buffer, noted: string, kept: Note): Buffer =>
+  amend(stored, (properties) =>
+    withNotes(
+      withoutRetention(properties),
+      [kept],
+      ['x-death', ...firstNames, ...lastNames, ...doorNames, noted, 'BCC'],
+    ),
+  );
 
 /** Returns the properties with these notes. `without`, `added`: further changes, as for `withHeaders`. */
 export function withNotes(
@@ -102,13 +112,6 @@ const textField = (name: string, text: string): Buffer => field(name, 'S', [Buff
 
 const field = (name: string, type: 'A' | 'S', pieces: readonly Buffer[]): Buffer =>
   Buffer.concat([encodeShortString(name), Buffer.from(type), withLength(pieces)]);
-
-function withLength(pieces: readonly Buffer[]): Buffer {
-  const body = Buffer.concat(pieces);
-  const length = Buffer.alloc(4);
-  length.writeUInt32BE(body.length);
-  return Buffer.concat([length, body]);
-}
 
 function tablesOf(value: ArgumentValue | undefined): Arguments[] {
   if (!isList(value)) return [];

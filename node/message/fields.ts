@@ -47,15 +47,15 @@ export const propertyKinds = {
 
 const names = Object.keys(propertyKinds) as (keyof MessageProperties)[];
 
-/** Returns flags and list, as they are stored. Texts longer than 255 bytes are cut. */
-export function encodeProperties(properties: MessageProperties): Buffer {
+/** Returns flags and list, as they are stored. Texts longer than 255 bytes are cut. `headers`: an encoded table, in place of the field. */
+export function encodeProperties(properties: MessageProperties, headers?: Buffer): Buffer {
   let flags = 0;
   const list: Buffer[] = [];
   for (const [at, name] of names.entries()) {
-    const value = properties[name];
+    const value = name === 'headers' && headers !== undefined ? headers : properties[name];
     if (value === undefined) continue;
     flags |= 1 << (15 - at);
-    list.push(encodeProperty(value, propertyKinds[name]));
+    list.push(Buffer.isBuffer(value) ? value : encodeProperty(value, propertyKinds[name]));
   }
   const head = Buffer.alloc(2);
   head.writeUInt16BE(flags);

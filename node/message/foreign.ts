@@ -4,6 +4,8 @@
 //
 // So `isTransient` reads both kinds alike.
 
+import { isAmqp10 } from './amqp10/stored.ts';
+import { propertiesOfSections } from './amqp10/to-amqp091.ts';
 import { encodeProperties } from './fields.ts';
 import { fieldsOfMqtt } from './mqtt-properties.ts';
 import type { StoredMessage } from './types.ts';
@@ -12,6 +14,8 @@ import type { StoredMessage } from './types.ts';
 export const isForeign = ({ payload, keyStart, propertiesStart }: StoredMessage): boolean =>
   (payload[propertiesStart + 1]! & 1) !== 0 && propertiesStart - keyStart > 1;
 
-/** Returns the properties in the format of AMQP 0-9-1. MQTT's is the only other one. */
-export const asAmqp = (properties: Buffer): Buffer =>
-  (properties[1]! & 1) === 0 ? properties : encodeProperties(fieldsOfMqtt(properties));
+/** Returns the properties in the format of AMQP 0-9-1. */
+export function asAmqp(properties: Buffer): Buffer {
+  if ((properties[1]! & 1) === 0) return properties;
+  return isAmqp10(properties) ? propertiesOfSections(properties) : encodeProperties(fieldsOfMqtt(properties));
+}

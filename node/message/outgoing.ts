@@ -2,6 +2,7 @@
 
 import type { Note } from '../../cluster/index.ts';
 import { BrokerError } from '../base/errors.ts';
+import { amend } from './amqp10/from-amqp091.ts';
 import { withNotes, withoutRetention } from './deaths.ts';
 import { encodeProperties, type MessageProperties } from './fields.ts';
 import { readStored } from './stored.ts';
@@ -66,6 +67,16 @@ export function composeMove(
   const group = wishes === null ? null : { ...wishes, delay: 0, delayProblem: null, repeatId: null };
   const received = hidden.texts.length === 0 ? traits.received : withNotes(bytes, [hidden], ['BCC']);
   return { ...composed, traits: { ...traits, moreKeys: [], received, wishes: group } };
+}
+
+/** Returns the publish of a move in the format of the `original` properties. */
+export function inFormatOf(original: Buffer, { properties, traits, ...rest }: PublishRequest): PublishRequest {
+  const kept = (changed: Buffer) => amend(original, () => changed);
+  return {
+    ...rest,
+    properties: kept(properties),
+    traits: traits?.received ? { ...traits, received: kept(traits.received) } : traits,
+  };
 }
 
 const plain: Traits = { moreKeys: [], received: null, priority: -1, expiration: -1, wishes: null };

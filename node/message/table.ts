@@ -229,7 +229,7 @@ export function encodeShortString(string: string): Buffer {
   return Buffer.concat([Buffer.from([bytes.length]), bytes]);
 }
 
-function withLength(pieces: readonly Buffer[]): Buffer {
+export function withLength(pieces: readonly Buffer[]): Buffer {
   const body = Buffer.concat(pieces);
   const length = Buffer.alloc(4);
   length.writeUInt32BE(body.length);

@@ -11,6 +11,8 @@ import {
   relayedTo,
 } from '../../../cluster/index.ts';
 import type { BrokerError } from '../../base/errors.ts';
+import { amend } from '../../message/amqp10/from-amqp091.ts';
+import { isAmqp10 } from '../../message/amqp10/stored.ts';
 import { withServed } from '../../message/extras.ts';
 import { readHeaders } from '../../message/properties.ts';
 import type { Publication, PublishRequest, Traits } from '../api.ts';
@@ -28,7 +30,8 @@ function storedProperties(properties: Buffer, traits: Traits | null, machineVers
   if (traits === null) return properties;
   const whole = keepsHiddenKeys(traits, machineVersion) ? traits.received! : properties;
   const { wishes } = traits;
-  return wishes === null || !isInForce('workFeatures', machineVersion) ? whole : withServed(whole, wishes);
+  if (wishes === null || !isInForce('workFeatures', machineVersion)) return whole;
+  return isAmqp10(whole) ? amend(whole, (all) => withServed(all, wishes)) : withServed(whole, wishes);
 }
 
 /** `machineVersion`: the one in force. Features that it does not know are left out: the message then has no priority, or no expiration. */

@@ -3,9 +3,10 @@
 //
 // State owned: what was read of the last message.
 
+import { isAmqp10 } from '../../message/amqp10/stored.ts';
 import { sameBytes } from '../../message/bytes.ts';
 import { readProperties } from '../../message/fields.ts';
-import { isForeign } from '../../message/foreign.ts';
+import { asAmqp, isForeign } from '../../message/foreign.ts';
 import { type MqttProperties, mqttOfFields, readMqtt } from '../../message/mqtt-properties.ts';
 import { topicOf } from '../../message/mqtt-topics.ts';
 import { isTransient } from '../../message/properties.ts';
@@ -56,7 +57,7 @@ export class LastMessage {
     }
     if (sameBytes(payload, propertiesStart, bodyStart, this.#stored)) return this;
     this.#stored = Buffer.from(payload.subarray(propertiesStart, bodyStart));
-    const own = isForeign(message) ? readMqtt(this.#stored) : null;
+    const own = isForeign(message) && !isAmqp10(this.#stored) ? readMqtt(this.#stored) : null;
     this.qos = own?.qos ?? (isTransient(message) ? 0 : 1);
     this.isRetained = own?.isRetained ?? false;
     this.origin = own?.origin ?? null;
@@ -67,7 +68,7 @@ export class LastMessage {
 
   /** Returns the properties of a PUBLISH of MQTT 5, with their length. The expiry comes first. `alias`: 0 for none. */
   properties(identifiers = noIdentifiers, alias = 0): Buffer {
-    const { expirySeconds, passedOn } = (this.#carried ??= mqttOfFields(readProperties(this.#stored)));
+    const { expirySeconds, passedOn } = (this.#carried ??= mqttOfFields(readProperties(asAmqp(this.#stored))));
     const seconds =
       this.expiresAt === never ? expirySeconds : Math.min(expirySeconds, secondsUntil(this.expiresAt, this.#wall()));
     const isPlain = identifiers.length === 0 && alias === 0;

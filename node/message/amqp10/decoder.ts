@@ -14,20 +14,19 @@ export class DecodeError extends Error {}
 
 /** By the upper half of a format code, from 4 on: the bytes of a fixed value. */
 const fixedBytes = [0, 1, 2, 4, 8, 16];
-/** Items of arrays that take no bytes, such as `true`, beyond one for each byte of the source. */
-const emptyItemsFree = 64;
+/** Items of arrays that take no bytes, such as `true`, for one decoder. */
+const emptyItemsMax = 256;
 
 export class Decoder {
   readonly bytes: Buffer;
   at: number;
   end: number;
-  #emptyItemsLeft: number;
+  #emptyItemsLeft = emptyItemsMax;
 
   constructor(bytes: Buffer, start = 0, end = bytes.length) {
     this.bytes = bytes;
     this.at = start;
     this.end = end;
-    this.#emptyItemsLeft = emptyItemsFree + Math.min(end - start, 0xffff);
   }
 
   /** `depth`: the lists, maps, arrays and descriptors around the value. */

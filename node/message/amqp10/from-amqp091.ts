@@ -1,0 +1,143 @@
+// How a message of another protocol looks to clients of AMQP 1.0, and how the broker's changes of headers reach a message of AMQP 1.0. PURE.
+
+import { ByteReader } from '../bytes.ts';
+import { readProperties } from '../fields.ts';
+import { asAmqp } from '../foreign.ts';
+import { PropertyScan } from '../properties.ts';
+import type { StoredMessage } from '../types.ts';
+import { addressOfQueue } from './addresses.ts';
+import { encodeValues } from './encoder.ts';
+import { uintMax } from './fields.ts';
+import { BodyKind, deliveryAnnotations, isAmqp10, Section, StoredSections, storeParts } from './stored.ts';
+import { readEntries } from './tables.ts';
+import { deathsAnnotation, encodedType, keysAnnotation, typeAnnotation } from './to-amqp091.ts';
+import {
+  array,
+  described,
+  type Entry,
+  entriesOf,
+  entryOf,
+  itemsOf,
+  map,
+  numberOf,
+  symbol,
+  symbolMap,
+  textOf,
+  timestamp,
+  typeOf,
+  uint,
+  ulong,
+  type Value,
+} from './values.ts';
+
+const empty = Buffer.alloc(0);
+const scan = new PropertyScan();
+/** The messages of one publisher often have the same properties. */
+let last = { properties: empty as Buffer, sections: null as StoredSections | null };
+const cachedBytesMax = 1024;
+
+/** Returns the sections of a message of any protocol. Converted ones have no framing, and nobody has checked a body that they call `encoded`. */
+export function sectionsOf({ payload, propertiesStart, bodyStart }: StoredMessage): StoredSections {
+  if (isAmqp10(payload, propertiesStart)) return new StoredSections(payload, propertiesStart, bodyStart);
+  const properties = payload.subarray(propertiesStart, bodyStart);
+  if (last.sections !== null && last.properties.equals(properties)) return last.sections;
+  const sections = new StoredSections(convert(asAmqp(properties)));
+  if (properties.length <= cachedBytesMax) last = { properties: Buffer.from(properties), sections };
+  return sections;
+}
+
+/**
+ * Returns stored properties after a change of their headers, or the removal of their expiration. A message of AMQP 1.0 stays one, with other
+ * annotations. Any other becomes one of AMQP 0-9-1.
+ */
+export function amend(stored: Buffer, change: (properties: Buffer) => Buffer): Buffer {
+  const properties = asAmqp(stored);
+  const changed = change(properties);
+  if (!isAmqp10(stored)) return changed;
+  const [before, after] = [annotationsOf(headersIn(properties)), annotationsOf(headersIn(changed))];
+  const expires = scan.expirationStart >= 0;
+  const differs = (name: string) => !before.get(name)?.equals(after.get(name) ?? empty);
+  const names = new Set([...before.keys(), ...after.keys()].filter(differs));
+  const parts = new StoredSections(stored).partsWithout(names);
+  const added = [...after].flatMap(([name, entry]) => (names.has(name) ? [entry] : []));
+  return storeParts({ ...parts, ttl: expires ? parts.ttl : -1, annotations: [...parts.annotations, ...added] });
+}
+
+function convert(properties: Buffer): Buffer {
+  const { deliveryMode, priority = -1, expiration, type, ...fields } = readProperties(properties);
+  const headers = headersIn(properties);
+  if (type !== undefined) headers.set(typeAnnotation, type);
+  const optional = <T>(value: T | undefined, make: (value: T) => Value) => (value === undefined ? null : make(value));
+  const list = [
+    optional(fields.messageId, idOf),
+    optional(fields.userId, (user) => Buffer.from(user)),
+    null,
+    null,
+    optional(fields.replyTo, addressOfQueue),
+    optional(fields.correlationId, idOf),
+    optional(fields.contentType, symbol),
+    optional(fields.contentEncoding, symbol),
+    null,
+    optional(fields.timestamp, (seconds) => timestamp(seconds * 1000)),
+    fields.appId ?? null,
+  ];
+  const simple = [...headers].filter(
+    ([name, value]) => !isAnnotation(name) && !['list', 'map'].includes(typeOf(value)),
+  );
+  const bare = encodeValues([
+    ...(list.some((value) => value !== null) ? [described(Section.properties, list)] : []),
+    ...(simple.length > 0 ? [described(Section.applicationProperties, map(simple))] : []),
+  ]);
+  const header = {
+    durable: deliveryMode === 2,
+    priority,
+    ttl: expiration === undefined ? -1 : uintOf(Number(expiration)),
+  };
+  const bodyKind = type === encodedType ? BodyKind.encoded : BodyKind.plain;
+  const annotations = [...annotationsOf(headers).values()];
+  return storeParts({ ...header, bodyKind, annotations, bare, framing: empty, footer: empty });
+}
+
+/** Leaves the result of its scan in `scan`. */
+function headersIn(properties: Buffer): Map<string, Value> {
+  const hasHeaders = scan.scan(properties, 0, properties.length) && scan.headersStart >= 0;
+  return new Map(hasHeaders ? readEntries(new ByteReader(properties, scan.headersStart)) : []);
+}
+
+const isAnnotation = (header: string): boolean => header.startsWith('x-') || header === 'CC';
+
+/** Returns each encoded key with its value, by name. */
+function annotationsOf(headers: ReadonlyMap<string, Value>): Map<string, Buffer> {
+  const annotations = new Map<string, Buffer>();
+  const add = (name: string, value: Value) => annotations.set(name, encodeValues([symbol(name), value]));
+  for (const [name, value] of headers) {
+    if (name === 'x-death')
+      add(deathsAnnotation, array((itemsOf(value) ?? []).map((one) => deathOf(entriesOf(one) ?? []))));
+    else if (isAnnotation(name)) add(name === 'CC' ? keysAnnotation : name, value);
+  }
+  for (const name of deliveryAnnotations) annotations.delete(name);
+  return annotations;
+}
+
+/** `x-death` keeps only the time of the first death in a queue. */
+function deathOf(table: readonly Entry[]): Value {
+  const text = (name: string) => textOf(entryOf(table, name)) ?? '';
+  const [time = null, expiration] = [entryOf(table, 'time'), text('original-expiration')];
+  return symbolMap({
+    ...(expiration !== '' && { ttl: uint(uintOf(Number(expiration))) }),
+    queue: text('queue'),
+    reason: symbol(text('reason')),
+    count: ulong(uintOf(numberOf(entryOf(table, 'count')))),
+    'first-time': time,
+    'last-time': time,
+    exchange: text('exchange'),
+    'routing-keys': array((itemsOf(entryOf(table, 'routing-keys')) ?? []).filter((key) => typeof key === 'string')),
+  });
+}
+
+const uintOf = (number = 0): number => Math.min(uintMax, Math.max(0, Math.trunc(number) || 0));
+
+const idOf = (text: string): Value =>
+  /^urn:uuid:[\da-f]{8}(-[\da-f]{4}){4}[\da-f]{8}$/.test(text)
+    ? { type: 'uuid', value: Buffer.from(text.slice(9).replaceAll('-', ''), 'hex') }
+    : text;
