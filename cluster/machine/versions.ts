@@ -99,6 +99,7 @@ export const shardVersions: readonly StoreBounds[] = [
   twentyEighthStoreBounds,
   twentyNinthStoreBounds,
   twentyNinthStoreBounds,
+  twentyNinthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -138,6 +139,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   eighteenthMetadataRules,
   eighteenthMetadataRules,
   twentySecondMetadataRules,
+  twentyThirdMetadataRules,
   twentyThirdMetadataRules,
   twentyThirdMetadataRules,
   twentyThirdMetadataRules,
@@ -230,6 +232,8 @@ export const since = {
   notifications: 29,
   /** Shovels with a host in a URI, which an earlier release cannot read; parameters and policies of federation, which it would not run. */
   remoteBridges: 30,
+  /** Properties in the format of AMQP 1.0, which an earlier release would read as those of MQTT. */
+  amqp10: 31,
 } as const;
 export type Novelty = keyof typeof since;
 

@@ -92,3 +92,10 @@ export class ConnectionLimitError extends BrokerError {
     super('not-allowed', detail);
   }
 }
+
+/** A commit may have happened in whole or in part. After any other error nothing of it has happened. */
+export class InDoubtError extends BrokerError {
+  constructor() {
+    super('precondition-failed', 'partial tx completion');
+  }
+}

@@ -51,6 +51,8 @@ export interface LoginGuard {
 
 export interface BrokerApi {
   readonly clusterId: string;
+  /** The name of this process in the cluster. */
+  readonly nodeName: string;
   /** False until the upgrade to this release is finished. */
   readonly hasTopicIds: boolean;
   readonly hasTransactions: boolean;
@@ -100,6 +102,11 @@ export interface SessionInfo {
   readonly claimsName?: boolean;
   /** For a connection with several sessions: those with the same object count once for each user and virtual host. */
   readonly connection?: object;
+  /**
+   * AMQP 1.0: publishers are paused by withheld credit, and each publish has its own result. So nothing but publishes waits for a disk alarm, and a
+   * failed publish drops no later one. The session opens once the upgrade to this release is finished.
+   */
+  readonly hasLinks?: boolean;
 }
 
 export interface SessionEvents {
@@ -325,6 +332,12 @@ export interface QueueState {
   readonly messages: number;
   readonly consumers: number;
 }
+export interface QueueDescription extends QueueDeclaration {
+  readonly type: 'classic' | 'quorum' | 'stream';
+  /** Names of nodes. Undefined: no leader is known. */
+  readonly leader: string | undefined;
+  readonly replicas: readonly string[];
+}
 export interface Binding {
   readonly source: string;
   readonly destination: { readonly kind: 'queue' | 'exchange'; readonly name: string };
@@ -353,6 +366,10 @@ export interface ConsumeRequest {
   readonly isOnward?: boolean;
   /** For a slow reader: the most records and headers of Kafka's batches that are unpacked ahead. */
   readonly itemsMax?: number;
+  /** The consumer gets only what `credit` allows. A record of a stream has its offset as the lease ordinal, plus 1, and not as a header. */
+  readonly isCredited?: boolean;
+  /** Only for a stream: the reader passes over the other records. */
+  readonly selects?: ((message: StoredMessage) => boolean) | undefined;
 }
 export interface Consuming {
   readonly consumer: number;
@@ -403,6 +420,8 @@ export interface BrokerChannel {
   declareQueue(declaration: QueueDeclaration, reply: Reply<QueueState>): void;
   /** A passive declaration. */
   checkQueue(name: string, reply: Reply<QueueState>): void;
+  /** Checks no right: tell the client only after `checkQueue`, `declareQueue` or `consume`. Null: there is no such queue. */
+  describeQueue(name: string): QueueDescription | null;
   deleteQueue(name: string, ifUnused: boolean, ifEmpty: boolean, reply: Reply<{ readonly messages: number }>): void;
   /** Unsettled messages stay, except with `takesReceived` those that are leased for a time. */
   purgeQueue(name: string, reply: Reply<{ readonly messages: number }>, takesReceived?: boolean): void;
@@ -429,6 +448,10 @@ export interface BrokerChannel {
   changeTopic(change: TopicChange, reply: Reply<TopicChanged>): void;
   bind(binding: Binding, reply: Reply<void>): void;
   unbind(binding: Binding, reply: Reply<void>): void;
+  /** Replies with the arguments of each binding that has the ends and the key of this one. Takes the rights to bind. */
+  boundArguments(binding: Binding, reply: Reply<readonly Arguments[]>): void;
+  /** As `checkPublication`, by fresh metadata; for the default exchange the queue must exist. `routingKey` null: each message brings its own. */
+  checkTarget(exchange: string, routingKey: string | null, reply: Reply<void>): void;
   /**
    * Publishes a whole message. `confirmTag`: the publish sequence number on the channel, 0 without confirms. The caller may reuse the request, and
    * all its bytes except those of a body over 64 KiB, which must never change. Returns `routed`: a confirm or an event with the result will follow.
@@ -462,6 +485,11 @@ export interface BrokerChannel {
   fanOut(request: FanOutRequest, reply: Reply<void>): void;
   /** Replies with the consumer's number; deliveries start after the reply. */
   consume(request: ConsumeRequest, reply: Reply<Consuming>): void;
+  /**
+   * Allows `count` deliveries from now on, in place of the earlier credit and drain. With `drained` the consumer gets what is ready for it now, and
+   * loses the rest: the call follows the last delivery, unless the consumer ends first.
+   */
+  credit(consumer: number, count: number, drained?: () => void): void;
   /** Deliveries end with the reply. Unsettled messages stay with the consumer until they are settled or the channel ends. */
   cancel(consumer: number, reply: Reply<void>): void;
   /** `chosen`: a message that `prepareMove` has shown, instead of the first one. Its return counts as no failed delivery. */

@@ -10,6 +10,7 @@ import {
   type Feed,
   isInForce,
   type NewLease,
+  notYetInForce,
   type Random,
   SettleOperation,
 } from '../../cluster/index.ts';
@@ -192,6 +193,10 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
       this.#noteLogin(principal.user, remoteAddress, refused?.detail ?? 'ok', { vhost, details: { protocol } });
   }
 
+  get nodeName(): string {
+    return this.cluster.metadata.member(this.cluster.node)?.name ?? '';
+  }
+
   get clusterId(): string {
     return this.cluster.clusterId;
   }
@@ -228,7 +233,10 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   openSession(info: SessionInfo, events: SessionEvents): Outcome<BrokerSession> {
     if (!this.cluster.isReady)
       return { ok: false, error: new BrokerError('connection-forced', 'this node is not ready to serve clients') };
-    const vhost = this.cluster.metadata.vhost(info.vhost);
+    const { metadata } = this.cluster;
+    if (info.hasLinks === true && !isInForce('amqp10', metadata.machineVersion))
+      return { ok: false, error: new BrokerError('unavailable', notYetInForce('amqp10', info.protocol, metadata)) };
+    const vhost = metadata.vhost(info.vhost);
     if (vhost === undefined) {
       const error = new BrokerError('not-allowed', `vhost ${info.vhost} not found`);
       this.#noteSession(info, error);

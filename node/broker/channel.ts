@@ -4,10 +4,8 @@
 // consumer is leased.
 
 import {
-  type CommandReply,
   ConsumeFlag,
   isStream,
-  type MessageViews,
   type NewLease,
   type QueueRecord,
   RemoveFlag,
@@ -21,6 +19,7 @@ import { BrokerError } from '../base/errors.ts';
 import { publicationOf } from '../message/outgoing.ts';
 import { directReplyTo } from '../message/properties.ts';
 import type {
+  Arguments,
   Binding,
   BrokerChannel,
   ChannelEvents,
@@ -36,6 +35,7 @@ import type {
   Publication,
   PublishRequest,
   QueueDeclaration,
+  QueueDescription,
   QueueState,
   Reply,
   Settlement,
@@ -44,20 +44,27 @@ import type {
 } from './api.ts';
 import { noted } from './auditing.ts';
 import type { ForwardEvent, ForwardRequest } from './consume/api.ts';
-import { autoSettle, dropConsumer, hasRoomToSpare, newConsumer, returnUndelivered } from './consume/consumer.ts';
-import { consumerTerms, queueTimeout } from './consume/consumer-arguments.ts';
+import {
+  autoSettle,
+  dropConsumer,
+  hasRoomToSpare,
+  newConsumer,
+  returnUndelivered,
+  type Terms,
+} from './consume/consumer.ts';
+import { consumerTerms } from './consume/consumer-arguments.ts';
+import { creditedTerms, setCredit } from './consume/credits.ts';
 import { DeadLetters } from './consume/dead-letters.ts';
 import type { Deliveries } from './consume/deliveries.ts';
-import { toldCounts } from './consume/deliveries.ts';
 import { Delivering } from './consume/delivering.ts';
 import { forward } from './consume/forwards.ts';
+import { Getters } from './consume/getters.ts';
 import { move } from './consume/moves.ts';
 import { peek } from './consume/peek.ts';
 import { cancelRedrive, redriveQueue } from './consume/redrive.ts';
 import { Windows } from './consume/windows.ts';
 import type { BrokerContext, ChannelContext, Consumer, SessionContext } from './context.ts';
 import { whenFresh } from './fresh.ts';
-import { shownMessage } from './hidden-headers.ts';
 import type { FanOutRequest } from './publish/api.ts';
 import { Confirms } from './publish/confirms.ts';
 import { fanOut } from './publish/fan-outs.ts';
@@ -71,6 +78,7 @@ import { StreamReaders } from './streams/readers.ts';
 import type { RouteTally } from './tallies.ts';
 import type { TopicChange, TopicChanged } from './topics/api.ts';
 import { changeTopic, notedChange } from './topics/changes.ts';
+import { boundArguments, describeQueue, missingQueue } from './topology/lookups.ts';
 import { streamRefusal } from './topology/stream-refusals.ts';
 import * as topology from './topology/topology.ts';
 import { metadataUnavailable, notReturned, sessionLost } from './unavailable.ts';
@@ -94,16 +102,15 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   readonly traffic: SessionContext['traffic'];
   readonly #events: ChannelEvents;
   readonly #consumers = new Set<Consumer>();
-  readonly #getters = new Map<number, Consumer>();
   readonly #delivering: Delivering;
   readonly #windows: Windows;
   readonly #confirms: Confirms;
   /** Dead letters in flight after rejections. Created at the first one. */
-  #deadLetters: DeadLetters | null = null;
+  deadLetters: DeadLetters | null = null;
   /** Created for the first consumer of a stream. */
   #readers: StreamReaders | null = null;
-  /** The lease of a pending `get`. */
-  #got: NewLease | null = null;
+  /** Created for the first `get`. */
+  #getters: Getters | null = null;
   #closed = false;
   /** The channel's transactions settle messages before the settlement is committed, so the consumers have no reserves. */
   #transacts = false;
@@ -147,8 +154,11 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     });
   }
   checkQueue(name: string, reply: Reply<QueueState>): void {
-    if (this.#deadLetters?.mayBeInFlight) return this.#deadLetters.whenDelivered(() => this.checkQueue(name, reply));
+    if (this.deadLetters?.mayBeInFlight) return this.deadLetters.whenDelivered(() => this.checkQueue(name, reply));
     this.#whenKnown(reply, (answer) => topology.checkQueue(this.session, name, answer));
+  }
+  describeQueue(name: string): QueueDescription | null {
+    return describeQueue(this.session, name);
   }
   deleteQueue(name: string, ifUnused: boolean, ifEmpty: boolean, reply: Reply<{ readonly messages: number }>): void {
     const answer = noted(this.session, 'deleteQueue', name, reply);
@@ -206,6 +216,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       topology.unbind(this.session, binding, answer),
     );
   }
+  boundArguments(binding: Binding, reply: Reply<readonly Arguments[]>): void {
+    this.#whenFresh(reply, () => reply(boundArguments(this.session, binding)));
+  }
   changeTopic(change: TopicChange, reply: Reply<TopicChanged>): void {
     this.#whenKnown(notedChange(this.session, change, reply), (answer) => changeTopic(this.session, change, answer));
   }
@@ -231,10 +244,10 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   }
 
   /** Runs an operation on the metadata once this node's copy is fresh. */
-  #whenFresh<T>(reply: Reply<T>, run: () => void): void {
-    whenFresh(this.session, reply, () => {
-      if (!this.#closed) run();
-    });
+  #whenFresh<T>(reply: Reply<T>, run: () => void, passesAlarm = this.session.info.hasLinks): void {
+    const runIfOpen = () => void (this.#closed || run());
+    if (passesAlarm && this.session.isStoppedByAlarm && this.broker.cluster.isFresh) runIfOpen();
+    else whenFresh(this.session, reply, runIfOpen);
   }
 
   /** As `#whenFresh`, for a request that the shard answers with `returning` while messages may come back to its queue. It then calls `retry`. */
@@ -334,7 +347,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const outcome = this.#publish(request, confirmTag);
     if (outcome === 'routed') return;
     if (outcome !== 'unroutable') {
-      this.#heldFailed = true;
+      this.#heldFailed = this.session.info.hasLinks !== true;
       this.#events.publishFailed(outcome, confirmTag);
       return;
     }
@@ -379,7 +392,20 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     return tally;
   }
 
-  checkPublication({ exchange: name, routingKey }: Publication, moreKeys: readonly string[] = []): BrokerError | null {
+  checkTarget(exchange: string, routingKey: string | null, reply: Reply<void>): void {
+    this.#whenFresh(reply, () => {
+      const error =
+        this.#checkKeys(exchange, routingKey === null ? [] : [routingKey]) ??
+        (exchange === '' && routingKey !== null ? missingQueue(this.session, routingKey) : null);
+      reply(error === null ? { ok: true, value: undefined } : { ok: false, error });
+    });
+  }
+
+  checkPublication({ exchange, routingKey }: Publication, moreKeys: readonly string[] = []): BrokerError | null {
+    return this.#checkKeys(exchange, [routingKey, ...moreKeys]);
+  }
+
+  #checkKeys(name: string, keys: readonly string[]): BrokerError | null {
     const { vhost, rights } = this.session;
     const refused = rights.refusal('publish messages', 'exchange', name);
     if (refused !== null || name === '') return refused;
@@ -388,7 +414,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     if (exchange.internal)
       return new BrokerError('access-refused', `cannot publish to internal exchange '${name}' in vhost '${vhost}'`);
     if (routingTypeOf(exchange.type, exchange.arguments) !== 'topic') return null;
-    for (const key of [routingKey, ...moreKeys]) {
+    for (const key of keys) {
       const refusal = rights.topicRefusal('write', name, key);
       if (refusal !== null) return refusal;
     }
@@ -411,8 +437,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       if (outcome.ok) read?.settle();
       reply(outcome);
     };
+    const passesAlarm = this.session.info.hasLinks === true && publishes.length === 0;
     const attempt = () =>
-      this.#whenFresh(reply, () => commit(this, this.#events, publishes, leased, committed, attempt));
+      this.#whenFresh(reply, () => commit(this, this.#events, publishes, leased, committed, attempt), passesAlarm);
     attempt();
   }
 
@@ -460,11 +487,16 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       this.#readers ??= new StreamReaders(this.session, this.#events);
       return this.#readers.consume(queue, request, this.#windows.limit, reply);
     }
-    const terms = consumerTerms(this.broker, queue, request.arguments);
+    const terms = consumerTerms(this.broker, queue, request);
     if (terms instanceof BrokerError) return reply({ ok: false, error: terms });
     const { priority, timeoutMilliseconds } = terms;
-    const { noAck, prefetch, exclusive, isLasting } = request;
-    const consumer = this.#newConsumer(queue, noAck, noAck ? 0 : prefetch, isLasting ? 'lasting' : 'usual');
+    const { noAck, prefetch, exclusive, isLasting = false, isCredited } = request;
+    const consumer = this.#newConsumer(
+      queue,
+      isCredited
+        ? creditedTerms(noAck, prefetch, this.#delivering)
+        : { noAck, prefetch: noAck ? 0 : prefetch, isLasting },
+    );
     consumer.forwards = request.forwards === true;
     const flags =
       (noAck ? ConsumeFlag.noAck : 0) |
@@ -557,89 +589,23 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       this.session.info.protocol === 'HTTP' && chosen === undefined
         ? noted(this.session, 'readMessages', name, done)
         : done;
-    this.#whenReturned(reply, (retry) => this.#get(name, noAck, reply, retry, chosen));
+    const getters = (this.#getters ??= new Getters(this));
+    this.#whenReturned(reply, (retry) => getters.get(name, noAck, reply, retry, chosen));
   }
 
-  #get(
-    name: string,
-    noAck: boolean,
-    reply: Reply<Got | null>,
-    retry: (queue: QueueRecord) => void,
-    chosen?: MessageId,
-  ): void {
-    const queue = topology.queueFor(this.session, 'receive messages', name);
-    if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
-    let getter = this.#getters.get(queue.uid);
-    if (getter === undefined) {
-      const refused = streamRefusal(this.broker.cluster.metadata, queue, 'basic.get');
-      if (refused !== null) return reply({ ok: false, error: refused });
-      getter = this.#newConsumer(queue, false, 0, 'getter');
-      this.#getters.set(queue.uid, getter);
-    }
-    const { number } = getter;
-    getter.polling = true;
-    this.#got = null;
-    // Takes a lease even without acknowledgement, so that the message can be read again if this node's replica skipped it.
-    const answer: CommandReply = (result) => {
-      getter.polling = false;
-      if (result?.code === ResultCode.returning) return retry(queue);
-      if (result?.code === ResultCode.empty) {
-        if (this.#deadLetters?.mayBeInFlight)
-          return this.#deadLetters.whenDelivered(() => this.get(name, noAck, reply, chosen));
-        this.broker.tallies.got(this.traffic, queue.uid, null);
-        return reply({ ok: true, value: null });
-      }
-      if (result?.code === ResultCode.noQueue)
-        return reply({ ok: false, error: topology.noQueue(queue.vhost, queue.name) });
-      if (result === null) this.#abandonGetter(getter);
-      const got = this.#got;
-      this.#got = null;
-      if (result?.code !== ResultCode.leased || got === null)
-        return reply({ ok: false, error: topology.unavailable(queue) });
-      const { leaseOrdinal, entryIndex, ordinal, redelivered } = got;
-      // The channel has closed: no client has seen the message, and it returns with its consumer.
-      const isWanted = () => !this.#closed;
-      if (!isWanted()) return;
-      getter.unseen = leaseOrdinal;
-      const take = ([found]: MessageViews) => {
-        if (!isWanted()) return;
-        getter.unseen = 0;
-        // The queue was deleted after the lease was granted.
-        if (found === null || found === undefined) return reply({ ok: true, value: null });
-        const message = shownMessage(found);
-        getter.outstanding++;
-        this.broker.tallies.got(this.traffic, queue.uid, { noAck, redelivered });
-        if (noAck) {
-          // No client will acknowledge the message.
-          getter.tally.acknowledged--;
-          this.broker.tallies.settled.accept--;
-          this.settleNow('accept', number, leaseOrdinal, 1);
-        }
-        const timeoutMilliseconds = queueTimeout(this.broker, queue);
-        const { extra: remaining } = result;
-        reply({
-          ok: true,
-          value: {
-            consumer: number,
-            leaseOrdinal,
-            message,
-            whole: found === message ? undefined : found,
-            redelivered,
-            deliveryCount: toldCounts(getter, got),
-            timeoutMilliseconds,
-            remaining,
-          },
-        });
-      };
-      this.broker.cluster.readMessages(queue.shard, entryIndex, [ordinal], isWanted, take);
-    };
-    const pipe = this.broker.cluster.pipe(queue.shard);
-    if (chosen === undefined) pipe.get(this.session, number, queue.uid, 0, answer);
-    else pipe.pick(this.session, number, queue.uid, chosen.index, chosen.ordinal, answer);
+  newGetter(queue: QueueRecord): Consumer {
+    return this.#newConsumer(queue, { noAck: false, prefetch: 0, getter: true });
+  }
+
+  credit(number: number, count: number, drained?: () => void): void {
+    const consumer = this.broker.consumers.get(number);
+    if (consumer === undefined) this.#readers?.credit(number, count, drained);
+    else setCredit(this.broker, consumer, count, drained);
   }
 
   settle(settlement: Settlement, number: number, first: number, count: number): void {
-    if (!this.session.isStoppedByAlarm) return this.settleNow(settlement, number, first, count);
+    if (!this.session.isStoppedByAlarm || this.session.info.hasLinks)
+      return this.settleNow(settlement, number, first, count);
     const run = () => void (this.#closed || this.settle(settlement, number, first, count));
     this.session.hold({ run, refuse: () => false });
   }
@@ -697,8 +663,8 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
         break;
       case 'discard':
         pipe.settle(SettleOperation.discard, settleFailed, number, first, count);
-        this.#deadLetters ??= new DeadLetters(this.session);
-        this.#deadLetters.rejected(consumer);
+        this.deadLetters ??= new DeadLetters(this.session);
+        this.deadLetters.rejected(consumer);
         break;
       default:
         settlement satisfies never;
@@ -736,7 +702,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     if (this.#hasPublished) this.traffic.publishers--;
     this.#windows.close();
     this.#readers?.close();
-    this.#deadLetters?.close();
+    this.deadLetters?.close();
     const unwritten = this.#delivering.close();
     this.session.channelClosed(this);
     let pending = 1;
@@ -749,7 +715,6 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       this.#end(consumer, unwritten.get(consumer) ?? [], oneIsDone);
     }
     this.#consumers.clear();
-    this.#getters.clear();
     oneIsDone();
   }
 
@@ -783,19 +748,15 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     this.#closed = true;
     this.#windows.close();
     this.#readers?.close();
-    this.#deadLetters?.close();
+    this.deadLetters?.close();
     this.#delivering.close();
     this.#consumers.clear();
-    this.#getters.clear();
   }
 
   // -- what the broker brings -----------------------------------------------------------------------------------------------------
 
   leased(consumer: Consumer, lease: NewLease): void {
-    if (consumer.getter) {
-      this.#got = { ...lease };
-      return;
-    }
+    if (consumer.getter) return this.#getters!.leased(lease);
     const { limit } = this.#windows;
     const isReserved =
       consumer.prefetch > 0 && limit === 0 && !consumer.isLasting && this.broker.reserves.keep(consumer, lease);
@@ -816,7 +777,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   consumerCancelled(consumer: Consumer): void {
     consumer.cancelling = true;
     this.#consumers.delete(consumer);
-    if (consumer.getter) this.#getters.delete(consumer.queue);
+    if (consumer.getter) this.#getters!.queueDeleted(consumer.queue);
     else this.#events.cancelled(consumer.number);
   }
 
@@ -838,9 +799,11 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     return this.broker.consumers.get(number)?.shard;
   }
 
-  #newConsumer(queue: QueueRecord, noAck: boolean, prefetch: number, kind: 'usual' | 'getter' | 'lasting'): Consumer {
-    const terms = { noAck, prefetch, getter: kind === 'getter', isLasting: kind === 'lasting' };
-    const consumer = newConsumer(this.broker, this, queue, { ...terms, ...this.#windows.first(noAck, prefetch) });
+  #newConsumer(queue: QueueRecord, terms: Partial<Terms> & Pick<Terms, 'noAck' | 'prefetch'>): Consumer {
+    const consumer = newConsumer(this.broker, this, queue, {
+      ...this.#windows.first(terms.noAck, terms.prefetch),
+      ...terms,
+    });
     this.#consumers.add(consumer);
     return consumer;
   }
@@ -854,14 +817,6 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     if (!returnUndelivered(this.broker, consumer) && nextLease > deliveredTo + 1)
       this.#delivering.release(consumer, [{ first: deliveredTo + 1, count: nextLease - deliveredTo - 1 }]);
     dropConsumer(this.broker, consumer);
-  }
-
-  /** Messages that the getter may still be leased return; the next `get` creates a new getter. */
-  #abandonGetter(getter: Consumer): void {
-    this.#getters.delete(getter.queue);
-    getter.cancelling = true;
-    getter.cancelled = true;
-    this.#dropWhenSettled(getter);
   }
 
   #forget(consumer: Consumer): void {

@@ -145,6 +145,28 @@ export interface WorkerReserves {
   take(consumer: Consumer): number | null;
 }
 
+export interface Credit {
+  /** The deliveries that the client still allows. */
+  count: number;
+  drain: Drain | null;
+  readonly delivering: {
+    /** Forgets a consumer's leases that wait for the socket. */
+    dropWaiting(consumer: Consumer): void;
+    /** Asks for the channel's `pump` at the end of this turn. */
+    resumeSoon(): void;
+  };
+}
+
+/** A client's request for all that is ready now (`credits.ts`). */
+export interface Drain {
+  drained(): void;
+  /** Until then it waits for messages that are being returned. */
+  readonly deadline: number;
+  stage: 'due' | 'asking' | 'empty';
+  /** The consumer's `nextLease` after the last look at the queue. */
+  lookedAt: number;
+}
+
 /** A consumer of a stream. */
 export interface Reading {
   readonly tally: ConsumerTally;
@@ -273,6 +295,8 @@ export interface Consumer {
   reserveMax: number;
   /** The messages that came beyond `unsettledMax`, and the consumer's pace; null: it has shown none yet. */
   reserve: Reserve | null;
+  /** Null: the client gives no credit. */
+  readonly credit: Credit | null;
   readonly getter: boolean;
   /** As `ConsumeRequest.isLasting`. The node returns none of its leases: it cannot know which of them an earlier connection has sent. */
   readonly isLasting: boolean;

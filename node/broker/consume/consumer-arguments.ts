@@ -1,7 +1,8 @@
 // Arguments of a consumer: their allowed values, and their effect.
 
-import type { Arguments, ArgumentValue, QueueRecord } from '../../../cluster/index.ts';
+import type { ArgumentValue, QueueRecord } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
+import type { ConsumeRequest } from '../api.ts';
 import type { BrokerContext } from '../context.ts';
 import { checkCount, checkInteger } from '../topology/argument-values.ts';
 import { misplacedArgument } from '../topology/arguments.ts';
@@ -18,7 +19,7 @@ const priorityMax = 0x7fff_ffff;
 export function consumerTerms(
   broker: BrokerContext,
   queue: QueueRecord,
-  table: Arguments,
+  { arguments: table, selects }: Pick<ConsumeRequest, 'arguments' | 'selects'>,
 ): ConsumerTerms | BrokerError {
   const { 'x-priority': priority = 0, [timeoutName]: timeout } = table;
   const what = `queue '${queue.name}' in vhost '${queue.vhost}'`;
@@ -28,6 +29,8 @@ export function consumerTerms(
     invalid('x-priority', checkInteger(priority)) ??
     invalid(timeoutName, timeout === undefined ? null : checkCount(timeout));
   if (error !== null) return error;
+  if (selects !== undefined)
+    return new BrokerError('not-implemented', `${what} is no stream, and only streams have filters`, 'channel');
   // A consumer that expects a stream's old messages would wait forever.
   if (table['x-stream-offset'] !== undefined) return misplacedArgument('x-stream-offset', what, queue.arguments);
   return {

@@ -10,8 +10,8 @@ import {
 } from '../../../cluster/index.ts';
 import type { BrokerContext, ChannelContext, Consumer } from '../context.ts';
 
-type Terms = Pick<Consumer, 'noAck' | 'prefetch' | 'unsettledMax' | 'grantedTo'> &
-  Partial<Pick<Consumer, 'getter' | 'isLasting'>>;
+export type Terms = Pick<Consumer, 'noAck' | 'prefetch' | 'unsettledMax' | 'grantedTo'> &
+  Partial<Pick<Consumer, 'getter' | 'isLasting' | 'credit'>>;
 
 /** Makes a consumer of this node. The caller tells the machine. */
 export function newConsumer(
@@ -20,19 +20,20 @@ export function newConsumer(
   queue: QueueRecord,
   terms: Terms,
 ): Consumer {
-  const { noAck, prefetch, unsettledMax, grantedTo, getter = false, isLasting = false } = terms;
+  const { noAck, prefetch, unsettledMax, grantedTo, getter = false, isLasting = false, credit = null } = terms;
   const consumer: Consumer = {
     number: broker.newConsumerNumber(),
     shard: queue.shard,
     queue: queue.uid,
     autoDelete: queue.autoDelete,
-    tellsFailures: queue.arguments['x-queue-type'] === 'quorum',
+    tellsFailures: credit !== null || queue.arguments['x-queue-type'] === 'quorum',
     channel,
     noAck,
     prefetch,
     unsettledMax,
     reserveMax: 0,
     reserve: null,
+    credit,
     getter,
     isLasting,
     forwards: false,

@@ -67,6 +67,7 @@ export class Delivering {
   #closed = false;
   /** The limit of this turn is reached. */
   #isPaused = false;
+  #isAsked = false;
   /** Waiting leases of consumers with acknowledgements: a channel-wide limit counts these. */
   windowed = 0;
   /** Milliseconds spent on deliveries. */
@@ -145,6 +146,15 @@ export class Delivering {
     }
   }
 
+  resumeSoon(): void {
+    if (this.#isAsked) return;
+    this.#isAsked = true;
+    this.#broker.clock.soon(() => {
+      this.#isAsked = false;
+      if (!this.#closed) this.#goOn();
+    });
+  }
+
   #continueNextTurn(): void {
     this.#isPaused = true;
     this.#broker.clock.nextTurn(() => {
@@ -168,6 +178,13 @@ export class Delivering {
       if (this.#broker.consumers.has(consumer.number)) addTo(taken, consumer, leaseOrdinal);
     }
     return taken;
+  }
+
+  dropWaiting(consumer: Consumer): void {
+    const deliveries = this.#deliveries;
+    for (let left = consumer.lined === 0 ? 0 : deliveries.length; left > 0; left--)
+      if (deliveries.consumer === consumer) this.#removeFirst();
+      else deliveries.moveFirstToEnd();
   }
 
   /** Ends all deliveries. Returns, by consumer, the leases that were never written to the socket. */
@@ -207,6 +224,7 @@ export class Delivering {
     if (redelivered) tally.redelivered++;
     if (!tally.isListed) this.#broker.tallies.listConsumer(tally);
     consumer.deliveredTo = leaseOrdinal;
+    if (consumer.credit !== null) consumer.credit.count--;
     if (!consumer.noAck) {
       if (consumer.outstanding++ === 0 && consumer.reserve !== null)
         consumer.reserve.movedAt = this.#broker.clock.now();

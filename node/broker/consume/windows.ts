@@ -17,6 +17,7 @@ import type { Timer } from '../../../cluster/index.ts';
 import type { ChannelEvents } from '../api.ts';
 import type { BrokerContext, Consumer } from '../context.ts';
 import { tellCredit } from './consumer.ts';
+import { serveCredit } from './credits.ts';
 import type { Delivering } from './delivering.ts';
 
 export class Windows {
@@ -47,7 +48,8 @@ export class Windows {
   grant(consumer: Consumer): void {
     // The machine does not know this consumer yet, so it cannot be granted anything.
     if (consumer.getter || consumer.cancelling || !consumer.attached) return;
-    if (consumer.noAck || this.limit === 0) this.#grantWindow(consumer);
+    if (consumer.credit !== null) serveCredit(this.#broker, consumer);
+    else if (consumer.noAck || this.limit === 0) this.#grantWindow(consumer);
     else this.#grantRoom(consumer);
   }
 

@@ -5,7 +5,7 @@
 // shards: then everything is on a majority's disks. If a part was refused (a full queue) or its result is unknown, the client gets an error.
 
 import { type Cluster, type ConfirmTarget, PublishFlag, ResultCode, relayedTo } from '../../../cluster/index.ts';
-import { BrokerError } from '../../base/errors.ts';
+import { BrokerError, InDoubtError } from '../../base/errors.ts';
 import type { ChannelEvents, HeldSettlement, PublishRequest, Reply } from '../api.ts';
 import type { CommitContext } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
@@ -77,18 +77,26 @@ export function commit(
         channel.settleHeld(settlement, consumer, first, count);
     };
     const routes = carriedRoutes(cluster, home, routed, channel.broker.options.routesBytesMax);
-    commitWhole(channel, events, { home, flags: 0, publishes: routed, routes, settle }, (code) =>
-      reply(code === ResultCode.ok ? { ok: true, value: undefined } : { ok: false, error: problemOf(code, publishes) }),
-    );
+    commitWhole(channel, events, { home, flags: 0, publishes: routed, routes, settle }, (code) => {
+      if (code === ResultCode.ok) return reply({ ok: true, value: undefined });
+      if (code !== undefined) keepLeases(channel, settlements);
+      reply({ ok: false, error: problemOf(code, publishes) });
+    });
     // The end of a consumer is sent after the commit. Before, it would return the messages that the commit settles.
     for (const { consumer } of settlements) channel.endSettled(consumer);
   }
 }
 
-const partial = () => new BrokerError('precondition-failed', 'partial tx completion');
+/** The messages of a refused commit stay with their consumers. */
+function keepLeases({ broker }: CommitContext, settlements: readonly HeldSettlement[]): void {
+  for (const { consumer: number, count } of settlements) {
+    const consumer = broker.consumers.get(number);
+    if (consumer !== undefined) consumer.outstanding += count;
+  }
+}
 
 function problemOf(code: ResultCode | undefined, publishes: readonly PublishRequest[]): BrokerError {
-  if (code === undefined) return partial();
+  if (code === undefined) return new InDoubtError();
   // The machine has one code for both causes of a refusal.
   const otherCause = publishes.some(({ traits }) => typeof traits?.wishes?.repeatId === 'string')
     ? ', or has no room for more deduplication ids: try later, or shorten its x-deduplication-window'
@@ -116,7 +124,7 @@ function sendDivided(
   send(channel, events, first, (outcome) => {
     if (!outcome.ok || second.size === 0) reply(outcome);
     // The end of the channel has returned its messages.
-    else if (channel.isClosed) reply({ ok: false, error: partial() });
+    else if (channel.isClosed) reply({ ok: false, error: new InDoubtError() });
     else send(channel, events, second, reply);
   });
 }
@@ -154,7 +162,7 @@ function send(
     isWhole &&= ok;
     waiting -= count;
     if (waiting > 0) return;
-    reply(isWhole ? { ok: true, value: undefined } : { ok: false, error: partial() });
+    reply(isWhole ? { ok: true, value: undefined } : { ok: false, error: new InDoubtError() });
   };
   const acceptsEnd = events.acceptsEnd === true;
   const target: ConfirmTarget = {

@@ -18,7 +18,7 @@ import type {
 } from '../../../cluster/index.ts';
 import type { BrokerError } from '../../base/errors.ts';
 import { withStreamOffset } from '../../message/stream-offset.ts';
-import type { ChannelEvents } from '../api.ts';
+import type { ChannelEvents, ConsumeRequest } from '../api.ts';
 import type { BrokerContext, SessionContext } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import type { ConsumerTally } from '../tallies.ts';
@@ -31,8 +31,10 @@ const pieceBytesMax = 256 * 1024;
 const pieceBytesMin = 4 * 1024;
 /** Assumed size of records before the first ones have come. */
 const recordBytes = 1_024;
+/** A filter of expressions reads so many bytes of properties at once. */
+const selectedBytesMax = 4 * 1024;
 
-export interface ReaderTerms {
+export interface ReaderTerms extends Pick<ConsumeRequest, 'noAck' | 'isCredited' | 'selects' | 'itemsMax'> {
   readonly queue: QueueRecord;
   readonly from: StreamStart;
   /** The client knows of lost records before this offset, and skips them; 0: it knows of none. */
@@ -44,7 +46,6 @@ export interface ReaderTerms {
   readonly name: string | null;
   /** `PlaceFlag`s with which it is stored. */
   readonly placeFlags: number;
-  readonly itemsMax: number | undefined;
 }
 
 export class StreamReader {
@@ -72,6 +73,10 @@ export class StreamReader {
   #isReading = false;
   #isOver = false;
   #stopWaiting: (() => void) | null = null;
+  /** The deliveries that the client still allows. */
+  #credit: number;
+  /** `end`: the offset after the records that were confirmed when the drain began; null: not known yet. */
+  #drain: { end: number | null; drained(): void } | null = null;
   isGone = false;
   /** Why the reader cannot go on: its next records are lost. */
   lost: BrokerError | null = null;
@@ -80,13 +85,14 @@ export class StreamReader {
     const { broker } = session;
     this.number = broker.newConsumerNumber();
     this.queue = terms.queue;
-    this.tally = broker.tallies.newConsumer(session.traffic, terms.queue.uid, false);
+    this.tally = broker.tallies.newConsumer(session.traffic, terms.queue.uid, terms.noAck);
     this.#broker = broker;
     this.#session = session;
     this.#events = events;
     this.#terms = terms;
     this.#from = terms.from;
     this.#next = typeof terms.from === 'number' ? terms.from : null;
+    this.#credit = terms.isCredited ? 0 : Number.POSITIVE_INFINITY;
     this.#goOn = goOn;
   }
 
@@ -105,22 +111,55 @@ export class StreamReader {
     return this.#next;
   }
 
-  get #hasRoom(): boolean {
+  /** As `BrokerChannel.credit`. */
+  setCredit(count: number, drained?: () => void): void {
+    this.#credit = count;
+    this.#drain = drained === undefined ? null : { end: null, drained };
+    const drain = this.#drain;
+    if (drain === null || count === 0) return;
+    const { cluster } = this.#broker;
+    const { shard, uid } = this.queue;
+    cluster.pipe(shard).whenUpToDate(this.#session, () => {
+      if (this.#drain !== drain) return;
+      cluster.streamStatus(shard, uid, (status) => {
+        drain.end = status?.stable ?? status?.next ?? 0;
+        if (!this.#isOver) this.#goOn();
+      });
+    });
+  }
+
+  #endDrainIfDue(): void {
+    const drain = this.#drain;
+    if (drain === null || this.#isOver) return;
+    if (this.#takesMore && (drain.end === null || (this.#next ?? 0) < drain.end)) return;
+    this.setCredit(0);
+    drain.drained();
+  }
+
+  get #takesMore(): boolean {
     const { prefetch } = this.#terms;
-    return (prefetch === 0 || this.#held.size < prefetch) && this.#events.canDeliver && this.#events.room > 0;
+    return this.#credit > 0 && (prefetch === 0 || this.#held.size < prefetch);
+  }
+
+  get #hasRoom(): boolean {
+    return this.#takesMore && this.#events.canDeliver && this.#events.room > 0;
   }
 
   /** Looks at `max` records of one read at most, and returns how many it was. */
   deliver(max: number): number {
-    const { filter } = this.#terms;
-    let count = 0;
-    while (count < max && !this.#isOver && this.#hasRoom) {
+    const { filter, selects } = this.#terms;
+    let [count, selectedBytes] = [0, 0];
+    while (count < max && selectedBytes < selectedBytesMax && !this.#isOver && this.#hasRoom) {
       if (this.#at === this.#records.length && (count > 0 || !this.#read())) break;
       const { offset, message } = this.#records[this.#at++]!;
       count++;
       this.#next = offset + 1;
-      if (filter === null || passes(filter, message)) this.#deliver(offset, message);
+      if (filter !== null && !passes(filter, message)) continue;
+      const shown = shownMessage(message, this.#terms.isCredited);
+      if (selects !== undefined) selectedBytes += shown.bodyStart - shown.keyStart;
+      if (selects === undefined || selects(shown)) this.#deliver(offset, shown);
     }
+    this.#endDrainIfDue();
     // The records of a read keep its whole piece of the log in memory.
     if (this.#at === this.#records.length && this.#at > 0) {
       this.#records = [];
@@ -129,14 +168,15 @@ export class StreamReader {
     return count;
   }
 
-  #deliver(offset: number, message: MessageView): void {
-    const shown = shownMessage(message);
-    this.#held.add(offset);
+  #deliver(offset: number, shown: MessageView): void {
+    const { noAck, isCredited } = this.#terms;
+    if (!noAck) this.#held.add(offset);
+    this.#credit--;
     const { tally } = this;
     tally.delivered++;
     if (!tally.isListed) this.#broker.tallies.listConsumer(tally);
     // Doors count from 1.
-    this.#events.deliver(this.number, offset + 1, withStreamOffset(shown, offset), false, 0);
+    this.#events.deliver(this.number, offset + 1, isCredited ? shown : withStreamOffset(shown, offset), false, 0);
   }
 
   /** The client is done with deliveries [first, first + count), whatever it thinks of them. */
@@ -250,6 +290,7 @@ export class StreamReader {
     const hasSkipped = this.#next !== null && next > this.#next;
     this.#next = next;
     if (hasSkipped) this.#storePlace();
+    this.#endDrainIfDue();
     this.#stopWaiting = this.#broker.cluster.awaitStream(shard, uid, next, () => {
       this.#stopWaiting = null;
       this.#isReading = false;
@@ -258,8 +299,11 @@ export class StreamReader {
   }
 
   get #pieceBytes(): number {
-    const { prefetch } = this.#terms;
-    const wanted = prefetch === 0 ? pieceBytesMax : 2 * prefetch * this.#recordBytes;
+    const { prefetch, selects } = this.#terms;
+    const wanted =
+      prefetch === 0 || selects !== undefined
+        ? pieceBytesMax
+        : 2 * Math.min(prefetch, this.#credit) * this.#recordBytes;
     return Math.min(pieceBytesMax, Math.max(pieceBytesMin, wanted));
   }
 

@@ -69,16 +69,7 @@ export class StreamReaders {
       const { start, filter, name } = wanted;
       const skipTo = typeof start === 'number' ? start : 0;
       const placeFlags = request.isOnward === true ? PlaceFlag.onward : 0;
-      const terms = {
-        queue,
-        from,
-        skipTo,
-        prefetch: request.prefetch,
-        filter,
-        name,
-        placeFlags,
-        itemsMax: request.itemsMax,
-      };
+      const terms = { ...request, queue, from, skipTo, filter, name, placeFlags };
       const reader = new StreamReader(this.#session, this.#events, terms, () => this.pump());
       this.#readers.set(reader.number, reader);
       streamReaders.add(reader);
@@ -97,6 +88,11 @@ export class StreamReaders {
     // A named reader may still acknowledge what it has.
     if (reader.held === 0) this.#readers.delete(number);
     return true;
+  }
+
+  credit(number: number, count: number, drained?: () => void): void {
+    this.#readers.get(number)?.setCredit(count, drained);
+    this.#pumpSoon();
   }
 
   settle(number: number, first: number, count: number): void {
@@ -207,12 +203,12 @@ export class StreamReaders {
 /** Returns what the request asks for, or why it is refused. Errors as in RabbitMQ. */
 function readWanted(
   queue: QueueRecord,
-  { tag, noAck, prefetch, arguments: table }: ConsumeRequest,
+  { tag, noAck, isCredited, prefetch, arguments: table }: ConsumeRequest,
   channelLimit: number,
   now: number,
 ): Wanted | BrokerError {
   const what = `queue '${queue.name}' in vhost '${queue.vhost}'`;
-  if (noAck) return notForStreams(queue, 'automatic acknowledgement');
+  if (noAck && !isCredited) return notForStreams(queue, 'automatic acknowledgement');
   if (prefetch === 0 && channelLimit === 0)
     return new BrokerError(
       'precondition-failed',

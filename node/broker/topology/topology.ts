@@ -614,7 +614,7 @@ function bindKept(session: SessionContext, binding: Binding, reply: Reply<void>)
   );
 }
 
-function bindingRefusal(session: SessionContext, binding: Binding): BrokerError | null {
+export function bindingRefusal(session: SessionContext, binding: Binding): BrokerError | null {
   const { rights } = session;
   const { source, destination, routingKey } = binding;
   const refused =

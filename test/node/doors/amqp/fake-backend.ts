@@ -61,6 +61,7 @@ export function storedMessage(publication: Publication, properties: Buffer, body
 export class FakeBackend implements BrokerApi {
   readonly hasTopicIds = true;
   readonly hasTransactions = true;
+  readonly nodeName = 'n1';
   readonly clusterId = 'fake';
   readonly changes = 0;
   readonly consumerGroups = {} as never;
@@ -356,6 +357,12 @@ export class FakeChannel implements BrokerChannel {
   forward(): never {
     throw new Error('only shovels forward');
   }
+  credit = (): never => {
+    throw new Error('only AMQP 1.0 has links');
+  };
+  describeQueue = this.credit;
+  boundArguments = this.credit;
+  checkTarget = this.credit;
   fanOut(): never {
     throw new Error('only shovels forward');
   }

@@ -41,6 +41,10 @@ const channelBackend: BrokerChannel = {
   route: no,
   forward: no,
   fanOut: no,
+  describeQueue: no,
+  boundArguments: no,
+  checkTarget: no,
+  credit: no,
   cancel: no,
   get: no,
   publish({ properties, body, bodyBytes }, confirmTag) {
@@ -61,6 +65,7 @@ const backend: BrokerApi = {
   hasTopicIds: true,
   hasTransactions: true,
   consumerGroups: {} as never,
+  nodeName: 'n1',
   clusterId: 'fake',
   changes: 0,
   hasUser: {} as never,
