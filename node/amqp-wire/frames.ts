@@ -31,8 +31,8 @@ const olderProtocolHeader: Buffer = Buffer.from([0x41, 0x4d, 0x51, 0x50, 1, 1, 0
 export const heartbeatFrame: Buffer = Buffer.from([FrameType.heartbeat, 0, 0, 0, 0, 0, 0, frameEnd]);
 
 export interface FrameSink {
-  /** The first eight bytes have arrived. False: they were no supported protocol header, and reading stops. */
-  protocolHeader(matches: boolean): void;
+  /** The first eight bytes have arrived. False: they were no supported protocol header, and reading stops; `received` then has all bytes so far. */
+  protocolHeader(matches: boolean, received: Buffer): void;
   /** A whole frame. Its payload, bytes[start, end), is valid until the next `chunkDone`. */
   frame(type: number, channel: number, bytes: Buffer, start: number, end: number): void;
   chunkDone(): void;
@@ -118,7 +118,7 @@ export class FrameReader {
       this.#heldBytes = 0;
       this.#headerPending = false;
       if (!matches) this.stop();
-      this.#sink.protocolHeader(matches);
+      this.#sink.protocolHeader(matches, matches ? header : Buffer.concat([header, chunk.subarray(at)]));
       return at;
     }
     if (this.#heldBytes === 0) return 0;

@@ -106,9 +106,9 @@ export const connectionRules: Rules = {
   ranch_connection_max: unused('max_connections limits them'),
   consumer_max_per_channel: limit('amqp.consumers.max', '1000000'),
   channel_max_per_node: usually(['infinity'], 'only the channels of one connection have a limit'),
-  'amqp1_0.': unused('Warren has no AMQP 1.0'),
-  session_max_per_connection: unused('Warren has no AMQP 1.0'),
-  link_max_per_session: unused('Warren has no AMQP 1.0'),
+  'amqp1_0.': unused('AMQP 1.0 is always on, with the settings amqp.*'),
+  session_max_per_connection: unused('amqp.channels.max limits sessions too'),
+  link_max_per_session: unused('amqp.links.max limits the links of a whole connection'),
   'amqp_client.': unused('nodes are no clients'),
   'amqp10_client.': unused('nodes are no clients'),
 };

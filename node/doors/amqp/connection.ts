@@ -1,4 +1,4 @@
-// One AMQP connection: handshake, frames for its channels, and every way to end.
+// One connection of AMQP 0-9-1: handshake, frames for its channels, and every way to end. A client of AMQP 1.0 goes to `amqp10/` by its first bytes.
 //
 // PURE. State owned: the stage, the negotiated limits, the channels. Stages:
 //
@@ -31,24 +31,18 @@ import { BrokerError } from '../../base/errors.ts';
 import type { BrokerApi, BrokerSession, Outcome, Principal, SessionEvents } from '../../broker/api.ts';
 import { readU32 } from '../../message/bytes.ts';
 import { tooDeep } from '../../message/table.ts';
-import type { Assembly, Sender } from '../listener/assembly.ts';
+import type { Sender } from '../listener/assembly.ts';
 import type { ClientLife, ConnectionFacts, Output, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
+import { Amqp10Connection } from './amqp10/connection.ts';
+import { isAmqp10Header } from './amqp10/frames.ts';
 import { Channel } from './channel.ts';
 import type { ChannelHost } from './channel-host.ts';
 import { type Mechanism, mechanismsFor, readCredentials } from './credentials.ts';
-import type { AmqpOptions } from './options.ts';
+import type { AmqpOptions, AmqpService } from './options.ts';
 import { FrameWriter } from './writer.ts';
 
 /** Each stage has the name of what the connection waits for. */
 type Stage = 'header' | 'start' | 'authenticating' | 'tune' | 'open' | 'running' | 'closing' | 'closed';
-
-/** What all connections of a server share. */
-export interface AmqpService {
-  readonly options: AmqpOptions;
-  readonly assembly: Assembly;
-  /** Returns an unpredictable name of letters, digits, - and _. */
-  makeName(): string;
-}
 
 const protocol = 'AMQP 0-9-1';
 const copyright = 'Apache License 2.0';
@@ -214,7 +208,12 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
     if (milliseconds > 0 && this.#session?.isBusy === true) this.#host.rest(milliseconds);
   }
 
-  protocolHeader(matches: boolean): void {
+  protocolHeader(matches: boolean, received: Buffer): void {
+    if (isAmqp10Header(received)) {
+      const successor = new Amqp10Connection(this.#service, this.#host);
+      this.#host.handOver(successor);
+      return successor.push(received);
+    }
     if (!matches) {
       this.writer.raw(protocolHeader);
       return this.#setStage('closed');

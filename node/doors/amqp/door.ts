@@ -1,4 +1,4 @@
-// AMQP 0-9-1 in the list of doors.
+// AMQP 0-9-1 and 1.0 in the list of doors.
 
 import type { Settings } from '../../settings/index.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';
@@ -10,13 +10,29 @@ export const amqpDoor: ConnectionDoor = {
   kind: 'connections',
   name: 'AMQP',
   rights: {
-    'publish messages': ['basic.publish'],
-    'receive messages': ['basic.get', 'basic.consume'],
-    'settle received messages': ['basic.ack', 'basic.nack', 'basic.reject', 'basic.recover', 'basic.recover-async'],
-    'delete waiting messages': ['queue.purge'],
-    'declare and delete queues': ['queue.declare', 'queue.delete'],
-    'declare and delete exchanges': ['exchange.declare', 'exchange.delete'],
-    'bind and unbind': ['queue.bind', 'queue.unbind', 'exchange.bind', 'exchange.unbind'],
+    'publish messages': ['basic.publish', 'attach (sender)', 'transfer'],
+    'receive messages': ['basic.get', 'basic.consume', 'attach (receiver)'],
+    'settle received messages': [
+      'basic.ack',
+      'basic.nack',
+      'basic.reject',
+      'basic.recover',
+      'basic.recover-async',
+      'disposition',
+    ],
+    'delete waiting messages': ['queue.purge', 'DELETE /queues/*/messages'],
+    'ask for one queue': ['GET /queues/*'],
+    'declare and delete queues': ['queue.declare', 'queue.delete', 'PUT /queues/*', 'DELETE /queues/*'],
+    'declare and delete exchanges': ['exchange.declare', 'exchange.delete', 'PUT /exchanges/*', 'DELETE /exchanges/*'],
+    'bind and unbind': [
+      'queue.bind',
+      'queue.unbind',
+      'exchange.bind',
+      'exchange.unbind',
+      'POST /bindings',
+      'GET /bindings',
+      'DELETE /bindings/*',
+    ],
     'connect, and use channels': [
       'connection.start-ok',
       'connection.secure-ok',
@@ -38,6 +54,7 @@ export const amqpDoor: ConnectionDoor = {
       'tx.select',
       'tx.commit',
       'tx.rollback',
+      ...['open', 'begin', 'flow', 'detach', 'end', 'close', 'PUT /auth/tokens'],
     ],
   },
   ports: (settings) => [
@@ -71,6 +88,12 @@ export function amqpOptions(settings: Settings) {
     consumersPerChannelMax: settings['amqp.consumers.max'],
     connectionsMax: settings['amqp.connections.max'],
     anonymousUser: settings['amqp.anonymous.user'],
+    linksMax: settings['amqp.links.max'],
+    unsettledMax: settings['amqp.unsettled.max'],
+    transactionsMax: settings['amqp.transactions.max'],
+    creditBytes: settings['amqp.credit.bytes'],
+    sectionsBytesMax: settings['amqp.sections.bytes.max'],
+    selectorLimits: { bytesMax: settings['selector.bytes.max'], depthMax: settings['selector.depth.max'] },
     tokenBytesMax: tokenBytesMax(settings),
     largeBytesAtOnce: settings['large.bytes.at.once'],
     largeRestMilliseconds: settings['large.rest.milliseconds'],

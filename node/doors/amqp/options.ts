@@ -1,6 +1,33 @@
 // The limits of the AMQP front-end, with their defaults.
 
-export interface AmqpOptions {
+import type { Assembly } from '../listener/assembly.ts';
+
+/** What all connections of a server share. */
+export interface AmqpService {
+  readonly options: AmqpOptions;
+  readonly assembly: Assembly;
+  /** Returns an unpredictable name of letters, digits, - and _. */
+  makeName(): string;
+  /** Milliseconds since 1970. */
+  wall(): number;
+}
+
+/** Only for AMQP 1.0. */
+interface LinkOptions {
+  /** Links of one connection. */
+  readonly linksMax: number;
+  /** Unsettled deliveries of one link. */
+  readonly unsettledMax: number;
+  /** Open transactions of one session. */
+  readonly transactionsMax: number;
+  /** A publisher gets credit for about so many bytes. */
+  readonly creditBytes: number;
+  /** A message without its body. */
+  readonly sectionsBytesMax: number;
+  readonly selectorLimits: { readonly bytesMax: number; readonly depthMax: number };
+}
+
+export interface AmqpOptions extends LinkOptions {
   /** Largest frame with its overhead, in bytes, as the server proposes it. At least 4096. */
   readonly frameMax: number;
   /** Highest channel number, as the server proposes it. */
@@ -83,6 +110,12 @@ export const defaultAmqpOptions: AmqpOptions = {
   mechanisms: ['PLAIN', 'AMQPLAIN', 'EXTERNAL'],
   loginsByCommonName: false,
   anonymousUser: '',
+  linksMax: 4096,
+  unsettledMax: 65_535,
+  transactionsMax: 16,
+  creditBytes: 1024 * 1024,
+  sectionsBytesMax: 128 * 1024,
+  selectorLimits: { bytesMax: 4096, depthMax: 64 },
 };
 
 /** Completes options with the defaults. */

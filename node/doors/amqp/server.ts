@@ -1,4 +1,4 @@
-// The AMQP door: a listener whose clients speak AMQP 0-9-1.
+// The AMQP door: a listener whose clients speak AMQP 0-9-1 or 1.0.
 
 import type { Random } from '../../../cluster/index.ts';
 import { Counters } from '../../observe/statistics/connections.ts';
@@ -21,6 +21,6 @@ export function createAmqpServer(
   if (problem !== null) throw new Error(`AMQP options: ${problem}`);
   const makeName = () => node.random.bytes(16).toString('base64url');
   const assembly = new Assembly(complete.assemblyTotalBytesMax, 'amqp.assembly.total.bytes.max');
-  const service = { options: complete, assembly, makeName };
+  const service = { options: complete, assembly, makeName, wall: () => node.clock.wall() };
   return new Listener('amqp091', complete, node, new Counters(), (host) => new AmqpConnection(service, host));
 }

@@ -87,7 +87,7 @@ export class ClientSocket implements SocketHost {
   readonly #socket: Socket;
   readonly #compartment: Compartment;
   readonly #guarded: GuardedBroker;
-  readonly #connection: ProtocolConnection;
+  #connection!: ProtocolConnection;
   /** Until running: the handshake timeout. From closing on: the timeout for the client's answer, or for its close of the socket. */
   #deadline: Timer | null = null;
   #handshakeMilliseconds = 0;
@@ -139,14 +139,18 @@ export class ClientSocket implements SocketHost {
       abortSoon,
     );
     this.#guarded = new GuardedBroker(host.broker, this.#compartment, arrival.web?.guard ?? null);
-    this.#connection = host.open(this);
-    this.#connection.output.room = host.options.socketBufferBytesMax;
+    this.handOver(host.open(this));
     this.restartHandshake();
     socket.paceWrites?.();
     socket.onData = (chunk) => this.attempt(() => this.#received(chunk));
     socket.onDrain = () => this.attempt(() => this.#drained());
     socket.onEnd = () => this.#halfClosed();
     socket.onClose = (error) => (this.#deferred > 0 ? this.#defer(() => this.#closed(error)) : this.#closed(error));
+  }
+
+  handOver(connection: ProtocolConnection): void {
+    this.#connection = connection;
+    connection.output.room = this.#host.options.socketBufferBytesMax;
   }
 
   get broker(): BrokerApi {
@@ -172,7 +176,7 @@ export class ClientSocket implements SocketHost {
   }
   /** The connection's publishers are paused. */
   get isHeld(): boolean {
-    return this.#paused.has('broker');
+    return this.#paused.has('broker') || this.#connection.withholdsCredit === true;
   }
 
   /** Describes the client. Null: the client has not logged in yet, or the connection is ending. */
@@ -256,7 +260,7 @@ export class ClientSocket implements SocketHost {
     // Such a socket is not paused, so its chunks would pile up. Its timeout ends the connection.
     if (connection.life === 'closing' || connection.life === 'closed') return;
     this.#defer(() => {
-      if (this.#socketOpen) this.attempt(() => connection.push(chunk));
+      if (this.#socketOpen) this.attempt(() => this.#connection.push(chunk));
     });
   }
 

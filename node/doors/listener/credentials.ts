@@ -17,7 +17,7 @@ export interface NamelessOptions {
 }
 
 /** Such a client gets in exactly where `guest` gets in with its first password (`loopback.users`). */
-const guest = { user: 'guest', password: 'guest', mechanism: 'ANONYMOUS' } as const;
+export const guest = { user: 'guest', password: 'guest', mechanism: 'ANONYMOUS' } as const;
 
 /** `setting`: that of `allowsAnonymous`. */
 export function namelessLogin(

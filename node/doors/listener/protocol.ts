@@ -102,6 +102,8 @@ export interface ProtocolConnection {
   facts(): ConnectionFacts | null;
   /** The client closed the connection and got its answer, so the client should close the socket. */
   readonly wasAnswered: boolean;
+  /** The protocol has paused its publishers, and its socket may still be read. */
+  readonly withholdsCredit?: boolean;
   /** The send timeout does not count now: the protocol bounds what waits, and nobody else waits for it. */
   readonly mayStall?: boolean;
   /** Replaces a shorter send timeout of the listener, for a client that would lose unread replies. */
@@ -170,6 +172,8 @@ export interface SocketHost {
   /** Runs the protocol's code from a promise or another place that the socket and the broker do not see. An exception ends the connection. */
   attempt(task: () => void): void;
   channelOpened(): void;
+  /** Gives the socket to another protocol, before anything was written. */
+  handOver(connection: ProtocolConnection): void;
   /** Asks for a `flush` at the end of the turn, or in a later one if thousands of sockets do. A second call ends that wait. */
   wake(): void;
   setPaused(reason: PauseReason, paused: boolean): void;

@@ -24,6 +24,7 @@ import type { AuditEntry } from '../../../node/broker/api.ts';
 import { SharedClients } from '../../../node/broker/shared-clients.ts';
 import { commands } from '../../../node/cli/commands.ts';
 import { defaultSettings } from '../../../node/config/config.ts';
+import { routes as managementRoutes } from '../../../node/doors/amqp/amqp10/resources.ts';
 import { amqpDoor } from '../../../node/doors/amqp/door.ts';
 import { Context } from '../../../node/doors/http/api/context.ts';
 import { Authentication } from '../../../node/doors/http/authentication.ts';
@@ -410,8 +411,11 @@ describe('the table', () => {
   it('has an operation for each method of AMQP that clients send', () => {
     const ofServers =
       /^(connection\.(start|secure|tune|blocked|unblocked)|basic\.(return|deliver|get-empty)|(exchange|queue|tx|confirm)\..*-ok|(connection\.(open|update-secret)|channel\.open|access\.request|basic\.(qos|consume|get|recover))-ok)$/;
+    const ofAmqp10 = 'open,begin,attach (sender),attach (receiver),flow,transfer,disposition,detach,end,close'.split(
+      ',',
+    );
     expect(Object.values(amqpDoor.rights).flat().sort()).toEqual(
-      methodNames.filter((name) => !ofServers.test(name)).sort(),
+      [...methodNames.filter((name) => !ofServers.test(name)), ...ofAmqp10, ...Object.keys(managementRoutes)].sort(),
     );
   });
 

@@ -71,6 +71,7 @@ function quorumCritical(admin: Administration): string | null {
 /** Other names of protocols that clients of RabbitMQ use. */
 const protocolAliases = new Map([
   ['amqp091', 'amqp'],
+  ['amqp10', 'amqp'],
   ['amqps', 'amqp/ssl'],
 ]);
 

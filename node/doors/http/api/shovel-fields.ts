@@ -64,7 +64,7 @@ export function readShovelFields(value: Description, what: string, kept: ShovelD
   const given = Object.fromEntries(Object.entries(value).filter(([field]) => isGiven(value, field)));
   for (const side of ['src', 'dest'] as const) {
     if (given[`${side}-protocol`] === 'amqp10')
-      throw badRequest(`${what}.${side}-protocol: Warren has no AMQP 1.0; use amqp091`);
+      throw badRequest(`${what}.${side}-protocol: shovels do not speak AMQP 1.0; use amqp091`);
     const field = `${side}-uri` as const;
     const present = typeof kept === 'string' ? kept : [kept[field]].flat();
     given[field] = readUris(given[field], given.user, `${what}.${field}`, present);

@@ -34,7 +34,7 @@ describe('the definition of a shovel', () => {
     [{ 'src-uri': ['amqp://', 'amqp:///far'] }, 'src-uri names several vhosts'],
     [{ 'src-uri': 'amqp://ann@', 'dest-uri': 'amqp://bob:SECRET@' }, 'dest-uri names a second user'],
     [{ 'dest-uri': 'amqp:///none' }, "dest-uri: its user 'guest' may not use vhost 'none'"],
-    [{ 'dest-protocol': 'amqp10', 'dest-address': 'a' }, 'dest-protocol: Warren has no AMQP 1.0'],
+    [{ 'dest-protocol': 'amqp10', 'dest-address': 'a' }, 'dest-protocol: shovels do not speak AMQP 1.0'],
     [{ 'src-queue': '' }, 'src-queue is missing'],
     [{ 'src-queue': 'x'.repeat(256) }, 'src-queue is longer'],
     [{ 'src-queue': 'a\nb' }, 'src-queue has a line break'],

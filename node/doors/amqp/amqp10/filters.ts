@@ -1,0 +1,77 @@
+// The filter set of a source, in the terms of the broker. Throws for a wrong filter. PURE, without state.
+
+import type { Arguments, ConsumeRequest } from '../../../broker/api.ts';
+import { sectionsOf } from '../../../message/amqp10/from-amqp091.ts';
+import { argumentsOf } from '../../../message/amqp10/tables.ts';
+import { type Entry, isTyped, numberOf, type Sections, textOf, type Value } from '../../../message/amqp10/values.ts';
+import { applicationPropertiesFilter, propertiesFilter } from '../../../message/filters/properties.ts';
+import { sqlFilter } from '../../../message/filters/sql.ts';
+import { invalidField, notImplemented } from './composites.ts';
+import type { SessionHost } from './hosts.ts';
+
+export interface Filters extends Pick<ConsumeRequest, 'selects'> {
+  /** The entries that are in force. The client learns from the answer which ones are not. */
+  readonly known: readonly Entry[];
+  readonly arguments: Arguments;
+}
+
+type Test = (sections: Sections) => boolean;
+
+const [sql, properties, applicationProperties] = [
+  'amqp:sql-filter',
+  'amqp:properties-filter',
+  'amqp:application-properties-filter',
+];
+const [selector, noLocal] = ['apache.org:selector-filter:string', 'apache.org:no-local-filter:list'];
+const descriptors = new Map([
+  [0x120, sql],
+  [0x173, properties],
+  [0x174, applicationProperties],
+  [0x468c_0000_0003, noLocal],
+  [0x468c_0000_0004, selector],
+]);
+const argumentNames = new Map([
+  ['rabbitmq:stream-offset-spec', 'x-stream-offset'],
+  ['rabbitmq:stream-filter', 'x-stream-filter'],
+  ['rabbitmq:stream-match-unfiltered', 'x-stream-match-unfiltered'],
+]);
+
+export function readFilters(entries: readonly Entry[], host: SessionHost): Filters {
+  const [known, table, tests] = [new Map<string, Entry>(), [] as Entry[], [] as Test[]];
+  for (const [key, filter] of entries) {
+    if (!isTyped(filter) || filter.type !== 'described') continue;
+    const name = textOf(filter.descriptor) ?? descriptors.get(numberOf(filter.descriptor) ?? 0) ?? '';
+    if (known.has(name)) throw invalidField(`the source has two filters of the kind ${name}`);
+    const test = testOf(name, filter.value, host);
+    if (typeof test === 'string') throw invalidField(`${name}: ${test}`);
+    if (test !== null) tests.push(test);
+    else if (argumentNames.has(name)) table.push([argumentNames.get(name)!, filter.value]);
+    else continue;
+    known.set(name, [key, filter]);
+  }
+  if (known.has(sql) && tests.length > 1) throw invalidField(`${sql} excludes filters of properties`);
+  return {
+    known: [...known.values()],
+    arguments: argumentsOf(table),
+    selects: tests.length === 0 ? undefined : allOf(tests),
+  };
+}
+
+const allOf =
+  (tests: readonly Test[]): Filters['selects'] =>
+  (message) => {
+    const sections = sectionsOf(message);
+    return tests.every((test) => test(sections));
+  };
+
+/** A string is the problem; null: the filter has no expression. */
+function testOf(name: string, value: Value, host: SessionHost): Test | string | null {
+  // Clients of JMS do not read the answer, and would consume the messages of others.
+  if (name === selector || name === noLocal) throw notImplemented(`${name} is not supported; streams have ${sql}`);
+  if (name === properties) return propertiesFilter(value);
+  if (name === applicationProperties) return applicationPropertiesFilter(value);
+  if (name !== sql) return null;
+  return typeof value === 'string'
+    ? sqlFilter(value, host.options.selectorLimits, () => host.wall())
+    : 'it must be a string';
+}

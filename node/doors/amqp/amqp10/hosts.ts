@@ -1,0 +1,49 @@
+// What sessions need of their connection, and links of their session. Types only, so that no file has to import its owner.
+
+import type { BrokerChannel, Reply } from '../../../broker/api.ts';
+import type { Value } from '../../../message/amqp10/values.ts';
+import type { OutputBuffer } from '../../listener/output-buffer.ts';
+import type { OverdueHost } from '../../listener/overdue.ts';
+import type { AmqpOptions } from '../options.ts';
+import type { Fault, Kind } from './composites.ts';
+import type { Transfers } from './transfers.ts';
+
+export interface SessionHost extends OverdueHost {
+  readonly options: AmqpOptions;
+  readonly user: string;
+  readonly vhost: string;
+  readonly output: OutputBuffer;
+  /** The largest frame that the client takes. */
+  readonly writeBytesMax: number;
+  /** The broker has paused the connection's publishers. */
+  readonly withholdsCredit: boolean;
+  /** Links of all sessions. */
+  linkCount: number;
+  send(channel: number, kind: Kind, fields: Value[]): void;
+  /** Milliseconds since 1970. */
+  wall(): number;
+  warn(details: object, message: string): void;
+  /** Bytes of a publisher have arrived. Returns true if its session must close its window. */
+  countPublished(bytes: number): boolean;
+  /** Counts the bytes of unfinished messages and of transactions. */
+  heldChanged(bytes: number): void;
+  /** Counts the bytes of requests that wait for the broker. */
+  backlogChanged(bytes: number): void;
+  renewToken(token: string, reply: Reply<void>): void;
+  fail(fault: Fault): void;
+}
+
+export interface LinkHost {
+  readonly connection: SessionHost;
+  readonly backend: BrokerChannel;
+  readonly transfers: Transfers;
+  /** Sends nothing once the session has ended. */
+  send(kind: Kind, ...fields: Value[]): void;
+  /** Sends a flow frame. `fields`: those of a link, from its handle on. */
+  sendFlow(...fields: Value[]): void;
+  /** Tells the client the outcome of the deliveries [first, last] that it has sent. */
+  settle(first: number, last: number, outcome: Value): void;
+  resumeDeliveries(): void;
+  /** Both sides have sent their detach. */
+  linkEnded(handle: number): void;
+}

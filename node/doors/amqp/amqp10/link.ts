@@ -1,0 +1,176 @@
+// One link from its attach to its detach. What it does in between is its `Role`. PURE.
+//
+//   attaching ──► attached ──► leaving (the broker takes its messages back) ──► detached
+//
+// State owned: the stage, and the client's attach until it is answered. Invariants: the client gets one attach and then one detach, also if the link is
+// refused. The link keeps its handle until the client has sent a detach too.
+
+import type { Outcome, Reply } from '../../../broker/api.ts';
+import type { Fields } from '../../../message/amqp10/fields.ts';
+import { ubyte, uint, ulong, type Value } from '../../../message/amqp10/values.ts';
+import { errorOf, type Fault, faultOf } from './composites.ts';
+import type { LinkHost } from './hosts.ts';
+
+/** The places of the fields of `attach`. */
+export const Attach = {
+  name: 0,
+  handle: 1,
+  role: 2,
+  settleMode: 3,
+  source: 5,
+  target: 6,
+  unsettled: 7,
+  deliveryCount: 9,
+  bytesMax: 10,
+  properties: 13,
+} as const;
+const SettleMode = { unsettled: 0, settled: 1, mixed: 2 } as const;
+
+export interface Role {
+  flow(fields: Fields): void;
+  /** The link is attached, or what it has waited for may be there: room in the socket or the window, or the end of a pause. */
+  resume(): void;
+  /** `isForced`: the client has not asked for the end, and may still work on deliveries. */
+  leave(isForced: boolean, done: () => void): void;
+}
+
+export class Link {
+  readonly host: LinkHost;
+  readonly name: string;
+  /** This node's handle. */
+  readonly handle: number;
+  /** The client receives. */
+  readonly isOutgoing: boolean;
+  readonly isPresettled: boolean;
+  stage: 'attaching' | 'attached' | 'leaving' | 'detached' = 'attaching';
+  role: Role | null = null;
+  /** A queue that was made for this link, and is deleted with it. */
+  ownQueue: string | null = null;
+  #request: Fields | null;
+  readonly #requestBytes: number;
+  /** The field `closed` of the client's detach; null: it has sent none. */
+  #clientCloses: boolean | null = null;
+
+  constructor(host: LinkHost, handle: number, request: Fields, requestBytes: number) {
+    this.host = host;
+    this.handle = handle;
+    this.name = request.text(Attach.name, 'name') ?? '';
+    this.isOutgoing = request.flag(Attach.role, 'role');
+    this.isPresettled = request.number(Attach.settleMode, 'snd-settle-mode', SettleMode.mixed) === SettleMode.settled;
+    this.#request = request;
+    this.#requestBytes = requestBytes;
+    host.connection.backlogChanged(requestBytes);
+  }
+
+  /** Returns a reply for one step of the attach. A fault refuses the link. */
+  step<T>(next: (value: T) => void): Reply<T> {
+    return (outcome: Outcome<T>) => {
+      if (this.stage !== 'attaching') return;
+      if (outcome.ok) this.attempt(() => next(outcome.value));
+      else this.fail(outcome.error);
+    };
+  }
+
+  attempt(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      this.fail(faultOf(error));
+    }
+  }
+
+  /** Makes `ownQueue`, as a step of the attach. */
+  declareOwnQueue(next: (name: string) => void): void {
+    const declaration = { name: '', durable: false, exclusive: true, autoDelete: false, arguments: {} };
+    this.host.backend.declareQueue(
+      declaration,
+      this.step(({ name }) => next((this.ownQueue = name))),
+    );
+  }
+
+  /** Runs a step of the attach. If that finds no queue, and `mayDeclare`, declares a durable one and repeats the step. */
+  withQueue<T>(name: string, mayDeclare: boolean, ask: (reply: Reply<T>) => void, next: (value: T) => void): void {
+    const done = this.step(next);
+    ask((first) => {
+      if (first.ok || first.error.code !== 'not-found' || !mayDeclare) return done(first);
+      const declaration = { name, durable: true, exclusive: false, autoDelete: false, arguments: {} };
+      // Another client may have declared it meanwhile, with arguments.
+      this.host.backend.declareQueue(declaration, (declared) =>
+        ask((second) => done(second.ok || declared.ok ? second : declared)),
+      );
+    });
+  }
+
+  /** `terminus`: the source or target at this node. */
+  accept(terminus: Value, properties: Value = null): void {
+    this.#answer(terminus, properties);
+    if (this.#clientCloses === null) this.role!.resume();
+    else this.#leave(null);
+  }
+
+  fail(fault: Fault): void {
+    if (this.stage === 'attaching') this.#answer(null, null);
+    if (this.stage === 'attached') this.#leave(fault);
+  }
+
+  detachedByClient(closes: boolean): void {
+    this.#clientCloses = closes;
+    if (this.stage === 'attached') this.#leave(null);
+    else if (this.stage === 'detached') this.host.linkEnded(this.handle);
+  }
+
+  /** Sends the detach of a link that is leaving. */
+  finish(fault: Fault | null = null): void {
+    if (this.stage !== 'leaving') return;
+    this.stage = 'detached';
+    this.host.send('detach', uint(this.handle), fault !== null || this.#clientCloses, errorOf(fault));
+    if (this.#clientCloses !== null) this.host.linkEnded(this.handle);
+  }
+
+  /** The session ends. */
+  abandon(): void {
+    if (this.stage === 'attaching') this.#answer(null, null);
+    if (this.stage === 'attached') this.#leave(null);
+  }
+
+  #answer(terminus: Value, properties: Value): void {
+    const { host, isOutgoing } = this;
+    const request = this.#request!;
+    this.#request = null;
+    this.stage = 'attached';
+    host.connection.backlogChanged(-this.#requestBytes);
+    const [mode, source, target, deliveryCount, bytesMax] = isOutgoing
+      ? [
+          ubyte(this.isPresettled ? SettleMode.settled : SettleMode.unsettled),
+          terminus,
+          request.value(Attach.target),
+          uint(0),
+          null,
+        ]
+      : [
+          request.value(Attach.settleMode),
+          request.value(Attach.source),
+          terminus,
+          null,
+          ulong(host.connection.options.messageBytesMax),
+        ];
+    // A receiver chooses when it settles. This node settles first.
+    const receiverMode = isOutgoing ? request.value(Attach.settleMode + 1) : ubyte(0);
+    const last = [null, null, deliveryCount, bytesMax, null, null, properties];
+    host.send('attach', this.name, uint(this.handle), !isOutgoing, mode, receiverMode, source, target, ...last);
+  }
+
+  /** A client that has asked gets its answer once its messages are back and the link's queue is deleted, because it may check that next. */
+  #leave(fault: Fault | null): void {
+    const { role, ownQueue, host } = this;
+    this.stage = 'leaving';
+    if (host.transfers.drop(this.handle)) host.connection.after(0, () => host.resumeDeliveries());
+    if (fault !== null) this.finish(fault);
+    let pending = 2;
+    const done = () => void (--pending > 0 || this.finish());
+    if (role === null) done();
+    else role.leave(fault !== null, done);
+    if (ownQueue === null) done();
+    else host.backend.deleteQueue(ownQueue, false, false, done);
+  }
+}

@@ -1,0 +1,111 @@
+// A pair of links to `/management`: requests come on one, and answers go on the other of the same name. PURE.
+//
+// State owned: the requests, which run one after the other, and the answer that waits for credit. A request holds its credit until it is answered.
+
+import { encodeValues } from '../../../message/amqp10/encoder.ts';
+import type { Fields } from '../../../message/amqp10/fields.ts';
+import type { ReceivedMessage } from '../../../message/amqp10/received.ts';
+import { Section } from '../../../message/amqp10/stored.ts';
+import { described, map, symbolMap, type Value } from '../../../message/amqp10/values.ts';
+import { accepted, invalidField } from './composites.ts';
+import type { LinkHost } from './hosts.ts';
+import { type Arrival, Incoming, type Sink } from './incoming.ts';
+import { Attach, type Link, type Role } from './link.ts';
+import { Outgoing } from './outgoing.ts';
+import { type Request, serve } from './resources.ts';
+import { Payload } from './transfers.ts';
+
+const requestsMax = 16;
+const paired = symbolMap({ paired: true });
+const response = described(Section.applicationProperties, map([['http:response', '1.1']]));
+
+export class Management implements Sink, Role {
+  readonly keepsBytes = true;
+  readonly bytesMax: number;
+  readonly #host: LinkHost;
+  /** Called when both links have ended. */
+  readonly #ended: () => void;
+  #incoming: Role | null = null;
+  #outgoing: Outgoing | null = null;
+  /** The first one is running, or its answer waits. */
+  #requests: (Request & { readonly id: Value; readonly bytes: number })[] = [];
+  #answer: Buffer | null = null;
+
+  constructor(host: LinkHost, ended: () => void) {
+    const { sectionsBytesMax, tokenBytesMax } = host.connection.options;
+    this.bytesMax = sectionsBytesMax + tokenBytesMax;
+    this.#host = host;
+    this.#ended = ended;
+  }
+
+  attach(link: Link, attach: Fields): void {
+    if ((link.isOutgoing ? this.#outgoing : this.#incoming) !== null)
+      throw invalidField(`the pair of links '${link.name}' has this half already`);
+    if (link.isOutgoing) this.#outgoing = new Outgoing(link);
+    link.role = link.isOutgoing ? this : (this.#incoming = new Incoming(link, attach, this));
+    link.accept(attach.value(link.isOutgoing ? Attach.source : Attach.target), paired);
+  }
+
+  get credit(): number {
+    return requestsMax - this.#requests.length;
+  }
+
+  take(message: ReceivedMessage, { id, isSettled }: Arrival, bytes: number): void {
+    if (this.#outgoing === null) throw invalidField('a request to /management needs a receiving link of the same name');
+    const [method = '', path = ''] = [message.text('subject'), message.text('to')];
+    this.#requests.push({ method, path, body: message.value(), id: message.properties.value(0), bytes });
+    this.#host.connection.backlogChanged(bytes);
+    if (!isSettled) this.#host.settle(id, id, accepted);
+    if (this.#requests.length === 1) this.#serveFirst();
+  }
+
+  flow(fields: Fields): void {
+    this.#outgoing!.flow(fields);
+    this.resume();
+  }
+
+  resume(): void {
+    const state = this.#outgoing;
+    if (state === null) return;
+    if (this.#answer !== null && state.credit > 0) {
+      if (!this.#host.transfers.canBegin) return;
+      state.send(new Payload().add(this.#answer), true);
+      this.#dropFirst();
+      this.#incoming?.resume();
+      this.#serveFirst();
+    }
+    if (state.isDraining) state.endDrain();
+    state.answerEcho();
+  }
+
+  /** The link of requests has ended. */
+  close(): void {
+    this.#incoming = null;
+    if (this.#outgoing === null) this.#ended();
+  }
+
+  /** The link of answers has ended. */
+  leave(_isForced: boolean, done: () => void): void {
+    this.#outgoing = null;
+    while (this.#requests.length > 0) this.#dropFirst();
+    if (this.#incoming === null) this.#ended();
+    else this.#incoming.resume();
+    done();
+  }
+
+  #dropFirst(): void {
+    this.#answer = null;
+    this.#host.connection.backlogChanged(-this.#requests.shift()!.bytes);
+  }
+
+  #serveFirst(): void {
+    const [request] = this.#requests;
+    if (request === undefined) return;
+    serve(this.#host, request, (status, body) => {
+      if (this.#requests[0] !== request) return;
+      const properties = described(Section.properties, [null, null, null, `${status}`, null, request.id]);
+      this.#answer = encodeValues([properties, response, described(Section.value, body)]);
+      this.resume();
+    });
+  }
+}

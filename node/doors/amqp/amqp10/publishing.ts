@@ -1,0 +1,198 @@
+// Links on which a client publishes, and the outcomes of its messages. PURE.
+//
+//   accepted: on a majority's disks, for each queue        released: no queue        rejected: refused, or the result is unknown
+//
+// The confirm tag of a publish is its delivery id plus 1, so nothing is stored for a message that succeeds.
+
+import { BrokerError } from '../../../base/errors.ts';
+import type { Publication, Traits } from '../../../broker/api.ts';
+import { addressOfQueue } from '../../../message/amqp10/addresses.ts';
+import type { Fields } from '../../../message/amqp10/fields.ts';
+import type { ReceivedMessage } from '../../../message/amqp10/received.ts';
+import { storeParts } from '../../../message/amqp10/stored.ts';
+import { isShort } from '../../../message/amqp10/tables.ts';
+import { keysAnnotation } from '../../../message/amqp10/to-amqp091.ts';
+import { symbol, type Value } from '../../../message/amqp10/values.ts';
+import { wishHeaders } from '../../../message/extras.ts';
+import { asAmqp } from '../../../message/foreign.ts';
+import { publicationOf } from '../../../message/outgoing.ts';
+import { PropertyJudge } from '../../../message/traits.ts';
+import { type Address, readAddress } from './addresses.ts';
+import { accepted, composite, type Fault, invalidField, ProtocolError, rejected, released } from './composites.ts';
+import type { LinkHost } from './hosts.ts';
+import { type Arrival, Incoming, type Sink } from './incoming.ts';
+import type { Link } from './link.ts';
+import { type Transactions, withinTransaction } from './transactions.ts';
+
+/** What a waiting message takes beside its bytes. */
+export const messageBytes = 256;
+/** Assumed before the first message of a link. */
+const firstBytes = 4 * 1024;
+const creditMin = 4;
+/** The broker keeps larger bodies without a copy. */
+const copiedBytesMax = 64 * 1024;
+const actingNames = new Set([keysAnnotation, ...wishHeaders]);
+
+const full = rejected(
+  new ProtocolError('resource-limit-exceeded', 'a queue is full, and has refused the message', {
+    reason: symbol('maxlen'),
+  }),
+);
+const unknown = rejected(
+  new ProtocolError('internal-error', 'a queue has no majority, and may or may not have the message', {
+    reason: symbol('unavailable'),
+  }),
+);
+
+/** Tells the client what the broker reports of the publishes of one session. */
+export class Outcomes {
+  /** Publishes that wait for their outcome. */
+  pending = 0;
+  readonly #host: LinkHost;
+  /** By tag, until the confirm that follows. */
+  readonly #failed = new Map<number, Value>();
+
+  constructor(host: LinkHost) {
+    this.#host = host;
+  }
+
+  note(tag: number, reason: 'full' | 'returned'): void {
+    if (tag > 0) this.#failed.set(tag, reason === 'full' ? full : released);
+  }
+
+  confirmed(first: number, last: number, ok: boolean): void {
+    const usual = ok ? accepted : unknown;
+    let from = first;
+    this.pending -= last - first + 1;
+    for (let tag = first; tag <= last && this.#failed.size > 0; tag++) {
+      const outcome = this.#failed.get(tag);
+      if (outcome === undefined) continue;
+      this.#failed.delete(tag);
+      if (from < tag) this.#host.settle(from - 1, tag - 2, usual);
+      this.#host.settle(tag - 1, tag - 1, outcome);
+      from = tag + 1;
+    }
+    if (from <= last) this.#host.settle(from - 1, last - 1, usual);
+  }
+}
+
+export function attachPublisher(
+  link: Link,
+  attach: Fields,
+  target: Fields,
+  transactions: Transactions,
+  outcomes: Outcomes,
+): void {
+  const isDynamic = target.flag(4, 'dynamic');
+  const capabilities = target.symbols(6, 'capabilities');
+  const begin = (text: string | undefined) => {
+    const address = text ? readAddress(text, capabilities) : null;
+    link.role = new Incoming(link, attach, new Publisher(link, address, transactions, outcomes));
+    const accept = () =>
+      link.accept(composite('target', text ?? null, null, null, null, isDynamic, null, target.value(6)));
+    if (address === null) return accept();
+    const { exchange, routingKey, mayDeclare } = address;
+    link.withQueue<void>(
+      routingKey!,
+      mayDeclare,
+      (reply) => link.host.backend.checkTarget(exchange, routingKey, reply),
+      accept,
+    );
+  };
+  if (isDynamic) link.declareOwnQueue((name) => begin(addressOfQueue(name)));
+  else begin(target.text(0, 'address'));
+}
+
+export class Publisher implements Sink {
+  readonly bytesMax: number;
+  readonly #link: Link;
+  /** Null: each message has its own. */
+  readonly #address: Address | null;
+  readonly #transactions: Transactions;
+  readonly #outcomes: Outcomes;
+  /** The size of recent messages: a larger one counts at once, smaller ones slowly. */
+  #usualBytes = firstBytes;
+  #last: { readonly to: string | undefined; readonly address: Address; publication: Publication | null } | null = null;
+
+  constructor(link: Link, address: Address | null, transactions: Transactions, outcomes: Outcomes) {
+    this.#outcomes = outcomes;
+    this.bytesMax = link.host.connection.options.messageBytesMax;
+    this.#link = link;
+    this.#address = address;
+    this.#transactions = transactions;
+  }
+
+  get credit(): number {
+    const { withholdsCredit, options } = this.#link.host.connection;
+    return withholdsCredit
+      ? 0
+      : Math.max(creditMin, Math.floor(options.creditBytes / (this.#usualBytes + messageBytes)));
+  }
+
+  take(message: ReceivedMessage, { id, isSettled, transaction, isOwned }: Arrival, bytes: number): void {
+    const { host } = this.#link;
+    this.#usualBytes = Math.max(bytes, this.#usualBytes - (this.#usualBytes >> 4));
+    const publication = this.#publicationOf(message, !isSettled && transaction === null);
+    const properties = storeParts(message);
+    const { bodyBytes } = message;
+    const mustCopy = !isOwned && (transaction !== null || bodyBytes > copiedBytesMax);
+    const body = mustCopy ? [Buffer.concat(message.body)] : message.body;
+    const request = { publication, properties, body, bodyBytes, traits: this.#traitsOf(message, properties) };
+    if (transaction !== null) {
+      this.#transactions.publish(transaction, request, bytes + 2 * messageBytes);
+      if (!isSettled) host.settle(id, id, withinTransaction(transaction, accepted));
+      return;
+    }
+    const result = host.backend.publish(request, isSettled ? 0 : id + 1);
+    if (result === 'routed') {
+      if (!isSettled) this.#outcomes.pending++;
+      return;
+    }
+    const isGone = result === 'unroutable' ? publication.exchange === '' : result.code === 'not-found';
+    const endsLink = isGone && this.#address?.routingKey != null;
+    if (result !== 'unroutable' && !endsLink) throw result;
+    if (!isSettled) host.settle(id, id, released);
+    if (endsLink) this.#link.fail(result === 'unroutable' ? queueDeleted(publication.routingKey) : result);
+  }
+
+  refused({ transaction }: Arrival, fault: Fault): Value {
+    if (transaction === null) return rejected(fault);
+    this.#transactions.doom(fault.detail, transaction);
+    return withinTransaction(transaction, rejected(fault));
+  }
+
+  /** Keeps the last one, on which the broker keeps its route. */
+  #publicationOf(message: ReceivedMessage, mandatory: boolean): Publication {
+    const to = this.#address === null ? message.text('to') : '';
+    if (to === undefined)
+      throw new BrokerError(
+        'precondition-failed',
+        "the link has no target address, so each message needs the property 'to'",
+      );
+    if (this.#last?.to !== to) this.#last = { to, address: this.#address ?? readAddress(to), publication: null };
+    const { address, publication } = this.#last;
+    const routingKey = address.routingKey ?? message.text('subject') ?? '';
+    if (publication?.routingKey === routingKey && publication.mandatory === mandatory) return publication;
+    if (!isShort(routingKey)) throw invalidField('the subject is the routing key here, and has more than 255 bytes');
+    return (this.#last.publication = publicationOf(address.exchange, routingKey, mandatory));
+  }
+
+  #traitsOf({ properties, extensions, priority, ttl }: ReceivedMessage, stored: Buffer): Traits | null {
+    const { connection, backend } = this.#link.host;
+    const named = properties.binary(1, 'user-id')?.toString();
+    if (named && named !== connection.user && !backend.mayImpersonate)
+      throw new BrokerError(
+        'access-refused',
+        `the user-id is '${named}', but the authenticated user is '${connection.user}'`,
+      );
+    if (!extensions.some((name) => actingNames.has(name)))
+      return priority < 0 && ttl < 0 ? null : { moreKeys: [], received: null, priority, expiration: ttl, wishes: null };
+    const judge = new PropertyJudge(() => true);
+    const problem = judge.judge(asAmqp(stored), connection.user, '');
+    if (problem !== null) throw problem;
+    return judge.traits;
+  }
+}
+
+export const queueDeleted = (name: string): Fault =>
+  new ProtocolError('resource-deleted', `queue '${name}' was deleted`);
