@@ -1,6 +1,19 @@
 // Settings: the AMQP front-end and its clients.
 
-import { bytes, common, GiB, hostAllowed, hostPattern, integer, KiB, list, MiB, type Table, text } from './spec.ts';
+import {
+  bytes,
+  choice,
+  common,
+  GiB,
+  hostAllowed,
+  hostPattern,
+  integer,
+  KiB,
+  list,
+  MiB,
+  type Table,
+  text,
+} from './spec.ts';
 
 export const amqpSettings = {
   'amqp.host': common(
@@ -34,7 +47,12 @@ export const amqpSettings = {
     '',
     /^[^\0]{0,255}$/,
     'a user name of at most 255 characters',
-    'user of clients that log in without name and password (mechanism ANONYMOUS); empty: they may not, but by AMQP 1.0 they count as guest with the password guest',
+    'user of clients that log in without name and password (mechanism ANONYMOUS); empty: they may not, except by amqp.anonymous.guest',
+  ),
+  'amqp.anonymous.guest': choice(
+    'on',
+    ['on', 'off'],
+    'without amqp.anonymous.user, anonymous clients of AMQP 1.0 get in where guest does with the password guest',
   ),
   'amqp.connections.max': common(integer(20_000, 1, 1_000_000, 'client connections to this node')),
   'amqp.frame.bytes.max': bytes(128 * KiB, 4096, 16 * MiB, 'largest frame offered to clients (frame-max)'),

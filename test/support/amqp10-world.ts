@@ -30,14 +30,8 @@ export class Amqp10World extends DoorWorld {
     return this.attach(new Script(this, node));
   }
 
-  /** Sends SASL, open and begin at once, and waits for the last answer. `open`: its fields from the hostname on. */
-  async connect(node = 1, { user = 'guest', open = [] as Value[], window = 100_000 } = {}): Promise<Script> {
-    const script = this.socket(node).write(saslHeader);
-    script.window = window;
-    script.send('sasl-init', symbol('PLAIN'), Buffer.from(`\0${user}\0${user}`)).write(amqpHeader);
-    script.send('open', 'test', ...open).send('begin', null, uint(0), uint(window), uint(100_000));
-    await this.until(() => script.last('begin') !== undefined || script.error !== undefined || script.isClosed);
-    return script;
+  connect(node = 1, terms?: Parameters<Script['open']>[0]): Promise<Script> {
+    return this.socket(node).open(terms);
   }
 
   /** The messages that are ready in a queue; null: there is no such queue. */
@@ -50,7 +44,7 @@ export class Amqp10World extends DoorWorld {
 }
 
 export class Script extends MemoryClient {
-  readonly world: Amqp10World;
+  readonly world: DoorWorld;
   readonly headers: Buffer[] = [];
   readonly frames: Fields[] = [];
   /** The states of this client's deliveries, by their ids. */
@@ -65,9 +59,19 @@ export class Script extends MemoryClient {
   readonly #answered = new Map<number, ScriptLink>();
   #management: [ScriptLink, ScriptLink] | null = null;
 
-  constructor(world: Amqp10World, node: number) {
+  constructor(world: DoorWorld, node: number) {
     super(world, node);
     this.world = world;
+  }
+
+  /** Sends SASL, open and begin at once, and waits for the last answer. `open`: its fields from the hostname on. */
+  async open({ user = 'guest', open = [] as Value[], window = 100_000 } = {}): Promise<Script> {
+    this.write(saslHeader);
+    this.window = window;
+    this.send('sasl-init', symbol('PLAIN'), Buffer.from(`\0${user}\0${user}`)).write(amqpHeader);
+    this.send('open', 'test', ...open).send('begin', null, uint(0), uint(window), uint(100_000));
+    await this.world.until(() => this.last('begin') !== undefined || this.error !== undefined || this.isClosed);
+    return this;
   }
 
   /** The node writes whole frames. */

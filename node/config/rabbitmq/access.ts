@@ -8,11 +8,11 @@ const byDefinitions = 'definitions.file or the management API says it';
 
 const anonymous = 'ANONYMOUS';
 
-/** RabbitMQ logs in anonymous clients as guest unless this key is set. Warren logs them in only as the user that this key names. */
+/** RabbitMQ logs in anonymous clients as guest unless this key is set. Warren logs those of AMQP 0-9-1 in only as the user that this key names. */
 const anonymousUser: Rule = (value, others) => {
   const allowed = others.family('auth_mechanisms.');
   const isOff = value === 'none' || (allowed.length > 0 && !allowed.includes(anonymous));
-  return isOff ? same : { sets: [['amqp.anonymous.user', value]] };
+  return isOff ? { sets: [['amqp.anonymous.guest', 'off']] } : { sets: [['amqp.anonymous.user', value]] };
 };
 
 const mechanisms: Rule = (value, others) => {

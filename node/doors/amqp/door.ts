@@ -88,6 +88,7 @@ export function amqpOptions(settings: Settings) {
     consumersPerChannelMax: settings['amqp.consumers.max'],
     connectionsMax: settings['amqp.connections.max'],
     anonymousUser: settings['amqp.anonymous.user'],
+    isAnonymousGuest: settings['amqp.anonymous.guest'] === 'on',
     linksMax: settings['amqp.links.max'],
     unsettledMax: settings['amqp.unsettled.max'],
     transactionsMax: settings['amqp.transactions.max'],

@@ -14,6 +14,8 @@ export interface AmqpService {
 
 /** Only for AMQP 1.0. */
 interface LinkOptions {
+  /** Without `anonymousUser` an anonymous client logs in as guest, with that user's first password. */
+  readonly isAnonymousGuest: boolean;
   /** Links of one connection. */
   readonly linksMax: number;
   /** Unsettled deliveries of one link. */
@@ -110,6 +112,7 @@ export const defaultAmqpOptions: AmqpOptions = {
   mechanisms: ['PLAIN', 'AMQPLAIN', 'EXTERNAL'],
   loginsByCommonName: false,
   anonymousUser: '',
+  isAnonymousGuest: true,
   linksMax: 4096,
   unsettledMax: 65_535,
   transactionsMax: 16,

@@ -15,10 +15,14 @@ const tickMillisecondsMin = 100;
 
 /** RabbitMQ's clients use ANONYMOUS unless they are told otherwise. Without a user of its own it stands for PLAIN with guest's first password. */
 export const mechanismsOf = (
-  { mechanisms, anonymousUser }: AmqpOptions,
+  { mechanisms, anonymousUser, isAnonymousGuest }: AmqpOptions,
   { certificate }: SocketHost,
 ): readonly Mechanism[] =>
-  mechanismsFor(certificate !== null, mechanisms, anonymousUser !== '' || mechanisms.includes('PLAIN'));
+  mechanismsFor(
+    certificate !== null,
+    mechanisms,
+    anonymousUser !== '' || (isAnonymousGuest && mechanisms.includes('PLAIN')),
+  );
 
 export function loginOf(
   name: string,

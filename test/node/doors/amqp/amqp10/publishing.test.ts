@@ -1,0 +1,172 @@
+// Senders of AMQP 1.0: addresses, outcomes, frames, credit, and transactions.
+
+import { describe, expect, it, vi } from 'vitest';
+import { accepted, composite } from '../../../../../node/doors/amqp/amqp10/composites.ts';
+import { encodeValues } from '../../../../../node/message/amqp10/encoder.ts';
+import { described, uint, type Value } from '../../../../../node/message/amqp10/values.ts';
+import { Amqp10World, bodies, encoded } from '../../../../support/amqp10-world.ts';
+
+async function scene(terms = {}) {
+  const world = await Amqp10World.start(terms);
+  return { world, client: await world.connect() };
+}
+const holdsOne = { 'x-max-length': 1, 'x-overflow': 'reject-publish' };
+
+describe('a sender', () => {
+  it('reaches a queue by each form of address, on its link or in its message', async () => {
+    const { world, client } = await scene();
+    await client.sender('a b');
+    await client.manage('POST /bindings', { source: 'amq.topic', destination_queue: 'a b', binding_key: 'k' });
+    const anonymous = await client.sender(null);
+    const addresses = [
+      'a b',
+      'queue://a b',
+      'queue:///queues/a%20b',
+      '/queue/a b',
+      '/amq/queue/a%20b',
+      '/exchanges/amq.topic/k',
+      '/exchange/amq.topic',
+      '/topic/k',
+      'topic://k',
+    ];
+    for (const to of addresses)
+      for (const link of [await client.sender(to), anonymous])
+        expect([to, await link.publish({ to, subject: 'k' })]).toEqual([to, 'accepted']);
+    expect(await world.ready('a b')).toBe(2 * addresses.length);
+    for (const to of ['/queues/none', '/exchanges/none'])
+      expect((await client.sender(to)).error).toMatch(/^amqp:not-found/);
+    expect(await anonymous.publish({ to: '/queues/none' })).toBe('released');
+    expect(await anonymous.publish({ to: '/exchanges/none' })).toMatch(/^amqp:not-found/);
+    expect(await anonymous.publish('no address')).toMatch(/needs the property 'to'/);
+    expect(anonymous.error).toBeUndefined();
+  });
+
+  it('learns why a queue has not accepted a message, also where delivery ids wrap', async () => {
+    const { world, client } = await scene();
+    const link = await client.fill('q', [], holdsOne);
+    client.nextId = 0xffff_ffff;
+    expect(await link.publish('a')).toBe('accepted');
+    expect(await link.publish('b')).toMatch(/^amqp:resource-limit-exceeded/);
+    const other = await client.fill('other');
+    world.kill(2);
+    world.kill(3);
+    expect(await other.publish('c')).toMatch(/^amqp:internal-error: a queue has no majority/);
+  });
+
+  it('may mix the frames of two links, end with an empty one, and abort', async () => {
+    const { client } = await scene();
+    const [one, two, bytes] = [await client.sender('q'), await client.sender('q'), encoded('joined')];
+    const rest = (more: boolean, aborted = false) => [null, null, null, null, more, null, null, null, aborted];
+    for (const isAborted of [true, false]) {
+      one.transfer(bytes.subarray(0, 5), uint(client.nextId++), Buffer.of(1), uint(0), false, true);
+      two.send('between');
+      one.transfer(bytes.subarray(5), ...rest(true));
+      one.transfer(Buffer.alloc(0), ...rest(false, isAborted));
+    }
+    expect(await (await client.receiver('q')).give(9).heard()).toEqual(['between', 'between', 'joined']);
+    expect([...client.states.keys()].sort()).toEqual([1, 2, 3]);
+  });
+
+  it('is detached for a message above the limit', async () => {
+    const { client } = await scene({ amqp: { messageBytesMax: 150_000 } });
+    const link = await client.sender('q');
+    expect(await link.publish('x'.repeat(400_000))).toMatch(/^amqp:link:message-size-exceeded/);
+    expect([link.error, await (await client.sender('q')).publish('a')]).toEqual([
+      expect.stringContaining('150000 bytes'),
+      'accepted',
+    ]);
+  });
+
+  it.each(['an alarm', 'a rate limit'])('gets no credit during %s, while its connection consumes', async (cause) => {
+    const { world, client } = await scene({ amqp: { creditBytes: 4096 } });
+    await client.fill('work', ['job']);
+    const link = await client.sender('q');
+    const alarm = vi.spyOn(world.cluster.node(1).cluster, 'alarm', 'get');
+    if (cause === 'an alarm') alarm.mockReturnValue('low on disk space');
+    else await world.change({ kind: 'setVhostLimit', vhost: '/', name: 'max-bytes-per-second', value: 1000 });
+    await world.run();
+    const sent = link.credit;
+    while (link.credit > 0) link.send('x'.repeat(4000));
+    const worker = await client.receiver('work');
+    client.settle((await worker.drain())[0]!.id);
+    await worker.detach();
+    const { cluster } = world.cluster.node(1);
+    const { shard, uid } = cluster.metadata.queue('/', 'work')!;
+    expect(await new Promise((done) => cluster.queueStatus(shard, uid, done))).toMatchObject({
+      ready: 0,
+      unsettled: 0,
+    });
+    expect([link.credit, client.last('flow')!.value(1)]).toEqual([0, uint(0)]);
+    alarm.mockRestore();
+    world.brokers[1]!.congestionChanged();
+    await world.until(() => link.credit > 0, 120_000);
+    expect(await world.ready('q')).toBe(sent);
+    expect(client.last('flow')!.number(1, '')).toBeGreaterThan(0);
+  });
+});
+
+describe('a transaction', () => {
+  /** Has settled `job` of the queue `in`, and published `result` to `out`. */
+  async function worked(table = {}) {
+    const { world, client } = await scene();
+    await client.fill('in', ['job']);
+    const [output, input, coordinator] = [
+      await client.fill('out', [], table),
+      await client.receiver('in'),
+      await client.sender(composite('coordinator')),
+    ];
+    const ask = (request: Value) => coordinator.publish(encodeValues([described(0x77, request)]));
+    expect(await ask(composite('declare'))).toBe('declared');
+    const id = client.states.get(client.nextId - 1)!.value(0);
+    const within = composite('transactional-state', id);
+    client.settle((await input.drain())[0]!.id, composite('transactional-state', id, accepted));
+    expect(await output.publish('result', within)).toBe('accepted');
+    const counts = async () => [await world.ready('in'), await world.ready('out')];
+    expect(await counts()).toEqual([0, 0]);
+    return {
+      world,
+      client,
+      input,
+      output,
+      coordinator,
+      within,
+      counts,
+      discharge: (fails = false) => ask(composite('discharge', id, fails)),
+    };
+  }
+
+  it('commits once, also after its links have ended', async () => {
+    const { client, input, output, counts, discharge } = await worked();
+    await input.detach();
+    await output.detach();
+    expect(await discharge()).toBe('accepted');
+    expect(await discharge()).toMatch(/^amqp:transaction:unknown-id/);
+    client.close();
+    expect(await counts()).toEqual([0, 1]);
+  });
+
+  it.each(['by request', 'with its coordinator'])('rolls back %s, and counts the delivery as failed', async (how) => {
+    const { input, coordinator, counts, discharge } = await worked();
+    await (how === 'by request' ? discharge(true) : coordinator.detach());
+    expect(await counts()).toEqual([1, 0]);
+    expect(await input.drain()).toMatchObject([{ body: 'job', delivery_count: 1 }]);
+  });
+
+  it.each(['a wrong message', 'a deleted queue'])('rolls back after %s', async (cause) => {
+    const { client, input, output, within, discharge } = await worked();
+    await (cause === 'a wrong message' ? output.publish(Buffer.of(1), within) : client.manage('DELETE /queues/out'));
+    expect(await discharge()).toMatch(/^amqp:transaction:rollback/);
+    expect(bodies(await input.drain())).toEqual(['job']);
+  });
+
+  it('ends the connection if the result of its commit is unknown', async () => {
+    const { world, client, coordinator, within } = await worked();
+    world.kill(2);
+    world.kill(3);
+    const id = coordinator.send(
+      encodeValues([described(0x77, composite('discharge', (within as { value: Value[] }).value[0]!))]),
+    );
+    await world.until(() => client.error !== undefined, 120_000);
+    expect([client.error, client.states.has(id)]).toEqual([expect.stringContaining('may have been committed'), false]);
+  });
+});
