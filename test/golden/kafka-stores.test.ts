@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest';
 import type { Post } from '../../node/bridges/ports.ts';
+import { checkMessages } from './amqp10-scene.ts';
 import { checkGroup } from './groups-scene.ts';
 import { openStore } from './kafka-stores.ts';
 import { checkTopic, countLong } from './notifications-scene.ts';
@@ -53,4 +54,9 @@ test('bridges of machine version 30 keep their cursors, and their queues at the 
   expect(places.filter((place) => snapshots.includes(streamCursors[place]))).toEqual(['snapshot']);
   const remote = startRemote(world);
   for (const place of places) await checkRemoteBridges(world, remote, place);
+});
+
+test('messages of AMQP 1.0 from machine version 31 keep their sections', async () => {
+  const { world } = await openStore('amqp10');
+  for (const place of places) await checkMessages(world, place);
 });
