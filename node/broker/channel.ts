@@ -372,7 +372,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const { vhost, rights } = this.session;
     const delayProblem = traits === null ? null : delayRefusal(metadata, vhost, publication, traits);
     if (delayProblem !== null) return delayProblem;
-    const accessVersion = rights.areUnlimited ? 0 : metadata.access.version;
+    const accessVersion = rights.areUnlimited ? 0 : rights.version;
     const cached = publication.route as CachedRoute | null;
     const hasMoreKeys = traits !== null && traits.moreKeys.length > 0;
     if (cached?.topologyVersion === topologyVersion && cached.accessVersion === accessVersion && !hasMoreKeys)

@@ -30,6 +30,7 @@ export const weightOf = ({ weight = 10 }: KeyFilter): number => weight;
 
 export class Rights {
   readonly #access: () => AccessView;
+  #renewals = 0;
   #principal: Principal;
   readonly #vhost: string;
   readonly #onRefusal: OnRefusal;
@@ -75,7 +76,13 @@ export class Rights {
   /** The user has a new token. */
   renew(principal: Principal): void {
     this.#principal = principal;
+    this.#renewals++;
     this.#decisions.clear();
+  }
+
+  /** Rises whenever a decision may change: with the cluster's permissions, and with a new token. */
+  get version(): number {
+    return this.#access().version + this.#renewals;
   }
 
   /** True for the user of the settings while the cluster has no users, and for imports by administrators. */
