@@ -52,7 +52,7 @@ describe('before the connection is open', () => {
   test.each([
     ['HTTP', Buffer.from('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n')],
     ['a TLS hello', Buffer.from('160301007a0100007603035f0b3c2a', 'hex')],
-    ['AMQP 1.0', Buffer.from('AMQP\x00\x01\x00\x00', 'latin1')],
+    ['a later AMQP', Buffer.from('AMQP\x00\x02\x00\x00', 'latin1')],
     ['AMQP 0-10', Buffer.from('AMQP\x01\x01\x00\x0a', 'latin1')],
     ['zeros', Buffer.alloc(64)],
   ])('%s is answered with the supported protocol header and a close', async (_, bytes) => {

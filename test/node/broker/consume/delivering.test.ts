@@ -81,7 +81,7 @@ class World {
 
   consumer(number: number): Consumer {
     const tally = this.#tallies.newConsumer(this.#tallies.trafficOf('AMQP'), 1, false);
-    const state = { outstanding: 0, lined: 0, reserve: null, attached: true, cancelling: false };
+    const state = { outstanding: 0, lined: 0, reserve: null, credit: null, attached: true, cancelling: false };
     const consumer = { number, shard, tally, noAck: false, ...state } as Consumer;
     this.#consumers.set(number, consumer);
     return consumer;

@@ -11,7 +11,7 @@ class World {
   readonly granted: number[] = [];
   readonly rests: { readonly milliseconds: number; readonly over: () => void; isCancelled: boolean }[] = [];
   readonly delivering = { worked: 0, windowed: 0 };
-  readonly consumer = { shard: 1, number: 1, attached: true, prefetch: 0, unsettledMax: 0 } as Consumer;
+  readonly consumer = { shard: 1, number: 1, attached: true, credit: null, prefetch: 0, unsettledMax: 0 } as Consumer;
   readonly windows: Windows;
 
   constructor(isBusy = true, consumerRestMillisecondsMax = 20) {
