@@ -67,7 +67,7 @@ export class DeliveryTags {
     if (consumer === 0) return;
     const last = runs[runs.length - 1];
     if (last?.settlement === settlement && last.consumer === consumer && last.first + last.count === first)
-      runs[runs.length - 1] = { ...last, count: last.count + 1 };
+      runs[runs.length - 1] = { settlement, consumer, first: last.first, count: last.count + 1 };
     else runs.push({ settlement, consumer, first, count: 1 });
   }
 
