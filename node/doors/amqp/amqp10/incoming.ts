@@ -27,6 +27,8 @@ export interface Sink {
   readonly bytesMax: number;
   /** Each arrival must own its bytes. */
   readonly keepsBytes?: boolean;
+  /** Returns where the sections of a message begin. */
+  firstSection?(bytes: Buffer, start: number): number;
   /** Throws a fault to reject the message. */
   take(message: ReceivedMessage, arrival: Arrival, bytes: number): void;
   /** A message is rejected, or ends its link. Returns the state that stands for this outcome. */
@@ -112,7 +114,8 @@ export class Incoming implements Role {
     try {
       if (arrival.format !== 0) throw notImplemented(`the message-format is ${arrival.format}, and only 0 is known`);
       const { sectionsBytesMax } = this.#link.host.connection.options;
-      this.sink.take(new ReceivedMessage(bytes, start, end, sectionsBytesMax), arrival, end - start);
+      const first = this.sink.firstSection?.(bytes, start) ?? start;
+      this.sink.take(new ReceivedMessage(bytes, first, end, sectionsBytesMax), arrival, end - start);
     } catch (error) {
       this.#refuse(arrival, faultOf(error));
     }

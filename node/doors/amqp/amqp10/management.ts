@@ -16,6 +16,7 @@ import { type Request, serve } from './resources.ts';
 import { Payload } from './transfers.ts';
 
 const requestsMax = 16;
+const nullBody = encodeValues([described(Section.value, null)]);
 const paired = symbolMap({ paired: true });
 const response = described(Section.applicationProperties, map([['http:response', '1.1']]));
 
@@ -48,6 +49,11 @@ export class Management implements Sink, Role {
 
   get credit(): number {
     return requestsMax - this.#requests.length;
+  }
+
+  /** RabbitMQ's client for Python puts an empty body before the properties. */
+  firstSection(bytes: Buffer, start: number): number {
+    return nullBody.equals(bytes.subarray(start, start + nullBody.length)) ? start + nullBody.length : start;
   }
 
   take(message: ReceivedMessage, { id, isSettled }: Arrival, bytes: number): void {
