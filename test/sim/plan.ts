@@ -14,6 +14,7 @@ import type { Workload } from './workload.ts';
 import { workloads } from './workloads/all.ts';
 import { bridging } from './workloads/bridging.ts';
 import { compacting } from './workloads/compacting.ts';
+import { crediting } from './workloads/crediting.ts';
 import { declaring } from './workloads/declaring.ts';
 import { delaying } from './workloads/delaying.ts';
 import { entries } from './workloads/entries.ts';
@@ -119,6 +120,8 @@ const shovelingSeeds = 8;
 const bridgingSeeds = 8;
 /** The same for fan-outs. */
 const notifyingSeeds = 10;
+/** The same for consumers with credit. */
+const creditingSeeds = 10;
 const rareWorkloads = [transactions, repeating, redriving];
 
 export function planOf(options: SeedOptions): Plan {
@@ -197,6 +200,11 @@ export function planOf(options: SeedOptions): Plan {
   if (!hasTopics && !hasBridges && forBridges.integer(bridgingSeeds) === 0) {
     versions = withLargeRecords(versions, forBridges);
     chosen.push(bridging);
+  }
+  const forCredits = createMemoryRandom(Math.imul(options.seed, 0x5c00_81b1));
+  if (!hasTopics && forCredits.integer(creditingSeeds) === 0) {
+    if (versions.streams === undefined) versions = withStreams(versions, forCredits);
+    chosen.push(crediting);
   }
   return {
     upgradeMilliseconds: hasTopics ? forTopics.integer(Math.floor(busyMilliseconds / 2)) : null,

@@ -2,6 +2,7 @@
 
 import type { Mutant, NoMutant } from '../museum/mutant.ts';
 import { clusterMutants, clusterNoMutants } from './cluster.ts';
+import { creditMutants } from './credits.ts';
 import { entryMutants } from './entries.ts';
 import { fanOutMutants } from './fan-outs.ts';
 import { listMutants } from './lists.ts';
@@ -34,6 +35,7 @@ export const mutants: readonly Mutant[] = [
   ...shovelMutants,
   ...fanOutMutants,
   ...remoteBridgeMutants,
+  ...creditMutants,
 ].map((mutant) => {
   const seed = seeds[mutant.name];
   return seed === undefined ? mutant : { ...mutant, seed };

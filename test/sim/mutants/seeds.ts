@@ -224,4 +224,8 @@ export const seeds: Readonly<Record<string, number>> = {
   'remote-stream-resumes-too-far': 19,
   'ended-connection-keeps-its-wire': 19,
   'link-unbinds-before-it-binds': 19,
+  'lower-credit-keeps-its-grant': 425,
+  'drain-does-not-ask-its-queue': 425,
+  'void-grant-keeps-waiting-leases': 425,
+  'drain-awaits-a-further-record': 425,
 };
