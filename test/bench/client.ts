@@ -36,6 +36,8 @@ interface Waiter {
 export class Client {
   /** A whole message has arrived. */
   onDelivery: (deliveryTag: number, redelivered: boolean) => void = () => {};
+  /** If set, gets each body frame as bytes[start, end), in place of `onDelivery`. */
+  onBody: ((bytes: Buffer, start: number, end: number) => void) | null = null;
   onConfirm: (tag: number, multiple: boolean, ok: boolean) => void = () => {};
   /** All frames of the last chunk have been handled: the time to write. */
   onTurn: () => void = () => {};
@@ -57,7 +59,7 @@ export class Client {
   #waiters: Waiter[] = [];
   #closing = false;
   #lost: Error | null = null;
-  /** An unfinished frame. Never a body frame, because bodies are skipped. */
+  /** An unfinished frame. Without `onBody` never a body frame, because bodies are skipped. */
   #carry = Buffer.alloc(4096);
   #carryBytes = 0;
   #skipBytes = 0;
@@ -240,7 +242,7 @@ export class Client {
         }
         const length = chunk.readUInt32BE(at + 3);
         const whole = length + frameHeaderBytes + 1;
-        if (chunk[at] === frameType.body) {
+        if (chunk[at] === frameType.body && this.onBody === null) {
           this.#bodyBytesLeft -= length;
           if (end - at >= whole) {
             at += whole;
@@ -273,7 +275,7 @@ export class Client {
     if (!headerMissing) {
       this.#carryBytes = 0;
       this.#handle(this.#carry, 0, length);
-    } else if (this.#carry[0] === frameType.body) {
+    } else if (this.#carry[0] === frameType.body && this.onBody === null) {
       this.#carryBytes = 0;
       this.#bodyBytesLeft -= length;
       this.#skipBytes = length + 1;
@@ -289,7 +291,7 @@ export class Client {
     if (this.#bodyBytesLeft === 0) this.onDelivery(this.#deliveryTag, this.#redelivered);
   }
 
-  /** Handles a whole frame that is not a body: header at `at`, then a payload of `length` bytes. */
+  /** Handles a whole frame that is not skipped: header at `at`, then a payload of `length` bytes. */
   #handle(bytes: Buffer, at: number, length: number): void {
     const payload = at + frameHeaderBytes;
     if (bytes[payload + length] !== frameEnd) throw new Error(`frame without end from ${this.#url.host}`);
@@ -298,6 +300,7 @@ export class Client {
       if (this.#bodyBytesLeft === 0) this.#bodyEnded();
       return;
     }
+    if (bytes[at] === frameType.body) this.onBody?.(bytes, payload, payload + length);
     if (bytes[at] !== frameType.method) return;
     const id = bytes.readUInt32BE(payload);
     if (id === method.basicDeliver) {

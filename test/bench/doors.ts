@@ -1,20 +1,22 @@
-// The suite `doors`: any broker of MQTT 3.1.1 or STOMP 1.2, beside another one. Without --url the first side is a cluster of Warren that the suite starts.
+// The suite `doors`: any broker of MQTT 3.1.1, STOMP 1.2 or AMQP 1.0, beside another one. Without --url the first side is a cluster of Warren that the suite starts.
 
 import process from 'node:process';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster } from '../../chaos/local-cluster.ts';
-import { type Flow, idMax, numberBytes } from './flow.ts';
+import { RabbitCluster } from '../interop/rabbitmq-nodes.ts';
+import { type AmqpVersion, amqpBodyBytesMax, amqpVersions, runAmqpFleet, runAmqpFlow } from './amqp-versions.ts';
+import { type Flow, type FlowBroker, idMax, numberBytes } from './flow.ts';
 import { type Fleet, type FleetBroker, runFleet } from './mqtt-fleet.ts';
 import { type MqttShape, runMqttFlow } from './mqtt-flow.ts';
 import { chosenTrials, type Options } from './options.ts';
-import { unnamedProduct, warrenProduct } from './products.ts';
+import { productAt, unnamedProduct, warrenProduct } from './products.ts';
 import { bytes, count, median, milliseconds, type ProgressLine, tableText } from './report.ts';
 import { runStompFlow, type StompShape } from './stomp-flow.ts';
 import { warmUp } from './warm-up.ts';
 
-const protocols = ['mqtt', 'stomp'] as const;
+const protocols = ['mqtt', 'stomp', 'amqp'] as const;
 type Protocol = (typeof protocols)[number];
-type Shape = ({ readonly protocol: 'mqtt' } & MqttShape) | ({ readonly protocol: 'stomp' } & StompShape);
+type Shape = ({ readonly protocol: 'mqtt' } & MqttShape) | ({ readonly protocol: 'stomp' | 'amqp' } & StompShape);
 
 const lasting = { protocol: 'mqtt', qos: 1, subscribers: 1, bodyBytes: 100, window: 1_000 } as const;
 const flows = {
@@ -24,8 +26,9 @@ const flows = {
   qos0: { ...lasting, qos: 0, window: 10_000 },
   fanout: { ...lasting, qos: 0, subscribers: 1_000, window: 100 },
   stomp: { protocol: 'stomp', subscribers: 1, bodyBytes: 1_024, window: 1_000, prefetch: 1_000, queueType: 'quorum' },
+  amqp10: { protocol: 'amqp', subscribers: 1, bodyBytes: 1_024, window: 2_000, prefetch: 500, queueType: 'quorum' },
 } as const satisfies Record<string, Shape>;
-const fleets = ['clean', 'lasting'];
+const fleets: Readonly<Record<string, Protocol>> = { clean: 'mqtt', lasting: 'mqtt', receivers: 'amqp' };
 const defaults = { seconds: 3, clients: 10_000 };
 const warmUpRoundSeconds = 1;
 /** Above this share of a core the load generator may bound a rate. */
@@ -42,6 +45,12 @@ interface Side {
   readonly isOwn: boolean;
   readonly protocols: readonly Protocol[];
   open(): Promise<Broker>;
+}
+
+/** One row of a flow's table. `run` returns null if the broker does not grant the work. */
+interface Runner {
+  readonly name: string;
+  run(seconds: number): Promise<Flow | null>;
 }
 
 /** One work on each side. A side without runs cannot do that work. */
@@ -63,14 +72,21 @@ export async function measureDoors(options: Options, progress: ProgressLine): Pr
   const shapes = Object.entries(flows).flatMap(([name, shape]) =>
     trials.includes(name) ? adjusted(shape, options) : [],
   );
-  const chosen = fleets.filter((name) => trials.includes(name));
+  const chosen = Object.keys(fleets).filter((name) => trials.includes(name));
   if (disrupt && chosen.length > 1 && sides.some(({ isOwn }) => !isOwn))
-    throw new Error('--disrupt kills a node that the suite cannot restart: give --trials only one of clean, lasting');
+    throw new Error(
+      '--disrupt kills a node that the suite cannot restart: give --trials only one of clean, lasting, receivers',
+    );
   const result = { flows: [] as Line<Flow>[], fleets: [] as Line<Fleet>[] };
   const brokers: Broker[] = [];
   try {
     for (const side of shapes.length === 0 ? [] : sides) brokers.push(await side.open());
-    for (const shape of shapes) result.flows.push(await measureFlow(shape, sides, brokers, options, progress));
+    for (const shape of shapes) {
+      const runners = sides.flatMap(({ name }, i) => runnersOf(name, brokers[i]!, shape, i === 0));
+      const measure = (...more: Runner[]) => measureFlow(titleOf(shape), [...runners, ...more], options, progress);
+      const startsRabbit = shape.protocol === 'amqp' && against.length === 0 && process.env.RABBITMQ_SERVER;
+      result.flows.push(await (startsRabbit ? besideRabbit(shape, progress, measure) : measure()));
+    }
   } finally {
     for (const broker of brokers) await broker.close();
   }
@@ -80,9 +96,9 @@ export async function measureDoors(options: Options, progress: ProgressLine): Pr
 
 /** Without `wanted` returns all trials for whose protocol each side has a URL. */
 function possibleTrials(wanted: readonly string[], sides: readonly Side[]): readonly string[] {
-  const protocolOf = (trial: string) => (flows as Record<string, Shape>)[trial]?.protocol ?? 'mqtt';
+  const protocolOf = (trial: string) => (flows as Record<string, Shape>)[trial]?.protocol ?? fleets[trial]!;
   const lacking = (trial: string) => sides.find((side) => !side.protocols.includes(protocolOf(trial)));
-  const trials = chosenTrials(wanted, [...Object.keys(flows), ...fleets]);
+  const trials = chosenTrials(wanted, [...Object.keys(flows), ...Object.keys(fleets)]);
   const possible = trials.filter((trial) => lacking(trial) === undefined);
   const impossible = trials.find((trial) => !possible.includes(trial));
   if (impossible === undefined || (wanted.length === 0 && possible.length > 0)) return possible;
@@ -94,8 +110,10 @@ function possibleTrials(wanted: readonly string[], sides: readonly Side[]): read
 function adjusted(shape: Shape, { size, window, consumers, prefetch, queueType }: Options): Shape {
   if (size !== null && size < numberBytes) throw new Error(`the suite doors needs a --size from ${numberBytes}`);
   if (window !== null && window > idMax) throw new Error(`the suite doors needs a --window up to ${idMax}`);
+  if (shape.protocol === 'amqp' && (prefetch === 0 || (size ?? 0) > amqpBodyBytesMax))
+    throw new Error(`the trial amqp10 needs a --prefetch from 1 and a --size up to ${amqpBodyBytesMax}`);
   return {
-    ...(shape.protocol === 'stomp' ? { ...shape, prefetch: prefetch ?? shape.prefetch, queueType } : shape),
+    ...(shape.protocol !== 'mqtt' ? { ...shape, prefetch: prefetch ?? shape.prefetch, queueType } : shape),
     bodyBytes: size ?? shape.bodyBytes,
     window: shape.window === 1 ? 1 : (window ?? shape.window),
     subscribers: shape.subscribers === 1 ? 1 : consumers || shape.subscribers,
@@ -115,6 +133,7 @@ const ownSide: Side = {
       urls: {
         mqtt: mqtt.map((port) => `mqtt://127.0.0.1:${port}`),
         stomp: stomp.map((port) => `stomp://127.0.0.1:${port}`),
+        amqp: cluster.nodes.map(({ url }) => url),
       },
       pids: cluster.pids,
       kill: () => cluster.nodes[0]!.signal('SIGKILL'),
@@ -126,50 +145,79 @@ const ownSide: Side = {
 
 function givenSide(urls: readonly string[], pids: readonly number[], product: string | null, disrupt: boolean): Side {
   const urlsOf = (protocol: Protocol) => urls.filter((url) => url.startsWith(`${protocol}://`) && URL.canParse(url));
-  const [mqtt, stomp] = [urlsOf('mqtt'), urlsOf('stomp')];
-  if (mqtt.length + stomp.length < urls.length)
-    throw new Error('the suite doors needs --url and --against as mqtt://user:password@host:port, or with stomp://');
+  const [mqtt, stomp, amqp] = [urlsOf('mqtt'), urlsOf('stomp'), urlsOf('amqp')];
+  if (mqtt.length + stomp.length + amqp.length < urls.length)
+    throw new Error(
+      'the suite doors needs --url and --against as mqtt://user:password@host:port, or with stomp:// or amqp://',
+    );
   const [pid] = pids;
   const kill = disrupt && mqtt.length > 1 && pid !== undefined ? () => process.kill(pid, 'SIGKILL') : null;
   return {
     name: `${product ?? unnamedProduct} at ${new URL(urls[0]!).host}`,
     isOwn: false,
     protocols: protocols.filter((protocol) => urlsOf(protocol).length > 0),
-    open: async () => ({ urls: { mqtt, stomp }, pids, kill, isKept: true, close: async () => {} }),
+    open: async () => ({ urls: { mqtt, stomp, amqp }, pids, kill, isKept: true, close: async () => {} }),
   };
 }
 
-function runFlow(broker: Broker, shape: Shape, seconds: number): Promise<Flow | null> {
+/** The first side runs AMQP's flow by both versions. */
+function runnersOf(name: string, broker: Broker, shape: Shape, isFirst: boolean): Runner[] {
   const door = { ...broker, urls: broker.urls[shape.protocol] };
-  return shape.protocol === 'mqtt' ? runMqttFlow(door, shape, seconds) : runStompFlow(door, shape, seconds);
+  if (shape.protocol === 'mqtt') return [{ name, run: (seconds) => runMqttFlow(door, shape, seconds) }];
+  if (shape.protocol === 'stomp') return [{ name, run: (seconds) => runStompFlow(door, shape, seconds) }];
+  return amqpVersions.slice(0, isFirst ? 2 : 1).map((version) => amqpRunner(name, door, version, shape));
+}
+
+const amqpRunner = (name: string, door: FlowBroker, version: AmqpVersion, shape: StompShape): Runner => ({
+  name: `${name}, AMQP ${version}`,
+  run: (seconds) => runAmqpFlow(door, version, shape, seconds),
+});
+
+async function besideRabbit<T>(
+  shape: StompShape,
+  progress: ProgressLine,
+  work: (runner: Runner) => Promise<T>,
+): Promise<T> {
+  const rabbit = new RabbitCluster();
+  // Ctrl-C does not reach RabbitMQ's process groups.
+  const interrupt = () => void rabbit.stop().then(() => process.exit(130));
+  process.once('SIGINT', interrupt);
+  try {
+    progress.show('doors · starting RabbitMQ');
+    await rabbit.start(3, []);
+    const door = { urls: rabbit.nodes.map(({ url }) => url), pids: rabbit.nodes.map(({ pid }) => pid) };
+    return await work(amqpRunner(`${await productAt(door.urls[0]!)}, three nodes`, door, '1.0', shape));
+  } finally {
+    process.off('SIGINT', interrupt);
+    await rabbit.stop();
+  }
 }
 
 function titleOf(shape: Shape): string {
   const sizes = `${bytes(shape.bodyBytes)}, window ${count(shape.window)}`;
-  if (shape.protocol === 'stomp') return `STOMP with receipts, ${sizes}`;
+  if (shape.protocol !== 'mqtt')
+    return `${shape.protocol === 'stomp' ? 'STOMP with receipts' : 'AMQP, publish and consume'}, ${sizes}`;
   const { qos, subscribers } = shape;
   const way = [`one to ${count(subscribers)}`, 'to a lasting session', 'between lasting sessions'][qos];
   return `MQTT, QoS ${qos} ${way}, ${sizes}`;
 }
 
 async function measureFlow(
-  shape: Shape,
-  sides: readonly Side[],
-  brokers: readonly Broker[],
+  title: string,
+  runners: readonly Runner[],
   options: Options,
   progress: ProgressLine,
 ): Promise<Line<Flow>> {
-  const title = titleOf(shape);
-  const results = sides.map(({ name }, i) => ({ name, runs: [] as Flow[], broker: brokers[i]! }));
-  for (const { name, broker } of results) {
-    const round = async () => 1 / ((await runFlow(broker, shape, warmUpRoundSeconds))?.messagesPerSecond ?? 1);
+  const results = runners.map(({ name, run }) => ({ name, runs: [] as Flow[], runFlow: run }));
+  for (const { name, runFlow } of results) {
+    const round = async () => 1 / ((await runFlow(warmUpRoundSeconds))?.messagesPerSecond ?? 1);
     await warmUp(`${title} · ${name}`, progress, round, options.warmUpSeconds ?? undefined);
   }
   for (let run = 1; run <= options.runs; run++) {
-    for (const { name, runs, broker } of results) {
+    for (const { name, runs, runFlow } of results) {
       const what = `${title} · ${name}`;
       progress.show(`${what} · run ${run}/${options.runs}`);
-      const flow = await runFlow(broker, shape, options.seconds ?? defaults.seconds);
+      const flow = await runFlow(options.seconds ?? defaults.seconds);
       if (flow === null) continue;
       runs.push(flow);
       if (flow.missing + flow.wrong > 0)
@@ -191,21 +239,31 @@ async function measureFleet(
   progress: ProgressLine,
 ): Promise<Line<Fleet>> {
   const clients = options.messages ?? defaults.clients;
-  const title = `MQTT, ${count(clients)} idle subscribers, ${kind}`;
-  const results = sides.map(({ name }) => ({ name, runs: [] as Fleet[] }));
+  const isAmqp = fleets[kind] === 'amqp';
+  const title = isAmqp ? `AMQP, ${count(clients)} idle receivers` : `MQTT, ${count(clients)} idle subscribers, ${kind}`;
+  const results = sides.flatMap((side) =>
+    (isAmqp ? amqpVersions.slice(0, side.isOwn ? 2 : 1) : [null]).map((version) => {
+      const name = version === null ? side.name : `${side.name}, AMQP ${version}`;
+      return { side, version, name, runs: [] as Fleet[] };
+    }),
+  );
   for (let run = 1; run <= options.runs; run++) {
-    for (const [i, side] of sides.entries()) {
+    for (const { side, version, name, runs } of results) {
       if (run > 1 && !side.isOwn) continue;
-      progress.show(`${title} · ${side.name} · run ${run}`);
+      progress.show(`${title} · ${name} · run ${run}`);
       const broker = await side.open();
-      const door = { ...broker, urls: broker.urls.mqtt };
-      const fleet = await runFleet(door, clients, kind === 'lasting').finally(() => broker.close());
-      results[i]!.runs.push(fleet);
-      if (fleet.missing > 0) progress.warn(`${title} · ${side.name}: ${count(fleet.missing)} clients got no message`);
+      const door = { ...broker, urls: broker.urls[fleets[kind]!] };
+      const running =
+        version === null
+          ? runFleet(door, clients, kind === 'lasting')
+          : runAmqpFleet(door, version, clients, options.queueType);
+      const fleet = await running.finally(() => broker.close());
+      runs.push(fleet);
+      if (fleet.missing > 0) progress.warn(`${title} · ${name}: ${count(fleet.missing)} clients got no message`);
     }
   }
   progress.done(`${title}: done`);
-  return { title, sides: results };
+  return { title, sides: results.map(({ name, runs }) => ({ name, runs })) };
 }
 
 const rateOf = (runs: readonly Flow[]): number => median(runs.map((run) => run.messagesPerSecond));

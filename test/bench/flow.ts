@@ -1,4 +1,4 @@
-// One run of messages by MQTT or STOMP: one publisher sends as fast as its window allows, and the subscribers count what arrives.
+// One run of messages by MQTT, STOMP or AMQP: one publisher sends as fast as its window allows, and the subscribers count what arrives.
 //
 // Each body begins with the number of its message, so a repeat does not count and a gap is seen. The window also bounds how far the slowest
 // subscriber may lag, because brokers drop what waits beyond their limits. So the rate is one that the broker can keep.
@@ -18,7 +18,7 @@ export interface FlowShape {
 export interface Flow {
   /** Arrivals at all subscribers together. */
   readonly messagesPerSecond: number;
-  /** Time to the PUBACK, PUBREC or RECEIPT; null with QoS 0. */
+  /** Time to the PUBACK, PUBREC, RECEIPT, confirm or disposition; null with QoS 0. */
   readonly answerMilliseconds: Percentiles | null;
   readonly missing: number;
   /** Arrivals that did not count: repeated, out of order, or of a wrong size. */

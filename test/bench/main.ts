@@ -1,4 +1,4 @@
-// `npm run bench`: a load generator for any broker of AMQP 0-9-1, MQTT, STOMP or Kafka's protocol. See `usage` for what it does.
+// `npm run bench`: a load generator for any broker of AMQP 0-9-1 or 1.0, MQTT, STOMP or Kafka's protocol. See `usage` for what it does.
 
 import process from 'node:process';
 import { bridgesText, measureBridges } from './bridges.ts';

@@ -42,11 +42,6 @@ export async function runFleet(broker: FleetBroker, count: number, isLasting: bo
   const names = Array.from({ length: count }, (_, i) => `${name}s${i}`);
   const clients: MqttClient[] = [];
   const others = kill === null ? urls : urls.slice(1);
-  const secondsOf = async (work: () => Promise<unknown>) => {
-    const begun = performance.now();
-    await work();
-    return (performance.now() - begun) / 1000;
-  };
   const join = async (i: number, url: string) => {
     clients[i] = await subscribe(url, names[i]!, isLasting);
   };
@@ -56,21 +51,33 @@ export async function runFleet(broker: FleetBroker, count: number, isLasting: bo
   try {
     // A wrong address or login fails here at once, where the subscribers would retry.
     await removeSession(urls[0]!, name);
-    await sleep(settleMilliseconds);
-    const before = pids.map(residentMegabytes);
-    const subscribeSeconds = await secondsOf(() => forEachIndex(count, (i) => join(i, urls[0]!)));
-    await sleep(settleMilliseconds);
-    const grown = pids.map((pid, i) => ((residentMegabytes(pid) - before[i]!) * 2 ** 20) / 1000 / count);
+    const joined = await measureJoining(pids, count, (i) => join(i, urls[0]!));
     if (clients.some(({ isOpen }) => !isOpen)) throw new Error('the broker has closed connections of idle clients');
     const returnSeconds =
       kill === null ? Number.NaN : await secondsOf(() => killAndWait(kill, Promise.all(clients.map(rejoin))));
-    const clusterKilobytes = grown.length === 0 ? Number.NaN : grown.reduce((sum, one) => sum + one);
     const missing = await countMissing(others[0]!, names, clients);
-    return { subscribeSeconds, nodeKilobytes: grown[0] ?? Number.NaN, clusterKilobytes, returnSeconds, missing };
+    return { ...joined, returnSeconds, missing };
   } finally {
     for (const client of clients) client?.drop();
     if (isLasting && broker.isKept) await forEachIndex(clients.length, (i) => removeSession(others[0]!, names[i]!));
   }
+}
+
+/** Calls `join` for each client, and measures the time and the memory that this takes. */
+export async function measureJoining(pids: readonly number[], count: number, join: (index: number) => Promise<void>) {
+  await sleep(settleMilliseconds);
+  const before = pids.map(residentMegabytes);
+  const subscribeSeconds = await secondsOf(() => forEachIndex(count, join));
+  await sleep(settleMilliseconds);
+  const grown = pids.map((pid, i) => ((residentMegabytes(pid) - before[i]!) * 2 ** 20) / 1000 / count);
+  const clusterKilobytes = grown.length === 0 ? Number.NaN : grown.reduce((sum, one) => sum + one);
+  return { subscribeSeconds, nodeKilobytes: grown[0] ?? Number.NaN, clusterKilobytes };
+}
+
+async function secondsOf(work: () => Promise<unknown>): Promise<number> {
+  const begun = performance.now();
+  await work();
+  return (performance.now() - begun) / 1000;
 }
 
 async function killAndWait(kill: () => void, returned: Promise<unknown>): Promise<void> {

@@ -46,7 +46,7 @@ export interface Options {
   readonly disrupt: boolean;
 }
 
-export const usage = `warren bench: a load generator for any broker of AMQP 0-9-1, MQTT, STOMP or Kafka's protocol
+export const usage = `warren bench: a load generator for any broker of AMQP 0-9-1 or 1.0, MQTT, STOMP or Kafka's protocol
 
   npm run bench -- --url amqp://127.0.0.1:5672 [--suite throughput,latency] [--against amqp://127.0.0.1:5681]
 
@@ -97,7 +97,7 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
                         each for --seconds (default 4) after a --warm-up (default 30); then one death of the coordinator
                 rates   short for tools,lean,steady: some minutes, where all take half an hour
               Both sides are started once and measured in turn; only idle and death start each side alone, for each run
-  doors       MQTT and STOMP at --url and --against (mqtt://user:password@host:port, stomp://user:password@host:port/vhost); without
+  doors       MQTT, STOMP and AMQP 1.0 at --url and --against (mqtt://user:password@host:port, stomp:// or amqp://…/vhost); without
               --url it starts clusters of its own. Its --trials, by default all that the URLs allow:
                 qos1     100 B to a lasting session for --seconds (default 3), window 1,000
                 qos2     the same with QoS 2, between lasting sessions
@@ -105,9 +105,13 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
                 qos0     QoS 0 to one subscriber
                 fanout   QoS 0 to --consumers subscribers (default 1,000)
                 stomp    1 KiB with receipts through a quorum queue, window and prefetch 1,000
+                amqp10   1 KiB through a quorum queue by AMQP 1.0, window 2,000, credit 500; the first broker also by AMQP 0-9-1. Without
+                         --against it starts three nodes of RabbitMQ 4, if RABBITMQ_SERVER names that program
                 clean    --n idle subscribers (default 10,000) at the first node: memory for each, and the time until all are subscribed at
                          the other nodes after its kill. A given broker needs --pid, and --disrupt for the kill of its first --pid
                 lasting  the same with lasting sessions
+                receivers  --n idle connections of AMQP 1.0 (default 10,000) with a receiver each, 100 for a queue: memory for each;
+                         without --url also by AMQP 0-9-1
   redis       lists, channels and streams at each --url and --against (redis://user:password@host:port) in turns, with 1 KiB; without --url it starts three
               nodes and measures at each. Needs redis-benchmark. Its --trials:
                 pipeline  --n LPUSH (default 100,000), then as many RPOP: --window in a pipeline (100), --publishers connections (1)
