@@ -8,8 +8,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type ChannelModel, connect } from 'amqplib';
 
 const reconnectMilliseconds = 150;
-const connectMillisecondsMax = 4000;
-const leaveMillisecondsMax = 1000;
+export const connectMillisecondsMax = 4000;
+export const leaveMillisecondsMax = 1000;
 
 /** `heartbeatSeconds`: a peer is disconnected after two to three times this silence. */
 export async function openConnection(url: string, heartbeatSeconds: number): Promise<ChannelModel> {
@@ -37,17 +37,36 @@ function dropConnection({ connection }: ChannelModel): void {
   stream.destroy(new Error('dropped'));
 }
 
-export class Client {
+export interface Connector<Connection> {
+  open(url: string, heartbeatSeconds: number): Promise<Connection>;
+  leave(connection: Connection): Promise<void>;
+  drop(connection: Connection): void;
+}
+
+export const amqpConnector: Connector<ChannelModel> = {
+  open: openConnection,
+  leave: leaveConnection,
+  drop: dropConnection,
+};
+
+export class Client<Connection = ChannelModel> {
+  readonly #connector: Connector<Connection>;
   readonly #url: () => string;
   readonly #heartbeatSeconds: number;
-  readonly #session: (connection: ChannelModel) => Promise<void>;
+  readonly #session: (connection: Connection) => Promise<void>;
   readonly #running: Promise<void>;
-  #connection: ChannelModel | null = null;
+  #connection: Connection | null = null;
   #isStopping = false;
   #opened = 0;
 
   /** `url` is called before each connection. */
-  constructor(url: () => string, heartbeatSeconds: number, session: (connection: ChannelModel) => Promise<void>) {
+  constructor(
+    connector: Connector<Connection>,
+    url: () => string,
+    heartbeatSeconds: number,
+    session: (connection: Connection) => Promise<void>,
+  ) {
+    this.#connector = connector;
     this.#url = url;
     this.#heartbeatSeconds = heartbeatSeconds;
     this.#session = session;
@@ -64,7 +83,7 @@ export class Client {
   }
 
   drop(): void {
-    if (this.#connection !== null) dropConnection(this.#connection);
+    if (this.#connection !== null) this.#connector.drop(this.#connection);
   }
 
   /** Resolves when the current session has ended. */
@@ -76,14 +95,14 @@ export class Client {
   async #run(): Promise<void> {
     while (!this.#isStopping) {
       try {
-        const connection = await openConnection(this.#url(), this.#heartbeatSeconds);
+        const connection = await this.#connector.open(this.#url(), this.#heartbeatSeconds);
         this.#connection = connection;
         this.#opened++;
         try {
           await this.#session(connection);
         } finally {
           this.#connection = null;
-          await leaveConnection(connection);
+          await this.#connector.leave(connection);
         }
       } catch {
         // The node is not reachable, or fails the session: the loop retries.

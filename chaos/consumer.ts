@@ -3,12 +3,15 @@
 // State owned: deliveries that it keeps for a moment, so that some are always unsettled when a node dies.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Channel, ChannelModel, ConsumeMessage } from 'amqplib';
 import type { History, Settlement } from '../test/history.ts';
+import { amqp } from './amqp-dialect.ts';
 import { isBodyOf } from './bodies.ts';
 import { Client } from './client.ts';
+import type { Dialect, Incoming } from './dialect.ts';
 
 export interface ConsumerOptions {
+  /** Default: AMQP 0-9-1. */
+  readonly dialect?: Dialect;
   /** Prefix of the names of the consumer's sessions. */
   readonly name: string;
   readonly url: string;
@@ -18,9 +21,9 @@ export interface ConsumerOptions {
   readonly heartbeatSeconds: number;
   /** 0: no limit. With a limit its node may return messages that the consumer has not seen, and others get them after later ones. */
   readonly prefetch: number;
-  /** One first delivery in this many is returned by basic.nack; 0: none. */
+  /** One first delivery in this many is returned by basic.nack, or released; 0: none. */
   readonly requeueEvery: number;
-  /** One first delivery in this many is returned by basic.reject; 0: none. */
+  /** One first delivery in this many is returned by basic.reject, or modified as failed; 0: none. */
   readonly rejectEvery: number;
   /** One first delivery in this many is discarded: it is deleted or becomes a dead letter; 0: none. */
   readonly discardEvery: number;
@@ -29,14 +32,15 @@ export interface ConsumerOptions {
 const holdMilliseconds = 20;
 
 interface Held {
-  readonly message: ConsumeMessage;
+  readonly message: Incoming;
   readonly place: number;
 }
 
 export class Consumer {
   readonly #options: ConsumerOptions;
   readonly #history: History;
-  readonly #client: Client;
+  readonly #dialect: Dialect;
+  readonly #client: Client<unknown>;
   #sessions = 0;
   #firsts = 0;
   #isOpen = false;
@@ -44,7 +48,9 @@ export class Consumer {
   constructor(options: ConsumerOptions, history: History) {
     this.#options = options;
     this.#history = history;
+    this.#dialect = options.dialect ?? amqp;
     this.#client = new Client(
+      this.#dialect,
       () => options.url,
       options.heartbeatSeconds,
       (connection) => this.#session(connection),
@@ -67,10 +73,10 @@ export class Consumer {
     await this.#client.stop();
   }
 
-  async #session(connection: ChannelModel): Promise<void> {
+  async #session(connection: unknown): Promise<void> {
     const { name, node, queue, prefetch } = this.#options;
     const history = this.#history;
-    const session = `${name}.${this.#sessions++}`;
+    const session = `${this.#dialect.prefix}${name}.${this.#sessions++}`;
     history.open(session, node);
     let isOver = false;
     const end = (graceful: boolean) => {
@@ -78,65 +84,60 @@ export class Consumer {
       isOver = true;
       this.#isOpen = false;
     };
-    connection.on('close', () => end(false));
     try {
-      const channel = await connection.createChannel();
-      channel.on('error', () => {});
-      channel.on('close', () => end(false));
-      await channel.prefetch(prefetch);
       const held: Held[] = [];
       const operation = { kind: 'consume', queue, consumer: session, noAck: false, releases: prefetch > 0 } as const;
       const begun = history.invoke(session, operation);
-      const { consumerTag } = await channel.consume(queue, (message) => {
-        if (isOver) return;
-        if (message !== null) held.push({ message, place: this.#record(message, session) });
-        else {
-          history.cancelled(session);
+      const subscription = await this.#dialect.consume(connection, {
+        queue,
+        prefetch,
+        onEnd: () => end(false),
+        onNonsense: (what) => history.nonsense(session, what),
+        onMessage: (message) => {
+          if (!isOver) held.push({ message, place: this.#record(message, session) });
+        },
+        onCancel() {
+          if (!isOver) history.cancelled(session);
           end(true);
-        }
+        },
       });
       history.answer(begun, 'ok');
       this.#isOpen = !isOver;
       while (!isOver && !this.#client.isStopping) {
         await sleep(holdMilliseconds);
-        this.#settle(channel, held, () => isOver);
+        this.#settle(held, () => isOver);
+        await subscription.flush?.();
       }
       if (!isOver) {
         const cancelling = history.invoke(session, { kind: 'cancel', consumer: session });
-        await channel.cancel(consumerTag);
+        await subscription.cancel();
         history.answer(cancelling, 'ok');
       }
-      this.#settle(channel, held, () => isOver);
+      this.#settle(held, () => isOver);
       if (isOver) return;
       end(true);
-      // The client library may send the close of a connection before the last acks of a channel.
-      await channel.close();
+      await subscription.close();
     } finally {
       end(true);
     }
   }
 
-  #settle(channel: Channel, held: Held[], isOver: () => boolean): void {
+  #settle(held: Held[], isOver: () => boolean): void {
     for (const { message, place } of held.splice(0)) {
       if (isOver()) return;
       const settlement = this.#settlementOf(message);
       this.#history.settle(place, settlement);
-      if (settlement === 'ack') channel.ack(message);
-      else if (settlement === 'reject') channel.reject(message, true);
-      else channel.nack(message, false, settlement === 'requeue');
+      message.settle(settlement);
     }
   }
 
-  #record({ content, properties, fields }: ConsumeMessage, session: string): number {
-    const id = String(properties.messageId);
-    const { redelivered } = fields;
-    const count = Number(properties.headers?.['x-delivery-count'] ?? 0);
+  #record({ id, body, redelivered, count }: Incoming, session: string): number {
     const names = { queue: this.#options.queue, channel: session, consumer: session };
-    return this.#history.deliver({ id, ...names, redelivered, count, intact: isBodyOf(id, content) });
+    return this.#history.deliver({ id, ...names, redelivered, count, intact: isBodyOf(id, body) });
   }
 
-  #settlementOf({ fields }: ConsumeMessage): Settlement {
-    if (fields.redelivered) return 'ack';
+  #settlementOf({ redelivered }: Incoming): Settlement {
+    if (redelivered) return 'ack';
     const { requeueEvery, rejectEvery, discardEvery } = this.#options;
     const first = ++this.#firsts;
     if (requeueEvery > 0 && first % requeueEvery === 0) return 'requeue';

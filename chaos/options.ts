@@ -7,7 +7,7 @@ import type { Scenario } from './types.ts';
 import { type Feature, features } from './workload.ts';
 
 /** `amqp`: AMQP, and HTTP beside it. */
-export const protocols = ['amqp', 'kafka', 'mqtt'] as const;
+export const protocols = ['amqp', 'amqp10', 'kafka', 'mqtt'] as const;
 export type Protocol = (typeof protocols)[number];
 
 export interface ChaosOptions {
@@ -63,8 +63,8 @@ acknowledgement. Writes a report.
   --nodes 1|3|5      of a local cluster; default ${defaults.nodes}, or what a scenario needs
   --rate N|full      messages a second, over all publishers; default ${defaults.rate}. A scenario is limited to two million events,
                      because all of them are kept in memory for the check
-  --protocol LIST    what the clients speak: amqp (default), kafka or mqtt; amqp,mqtt runs both loads at once. Kafka and MQTT need the
-                     local target
+  --protocol LIST    what the clients speak: amqp (0-9-1, the default), amqp10 (AMQP 1.0), kafka or mqtt. A list without kafka runs its
+                     loads at once. Kafka and MQTT need the local target
   --qos 1|2          of MQTT's publishers and subscribers; default 1. With 2 no message may come twice
   --features LIST    what the load uses: ${features.join(', ')}. The last needs --protocol kafka:
                      workers copy each record to a second topic, exactly once. Pushes, shovels, remote and sns need --target local
@@ -174,8 +174,9 @@ function readProtocols({ protocol, target, features: wanted }: Values): Protocol
   const names = protocol.split(',');
   const known = protocols.filter((name) => names.includes(name));
   if (known.length < names.length || (known.length > 1 && known.includes('kafka')))
-    throw new Error(`--protocol = "${protocol}": must be one of ${protocols.join(', ')}, or amqp,mqtt for both`);
-  if (protocol !== 'amqp' && target !== 'local') throw new Error(`--protocol = "${protocol}": needs --target local`);
+    throw new Error(`--protocol = "${protocol}": must be one of ${protocols.join(', ')}, or a list without kafka`);
+  if (known.some((name) => name === 'kafka' || name === 'mqtt') && target !== 'local')
+    throw new Error(`--protocol = "${protocol}": needs --target local`);
   const used = readFeatures(wanted);
   if (used.includes('transactions') && protocol !== 'kafka')
     throw new Error(`--features = "${wanted}": transactions need --protocol kafka`);

@@ -7,12 +7,15 @@
 // State owned: its count, messages to send again, unconfirmed messages.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ChannelModel, ConfirmChannel } from 'amqplib';
 import type { History } from '../test/history.ts';
+import { amqp } from './amqp-dialect.ts';
 import { bodyOf, sequenceOf } from './bodies.ts';
 import { Client } from './client.ts';
+import type { Dialect, Send } from './dialect.ts';
 
 export interface PublisherOptions {
+  /** Default: AMQP 0-9-1. */
+  readonly dialect?: Dialect;
   readonly urls: readonly string[];
   readonly queues: readonly string[];
   /** Gets the messages, with the names of the queues as keys. Default: the default exchange. */
@@ -46,7 +49,8 @@ export class Publisher {
   readonly #index: number;
   readonly #options: PublisherOptions;
   readonly #history: History;
-  readonly #client: Client;
+  readonly #dialect: Dialect;
+  readonly #client: Client<unknown>;
   /** Ids of the messages to send again. */
   readonly #again: string[] = [];
   /** How often each id in `#again` was sent. */
@@ -61,7 +65,9 @@ export class Publisher {
     this.#options = options;
     this.#history = history;
     this.#node = index % options.urls.length;
+    this.#dialect = options.dialect ?? amqp;
     this.#client = new Client(
+      this.#dialect,
       () => options.urls[this.#node]!,
       options.heartbeatSeconds,
       (connection) => this.#session(connection),
@@ -83,8 +89,8 @@ export class Publisher {
   }
 
   /** Uses one connection until it ends or the publisher is stopped. */
-  async #session(connection: ChannelModel): Promise<void> {
-    const session = `publisher-${this.#index}.${this.#sessions++}`;
+  async #session(connection: unknown): Promise<void> {
+    const session = `${this.#dialect.prefix}publisher-${this.#index}.${this.#sessions++}`;
     let isOver = false;
     const end = (graceful: boolean) => {
       if (!isOver) this.#history.end(session, graceful);
@@ -92,16 +98,19 @@ export class Publisher {
     };
     const unconfirmed: Unconfirmed = { ids: new Map(), places: new Map() };
     this.#history.open(session, this.#node + 1);
-    connection.on('close', () => end(false));
     try {
-      const channel = await connection.createConfirmChannel();
-      channel.on('error', () => {});
-      channel.on('close', () => end(false));
-      channel.on('return', ({ properties }: { properties: { messageId: string } }) => {
-        const place = unconfirmed.places.get(properties.messageId);
-        if (place !== undefined) this.#history.returned(place);
+      const { queues, exchange = '' } = this.#options;
+      const send = await this.#dialect.publish(connection, {
+        queues,
+        exchange,
+        onEnd: () => end(false),
+        onNonsense: (what) => this.#history.nonsense(session, what),
+        onReturn: (id) => {
+          const place = unconfirmed.places.get(id);
+          if (place !== undefined) this.#history.returned(place);
+        },
       });
-      await this.#publishAll(channel, session, unconfirmed, () => isOver);
+      await this.#publishAll(send, session, unconfirmed, () => isOver);
       const deadline = performance.now() + answerMillisecondsMax;
       while (unconfirmed.ids.size > 0 && !isOver && performance.now() < deadline) await sleep(tickMilliseconds);
     } finally {
@@ -118,18 +127,13 @@ export class Publisher {
     }
   }
 
-  async #publishAll(
-    channel: ConfirmChannel,
-    session: string,
-    unconfirmed: Unconfirmed,
-    isOver: () => boolean,
-  ): Promise<void> {
+  async #publishAll(send: Send, session: string, unconfirmed: Unconfirmed, isOver: () => boolean): Promise<void> {
     const { rate, mayPublish } = this.#options;
     const started = performance.now();
     for (let sent = 0; !isOver() && !this.#client.isStopping; await sleep(tickMilliseconds)) {
       const due = ((performance.now() - started) / 1000) * rate;
       while (sent < due && unconfirmed.ids.size < windowMax && mayPublish() && !isOver()) {
-        this.#publish(channel, session, unconfirmed);
+        this.#publish(send, session, unconfirmed);
         sent++;
       }
       // Skip messages that could not be sent in time, or a flood would follow each stall.
@@ -137,8 +141,8 @@ export class Publisher {
     }
   }
 
-  #publish(channel: ConfirmChannel, session: string, { ids, places }: Unconfirmed): void {
-    const { run, queues, exchange = '', hasPriorities } = this.#options;
+  #publish(send: Send, session: string, { ids, places }: Unconfirmed): void {
+    const { run, queues, hasPriorities } = this.#options;
     const id = this.#again.shift() ?? `${run}/p${this.#index}/${this.#sequence++}`;
     const sequence = sequenceOf(id);
     const queue = queues[(this.#index + sequence) % queues.length]!;
@@ -149,16 +153,14 @@ export class Publisher {
     const place = this.#history.publish({ id, channel: session, targets, mandatory: true, confirms: true, ...ranked });
     ids.set(place, id);
     places.set(id, place);
-    const headers = { attempt: this.#attempts.get(id) ?? 1 };
-    const properties = { persistent: true, mandatory: true, messageId: id, headers, ...ranked };
-    channel.publish(exchange, queue, bodyOf(id), properties, (error: Error | null) => {
-      // When the channel ends, the client library calls back with an error for every pending publish: these got no answer.
-      if (!ids.has(place) || (error && error.message !== 'message nacked')) return;
+    const attempt = this.#attempts.get(id) ?? 1;
+    send({ id, queue, body: bodyOf(id), attempt, ...ranked }, (isConfirmed) => {
+      if (!ids.has(place)) return;
       ids.delete(place);
       places.delete(id);
-      this.#history.outcome(place, error ? 'refused' : 'confirmed');
-      if (error) this.#sendAgain(id);
-      else this.#attempts.delete(id);
+      this.#history.outcome(place, isConfirmed ? 'confirmed' : 'refused');
+      if (isConfirmed) this.#attempts.delete(id);
+      else this.#sendAgain(id);
     });
   }
 

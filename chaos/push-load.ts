@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChannelModel } from 'amqplib';
 import { History } from '../test/history.ts';
 import { askApi } from './ask.ts';
-import { Client, leaveConnection, openConnection } from './client.ts';
+import { amqpConnector, Client, leaveConnection, openConnection } from './client.ts';
 import { freePorts } from './free-ports.ts';
 import { type DrainReport, type Load, until } from './load.ts';
 import { Publisher, type PublisherOptions } from './publisher.ts';
@@ -86,7 +86,7 @@ export class PushLoad implements Load {
     await Promise.all(this.#handlers.map((handler) => handler.heal()));
     const unanswered = await Promise.all(this.#publishers.map((publisher) => publisher.stop()));
     const read = (connection: ChannelModel) => this.#readDeadLetters(connection);
-    this.#reader = new Client(() => urls[0]!, heartbeatSeconds, read);
+    this.#reader = new Client(amqpConnector, () => urls[0]!, heartbeatSeconds, read);
     // A backlog may take long: messages are lost only if none of them arrives for a whole wait.
     for (let left = Number.POSITIVE_INFINITY; judge.awaited.length < left; ) {
       left = judge.awaited.length;

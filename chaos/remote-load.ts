@@ -9,7 +9,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChannelModel } from 'amqplib';
 import { askApi } from './ask.ts';
-import { Client } from './client.ts';
+import { amqpConnector, Client } from './client.ts';
 import { type DrainReport, type Load, until } from './load.ts';
 import { LocalCluster } from './local-cluster.ts';
 import { Publisher } from './publisher.ts';
@@ -138,7 +138,9 @@ export class RemoteLoad implements Load {
     const options = { ...this.#options, ...target, run: route, rate, retry: false, hasPriorities: false };
     this.#publishers.push(...urls.map((_, at) => new Publisher(at, options, history)));
     const read = (connection: ChannelModel) => this.#read(connection, route, judge);
-    this.#readers.push(...readerUrls.map((url) => new Client(() => url, options.heartbeatSeconds, read)));
+    this.#readers.push(
+      ...readerUrls.map((url) => new Client(amqpConnector, () => url, options.heartbeatSeconds, read)),
+    );
   }
 
   async #read(connection: ChannelModel, route: Route, judge: PushJudge): Promise<void> {

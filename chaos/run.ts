@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { checkHistory, History, type Verdict, type Violation } from '../test/history.ts';
+import { amqp10 } from './amqp10-dialect.ts';
 import { KafkaLoad } from './kafka-load.ts';
 import { type LedgerSummary, openLedger } from './ledger.ts';
 import { type DrainReport, joinLoads, type Load } from './load.ts';
@@ -345,16 +346,19 @@ class ScenarioRun {
     if (kind === 'shovels') return startShovelLoad({ ...load, ...addresses, run: `${share.run}-shovel`, declarers });
     if (kind === 'remote') return RemoteLoad.start({ ...load, ...addresses, declarers });
     if (kind === 'sns') return SnsLoad.start({ ...load, ...addresses, declarers });
-    if (kind === 'amqp') {
-      const consuming = { consumers: 2 * queuesCount, requeueEvery: 97, rejectEvery: 89, discardEvery: 113 };
-      const queues = { queues: namesOf(share.run), declarers, features };
-      return Workload.start({ ...load, ...addresses, ...queues, ...consuming, retry: true }, this.#history);
+    const consuming = { consumers: 2 * queuesCount, requeueEvery: 97, rejectEvery: 89, discardEvery: 113 };
+    const work = { ...load, ...addresses, ...consuming, declarers, features, retry: true };
+    if (kind === 'amqp') return Workload.start({ ...work, queues: namesOf(share.run) }, this.#history);
+    const run = `${share.run}-${kind}`;
+    if (kind === 'amqp10') {
+      // HTTP's clients and the stream belong to the load of AMQP 0-9-1.
+      const own = { dialect: amqp10, https: [], features: features.filter((name) => name !== 'streams') };
+      return Workload.start({ ...work, ...own, run, queues: namesOf(run) }, this.#history);
     }
     const brokers = nodes.flatMap((node) => node[kind] ?? []);
     const hasTransactions = features.includes('transactions');
     if (kind === 'kafka')
       return KafkaLoad.start({ ...load, brokers, partitions: queuesCount, hasTransactions }, this.#history);
-    const run = `${share.run}-mqtt`;
     return MqttLoad.start({ ...load, run, brokers, topics: namesOf(run), qos }, this.#history);
   }
 

@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChannelModel, ConsumeMessage } from 'amqplib';
 import type { Violation } from '../test/history/violations.ts';
-import { Client, leaveConnection, openConnection } from './client.ts';
+import { amqpConnector, Client, leaveConnection, openConnection } from './client.ts';
 import { StreamJudge } from './stream-judge.ts';
 
 export interface StreamLoadOptions {
@@ -67,7 +67,7 @@ export class StreamLoad {
     this.#judge = new StreamJudge(options.name);
     const { urls, heartbeatSeconds } = options;
     const client = (url: string, session: (connection: ChannelModel) => Promise<void>) =>
-      new Client(() => url, heartbeatSeconds, session);
+      new Client(amqpConnector, () => url, heartbeatSeconds, session);
     this.#publishers = urls.map((url, i) => {
       let sessions = 0;
       return client(url, (connection) => this.#publish(connection, `p${i + 1}.${sessions++}`, i));

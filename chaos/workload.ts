@@ -5,8 +5,10 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { checkHistory, type History, type QueueTraits, type Violation } from '../test/history.ts';
+import { amqp } from './amqp-dialect.ts';
 import { openConnection } from './client.ts';
 import { Consumer, type ConsumerOptions } from './consumer.ts';
+import type { Dialect } from './dialect.ts';
 import { HttpConsumer } from './http-consumer.ts';
 import { HttpPublisher } from './http-publisher.ts';
 import type { DrainReport, Load } from './load.ts';
@@ -33,6 +35,8 @@ export const features = [
 export type Feature = (typeof features)[number];
 
 export interface WorkloadOptions {
+  /** What publishers and consumers speak. Default: AMQP 0-9-1, which always declares and counts the queues. */
+  readonly dialect?: Dialect;
   /** AMQP addresses, one per node. */
   readonly urls: readonly string[];
   /** HTTP addresses, for publishers and consumers that use the client package. Default: none of these. */
@@ -122,6 +126,7 @@ export const deadLettersTo = (queue: string) => ({
 
 export class Workload implements Load {
   readonly #options: WorkloadOptions;
+  readonly #dialect: Dialect;
   readonly #history: History;
   readonly #queues: readonly QueuePlan[];
   readonly #publishers: Publisher[] = [];
@@ -141,6 +146,7 @@ export class Workload implements Load {
 
   private constructor(options: WorkloadOptions, history: History) {
     this.#options = options;
+    this.#dialect = options.dialect ?? amqp;
     this.#history = history;
     this.#queues = planQueues(options);
   }
@@ -235,20 +241,21 @@ export class Workload implements Load {
   #begin(): void {
     const { urls, https = [], queues, run, publishers, rate, retry, mayPublish = () => true } = this.#options;
     const heartbeatSeconds = this.#heartbeatSeconds;
+    const dialect = this.#dialect;
     const consumed = this.#queues.filter(({ isConsumed }) => isConsumed);
     for (let i = 0; i < this.#options.consumers; i++) {
       const node = ((i + Math.floor(i / consumed.length)) % urls.length) + 1;
       const { requeueEvery, rejectEvery = 0, discardEvery = 0 } = this.#options;
       const at = i % consumed.length;
       // The order of first deliveries can be checked only without a limit. Beside HTTP consumers it cannot be checked in any case.
-      const prefetch = at === 0 && https.length > 0 ? prefetchMax : 0;
+      const prefetch = dialect.needsPrefetch || (at === 0 && https.length > 0) ? prefetchMax : 0;
       const how = { requeueEvery, rejectEvery, discardEvery, prefetch };
       this.#consumers.push(this.#consumer(`consumer-${i}`, node, consumed[at]!.name, how));
     }
     const wanted = this.#options.features ?? [];
     const first = wanted.includes('delay') ? queues.map(delayQueueOf) : queues;
     const hasPriorities = wanted.includes('priorities');
-    const options = { urls, queues: first, run, rate, retry, hasPriorities, heartbeatSeconds, mayPublish };
+    const options = { dialect, urls, queues: first, run, rate, retry, hasPriorities, heartbeatSeconds, mayPublish };
     for (let i = 0; i < publishers; i++) this.#publishers.push(new Publisher(i, options, this.#history));
     if (https.length === 0) return;
     this.#httpPublisher = new HttpPublisher({ https, queues: first, run, mayPublish }, this.#history);
@@ -264,7 +271,7 @@ export class Workload implements Load {
   ): Consumer {
     const url = this.#options.urls[node - 1]!;
     const heartbeatSeconds = this.#heartbeatSeconds;
-    return new Consumer({ name, url, node, queue, heartbeatSeconds, ...how }, this.#history);
+    return new Consumer({ dialect: this.#dialect, name, url, node, queue, heartbeatSeconds, ...how }, this.#history);
   }
 
   /** Returns null, or the reason why the queues may not be empty. `prefix` names the consumers. */

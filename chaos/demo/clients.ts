@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChannelModel, ConfirmChannel, ConsumeMessage } from 'amqplib';
-import { Client } from '../client.ts';
+import { amqpConnector, Client } from '../client.ts';
 import type { Tally } from './tally.ts';
 
 const heartbeatSeconds = 2;
@@ -54,6 +54,7 @@ export class Producer {
     this.#rate = rate;
     this.#rotation = new NodeRotation(traffic.urls, 0);
     this.#client = new Client(
+      amqpConnector,
       () => this.#rotation.next(),
       heartbeatSeconds,
       (connection) => this.#session(connection),
@@ -123,6 +124,7 @@ export class Consumer {
     // Start at another node than the producer, so that messages cross from node to node.
     this.#rotation = new NodeRotation(traffic.urls, traffic.urls.length - 1);
     this.#client = new Client(
+      amqpConnector,
       () => this.#rotation.next(),
       heartbeatSeconds,
       (connection) => this.#session(connection),

@@ -27,6 +27,10 @@ test('no flags: all scenarios on a local cluster of three nodes', () => {
   expect(optionsOf().scenarios).toEqual(scenarios);
 });
 
+test('the load of AMQP 1.0 runs on any target', () => {
+  expect(optionsOf('--protocol', 'amqp10,amqp', '--target', 'compose').protocols).toEqual(['amqp', 'amqp10']);
+});
+
 test('the loads of AMQP and MQTT run together, and the replay names both and the QoS', () => {
   const options = optionsOf('--protocol', 'mqtt,amqp', '--qos', '2', '--features', 'dlx');
   expect(options).toMatchObject({ protocols: ['amqp', 'mqtt'], qos: 2 });

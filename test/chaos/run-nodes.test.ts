@@ -8,8 +8,9 @@ import { isLong } from '../support/rounds.ts';
 import { expectCleanRun, scenarioMilliseconds } from './clean-run.ts';
 
 test(
-  'delayed messages with priorities, and lasting sessions of MQTT, while leaders die',
-  () => expectCleanRun('kill-leader', { features: ['delay', 'priorities'], protocols: ['amqp', 'mqtt'], qos: 2 }),
+  'delayed messages with priorities by both versions of AMQP, and lasting sessions of MQTT, while leaders die',
+  () =>
+    expectCleanRun('kill-leader', { features: ['delay', 'priorities'], protocols: ['amqp', 'amqp10', 'mqtt'], qos: 2 }),
   scenarioMilliseconds,
 );
 

@@ -3,7 +3,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ConsumeMessage } from 'amqplib';
-import { Client } from '../../chaos/client.ts';
+import { amqpConnector, Client } from '../../chaos/client.ts';
 
 const heartbeatSeconds = 10;
 /** Messages that each session adds to the circulating ones. */
@@ -20,6 +20,7 @@ export class Guest {
 
   constructor(url: string, queue: string) {
     this.#client = new Client(
+      amqpConnector,
       () => url,
       heartbeatSeconds,
       async (connection) => {

@@ -60,7 +60,9 @@ describe('the suites', () => {
     });
     expect(new Set(options.flatMap((run) => run.scenarios))).toEqual(new Set(scenarios));
     expect(new Set(options.map(({ seed }) => seed)).size).toBe(scenarios.length);
-    expect(new Set(options.flatMap(({ protocols }) => protocols))).toEqual(new Set(['amqp', 'kafka', 'mqtt']));
+    expect(new Set(options.flatMap(({ protocols }) => protocols))).toEqual(
+      new Set(['amqp', 'amqp10', 'kafka', 'mqtt']),
+    );
   });
 });
 
