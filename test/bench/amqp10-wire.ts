@@ -7,7 +7,8 @@ import { described, symbol, type Value } from '../../node/message/amqp10/values.
 export const codes = {
   open: 0x10, begin: 0x11, attach: 0x12, flow: 0x13, transfer: 0x14, disposition: 0x15, detach: 0x16, end: 0x17, close: 0x18,
   error: 0x1d, received: 0x23, accepted: 0x24, rejected: 0x25, released: 0x26, modified: 0x27, source: 0x28, target: 0x29,
-  coordinator: 0x30, transactionalState: 0x34, saslMechanisms: 0x40, saslInit: 0x41, saslOutcome: 0x44,
+  coordinator: 0x30, declare: 0x31, discharge: 0x32, declared: 0x33, transactionalState: 0x34,
+  saslMechanisms: 0x40, saslInit: 0x41, saslChallenge: 0x42, saslResponse: 0x43, saslOutcome: 0x44,
   header: 0x70, deliveryAnnotations: 0x71, messageAnnotations: 0x72, properties: 0x73, applicationProperties: 0x74,
   data: 0x75, sequence: 0x76, value: 0x77, footer: 0x78,
 } as const;

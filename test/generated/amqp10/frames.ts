@@ -61,6 +61,10 @@ export class Generator {
   #senders: number[] = [];
   #receivers: number[] = [];
   #management: number | null = null;
+  #coordinator: number | null = null;
+  #declared = 0;
+  /** The id of the open transaction. Warren's ids are the channel and a count. */
+  #transaction: Buffer | null = null;
 
   constructor(dice: Dice, oddness: number) {
     this.#dice = dice;
@@ -70,10 +74,16 @@ export class Generator {
 
   /** Logs in, opens the connection, and begins a session. */
   start({ user, password }: Login = guest): Frame[] {
+    const login = plainLogin(user, password);
     const frameMax = uint(this.#dice.pick([512, 65_536, 2 ** 32 - 1]));
     return [
       { bytes: saslHeader, answer: 'saslMechanisms', describe: () => 'SASL header' },
-      this.#frame('saslInit', plainLogin(user, password), 'saslOutcome'),
+      ...(this.#dice.chance(0.8)
+        ? [this.#frame('saslInit', login, 'saslOutcome')]
+        : [
+            this.#frame('saslInit', login.slice(0, 1), 'saslChallenge'),
+            this.#frame('saslResponse', login.slice(1), 'saslOutcome'),
+          ]),
       { bytes: amqpHeader, answer: null, describe: () => 'AMQP header' },
       this.#frame(
         'open',
@@ -104,7 +114,7 @@ export class Generator {
     const manage = () => this.#manage();
     if (dice.chance(0.02)) return [this.#frame('close', [this.#error()], 'close')];
     if (dice.chance(0.03)) return [this.#frame('end', [this.#error()], 'end'), this.#begin()];
-    if (dice.chance(0.02)) return [this.#attach(false, 0, described(codes.coordinator, []))];
+    if (dice.chance(this.#transaction === null ? 0.08 : 0.25)) return this.#transact();
     if (dice.chance(0.08) && this.#handles > 0) return [this.#detach()];
     return dice.pick([sender, receiver, publish, publish, publish, flow, flow, settle, settle, manage])();
   }
@@ -160,14 +170,25 @@ export class Generator {
       const part = message.subarray(at, (at += length));
       more = at <= message.length;
       const head = frames.length === 0 ? [uint(id), Buffer.from(`${id}`), zero] : [null, null, null];
-      const fields = [uint(handle), ...head, isSettled, more, null, null, false, isAborted && !more, false];
+      const fields = [
+        uint(handle),
+        ...head,
+        isSettled,
+        more,
+        null,
+        this.#stateOf(null),
+        false,
+        isAborted && !more,
+        false,
+      ];
       frames.push(this.#frame('transfer', fields, more || isAborted ? null : answer, part));
     }
     return frames;
   }
 
   #begin(): Frame {
-    this.#handles = this.#deliveries = this.#transfers = 0;
+    this.#handles = this.#deliveries = this.#transfers = this.#declared = 0;
+    this.#coordinator = this.#transaction = null;
     [this.#senders, this.#receivers, this.#management] = [[], [], null];
     return this.#frame('begin', [null, uint(this.#first), wide, wide, uint(1000)], 'begin');
   }
@@ -177,7 +198,8 @@ export class Generator {
     const isPaired = name === 'pair';
     const own = described(isReceiver ? codes.target : codes.source, isPaired ? ['/management'] : []);
     const head = [name, uint(this.#handles++), isReceiver, ubyte(settleMode), ubyte(0)];
-    const properties = symbolMap(isPaired ? { paired: true } : { 'rabbitmq:priority': { type: 'int', value: 0 } });
+    const ranked = this.#dice.chance(10 * this.#oddness) ? { 'rabbitmq:priority': simpleValue(this.#dice, 'int') } : {};
+    const properties = symbolMap(isPaired ? { paired: true } : ranked);
     const tail = [null, false, uint(this.#first), ulong(0), null, null, properties];
     return this.#frame(
       'attach',
@@ -212,9 +234,27 @@ export class Generator {
     const last = uint((first + dice.pick([0, 0, 1, 3, 10, 2 ** 31 - 1, -1])) >>> 0);
     return this.#frame(
       'disposition',
-      [true, uint(first), last, dice.chance(0.7), dice.pick(dice.chance(0.9) ? outcomes : others)],
+      [true, uint(first), last, dice.chance(0.7), this.#stateOf(dice.pick(dice.chance(0.9) ? outcomes : others))],
       null,
     );
+  }
+
+  /** Declares a transaction, or discharges the open one. */
+  #transact(): Frame[] {
+    const frames = this.#coordinator === null ? [this.#attach(false, 0, described(codes.coordinator, []))] : [];
+    this.#coordinator ??= this.#handles - 1;
+    const id = this.#transaction;
+    this.#transaction = null;
+    const request =
+      id === null ? described(codes.declare, [null]) : described(codes.discharge, [id, this.#dice.chance(0.3)]);
+    const body = described(codes.value, distort(this.#dice, request, this.#oddness));
+    frames.push(...this.transfer(encodeValues([body]), false, this.#coordinator));
+    if (id === null) this.#transaction = Buffer.from(`0.${++this.#declared}`);
+    return frames;
+  }
+
+  #stateOf(outcome: Value): Value {
+    return this.#transaction === null ? outcome : described(codes.transactionalState, [this.#transaction, outcome]);
   }
 
   #error(): Value {
