@@ -92,6 +92,8 @@ async function publishAll(dice: Dice): Promise<Name[]> {
 /** Reads the queue by AMQP 0-9-1 and rejects each message. Then receives the dead letters by AMQP 1.0, and leaves them in their queue. Returns the rejects. */
 async function passThroughDeadLetters(dice: Dice): Promise<number> {
   const connection = await openConnection(`${bench().node.url}?frameMax=0`, 0);
+  // A pending call of amqplib fails without the node's reason.
+  connection.on('error', (error) => expect.soft(error).toBeNull());
   onTestFinished(() => leaveConnection(connection));
   const channel = await connection.createChannel();
   await channel.purgeQueue(queues.dead);

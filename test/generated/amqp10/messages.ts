@@ -72,7 +72,9 @@ export function createMessage(dice: Dice, oddness: number, to: string | null = n
   const fieldsOf = (types: readonly string[]) =>
     types.map((type) => (dice.chance(0.4) ? simpleValue(dice, type) : null));
   const maybe = (share: number, code: number, value: Value) => (dice.chance(share) ? [described(code, value)] : []);
-  const name = () => dice.pick([dice.oddText(300), dice.pick(keys), dice.pick(['a', 'b', 'CC', 'BCC'])]);
+  // STOMP writes NUL as U+FFFD, so these two names would reach its subscribers as one repeated header.
+  const name = () =>
+    dice.pick([dice.oddText(300).replace('\ufffd', 'é'), dice.pick(keys), dice.pick(['a', 'b', 'CC', 'BCC'])]);
   const data = () => described(codes.data, Buffer.alloc(dice.pick([0, 1, 10, 255, 256, 20_000]), dice.below(256)));
   const sequence = () =>
     described(
