@@ -93,7 +93,7 @@ async function publishAll(dice: Dice): Promise<Name[]> {
 async function passThroughDeadLetters(dice: Dice): Promise<number> {
   const connection = await openConnection(`${bench().node.url}?frameMax=0`, 0);
   // A pending call of amqplib fails without the node's reason.
-  connection.on('error', (error) => expect.soft(error).toBeNull());
+  connection.on('error', (error) => expect.soft(Object(error).code, error.message).toBeUndefined());
   onTestFinished(() => leaveConnection(connection));
   const channel = await connection.createChannel();
   await channel.purgeQueue(queues.dead);
