@@ -44,7 +44,7 @@ describe('before login', () => {
 
   it.each([
     ['HTTP', Buffer.from('GET / HTTP/1.1\r\n\r\n')],
-    ['a later AMQP', Buffer.from('AMQP\0\x01\0\0')],
+    ['a later AMQP', Buffer.from('AMQP\0\x02\0\0')],
     ['AMQP 0-8', Buffer.from('AMQP\x01\x01\x08\0')],
     ['TLS', hex('16030100c8010000c40303')],
   ])('a client that sends %s gets the supported protocol header', (_, bytes) => {
