@@ -10,12 +10,11 @@ import { encodeValues } from './encoder.ts';
 import { uintMax } from './fields.ts';
 import { BodyKind, deliveryAnnotations, isAmqp10, Section, StoredSections, storeParts } from './stored.ts';
 import { readEntries } from './tables.ts';
-import { deathsAnnotation, encodedType, keysAnnotation, typeAnnotation } from './to-amqp091.ts';
+import { deathsAnnotation, deathsIn, encodedType, keysAnnotation, typeAnnotation } from './to-amqp091.ts';
 import {
   array,
   described,
   type Entry,
-  entriesOf,
   entryOf,
   itemsOf,
   map,
@@ -111,8 +110,7 @@ function annotationsOf(headers: ReadonlyMap<string, Value>): Map<string, Buffer>
   const annotations = new Map<string, Buffer>();
   const add = (name: string, value: Value) => annotations.set(name, encodeValues([symbol(name), value]));
   for (const [name, value] of headers) {
-    if (name === 'x-death')
-      add(deathsAnnotation, array((itemsOf(value) ?? []).map((one) => deathOf(entriesOf(one) ?? []))));
+    if (name === 'x-death') add(deathsAnnotation, array(deathsIn(value).map(deathOf)));
     else if (isAnnotation(name)) add(name === 'CC' ? keysAnnotation : name, value);
   }
   for (const name of deliveryAnnotations) annotations.delete(name);

@@ -4,7 +4,7 @@ import { encodeProperties, type MessageProperties } from '../fields.ts';
 import { queueAt } from './addresses.ts';
 import { BodyKind, StoredSections } from './stored.ts';
 import { isShort, secondsOf, tableOf, textOrBinary, urnOf } from './tables.ts';
-import { type Entry, entriesOf, isTyped, itemsOf, map, numberOf, textOf, type Value } from './values.ts';
+import { type Entry, entriesOf, entryOf, isTyped, itemsOf, map, numberOf, textOf, type Value } from './values.ts';
 
 /** The type of a message whose body is encoded sections. */
 export const encodedType = 'amqp-1.0';
@@ -54,19 +54,25 @@ function headersOf({ applicationProperties, annotations }: StoredSections): Map<
   for (const [key, value] of annotations) {
     const name = textOf(key);
     if (name === keysAnnotation) headers.set('CC', value);
-    else if (name === deathsAnnotation) headers.set('x-death', (itemsOf(value) ?? []).map(deathTable));
+    else if (name === deathsAnnotation) headers.set('x-death', deathsIn(value).map(deathTable));
     else if (name?.startsWith('x-')) headers.set(name, value);
   }
   return headers;
 }
 
-function deathTable(death: Value): Value {
+/** Skips items without these fields, which would grow a hundredfold. */
+export const deathsIn = (value: Value): (readonly Entry[])[] =>
+  (itemsOf(value) ?? [])
+    .map((item) => entriesOf(item) ?? [])
+    .filter((table) => ['queue', 'reason', 'count'].every((name) => entryOf(table, name) !== undefined));
+
+function deathTable(death: readonly Entry[]): Value {
   const renamed = ([key, value]: Entry): Entry[] => {
     const name = textOf(key);
     if (name === 'ttl') return [['original-expiration', `${numberOf(value)}`]];
     return name === 'last-time' ? [] : [[name === 'first-time' ? 'time' : key, value]];
   };
-  return map((entriesOf(death) ?? []).flatMap(renamed));
+  return map(death.flatMap(renamed));
 }
 
 function shortOf(value: Value | undefined): string | undefined {

@@ -155,3 +155,11 @@ it('a wrong message is rejected with the name of its field, and its link stays',
   expect(await link.publish('right')).toBe('accepted');
   expect(bodies(await (await client.receiver('checked')).drain())).toEqual(['right']);
 });
+
+it('items of x-death that tell no death do not grow into maps', async () => {
+  const link = await client.receiver('forged');
+  const headers = { 'x-death': [...new Array(1000).fill(null), ...new Array(1000).fill({ table: {} })] };
+  world.other().channel.publish(foreign('forged', '', { headers }, ''), 0);
+  await world.run();
+  expect((await link.drain())[0]!.bytes.length).toBeLessThan(200);
+});
