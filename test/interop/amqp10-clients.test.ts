@@ -16,6 +16,7 @@ import {
   go,
   isMissing,
   linesAfter,
+  manualExample,
   type Program,
   python,
   source,
@@ -127,6 +128,14 @@ describe.skipIf(names.length === 0)('when the node of all clients, which leads s
       await expect.poll(missing).toEqual([]);
       expect(printed(linesOf(name).slice(lines.length), 'failed')).toEqual([]);
     });
+  });
+
+  test.skipIf(!names.includes('proton'))("the manual's example runs", async () => {
+    const script = manualExample('amqp10.md', 'python').replace(
+      /localhost:567(\d)/g,
+      (_, digit) => new URL(reachable[digit - 2]!).host,
+    );
+    expect(await startProgram(python('-c', script), untouchedNodes, children).finished()).toEqual(['paid']);
   });
 
   test('a client of AMQP 0-9-1 reads the text of each rejected message as a dead letter', async () => {
