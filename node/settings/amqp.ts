@@ -102,7 +102,12 @@ export const amqpSettings = {
     256 * MiB,
     'methods of one connection that may wait behind an unfinished one; then the node pauses reading from it',
   ),
-  'amqp.links.max': integer(4096, 2, 65_536, 'links of one connection of AMQP 1.0'),
+  'amqp.links.max': integer(
+    4096,
+    2,
+    65_536,
+    'links of one connection of AMQP 1.0; each KiB of an attach counts as one',
+  ),
   'amqp.unsettled.max': integer(65_535, 1, 65_535, 'unsettled deliveries of one link of AMQP 1.0, whatever its credit'),
   'amqp.transactions.max': integer(16, 1, 1024, 'open transactions of one session of AMQP 1.0'),
   'amqp.credit.bytes': bytes(
@@ -116,6 +121,12 @@ export const amqpSettings = {
     4 * KiB,
     1 * MiB,
     'largest message of AMQP 1.0 without its body, and largest request to /management',
+  ),
+  'amqp.values.max': integer(
+    2048,
+    256,
+    65_536,
+    'keys and values in a frame of AMQP 1.0, or in a message without its body',
   ),
   'selector.bytes.max': bytes(4 * KiB, 64, 64 * KiB, 'longest SQL filter'),
   'selector.depth.max': integer(64, 4, 256, 'deepest nesting in an SQL filter'),

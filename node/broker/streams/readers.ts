@@ -38,6 +38,8 @@ export class StreamReaders {
   readonly #session: SessionContext;
   readonly #events: ChannelEvents;
   readonly #readers = new Map<number, StreamReader>();
+  /** A closure made in `consume` would keep the door's reply in memory. */
+  readonly #goOn = () => this.pump();
   #isClosed = false;
   /** `pump` runs at the end of this turn. */
   #isAsked = false;
@@ -70,7 +72,7 @@ export class StreamReaders {
       const skipTo = typeof start === 'number' ? start : 0;
       const placeFlags = request.isOnward === true ? PlaceFlag.onward : 0;
       const terms = { ...request, queue, from, skipTo, filter, name, placeFlags };
-      const reader = new StreamReader(this.#session, this.#events, terms, () => this.pump());
+      const reader = new StreamReader(this.#session, this.#events, terms, this.#goOn);
       this.#readers.set(reader.number, reader);
       streamReaders.add(reader);
       reply({ ok: true, value: { consumer: reader.number, timeoutMilliseconds: 0 } });

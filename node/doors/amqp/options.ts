@@ -26,6 +26,8 @@ interface LinkOptions {
   readonly creditBytes: number;
   /** A message without its body. */
   readonly sectionsBytesMax: number;
+  /** Items of all lists, maps and arrays in a frame, or in a message without its body. */
+  readonly valuesMax: number;
   readonly selectorLimits: { readonly bytesMax: number; readonly depthMax: number };
 }
 
@@ -118,6 +120,7 @@ export const defaultAmqpOptions: AmqpOptions = {
   transactionsMax: 16,
   creditBytes: 1024 * 1024,
   sectionsBytesMax: 128 * 1024,
+  valuesMax: 2048,
   selectorLimits: { bytesMax: 4096, depthMax: 64 },
 };
 

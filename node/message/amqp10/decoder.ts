@@ -22,8 +22,11 @@ export class Decoder {
   at: number;
   end: number;
   #emptyItemsLeft = emptyItemsMax;
+  #itemsLeft: number;
 
-  constructor(bytes: Buffer, start = 0, end = bytes.length) {
+  /** `itemsMax`: of all lists, maps and arrays together. */
+  constructor(bytes: Buffer, start = 0, end = bytes.length, itemsMax = Number.POSITIVE_INFINITY) {
+    this.#itemsLeft = itemsMax;
     this.bytes = bytes;
     this.at = start;
     this.end = end;
@@ -78,7 +81,7 @@ export class Decoder {
       case 0x42: return false;
       case 0x43: return { type: 'uint', value: 0 };
       case 0x44: return { type: 'ulong', value: 0 };
-      case 0x45: return [];
+      case 0x45: checkDepth(depth); return [];
       case 0x50: return { type: 'ubyte', value: bytes[at]! };
       case 0x51: return { type: 'byte', value: bytes.readInt8(at) };
       case 0x52: return { type: 'uint', value: bytes[at]! };
@@ -116,6 +119,8 @@ export class Decoder {
     this.end = this.at;
     this.at = start;
     const count = this.size(code);
+    if ((this.#itemsLeft -= count) < 0)
+      throw new DecodeError('lists, maps and arrays have too many items (amqp.values.max)');
     const inner = depth + 1;
     const value =
       kind === 0xc0 ? this.#list(count, inner) : kind === 0xc1 ? this.#map(count, inner) : this.#array(count, inner);

@@ -41,9 +41,17 @@ export class ReceivedMessage implements Parts {
   /** The keys of annotations and application properties that begin with `x-`. */
   readonly extensions: string[] = [];
 
-  /** `sectionsBytesMax`: for all but the body. */
-  constructor(bytes: Buffer, start: number, end: number, sectionsBytesMax: number) {
-    const decoder = new Decoder(bytes, start, end);
+  readonly #valuesMax: number;
+
+  /** The limits are for all but the body. */
+  constructor(
+    bytes: Buffer,
+    start: number,
+    end: number,
+    { sectionsBytesMax, valuesMax }: Readonly<Record<'sectionsBytesMax' | 'valuesMax', number>>,
+  ) {
+    this.#valuesMax = valuesMax;
+    const decoder = new Decoder(bytes, start, end, valuesMax);
     const framing: Buffer[] = [];
     for (let last = 0, left = sectionsBytesMax; decoder.at < end; ) {
       const { at } = decoder;
@@ -75,7 +83,7 @@ export class ReceivedMessage implements Parts {
 
   /** Decodes a body of one section. */
   value(): Value {
-    const decoder = new Decoder(Buffer.concat([this.framing, ...this.body]));
+    const decoder = new Decoder(Buffer.concat([this.framing, ...this.body]), 0, undefined, this.#valuesMax);
     return decoder.end > 0 && readSectionCode(decoder) > 0 ? decoder.value() : null;
   }
 

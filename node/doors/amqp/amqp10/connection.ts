@@ -73,6 +73,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
   readonly #sessions = new Map<number, Session>();
   /** The session of the last frame. */
   #current: Session | undefined;
+  #resumed: Set<Session> | null = null;
   #backlogBytes = 0;
   /** Bytes that publishers have sent during the present pause. */
   #excessBytes = 0;
@@ -151,6 +152,8 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
       this.fail(faultOf(error));
     }
     this.#current?.flush();
+    for (const session of this.#resumed ?? []) session.resumeDeliveries();
+    this.#resumed = null;
     if (this.heldBytes > this.options.assemblyBytesMax)
       this.fail(limitExceeded('too many bytes of unfinished messages and transactions (amqp.assembly.bytes.max)'));
   }
@@ -168,7 +171,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
 
   frame(channel: number, bytes: Buffer, start: number, end: number): void {
     try {
-      const decoder = new Decoder(bytes, start, end);
+      const decoder = new Decoder(bytes, start, end, this.options.valuesMax);
       let fields = readComposite(decoder.value(), 'the body of a frame');
       // The answer to an attach repeats some of its values, in a later turn.
       if (fields.kind === 'attach')
@@ -304,6 +307,10 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
     this.output.buffer.set(bytes, at);
   }
   flush(): void {}
+
+  resumeAfterChunk(session: Session): void {
+    (this.#resumed ??= new Set()).add(session);
+  }
 
   drained(): void {
     for (const session of this.#sessions.values()) session.resumeDeliveries();

@@ -47,10 +47,13 @@ export class Deliveries {
     const id = state && transactionOf(state);
     const outcome = id === null ? state : stateOf(state!.value(1));
     const settlement = settlementOf(outcome) ?? (isSettled ? 'requeue' : null);
+    if (settlement === null) return;
     const { nextTag } = this.#host.transfers;
     const from = nextTag - ((nextTag - 1 - first) >>> 0);
-    const tags = this.tags.upTo(from + Math.max(0, (last - first) | 0), from);
-    if (settlement === null || tags.length === 0) return;
+    const to = from + Math.max(0, (last - first) | 0);
+    const tags = this.tags.upTo(to, from);
+    if (id !== null) this.#transactions.claim(id, from, to, tags);
+    if (tags.length === 0) return;
     const transaction = id === null ? null : this.#transactions.find(id);
     this.#take(tags, settlement, transaction?.settlements ?? this.#runs);
     if (isSettled) return;
@@ -72,7 +75,8 @@ export class Deliveries {
 
   /** Returns the messages of a cancelled consumer as failed deliveries, but for those in a transaction. `isForced`: as in `Role.leave`. */
   returnAll(consumer: number, isForced: boolean): void {
-    const tags = this.tags.upTo(Number.POSITIVE_INFINITY, 0, consumer);
+    const hasNone = this.#host.backend.figuresOf(consumer)?.held === 0;
+    const tags = hasNone ? [] : this.tags.upTo(Number.POSITIVE_INFINITY, 0, consumer);
     if (isForced && tags.length > 0)
       this.#transactions.doom('nothing was committed: a link has ended with unsettled messages');
     this.#overdue?.leave(consumer);

@@ -17,7 +17,7 @@ export interface SessionHost extends OverdueHost {
   readonly writeBytesMax: number;
   /** The broker has paused the connection's publishers. */
   readonly withholdsCredit: boolean;
-  /** Links of all sessions. */
+  /** Links of all sessions, by their `weight`. */
   linkCount: number;
   send(channel: number, kind: Kind, fields: Value[]): void;
   /** Milliseconds since 1970. */
@@ -29,6 +29,8 @@ export interface SessionHost extends OverdueHost {
   heldChanged(bytes: number): void;
   /** Counts the bytes of requests that wait for the broker. */
   backlogChanged(bytes: number): void;
+  /** Calls `resumeDeliveries` once, after the present chunk of bytes. */
+  resumeAfterChunk(session: Pick<LinkHost, 'resumeDeliveries'>): void;
   renewToken(token: string, reply: Reply<void>): void;
   fail(fault: Fault): void;
 }
@@ -44,6 +46,8 @@ export interface LinkHost {
   /** Tells the client the outcome of the deliveries [first, last] that it has sent. */
   settle(first: number, last: number, outcome: Value): void;
   resumeDeliveries(): void;
+  /** True if a link has an unfinished delivery of this transaction. */
+  isArriving(transaction: string): boolean;
   /** Both sides have sent their detach. */
   linkEnded(handle: number): void;
 }

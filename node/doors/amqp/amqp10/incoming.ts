@@ -6,7 +6,15 @@ import type { Fields } from '../../../message/amqp10/fields.ts';
 import { ReceivedMessage } from '../../../message/amqp10/received.ts';
 import { uint, type Value } from '../../../message/amqp10/values.ts';
 import { Unfinished } from '../../listener/unfinished.ts';
-import { type Fault, faultOf, notImplemented, ProtocolError, readComposite, rejected } from './composites.ts';
+import {
+  type Fault,
+  faultOf,
+  invalidField,
+  notImplemented,
+  ProtocolError,
+  readComposite,
+  rejected,
+} from './composites.ts';
 import { Attach, type Link, type Role } from './link.ts';
 
 export interface Arrival {
@@ -50,6 +58,10 @@ export class Incoming implements Role {
     this.#deliveryCount = attach.number(Attach.deliveryCount, 'initial-delivery-count') ?? 0;
   }
 
+  get unfinishedTransaction(): string | null {
+    return this.#arrival?.transaction ?? null;
+  }
+
   resume(): void {
     const { credit } = this.sink;
     // Clients differ in whether an unfinished delivery counts.
@@ -63,6 +75,7 @@ export class Incoming implements Role {
   }
 
   leave(_isForced: boolean, done: () => void): void {
+    if (this.#arrival !== null) this.sink.refused?.(this.#arrival, invalidField('a link has ended within a message'));
     this.#takeUnfinished();
     this.sink.close?.();
     done();
@@ -113,9 +126,8 @@ export class Incoming implements Role {
   #take(arrival: Arrival, bytes: Buffer, start: number, end: number): void {
     try {
       if (arrival.format !== 0) throw notImplemented(`the message-format is ${arrival.format}, and only 0 is known`);
-      const { sectionsBytesMax } = this.#link.host.connection.options;
       const first = this.sink.firstSection?.(bytes, start) ?? start;
-      this.sink.take(new ReceivedMessage(bytes, first, end, sectionsBytesMax), arrival, end - start);
+      this.sink.take(new ReceivedMessage(bytes, first, end, this.#link.host.connection.options), arrival, end - start);
     } catch (error) {
       this.#refuse(arrival, faultOf(error));
     }

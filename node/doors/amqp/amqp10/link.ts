@@ -62,6 +62,11 @@ export class Link {
     host.connection.backlogChanged(requestBytes);
   }
 
+  /** A link keeps its name and filters, so it counts once for each KiB of its attach. */
+  get weight(): number {
+    return Math.ceil(this.#requestBytes / 1024);
+  }
+
   /** Returns a reply for one step of the attach. A fault refuses the link. */
   step<T>(next: (value: T) => void): Reply<T> {
     return (outcome: Outcome<T>) => {

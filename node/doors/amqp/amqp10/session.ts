@@ -153,7 +153,7 @@ export class Session implements LinkHost, ChannelEvents {
     const link = handle === undefined ? null : this.#linkAt(handle);
     if (link === null && fields.flag(9, 'echo')) this.sendFlow();
     if (link?.stage !== 'detached') link?.role?.flow(fields);
-    if (!couldDeliver) this.resumeDeliveries();
+    if (!couldDeliver) this.connection.resumeAfterChunk(this);
   }
 
   #attach(fields: Fields, frameBytes: number): void {
@@ -162,7 +162,10 @@ export class Session implements LinkHost, ChannelEvents {
     const handle = fields.required(Attach.handle, 'handle');
     if (this.#attached.has(handle))
       throw new ProtocolError('session:handle-in-use', `another link has the handle ${handle}`);
-    const tooMany = () => limitExceeded(`the connection has ${linksMax} links (amqp.links.max)`);
+    const tooMany = () =>
+      limitExceeded(
+        `a connection has at most ${linksMax} links, and each KiB of an attach counts as one (amqp.links.max)`,
+      );
     // A refused link counts until the client detaches it.
     if (connection.linkCount >= 2 * linksMax) throw tooMany();
     const name = fields.text(Attach.name, 'name');
@@ -172,7 +175,8 @@ export class Session implements LinkHost, ChannelEvents {
     const link = new Link(this, free < 0 ? this.#links.length : free, fields, frameBytes);
     this.#links[link.handle] = link;
     this.#attached.set(handle, link);
-    if (++connection.linkCount > linksMax) link.fail(tooMany());
+    connection.linkCount += link.weight;
+    if (connection.linkCount > linksMax) link.fail(tooMany());
     else link.attempt(() => this.#giveRole(link, fields));
   }
 
@@ -196,8 +200,14 @@ export class Session implements LinkHost, ChannelEvents {
     return pairs.get(name)!;
   }
 
+  isArriving(transaction: string): boolean {
+    return this.#links.some(
+      (link) => link?.role instanceof Incoming && link.role.unfinishedTransaction === transaction,
+    );
+  }
+
   linkEnded(handle: number): void {
-    if (this.#links[handle] !== undefined) this.connection.linkCount--;
+    this.connection.linkCount -= this.#links[handle]?.weight ?? 0;
     this.#links[handle] = undefined;
   }
 

@@ -33,6 +33,8 @@ interface Transaction {
   readonly coordinator: Link;
   readonly publishes: PublishRequest[];
   readonly settlements: HeldSettlement[];
+  /** The deliveries of these settlements. */
+  readonly tags: Set<number>;
   /** Settle the deliveries that the client has left unsettled: with their outcome, or with the given one. */
   readonly answers: ((outcome?: Value) => void)[];
   bytes: number;
@@ -96,6 +98,15 @@ export class Transactions {
     this.#host.connection.heldChanged(bytes);
   }
 
+  /** The client settles the tags [from, to], of which `unsettled` are left. Any other must be this transaction's already, or its message may have returned. */
+  claim(id: string, from: number, to: number, unsettled: readonly number[]): void {
+    const own = this.#open.get(id)?.tags;
+    const isRepeat = unsettled.length === 0 && own?.has(from) && own.has(to);
+    if (unsettled.length <= to - from && !isRepeat)
+      this.doom('nothing was committed: a delivery was settled or returned before', id);
+    for (const tag of unsettled) own?.add(tag);
+  }
+
   /** Forbids the commit of one transaction, or of all open ones. */
   doom(problem: string, id?: string): void {
     for (const [key, transaction] of this.#open) if (id === undefined || id === key) transaction.problem ??= problem;
@@ -109,7 +120,9 @@ export class Transactions {
     if (request.kind !== 'discharge')
       throw invalidField(`the coordinator takes declare and discharge, not ${request.kind}`);
     const fails = request.flag(1, 'fail');
-    const transaction = this.#take(request.binary(0, 'txn-id')?.toString('latin1') ?? '');
+    const name = request.binary(0, 'txn-id')?.toString('latin1') ?? '';
+    if (this.#host.isArriving(name)) this.doom('nothing was committed: a message has not arrived in whole', name);
+    const transaction = this.#take(name);
     const end = (problem: string | null) => {
       if (fails || problem !== null) this.#rollBack(transaction);
       else for (const settle of transaction.answers) settle();
@@ -133,7 +146,15 @@ export class Transactions {
     if (this.#open.size >= transactionsMax)
       throw limitExceeded(`the session has ${transactionsMax} open transactions (amqp.transactions.max)`);
     const id = this.#prefix + ++this.#declared;
-    this.#open.set(id, { coordinator, publishes: [], settlements: [], answers: [], bytes: 0, problem: null });
+    this.#open.set(id, {
+      coordinator,
+      publishes: [],
+      settlements: [],
+      tags: new Set(),
+      answers: [],
+      bytes: 0,
+      problem: null,
+    });
     return composite('declared', Buffer.from(id));
   }
 

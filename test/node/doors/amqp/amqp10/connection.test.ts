@@ -85,6 +85,9 @@ describe('a connection', () => {
     const links = [await client.sender('q'), await client.sender('q'), await client.sender('q')];
     expect(links.map(({ error }) => error)).toEqual([undefined, undefined, expect.stringContaining('amqp.links.max')]);
     for (const link of links.slice(1)) await link.detach();
+    const large = await client.sender('q', 'n'.repeat(1500));
+    expect(large.error).toMatch(/amqp.links.max/);
+    await large.detach();
     expect((await client.sender('q')).error).toBeUndefined();
   });
 

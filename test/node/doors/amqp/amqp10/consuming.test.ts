@@ -1,7 +1,9 @@
 // Receivers of AMQP 1.0: credit, drain, windows, outcomes, and the end of a link.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { ClientChannel } from '../../../../../node/broker/channel.ts';
 import { accepted, composite, released } from '../../../../../node/doors/amqp/amqp10/composites.ts';
+import { DeliveryTags } from '../../../../../node/doors/listener/delivery-tags.ts';
 import {
   array,
   described,
@@ -96,6 +98,19 @@ describe('a receiver', () => {
       client.flow();
     }
     expect([await link.heard(), link.drains, client.largestFrame]).toEqual([[body], 1, 512]);
+  });
+
+  it('causes no work for all deliveries or consumers by each frame that changes nothing', async () => {
+    const { world, client } = await scene(['a']);
+    await (await client.receiver('q')).drain();
+    const spies = [vi.spyOn(DeliveryTags.prototype, 'upTo'), vi.spyOn(ClientChannel.prototype, 'deliveriesResumed')];
+    onTestFinished(() => void vi.restoreAllMocks());
+    for (let i = 0; i < 10; i++)
+      Object.assign(client, { window: i % 2 })
+        .flow()
+        .settle(0, null, 9, false);
+    await world.run();
+    expect(spies.map(({ mock }) => mock.calls.length)).toEqual([0, 1]);
   });
 
   it('settles by each outcome', async () => {

@@ -148,6 +148,8 @@ it('a wrong message is rejected with the name of its field, and its link stays',
     [hex('005377 40 005373 45'), /section properties must not follow section amqp-value/],
     [hex('6869'), /no section/],
     [{ subject: 'x'.repeat(140_000) }, /amqp.sections.bytes.max/],
+    [{ message_annotations: { 'x-a': new Array(3000).fill(0) } }, /amqp.values.max/],
+    [{ message_annotations: { 'x-a': new Array(31).fill(0).reduce((inner) => [inner], []) } }, /nested deeper/],
     [{ user_id: 'ann' }, /^amqp:unauthorized-access: the user-id is 'ann'/],
     [{ message_annotations: { 'x-group-id': [1] } }, /x-group-id/],
   ] as const)

@@ -119,7 +119,10 @@ describe('a transaction', () => {
     expect(await ask(composite('declare'))).toBe('declared');
     const id = client.states.get(client.nextId - 1)!.value(0);
     const within = composite('transactional-state', id);
-    client.settle((await input.drain())[0]!.id, composite('transactional-state', id, accepted));
+    const job = (await input.drain())[0]!.id;
+    // Some clients repeat the outcome when they settle.
+    for (const isSettled of [false, true])
+      client.settle(job, composite('transactional-state', id, accepted), job, isSettled);
     expect(await output.publish('result', within)).toBe('accepted');
     const counts = async () => [await world.ready('in'), await world.ready('out')];
     expect(await counts()).toEqual([0, 0]);
@@ -158,6 +161,27 @@ describe('a transaction', () => {
     expect(await discharge()).toMatch(/^amqp:transaction:rollback/);
     expect(bodies(await input.drain())).toEqual(['job']);
   });
+
+  it.each(['the outcome of a returned message', 'half a message', 'half a message on an ended link'])(
+    'rolls back with %s',
+    async (cause) => {
+      const { client, output, within, counts, discharge } = await worked();
+      if (cause.startsWith('half'))
+        output.transfer(Buffer.of(0), uint(client.nextId++), Buffer.of(1), uint(0), false, true, null, within);
+      else {
+        await client.fill('other', ['job']);
+        const link = await client.receiver('other');
+        const [job] = await link.drain();
+        await link.detach();
+        client.settle(job!.id, composite('transactional-state', (within as { value: Value[] }).value[0]!, accepted));
+      }
+      if (cause.endsWith('link')) await output.detach();
+      expect([await discharge(), await counts()]).toEqual([
+        expect.stringMatching(/^amqp:transaction:rollback/),
+        [1, 0],
+      ]);
+    },
+  );
 
   it('ends the connection if the result of its commit is unknown', async () => {
     const { world, client, coordinator, within } = await worked();
