@@ -14,7 +14,7 @@ const valueHeader = 'x-stream-filter-value';
 
 export interface StreamFilter {
   readonly values: ReadonlySet<ArgumentValue>;
-  /** The reader also gets records without a value. */
+  /** The reader also gets records without a value, or with an empty one. */
   readonly matchesUnfiltered: boolean;
 }
 
@@ -44,5 +44,5 @@ export function passes({ values, matchesUnfiltered }: StreamFilter, message: Mes
   )
     return matchesUnfiltered;
   const value = picker.values[valueHeader];
-  return typeof value === 'string' ? values.has(value) : matchesUnfiltered;
+  return typeof value === 'string' ? values.has(value) || (value === '' && matchesUnfiltered) : matchesUnfiltered;
 }

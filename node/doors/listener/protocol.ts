@@ -41,6 +41,8 @@ export interface ConnectionFacts {
   readonly clientProperties: Arguments;
   /** What the client calls itself. Absent: its property `connection_name`, if it has that. */
   readonly clientName?: string;
+  /** Only for AMQP 1.0. */
+  readonly containerId?: string;
   /** The mechanism of the client's login. */
   readonly mechanism?: string;
   readonly channelsMax?: number;

@@ -23,7 +23,11 @@ export function readAddress(text: string, capabilities: readonly string[] = []):
   const prefix = [queuePrefix, topicPrefix].find((one) => text.startsWith(one)) ?? '';
   const rest = text.slice(prefix.length);
   const isTopic = prefix === '' ? capabilities.includes('topic') : prefix === topicPrefix;
-  const address = rest.startsWith('/') ? readPath(rest) : isTopic ? to(subscribersExchange, rest) : to('', rest, true);
+  const address = rest.startsWith('/')
+    ? readPath(rest)
+    : isTopic
+      ? to(subscribersExchange, rest)
+      : to('', withSlashes(rest), true);
   const wrong = (rule: string) => invalidField(`the address '${text.slice(0, 200)}' ${rule}`);
   if (address === null || (address.exchange === '' && address.routingKey === '')) throw wrong(`must be ${forms}`);
   if (!isShort(address.exchange) || !isShort(address.routingKey ?? ''))
@@ -38,8 +42,13 @@ const to = (exchange: string, routingKey: string | null, mayDeclare = false): Ad
   mayDeclare,
 });
 
+/** RabbitMQ's older addresses encode only the slash. */
+const withSlashes = (text: string): string => text.replaceAll('%2F', '/');
+
 function readPath(path: string): Address | null {
-  const [kind, name, key, further] = path.slice(1).split('/', 4).map(percentDecoded);
+  if (path === '/queue') return to('', null);
+  const decode = /^\/(queues|exchanges)\//.test(path) ? percentDecoded : withSlashes;
+  const [kind, name, key, further] = path.slice(1).split('/', 4).map(decode);
   if (name == null || key === null || further !== undefined) return null;
   if (kind === 'exchanges') return name === '' || name === 'amq.default' ? null : to(name, key ?? '');
   if (kind === 'exchange') return to(name, key ?? null);

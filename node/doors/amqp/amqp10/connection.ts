@@ -115,6 +115,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
       vhost: this.vhost,
       clientProperties,
       ...(clientProperties.connection_name === undefined && { clientName: this.#containerId }),
+      containerId: this.#containerId,
       mechanism: this.#mechanism,
       channelsMax: this.options.channelMax,
       frameBytesMax: this.writeBytesMax,

@@ -140,9 +140,9 @@ function findQueue(link: Link, source: Fields, next: (name: string, mayDeclare: 
     return next(directReplyTo, false);
   }
   const text = source.text(Source.address, 'address') ?? '';
-  const { exchange, routingKey, mayDeclare } = readAddress(text, capabilities);
-  if (routingKey === null || text.startsWith('/exchanges/'))
-    throw invalidField(`the source '${text}' must be /queues/QUEUE`);
+  const { exchange, routingKey: key, mayDeclare } = readAddress(text, capabilities);
+  const routingKey = key ?? '';
+  if (text.startsWith('/exchanges/')) throw invalidField(`the source '${text}' must be /queues/QUEUE`);
   if (exchange === '') return next(routingKey, mayDeclare);
   if (source.number(Source.durable, 'durable') || capabilities.includes('shared'))
     throw notImplemented(

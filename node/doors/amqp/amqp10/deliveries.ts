@@ -73,14 +73,14 @@ export class Deliveries {
       this.#host.backend.settle(settlement, consumer, first, count);
   }
 
-  /** Returns the messages of a cancelled consumer as failed deliveries, but for those in a transaction. `isForced`: as in `Role.leave`. */
+  /** Returns the messages of a cancelled consumer, but for those in a transaction. `isForced`: as in `Role.leave`. */
   returnAll(consumer: number, isForced: boolean): void {
     const hasNone = this.#host.backend.figuresOf(consumer)?.held === 0;
     const tags = hasNone ? [] : this.tags.upTo(Number.POSITIVE_INFINITY, 0, consumer);
     if (isForced && tags.length > 0)
       this.#transactions.doom('nothing was committed: a link has ended with unsettled messages');
     this.#overdue?.leave(consumer);
-    this.#take(tags, 'reject', this.#runs);
+    this.#take(tags, 'requeue', this.#runs);
     this.flush();
   }
 

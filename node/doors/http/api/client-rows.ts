@@ -57,6 +57,7 @@ function connectionRow(client: ClientFacts, { node, hasAlarm }: RowContext): Con
     user_who_performed_action: client.user,
     vhost: client.vhost,
     ...ownName(client),
+    ...(client.containerId !== undefined && { container_id: client.containerId }),
     state: isHeld ? (hasAlarm ? 'blocked' : 'flow') : 'running',
     channels: client.channelCount,
     connected_at: client.connectedAt,

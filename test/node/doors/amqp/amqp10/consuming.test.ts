@@ -19,9 +19,10 @@ import { Amqp10World, bodies } from '../../../../support/amqp10-world.ts';
 const numbers = (count: number, from = 0) => Array.from({ length: count }, (_, i) => `${from + i}`);
 const source = (address: string | null, fields: Record<number, Value>) =>
   composite('source', ...Array.from({ length: 11 }, (_, i) => (i === 0 ? address : (fields[i] ?? null))));
-const offset = (value: Value): Value => ({
+const offset = (value: Value) => filterOf('offset-spec', value);
+const filterOf = (kind: string, value: Value): Value => ({
   type: 'described',
-  descriptor: symbol('rabbitmq:stream-offset-spec'),
+  descriptor: symbol(`rabbitmq:stream-${kind}`),
   value,
 });
 const stream = { 'x-queue-type': 'stream' };
@@ -148,7 +149,11 @@ describe('a receiver', () => {
     client.send('detach', first.handle, false);
     const again = await client.receiver('/queues/q', { name: 'a' });
     expect([first.error, client.last('detach')!.value(1)]).toEqual(['', false]);
-    expect(bodies(await again.drain())).toEqual(['0', '1', '3']);
+    expect((await again.drain()).map(({ body, delivery_count = 0 }) => `${body} ${delivery_count}`)).toEqual([
+      '0 0',
+      '1 0',
+      '3 0',
+    ]);
     client.settle(0, accepted, 3).send('end');
     expect(await world.ready('q')).toBe(2);
   });
@@ -189,9 +194,12 @@ describe('a receiver', () => {
     },
   );
 
-  it('subscribes to a topic while it is attached', async () => {
+  it.each([
+    ['topic://a.*', '/topic/a.b'],
+    ['/exchange/amq.fanout', '/exchanges/amq.fanout'],
+  ])('subscribes to %s while it is attached', async (from, to) => {
     const { client } = await scene([]);
-    const [link, sender] = [await client.receiver('topic://a.*'), await client.sender('/topic/a.b')];
+    const [link, sender] = [await client.receiver(from), await client.sender(to)];
     expect([await sender.publish('a'), await link.give(1).heard()]).toEqual(['accepted', ['a']]);
     await link.detach();
     expect([await sender.publish('b'), sender.error]).toEqual(['released', undefined]);
@@ -212,6 +220,19 @@ describe('a receiver', () => {
     expect(await read(described(0x120, 'n < 4'))).toEqual([2, 3]);
     expect(await read(described(0x173, symbolMap({ subject: 's1' })))).toEqual([3, 5]);
     expect(await read(described(0x174, map([['n', uint(4)]])))).toEqual([4]);
+  });
+
+  it('takes an empty filter value for none', async () => {
+    const { client } = await scene(
+      ['a', '', 'b'].map((body) => ({ body, message_annotations: { 'x-stream-filter-value': body } })),
+      stream,
+    );
+    const filters = {
+      from: offset('first'),
+      values: filterOf('filter', ['b']),
+      others: filterOf('match-unfiltered', true),
+    };
+    expect(bodies(await (await client.receiver(source('q', { 7: symbolMap(filters) }))).drain())).toEqual(['', 'b']);
   });
 
   it('is refused with the reason, and takes no message', async () => {

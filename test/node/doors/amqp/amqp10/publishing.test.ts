@@ -23,7 +23,7 @@ describe('a sender', () => {
       'queue://a b',
       'queue:///queues/a%20b',
       '/queue/a b',
-      '/amq/queue/a%20b',
+      '/amq/queue/a b',
       '/exchanges/amq.topic/k',
       '/exchange/amq.topic',
       '/topic/k',
@@ -39,6 +39,13 @@ describe('a sender', () => {
     expect(await anonymous.publish({ to: '/exchanges/none' })).toMatch(/^amqp:not-found/);
     expect(await anonymous.publish('no address')).toMatch(/needs the property 'to'/);
     expect(anonymous.error).toBeUndefined();
+  });
+
+  it('encodes only the slash in the older addresses', async () => {
+    const { world, client } = await scene();
+    for (const to of ['5%%2Fa', '/queue/5%%2Fa', '/queues/5%25%2Fa', '/queue'])
+      await (await client.sender(to)).publish({ subject: '5%/a' });
+    expect(await world.ready('5%/a')).toBe(4);
   });
 
   it('learns why a queue has not accepted a message, also where delivery ids wrap', async () => {
