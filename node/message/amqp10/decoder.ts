@@ -22,11 +22,11 @@ export class Decoder {
   at: number;
   end: number;
   #emptyItemsLeft = emptyItemsMax;
-  #itemsLeft: number;
+  itemsLeft: number;
 
   /** `itemsMax`: of all lists, maps and arrays together. */
   constructor(bytes: Buffer, start = 0, end = bytes.length, itemsMax = Number.POSITIVE_INFINITY) {
-    this.#itemsLeft = itemsMax;
+    this.itemsLeft = itemsMax;
     this.bytes = bytes;
     this.at = start;
     this.end = end;
@@ -37,6 +37,7 @@ export class Decoder {
     const code = this.code();
     if (code !== 0) return this.#data(code, depth);
     checkDepth(depth);
+    this.#count(2);
     return { type: 'described', descriptor: this.value(depth + 1), value: this.value(depth + 1) };
   }
 
@@ -119,14 +120,18 @@ export class Decoder {
     this.end = this.at;
     this.at = start;
     const count = this.size(code);
-    if ((this.#itemsLeft -= count) < 0)
-      throw new DecodeError('lists, maps and arrays have too many items (amqp.values.max)');
+    this.#count(count);
     const inner = depth + 1;
     const value =
       kind === 0xc0 ? this.#list(count, inner) : kind === 0xc1 ? this.#map(count, inner) : this.#array(count, inner);
     if (this.at !== this.end) throw new DecodeError('the size of a list, map or array does not match its count');
     this.end = outer;
     return value;
+  }
+
+  #count(items: number): void {
+    if ((this.itemsLeft -= items) < 0)
+      throw new DecodeError('lists, maps and arrays have too many items (amqp.values.max)');
   }
 
   #list(count: number, depth: number): Value {

@@ -4,12 +4,13 @@ import { ByteReader } from '../bytes.ts';
 import { readProperties } from '../fields.ts';
 import { asAmqp } from '../foreign.ts';
 import { PropertyScan } from '../properties.ts';
+import { skipValue } from '../table.ts';
 import type { StoredMessage } from '../types.ts';
 import { addressOfQueue } from './addresses.ts';
 import { encodeValues } from './encoder.ts';
 import { uintMax } from './fields.ts';
 import { BodyKind, deliveryAnnotations, isAmqp10, Section, StoredSections, storeParts } from './stored.ts';
-import { readEntries } from './tables.ts';
+import { readField } from './tables.ts';
 import { deathsAnnotation, deathsIn, encodedType, keysAnnotation, typeAnnotation } from './to-amqp091.ts';
 import {
   array,
@@ -53,18 +54,18 @@ export function amend(stored: Buffer, change: (properties: Buffer) => Buffer): B
   const properties = asAmqp(stored);
   const changed = change(properties);
   if (!isAmqp10(stored)) return changed;
-  const [before, after] = [annotationsOf(headersIn(properties)), annotationsOf(headersIn(changed))];
+  const [before, after] = [fieldsIn(properties), fieldsIn(changed)];
   const expires = scan.expirationStart >= 0;
-  const differs = (name: string) => !before.get(name)?.equals(after.get(name) ?? empty);
-  const names = new Set([...before.keys(), ...after.keys()].filter(differs));
-  const parts = new StoredSections(stored).partsWithout(names);
-  const added = [...after].flatMap(([name, entry]) => (names.has(name) ? [entry] : []));
+  const differs = (name: string) => isAnnotation(name) && !before.get(name)?.equals(after.get(name) ?? empty);
+  const names = [...before.keys(), ...after.keys()].filter(differs);
+  const parts = new StoredSections(stored).partsWithout(new Set([...names, ...names.map(annotationOf)]));
+  const added = annotationsOf(valuesOf([...after].filter(([name]) => differs(name))));
   return storeParts({ ...parts, ttl: expires ? parts.ttl : -1, annotations: [...parts.annotations, ...added] });
 }
 
 function convert(properties: Buffer): Buffer {
   const { deliveryMode, priority = -1, expiration, type, ...fields } = readProperties(properties);
-  const headers = headersIn(properties);
+  const headers = valuesOf(fieldsIn(properties));
   if (type !== undefined) headers.set(typeAnnotation, type);
   const optional = <T>(value: T | undefined, make: (value: T) => Value) => (value === undefined ? null : make(value));
   const list = [
@@ -72,7 +73,7 @@ function convert(properties: Buffer): Buffer {
     optional(fields.userId, (user) => Buffer.from(user)),
     null,
     null,
-    optional(fields.replyTo, addressOfQueue),
+    optional(fields.replyTo, (name) => (name.startsWith('/exchanges/') ? name : addressOfQueue(name))),
     optional(fields.correlationId, idOf),
     optional(fields.contentType, symbol),
     optional(fields.contentEncoding, symbol),
@@ -93,28 +94,38 @@ function convert(properties: Buffer): Buffer {
     ttl: expiration === undefined ? -1 : uintOf(Number(expiration)),
   };
   const bodyKind = type === encodedType ? BodyKind.encoded : BodyKind.plain;
-  const annotations = [...annotationsOf(headers).values()];
+  const annotations = annotationsOf(headers);
   return storeParts({ ...header, bodyKind, annotations, bare, framing: empty, footer: empty });
 }
 
-/** Leaves the result of its scan in `scan`. */
-function headersIn(properties: Buffer): Map<string, Value> {
-  const hasHeaders = scan.scan(properties, 0, properties.length) && scan.headersStart >= 0;
-  return new Map(hasHeaders ? readEntries(new ByteReader(properties, scan.headersStart)) : []);
+/** Returns the encoded value of each header. Leaves the result of its scan in `scan`. */
+function fieldsIn(properties: Buffer): Map<string, Buffer> {
+  const fields = new Map<string, Buffer>();
+  if (!scan.scan(properties, 0, properties.length) || scan.headersStart < 0) return fields;
+  for (const reader = new ByteReader(properties, scan.headersStart + 4, scan.headersEnd); !reader.isDone; ) {
+    const [name, start] = [reader.shortString(), reader.at];
+    skipValue(reader);
+    fields.set(name, properties.subarray(start, reader.at));
+  }
+  return fields;
 }
+
+const valuesOf = (fields: Iterable<[string, Buffer]>): Map<string, Value> =>
+  new Map(Array.from(fields, ([name, field]) => [name, readField(new ByteReader(field))]));
+
+const annotationOf = (header: string): string =>
+  header === 'CC' ? keysAnnotation : header === 'x-death' ? deathsAnnotation : header;
 
 const isAnnotation = (header: string): boolean => header.startsWith('x-') || header === 'CC';
 
-/** Returns each encoded key with its value, by name. */
-function annotationsOf(headers: ReadonlyMap<string, Value>): Map<string, Buffer> {
-  const annotations = new Map<string, Buffer>();
-  const add = (name: string, value: Value) => annotations.set(name, encodeValues([symbol(name), value]));
-  for (const [name, value] of headers) {
-    if (name === 'x-death') add(deathsAnnotation, array(deathsIn(value).map(deathOf)));
-    else if (isAnnotation(name)) add(name === 'CC' ? keysAnnotation : name, value);
-  }
+/** Returns each encoded key with its value. */
+function annotationsOf(headers: ReadonlyMap<string, Value>): Buffer[] {
+  const annotations = new Map<string, Value>();
+  for (const [name, value] of headers)
+    if (isAnnotation(name))
+      annotations.set(annotationOf(name), name === 'x-death' ? array(deathsIn(value).map(deathOf)) : value);
   for (const name of deliveryAnnotations) annotations.delete(name);
-  return annotations;
+  return Array.from(annotations, ([name, value]) => encodeValues([symbol(name), value]));
 }
 
 /** `x-death` keeps only the time of the first death in a queue. */

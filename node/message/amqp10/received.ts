@@ -41,6 +41,8 @@ export class ReceivedMessage implements Parts {
   /** The keys of annotations and application properties that begin with `x-`. */
   readonly extensions: string[] = [];
 
+  /** Keys and values outside of the body. */
+  readonly valueCount: number;
   readonly #valuesMax: number;
 
   /** The limits are for all but the body. */
@@ -72,6 +74,7 @@ export class ReceivedMessage implements Parts {
         throw error instanceof DecodeError ? new DecodeError(`section ${nameOf(section)}: ${error.message}`) : error;
       }
     }
+    this.valueCount = valuesMax - decoder.itemsLeft;
     this.framing = framing.length > 1 ? Buffer.concat(framing) : (framing[0] ?? empty);
     if (framing.length > 1) this.bodyKind = BodyKind.joined;
     if (this.body.length > 1) this.body = [Buffer.concat(this.body)];

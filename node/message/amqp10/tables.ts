@@ -2,14 +2,14 @@
 
 import type { Arguments } from '../../../cluster/index.ts';
 import { ByteReader } from '../bytes.ts';
-import { encodeShortString, encodeTable, readTable, withLength } from '../table.ts';
+import { encodeTable, readTable } from '../table.ts';
 import { narrow } from './decoder.ts';
+import { GrowingBytes } from './growing-bytes.ts';
 import { type Entry, isTyped, map, symbol, textOf, timestamp, type Value } from './values.ts';
 
 /** The type octet and the bytes of each integer. */
 // biome-ignore format: a table
 const integers = { byte: ['b', 1], ubyte: ['B', 1], short: ['s', 2], ushort: ['u', 2], int: ['I', 4], uint: ['i', 4], char: ['i', 4] } as const;
-const [voidField, trueField, falseField] = [Buffer.from('V'), Buffer.from('t\x01'), Buffer.from('t\x00')] as const;
 
 export const isShort = (text: string): boolean => Buffer.byteLength(text) <= 255;
 
@@ -20,36 +20,58 @@ export const mapOfArguments = (table: Arguments): Value => map(readEntries(new B
 
 /** Encodes a table with its length. Leaves out keys that are no short strings. */
 export function tableOf(entries: Iterable<Entry>): Buffer {
-  const fields: Buffer[] = [];
-  for (const [key, value] of entries) {
-    const name = textOf(key);
-    if (name !== undefined && isShort(name)) fields.push(encodeShortString(name), fieldOf(value));
-  }
-  return withLength(fields);
+  const output = new GrowingBytes();
+  writeTable(output, entries);
+  return output.written;
 }
 
-function fieldOf(given: Value): Buffer {
-  if (given === null) return voidField;
-  if (typeof given === 'boolean') return given ? trueField : falseField;
-  if (typeof given === 'string') return typed('S', withLength([Buffer.from(given)]));
-  if (Array.isArray(given)) return typed('A', withLength(given.map(fieldOf)));
-  if (!isTyped(given)) return typed('x', withLength([given]));
+function writeTable(output: GrowingBytes, entries: Iterable<Entry>): void {
+  const sizeAt = output.reserve(4);
+  for (const [key, value] of entries) {
+    const name = textOf(key);
+    if (name === undefined || !isShort(name)) continue;
+    output.byte(Buffer.byteLength(name));
+    output.raw(name);
+    writeField(output, value);
+  }
+  output.endSize(sizeAt);
+}
+
+function writeField(output: GrowingBytes, given: Value): void {
+  if (given === null) return void reserveField(output, 'V', 0);
+  if (typeof given === 'boolean') {
+    reserveField(output, 't', 0);
+    return output.byte(Number(given));
+  }
+  if (!isTyped(given)) {
+    const sizeAt = reserveField(output, typeof given === 'string' ? 'S' : Array.isArray(given) ? 'A' : 'x', 4);
+    if (Array.isArray(given)) for (const item of given) writeField(output, item);
+    else output.raw(given);
+    return output.endSize(sizeAt);
+  }
   const { type, value } = given;
+  const { bytes } = output.makeRoom(9);
   // biome-ignore format: one line for each type
   switch (type) {
-    case 'map': return typed('F', tableOf(value));
-    case 'array': return fieldOf([...value]);
-    case 'uuid': return fieldOf(urnOf(value));
-    case 'symbol': case 'described': case 'decimal32': case 'decimal64': case 'decimal128': return fieldOf(value);
-    case 'float': return fixed('f', 4, (bytes) => bytes.writeFloatBE(value, 1));
-    case 'double': return fixed('d', 8, (bytes) => bytes.writeDoubleBE(value, 1));
-    case 'timestamp': return fixed('T', 8, (bytes) => bytes.writeBigUInt64BE(BigInt(secondsOf(value)), 1));
-    case 'long': case 'ulong': return fixed('l', 8, (bytes) => bytes.writeBigInt64BE(BigInt.asIntN(64, BigInt(value)), 1));
+    case 'map': reserveField(output, 'F', 0); return writeTable(output, value);
+    case 'array': return writeField(output, [...value]);
+    case 'uuid': return writeField(output, urnOf(value));
+    case 'symbol': case 'described': case 'decimal32': case 'decimal64': case 'decimal128': return writeField(output, value);
+    case 'float': return void bytes.writeFloatBE(value, reserveField(output, 'f', 4));
+    case 'double': return void bytes.writeDoubleBE(value, reserveField(output, 'd', 8));
+    case 'timestamp': reserveField(output, 'T', 0); return output.wide(secondsOf(value));
+    case 'long': case 'ulong': reserveField(output, 'l', 0); return output.wide(value);
     default: {
       const [octet, length] = integers[type];
-      return fixed(octet, length, (bytes) => (value < 0 ? bytes.writeIntBE(value, 1, length) : bytes.writeUIntBE(value, 1, length)));
+      bytes.writeUIntBE(value < 0 ? value + 256 ** length : value, reserveField(output, octet, length), length);
     }
   }
+}
+
+/** Writes a type octet, and returns the offset of the bytes after it. */
+function reserveField(output: GrowingBytes, octet: string, length: number): number {
+  output.byte(octet.charCodeAt(0));
+  return output.reserve(length);
 }
 
 export const secondsOf = (milliseconds: number | bigint): number =>
@@ -58,17 +80,8 @@ export const secondsOf = (milliseconds: number | bigint): number =>
 export const urnOf = (uuid: Buffer): string =>
   uuid.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, 'urn:uuid:$1-$2-$3-$4-');
 
-const typed = (octet: string, value: Buffer): Buffer => fixed(octet, value.length, (bytes) => value.copy(bytes, 1));
-
-function fixed(octet: string, length: number, write: (bytes: Buffer) => void): Buffer {
-  const bytes = Buffer.allocUnsafe(1 + length);
-  bytes[0] = octet.charCodeAt(0);
-  write(bytes);
-  return bytes;
-}
-
 /** Reads a valid table with its length. */
-export const readEntries = (reader: ByteReader): [string, Value][] =>
+const readEntries = (reader: ByteReader): [string, Value][] =>
   readAll(reader, () => [reader.shortString(), readField(reader)]);
 
 function readAll<T>(reader: ByteReader, read: () => T): T[] {
@@ -77,7 +90,7 @@ function readAll<T>(reader: ByteReader, read: () => T): T[] {
   return all;
 }
 
-function readField(reader: ByteReader): Value {
+export function readField(reader: ByteReader): Value {
   // biome-ignore format: one line for each type
   switch (String.fromCharCode(reader.u8())) {
     case 't': return reader.u8() !== 0;
