@@ -104,7 +104,7 @@ export interface SessionInfo {
   readonly connection?: object;
   /**
    * AMQP 1.0: publishers are paused by withheld credit, and each publish has its own result. So nothing but publishes waits for a disk alarm, and a
-   * failed publish drops no later one. The session opens once the upgrade to this release is finished.
+   * failed publish drops no later one. A commit fails if it addresses a missing queue. The session opens once the upgrade to this release is finished.
    */
   readonly hasLinks?: boolean;
 }
@@ -133,6 +133,8 @@ export interface BrokerSession {
   received(): void;
   /** How long the limits on rates forbid further publishes. */
   readonly waitMilliseconds?: number;
+  /** How many messages of this size the limits on rates allow in a second. 0: the session pauses now, and `resume` follows. */
+  creditByRates?(bytesEach: number): number;
   /** Other clients wait for this node: a client that sends much at once should pause now and then. */
   readonly isBusy: boolean;
   /** A disk alarm holds a publish, which is dropped if the session closes. A door puts off its client's requests, closing too, until `resume`. */

@@ -384,6 +384,11 @@ export class ClientSession implements BrokerSession, SessionContext {
     return null;
   }
 
+  creditByRates(bytesEach: number): number {
+    if (this.#closed || this.#rest !== null || this.#restIfNeeded()) return 0;
+    return Math.min(...this.#shares.map((share) => share.messagesPerSecond(bytesEach)));
+  }
+
   /** Returns whether the publishers rest. */
   #restIfNeeded(): boolean {
     const wait = this.restMilliseconds;

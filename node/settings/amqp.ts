@@ -128,6 +128,12 @@ export const amqpSettings = {
     65_536,
     'keys and values in a frame of AMQP 1.0, or in a message without its body',
   ),
+  'amqp.transaction.values.max': integer(
+    500_000,
+    256,
+    100_000_000,
+    'keys and values outside of the bodies in all messages of one transaction of AMQP 1.0',
+  ),
   'selector.bytes.max': bytes(4 * KiB, 64, 64 * KiB, 'longest SQL filter'),
   'selector.depth.max': integer(64, 4, 256, 'deepest nesting in an SQL filter'),
   'consumer.window': integer(2000, 1, 1_000_000, 'messages in flight to a consumer that sets no prefetch limit'),

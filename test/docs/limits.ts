@@ -47,10 +47,13 @@ function set(what: string, key: Key): Row {
 }
 
 const ofMessages = [
-  set('maximum message size: the body, by AMQP', 'amqp.message.bytes.max'),
+  set('maximum message size: the body by AMQP 0-9-1, all sections by AMQP 1.0', 'amqp.message.bytes.max'),
   set('a request by HTTP', 'http.body.bytes.max'),
   set('a request of a Kafka client', 'kafka.request.bytes.max'),
   set('a packet of an MQTT client', 'mqtt.packet.bytes.max'),
+  set('a message of AMQP 1.0 without its body', 'amqp.sections.bytes.max'),
+  set('the keys and values in these sections', 'amqp.values.max'),
+  set('the same for all messages of a transaction', 'amqp.transaction.values.max'),
   set('the body of a STOMP frame', 'stomp.body.bytes.max'),
   set('the headers of a STOMP frame', 'stomp.headers.bytes.max'),
   set('the number of headers of a STOMP frame', 'stomp.headers.max'),
@@ -79,6 +82,7 @@ const ofClients = [
   set("connections of Kafka's clients to a node", 'kafka.connections.max'),
   set('MQTT connections to a node', 'mqtt.connections.max'),
   set('subscriptions of an MQTT session', 'mqtt.subscriptions.max'),
+  set('links of a connection of AMQP 1.0', 'amqp.links.max'),
   set('STOMP connections to a node', 'stomp.connections.max'),
   set('subscriptions of a STOMP connection', 'stomp.subscriptions.max'),
   set('Redis connections to a node', 'redis.connections.max'),

@@ -62,6 +62,11 @@ export class RateShare {
     return this.#left >= 1 ? 0 : Math.ceil(((1 - this.#left) / this.#perSecond) * 1_000);
   }
 
+  /** Returns how many messages of this size a second allows, at least one. */
+  messagesPerSecond(bytesEach: number): number {
+    return Math.ceil(this.#most / (this.unit === 'bytes' ? bytesEach : 1));
+  }
+
   /** Ends a round. `others`: what the other nodes used a second in theirs. */
   share(others: number, nodes: number, now: number): void {
     this.#refill(now);

@@ -10,6 +10,7 @@ import type { ChannelEvents, HeldSettlement, PublishRequest, Reply } from '../ap
 import type { CommitContext } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import type { RouteTally } from '../tallies.ts';
+import { noQueue } from '../topology/topology.ts';
 import { shardUnavailable } from '../unavailable.ts';
 import { isPostponed, newMessage, type Targets, targetsOf } from './publishing.ts';
 import { carriedRoutes, commitWhole, fitsEntry, homeOf, type RoutedPublish } from './whole-commits.ts';
@@ -55,6 +56,8 @@ export function commit(
     else routed.push({ held, shards });
     for (const { shard, queues } of shards) shareOf(shares, shard).publishes.push({ held, queues });
   }
+  const missed = channel.session.info.hasLinks && unroutable.find(({ publication }) => publication.exchange === '');
+  if (missed) return reply({ ok: false, error: noQueue(channel.session.vhost, missed.publication.routingKey) });
   const settled = new Set<number>();
   for (const settlement of settlements) {
     const shard = channel.shardOf(settlement.consumer);

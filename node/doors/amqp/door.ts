@@ -95,6 +95,7 @@ export function amqpOptions(settings: Settings) {
     creditBytes: settings['amqp.credit.bytes'],
     sectionsBytesMax: settings['amqp.sections.bytes.max'],
     valuesMax: settings['amqp.values.max'],
+    transactionValuesMax: settings['amqp.transaction.values.max'],
     selectorLimits: { bytesMax: settings['selector.bytes.max'], depthMax: settings['selector.depth.max'] },
     tokenBytesMax: tokenBytesMax(settings),
     largeBytesAtOnce: settings['large.bytes.at.once'],

@@ -28,6 +28,7 @@ interface LinkOptions {
   readonly sectionsBytesMax: number;
   /** Items of all lists, maps and arrays in a frame, or in a message without its body. */
   readonly valuesMax: number;
+  readonly transactionValuesMax: number;
   readonly selectorLimits: { readonly bytesMax: number; readonly depthMax: number };
 }
 
@@ -121,6 +122,7 @@ export const defaultAmqpOptions: AmqpOptions = {
   creditBytes: 1024 * 1024,
   sectionsBytesMax: 128 * 1024,
   valuesMax: 2048,
+  transactionValuesMax: 500_000,
   selectorLimits: { bytesMax: 4096, depthMax: 64 },
 };
 

@@ -75,14 +75,13 @@ export class DeliveryTags {
     return this.#find(tag);
   }
 
-  /** The unsettled tags from `first` to `last`, ascending: all, or those of one consumer. */
-  upTo(last: number, first = 0, consumer?: number): number[] {
+  /** The unsettled tags from `first` to `last`, ascending. */
+  upTo(last: number, first = 0): number[] {
     const tags: number[] = [];
     for (const chunk of this.#chunks)
       for (let at = chunk.lowerBound(first); at < chunk.tail; at++) {
         if (chunk.tags[at]! > last) return tags;
-        if (chunk.states[at] !== isFree && (consumer === undefined || consumer === chunk.consumers[at]))
-          tags.push(chunk.tags[at]!);
+        if (chunk.states[at] !== isFree) tags.push(chunk.tags[at]!);
       }
     return tags;
   }

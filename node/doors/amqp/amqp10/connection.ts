@@ -42,6 +42,7 @@ import { Session } from './session.ts';
 type Stage = 'header' | 'sasl' | 'authenticating' | 'second header' | 'open' | 'running' | 'closing' | 'closed';
 
 const protocol = 'AMQP 1.0';
+const creditMin = 4;
 const SaslCode = { ok: 0, auth: 1, sysTemp: 4 } as const;
 /** In `creditBytes`: what paused publishers may still send before their windows close, and before the socket is not read any more. */
 const Excess = { window: 2, socket: 16 } as const;
@@ -276,6 +277,10 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
     session.answerBegin();
   }
 
+  transactionsOf(channel: number): Session['transactions'] | undefined {
+    return this.#sessions.get(channel)?.transactions;
+  }
+
   /** Answers at once, because the client may use the channel again. */
   #endSession(channel: number, session: Session): void {
     this.#sessions.delete(channel);
@@ -334,6 +339,12 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
   blocked(): void {}
   unblocked(): void {}
 
+  creditFor(bytesEach: number): number {
+    if (this.withholdsCredit) return 0;
+    const byBytes = Math.max(creditMin, Math.floor(this.options.creditBytes / bytesEach));
+    return Math.min(byBytes, this.#broker?.creditByRates?.(bytesEach) ?? byBytes);
+  }
+
   countPublished(bytes: number): boolean {
     if (!this.withholdsCredit) return false;
     this.#excessBytes += bytes;
@@ -380,6 +391,8 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
 
   /** Answers once the client's messages are back in their queues and its exclusive queues are deleted, because it may check that next. */
   #closedByClient(): void {
+    if (this.#broker!.isStoppedByAlarm)
+      return this.fail(limitExceeded('messages that waited for the end of a disk alarm are dropped'));
     this.#owesClose = true;
     this.#setStage('closing');
     this.#leave(() => this.answerClose());

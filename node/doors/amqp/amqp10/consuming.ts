@@ -33,6 +33,9 @@ export class Consumer implements Role {
   readonly #outgoing: Outgoing;
   /** The client's max-message-size. */
   #bytesMax = Number.POSITIVE_INFINITY;
+  /** The tags of its deliveries, so that the link's end need not search those of the whole session. Settled ones are dropped at `#tagsMax`. */
+  #tags: number[] = [];
+  #tagsMax = 0;
   #isOfStream = false;
   #isCreditTold = true;
   /** The leases from a message on that is too large for the client. */
@@ -73,6 +76,8 @@ export class Consumer implements Role {
           this.#all.set(number, this);
           if (!link.isPresettled) this.#deliveries.watch(consuming);
           const copies = this.#isOfStream || (link.ownQueue !== null && !isDynamic);
+          // The queue now ends with its consumer, which takes no right.
+          link.ownQueue = null;
           if (!copies && source.text(Source.mode, 'distribution-mode') === 'copy')
             throw notImplemented(`the distribution-mode is copy, and queue '${queue}' cannot be browsed`);
           const address = isDynamic ? addressOfQueue(queue) : source.value(Source.address);
@@ -110,7 +115,7 @@ export class Consumer implements Role {
     const payload = payloadOf(message, isRedelivered, failuresIn(counts), this.#isOfStream ? ordinal - 1 : -1);
     if (this.#unsent !== null || payload.bytes > this.#bytesMax) return this.#keepBack(ordinal, payload.bytes);
     const tag = this.#outgoing.send(payload, isPresettled);
-    if (!isPresettled) this.#deliveries.tags.add(tag, number, ordinal, false);
+    if (!isPresettled) this.#track(tag, ordinal);
     else if (!noAck) host.backend.settle('accept', number, ordinal, 1);
   }
 
@@ -119,8 +124,19 @@ export class Consumer implements Role {
     if (this.facts === null || !this.#all.delete(this.facts.number)) return done();
     const { number } = this.facts;
     host.backend.cancel(number, done);
-    this.#deliveries.returnAll(number, isForced);
+    this.#deliveries.returnAll(number, this.#unsettled(), isForced);
     for (const ordinal of this.#unsent ?? []) host.backend.settle('requeue', number, ordinal, 1);
+  }
+
+  #track(tag: number, ordinal: number): void {
+    this.#deliveries.tags.add(tag, this.facts!.number, ordinal, false);
+    if (this.#tags.push(tag) <= this.#tagsMax) return;
+    this.#tags = this.#unsettled();
+    this.#tagsMax = 4 * this.#tags.length;
+  }
+
+  #unsettled(): number[] {
+    return this.#tags.filter((tag) => this.#deliveries.tags.has(tag));
   }
 
   /** The link ends in a later turn, because the broker is in the middle of a delivery. */

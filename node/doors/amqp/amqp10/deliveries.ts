@@ -73,10 +73,8 @@ export class Deliveries {
       this.#host.backend.settle(settlement, consumer, first, count);
   }
 
-  /** Returns the messages of a cancelled consumer, but for those in a transaction. `isForced`: as in `Role.leave`. */
-  returnAll(consumer: number, isForced: boolean): void {
-    const hasNone = this.#host.backend.figuresOf(consumer)?.held === 0;
-    const tags = hasNone ? [] : this.tags.upTo(Number.POSITIVE_INFINITY, 0, consumer);
+  /** Returns the unsettled deliveries of a cancelled consumer. `isForced`: as in `Role.leave`. */
+  returnAll(consumer: number, tags: readonly number[], isForced: boolean): void {
     if (isForced && tags.length > 0)
       this.#transactions.doom('nothing was committed: a link has ended with unsettled messages');
     this.#overdue?.leave(consumer);
@@ -100,8 +98,7 @@ export class Deliveries {
     const text = `a delivery was not settled within ${milliseconds} ms (x-consumer-timeout, consumer.timeout.milliseconds)`;
     for (const run of runs) this.#runs.push({ settlement: 'requeue', consumer, ...run });
     this.#endLink(consumer, new BrokerError('precondition-failed', text));
-    // Overdue tags have the consumer 0.
-    this.returnAll(0, true);
+    this.flush();
   }
 }
 

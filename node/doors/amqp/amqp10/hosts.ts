@@ -15,14 +15,14 @@ export interface SessionHost extends OverdueHost {
   readonly output: OutputBuffer;
   /** The largest frame that the client takes. */
   readonly writeBytesMax: number;
-  /** The broker has paused the connection's publishers. */
-  readonly withholdsCredit: boolean;
   /** Links of all sessions, by their `weight`. */
   linkCount: number;
   send(channel: number, kind: Kind, fields: Value[]): void;
   /** Milliseconds since 1970. */
   wall(): number;
   warn(details: object, message: string): void;
+  /** The credit of a publisher whose messages have this size; 0 while the broker has paused the connection. */
+  creditFor(bytesEach: number): number;
   /** Bytes of a publisher have arrived. Returns true if its session must close its window. */
   countPublished(bytes: number): boolean;
   /** Counts the bytes of unfinished messages and of transactions. */
@@ -31,6 +31,7 @@ export interface SessionHost extends OverdueHost {
   backlogChanged(bytes: number): void;
   /** Calls `resumeDeliveries` once, after the present chunk of bytes. */
   resumeAfterChunk(session: Pick<LinkHost, 'resumeDeliveries'>): void;
+  transactionsOf(channel: number): { doom(problem: string, id?: string): void } | undefined;
   renewToken(token: string, reply: Reply<void>): void;
   fail(fault: Fault): void;
 }

@@ -49,6 +49,8 @@ export class Incoming implements Role {
   readonly #link: Link;
   #deliveryCount: number;
   #credit = 0;
+  /** Half of the last credit that was given. */
+  #renewedAt = 0;
   #arrival: Arrival | null = null;
   readonly #unfinished = new Unfinished();
 
@@ -63,10 +65,12 @@ export class Incoming implements Role {
   }
 
   resume(): void {
-    const { credit } = this.sink;
     // Clients differ in whether an unfinished delivery counts.
-    if (credit === 0 || 2 * this.#credit > credit || this.#arrival !== null || this.#link.stage !== 'attached') return;
+    if (this.#credit > this.#renewedAt || this.#arrival !== null || this.#link.stage !== 'attached') return;
+    const { credit } = this.sink;
+    if (credit <= this.#credit) return;
     this.#credit = credit;
+    this.#renewedAt = credit >> 1;
     this.#sendFlow();
   }
 

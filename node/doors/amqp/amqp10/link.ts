@@ -86,7 +86,7 @@ export class Link {
 
   /** Makes `ownQueue`, as a step of the attach. */
   declareOwnQueue(next: (name: string) => void): void {
-    const declaration = { name: '', durable: false, exclusive: true, autoDelete: false, arguments: {} };
+    const declaration = { name: '', durable: false, exclusive: true, autoDelete: this.isOutgoing, arguments: {} };
     this.host.backend.declareQueue(
       declaration,
       this.step(({ name }) => next((this.ownQueue = name))),

@@ -28,7 +28,6 @@ import { type Transactions, withinTransaction } from './transactions.ts';
 export const messageBytes = 256;
 /** Assumed before the first message of a link. */
 const firstBytes = 4 * 1024;
-const creditMin = 4;
 /** The broker keeps larger bodies without a copy. */
 const copiedBytesMax = 64 * 1024;
 const actingNames = new Set([keysAnnotation, ...wishHeaders]);
@@ -39,9 +38,13 @@ const full = rejected(
   }),
 );
 const unknown = rejected(
-  new ProtocolError('internal-error', 'a queue has no majority, and may or may not have the message', {
-    reason: symbol('unavailable'),
-  }),
+  new ProtocolError(
+    'internal-error',
+    'a queue has no majority, and may or may not have the message; or it is too large for a stream',
+    {
+      reason: symbol('unavailable'),
+    },
+  ),
 );
 
 /** Tells the client what the broker reports of the publishes of one session. */
@@ -123,10 +126,7 @@ export class Publisher implements Sink {
   }
 
   get credit(): number {
-    const { withholdsCredit, options } = this.#link.host.connection;
-    return withholdsCredit
-      ? 0
-      : Math.max(creditMin, Math.floor(options.creditBytes / (this.#usualBytes + messageBytes)));
+    return this.#link.host.connection.creditFor(this.#usualBytes + messageBytes);
   }
 
   take(message: ReceivedMessage, { id, isSettled, transaction, isOwned }: Arrival, bytes: number): void {
@@ -139,7 +139,7 @@ export class Publisher implements Sink {
     const body = mustCopy ? [Buffer.concat(message.body)] : message.body;
     const request = { publication, properties, body, bodyBytes, traits: this.#traitsOf(message, properties) };
     if (transaction !== null) {
-      this.#transactions.publish(transaction, request, bytes + 2 * messageBytes);
+      this.#transactions.publish(transaction, request, bytes + 2 * messageBytes, message.valueCount);
       if (!isSettled) host.settle(id, id, withinTransaction(transaction, accepted));
       return;
     }

@@ -40,7 +40,7 @@ export class Session implements LinkHost, ChannelEvents {
   readonly transfers: Transfers;
   readonly #outcomes = new Outcomes(this);
   readonly #channel: number;
-  readonly #transactions: Transactions;
+  readonly transactions: Transactions;
   readonly #deliveries: Deliveries;
   /** By this node's handle. */
   readonly #links: (Link | undefined)[] = [];
@@ -63,8 +63,8 @@ export class Session implements LinkHost, ChannelEvents {
       connection.writeBytesMax,
       begin.required(2, 'incoming-window'),
     );
-    this.#transactions = new Transactions(this, channel);
-    this.#deliveries = new Deliveries(this, this.#transactions, (consumer, fault) => this.cancelled(consumer, fault));
+    this.transactions = new Transactions(this, channel);
+    this.#deliveries = new Deliveries(this, this.transactions, (consumer, fault) => this.cancelled(consumer, fault));
     this.backend = broker.openChannel(this);
   }
 
@@ -85,7 +85,7 @@ export class Session implements LinkHost, ChannelEvents {
       prefetch: 0,
       channelPrefetch: 0,
       ...counts,
-      ...this.#transactions.facts(),
+      ...this.transactions.facts(),
       consumers,
     };
   }
@@ -130,7 +130,7 @@ export class Session implements LinkHost, ChannelEvents {
       // The client has not seen the detach yet.
       const transaction = transactionIn(fields);
       if (transaction !== null)
-        this.#transactions.doom('nothing was committed: the link of a message has ended', transaction);
+        this.transactions.doom('nothing was committed: the link of a message has ended', transaction);
       return;
     }
     if (link.stage !== 'attached' || !(role instanceof Incoming))
@@ -185,10 +185,10 @@ export class Session implements LinkHost, ChannelEvents {
       throw notImplemented('the field unsettled of attach must be empty: deliveries end with their link');
     const side = link.isOutgoing ? 'source' : 'target';
     const terminus = readComposite(attach.value(Attach[side]) ?? composite(side), `the ${side} of attach`);
-    if (terminus.kind === 'coordinator' && !link.isOutgoing) return this.#transactions.attachCoordinator(link, attach);
+    if (terminus.kind === 'coordinator' && !link.isOutgoing) return this.transactions.attachCoordinator(link, attach);
     if (terminus.kind !== side) throw invalidField(`the ${side} of attach is of the type ${terminus.kind}`);
     if (terminus.text(0, 'address') === managementAddress) return this.#pairOf(link.name).attach(link, attach);
-    if (!link.isOutgoing) return attachPublisher(link, attach, terminus, this.#transactions, this.#outcomes);
+    if (!link.isOutgoing) return attachPublisher(link, attach, terminus, this.transactions, this.#outcomes);
     const consumer = new Consumer(link, this.#deliveries, this.#consumers);
     link.role = consumer;
     consumer.attach(attach, terminus);

@@ -38,6 +38,8 @@ interface Transaction {
   /** Settle the deliveries that the client has left unsettled: with their outcome, or with the given one. */
   readonly answers: ((outcome?: Value) => void)[];
   bytes: number;
+  /** The commit may convert them all in one turn. */
+  values: number;
   /** Why it must roll back; null: it may commit. */
   problem: string | null;
 }
@@ -47,14 +49,14 @@ export const withinTransaction = (id: string, outcome: Value): Value =>
 
 export class Transactions {
   readonly #host: LinkHost;
-  readonly #prefix: string;
+  readonly #channel: number;
   readonly #open = new Map<string, Transaction>();
   #declared = 0;
   #committing = 0;
 
   constructor(host: LinkHost, channel: number) {
     this.#host = host;
-    this.#prefix = `${channel}.`;
+    this.#channel = channel;
   }
 
   facts() {
@@ -89,10 +91,15 @@ export class Transactions {
     throw new ProtocolError('transaction:unknown-id', 'the txn-id names no open transaction of this session');
   }
 
-  publish(id: string, request: PublishRequest, bytes: number): void {
+  publish(id: string, request: PublishRequest, bytes: number, values: number): void {
     const transaction = this.find(id);
     const error = this.#host.backend.checkPublication(request.publication);
     if (error !== null) throw error;
+    const { transactionValuesMax: max } = this.#host.connection.options;
+    if ((transaction.values += values) > max)
+      throw limitExceeded(
+        `the messages of a transaction have over ${max} keys and values (amqp.transaction.values.max)`,
+      );
     transaction.publishes.push(request);
     transaction.bytes += bytes;
     this.#host.connection.heldChanged(bytes);
@@ -107,8 +114,10 @@ export class Transactions {
     for (const tag of unsettled) own?.add(tag);
   }
 
-  /** Forbids the commit of one transaction, or of all open ones. */
+  /** Forbids the commit of one transaction of the connection, or of all that this session has open. */
   doom(problem: string, id?: string): void {
+    const owner = id === undefined ? this.#channel : Number.parseInt(id, 10);
+    if (owner !== this.#channel) return this.#host.connection.transactionsOf(owner)?.doom(problem, id);
     for (const [key, transaction] of this.#open) if (id === undefined || id === key) transaction.problem ??= problem;
   }
 
@@ -129,7 +138,7 @@ export class Transactions {
       answer(problem === null ? accepted : rejected(new ProtocolError('transaction:rollback', problem)));
       link.role!.resume();
     };
-    const problem = fails ? null : (transaction.problem ?? this.#missingQueue(transaction));
+    const problem = fails ? null : transaction.problem;
     if (fails || problem !== null) return end(problem);
     this.#committing++;
     this.#host.backend.commit(transaction.publishes, transaction.settlements, (outcome) => {
@@ -145,7 +154,7 @@ export class Transactions {
     const { transactionsMax } = this.#host.connection.options;
     if (this.#open.size >= transactionsMax)
       throw limitExceeded(`the session has ${transactionsMax} open transactions (amqp.transactions.max)`);
-    const id = this.#prefix + ++this.#declared;
+    const id = `${this.#channel}.${++this.#declared}`;
     this.#open.set(id, {
       coordinator,
       publishes: [],
@@ -153,18 +162,10 @@ export class Transactions {
       tags: new Set(),
       answers: [],
       bytes: 0,
+      values: 0,
       problem: null,
     });
     return composite('declared', Buffer.from(id));
-  }
-
-  /** A commit cannot say `released` for one of its messages. */
-  #missingQueue({ publishes }: Transaction): string | null {
-    const names = new Set(
-      publishes.flatMap(({ publication }) => (publication.exchange === '' ? [publication.routingKey] : [])),
-    );
-    const missing = [...names].find((name) => this.#host.backend.describeQueue(name) === null);
-    return missing === undefined ? null : `nothing was committed: there is no queue '${missing}'`;
   }
 
   #take(id: string): Transaction {

@@ -91,6 +91,19 @@ describe('a connection', () => {
     expect((await client.sender('q')).error).toBeUndefined();
   });
 
+  it('loses the queue of a subscription together with its rights', async () => {
+    const world = await Amqp10World.start({ nodes: 1 });
+    const sender = await (await world.connect()).sender('/topic/a');
+    world.grant = createGrant(['read:*/*/*', 'write:*/*', 'configure:*/*'], Number.MAX_SAFE_INTEGER);
+    const client = await world.connect(1, { user: 'token' });
+    await client.receiver('/topic/a');
+    expect(await sender.publish('a')).toBe('accepted');
+    world.grant = createGrant(['read:*/other'], Number.MAX_SAFE_INTEGER);
+    await client.manage('PUT /auth/tokens', Buffer.from('next'));
+    await world.run();
+    expect(await sender.publish('b')).toBe('released');
+  });
+
   it('has the rights of its latest token', async () => {
     const world = await Amqp10World.start({ nodes: 1 });
     await (await world.connect()).fill('q');

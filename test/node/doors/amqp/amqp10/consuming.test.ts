@@ -101,9 +101,10 @@ describe('a receiver', () => {
     expect([await link.heard(), link.drains, client.largestFrame]).toEqual([[body], 1, 512]);
   });
 
-  it('causes no work for all deliveries or consumers by each frame that changes nothing', async () => {
+  it('causes no work for all deliveries or consumers by each flow, disposition or detach', async () => {
     const { world, client } = await scene(['a']);
-    await (await client.receiver('q')).drain();
+    const link = await client.receiver('q');
+    await link.drain();
     const spies = [vi.spyOn(DeliveryTags.prototype, 'upTo'), vi.spyOn(ClientChannel.prototype, 'deliveriesResumed')];
     onTestFinished(() => void vi.restoreAllMocks());
     for (let i = 0; i < 10; i++)
@@ -111,6 +112,7 @@ describe('a receiver', () => {
         .flow()
         .settle(0, null, 9, false);
     await world.run();
+    await link.detach();
     expect(spies.map(({ mock }) => mock.calls.length)).toEqual([0, 1]);
   });
 

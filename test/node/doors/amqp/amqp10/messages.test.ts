@@ -98,7 +98,7 @@ it('properties are converted to and from AMQP 0-9-1', async () => {
   for (const [body, properties] of [
     ['hi', as091],
     ['\0Sw\x41', { type: 'amqp-1.0' }],
-    ['no section', { type: 'amqp-1.0' }],
+    ['no section', { type: 'amqp-1.0', replyTo: '/exchanges/x/k' }],
   ] as const)
     other.channel.publish(foreign('both', body, properties, ''), 0);
   await world.run();
@@ -108,6 +108,7 @@ it('properties are converted to and from AMQP 0-9-1', async () => {
     message_annotations: { ...as10.message_annotations, 'x-exchange': '', 'x-routing-key': 'both' },
   });
   expect(got.map(({ body }) => `${body.content ?? body}`)).toEqual(['hi', 'true', 'no section']);
+  expect(got[2]!.reply_to).toBe('/exchanges/x/k');
 });
 
 it('a dead letter loses its ttl, tells its deaths, and shows no hidden annotation', async () => {

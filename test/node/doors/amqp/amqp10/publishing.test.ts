@@ -2,6 +2,7 @@
 
 import { describe, expect, it, vi } from 'vitest';
 import { accepted, composite } from '../../../../../node/doors/amqp/amqp10/composites.ts';
+import { encodeFrame } from '../../../../../node/doors/amqp/amqp10/frames.ts';
 import { encodeValues } from '../../../../../node/message/amqp10/encoder.ts';
 import { described, uint, type Value } from '../../../../../node/message/amqp10/values.ts';
 import { Amqp10World, bodies, encoded } from '../../../../support/amqp10-world.ts';
@@ -84,6 +85,26 @@ describe('a sender', () => {
     ]);
   });
 
+  it('gets credit for one second of a rate limit, and none on a new connection while that is used up', async () => {
+    const { world, client } = await scene({ nodes: 1 });
+    await world.change({ kind: 'setVhostLimit', vhost: '/', name: 'max-messages-per-second', value: 10 });
+    const links = [await client.sender('q'), await client.sender('q')];
+    for (const link of links) while (link.credit > 0) link.send('a');
+    const later = await (await world.connect()).sender('q');
+    expect([await world.ready('q'), later.credit]).toEqual([20, 0]);
+    await world.run(2000);
+    expect(later.credit).toBe(10);
+  });
+
+  it('is told at its close that an alarm has cost it a settled message', async () => {
+    const { world, client } = await scene({ nodes: 1 });
+    const link = await client.sender('q');
+    vi.spyOn(world.cluster.node(1).cluster, 'alarm', 'get').mockReturnValue('low on disk space');
+    link.send('a', true);
+    client.send('close');
+    expect([await world.ready('q'), client.error]).toEqual([0, expect.stringContaining('disk alarm')]);
+  });
+
   it.each(['an alarm', 'a rate limit'])('gets no credit during %s, while its connection consumes', async (cause) => {
     const { world, client } = await scene({ amqp: { creditBytes: 4096 } });
     await client.fill('work', ['job']);
@@ -114,11 +135,11 @@ describe('a sender', () => {
 
 describe('a transaction', () => {
   /** Has settled `job` of the queue `in`, and published `result` to `out`. */
-  async function worked(table = {}) {
-    const { world, client } = await scene();
+  async function worked() {
+    const { world, client } = await scene({ amqp: { transactionValuesMax: 20 } });
     await client.fill('in', ['job']);
     const [output, input, coordinator] = [
-      await client.fill('out', [], table),
+      await client.fill('out'),
       await client.receiver('in'),
       await client.sender(composite('coordinator')),
     ];
@@ -140,6 +161,7 @@ describe('a transaction', () => {
       output,
       coordinator,
       within,
+      transaction: id,
       counts,
       discharge: (fails = false) => ask(composite('discharge', id, fails)),
     };
@@ -172,7 +194,7 @@ describe('a transaction', () => {
   it.each(['the outcome of a returned message', 'half a message', 'half a message on an ended link'])(
     'rolls back with %s',
     async (cause) => {
-      const { client, output, within, counts, discharge } = await worked();
+      const { client, output, within, transaction, counts, discharge } = await worked();
       if (cause.startsWith('half'))
         output.transfer(Buffer.of(0), uint(client.nextId++), Buffer.of(1), uint(0), false, true, null, within);
       else {
@@ -180,7 +202,7 @@ describe('a transaction', () => {
         const link = await client.receiver('other');
         const [job] = await link.drain();
         await link.detach();
-        client.settle(job!.id, composite('transactional-state', (within as { value: Value[] }).value[0]!, accepted));
+        client.settle(job!.id, composite('transactional-state', transaction, accepted));
       }
       if (cause.endsWith('link')) await output.detach();
       expect([await discharge(), await counts()]).toEqual([
@@ -190,13 +212,40 @@ describe('a transaction', () => {
     },
   );
 
+  it('rolls back if its messages have too many values', async () => {
+    const { output, within, discharge } = await worked();
+    const publish = () => output.publish({ message_annotations: { list: new Array(10).fill(1) } }, within);
+    expect([await publish(), await publish()]).toEqual([
+      'accepted',
+      expect.stringContaining('amqp.transaction.values.max'),
+    ]);
+    expect(await discharge()).toMatch(/^amqp:transaction:rollback/);
+  });
+
+  it('rolls back if another session has sent a message for it', async () => {
+    const { world, client, within, discharge } = await worked();
+    const attach = ['other', uint(0), false, null, null, null, composite('target'), null, null, uint(0)];
+    client.write(encodeFrame(1, 'begin', [null, uint(0), uint(9), uint(9)]), encodeFrame(1, 'attach', attach));
+    client.write(encodeFrame(1, 'transfer', [uint(0), uint(99), Buffer.of(1), null, false, false, null, within]));
+    await world.run();
+    expect(await discharge()).toMatch(/^amqp:transaction:rollback/);
+  });
+
+  it('rolls back if its queue is deleted while an alarm holds the commit', async () => {
+    const { world, client, coordinator, transaction, counts } = await worked();
+    const alarm = vi.spyOn(world.cluster.node(1).cluster, 'alarm', 'get').mockReturnValue('low on disk space');
+    const id = coordinator.send(encodeValues([described(0x77, composite('discharge', transaction))]));
+    await client.manage('DELETE /queues/out');
+    alarm.mockRestore();
+    world.brokers[1]!.congestionChanged();
+    expect([await counts(), client.states.get(id)?.kind]).toEqual([[1, null], 'rejected']);
+  });
+
   it('ends the connection if the result of its commit is unknown', async () => {
-    const { world, client, coordinator, within } = await worked();
+    const { world, client, coordinator, transaction } = await worked();
     world.kill(2);
     world.kill(3);
-    const id = coordinator.send(
-      encodeValues([described(0x77, composite('discharge', (within as { value: Value[] }).value[0]!))]),
-    );
+    const id = coordinator.send(encodeValues([described(0x77, composite('discharge', transaction))]));
     await world.until(() => client.error !== undefined, 120_000);
     expect([client.error, client.states.has(id)]).toEqual([expect.stringContaining('may have been committed'), false]);
   });
