@@ -132,7 +132,7 @@ export const amqpSettings = {
     500_000,
     256,
     100_000_000,
-    'keys and values outside of the bodies in all messages of one transaction of AMQP 1.0',
+    'keys and values outside of the bodies in the open transactions of one connection of AMQP 1.0',
   ),
   'selector.bytes.max': bytes(4 * KiB, 64, 64 * KiB, 'longest SQL filter'),
   'selector.depth.max': integer(64, 4, 256, 'deepest nesting in an SQL filter'),

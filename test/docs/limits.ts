@@ -53,7 +53,7 @@ const ofMessages = [
   set('a packet of an MQTT client', 'mqtt.packet.bytes.max'),
   set('a message of AMQP 1.0 without its body', 'amqp.sections.bytes.max'),
   set('the keys and values in these sections', 'amqp.values.max'),
-  set('the same for all messages of a transaction', 'amqp.transaction.values.max'),
+  set('the same for the open transactions of a connection', 'amqp.transaction.values.max'),
   set('the body of a STOMP frame', 'stomp.body.bytes.max'),
   set('the headers of a STOMP frame', 'stomp.headers.bytes.max'),
   set('the number of headers of a STOMP frame', 'stomp.headers.max'),

@@ -57,6 +57,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
   writeBytesMax = frameBytesMin;
   withholdsCredit = false;
   linkCount = 0;
+  transactedValues = 0;
   heldBytes = 0;
   wasAnswered = false;
   readonly #service: AmqpService;

@@ -17,6 +17,8 @@ export interface SessionHost extends OverdueHost {
   readonly writeBytesMax: number;
   /** Links of all sessions, by their `weight`. */
   linkCount: number;
+  /** Keys and values in the messages of all open transactions. One turn may commit and convert them all. */
+  transactedValues: number;
   send(channel: number, kind: Kind, fields: Value[]): void;
   /** Milliseconds since 1970. */
   wall(): number;
@@ -47,8 +49,6 @@ export interface LinkHost {
   /** Tells the client the outcome of the deliveries [first, last] that it has sent. */
   settle(first: number, last: number, outcome: Value): void;
   resumeDeliveries(): void;
-  /** True if a link has an unfinished delivery of this transaction. */
-  isArriving(transaction: string): boolean;
   /** Both sides have sent their detach. */
   linkEnded(handle: number): void;
 }

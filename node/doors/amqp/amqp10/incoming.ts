@@ -6,15 +6,7 @@ import type { Fields } from '../../../message/amqp10/fields.ts';
 import { ReceivedMessage } from '../../../message/amqp10/received.ts';
 import { uint, type Value } from '../../../message/amqp10/values.ts';
 import { Unfinished } from '../../listener/unfinished.ts';
-import {
-  type Fault,
-  faultOf,
-  invalidField,
-  notImplemented,
-  ProtocolError,
-  readComposite,
-  rejected,
-} from './composites.ts';
+import { type Fault, faultOf, notImplemented, ProtocolError, readComposite, rejected } from './composites.ts';
 import { Attach, type Link, type Role } from './link.ts';
 
 export interface Arrival {
@@ -41,6 +33,8 @@ export interface Sink {
   take(message: ReceivedMessage, arrival: Arrival, bytes: number): void;
   /** A message is rejected, or ends its link. Returns the state that stands for this outcome. */
   refused?(arrival: Arrival, fault: Fault): Value;
+  /** Called for each frame of a transaction's message that has several. */
+  markUnfinished?(arrival: Arrival, isUnfinished: boolean): void;
   close?(): void;
 }
 
@@ -60,10 +54,6 @@ export class Incoming implements Role {
     this.#deliveryCount = attach.number(Attach.deliveryCount, 'initial-delivery-count') ?? 0;
   }
 
-  get unfinishedTransaction(): string | null {
-    return this.#arrival?.transaction ?? null;
-  }
-
   resume(): void {
     // Clients differ in whether an unfinished delivery counts.
     if (this.#credit > this.#renewedAt || this.#arrival !== null || this.#link.stage !== 'attached') return;
@@ -79,7 +69,6 @@ export class Incoming implements Role {
   }
 
   leave(_isForced: boolean, done: () => void): void {
-    if (this.#arrival !== null) this.sink.refused?.(this.#arrival, invalidField('a link has ended within a message'));
     this.#takeUnfinished();
     this.sink.close?.();
     done();
@@ -107,6 +96,7 @@ export class Incoming implements Role {
     if (arrival.isOwned) {
       unfinished.add(bytes.subarray(start, end), hasMore ? this.sink.bytesMax : 0);
       this.#link.host.connection.heldChanged(end - start);
+      if (arrival.transaction !== null) this.sink.markUnfinished?.(arrival, hasMore && !isAborted);
       if (hasMore && !isAborted) return;
     }
     const whole = arrival.isOwned ? this.#takeUnfinished() : null;

@@ -155,6 +155,10 @@ export class Publisher implements Sink {
     if (endsLink) this.#link.fail(result === 'unroutable' ? queueDeleted(publication.routingKey) : result);
   }
 
+  markUnfinished(arrival: Arrival, isUnfinished: boolean): void {
+    this.#transactions.markUnfinished(arrival, isUnfinished);
+  }
+
   refused({ transaction }: Arrival, fault: Fault): Value {
     if (transaction === null) return rejected(fault);
     this.#transactions.doom(fault.detail, transaction);

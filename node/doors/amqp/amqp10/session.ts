@@ -200,12 +200,6 @@ export class Session implements LinkHost, ChannelEvents {
     return pairs.get(name)!;
   }
 
-  isArriving(transaction: string): boolean {
-    return this.#links.some(
-      (link) => link?.role instanceof Incoming && link.role.unfinishedTransaction === transaction,
-    );
-  }
-
   linkEnded(handle: number): void {
     this.connection.linkCount -= this.#links[handle]?.weight ?? 0;
     this.#links[handle] = undefined;

@@ -28,6 +28,8 @@ const capabilities = array(['amqp:local-transactions', 'amqp:multi-txns-per-ssn'
 /** The credit of a coordinator's link, less its pending commits. */
 const requestsMax = 16;
 const requestBytesMax = 4096;
+/** The longest range of deliveries that a disposition may repeat: each is looked up. */
+const repeatedMax = 256;
 
 interface Transaction {
   readonly coordinator: Link;
@@ -35,10 +37,10 @@ interface Transaction {
   readonly settlements: HeldSettlement[];
   /** The deliveries of these settlements. */
   readonly tags: Set<number>;
+  readonly unfinished: Set<Arrival>;
   /** Settle the deliveries that the client has left unsettled: with their outcome, or with the given one. */
   readonly answers: ((outcome?: Value) => void)[];
   bytes: number;
-  /** The commit may convert them all in one turn. */
   values: number;
   /** Why it must roll back; null: it may commit. */
   problem: string | null;
@@ -95,23 +97,35 @@ export class Transactions {
     const transaction = this.find(id);
     const error = this.#host.backend.checkPublication(request.publication);
     if (error !== null) throw error;
-    const { transactionValuesMax: max } = this.#host.connection.options;
-    if ((transaction.values += values) > max)
+    const { connection } = this.#host;
+    const { transactionValuesMax: max } = connection.options;
+    if (connection.transactedValues + values > max)
       throw limitExceeded(
-        `the messages of a transaction have over ${max} keys and values (amqp.transaction.values.max)`,
+        `the connection's transactions would have over ${max} keys and values (amqp.transaction.values.max)`,
       );
     transaction.publishes.push(request);
     transaction.bytes += bytes;
-    this.#host.connection.heldChanged(bytes);
+    transaction.values += values;
+    connection.transactedValues += values;
+    connection.heldChanged(bytes);
   }
 
   /** The client settles the tags [from, to], of which `unsettled` are left. Any other must be this transaction's already, or its message may have returned. */
   claim(id: string, from: number, to: number, unsettled: readonly number[]): void {
     const own = this.#open.get(id)?.tags;
-    const isRepeat = unsettled.length === 0 && own?.has(from) && own.has(to);
-    if (unsettled.length <= to - from && !isRepeat)
-      this.doom('nothing was committed: a delivery was settled or returned before', id);
     for (const tag of unsettled) own?.add(tag);
+    const count = to - from + 1;
+    if (unsettled.length === count) return;
+    let known = 0;
+    while (known < Math.min(count, repeatedMax) && own?.has(from + known)) known++;
+    if (known < count) this.doom('nothing was committed: a delivery was settled or returned before', id);
+  }
+
+  /** A delivery has further frames to come, or no longer. */
+  markUnfinished(arrival: Arrival, isUnfinished: boolean): void {
+    const { unfinished } = this.#open.get(arrival.transaction!) ?? {};
+    if (isUnfinished) unfinished?.add(arrival);
+    else unfinished?.delete(arrival);
   }
 
   /** Forbids the commit of one transaction of the connection, or of all that this session has open. */
@@ -129,9 +143,9 @@ export class Transactions {
     if (request.kind !== 'discharge')
       throw invalidField(`the coordinator takes declare and discharge, not ${request.kind}`);
     const fails = request.flag(1, 'fail');
-    const name = request.binary(0, 'txn-id')?.toString('latin1') ?? '';
-    if (this.#host.isArriving(name)) this.doom('nothing was committed: a message has not arrived in whole', name);
-    const transaction = this.#take(name);
+    const transaction = this.#take(request.binary(0, 'txn-id')?.toString('latin1') ?? '');
+    if (transaction.unfinished.size > 0)
+      transaction.problem ??= 'nothing was committed: a message has not arrived in whole';
     const end = (problem: string | null) => {
       if (fails || problem !== null) this.#rollBack(transaction);
       else for (const settle of transaction.answers) settle();
@@ -160,6 +174,7 @@ export class Transactions {
       publishes: [],
       settlements: [],
       tags: new Set(),
+      unfinished: new Set(),
       answers: [],
       bytes: 0,
       values: 0,
@@ -171,6 +186,7 @@ export class Transactions {
   #take(id: string): Transaction {
     const transaction = this.find(id);
     this.#open.delete(id);
+    this.#host.connection.transactedValues -= transaction.values;
     this.#host.connection.heldChanged(-transaction.bytes);
     return transaction;
   }

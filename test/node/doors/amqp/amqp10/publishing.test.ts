@@ -212,15 +212,33 @@ describe('a transaction', () => {
     },
   );
 
-  it('rolls back if its messages have too many values', async () => {
-    const { output, within, discharge } = await worked();
-    const publish = () => output.publish({ message_annotations: { list: new Array(10).fill(1) } }, within);
-    expect([await publish(), await publish()]).toEqual([
+  it('shares a limit of values with the other open ones of its connection', async () => {
+    const { client, output, coordinator, within, discharge } = await worked();
+    await coordinator.publish(encodeValues([described(0x77, composite('declare'))]));
+    const other = composite('transactional-state', client.states.get(client.nextId - 1)!.value(0));
+    const publish = (state: Value) => output.publish({ message_annotations: { list: new Array(10).fill(1) } }, state);
+    expect([await publish(within), await publish(other)]).toEqual([
       'accepted',
       expect.stringContaining('amqp.transaction.values.max'),
     ]);
-    expect(await discharge()).toMatch(/^amqp:transaction:rollback/);
+    expect([await discharge(), await publish(other)]).toEqual(['accepted', 'accepted']);
   });
+
+  it.each([false, true])(
+    'takes a message in frames and overlapping outcomes, unless one has returned: %s',
+    async (hasHole) => {
+      const { client, input, output, within, transaction, discharge } = await worked();
+      await client.fill('in', ['a', 'b', 'c']);
+      const [first, state] = [(await input.drain())[0]!.id, composite('transactional-state', transaction, accepted)];
+      if (hasHole) client.settle(first + 1, composite('released'));
+      client
+        .settle(first, state)
+        .settle(first + 2, state)
+        .settle(first, state, first + 2);
+      await output.publish('x'.repeat(150_000), within);
+      expect(await discharge()).toMatch(hasHole ? /rollback/ : /^accepted/);
+    },
+  );
 
   it('rolls back if another session has sent a message for it', async () => {
     const { world, client, within, discharge } = await worked();
