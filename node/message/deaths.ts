@@ -80,7 +80,8 @@ const where = (which: 'first' | 'last', queue: string, reason: string, exchange:
 /** Skips a table that has another form. */
 function readLine(table: Arguments): Line[] {
   const { count, reason, queue, time, exchange } = table;
-  if (typeof count !== 'number' || typeof reason !== 'string' || typeof queue !== 'string') return [];
+  const isCount = typeof count === 'number' && Number.isSafeInteger(count);
+  if (!isCount || typeof reason !== 'string' || typeof queue !== 'string') return [];
   const seconds = typeof time === 'object' && time !== null && 'timestamp' in time ? time.timestamp : 0;
   const [keys, expiration] = [table['routing-keys'], table['original-expiration']];
   return [

@@ -4,7 +4,7 @@
 
 import type { Arguments } from '../../cluster/index.ts';
 import { ByteReader } from './bytes.ts';
-import { encodeShortString, encodeTable, readTable } from './table.ts';
+import { encodeSeconds, encodeShortString, encodeTable, readTable } from './table.ts';
 
 export interface MessageProperties {
   readonly contentType?: string;
@@ -83,9 +83,7 @@ function encodeProperty(value: string | number | Arguments, kind: PropertyKind):
   if (kind === 'text') return encodeShortString(value as string);
   if (kind === 'table') return encodeTable(value as Arguments);
   if (kind === 'octet') return Buffer.from([value as number]);
-  const bytes = Buffer.alloc(8);
-  bytes.writeBigUInt64BE(BigInt(value as number));
-  return bytes;
+  return encodeSeconds(value as number);
 }
 
 /** `bytes`: valid properties, as stored. */

@@ -244,6 +244,7 @@ function encodeValue(value: ArgumentValue): Buffer {
   if (isList(value)) return typed('A', withLength(value.map(encodeValue)));
   if ('table' in value) return typed('F', encodeTable(value.table));
   if ('bytes' in value) return typed('x', withLength([Buffer.from(value.bytes, 'base64')]));
+  if ('timestamp' in value) return typed('T', encodeSeconds(value.timestamp));
   const bytes = Buffer.alloc(8);
   if ('double' in value) {
     bytes.writeDoubleBE(value.double);
@@ -253,13 +254,16 @@ function encodeValue(value: ArgumentValue): Buffer {
     bytes.writeBigInt64BE(BigInt(value.int64));
     return typed('l', bytes);
   }
-  if ('timestamp' in value) {
-    bytes.writeBigUInt64BE(BigInt(value.timestamp));
-    return typed('T', bytes);
-  }
   bytes[0] = value.decimal[0];
   bytes.writeInt32BE(value.decimal[1], 1);
   return typed('D', bytes.subarray(0, 5));
+}
+
+/** Reading rounds the highest timestamps up to 2^64. */
+export function encodeSeconds(seconds: number): Buffer {
+  const bytes = Buffer.alloc(8, 0xff);
+  if (seconds < 2 ** 64) bytes.writeBigUInt64BE(BigInt(seconds));
+  return bytes;
 }
 
 function encodeNumber(value: number): Buffer {

@@ -40,6 +40,39 @@ describe('a dead letter', () => {
     expect(withDeath(before, death).toString('hex')).toBe(after.toString('hex'));
   });
 
+  // The smallest and largest value of each type, and for floats also a fraction and no number.
+  const extremes = ['6c', '54', '64'].flatMap((type) =>
+    [
+      '0000000000000000',
+      '3ff8000000000000',
+      '7fefffffffffffff',
+      '7fffffffffffffff',
+      '8000000000000000',
+      'ffffffffffffffff',
+    ].map((bytes) => `${type} ${bytes}`),
+  );
+  it.each(['count', 'reason', 'queue', 'time', 'exchange', 'routing-keys', 'original-expiration'])(
+    "is made whatever the field %s of a publisher's x-death holds",
+    (field) => {
+      for (const value of [
+        ...extremes,
+        '66 3fc00000',
+        '66 7f800000',
+        '44 ff 80000000',
+        '56',
+        '74 01',
+        '78 00000001 ff',
+      ])
+        for (const queue of ['q', 'other']) {
+          const line = { count: '6c 0000000000000001', reason: long('rejected'), queue: long(queue), [field]: value };
+          const fields = Object.entries(line).map(([name, bytes]) => named(name, bytes));
+          const before = hex(`2000 ${sized(named('x-death', `41 ${sized(`46 ${sized(fields.join(''))}`)}`))}`);
+          const [latest] = readHeaders(withDeath(before, death))['x-death'] as unknown[];
+          expect(latest).toMatchObject({ table: { queue: 'q', reason: 'rejected' } });
+        }
+    },
+  );
+
   it("counts its earlier deaths, the latest first, and keeps the first one's place", () => {
     let properties: Buffer = hex('0000');
     for (const [queue, reason] of [
