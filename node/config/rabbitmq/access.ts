@@ -7,23 +7,26 @@ const wholeRights = only(['.*'], 'the first user may do everything. definitions.
 const byDefinitions = 'definitions.file or the management API says it';
 
 const anonymous = 'ANONYMOUS';
+const noGuest = ['amqp.anonymous.guest', 'off'] as const;
 
 /** RabbitMQ logs in anonymous clients as guest unless this key is set. Warren logs those of AMQP 0-9-1 in only as the user that this key names. */
 const anonymousUser: Rule = (value, others) => {
   const allowed = others.family('auth_mechanisms.');
   const isOff = value === 'none' || (allowed.length > 0 && !allowed.includes(anonymous));
-  return isOff ? { sets: [['amqp.anonymous.guest', 'off']] } : { sets: [['amqp.anonymous.user', value]] };
+  return isOff ? { sets: [noGuest] } : { sets: [['amqp.anonymous.user', value]] };
 };
 
 const mechanisms: Rule = (value, others) => {
   const known = others.family('auth_mechanisms.').filter((name) => ['PLAIN', 'AMQPLAIN', 'EXTERNAL'].includes(name));
   if (known.length === 0) return { error: 'must be one of PLAIN, AMQPLAIN, EXTERNAL' };
   if (value === anonymous && others.value('anonymous_login_user') === undefined)
-    return { unused: 'clients without name and password are let in where anonymous_login_user names their user' };
+    return {
+      unused: 'clients of AMQP 0-9-1 without name and password are let in where anonymous_login_user names their user',
+    };
   if (value === anonymous) return same;
-  return known.includes(value)
-    ? { sets: [['amqp.login.mechanisms', known.join(',')]] }
-    : { unused: 'Warren has the mechanisms PLAIN, AMQPLAIN, EXTERNAL and ANONYMOUS' };
+  if (!known.includes(value)) return { unused: 'Warren has the mechanisms PLAIN, AMQPLAIN, EXTERNAL and ANONYMOUS' };
+  const listed = ['amqp.login.mechanisms', known.join(',')] as const;
+  return { sets: others.family('auth_mechanisms.').includes(anonymous) ? [listed] : [listed, noGuest] };
 };
 
 const tags: Rule = (value, others, tag) => {

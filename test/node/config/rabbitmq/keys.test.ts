@@ -100,6 +100,14 @@ management.tcp.ip = 0.0.0.0
     });
   });
 
+  it.each([
+    ['anonymous_login_user = none', 'off'],
+    ['auth_mechanisms.1 = PLAIN', 'off'],
+    ['auth_mechanisms.1 = PLAIN\nauth_mechanisms.2 = ANONYMOUS', 'on'],
+  ])('tries anonymous clients of AMQP 1.0 as guest only where RabbitMQ does: %j', (file, value) => {
+    expect(settingsOf(file)['amqp.anonymous.guest']).toBe(value);
+  });
+
   it('lets clients in without a password only as the user that it names', () => {
     const userOf = (file: string) => settingsOf(file)['amqp.anonymous.user'];
     expect(userOf('anonymous_login_user = visitor')).toBe('visitor');
