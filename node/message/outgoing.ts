@@ -5,6 +5,7 @@ import { BrokerError } from '../base/errors.ts';
 import { amend } from './amqp10/from-amqp091.ts';
 import { withNotes, withoutRetention } from './deaths.ts';
 import { encodeProperties, type MessageProperties } from './fields.ts';
+import { directReplyTo } from './properties.ts';
 import { readStored } from './stored.ts';
 import { encodeShortString } from './table.ts';
 import { PropertyJudge } from './traits.ts';
@@ -28,15 +29,16 @@ export function publicationOf(exchange: string, routingKey: string, mandatory: b
   return { exchange, routingKey, key, mandatory, route: null };
 }
 
-/** `user`: the only user name that the message may carry, unless `mayImpersonate` allows others. */
+/** `user`: the only user name that the message may carry, unless `mayImpersonate` allows others. `replyTo`: as for `PropertyJudge.judge`. */
 export function composeMessage(
   message: OutgoingMessage,
   user: string,
   mayImpersonate?: () => boolean,
+  replyTo: string | null = null,
 ): PublishRequest | BrokerError {
   const { exchange, routingKey, mandatory, properties: given, body } = message;
   const judge = new PropertyJudge(mayImpersonate);
-  const problem = judge.judge(Buffer.isBuffer(given) ? given : encodeProperties(given), user, null);
+  const problem = judge.judge(Buffer.isBuffer(given) ? given : encodeProperties(given), user, replyTo);
   if (problem !== null) return problem;
   const publication = publicationOf(exchange, routingKey, mandatory);
   const { properties } = judge;
@@ -60,7 +62,7 @@ export function composeMove(
   // As bytes, because fields round numbers of 64 bits, and forget the types of small ones.
   const bytes = strip(Buffer.from(stored.payload.subarray(stored.propertiesStart, stored.bodyStart)));
   const message = { exchange: '', routingKey: queue, mandatory: true, properties: bytes, body };
-  const composed = composeMessage(message, properties.userId ?? user);
+  const composed = composeMessage(message, properties.userId ?? user, undefined, directReplyTo);
   if (composed instanceof BrokerError) return composed;
   const traits = composed.traits ?? plain;
   const { wishes } = traits;

@@ -58,7 +58,9 @@ export class ReceivedMessage implements Parts {
     for (let last = 0, left = sectionsBytesMax; decoder.at < end; ) {
       const { at } = decoder;
       const section = readSectionCode(decoder);
-      checkOrder(last, section);
+      // rhea writes the footer before the body.
+      const resumes = last === Section.footer && isBody(section) && this.body.length === 0;
+      if (!resumes) checkOrder(section === Section.footer && this.footer !== empty ? section : last, section);
       last = section;
       const valueAt = decoder.at;
       try {

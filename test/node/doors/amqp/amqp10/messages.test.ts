@@ -5,6 +5,7 @@ import { beforeAll, expect, it } from 'vitest';
 import { composite } from '../../../../../node/doors/amqp/amqp10/composites.ts';
 import { encodeValues } from '../../../../../node/message/amqp10/encoder.ts';
 import { described, map, symbolMap } from '../../../../../node/message/amqp10/values.ts';
+import { composeMove } from '../../../../../node/message/outgoing.ts';
 import { readStored } from '../../../../../node/message/stored.ts';
 import { Amqp10World, bodies, type Script } from '../../../../support/amqp10-world.ts';
 import { foreign } from '../../../../support/door-world.ts';
@@ -165,4 +166,23 @@ it('items of x-death that tell no death do not grow into maps', async () => {
   world.other().channel.publish(foreign('forged', '', { headers }, ''), 0);
   await world.run();
   expect((await link.drain())[0]!.bytes.length).toBeLessThan(200);
+});
+
+it('a footer before the body, as rhea writes it, comes back behind the body', async () => {
+  const body = hex('005377 a102 6869');
+  const link = await client.fill('footed', [Buffer.concat([bare, footer, body])]);
+  const whole = Buffer.concat([bare, body, footer]);
+  expect((await (await client.receiver('footed')).drain())[0]!.bytes.subarray(-whole.length)).toEqual(whole);
+  for (const wrong of [
+    [footer, bare],
+    [footer, body, footer],
+    [body, footer, body],
+  ])
+    expect(await link.publish(Buffer.concat(wrong))).toMatch(/must not follow section footer/);
+});
+
+it('a message whose reply-to is the name for direct replies can be moved', async () => {
+  await client.fill('asking', [{ reply_to: 'amq.rabbitmq.reply-to' }]);
+  const { message } = (await world.other(2).get('asking'))!;
+  expect(composeMove(message, 'asking', 'guest', { header: '', texts: [] })).not.toBeInstanceOf(Error);
 });
