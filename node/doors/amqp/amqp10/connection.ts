@@ -37,6 +37,7 @@ import {
 } from './frames.ts';
 import { loginOf, mechanismsOf, openFields, startHeartbeats } from './handshake.ts';
 import type { SessionHost } from './hosts.ts';
+import { RequestLine } from './request-line.ts';
 import { Session } from './session.ts';
 
 type Stage = 'header' | 'sasl' | 'authenticating' | 'second header' | 'open' | 'running' | 'closing' | 'closed';
@@ -46,6 +47,8 @@ const creditMin = 4;
 const SaslCode = { ok: 0, auth: 1, sysTemp: 4 } as const;
 /** In `creditBytes`: what paused publishers may still send before their windows close, and before the socket is not read any more. */
 const Excess = { window: 2, socket: 16 } as const;
+/** Frames such as an attach with a filter take long. After a slow chunk the socket rests as long, so that other clients get their turns. */
+const Slow = { millisecondsMin: 20, restMillisecondsMax: 1_000 } as const;
 
 export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionHost, SessionEvents, Sender {
   readonly output: OutputBuffer;
@@ -76,6 +79,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
   /** The session of the last frame. */
   #current: Session | undefined;
   #resumed: Set<Session> | null = null;
+  #requests: RequestLine | null = null;
   #backlogBytes = 0;
   /** Bytes that publishers have sent during the present pause. */
   #excessBytes = 0;
@@ -97,6 +101,9 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
   }
   get isRead(): boolean {
     return this.#host.isRead;
+  }
+  get requests(): RequestLine {
+    return (this.#requests ??= new RequestLine(this));
   }
   after(milliseconds: number, task: () => void): Timer {
     return this.#host.after(milliseconds, task);
@@ -148,6 +155,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
     this.#broker?.received();
     // A login may be answered during this call, and then pushes too.
     this.#reader = null;
+    const began = this.wall();
     try {
       reader.push(chunk);
       this.#reader = reader;
@@ -157,6 +165,9 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
     this.#current?.flush();
     for (const session of this.#resumed ?? []) session.resumeDeliveries();
     this.#resumed = null;
+    const took = this.wall() - began;
+    if (took >= Slow.millisecondsMin && this.stage === 'running')
+      this.#host.rest(Math.min(took, Slow.restMillisecondsMax));
     if (this.heldBytes > this.options.assemblyBytesMax)
       this.fail(limitExceeded('too many bytes of unfinished messages and transactions (amqp.assembly.bytes.max)'));
   }

@@ -6,6 +6,7 @@ import type { OutputBuffer } from '../../listener/output-buffer.ts';
 import type { OverdueHost } from '../../listener/overdue.ts';
 import type { AmqpOptions } from '../options.ts';
 import type { Fault, Kind } from './composites.ts';
+import type { RequestLine } from './request-line.ts';
 import type { Transfers } from './transfers.ts';
 
 export interface SessionHost extends OverdueHost {
@@ -19,6 +20,7 @@ export interface SessionHost extends OverdueHost {
   linkCount: number;
   /** Keys and values in the messages of all open transactions. One turn may commit and convert them all. */
   transactedValues: number;
+  readonly requests: RequestLine;
   send(channel: number, kind: Kind, fields: Value[]): void;
   /** Milliseconds since 1970. */
   wall(): number;

@@ -1,6 +1,7 @@
 // A pair of links to `/management`: requests come on one, and answers go on the other of the same name. PURE.
 //
-// State owned: the requests, which run one after the other, and the answer that waits for credit. A request holds its credit until it is answered.
+// State owned: the requests, which run one after the other, and the answer that waits. A request holds its credit until it is answered, and
+// runs only when its answer has credit.
 
 import { encodeValues } from '../../../message/amqp10/encoder.ts';
 import type { Fields } from '../../../message/amqp10/fields.ts';
@@ -31,6 +32,8 @@ export class Management implements Sink, Role {
   /** The first one is running, or its answer waits. */
   #requests: (Request & { readonly id: Value; readonly bytes: number })[] = [];
   #answer: Buffer | null = null;
+  /** `serving`: from the wish for a turn to the answer's first frame. `sending`: the turn lasts until the session can send more. */
+  #stage: 'idle' | 'serving' | 'sending' = 'idle';
 
   constructor(host: LinkHost, ended: () => void) {
     const { sectionsBytesMax, tokenBytesMax } = host.connection.options;
@@ -62,7 +65,7 @@ export class Management implements Sink, Role {
     this.#requests.push({ method, path, body: message.value(), id: message.properties.value(0), bytes });
     this.#host.connection.backlogChanged(bytes);
     if (!isSettled) this.#host.settle(id, id, accepted);
-    if (this.#requests.length === 1) this.#serveFirst();
+    this.#proceed();
   }
 
   flow(fields: Fields): void {
@@ -76,10 +79,11 @@ export class Management implements Sink, Role {
     if (this.#answer !== null && state.credit > 0) {
       if (!this.#host.transfers.canBegin) return;
       state.send(new Payload().add(this.#answer), true);
+      this.#stage = 'sending';
       this.#dropFirst();
       this.#incoming?.resume();
-      this.#serveFirst();
     }
+    this.#proceed();
     if (state.isDraining) state.endDrain();
     state.answerEcho();
   }
@@ -93,6 +97,7 @@ export class Management implements Sink, Role {
   /** The link of answers has ended. */
   leave(_isForced: boolean, done: () => void): void {
     this.#outgoing = null;
+    this.#endTurn();
     while (this.#requests.length > 0) this.#dropFirst();
     if (this.#incoming === null) this.#ended();
     else this.#incoming.resume();
@@ -104,9 +109,20 @@ export class Management implements Sink, Role {
     this.#host.connection.backlogChanged(-this.#requests.shift()!.bytes);
   }
 
-  #serveFirst(): void {
-    const [request] = this.#requests;
-    if (request === undefined) return;
+  #proceed(): void {
+    if (this.#stage === 'sending' && this.#host.transfers.canBegin) this.#endTurn();
+    if (this.#stage !== 'idle' || this.#requests.length === 0 || this.#outgoing!.credit === 0) return;
+    this.#stage = 'serving';
+    this.#host.connection.requests.enter(this);
+  }
+
+  #endTurn(): void {
+    this.#stage = 'idle';
+    this.#host.connection.requests.leave(this);
+  }
+
+  serve(): void {
+    const request = this.#requests[0]!;
     serve(this.#host, request, (status, body) => {
       if (this.#requests[0] !== request) return;
       const properties = described(Section.properties, [null, null, null, `${status}`, null, request.id]);

@@ -1,9 +1,11 @@
 // Connections of AMQP 1.0: handshake, limits, rights, and the requests of /management.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { machineVersions, since } from '../../../../../cluster/machine/versions.ts';
 import { createGrant } from '../../../../../node/access/tokens/scopes.ts';
+import { ClientChannel } from '../../../../../node/broker/channel.ts';
 import { amqpHeader, encodeFrame, saslHeader } from '../../../../../node/doors/amqp/amqp10/frames.ts';
+import { Session } from '../../../../../node/doors/amqp/amqp10/session.ts';
 import { symbol, ubyte, uint } from '../../../../../node/message/amqp10/values.ts';
 import { Amqp10World } from '../../../../support/amqp10-world.ts';
 
@@ -157,4 +159,42 @@ it('/management declares, describes, binds and deletes', async () => {
     expect(await client.manage(request)).toMatchObject([200, { message_count: 1 }]);
   await client.manage('DELETE /exchanges/x');
   expect([await publish(1), link.error]).toEqual(['released', expect.stringMatching(/^amqp:not-found/)]);
+});
+
+it('/management makes the next answer of a connection only when the last one has left', async () => {
+  const world = await Amqp10World.start({ nodes: 1 });
+  const client = await world.connect(1, { window: 0 });
+  const looks = vi.spyOn(ClientChannel.prototype, 'boundArguments');
+  onTestFinished(() => void vi.restoreAllMocks());
+  const pairs = [];
+  for (const name of 'abcd') {
+    const answers = await client.receiver('/management', { name });
+    pairs.push(name === 'a' ? answers : answers.give(1));
+    (await client.sender('/management', name)).send({ subject: 'GET', to: '/bindings?src=amq.topic&dstq=q' }, true);
+  }
+  await world.run();
+  expect(looks).toHaveBeenCalledTimes(1);
+  await pairs[1]!.detach();
+  Object.assign(client, { window: 100 }).flow();
+  await world.run();
+  expect(pairs.map(({ deliveries }) => deliveries.length)).toEqual([0, 0, 1, 1]);
+  expect(await pairs[0]!.give(1).heard()).toHaveLength(1);
+});
+
+it('a connection rests for as long as a slow chunk of its frames has taken', async () => {
+  const world = await Amqp10World.start({ nodes: 1 });
+  const client = await world.connect();
+  const { clock } = world.cluster;
+  const wall = clock.wall.bind(clock);
+  vi.spyOn(Session.prototype, 'frame').mockImplementationOnce(
+    () => void vi.spyOn(clock, 'wall').mockImplementation(() => wall() + 300),
+  );
+  onTestFinished(() => void vi.restoreAllMocks());
+  client.flow();
+  await world.run(10);
+  client.send('end');
+  await world.run(200);
+  expect(client.last('end')).toBeUndefined();
+  await world.run(200);
+  expect(client.last('end')).toBeDefined();
 });
