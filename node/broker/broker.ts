@@ -45,6 +45,7 @@ import { Tickets } from './publish/tickets.ts';
 import { Audiences } from './pubsub/audiences.ts';
 import { Census } from './pubsub/census.ts';
 import { Surveys } from './pubsub/surveys.ts';
+import { ReadingTurns } from './reading-turns.ts';
 import { ClientSession, tokenExpired } from './session.ts';
 import { Broadcasts } from './subscriptions/broadcasts.ts';
 import { Claims } from './subscriptions/claims.ts';
@@ -82,6 +83,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   /** For checks of permissions. Counts have their own, because publishers wait for them. */
   readonly pacer: Pacer;
   readonly unpacking: Pacer;
+  readonly readingTurns: ReadingTurns;
   readonly census: Census;
   readonly audiences: Audiences;
   readonly surveys: Surveys;
@@ -126,6 +128,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.#logins = logins;
     this.pacer = new Pacer(clock);
     this.unpacking = new Pacer(clock);
+    this.readingTurns = new ReadingTurns(clock);
     this.census = new Census(this, this.broadcasts, new Pacer(clock));
     this.audiences = new Audiences(this, this.census);
     this.surveys = new Surveys(this.census);

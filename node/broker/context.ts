@@ -37,6 +37,7 @@ import type { Links } from './lists/links.ts';
 import type { Pacer } from './pacer.ts';
 import type { PublishRates } from './publish/rates.ts';
 import type { Tickets } from './publish/tickets.ts';
+import type { ReadingTurns } from './reading-turns.ts';
 import type { Rights } from './rights.ts';
 import type { ConsumerTally, RouteTally, Tallies } from './tallies.ts';
 import type { ProducerIds } from './topics/producer-ids.ts';
@@ -150,7 +151,7 @@ export interface Credit {
   count: number;
   drain: Drain | null;
   readonly delivering: {
-    /** Forgets a consumer's leases that wait for the socket. */
+    /** Forgets a consumer's leases that wait for the socket. Its `deliveredTo` must be beyond them. */
     dropWaiting(consumer: Consumer): void;
     /** Asks for the channel's `pump` at the end of this turn. */
     resumeSoon(): void;
@@ -165,6 +166,8 @@ export interface Drain {
   stage: 'due' | 'asking' | 'empty';
   /** The consumer's `nextLease` after the last look at the queue. */
   lookedAt: number;
+  /** The queue's ready messages at that look. */
+  ready: number;
 }
 
 /** A consumer of a stream. */
@@ -189,6 +192,9 @@ export interface BrokerContext {
   readonly streamReaders: Set<Reading>;
   /** Shared by all readers that get single records of Kafka's batches. */
   readonly unpacking: Pacer;
+  readonly readingTurns: ReadingTurns;
+  /** As `Audiences` in `pubsub/`. */
+  readonly audiences: { count(vhost: number, hubs: Route['shards'], key: string, done: (count: number) => void): void };
   readonly removals: Removals;
   readonly receivers: LeaseReceivers;
   readonly reserves: WorkerReserves;

@@ -27,7 +27,7 @@ export function setCredit(broker: BrokerContext, consumer: Consumer, count: numb
   const deadline = broker.clock.now() + broker.options.reserveWaitMilliseconds;
   const credit = consumer.credit!;
   credit.count = count;
-  credit.drain = drained === undefined ? null : { drained, deadline, stage: 'due', lookedAt: -1 };
+  credit.drain = drained === undefined ? null : { drained, deadline, stage: 'due', lookedAt: -1, ready: 0 };
   if (promised(consumer) > count) voidGrant(broker, consumer);
   credit.delivering.resumeSoon();
 }
@@ -54,14 +54,14 @@ const promised = ({ grantedTo, nextLease, lined }: Consumer): number => grantedT
 function voidGrant({ cluster }: BrokerContext, consumer: Consumer): void {
   const first = consumer.deliveredTo + 1;
   cluster.pipe(consumer.shard).settle(SettleOperation.release, settleRest, consumer.number, first, 1);
-  consumer.credit!.delivering.dropWaiting(consumer);
   consumer.nextLease = first + restOrdinals;
   consumer.grantedTo = consumer.deliveredTo = consumer.nextLease - 1;
+  consumer.credit!.delivering.dropWaiting(consumer);
 }
 
 /**
- * Finds out whether more can come now. An entry assigns and returns only so many messages, so a look is repeated while the queue has some and the consumer
- * gets some. Without a majority nothing can come.
+ * Finds out whether more can come now. An entry assigns, returns and drops only so many messages, so a look is repeated while the queue has some and the consumer
+ * gets some, or expired ones leave its front. Without a majority nothing can come.
  */
 function look(broker: BrokerContext, consumer: Consumer, drain: Drain): void {
   // Leases that wait for the socket may use up the whole grant.
@@ -78,8 +78,11 @@ function look(broker: BrokerContext, consumer: Consumer, drain: Drain): void {
   cluster.pipe(shard).whenUpToDate(channel.session, (result) => {
     if (result === null || consumer.credit!.drain !== drain) return decide(false);
     cluster.queueStatus(shard, queue, (status) => {
-      const isReturning = status !== undefined && status.returning > 0 && clock.now() < drain.deadline;
-      decide(isReturning || (status?.ready !== 0 && consumer.nextLease !== drain.lookedAt));
+      const { ready = -1, returning = 0, active } = status ?? {};
+      const isWaiting = active !== undefined && (active.node !== cluster.node || active.consumer !== consumer.number);
+      const isChanging = returning > 0 || (ready > 0 && ready < drain.ready && !isWaiting);
+      drain.ready = ready;
+      decide((isChanging && clock.now() < drain.deadline) || (ready !== 0 && consumer.nextLease !== drain.lookedAt));
     });
   });
 }

@@ -68,6 +68,8 @@ export class Delivering {
   /** The limit of this turn is reached. */
   #isPaused = false;
   #isAsked = false;
+  /** Leases of void grants in `#deliveries`. None of them is the first. */
+  #voided = 0;
   /** Waiting leases of consumers with acknowledgements: a channel-wide limit counts these. */
   windowed = 0;
   /** Milliseconds spent on deliveries. */
@@ -180,11 +182,26 @@ export class Delivering {
     return taken;
   }
 
+  /** The leases stay in the ring until they are first, or half of it: a search for each consumer would be quadratic. */
   dropWaiting(consumer: Consumer): void {
     const deliveries = this.#deliveries;
-    for (let left = consumer.lined === 0 ? 0 : deliveries.length; left > 0; left--)
-      if (deliveries.consumer === consumer) this.#removeFirst();
-      else deliveries.moveFirstToEnd();
+    this.#voided += consumer.lined;
+    if (!consumer.noAck) this.windowed -= consumer.lined;
+    consumer.lined = 0;
+    const rounds = 2 * this.#voided > deliveries.length ? deliveries.length - this.#voided : 0;
+    this.#skipVoid();
+    for (let left = rounds; left > 0; left--) {
+      deliveries.moveFirstToEnd();
+      this.#skipVoid();
+    }
+  }
+
+  #skipVoid(): void {
+    const deliveries = this.#deliveries;
+    for (; this.#voided > 0 && deliveries.consumer.credit !== null; this.#voided--) {
+      if (deliveries.leaseOrdinal > deliveries.consumer.deliveredTo) return;
+      deliveries.shift();
+    }
   }
 
   /** Ends all deliveries. Returns, by consumer, the leases that were never written to the socket. */
@@ -204,6 +221,7 @@ export class Delivering {
     consumer.lined--;
     if (!consumer.noAck) this.windowed--;
     this.#deliveries.shift();
+    this.#skipVoid();
   }
 
   /** Returns messages to their places, as if they had never been leased. */

@@ -40,7 +40,10 @@ export class StreamReaders {
   readonly #readers = new Map<number, StreamReader>();
   /** A closure made in `consume` would keep the door's reply in memory. */
   readonly #goOn = () => this.pump();
+  readonly #work = () => void (this.#mayWork && this.#session.attempt(() => this.#deliver()));
   #isClosed = false;
+  /** The last deliveries ended at the limit of their turn. */
+  #isBehind = false;
   /** `pump` runs at the end of this turn. */
   #isAsked = false;
   /** The limit of this turn is reached. */
@@ -148,8 +151,11 @@ export class StreamReaders {
 
   /** Delivers records as far as the clients take them, over several turns if there are many. */
   pump(): void {
-    if (this.#isPaused || this.#rest !== null || this.#isClosed) return;
-    this.#session.attempt(() => this.#deliver());
+    if (this.#mayWork) this.#broker.readingTurns.run(this.#work, this.#isBehind);
+  }
+
+  get #mayWork(): boolean {
+    return !this.#isPaused && this.#rest === null && !this.#isClosed;
   }
 
   #deliver(): void {
@@ -169,7 +175,8 @@ export class StreamReaders {
       }
     }
     this.#worked += clock.now() - began;
-    if (left <= 0) this.#continueLater();
+    this.#isBehind = left <= 0;
+    if (this.#isBehind) this.#continueLater();
   }
 
   /** While other clients are busy, a replay leaves half of the time to them. */
