@@ -65,12 +65,13 @@ import { cancelRedrive, redriveQueue } from './consume/redrive.ts';
 import { Windows } from './consume/windows.ts';
 import type { BrokerContext, ChannelContext, Consumer, SessionContext } from './context.ts';
 import { whenFresh } from './fresh.ts';
+import { ChannelKind } from './names.ts';
 import type { FanOutRequest } from './publish/api.ts';
 import { Confirms } from './publish/confirms.ts';
 import { fanOut } from './publish/fan-outs.ts';
 import { delayRefusal, isPostponed, newMessage, routeTo, type Targets, targetsOf } from './publish/publishing.ts';
 import { commit } from './publish/transactions.ts';
-import { declareReplyQueue } from './replies.ts';
+import { declareReplyQueue, deleteReplyQueue } from './replies.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
 import { readChosen } from './search/queues.ts';
 import { search } from './search/search.ts';
@@ -291,8 +292,10 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     if (broadcasts !== undefined && !isPostponed(shards))
       this.session.broadcast(broadcasts, newMessage(request, cluster.metadata.machineVersion, 0));
     if (shards.length === 0) {
-      // The door confirms the publish by itself.
+      // No pipe confirms the publish.
       if (confirmTag > 0) this.traffic.confirmed++;
+      if (broadcasts !== undefined && confirmTag > 0 && this.session.info.hasLinks)
+        return this.#confirmByAudience(broadcasts, publication, confirmTag);
       if (broadcasts === undefined || publication.mandatory) this.countUnroutable(publication);
       return 'unroutable';
     }
@@ -313,6 +316,20 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
         this.session.published(pipe);
       }
     }
+    return 'routed';
+  }
+
+  /** Only the hubs know whether a subscriber gets a broadcast. */
+  #confirmByAudience(hubs: Targets, publication: Publication, tag: number): 'routed' {
+    const { broker, session } = this;
+    broker.audiences.count(session.vhostUid, hubs, ChannelKind.plain + publication.routingKey, (count) => {
+      if (this.#closed) return;
+      if (count === 0) {
+        this.countUnroutable(publication);
+        this.returnUnroutable(publication, Buffer.alloc(0), [], tag);
+      }
+      this.#events.confirmed(tag, tag, true);
+    });
     return 'routed';
   }
 
@@ -473,9 +490,11 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     declareReplyQueue(this.session, (declared) => {
       if (!declared.ok) return reply(declared);
       const replyTo = declared.value;
-      this.#consume({ ...request, queue: replyTo }, (outcome) =>
-        reply(outcome.ok ? { ok: true, value: { ...outcome.value, replyTo } } : outcome),
-      );
+      if (this.#closed) return deleteReplyQueue(this.session, replyTo);
+      this.#consume({ ...request, queue: replyTo }, (outcome) => {
+        if (!outcome.ok) deleteReplyQueue(this.session, replyTo);
+        reply(outcome.ok ? { ok: true, value: { ...outcome.value, replyTo } } : outcome);
+      });
     });
   }
 

@@ -26,6 +26,12 @@ export function declareReplyQueue(session: SessionContext, reply: Reply<string>)
   });
 }
 
+/** Deletes a reply queue that has got no consumer. */
+export function deleteReplyQueue({ broker: { cluster }, vhost }: SessionContext, name: string): void {
+  const queue = cluster.metadata.queue(vhost, name);
+  if (queue !== undefined) cluster.changeMetadata({ kind: 'deleteQueue', uid: queue.uid }, () => {});
+}
+
 /** Declaring such a name, passively or not, checks whether the client still waits for replies. */
 export function checkReplyName({ broker, vhost }: SessionContext, name: string, reply: Reply<QueueState>): void {
   if (name === directReplyTo || broker.cluster.metadata.queue(vhost, name) !== undefined)

@@ -42,6 +42,19 @@ describe('a sender', () => {
     expect(anonymous.error).toBeUndefined();
   });
 
+  it('is told whether a subscriber without a queue has got its message', async () => {
+    const { world, client } = await scene();
+    const heard: unknown[] = [];
+    const other = world.other(2);
+    const opened = other.connection.openSubscriber({ broadcast: (message) => heard.push(message) > 0 });
+    if (!opened.ok) throw opened.error;
+    await other.ask((reply) => opened.value.subscribe('news.*', reply));
+    const outcomes = [];
+    for (const to of ['/topic/news.a', '/topic/other']) outcomes.push(await (await client.sender(to)).publish('a'));
+    await world.run();
+    expect([outcomes, heard.length]).toEqual([['accepted', 'released'], 1]);
+  });
+
   it('encodes only the slash in the older addresses', async () => {
     const { world, client } = await scene();
     for (const to of ['5%%2Fa', '/queue/5%%2Fa', '/queues/5%25%2Fa', '/queue'])
