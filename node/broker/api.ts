@@ -104,7 +104,8 @@ export interface SessionInfo {
   readonly connection?: object;
   /**
    * AMQP 1.0: publishers are paused by withheld credit, and each publish has its own result. So nothing but publishes waits for a disk alarm, and a
-   * failed publish drops no later one. A commit fails if it addresses a missing queue. The session opens once the upgrade to this release is finished.
+   * failed publish drops no later one. A mandatory message counts as routed if a broadcast has reached a subscriber. A commit fails if it addresses a missing queue.
+   * The session opens once the upgrade to this release is finished.
    */
   readonly hasLinks?: boolean;
 }
@@ -370,6 +371,8 @@ export interface ConsumeRequest {
   readonly itemsMax?: number;
   /** The consumer gets only what `credit` allows. A record of a stream has its offset as the lease ordinal, plus 1, and not as a header. */
   readonly isCredited?: boolean;
+  /** Names something in the request that only a stream has. A queue refuses it before it has a consumer, whose end could delete the queue. */
+  readonly streamFeature?: string | undefined;
   /** Only for a stream: the reader passes over the other records. */
   readonly selects?: ((message: StoredMessage) => boolean) | undefined;
 }

@@ -144,13 +144,14 @@ const countNames = ['x-delivery-count', 'x-acquired-count'] as const;
 /** Encodes the number of failures and of all returns of a message as one number, because every waiting delivery holds one. */
 export const deliveryCounts = (failures: number, returns: number): number => returns * countMax + failures;
 export const failuresIn = (counts: number): number => counts % countMax;
+export const returnsIn = (counts: number): number => Math.floor(counts / countMax);
 
 /**
  * Returns the properties with the headers for `counts` (type l), as in RabbitMQ 4.3: `x-delivery-count` for failures, `x-acquired-count` for all
  * returns, each only if above 0. Other headers stay unchanged. `properties`: valid, as stored.
  */
 export function withDeliveryCounts(properties: Buffer, counts: number): Buffer {
-  const values = [failuresIn(counts), Math.floor(counts / countMax)];
+  const values = [failuresIn(counts), returnsIn(counts)];
   const fields = countNames.flatMap((name, i) => (values[i]! > 0 ? [longField(name, values[i]!)] : []));
   // A publisher may have forwarded the counts of an earlier delivery.
   return withHeaders(properties, countNames, fields);

@@ -19,7 +19,7 @@ const priorityMax = 0x7fff_ffff;
 export function consumerTerms(
   broker: BrokerContext,
   queue: QueueRecord,
-  { arguments: table, selects }: Pick<ConsumeRequest, 'arguments' | 'selects'>,
+  { arguments: table, streamFeature }: Pick<ConsumeRequest, 'arguments' | 'streamFeature'>,
 ): ConsumerTerms | BrokerError {
   const { 'x-priority': priority = 0, [timeoutName]: timeout } = table;
   const what = `queue '${queue.name}' in vhost '${queue.vhost}'`;
@@ -29,8 +29,12 @@ export function consumerTerms(
     invalid('x-priority', checkInteger(priority)) ??
     invalid(timeoutName, timeout === undefined ? null : checkCount(timeout));
   if (error !== null) return error;
-  if (selects !== undefined)
-    return new BrokerError('not-implemented', `${what} is no stream, and only streams have filters`, 'channel');
+  if (streamFeature !== undefined)
+    return new BrokerError(
+      'not-implemented',
+      `${what} is no stream, and only streams have ${streamFeature}`,
+      'channel',
+    );
   // A consumer that expects a stream's old messages would wait forever.
   if (table['x-stream-offset'] !== undefined) return misplacedArgument('x-stream-offset', what, queue.arguments);
   return {

@@ -44,7 +44,7 @@ export const BodyKind = {
 } as const;
 
 /** Each delivery gets these anew. */
-export const deliveryAnnotations = ['x-exchange', 'x-routing-key', 'x-stream-offset'] as const;
+export const deliveryAnnotations = ['x-exchange', 'x-routing-key', 'x-stream-offset', 'x-delivery-count'] as const;
 
 const Bit = { kind: 3, prioritised: 4, expires: 8 } as const;
 const format = 2;

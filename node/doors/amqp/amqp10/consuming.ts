@@ -7,7 +7,7 @@ import { addressOfQueue } from '../../../message/amqp10/addresses.ts';
 import type { Fields } from '../../../message/amqp10/fields.ts';
 import { argumentsOf } from '../../../message/amqp10/tables.ts';
 import { array, type Entry, entryOf, map, symbol } from '../../../message/amqp10/values.ts';
-import { directReplyTo, failuresIn } from '../../../message/properties.ts';
+import { directReplyTo } from '../../../message/properties.ts';
 import { cutText } from '../../../message/table.ts';
 import type { ConsumerFacts } from '../../listener/protocol.ts';
 import { readAddress } from './addresses.ts';
@@ -53,7 +53,8 @@ export class Consumer implements Role {
     const { backend, connection } = link.host;
     const bytesMax = attach.number(Attach.bytesMax, 'max-message-size', 2 ** 64) ?? 0;
     if (bytesMax > 0 && bytesMax < 2 ** 31) this.#bytesMax = bytesMax;
-    const { known, selects, arguments: filtering } = readFilters(source.map(Source.filter, 'filter'), connection);
+    const { known, arguments: filtering, ...filters } = readFilters(source.map(Source.filter, 'filter'), connection);
+    const wantsCopies = source.text(Source.mode, 'distribution-mode') === 'copy';
     const isDynamic = source.flag(Source.dynamic, 'dynamic');
     const terms = {
       tag: `${cutText(link.name, 255)}` || `link-${link.handle}`,
@@ -64,10 +65,13 @@ export class Consumer implements Role {
       arguments: { ...filtering, ...consumerArguments(attach.map(Attach.properties, 'properties')) },
     };
     findQueue(link, source, (name, mayDeclare) => {
-      const request: ConsumeRequest = { ...terms, queue: name, isCredited: true, selects };
+      const subscribes = link.ownQueue !== null && !isDynamic;
+      const { selects, streamFeature = wantsCopies && !subscribes ? 'the distribution-mode copy' : undefined } =
+        filters;
+      const request: ConsumeRequest = { ...terms, queue: name, isCredited: true, selects, streamFeature };
       link.withQueue<Consuming>(
         name,
-        mayDeclare,
+        mayDeclare && streamFeature === undefined,
         (reply) => backend.consume(request, reply),
         (consuming) => {
           const { consumer: number, timeoutMilliseconds, replyTo: queue = name } = consuming;
@@ -75,11 +79,9 @@ export class Consumer implements Role {
           this.#isOfStream = backend.describeQueue(queue)?.type === 'stream';
           this.#all.set(number, this);
           if (!link.isPresettled) this.#deliveries.watch(consuming);
-          const copies = this.#isOfStream || (link.ownQueue !== null && !isDynamic);
+          const copies = this.#isOfStream || subscribes;
           // The queue now ends with its consumer, which takes no right.
           link.ownQueue = null;
-          if (!copies && source.text(Source.mode, 'distribution-mode') === 'copy')
-            throw notImplemented(`the distribution-mode is copy, and queue '${queue}' cannot be browsed`);
           const address = isDynamic ? addressOfQueue(queue) : source.value(Source.address);
           const [mode, filter] = [symbol(copies ? 'copy' : 'move'), known.length === 0 ? null : map(known)];
           const last = [mode, filter, released, outcomes, source.value(Source.capabilities)];
@@ -112,7 +114,7 @@ export class Consumer implements Role {
   deliver(ordinal: number, message: StoredMessage, isRedelivered: boolean, counts: number): void {
     const { isPresettled, host } = this.link;
     const { number, noAck } = this.facts!;
-    const payload = payloadOf(message, isRedelivered, failuresIn(counts), this.#isOfStream ? ordinal - 1 : -1);
+    const payload = payloadOf(message, isRedelivered, counts, this.#isOfStream ? ordinal - 1 : -1);
     if (this.#unsent !== null || payload.bytes > this.#bytesMax) return this.#keepBack(ordinal, payload.bytes);
     const tag = this.#outgoing.send(payload, isPresettled);
     if (!isPresettled) this.#track(tag, ordinal);

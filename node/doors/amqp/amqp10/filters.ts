@@ -9,7 +9,7 @@ import { sqlFilter } from '../../../message/filters/sql.ts';
 import { invalidField, notImplemented } from './composites.ts';
 import type { SessionHost } from './hosts.ts';
 
-export interface Filters extends Pick<ConsumeRequest, 'selects'> {
+export interface Filters extends Pick<ConsumeRequest, 'selects' | 'streamFeature'> {
   /** The entries that are in force. The client learns from the answer which ones are not. */
   readonly known: readonly Entry[];
   readonly arguments: Arguments;
@@ -35,26 +35,37 @@ const argumentNames = new Map([
   ['rabbitmq:stream-filter', 'x-stream-filter'],
   ['rabbitmq:stream-match-unfiltered', 'x-stream-match-unfiltered'],
 ]);
+const names = new Set([...descriptors.values(), ...argumentNames.keys()]);
 
 export function readFilters(entries: readonly Entry[], host: SessionHost): Filters {
   const [known, table, tests] = [new Map<string, Entry>(), [] as Entry[], [] as Test[]];
   for (const [key, filter] of entries) {
-    if (!isTyped(filter) || filter.type !== 'described') continue;
-    const name = textOf(filter.descriptor) ?? descriptors.get(numberOf(filter.descriptor) ?? 0) ?? '';
+    if (filter === null) continue;
+    const [name, value] = readFilter(key, filter);
     if (known.has(name)) throw invalidField(`the source has two filters of the kind ${name}`);
-    const test = testOf(name, filter.value, host);
+    const test = testOf(name, value, host);
     if (typeof test === 'string') throw invalidField(`${name}: ${test}`);
     if (test !== null) tests.push(test);
-    else if (argumentNames.has(name)) table.push([argumentNames.get(name)!, filter.value]);
+    else if (argumentNames.has(name)) table.push([argumentNames.get(name)!, value]);
     else continue;
     known.set(name, [key, filter]);
   }
   if (known.has(sql) && tests.length > 1) throw invalidField(`${sql} excludes filters of properties`);
+  const [first] = known.keys();
   return {
+    streamFeature: first && `the filter ${first}`,
     known: [...known.values()],
     arguments: argumentsOf(table),
     selects: tests.length === 0 ? undefined : allOf(tests),
   };
+}
+
+/** Returns the name and the value of a filter. RabbitMQ's client for JavaScript names its filters only by their keys. */
+function readFilter(key: Value, filter: Value): [name: string, value: Value] {
+  const byKey = textOf(key) ?? '';
+  if (!isTyped(filter) || filter.type !== 'described') return [byKey, filter];
+  const name = textOf(filter.descriptor) ?? descriptors.get(numberOf(filter.descriptor) ?? 0) ?? '';
+  return [names.has(name) ? name : byKey, filter.value];
 }
 
 const allOf =

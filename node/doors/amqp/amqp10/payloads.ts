@@ -1,6 +1,6 @@
 // Makes the sections of a delivery from a stored message of any protocol. PURE.
 //
-//   header, with the counts of this delivery | annotations: exchange, routing key, offset, the stored ones | the rest as it was published
+//   header, with the counts of this delivery | annotations: exchange, routing key, offset or returns, the stored ones | the rest as it was published
 
 import type { StoredMessage } from '../../../broker/api.ts';
 import { DecodeError, Decoder } from '../../../message/amqp10/decoder.ts';
@@ -16,14 +16,13 @@ import {
 } from '../../../message/amqp10/stored.ts';
 import { symbol } from '../../../message/amqp10/values.ts';
 import { copyBytes, writeU32, writeU64 } from '../../../message/bytes.ts';
+import { failuresIn, returnsIn } from '../../../message/properties.ts';
 import { bodyBytesOf, bodyOf, detach } from '../../../message/stored.ts';
 import { Payload } from './transfers.ts';
 
-const [exchangeKey, routingKeyKey, offsetKey] = deliveryAnnotations.map((name) => encodeValues([symbol(name)])) as [
-  Buffer,
-  Buffer,
-  Buffer,
-];
+const [exchangeKey, routingKeyKey, offsetKey, returnsKey] = deliveryAnnotations.map((name) =>
+  encodeValues([symbol(name)]),
+) as [Buffer, Buffer, Buffer, Buffer];
 const Code = {
   null: 0x40,
   true: 0x41,
@@ -37,21 +36,22 @@ const Code = {
   map32: 0xd1,
 } as const;
 /** The header and the new annotations, without exchange and routing key. */
-const headBytesMax = 88;
+const headBytesMax = 96;
 const encodedSectionsMax = 1024;
 
-/** `offset`: of a record in its stream; -1 for a queue. */
-export function payloadOf(stored: StoredMessage, isRedelivered: boolean, failures: number, offset: number): Payload {
+/** `counts`: as in `ChannelEvents.deliver`. `offset`: of a record in its stream; -1 for a queue. */
+export function payloadOf(stored: StoredMessage, isRedelivered: boolean, counts: number, offset: number): Payload {
   const message = detach(stored);
   const sections = sectionsOf(message);
   const { bytes, annotationsAt, framingAt, footerAt, end, bodyKind } = sections;
   const head = Buffer.allocUnsafe(headBytesMax + message.propertiesStart - message.keyStart);
   const headEnd = writeAnnotations(
     head,
-    writeHeader(head, sections, isRedelivered, failures),
+    writeHeader(head, sections, isRedelivered, failuresIn(counts)),
     message,
     sections,
     offset,
+    returnsIn(counts),
   );
   const payload = new Payload().add(head, 0, headEnd);
   if (bodyKind === BodyKind.joined)
@@ -100,13 +100,15 @@ function writeAnnotations(
   { payload, keyStart, propertiesStart }: StoredMessage,
   sections: StoredSections,
   offset: number,
+  returns: number,
 ): number {
   const sizeAt = writeSection(head, start, Section.annotations, Code.map32);
   const keyAt = keyStart + 1 + payload[keyStart]!;
-  let at = writeU32(head, 2 * (sections.annotationCount + (offset < 0 ? 2 : 3)), sizeAt + 4);
+  let at = writeU32(head, 2 * (sections.annotationCount + (offset < 0 && returns === 0 ? 2 : 3)), sizeAt + 4);
   at = copyBytes(head, writeKey(head, at, exchangeKey, Code.str8), payload, keyStart, keyAt);
   at = copyBytes(head, writeKey(head, at, routingKeyKey, Code.str8), payload, keyAt, propertiesStart);
   if (offset >= 0) at = writeU64(head, offset, writeKey(head, at, offsetKey, Code.long));
+  else if (returns > 0) at = writeU64(head, returns, writeKey(head, at, returnsKey, Code.long));
   writeU32(head, at - sizeAt - 4 + sections.bareAt - sections.annotationsAt, sizeAt);
   return at;
 }

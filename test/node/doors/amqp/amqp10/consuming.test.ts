@@ -2,6 +2,7 @@
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ClientChannel } from '../../../../../node/broker/channel.ts';
+import { Deliveries } from '../../../../../node/broker/consume/deliveries.ts';
 import { accepted, composite, released } from '../../../../../node/doors/amqp/amqp10/composites.ts';
 import { DeliveryTags } from '../../../../../node/doors/listener/delivery-tags.ts';
 import {
@@ -10,11 +11,12 @@ import {
   map,
   symbol,
   symbolMap,
+  ubyte,
   uint,
   ulong,
   type Value,
 } from '../../../../../node/message/amqp10/values.ts';
-import { Amqp10World, bodies } from '../../../../support/amqp10-world.ts';
+import { Amqp10World, bodies, encoded } from '../../../../support/amqp10-world.ts';
 
 const numbers = (count: number, from = 0) => Array.from({ length: count }, (_, i) => `${from + i}`);
 const source = (address: string | null, fields: Record<number, Value>) =>
@@ -88,6 +90,30 @@ describe('a receiver', () => {
     );
   });
 
+  it('that lowers its credit causes no work for the waiting messages of other links', async () => {
+    const { world } = await scene(numbers(200));
+    const slow = await world.connect(2, { window: 0 });
+    const links = [];
+    while (links.length < 50) links.push((await slow.receiver('/queues/q')).give(4));
+    expect(await world.ready('q')).toBe(0);
+    const moves = vi.spyOn(Deliveries.prototype, 'moveFirstToEnd');
+    onTestFinished(() => void vi.restoreAllMocks());
+    const kept = links.splice(20, 1)[0]!;
+    for (const link of links.reverse()) link.give(0);
+    expect(await world.ready('q')).toBe(196);
+    expect(moves.mock.calls.length).toBeLessThan(400);
+    Object.assign(slow, { window: 1000 }).flow();
+    expect([await kept.heard(), links.flatMap(({ deliveries }) => deliveries)]).toEqual([numbers(4, 80), []]);
+    expect(bodies(await links[0]!.drain(200))).toEqual([...numbers(80), ...numbers(116, 84)]);
+  });
+
+  it('drains a message behind more expired ones than several entries drop', async () => {
+    const expiring = new Array(30_000).fill(encoded({ body: '', ttl: 5000 }));
+    const { world, client } = await scene(['first', ...expiring, 'last'], {}, { nodes: 2 });
+    await world.run(6000);
+    expect(bodies(await (await client.receiver('/queues/q')).drain())).toEqual(['first', 'last']);
+  });
+
   it('gets frames within its size and window, and the end of a drain after the last one', async () => {
     const body = 'x'.repeat(3000);
     const { world } = await scene([body]);
@@ -130,10 +156,12 @@ describe('a receiver', () => {
       null,
     ];
     for (const [id, outcome] of outcomes.entries()) client.settle(id, outcome, id, id > 0);
-    const again = (await link.drain()).map(
+    const returned = await link.drain();
+    const again = returned.map(
       ({ body, delivery_count = 0, first_acquirer }) => `${body} ${delivery_count} ${first_acquirer}`,
     );
     expect(again).toEqual(['1 0 false', '3 1 false', '4 0 false', '6 0 false']);
+    expect(returned.map(({ message_annotations }) => message_annotations!['x-delivery-count'])).toEqual([1, 1, 1, 1]);
     expect(await dead.give(9).heard()).toEqual(['2', '5']);
     expect([0, 1, 3, 4].map((place) => client.last('disposition')!.value(place))).toEqual([
       false,
@@ -224,6 +252,43 @@ describe('a receiver', () => {
     expect(await read(described(0x174, map([['n', uint(4)]])))).toEqual([4]);
   });
 
+  it('takes filters for streams whose values have no descriptor', async () => {
+    const { client } = await scene(
+      ['a', 'b', '', 'b'].map((body) => ({ body, message_annotations: { 'x-stream-filter-value': body } })),
+      stream,
+    );
+    const filters = symbolMap({
+      'rabbitmq:stream-offset-spec': 'first',
+      'rabbitmq:stream-filter': ['b'],
+      'rabbitmq:stream-match-unfiltered': true,
+    });
+    expect(bodies(await (await client.receiver(source('q', { 7: filters }))).drain())).toEqual(['b', '', 'b']);
+  });
+
+  it.each([
+    { 6: symbol('copy') },
+    { 7: symbolMap({ from: offset('first') }) },
+    { 7: symbolMap({ values: filterOf('filter', ['a']) }) },
+    { 7: symbolMap({ sql: described(0x120, 'a = 1') }) },
+  ])('that needs a stream neither ends an auto-delete queue nor declares a queue: %j', async (fields) => {
+    const { world, client } = await scene([]);
+    await client.manage('PUT /queues/passing', { auto_delete: true });
+    await (await client.sender('passing')).publish('a');
+    expect((await client.receiver(source('passing', fields))).error).toMatch(/is no stream/);
+    expect((await client.receiver(source('missing', fields))).error).toMatch(/^amqp:not-found/);
+    expect([await world.ready('passing'), await world.ready('missing')]).toEqual([1, null]);
+  });
+
+  it('for direct replies leaves no queue if it is refused, or its session ends first', async () => {
+    const { world, client } = await scene([]);
+    const replies = { 4: true, 10: symbol('rabbitmq:volatile-queue') };
+    const refused = await client.receiver(source(null, { ...replies, 6: symbol('copy') }), { isSettled: true });
+    client.send('attach', 'late', uint(0), true, ubyte(1), null, source(null, replies)).send('end');
+    await world.run(1000);
+    const names = [...world.cluster.node(1).cluster.metadata.queues()].map(({ name }) => name);
+    expect([refused.error, names]).toEqual([expect.stringContaining('is no stream'), ['q']]);
+  });
+
   it('takes an empty filter value for none', async () => {
     const { client } = await scene(
       ['a', '', 'b'].map((body) => ({ body, message_annotations: { 'x-stream-filter-value': body } })),
@@ -246,10 +311,10 @@ describe('a receiver', () => {
       ['/queues/%zz', /^amqp:invalid-field: the address '\/queues\/%zz'/],
       ['/exchanges/amq.topic/a', /must be \/queues\/QUEUE/],
       [null, /^amqp:invalid-field/],
-      [filtered(0x120, 'a = 1'), /only streams have filters/],
+      [filtered(0x120, 'a = 1'), /only streams have the filter amqp:sql-filter/],
       [filtered(0x120, 'a = '), /^amqp:invalid-field: amqp:sql-filter/],
       [filtered(0x468c_0000_0004, 'a = 1'), /^amqp:not-implemented/],
-      [source('/queues/q', { 6: symbol('copy') }), /cannot be browsed/],
+      [source('/queues/q', { 6: symbol('copy') }), /only streams have the distribution-mode copy/],
       [source('topic://a', { 1: uint(2) }), /cannot be durable/],
     ] as const) {
       const link = (await client.receiver(wrong)).give(1);
