@@ -99,7 +99,7 @@ const project = (name: string, include: string[], options: object = {}) => ({
     environment: 'node',
     env: noAuthorities,
     execArgv: shortV8,
-    setupFiles: ['test/equal-buffers.ts'],
+    setupFiles: ['test/equal-buffers.ts', 'test/thread-pool.ts'],
     server: { deps: { external: [compiledFiles] } },
     ...options,
   },
