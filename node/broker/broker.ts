@@ -16,6 +16,7 @@ import {
 } from '../../cluster/index.ts';
 import { type Logins, refusedLogin, SettingsUser } from '../access/logins.ts';
 import { BrokerError } from '../base/errors.ts';
+import { SharedTurns } from '../base/shared-turns.ts';
 import type {
   AuditEntry,
   BrokerApi,
@@ -45,7 +46,6 @@ import { Tickets } from './publish/tickets.ts';
 import { Audiences } from './pubsub/audiences.ts';
 import { Census } from './pubsub/census.ts';
 import { Surveys } from './pubsub/surveys.ts';
-import { ReadingTurns } from './reading-turns.ts';
 import { ClientSession, tokenExpired } from './session.ts';
 import { Broadcasts } from './subscriptions/broadcasts.ts';
 import { Claims } from './subscriptions/claims.ts';
@@ -83,9 +83,10 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   /** For checks of permissions. Counts have their own, because publishers wait for them. */
   readonly pacer: Pacer;
   readonly unpacking: Pacer;
-  readonly readingTurns: ReadingTurns;
+  readonly readingTurns: SharedTurns;
   readonly census: Census;
   readonly audiences: Audiences;
+  readonly outcomeAudiences: Audiences;
   readonly surveys: Surveys;
   readonly links = new Links(this);
   readonly lines = new Lines(this);
@@ -128,9 +129,10 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.#logins = logins;
     this.pacer = new Pacer(clock);
     this.unpacking = new Pacer(clock);
-    this.readingTurns = new ReadingTurns(clock);
+    this.readingTurns = new SharedTurns(clock);
     this.census = new Census(this, this.broadcasts, new Pacer(clock));
     this.audiences = new Audiences(this, this.census);
+    this.outcomeAudiences = new Audiences(this, this.census);
     this.surveys = new Surveys(this.census);
     this.reserves = new Reserves(this);
     const { removalMilliseconds, lockedMilliseconds } = options;

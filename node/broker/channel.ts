@@ -65,7 +65,6 @@ import { cancelRedrive, redriveQueue } from './consume/redrive.ts';
 import { Windows } from './consume/windows.ts';
 import type { BrokerContext, ChannelContext, Consumer, SessionContext } from './context.ts';
 import { whenFresh } from './fresh.ts';
-import { ChannelKind } from './names.ts';
 import type { FanOutRequest } from './publish/api.ts';
 import { Confirms } from './publish/confirms.ts';
 import { fanOut } from './publish/fan-outs.ts';
@@ -321,10 +320,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
 
   /** Only the hubs know whether a subscriber gets a broadcast. */
   #confirmByAudience(hubs: Targets, publication: Publication, tag: number): 'routed' {
-    const { broker, session } = this;
-    broker.audiences.count(session.vhostUid, hubs, ChannelKind.plain + publication.routingKey, (count) => {
+    this.session.askAudience(hubs, publication.routingKey, (mayBeHeard) => {
       if (this.#closed) return;
-      if (count === 0) {
+      if (!mayBeHeard) {
         this.countUnroutable(publication);
         this.returnUnroutable(publication, Buffer.alloc(0), [], tag);
       }

@@ -15,6 +15,7 @@ import type {
 } from '../../cluster/index.ts';
 import type { SettingsUserOptions } from '../access/logins.ts';
 import type { BrokerError } from '../base/errors.ts';
+import type { SharedTurns } from '../base/shared-turns.ts';
 import type { BatchLimits } from '../message/kafka-batch/batch.ts';
 import type {
   AuditEntry,
@@ -37,7 +38,6 @@ import type { Links } from './lists/links.ts';
 import type { Pacer } from './pacer.ts';
 import type { PublishRates } from './publish/rates.ts';
 import type { Tickets } from './publish/tickets.ts';
-import type { ReadingTurns } from './reading-turns.ts';
 import type { Rights } from './rights.ts';
 import type { ConsumerTally, RouteTally, Tallies } from './tallies.ts';
 import type { ProducerIds } from './topics/producer-ids.ts';
@@ -192,9 +192,7 @@ export interface BrokerContext {
   readonly streamReaders: Set<Reading>;
   /** Shared by all readers that get single records of Kafka's batches. */
   readonly unpacking: Pacer;
-  readonly readingTurns: ReadingTurns;
-  /** As `Audiences` in `pubsub/`. */
-  readonly audiences: { count(vhost: number, hubs: Route['shards'], key: string, done: (count: number) => void): void };
+  readonly readingTurns: SharedTurns;
   readonly removals: Removals;
   readonly receivers: LeaseReceivers;
   readonly reserves: WorkerReserves;
@@ -255,6 +253,8 @@ export interface SessionContext {
   /** Sends the copies of a message that no confirm waits for. */
   broadcast(targets: Route['shards'], message: NewMessage): void;
   readonly waitsForCopies: boolean;
+  /** Finds out whether a subscriber may get a broadcast. Publishers pause while many answers are pending. */
+  askAudience(hubs: Route['shards'], routingKey: string, done: (mayBeHeard: boolean) => void): void;
   /**
    * Call it before `bytes` are published to these groups; null: go on. `held`: a disk alarm has shut the gate, and the publish must wait there. A pause after the publish would not stop
    * connections that publish once. Requests cannot wait, and get an error.

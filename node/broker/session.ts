@@ -41,6 +41,7 @@ import { SessionEntries } from './entries/session-entries.ts';
 import { Gate, type Held } from './gate.ts';
 import type { BrokerLists, ListEvents } from './lists/api.ts';
 import { SessionLists } from './lists/session-lists.ts';
+import { ChannelKind } from './names.ts';
 import type { RateShare } from './publish/rates.ts';
 import type { BrokerPubSub } from './pubsub/api.ts';
 import { type PubSubParts, SessionPubSub } from './pubsub/session-pubsub.ts';
@@ -59,6 +60,8 @@ import { alarmed } from './unavailable.ts';
 const expiryMillisecondsMax = 86_400_000;
 /** A session beyond its limits looks again after this time, because the limits may have changed. */
 const restMillisecondsMax = 1_000;
+/** More pending calls of `askAudience` pause the session's publishers. */
+const questionsMax = 1_024;
 
 /** Requests that a session has begun when its token expires get this long to end: a refusal after their effect would be a wrong answer. */
 const tokenGraceMilliseconds = 1_000;
@@ -85,6 +88,8 @@ export class ClientSession implements BrokerSession, SessionContext {
   readonly #congested = new Set<Pipe>();
   /** Pipes that were too full for this connection's copies of broadcasts. */
   #congestedByCopies: Set<Pipe> | null = null;
+  /** Calls of `askAudience` without an answer yet. */
+  #questions = 0;
   #lists: SessionLists | null = null;
   #entries: SessionEntries | null = null;
   #subscriber: SessionSubscriber | null = null;
@@ -307,6 +312,18 @@ export class ClientSession implements BrokerSession, SessionContext {
     }
   }
 
+  askAudience(hubs: Route['shards'], routingKey: string, done: (mayBeHeard: boolean) => void): void {
+    if (++this.#questions > questionsMax && !this.#paused) this.#pause();
+    this.broker.outcomeAudiences.count(this.vhostUid, hubs, ChannelKind.plain + routingKey, (count, isWhole) => {
+      const hasRoom = --this.#questions === questionsMax;
+      this.attempt(() => {
+        // A process that does not answer may still deliver the message.
+        done(count > 0 || !isWhole);
+        if (hasRoom && !this.#closed) this.resume();
+      });
+    });
+  }
+
   stopByAlarm(groups: readonly { readonly shard: number }[], bytes: number): BrokerError | 'held' | null {
     if (this.gate.isOpening) return null;
     const { broker } = this;
@@ -425,7 +442,7 @@ export class ClientSession implements BrokerSession, SessionContext {
     if (!this.#paused || this.#rest !== null || !this.gate.isEmpty) return;
     if (this.isStoppedByAlarm || this.broker.cluster.alarm !== null) return;
     for (const pipe of this.#congested) if (pipe.isCongestedFor(this)) return;
-    if (this.waitsForCopies) return;
+    if (this.waitsForCopies || this.#questions > questionsMax) return;
     this.#congested.clear();
     this.#congestedByCopies = null;
     this.#paused = false;

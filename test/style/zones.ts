@@ -13,6 +13,7 @@ type ZoneName =
   | 'cluster/index'
   | 'host'
   | 'errors'
+  | 'turns'
   | 'operations'
   | 'message'
   | 'records'
@@ -60,6 +61,7 @@ export interface Zone {
 const inCluster: readonly ZoneName[] = ['raft-ts', 'machine', 'checksum', 'ports', 'transport', 'log', 'host'];
 const inNode: readonly ZoneName[] = [
   'errors',
+  'turns',
   'operations',
   'message',
   'records',
@@ -135,6 +137,14 @@ const zones: readonly Zone[] = [
     name: 'errors',
     files: /^node\/base\/(errors|outcome)\.ts$/,
     imports: ['errors'],
+    modules: 'none',
+    globals: 'pure',
+  },
+  {
+    name: 'turns',
+    files: /^node\/base\/shared-turns\.ts$/,
+    imports: [],
+    types: ['cluster/index'],
     modules: 'none',
     globals: 'pure',
   },
@@ -221,7 +231,7 @@ const zones: readonly Zone[] = [
   {
     name: 'amqp server',
     files: /^node\/doors\/amqp\/server\.ts$/,
-    imports: ['amqp', 'api', 'listener', 'errors'],
+    imports: ['amqp', 'api', 'listener', 'errors', 'turns'],
     types: ['cluster/index'],
     modules: 'none',
     globals: 'ports',
@@ -343,7 +353,17 @@ const zones: readonly Zone[] = [
   {
     name: 'broker',
     files: /^node\/(broker\/|access\/(logins|roles)\.ts$)/,
-    imports: ['broker', 'api', 'queue arguments', 'message', 'records', 'errors', 'operations', 'cluster/index'],
+    imports: [
+      'broker',
+      'api',
+      'queue arguments',
+      'message',
+      'records',
+      'errors',
+      'turns',
+      'operations',
+      'cluster/index',
+    ],
     types: ['process'],
     modules: 'all',
     globals: 'all',

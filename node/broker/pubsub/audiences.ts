@@ -11,10 +11,13 @@ const questionsMax = 8;
 /** A process has this long for its answer, even if publishers are not to wait for its pipe. */
 const answerMillisecondsMin = 100;
 
+/** `isWhole`: every process has answered. */
+type Counted = (count: number, isWhole: boolean) => void;
+
 interface Asking {
   hubs: Route['shards'];
   /** By the kind and the name of a channel. */
-  readonly waiting: Map<string, ((count: number) => void)[]>;
+  readonly waiting: Map<string, Counted[]>;
   questions: number;
 }
 
@@ -31,7 +34,7 @@ export class Audiences {
   }
 
   /** `key`: the kind and the name of the channel. A process that does not answer counts as 0. */
-  count(vhost: number, hubs: Route['shards'], key: string, done: (count: number) => void): void {
+  count(vhost: number, hubs: Route['shards'], key: string, done: Counted): void {
     const asking = this.#asking.get(vhost) ?? { hubs, waiting: new Map(), questions: 0 };
     this.#asking.set(vhost, asking);
     asking.hubs = hubs;
@@ -49,7 +52,8 @@ export class Audiences {
     const waiting = keys.map((key) => asking.waiting.get(key)!);
     for (const key of keys) asking.waiting.delete(key);
     asking.questions++;
-    const nodes = this.#census.processesOf(asking.hubs).filter((node) => !this.#silent.has(node));
+    const all = this.#census.processesOf(asking.hubs);
+    const nodes = all.filter((node) => !this.#silent.has(node));
     const { answers, missing } = await this.#census.ask(vhost, nodes, { kind: 'audiences', keys }, this.#milliseconds);
     asking.questions--;
     for (const { node, reason } of missing)
@@ -61,7 +65,7 @@ export class Audiences {
     this.#proceed(vhost, asking);
     for (let at = 0; at < known; at++) {
       const count = told.reduce((sum, { values }) => sum + Number(values[at] ?? 0), 0);
-      for (const done of waiting[at]!) done(count);
+      for (const done of waiting[at]!) done(count, answers.length === all.length);
     }
   }
 

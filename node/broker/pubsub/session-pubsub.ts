@@ -27,6 +27,8 @@ import type { Surveys } from './surveys.ts';
 export interface PubSubParts {
   readonly broadcasts: Broadcasts;
   readonly audiences: Audiences;
+  /** For the outcomes of AMQP 1.0, whose publishers ask far ahead. Redis's clients must not wait behind them. */
+  readonly outcomeAudiences: Audiences;
   readonly census: Census;
   readonly surveys: Surveys;
   readonly pacer: Pacer;

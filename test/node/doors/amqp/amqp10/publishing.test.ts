@@ -53,6 +53,28 @@ describe('a sender', () => {
     for (const to of ['/topic/news.a', '/topic/other']) outcomes.push(await (await client.sender(to)).publish('a'));
     await world.run();
     expect([outcomes, heard.length]).toEqual([['accepted', 'released'], 1]);
+    // A process that does not answer may have a subscriber.
+    const link = await client.sender('/topic/news.a');
+    world.cluster.pause(2);
+    expect([await link.publish('slow'), await link.publish('silent')]).toEqual(['accepted', 'accepted']);
+  });
+
+  it('gets no credit while many of its messages wait for the count of their subscribers', async () => {
+    const { world, client } = await scene({ amqp: { creditBytes: 256 * 1024 } });
+    const other = world.other(2);
+    const opened = other.connection.openSubscriber({ broadcast: () => true });
+    if (!opened.ok) throw opened.error;
+    await other.ask((reply) => opened.value.subscribe('news', reply));
+    const link = await client.sender('/topic/other');
+    const counts = vi.spyOn(world.brokers[1]!.outcomeAudiences, 'count').mockImplementation(() => {});
+    for (let round = 0; round < 20; round++) {
+      while (link.credit > 0) link.send('a');
+      await world.run(10);
+    }
+    expect(client.nextId).toBeLessThan(2500);
+    for (const [, , , done] of counts.mock.calls) done(0, true);
+    await world.run();
+    expect([client.states.size, link.credit > 0]).toEqual([client.nextId, true]);
   });
 
   it('encodes only the slash in the older addresses', async () => {

@@ -1,14 +1,13 @@
-// Shares each turn of the event loop among the channels that read streams. A limit for each channel does not bound a turn in which thousands replay or filter.
+// Shares each turn of the event loop among the work of many clients. A limit for each client does not bound a turn in which thousands have work. PURE.
 //
-// State owned: the time spent in this turn, and the channels that wait. Those that continue long work wait behind the others, but one of them runs in
-// each turn.
+// State owned: the time spent in this turn, and the work that waits. Long work waits behind the other, but some of it runs in each turn.
 
 import type { Clock } from '../../cluster/index.ts';
 
-/** No further channel begins after this time. */
+/** No further work begins after this time. */
 const turnMillisecondsMax = 25;
 
-export class ReadingTurns {
+export class SharedTurns {
   readonly #clock: Clock;
   readonly #short = new Set<() => void>();
   readonly #long = new Set<() => void>();
@@ -18,8 +17,8 @@ export class ReadingTurns {
     this.#clock = clock;
   }
 
-  /** Runs a channel's work now, or once in a later turn. `isLong`: its last run has left work. */
-  run(work: () => void, isLong: boolean): void {
+  /** Runs the work now, or once in a later turn. It must not throw. `isLong`: it continues work that an earlier turn has left. */
+  run(work: () => void, isLong = false): void {
     if (this.#spent < turnMillisecondsMax) this.#measure(work);
     else (isLong ? this.#long : this.#short).add(work);
   }
