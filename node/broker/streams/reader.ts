@@ -29,6 +29,8 @@ import { hasBatches, type Slices, singles } from './singles.ts';
 /** One read takes at most this much, and at least `pieceBytesMin`: about twice what the client has room for. */
 const pieceBytesMax = 256 * 1024;
 const pieceBytesMin = 4 * 1024;
+/** The pieces of all readers of a process together, as far as `pieceBytesMin` allows. A reader keeps its piece while its client takes nothing. */
+const sharedBytesMax = 32 * 1024 * 1024;
 /** Assumed size of records before the first ones have come. */
 const recordBytes = 1_024;
 /** A filter of expressions reads so many bytes of properties at once. */
@@ -304,7 +306,8 @@ export class StreamReader {
       prefetch === 0 || selects !== undefined
         ? pieceBytesMax
         : 2 * Math.min(prefetch, this.#credit) * this.#recordBytes;
-    return Math.min(pieceBytesMax, Math.max(pieceBytesMin, wanted));
+    const share = Math.floor(sharedBytesMax / this.#broker.streamReaders.size);
+    return Math.max(pieceBytesMin, Math.min(pieceBytesMax, share, wanted));
   }
 
   #measure(records: readonly StreamRecord[]): void {

@@ -10,6 +10,8 @@ export interface AmqpService {
   makeName(): string;
   /** Milliseconds since 1970. */
   wall(): number;
+  /** Runs work that may take long, once the other connections have left time for it. */
+  inTurn(work: () => void): void;
 }
 
 /** Only for AMQP 1.0. */

@@ -1,6 +1,7 @@
 // The AMQP door: a listener whose clients speak AMQP 0-9-1 or 1.0.
 
 import type { Random } from '../../../cluster/index.ts';
+import { SharedTurns } from '../../base/shared-turns.ts';
 import { Counters } from '../../observe/statistics/connections.ts';
 import { Assembly } from '../listener/assembly.ts';
 import { Listener, type ListenerNode } from '../listener/listener.ts';
@@ -21,6 +22,8 @@ export function createAmqpServer(
   if (problem !== null) throw new Error(`AMQP options: ${problem}`);
   const makeName = () => node.random.bytes(16).toString('base64url');
   const assembly = new Assembly(complete.assemblyTotalBytesMax, 'amqp.assembly.total.bytes.max');
-  const service = { options: complete, assembly, makeName, wall: () => node.clock.wall() };
+  const turns = new SharedTurns(node.clock);
+  const inTurn = (work: () => void) => turns.run(work);
+  const service = { options: complete, assembly, makeName, wall: () => node.clock.wall(), inTurn };
   return new Listener('amqp091', complete, node, new Counters(), (host) => new AmqpConnection(service, host));
 }

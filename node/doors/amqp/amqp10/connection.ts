@@ -108,6 +108,9 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
   after(milliseconds: number, task: () => void): Timer {
     return this.#host.after(milliseconds, task);
   }
+  inTurn(work: () => void): void {
+    this.#service.inTurn(() => this.#host.attempt(work));
+  }
   wall(): number {
     return this.#service.wall();
   }

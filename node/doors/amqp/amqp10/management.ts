@@ -1,7 +1,7 @@
 // A pair of links to `/management`: requests come on one, and answers go on the other of the same name. PURE.
 //
 // State owned: the requests, which run one after the other, and the answer that waits. A request holds its credit until it is answered, and
-// runs only when its answer has credit.
+// runs only when its answer could be sent.
 
 import { encodeValues } from '../../../message/amqp10/encoder.ts';
 import type { Fields } from '../../../message/amqp10/fields.ts';
@@ -110,7 +110,8 @@ export class Management implements Sink, Role {
   }
 
   #proceed(): void {
-    if (this.#stage === 'sending' && this.#host.transfers.canBegin) this.#endTurn();
+    if (!this.#host.transfers.canBegin) return;
+    if (this.#stage === 'sending') this.#endTurn();
     if (this.#stage !== 'idle' || this.#requests.length === 0 || this.#outgoing!.credit === 0) return;
     this.#stage = 'serving';
     this.#host.connection.requests.enter(this);

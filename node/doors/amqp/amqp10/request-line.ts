@@ -5,18 +5,23 @@
 
 import type { OverdueHost } from '../../listener/overdue.ts';
 
+interface Host extends Pick<OverdueHost, 'after'> {
+  /** As `AmqpService.inTurn`. */
+  inTurn(work: () => void): void;
+}
+
 interface Pair {
   /** Serves one request, and calls `leave` once its answer has left. */
   serve(): void;
 }
 
 export class RequestLine {
-  readonly #clock: Pick<OverdueHost, 'after'>;
+  readonly #host: Host;
   readonly #waiting = new Set<Pair>();
   #present: Pair | 'resting' | null = null;
 
-  constructor(clock: Pick<OverdueHost, 'after'>) {
-    this.#clock = clock;
+  constructor(host: Host) {
+    this.#host = host;
   }
 
   enter(pair: Pair): void {
@@ -28,10 +33,15 @@ export class RequestLine {
     this.#waiting.delete(pair);
     if (this.#present !== pair) return;
     this.#present = 'resting';
-    this.#clock.after(0, () => this.#next());
+    this.#host.after(0, () => this.#next());
   }
 
   #next(): void {
+    this.#present = this.#waiting.size === 0 ? null : 'resting';
+    if (this.#present !== null) this.#host.inTurn(() => this.#serveFirst());
+  }
+
+  #serveFirst(): void {
     const [pair = null] = this.#waiting;
     this.#present = pair;
     if (pair === null) return;

@@ -8,6 +8,7 @@ import { amqpHeader, encodeFrame, saslHeader } from '../../../../../node/doors/a
 import { Session } from '../../../../../node/doors/amqp/amqp10/session.ts';
 import { symbol, ubyte, uint } from '../../../../../node/message/amqp10/values.ts';
 import { Amqp10World } from '../../../../support/amqp10-world.ts';
+import { slowWork } from '../../../../support/slow-work.ts';
 
 describe('a connection', () => {
   it('opens whatever pieces its bytes come in, and answers a close', async () => {
@@ -163,21 +164,22 @@ it('/management declares, describes, binds and deletes', async () => {
 
 it('/management makes the next answer of a connection only when the last one has left', async () => {
   const world = await Amqp10World.start({ nodes: 1 });
-  const client = await world.connect(1, { window: 0 });
+  const client = await world.connect(1, { window: 1 });
   const looks = vi.spyOn(ClientChannel.prototype, 'boundArguments');
   onTestFinished(() => void vi.restoreAllMocks());
   const pairs = [];
   for (const name of 'abcd') {
     const answers = await client.receiver('/management', { name });
     pairs.push(name === 'a' ? answers : answers.give(1));
-    (await client.sender('/management', name)).send({ subject: 'GET', to: '/bindings?src=amq.topic&dstq=q' }, true);
   }
+  for (const name of 'abcd')
+    (await client.sender('/management', name)).send({ subject: 'GET', to: '/bindings?src=amq.topic&dstq=q' }, true);
   await world.run();
   expect(looks).toHaveBeenCalledTimes(1);
   await pairs[1]!.detach();
   Object.assign(client, { window: 100 }).flow();
   await world.run();
-  expect(pairs.map(({ deliveries }) => deliveries.length)).toEqual([0, 0, 1, 1]);
+  expect(pairs.map(({ deliveries }) => deliveries.length)).toEqual([0, 1, 1, 1]);
   expect(await pairs[0]!.give(1).heard()).toHaveLength(1);
 });
 
@@ -197,4 +199,21 @@ it('a connection rests for as long as a slow chunk of its frames has taken', asy
   expect(client.last('end')).toBeUndefined();
   await world.run(200);
   expect(client.last('end')).toBeDefined();
+});
+
+it('slow requests to /management of many connections do not all run in one turn', async () => {
+  const world = await Amqp10World.start({ nodes: 1 });
+  const clients = [];
+  while (clients.length < 8) clients.push(await world.connect());
+  for (const client of clients) await client.manage('GET /queues/q');
+  await world.run();
+  const work = slowWork(world.cluster.clock, ClientChannel.prototype, 'boundArguments');
+  // All requests arrive in one turn.
+  for (const client of clients)
+    client.write = (bytes) => {
+      client.socket.onData(bytes as Buffer);
+      return client;
+    };
+  const answers = await Promise.all(clients.map((client) => client.manage('GET /bindings?src=amq.topic&dstq=q')));
+  expect([answers.map(([status]) => status), work.mostInTurn]).toEqual([new Array(8).fill(200), 3]);
 });
