@@ -64,7 +64,7 @@ export class Consumer implements Role {
       prefetch: connection.options.unsettledMax,
       arguments: { ...filtering, ...consumerArguments(attach.map(Attach.properties, 'properties')) },
     };
-    findQueue(link, source, (name, mayDeclare) => {
+    findQueue(link, source, filters.streamFeature, (name, mayDeclare) => {
       const subscribes = link.ownQueue !== null && !isDynamic;
       const { selects, streamFeature = wantsCopies && !subscribes ? 'the distribution-mode copy' : undefined } =
         filters;
@@ -150,7 +150,12 @@ export class Consumer implements Role {
 }
 
 /** Finds the queue of a source, or makes one for the link. */
-function findQueue(link: Link, source: Fields, next: (name: string, mayDeclare: boolean) => void): void {
+function findQueue(
+  link: Link,
+  source: Fields,
+  streamFeature: string | undefined,
+  next: (name: string, mayDeclare: boolean) => void,
+): void {
   const capabilities = source.symbols(Source.capabilities, 'capabilities');
   if (source.flag(Source.dynamic, 'dynamic')) {
     if (!capabilities.includes('rabbitmq:volatile-queue')) return link.declareOwnQueue((name) => next(name, false));
@@ -166,6 +171,9 @@ function findQueue(link: Link, source: Fields, next: (name: string, mayDeclare: 
     throw notImplemented(
       `a subscription to '${text}' cannot be durable or shared: bind a queue, and consume from that`,
     );
+  // The end of a refused link's binding could delete its exchange.
+  if (streamFeature !== undefined)
+    throw notImplemented(`'${text}' is no stream, and only streams have ${streamFeature}`);
   link.declareOwnQueue((name) => {
     const binding = { source: exchange, destination: { kind: 'queue', name }, routingKey, arguments: {} } as const;
     link.host.backend.bind(

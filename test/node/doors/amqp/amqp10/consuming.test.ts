@@ -279,6 +279,17 @@ describe('a receiver', () => {
     expect([await world.ready('passing'), await world.ready('missing')]).toEqual([1, null]);
   });
 
+  it('that needs a stream does not end an auto-delete exchange', async () => {
+    const { client } = await scene([]);
+    await client.manage('PUT /exchanges/x', { auto_delete: true });
+    const link = await client.receiver(source('/exchange/x/k', { 7: symbolMap({ from: offset('first') }) }));
+    await client.world.run(1000);
+    expect([link.error, (await client.sender('/exchanges/x')).error]).toEqual([
+      expect.stringMatching(/is no stream/),
+      undefined,
+    ]);
+  });
+
   it('for direct replies leaves no queue if it is refused, or its session ends first', async () => {
     const { world, client } = await scene([]);
     const replies = { 4: true, 10: symbol('rabbitmq:volatile-queue') };
