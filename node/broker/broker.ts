@@ -39,6 +39,7 @@ import type { BrokerContext, BrokerOptions, ChannelContext, Consumer, Reading } 
 import { Lines } from './entries/lines.ts';
 import { Reads } from './entries/reads.ts';
 import { Retries } from './entries/retries.ts';
+import { KeptPieces } from './kept-pieces.ts';
 import { Links } from './lists/links.ts';
 import { Pacer } from './pacer.ts';
 import { PublishRates } from './publish/rates.ts';
@@ -84,6 +85,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly pacer: Pacer;
   readonly unpacking: Pacer;
   readonly readingTurns: SharedTurns;
+  readonly keptPieces = new KeptPieces();
   readonly census: Census;
   readonly audiences: Audiences;
   readonly outcomeAudiences: Audiences;

@@ -34,6 +34,7 @@ import type { Lines } from './entries/lines.ts';
 import type { Reads } from './entries/reads.ts';
 import type { Retries } from './entries/retries.ts';
 import type { Gate, Held } from './gate.ts';
+import type { KeptPieces } from './kept-pieces.ts';
 import type { Links } from './lists/links.ts';
 import type { Pacer } from './pacer.ts';
 import type { PublishRates } from './publish/rates.ts';
@@ -193,6 +194,7 @@ export interface BrokerContext {
   /** Shared by all readers that get single records of Kafka's batches. */
   readonly unpacking: Pacer;
   readonly readingTurns: SharedTurns;
+  readonly keptPieces: KeptPieces;
   readonly removals: Removals;
   readonly receivers: LeaseReceivers;
   readonly reserves: WorkerReserves;

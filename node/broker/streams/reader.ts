@@ -17,6 +17,7 @@ import type {
   StreamStart,
 } from '../../../cluster/index.ts';
 import type { BrokerError } from '../../base/errors.ts';
+import { storedBytesOf } from '../../message/stored.ts';
 import { withStreamOffset } from '../../message/stream-offset.ts';
 import type { ChannelEvents, ConsumeRequest } from '../api.ts';
 import type { BrokerContext, SessionContext } from '../context.ts';
@@ -29,7 +30,7 @@ import { hasBatches, type Slices, singles } from './singles.ts';
 /** One read takes at most this much, and at least `pieceBytesMin`: about twice what the client has room for. */
 const pieceBytesMax = 256 * 1024;
 const pieceBytesMin = 4 * 1024;
-/** The pieces of all readers of a process together, as far as `pieceBytesMin` allows. A reader keeps its piece while its client takes nothing. */
+/** The pieces of all readers of a process together, as far as `pieceBytesMin` allows. */
 const sharedBytesMax = 32 * 1024 * 1024;
 /** Assumed size of records before the first ones have come. */
 const recordBytes = 1_024;
@@ -72,6 +73,8 @@ export class StreamReader {
   /** The offset after the last record that was delivered or passed over. Null: not known yet, because the reader begins at a time. */
   #next: number | null;
   #recordBytes = recordBytes;
+  /** The size of the last read. */
+  #readBytes = 0;
   #isReading = false;
   #isOver = false;
   #stopWaiting: (() => void) | null = null;
@@ -167,7 +170,17 @@ export class StreamReader {
       this.#records = [];
       this.#at = 0;
     }
+    const hasPiece = !this.#isReading && (this.#records.length > 0 || this.#slices !== null);
+    if (hasPiece && !this.#hasRoom) this.#broker.keptPieces.keep(this, this.#readBytes);
+    else this.#broker.keptPieces.forget(this);
     return count;
+  }
+
+  dropPiece(): void {
+    this.#slices = null;
+    this.#records = [];
+    this.#at = 0;
+    this.#from = this.#next ?? this.#from;
   }
 
   #deliver(offset: number, shown: MessageView): void {
@@ -199,9 +212,8 @@ export class StreamReader {
 
   close(): void {
     this.#isOver = true;
-    this.#slices = null;
-    this.#records = [];
-    this.#at = 0;
+    this.#broker.keptPieces.forget(this);
+    this.dropPiece();
     this.#stopWaiting?.();
     this.#stopWaiting = null;
   }
@@ -238,6 +250,7 @@ export class StreamReader {
       this.isGone = true;
       return;
     }
+    this.#readBytes = found.records.reduce((sum, { message }) => sum + storedBytesOf(message), 0);
     const limits = this.#broker.options.batchLimits;
     const terms = { queue: this.queue.name, limits, propertiesBytesMax: this.#events.propertiesBytesMax };
     const slices = singles(found, this.#from, { ...terms, itemsMax: this.#terms.itemsMax });

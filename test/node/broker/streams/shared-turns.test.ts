@@ -55,3 +55,20 @@ it('a thousand readers with filters read no more than 32 MiB ahead together', as
   expect(links.filter(({ deliveries }) => deliveries.length === 1)).toHaveLength(1000);
   expect(reads.mock.calls.reduce((sum, call) => sum + call[3], 0)).toBeLessThanOrEqual(32 * 1024 * 1024);
 });
+
+it('stalled readers keep 128 MiB of large records together, and read the others again', async () => {
+  const world = await Amqp10World.start({ nodes: 1 });
+  await (await world.connect()).fill('s', ['a', 'x'.repeat(4_000_000), 'c'], { 'x-queue-type': 'stream' });
+  const client = await world.connect();
+  const filters = symbolMap({ 'rabbitmq:stream-offset-spec': 'first' });
+  const links = [];
+  while (links.length < 40)
+    links.push(await client.receiver(composite('source', 's', ...new Array(6).fill(null), filters)));
+  const drops = vi.spyOn(StreamReader.prototype, 'dropPiece');
+  onTestFinished(() => void vi.restoreAllMocks());
+  for (const link of links) link.give(1);
+  await world.run();
+  expect(drops).toHaveBeenCalledTimes(40 - 33);
+  for (const link of [links[0]!, links[39]!])
+    expect((await link.drain()).map(({ body }) => body.length)).toEqual([1, 4_000_000, 1]);
+});
