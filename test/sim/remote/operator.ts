@@ -58,7 +58,8 @@ export class RemoteOperator {
     const traits = isStream ? { arguments: ofStream } : { arguments: ofQueue, shard: this.#context.between(1, 3) };
     yield { kind: 'declareQueue', ...usual, ...traits, exclusive: null, home: { node: 1, incarnation: 1 } };
     if (way !== 'federated') return;
-    const policy = { vhost, name, isOperator: false, pattern: `^${name}$`, priority: 0 };
+    // Only one policy applies, so this one must outrank those of the workload `tenants`.
+    const policy = { vhost, name, isOperator: false, pattern: `^${name}$`, priority: 3 };
     const applyTo = source === 'queue' ? 'queues' : 'exchanges';
     yield { kind: 'setPolicy', ...policy, applyTo, definition: { 'federation-upstream': name } };
     if (source === 'queue') return;
