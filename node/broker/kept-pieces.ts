@@ -15,7 +15,8 @@ export class KeptPieces {
 
   /** Makes the earliest other readers drop their pieces, as far as the limit demands. */
   keep(reader: Keeper, bytes: number): void {
-    if (this.#kept.has(reader)) return;
+    if (this.#kept.get(reader) === bytes) return;
+    this.forget(reader);
     for (const other of this.#kept.keys()) {
       if (this.#bytes + bytes <= keptBytesMax) break;
       this.forget(other);

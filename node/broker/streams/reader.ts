@@ -34,6 +34,8 @@ const pieceBytesMin = 4 * 1024;
 const sharedBytesMax = 32 * 1024 * 1024;
 /** Assumed size of records before the first ones have come. */
 const recordBytes = 1_024;
+/** What a record takes in memory beside its bytes. */
+const recordObjectBytes = 256;
 /** A filter of expressions reads so many bytes of properties at once. */
 const selectedBytesMax = 4 * 1024;
 
@@ -171,16 +173,22 @@ export class StreamReader {
       this.#at = 0;
     }
     const hasPiece = !this.#isReading && (this.#records.length > 0 || this.#slices !== null);
-    if (hasPiece && !this.#hasRoom) this.#broker.keptPieces.keep(this, this.#readBytes);
+    if (hasPiece && !this.#hasRoom) this.#broker.keptPieces.keep(this, this.#keptBytes);
     else this.#broker.keptPieces.forget(this);
     return count;
   }
 
+  /** A batch is compressed as it was read, and its unpacked records can be far larger. */
+  get #keptBytes(): number {
+    return Math.max(this.#readBytes, this.#records.length * (this.#recordBytes + recordObjectBytes));
+  }
+
   dropPiece(): void {
+    // Not `#next`, which lies within an unreadable batch after its delivery.
+    this.#from = this.#records[this.#at]?.offset ?? this.#from;
     this.#slices = null;
     this.#records = [];
     this.#at = 0;
-    this.#from = this.#next ?? this.#from;
   }
 
   #deliver(offset: number, shown: MessageView): void {
