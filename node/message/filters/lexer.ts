@@ -1,22 +1,26 @@
-// Splits an SQL filter into tokens (AMQP Filter Expressions 1.0, section 6, in the subset of RabbitMQ 4.2). PURE.
+// Splits an SQL filter or a JMS selector into tokens, by the rules of its dialect. PURE.
 //
-// The spelling of the dialect is here: keywords, literals and the names of fields.
-
-import { propertyNames } from '../amqp10/values.ts';
-import type { Scalar } from './scalars.ts';
+// Here and in the parser and the evaluator, `V` is the type of the dialect's values.
 
 export type Field =
   | { readonly kind: 'priority' }
   | { readonly kind: 'property'; readonly index: number }
   | { readonly kind: 'application'; readonly name: string };
 
-/** A sign is an operator, a keyword or punctuation. The empty sign ends the filter. */
-type Meaning =
-  | { readonly kind: 'sign' | 'string'; readonly text: string }
-  | { readonly kind: 'literal'; readonly value: Scalar }
+/** A sign is an operator, a keyword or punctuation. The empty sign ends the text. */
+export type Meaning<V> =
+  | { readonly kind: 'sign'; readonly text: string }
+  | { readonly kind: 'string'; readonly text: string }
+  | { readonly kind: 'literal'; readonly value: V }
   | { readonly kind: 'field'; readonly field: Field };
 
-export type Token = Meaning & { readonly at: number };
+export interface Token<V> {
+  readonly at: number;
+  readonly meaning: Meaning<V>;
+}
+
+/** A sticky expression, and the reader of its match. The reader returns a string to refuse the token. Null skips the match. */
+export type Rule<V> = readonly [shape: RegExp, read: ((text: string) => Meaning<V> | string) | null];
 
 /** The filter is refused. The message is for the client. */
 export class FilterError extends Error {
@@ -25,65 +29,37 @@ export class FilterError extends Error {
   }
 }
 
-const keywords = new Set('AND OR NOT LIKE ESCAPE IN IS NULL UTC TRUE FALSE'.split(' '));
-const reserved = new Set('DATE EXISTS INF LEFT LOWER NAN RIGHT SUBSTRING UPPER'.split(' '));
-const propertyFields = propertyNames.map((name) => name.replaceAll('-', '_'));
-
-/** The first rule that matches wins. A rule returns a string to refuse the token. */
-const rules: readonly (readonly [RegExp, (text: string) => Meaning | string])[] = [
-  [/^(?:<>|[<>!]=|[-+*/%(),<>=]|$)/, (text) => ({ kind: 'sign', text: text === '!=' ? '<>' : text })],
-  [/^0x(?:[\dA-F]{2})+/, (text) => literal(Buffer.from(text.slice(2), 'hex'))],
-  [/^\d+\.\d+(?:E[-+]?\d+)?/, (text) => (Number.isFinite(+text) ? literal(+text) : 'use a number below 1.79E308')],
-  [/^\d+/, (text) => literal(BigInt(text))],
-  [/^(?:'[^']*')+|^(?:"[^"]*")+/, (text) => ({ kind: 'string', text: undouble(text.slice(1, -1), text[0]!) })],
-  [/^\[(?:[^[\]]|\[\[|\]\])*\]/, readDelimitedName],
-  [/^[a-z][a-z_-]*\.[a-z]\w*/i, readQualifiedName],
-  [/^[a-z]\w*/i, readWord],
-  [/^['"[]/, (text) => `close this ${text}, and double it inside the text`],
-  [/^./su, (text) => `unexpected ${JSON.stringify(text)}; put a text in 'quotes' and an unusual name in [brackets]`],
-];
-
-/** Returns a function that reads the next token, or throws a FilterError. */
-export function createLexer(text: string): () => Token {
+/** Returns a function that reads the next token, or throws a FilterError. The first rule that matches wins, and one must match. */
+export function createLexer<V>(text: string, rules: readonly Rule<V>[]): () => Token<V> {
   let end = 0;
   return () => {
-    const at = end + text.slice(end).search(/[^ \t\n\f\r]|$/);
-    const rest = text.slice(at);
-    const [shape, read] = rules.find((rule) => rule[0].test(rest))!;
-    const [source] = shape.exec(rest)!;
-    const meaning = read(source);
-    if (typeof meaning === 'string') throw new FilterError(at, meaning);
-    end = at + source.length;
-    return { at, ...meaning };
+    for (let index = 0; ; index++) {
+      const rule = rules[index]!;
+      const shape = rule[0];
+      const at = (shape.lastIndex = end);
+      if (!shape.test(text)) continue;
+      end = shape.lastIndex;
+      const meaning = rule[1]?.(text.slice(at, end));
+      if (typeof meaning === 'string') throw new FilterError(at, meaning);
+      if (meaning !== undefined) return { at, meaning };
+      index = -1;
+    }
   };
+}
+
+/** Returns the result of `compile`, or the text of its FilterError. */
+export function catchProblem<T>(language: string, compile: () => T): T | string {
+  try {
+    return compile();
+  } catch (error) {
+    if (error instanceof FilterError) return `invalid ${language} ${error.message}`;
+    throw error;
+  }
 }
 
 export const isControl = (character: string): boolean => character < ' ' || character === '\x7f';
 
-const literal = (value: Scalar): Meaning => ({ kind: 'literal', value });
-const application = (name: string): Meaning => ({ kind: 'field', field: { kind: 'application', name } });
-const undouble = (text: string, mark: string) => text.replaceAll(mark + mark, mark);
-
-function readWord(text: string): Meaning | string {
-  if (text === 'TRUE' || text === 'FALSE') return literal(text === 'TRUE');
-  if (keywords.has(text)) return { kind: 'sign', text };
-  const upper = text.toUpperCase();
-  if (keywords.has(upper)) return `write ${upper} for the keyword, or [${text}] for a property`;
-  return reserved.has(upper) ? `${upper} is not supported; write [${text}] for a property` : application(text);
-}
-
-function readDelimitedName(text: string): Meaning | string {
-  if ([...text].some(isControl)) return 'remove the control character from this name';
-  return application(undouble(undouble(text.slice(1, -1), '['), ']'));
-}
-
-function readQualifiedName(text: string): Meaning | string {
-  const [section, name] = text.split('.') as [string, string];
-  if (section === 'a' || section === 'application_properties') return application(name);
-  if (text === 'h.priority' || text === 'header.priority') return { kind: 'field', field: { kind: 'priority' } };
-  if (section !== 'p' && section !== 'properties')
-    return 'unknown field; use header.priority, properties.NAME, or [NAME] for an application property';
-  const index = propertyFields.indexOf(name);
-  if (index < 0) return `unknown property; use one of ${propertyFields.join(', ')}`;
-  return { kind: 'field', field: { kind: 'property', index } };
-}
+export const literal = <V>(value: V): Meaning<V> => ({ kind: 'literal', value });
+export const application = (name: string): Meaning<never> => ({ kind: 'field', field: { kind: 'application', name } });
+export const undouble = (text: string, mark: string): string => text.replaceAll(mark + mark, mark);
+export const unquote = (text: string): string => undouble(text.slice(1, -1), text[0]!);

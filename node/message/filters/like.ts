@@ -17,23 +17,27 @@ export interface Pattern {
 /** The bytes between two `%`, with `anyCharacter` for `_`. */
 type Segment = number[];
 const anyCharacter = -1;
+const leadingBits = [0, 0xc0, 0xe0, 0xf0];
 
-/** Returns the pattern, or its problem. */
-export function compilePattern(text: string, escapeMark: string | undefined): Pattern | string {
+/** Returns the pattern, or its problem. A lenient pattern may have control characters, and an escape character that escapes nothing. */
+export function compilePattern(text: string, escapeMark: string | undefined, isLenient: boolean): Pattern | string {
   const segments: Segment[] = [[]];
   let isEscaped = false;
-  for (const character of text) {
-    if (!isEscaped && character === escapeMark) isEscaped = true;
+  const characters = [...text];
+  const canEscape = (next = '') => !isLenient || next === '%' || next === '_' || next === escapeMark;
+  for (let index = 0; index < characters.length; index++) {
+    const character = characters[index]!;
+    if (!isEscaped && character === escapeMark && canEscape(characters[index + 1])) isEscaped = true;
     else if (!isEscaped && character === '%') segments.push([]);
     else if (!isEscaped && character === '_') segments.at(-1)!.push(anyCharacter);
-    else if (isControl(character)) return 'remove the control character from this pattern';
+    else if (!isLenient && isControl(character)) return 'remove the control character from this pattern';
     else {
-      segments.at(-1)!.push(...Buffer.from(character));
+      pushCharacter(segments.at(-1)!, character.codePointAt(0)!);
       isEscaped = false;
     }
   }
   if (isEscaped) return 'the pattern ends with its escape character; double or remove that character';
-  const isPlain = segments.length <= 2 && !segments.flat().includes(anyCharacter);
+  const isPlain = segments.length <= 2 && !segments.some((segment) => segment.includes(anyCharacter));
   const head = segments.shift()!;
   const tail = segments.pop()?.reverse();
   const middle = compileMiddle(segments);
@@ -44,6 +48,13 @@ export function compilePattern(text: string, escapeMark: string | undefined): Pa
     return start <= end && (middle.length === 0 || search(middle, subject, start, end));
   };
   return { weight: middle.length, isPlain, matches };
+}
+
+/** Appends UTF-8. A Buffer for each character would take ten times as long. */
+function pushCharacter(segment: Segment, code: number): void {
+  const continuations = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
+  segment.push(leadingBits[continuations]! | (code >> (6 * continuations)));
+  for (let rest = continuations - 1; rest >= 0; rest--) segment.push(0x80 | ((code >> (6 * rest)) & 0x3f));
 }
 
 const isContinuation = (byte = 0) => (byte & 0xc0) === 0x80;
@@ -75,21 +86,34 @@ interface Word {
   /** The bits that a byte leaves set: before a `%`, and inside the character of a `_`. */
   readonly keeps: Int32Array;
   lastMask: number;
+  /** The bits of each `_`, and the bits before each `%`. */
+  anyMask: number;
+  endMask: number;
 }
+
+const createWord = (): Word => ({
+  enters: new Int32Array(256),
+  keeps: new Int32Array(256),
+  lastMask: 0,
+  anyMask: 0,
+  endMask: 0,
+});
 
 function compileMiddle(segments: readonly Segment[]): Word[] {
   const words: Word[] = [];
   let bit = 0;
   for (const segment of segments)
-    for (const [index, part] of segment.entries()) {
-      const word = (words[bit >> 5] ??= { enters: new Int32Array(256), keeps: new Int32Array(256), lastMask: 0 });
+    for (let index = 0; index < segment.length; index++) {
+      const word = (words[bit >> 5] ??= createWord());
       const mask = (word.lastMask = 1 << (bit++ & 31));
-      for (let byte = 0; byte < 256; byte++) {
-        if (part === anyCharacter) (isContinuation(byte) ? word.keeps : word.enters)[byte]! |= mask;
-        if (part === byte) word.enters[byte]! |= mask;
-        if (index === segment.length - 1) word.keeps[byte]! |= mask;
-      }
+      if (segment[index] === anyCharacter) word.anyMask |= mask;
+      else word.enters[segment[index]!]! |= mask;
+      if (index === segment.length - 1) word.endMask |= mask;
     }
+  for (const { enters, keeps, anyMask, endMask } of words) {
+    keeps.fill(endMask);
+    for (let byte = 0; byte < 256; byte++) (isContinuation(byte) ? keeps : enters)[byte]! |= anyMask;
+  }
   return words;
 }
 

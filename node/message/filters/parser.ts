@@ -1,98 +1,143 @@
-// Parses the tokens of an SQL filter into a tree, and refuses a tree whose evaluation could take long. PURE.
+// Parses the tokens of an SQL filter or a JMS selector into a tree, and refuses a tree whose evaluation could take long. PURE.
 //
 //   or        = and { OR and }                and     = not { AND not }                not = NOT not | predicate
-//   predicate = field IS [NOT] NULL | sum [ comparison sum | [NOT] IN ( sum { , sum } ) | [NOT] LIKE string [ ESCAPE string ] ]
+//   predicate = field IS [NOT] NULL | sum [ comparison sum | [NOT] IN ( sum { , sum } ) | [NOT] LIKE string [ ESCAPE string ]
+//                                         | [NOT] BETWEEN sum AND sum ]
 //   sum       = product { (+|-) product }     product = signed { (*|/|%) signed }
 //   signed    = [+|-] primary                 primary = literal | string | field | UTC ( ) | ( or )
+//
+// A dialect has BETWEEN or UTC if its lexer has that keyword.
 
 import { type Field, FilterError, type Token } from './lexer.ts';
 import { compilePattern, type Pattern } from './like.ts';
-import type { Scalar } from './scalars.ts';
 
 const comparisons = ['=', '<>', '<', '<=', '>', '>='] as const;
+const additions = ['+', '-'] as const;
+const multiplications = ['*', '/', '%'] as const;
 export type Comparison = (typeof comparisons)[number];
 export type Arithmetic = '+' | '-' | '*' | '/' | '%';
 
-export type Tree =
+export type Tree<V> =
   | Field
-  | { readonly kind: 'literal'; readonly value: Scalar }
+  | { readonly kind: 'literal'; readonly value: V }
   | { readonly kind: 'now' }
-  | { readonly kind: 'AND' | 'OR'; readonly items: readonly Tree[] }
-  | { readonly kind: 'NOT' | 'IS NULL'; readonly operand: Tree }
-  | { readonly kind: 'IN'; readonly operand: Tree; readonly items: readonly Tree[] }
-  | { readonly kind: 'LIKE'; readonly operand: Tree; readonly pattern: Pattern }
-  | { readonly kind: 'comparison'; readonly sign: Comparison; readonly left: Tree; readonly right: Tree }
-  | { readonly kind: 'arithmetic'; readonly sign: Arithmetic; readonly left: Tree; readonly right: Tree };
+  | { readonly kind: 'AND' | 'OR'; readonly items: readonly Tree<V>[] }
+  | { readonly kind: 'NOT' | 'IS NULL'; readonly operand: Tree<V> }
+  | { readonly kind: 'IN'; readonly operand: Tree<V>; readonly items: readonly Tree<V>[] }
+  | { readonly kind: 'LIKE'; readonly operand: Tree<V>; readonly pattern: Pattern }
+  | { readonly kind: 'signed'; readonly sign: '+' | '-'; readonly operand: Tree<V> }
+  | { readonly kind: 'comparison'; readonly sign: Comparison; readonly left: Tree<V>; readonly right: Tree<V> }
+  | { readonly kind: 'arithmetic'; readonly sign: Arithmetic; readonly left: Tree<V>; readonly right: Tree<V> };
 
-export interface Expression {
-  readonly tree: Tree;
+export interface Expression<V> {
+  readonly tree: Tree<V>;
   /** The application properties that the tree reads. */
   readonly names: ReadonlySet<string>;
+  /** The passes of all patterns over their subjects. */
+  readonly searches: number;
 }
 
-/** Operators bound the size of integers and the height of the tree. Fields and searches bound the passes over long texts. */
-const budgets = {
-  operators: { max: 128, unit: 'arithmetic operators; use fewer' },
-  fields: { max: 512, unit: 'uses of fields; join comparisons with IN' },
-  searches: { max: 8, unit: "searches (one for every 32 bytes between a pattern's first and last %); use fewer" },
+export interface Dialect<V> {
+  /** JMS refuses an operand that can never have the right type. It allows repeated signs, and its patterns are lenient. */
+  readonly isJms: boolean;
+  /** Operators bound the size of integers and the height of the tree. Fields and searches bound the passes over long texts. */
+  readonly budgets: Readonly<Record<keyof typeof units, number>>;
+  literalOf(text: string): V;
+}
+
+const units = {
+  operators: 'arithmetic operators; use fewer',
+  fields: 'uses of fields; join comparisons with IN',
+  searches: "searches (one for every 32 bytes between a pattern's first and last %); use fewer",
 } as const;
 
-/** Throws a FilterError. `depthMax` counts parentheses and NOT. */
-export const parseExpression = (next: () => Token, depthMax: number): Expression => new Parser(next, depthMax).parse();
+/** The problem of an operand that does not have this type. A field may have any type. */
+const typeProblems = {
+  condition: 'expected a condition; compare this value with another',
+  number: 'expected a number or a property; compare texts and conditions only with = and <>',
+  field: 'expected only a property before IN',
+} as const;
 
-class Parser {
-  readonly #next: () => Token;
+/** Throws a FilterError. `depthMax` counts parentheses, NOT and repeated signs. */
+export const parseExpression = <V>(next: () => Token<V>, dialect: Dialect<V>, depthMax: number): Expression<V> =>
+  new Parser(next, dialect, depthMax).parse();
+
+class Parser<V> {
+  readonly #next: () => Token<V>;
+  readonly #dialect: Dialect<V>;
   readonly #depthMax: number;
   readonly #names = new Set<string>();
   readonly #spent = { operators: 0, fields: 0, searches: 0 };
-  #token: Token;
+  #token: Token<V>;
   #depth = 0;
 
-  constructor(next: () => Token, depthMax: number) {
+  constructor(next: () => Token<V>, dialect: Dialect<V>, depthMax: number) {
     this.#next = next;
+    this.#dialect = dialect;
     this.#depthMax = depthMax;
     this.#token = next();
   }
 
-  parse(): Expression {
+  parse(): Expression<V> {
+    const { at } = this.#token;
     const tree = this.#logic('OR');
-    this.#expect('', 'an operator or the end of the filter');
-    return { tree, names: this.#names };
+    this.#expect('', `an operator or the end of the ${this.#dialect.isJms ? 'selector' : 'filter'}`);
+    return { tree: this.#check('condition', at, tree), names: this.#names, searches: this.#spent.searches };
   }
 
-  #logic(kind: 'AND' | 'OR'): Tree {
-    const items: Tree[] = [];
-    do items.push(kind === 'OR' ? this.#logic('AND') : this.#not());
-    while (this.#take(kind));
-    return items.length === 1 ? items[0]! : { kind, items };
+  #logic(kind: 'AND' | 'OR'): Tree<V> {
+    const items: Tree<V>[] = [];
+    for (;;) {
+      const { at } = this.#token;
+      const item = kind === 'OR' ? this.#logic('AND') : this.#not();
+      const isLast = !this.#take(kind);
+      if (isLast && items.length === 0) return item;
+      items.push(this.#check('condition', at, item));
+      if (isLast) return { kind, items };
+    }
   }
 
-  #not(): Tree {
-    return this.#take('NOT') ? { kind: 'NOT', operand: this.#nest(() => this.#not()) } : this.#predicate();
+  #not(): Tree<V> {
+    if (!this.#take('NOT')) return this.#predicate();
+    return { kind: 'NOT', operand: this.#nest(() => this.#check('condition', this.#token.at, this.#not())) };
   }
 
-  #predicate(): Tree {
-    const first = this.#token;
+  #predicate(): Tree<V> {
+    const { at, meaning } = this.#token;
     const operand = this.#sum();
-    const sign = this.#take(...comparisons);
-    if (sign) return { kind: 'comparison', sign, left: operand, right: this.#sum() };
+    const sign = this.#takeOneOf(comparisons);
+    if (sign === '=' || sign === '<>') return { kind: 'comparison', sign, left: operand, right: this.#sum() };
+    if (sign) return this.#order(sign, this.#check('number', at, operand));
     const isNullTest = this.#take('IS');
     const isNegated = this.#take('NOT');
     let tree = operand;
     if (isNullTest) {
-      if (first.kind !== 'field' || first.field !== operand) this.#fail('expected only a field before IS', first.at);
+      if (meaning.kind !== 'field' || meaning.field !== operand) this.#fail('expected only a field before IS', at);
       this.#expect('NULL');
       tree = { kind: 'IS NULL', operand };
-    } else if (this.#take('IN')) tree = { kind: 'IN', operand, items: this.#list() };
+    } else if (this.#take('BETWEEN')) return this.#between(this.#check('number', at, operand), isNegated);
+    else if (this.#take('IN')) tree = { kind: 'IN', operand: this.#check('field', at, operand), items: this.#list() };
     else if (this.#take('LIKE')) tree = { kind: 'LIKE', operand, pattern: this.#pattern() };
-    else if (isNegated) this.#fail('expected IN or LIKE');
+    else if (isNegated) this.#fail(`expected ${this.#dialect.isJms ? 'BETWEEN, ' : ''}IN or LIKE`);
     return isNegated ? { kind: 'NOT', operand: tree } : tree;
   }
 
-  #list(): Tree[] {
+  #order(sign: Comparison, left: Tree<V>): Tree<V> {
+    return { kind: 'comparison', sign, left, right: this.#check('number', this.#token.at, this.#sum()) };
+  }
+
+  /** The operand is evaluated twice. A number holds no further BETWEEN, so the work does not double again. */
+  #between(operand: Tree<V>, isNegated: boolean): Tree<V> {
+    const low = this.#order(isNegated ? '<' : '>=', operand);
+    this.#expect('AND');
+    return { kind: isNegated ? 'OR' : 'AND', items: [low, this.#order(isNegated ? '>' : '<=', operand)] };
+  }
+
+  #list(): Tree<V>[] {
     this.#expect('(');
-    const items = [this.#sum()];
-    while (this.#take(',')) items.push(this.#sum());
+    const items: Tree<V>[] = [];
+    do items.push(this.#dialect.isJms ? this.#stringLiteral() : this.#sum());
+    while (this.#take(','));
     this.#expect(')');
     return items;
   }
@@ -100,59 +145,79 @@ class Parser {
   #pattern(): Pattern {
     const { at } = this.#token;
     const text = this.#string();
-    const mark = this.#take('ESCAPE') && this.#string();
+    const mark = this.#take('ESCAPE') ? this.#string() : undefined;
     if (mark !== undefined && [...mark].length !== 1) this.#fail('give this pattern an ESCAPE of one character', at);
-    const pattern = compilePattern(text, mark);
+    const pattern = compilePattern(text, mark, this.#dialect.isJms);
     if (typeof pattern === 'string') this.#fail(pattern, at);
     this.#spend('searches', pattern.weight, at);
     return pattern;
   }
 
-  #sum(): Tree {
-    return this.#chain(['+', '-'], () => this.#chain(['*', '/', '%'], () => this.#signed()));
+  #sum(): Tree<V> {
+    return this.#chain(additions);
   }
 
-  #chain(signs: readonly Arithmetic[], parseOperand: () => Tree): Tree {
-    let left = parseOperand();
-    for (let sign = this.#take(...signs); sign; sign = this.#take(...signs)) {
+  #chain(signs: readonly Arithmetic[]): Tree<V> {
+    const { at } = this.#token;
+    let left = this.#link(signs);
+    for (let sign = this.#takeOneOf(signs); sign; sign = this.#takeOneOf(signs)) {
       this.#spend('operators');
-      left = { kind: 'arithmetic', sign, left, right: parseOperand() };
+      this.#check('number', at, left);
+      left = { kind: 'arithmetic', sign, left, right: this.#check('number', this.#token.at, this.#link(signs)) };
     }
     return left;
   }
 
-  #signed(): Tree {
-    const sign = this.#take('+', '-');
-    const right = this.#primary();
-    return sign ? { kind: 'arithmetic', sign, left: { kind: 'literal', value: 0n }, right } : right;
+  #link(signs: readonly Arithmetic[]): Tree<V> {
+    return signs === additions ? this.#chain(multiplications) : this.#signed();
   }
 
-  #primary(): Tree {
-    const token = this.#token;
-    if (token.kind === 'string') return { kind: 'literal', value: Buffer.from(this.#string()) };
-    if (token.kind === 'literal' || token.kind === 'field') {
+  #signed(): Tree<V> {
+    const sign = this.#takeOneOf(additions);
+    if (!sign) return this.#primary();
+    const { at } = this.#token;
+    const isRepeated = this.#dialect.isJms && (this.#sees('+') || this.#sees('-'));
+    const operand = isRepeated ? this.#nest(() => this.#signed()) : this.#primary();
+    return { kind: 'signed', sign, operand: this.#check('number', at, operand) };
+  }
+
+  #primary(): Tree<V> {
+    const { at, meaning } = this.#token;
+    if (meaning.kind === 'string') return this.#stringLiteral();
+    if (meaning.kind !== 'sign') {
       this.#token = this.#next();
-      if (token.kind === 'literal') return { kind: 'literal', value: token.value };
-      this.#spend('fields', 1, token.at);
-      if (token.field.kind === 'application') this.#names.add(token.field.name);
-      return token.field;
+      if (meaning.kind === 'literal') return meaning;
+      this.#spend('fields', 1, at);
+      if (meaning.field.kind === 'application') this.#names.add(meaning.field.name);
+      return meaning.field;
     }
-    if (this.#take('NULL')) this.#fail('write IS NULL or IS NOT NULL to test for NULL', token.at);
+    if (this.#take('NULL')) this.#fail('write IS NULL or IS NOT NULL to test for NULL', at);
     const isClock = this.#take('UTC');
     this.#expect('(', isClock ? "'('" : "a field, a value or '('");
-    const tree: Tree = isClock ? { kind: 'now' } : this.#nest(() => this.#logic('OR'));
+    const tree: Tree<V> = isClock ? { kind: 'now' } : this.#nest(() => this.#logic('OR'));
     this.#expect(')');
     return tree;
   }
 
-  #string(): string {
-    const token = this.#token;
-    if (token.kind !== 'string') this.#fail("expected a text in 'quotes'");
-    this.#token = this.#next();
-    return token.text;
+  #stringLiteral(): Tree<V> {
+    return { kind: 'literal', value: this.#dialect.literalOf(this.#string()) };
   }
 
-  #nest(parse: () => Tree): Tree {
+  #string(): string {
+    const { meaning } = this.#token;
+    if (meaning.kind !== 'string') this.#fail("expected a text in 'quotes'");
+    this.#token = this.#next();
+    return meaning.text;
+  }
+
+  /** Returns the tree, which begins at `at`. */
+  #check(type: keyof typeof typeProblems, at: number, tree: Tree<V>): Tree<V> {
+    if (this.#dialect.isJms && tree.kind !== 'application' && typeOfTree(tree) !== type)
+      this.#fail(typeProblems[type], at);
+    return tree;
+  }
+
+  #nest(parse: () => Tree<V>): Tree<V> {
     if (++this.#depth > this.#depthMax)
       this.#fail(`more than ${this.#depthMax} levels of parentheses and NOT; use fewer, or raise selector.depth.max`);
     const tree = parse();
@@ -160,24 +225,38 @@ class Parser {
     return tree;
   }
 
-  #spend(budget: keyof typeof budgets, amount = 1, at = this.#token.at): void {
-    const { max, unit } = budgets[budget];
-    if ((this.#spent[budget] += amount) > max) this.#fail(`more than ${max} ${unit}`, at);
+  #spend(budget: keyof typeof units, amount = 1, at = this.#token.at): void {
+    const max = this.#dialect.budgets[budget];
+    if ((this.#spent[budget] += amount) > max) this.#fail(`more than ${max} ${units[budget]}`, at);
   }
 
-  /** Consumes the token if it is one of the signs. */
-  #take<Sign extends string>(...signs: Sign[]): Sign | undefined {
-    const token = this.#token;
-    const sign = token.kind === 'sign' ? signs.find((text) => text === token.text) : undefined;
-    if (sign !== undefined) this.#token = this.#next();
-    return sign;
+  #sees(sign: string): boolean {
+    const { meaning } = this.#token;
+    return meaning.kind === 'sign' && meaning.text === sign;
+  }
+
+  /** Consumes the token if it is this sign. */
+  #take(sign: string): boolean {
+    if (!this.#sees(sign)) return false;
+    this.#token = this.#next();
+    return true;
+  }
+
+  #takeOneOf<Sign extends string>(signs: readonly Sign[]): Sign | undefined {
+    for (const sign of signs) if (this.#take(sign)) return sign;
+    return undefined;
   }
 
   #expect(sign: string, expected = `'${sign}'`): void {
-    if (this.#take(sign) === undefined) this.#fail(`expected ${expected}`);
+    if (!this.#take(sign)) this.#fail(`expected ${expected}`);
   }
 
   #fail(problem: string, at = this.#token.at): never {
     throw new FilterError(at, problem);
   }
+}
+
+function typeOfTree(tree: Tree<unknown>): 'condition' | 'number' | 'text' {
+  if (tree.kind !== 'literal') return tree.kind === 'arithmetic' || tree.kind === 'signed' ? 'number' : 'condition';
+  return typeof tree.value === 'boolean' ? 'condition' : typeof tree.value === 'string' ? 'text' : 'number';
 }

@@ -1,0 +1,138 @@
+// JMS selectors (Jakarta Messaging 3.1, section 3.8.1), as text and as the Erlang terms of RabbitMQ's JMS client. PURE.
+//
+// An evaluation never throws, reads no clock and runs no regular expression. It passes over a property only to search it or to compare it
+// with another property.
+
+import type { Entry, Sections } from '../amqp10/values.ts';
+import { selectorOfErlang } from './erlang.ts';
+import { evaluate, isOrdered, type Scope, type Truth } from './evaluator.ts';
+import { isReplaceable, jmsFields } from './jms-fields.ts';
+import { jmsRulesFor } from './jms-spelling.ts';
+import { applySign, calculate, compareNumbers, type JmsValue, jmsValueOf } from './jms-values.ts';
+import { catchProblem, createLexer, type Field } from './lexer.ts';
+import type { Pattern } from './like.ts';
+import { type Arithmetic, type Comparison, type Dialect, parseExpression, type Tree } from './parser.ts';
+
+export interface SelectorLimits {
+  readonly bytesMax: number;
+  readonly depthMax: number;
+}
+
+export interface Selector {
+  /** What it costs to keep and evaluate: its bytes, at least 64, plus 128 for each search of LIKE. */
+  readonly weight: number;
+  selects(subject: Subject): boolean;
+}
+
+const weightMin = 64;
+const searchWeight = 128;
+/** The most that an Erlang term exceeds its selector: `a+` becomes 24 bytes. */
+const erlangGrowthMax = 12;
+
+const dialect: Dialect<JmsValue> = {
+  isJms: true,
+  budgets: { operators: 128, fields: Number.POSITIVE_INFINITY, searches: 32 },
+  literalOf: (text) => text,
+};
+
+const everything: Selector = { weight: weightMin, selects: () => true };
+
+/** One message for any number of selectors: each section is decoded, and each field converted, once. */
+export class Subject {
+  /** Only for this file. */
+  readonly scope: Scope<JmsValue>;
+
+  /** `deliveryCount` is JMSXDeliveryCount: 1 at the first delivery. */
+  constructor(sections: Sections, deliveryCount = 1) {
+    this.scope = new JmsScope(sections, deliveryCount);
+  }
+}
+
+/** A string is the problem, for the client: it names the place and the way out. A blank text selects everything. */
+export function jmsSelector(text: string, limits: SelectorLimits): Selector | string {
+  return compile('selector', text, limits);
+}
+
+/** Reads the argument `rjms_erlang_selector`. The limits and the weight are those of the selector that the term stands for. */
+export function erlangSelector(text: string, limits: SelectorLimits): Selector | string {
+  const excess = findExcess('compiled selector', Buffer.byteLength(text), erlangGrowthMax * limits.bytesMax);
+  if (excess !== undefined || text.trim() === '') return excess ?? everything;
+  return catchProblem('compiled selector', () => compile('decompiled selector', selectorOfErlang(text), limits));
+}
+
+function compile(language: string, text: string, limits: SelectorLimits): Selector | string {
+  const bytes = Buffer.byteLength(text);
+  const excess = findExcess(language, bytes, limits.bytesMax);
+  if (excess !== undefined || text.trim() === '') return excess ?? everything;
+  return catchProblem(language, (): Selector => {
+    const { tree, searches } = parseExpression(createLexer(text, jmsRulesFor(text)), dialect, limits.depthMax);
+    const weight = Math.max(bytes, weightMin) + searchWeight * searches;
+    return { weight, selects: ({ scope }) => evaluate(tree, scope) === true };
+  });
+}
+
+const findExcess = (language: string, bytes: number, bytesMax: number): string | undefined =>
+  bytes > bytesMax
+    ? `the ${language} has ${bytes} bytes; shorten it to ${bytesMax}, or raise selector.bytes.max`
+    : undefined;
+
+class JmsScope implements Scope<JmsValue> {
+  readonly #sections: Sections;
+  readonly #deliveryCount: number;
+  #values: Map<string, JmsValue> | undefined;
+  /** The UTF-8 of the texts that a pattern has met. */
+  #bytes: Map<string, Buffer> | undefined;
+
+  constructor(sections: Sections, deliveryCount: number) {
+    this.#sections = sections;
+    this.#deliveryCount = deliveryCount;
+  }
+
+  /** The lexer takes every name for an application property. */
+  read(field: Field | { readonly kind: 'now' }): JmsValue {
+    if (field.kind !== 'application') return undefined;
+    const values = (this.#values ??= convertProperties(this.#sections.applicationProperties));
+    const value = values.get(field.name);
+    if (value !== undefined) return value;
+    const converted = jmsFields.get(field.name)?.(this.#sections, this.#deliveryCount);
+    if (converted !== undefined) values.set(field.name, converted);
+    return converted;
+  }
+
+  truthOf(value: JmsValue): Truth {
+    return value === undefined ? undefined : value === true;
+  }
+
+  relate(sign: Comparison, left: JmsValue, right: JmsValue): boolean {
+    if (sign !== '=' && sign !== '<>') return isOrdered(sign, compareNumbers(left, right));
+    const isPlain = typeof left === 'string' || typeof left === 'boolean';
+    return (isPlain ? left === right : compareNumbers(left, right) === 0) === (sign === '=');
+  }
+
+  calculate(sign: Arithmetic, left: JmsValue, right: JmsValue): JmsValue {
+    return calculate(sign, left, right);
+  }
+
+  applySign(sign: '+' | '-', value: JmsValue): JmsValue {
+    return applySign(sign, value);
+  }
+
+  isIn(value: JmsValue, items: readonly Tree<JmsValue>[]): Truth {
+    return typeof value === 'string' ? items.some((item) => evaluate(item, this) === value) : undefined;
+  }
+
+  isLike(value: JmsValue, pattern: Pattern): Truth {
+    if (typeof value !== 'string') return false;
+    let bytes = (this.#bytes ??= new Map()).get(value);
+    if (bytes === undefined) this.#bytes.set(value, (bytes = Buffer.from(value)));
+    return pattern.matches(bytes);
+  }
+}
+
+/** If a key repeats, its first value counts. */
+function convertProperties(entries: readonly Entry[]): Map<string, JmsValue> {
+  const values = new Map<string, JmsValue>();
+  for (const [key, value] of entries)
+    if (typeof key === 'string' && isReplaceable(key) && !values.has(key)) values.set(key, jmsValueOf(value));
+  return values;
+}
