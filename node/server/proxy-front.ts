@@ -10,7 +10,8 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';
 import type { ServerFront } from '../../cluster/index.ts';
-import { matcherOf, toldBy } from '../base/hosts.ts';
+import { toldBy } from '../base/hosts.ts';
+import { matcherOf } from '../base/networks.ts';
 import type { ListenerLog } from '../doors/listener/protocol.ts';
 import { readProxyHeader } from './proxy-header.ts';
 

@@ -40,6 +40,7 @@ type ZoneName =
   | 'started'
   | 'client'
   | 'library'
+  | 'hosts'
   | 'plain'
   | 'process'
   | 'history'
@@ -83,6 +84,7 @@ const inNode: readonly ZoneName[] = [
   'broker',
   'bridges',
   'started',
+  'hosts',
   'plain',
   'process',
   'cluster/index',
@@ -140,6 +142,7 @@ const zones: readonly Zone[] = [
     modules: 'none',
     globals: 'pure',
   },
+  { name: 'hosts', files: /^node\/base\/hosts\.ts$/, imports: [], modules: 'none', globals: 'pure' },
   {
     name: 'turns',
     files: /^node\/base\/shared-turns\.ts$/,
@@ -247,7 +250,7 @@ const zones: readonly Zone[] = [
   {
     name: 'kafka',
     files: /^node\/doors\/kafka\//,
-    imports: ['kafka', 'api', 'bulkhead', 'listener', 'message', 'records', 'errors', 'plain'],
+    imports: ['kafka', 'api', 'bulkhead', 'listener', 'message', 'records', 'errors', 'hosts', 'plain'],
     types: ['cluster/index'],
     modules: 'computing',
     globals: 'ports',
@@ -314,7 +317,7 @@ const zones: readonly Zone[] = [
   {
     name: 'cli',
     files: /^node\/cli\//,
-    imports: ['cli', 'started', 'plain', 'operations', 'migration'],
+    imports: ['cli', 'started', 'hosts', 'plain', 'operations', 'migration'],
     types: ['answers'],
     modules: 'all',
     globals: 'all',
@@ -342,6 +345,7 @@ const zones: readonly Zone[] = [
       'message',
       'errors',
       'operations',
+      'hosts',
       'plain',
       'process',
       'cluster/index',
@@ -356,6 +360,7 @@ const zones: readonly Zone[] = [
     imports: [
       'broker',
       'api',
+      'hosts',
       'queue arguments',
       'message',
       'records',
@@ -372,7 +377,7 @@ const zones: readonly Zone[] = [
   {
     name: 'bridges',
     files: /^node\/bridges\/(?!outbound\/)/,
-    imports: ['bridges', 'broker', 'codec', 'api', 'bulkhead', 'message', 'errors', 'plain', 'cluster/index'],
+    imports: ['bridges', 'broker', 'codec', 'api', 'bulkhead', 'message', 'errors', 'hosts', 'plain', 'cluster/index'],
     types: ['process'],
     modules: 'computing',
     globals: 'ports',
@@ -384,7 +389,7 @@ const zones: readonly Zone[] = [
   // What a node and the commands have in common.
   {
     name: 'plain',
-    files: /^node\/base\/(exit-codes|hosts|pattern-size|quantities|bridge-components|topic-names|text|nearest)\.ts$/,
+    files: /^node\/base\/(exit-codes|networks|pattern-size|quantities|bridge-components|topic-names|text|nearest)\.ts$/,
     imports: [],
     modules: 'all',
     globals: 'all',

@@ -3,7 +3,8 @@
 // State owned: the addresses that the names of the cluster's nodes last had.
 
 import { isIP } from 'node:net';
-import { isWildcardHost, matcherOf, type Place } from '../../base/hosts.ts';
+import { isWildcardHost, type Place } from '../../base/hosts.ts';
+import { matcherOf } from '../../base/networks.ts';
 import { type AllowedPlace, parseAllowedPlace } from '../../settings/allowed-places.ts';
 import { DialFailure, placeText } from './failure.ts';
 import type { Resolver } from './resolver.ts';

@@ -1,7 +1,7 @@
 // What kind of address an IP address is. PURE.
 
 import { isIPv4 } from 'node:net';
-import { matcherOf } from '../../base/hosts.ts';
+import { matcherOf } from '../../base/networks.ts';
 
 const among = (networks: string) => matcherOf(networks.split(' '));
 

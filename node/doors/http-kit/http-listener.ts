@@ -13,7 +13,7 @@ import { createServer as createSecureServer } from 'node:https';
 import type { Socket } from 'node:net';
 import type { ListenAddress, OsNet } from '../../../cluster/index.ts';
 import { internalError } from '../../base/bulkhead.ts';
-import { matcherOf } from '../../base/hosts.ts';
+import { matcherOf } from '../../base/networks.ts';
 import type { Settings } from '../../settings/index.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';
 import { noteForwarded } from './client-address.ts';

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { connect as connectSecurely } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createNet, type NetOptions } from '../../../cluster/os/net.ts';
-import { matcherOf } from '../../../node/base/hosts.ts';
+import { matcherOf } from '../../../node/base/networks.ts';
 import { clientAddress, noteForwarded } from '../../../node/doors/http-kit/client-address.ts';
 import { ProxyFront } from '../../../node/server/proxy-front.ts';
 import { readProxyHeader } from '../../../node/server/proxy-header.ts';
