@@ -100,6 +100,7 @@ export const shardVersions: readonly StoreBounds[] = [
   twentyNinthStoreBounds,
   twentyNinthStoreBounds,
   twentyNinthStoreBounds,
+  twentyNinthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -139,6 +140,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   eighteenthMetadataRules,
   eighteenthMetadataRules,
   twentySecondMetadataRules,
+  twentyThirdMetadataRules,
   twentyThirdMetadataRules,
   twentyThirdMetadataRules,
   twentyThirdMetadataRules,
@@ -234,6 +236,8 @@ export const since = {
   remoteBridges: 30,
   /** Properties in the format of AMQP 1.0, which an earlier release would read as those of MQTT. */
   amqp10: 31,
+  /** The queue type `jms`, which no earlier release takes; the exchange type `x-jms-topic`; bindings with selectors, which an earlier release would ignore. */
+  jms: 32,
 } as const;
 export type Novelty = keyof typeof since;
 

@@ -54,12 +54,12 @@ export class Arrivals {
     this.#host.messages.retain(index, ordinal);
     this.#host.mix(queue.uid, 0x85ebca6b, bytes);
     if (queue.stamps !== null) this.#host.expiry.noteArrival(queue, index);
-    if (priority > queue.terms.rankUsual && this.#rankOf(queue, priority) > queue.terms.rankUsual)
-      recallReserves(this.#host, queue, delay);
+    const rank = this.#rankOf(queue, priority, group);
+    if (rank > queue.terms.rankUsual) recallReserves(this.#host, queue, delay);
     const expires = keepsLimits && expiration >= 0;
     if (delay > 0) {
       const due = dueTime(this.#host.now, delay);
-      queue.delay(due, index, ordinal, bytes, this.#rankOf(queue, priority), group);
+      queue.delay(due, index, ordinal, bytes, rank, group);
       if (expires) this.#expire(queue, index, ordinal, due - this.#host.now + expiration);
       if (queue.isTooLong) this.#drops.trim(queue, dropsPerPublishMax);
       this.#host.expiry.updateDue(queue);
@@ -67,18 +67,14 @@ export class Arrivals {
     }
     if (queue.frontEnd !== 0 && queue.ready + queue.reserved === 0) queue.frontEnd = 0;
     const isGoneAtOnce = queue.terms.messageTtl === 0 || (expires && expiration === 0);
-    const consumer = queue.nextForNew(group) ?? (isGoneAtOnce ? null : this.#reserveFor(queue, priority, group));
+    const consumer = queue.nextForNew(group) ?? (isGoneAtOnce ? null : this.#reserveFor(queue, rank, group));
     if (consumer !== null) {
       queue.bytes += bytes;
-      const standing = this.#host.bounds.keepsRanks ? standingOf(this.#rankOf(queue, priority)) : 0;
+      const standing = this.#host.bounds.keepsRanks ? standingOf(rank) : 0;
       // The expiration is noted because the consumer may return the message.
       if (expires) this.#expire(queue, index, ordinal, expiration);
       if (group > 0) queue.pushOut(index, ordinal, bytes, group, consumer);
-      else if (
-        queue.listPlaces !== null &&
-        consumer.receiver === 0 &&
-        this.#rankOf(queue, priority) === queue.terms.rankUsual
-      )
+      else if (queue.listPlaces !== null && consumer.receiver === 0 && rank === queue.terms.rankUsual)
         keepPlace(queue, index, ordinal);
       this.#assignment.lease(queue, consumer, index, ordinal, bytes, 0, standing);
     } else if (isGoneAtOnce) {
@@ -86,7 +82,7 @@ export class Arrivals {
     } else {
       queue.bytes += bytes;
       if (expires) this.#expire(queue, index, ordinal, expiration);
-      queue.push(index, ordinal, bytes, this.#rankOf(queue, priority), group);
+      queue.push(index, ordinal, bytes, rank, group);
       if (this.#host.lists.isAwaited(queue)) this.#host.markDirty(queue);
       else if (keepsLimits && queue.isTooLong) this.#drops.trim(queue, dropsPerPublishMax);
       if (queue.stamps !== null || queue.expirations !== null) this.#host.expiry.updateDue(queue);
@@ -102,17 +98,16 @@ export class Arrivals {
   }
 
   /** The consumer whose reserve gets a new message that nobody may have at once. */
-  #reserveFor(queue: Queue, priority: number, group: number): Consumer | null {
-    if (!queue.hasReserves || queue.ready > 0 || group > 0 || this.#rankOf(queue, priority) !== queue.terms.rankUsual)
-      return null;
+  #reserveFor(queue: Queue, rank: number, group: number): Consumer | null {
+    if (!queue.hasReserves || queue.ready > 0 || group > 0 || rank !== queue.terms.rankUsual) return null;
     return this.#host.lists.isAwaited(queue) ? null : queue.nextReserving();
   }
 
   /** The message's priority in this queue. */
-  #rankOf({ terms }: Queue, priority: number): number {
+  #rankOf({ terms }: Queue, priority: number, group: number): number {
     if (priority < 0) return terms.rankUsual;
     const { keepsRanks, heedsDeliveryTerms, hasWorkFeatures } = this.#host.bounds;
-    if (terms.hasGroups && hasWorkFeatures) return terms.rankUsual;
+    if (terms.hasGroups && hasWorkFeatures && (group > 0 || !terms.ranksUngrouped)) return terms.rankUsual;
     const max = keepsRanks ? terms.rankMax : heedsDeliveryTerms ? terms.priorityMax : 0;
     return max === 0 ? terms.rankUsual : Math.min(priority, max);
   }

@@ -363,6 +363,7 @@ export class Queue {
   #earlier(groups: MessageGroups<Consumer>): Front {
     if (this.ungrouped === 0) return groups;
     const front = this.ungroupedFront;
+    if (front === this.ranks && this.terms.ranksUngrouped) return front.highest > this.terms.rankUsual ? front : groups;
     // A delayed message has the place of those that arrived when it became due.
     const isFirst = front instanceof Delays ? front.entry <= groups.index : isEarlier(front, groups);
     return isFirst ? front : groups;
@@ -370,22 +371,24 @@ export class Queue {
 
   /** The ready messages in the order of delivery; with groups, of arrival. Nothing is removed, and nothing may change during the iteration. */
   *waitingMessages(): Generator<WaitingMessage> {
+    const { ranks, terms } = this;
+    if (ranks !== null) yield* ranks.places(terms.rankUsual, true);
     const grouped = this.groups?.places();
     let next = grouped?.next().value;
-    for (const message of this.#ungroupedMessages()) {
+    for (const message of this.#usualMessages()) {
       for (; next !== undefined && isEarlier(next, message); next = grouped!.next().value) yield next;
       yield message;
     }
     for (; next !== undefined; next = grouped!.next().value) yield next;
+    if (ranks !== null) yield* ranks.places(terms.rankUsual, false);
   }
 
-  *#ungroupedMessages(): Generator<WaitingMessage> {
-    const { fifo, ranks, returned, delays, terms } = this;
-    if (ranks !== null) yield* ranks.places(terms.rankUsual, true);
+  /** The messages of the usual priority that have no group. */
+  *#usualMessages(): Generator<WaitingMessage> {
+    const { fifo, returned, delays } = this;
     if (returned !== null) yield* returned.places();
     if (this.list !== null) yield* this.list.places();
     yield* delays === null ? fifo.places() : delays.merge(fifo.places());
-    if (ranks !== null) yield* ranks.places(terms.rankUsual, false);
   }
 
   /** Removes the first ready message, which must be in `front`. */

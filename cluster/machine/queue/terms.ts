@@ -6,6 +6,7 @@ import { type RetryTerms, retryTermsOf } from './retries.ts';
 /** Priorities of quorum queues without `x-max-priority`, as in RabbitMQ 4.3. */
 const quorumPriorityMax = 31;
 const quorumPriorityUsual = 4;
+const jmsPriorityMax = 9;
 
 /** Milliseconds. A longer time never ends in practice, and the sum of this and a stamp is still exact. */
 const timeMax = 2 ** 50;
@@ -46,6 +47,8 @@ export interface QueueTerms {
   readonly retry: RetryTerms | null;
   /** Messages of a group are handed out in order, to one consumer at a time. From machine version 7 on; priorities then have no effect. */
   readonly hasGroups: boolean;
+  /** Priorities still count for the messages without a group. Only for the type `jms`, which no queue has before machine version 32. */
+  readonly ranksUngrouped: boolean;
 }
 export type Overflow = 'drop-head' | 'reject-publish' | 'reject-publish-dlx';
 
@@ -74,6 +77,7 @@ const noTerms: QueueTerms = {
   repeatWindow: repeatWindowUsual,
   retry: null,
   hasGroups: false,
+  ranksUngrouped: false,
 };
 const understood =
   /"x-(queue-type|dead-letter-exchange|message-ttl|expires|max-(length|length-bytes|priority)|delivery-limit|single-active-consumer|deduplication-window|delayed-retry-type|message-groups|redis-idle)"/;
@@ -110,7 +114,8 @@ function termsOf(argumentsJson: string): QueueTerms {
   const singleActive = all.get('x-single-active-consumer') === true;
   const lengthMax = count('x-max-length', 0, Number.MAX_SAFE_INTEGER);
   const bytesMax = count('x-max-length-bytes', 0, Number.MAX_SAFE_INTEGER);
-  const isRankedUnasked = all.get('x-queue-type') === 'quorum' && all.get('x-max-priority') === undefined;
+  const isJms = all.get('x-queue-type') === 'jms';
+  const isRankedUnasked = (isJms || all.get('x-queue-type') === 'quorum') && all.get('x-max-priority') === undefined;
   return {
     deadLetterExchange: text('x-dead-letter-exchange'),
     deadLetterRoutingKey: text('x-dead-letter-routing-key'),
@@ -125,7 +130,7 @@ function termsOf(argumentsJson: string): QueueTerms {
     failuresMax: count('x-delivery-limit', 0, Number.MAX_SAFE_INTEGER),
     singleActive,
     priorityMax,
-    rankMax: isRankedUnasked ? quorumPriorityMax : priorityMax,
+    rankMax: isRankedUnasked ? (isJms ? jmsPriorityMax : quorumPriorityMax) : priorityMax,
     rankUsual: isRankedUnasked ? quorumPriorityUsual : 0,
     repeatWindow: repeatWindow < 0 ? repeatWindowUsual : repeatWindow,
     retry: retryTermsOf(
@@ -134,6 +139,7 @@ function termsOf(argumentsJson: string): QueueTerms {
       count('x-delayed-retry-max', 1, timeMax),
       count('x-delayed-retry-multiplier', 1, timeMax),
     ),
-    hasGroups: all.get('x-message-groups') === true && !singleActive && priorityMax === 0,
+    hasGroups: (all.get('x-message-groups') ?? isJms) === true && !singleActive && priorityMax === 0,
+    ranksUngrouped: isJms,
   };
 }

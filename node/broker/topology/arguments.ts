@@ -60,6 +60,8 @@ export function invalidArgument(
   const isStream = table['x-queue-type'] === 'stream';
   const early = isStream ? earlyStream(what, metadata) : null;
   if (early !== null) return early;
+  if (table['x-queue-type'] === 'jms' && !isInForce('jms', metadata.machineVersion))
+    return new BrokerError('precondition-failed', notYetInForce('jms', `'x-queue-type: jms' for ${what}`, metadata));
   for (const argument of Object.keys(table)) {
     const [known, value] = [knownArguments.get(argument), table[argument]];
     if (known === undefined || value === undefined) continue;

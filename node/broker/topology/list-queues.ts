@@ -44,11 +44,12 @@ export function withoutIdle(table: Arguments): Arguments {
   return idle === undefined ? table : others;
 }
 
-/** A push has named no type, so a declaration may name either of the two that are stored alike. */
+/** A push or a client of JMS has named no type, so a declaration may name either of the two that are stored alike. */
 export function withTypeOf({ arguments: existing }: QueueRecord, wanted: Arguments): Arguments {
   const { 'x-queue-type': asked, ...others } = wanted;
-  if (existing[listArgument] !== true || (asked !== 'quorum' && asked !== 'classic')) return wanted;
   const type = existing['x-queue-type'];
+  if (type === 'jms' && asked === undefined) return { ...others, 'x-queue-type': type };
+  if ((existing[listArgument] !== true && type !== 'jms') || (asked !== 'quorum' && asked !== 'classic')) return wanted;
   return type === undefined ? others : { ...others, 'x-queue-type': type };
 }
 

@@ -66,10 +66,10 @@ const withoutEffect = 'accepted, without effect: all queues are replicated alike
 /** The arguments of queues, in the order in which declarations are checked, and the manual tells them. */
 export const queueArguments = {
   'x-queue-type': {
-    value: oneOf(['classic', 'quorum', 'stream'], (type) => `"unsupported queue type '${type}'"`),
+    value: oneOf(['classic', 'quorum', 'jms', 'stream'], (type) => `"unsupported queue type '${type}'"`),
     of: 'queues and streams',
     about:
-      '`classic` (default), `quorum`, or `stream` for a [stream](streams.md). The first two are stored alike; those of type `quorum` have [priorities](#priorities) by default, and tell consumers [which try it is](#which-try-is-it)',
+      '`classic` (default), `quorum`, `jms`, or `stream` for a [stream](streams.md). The first three are stored alike. Those of type `quorum` have [priorities](#priorities) by default, and tell consumers [which try it is](#which-try-is-it); those of type `jms` have [priorities and groups](jms.md#priorities-and-groups)',
   },
   'x-message-ttl': {
     value: time,

@@ -47,6 +47,13 @@ const terms: Arguments[] = [
   { 'x-message-groups': true, 'x-delayed-retry-type': 'all', 'x-delayed-retry-min': 5, 'x-delivery-limit': 3 },
 ];
 
+/** For histories with groups from their first entry on. */
+const jmsTerms: Arguments[] = [
+  { 'x-queue-type': 'jms' },
+  { 'x-queue-type': 'jms', 'x-single-active-consumer': true },
+  { 'x-queue-type': 'jms', 'x-delayed-retry-type': 'all', 'x-delayed-retry-min': 5, 'x-delivery-limit': 3 },
+];
+
 /** Leases of one entry, sorted: the order between queues is free, and the lease's ordinal gives the order within a queue. */
 function ordered(lines: string[]): string[] {
   for (let from = 0, to = 0; to <= lines.length; to++) {
@@ -60,13 +67,15 @@ function ordered(lines: string[]): string[] {
 class Generator {
   readonly #random: (bound: number) => number;
   readonly #twin: Twin;
+  readonly #terms: readonly Arguments[];
   readonly #incarnations = [0, 1, 1, 1];
   readonly #sent: Batch[] = [];
   #version = 0;
   #groupSequence = 0;
   #consumers = 0;
 
-  constructor(random: (bound: number) => number, twin: Twin) {
+  constructor(random: (bound: number) => number, twin: Twin, tables: readonly Arguments[]) {
+    this.#terms = tables;
     this.#random = random;
     this.#twin = twin;
   }
@@ -102,7 +111,7 @@ class Generator {
       const dice = random(10);
       const existing = this.#queue();
       const node = 1 + random(3);
-      if (dice < 6) changes.push(create(version, version, random(3) === 0, terms[random(terms.length)]));
+      if (dice < 6) changes.push(create(version, version, random(3) === 0, this.#terms[random(this.#terms.length)]));
       else if (dice < 9) changes.push({ kind: 'delete' as const, version, uid: existing });
       else if (node !== 1 || random(8) === 0)
         changes.push({ kind: 'fence' as const, version, node, incarnation: this.#incarnations[node]! });
@@ -256,10 +265,10 @@ const histories: readonly (readonly StoreBounds[])[] = [
 ];
 const versionsOf = (seed: number): readonly StoreBounds[] => histories[seed % histories.length]!;
 
-function run(seed: number, entries: number, versions = versionsOf(seed)): void {
+function run(seed: number, entries: number, versions = versionsOf(seed), tables = terms): void {
   const random = randomFrom(seed);
   const twin = new Twin(watched, versions[0]!);
-  const generator = new Generator(random, twin);
+  const generator = new Generator(random, twin, tables);
   const sink = new Recorder();
   const machine = new ShardMachine(1, versions);
   machine.watch(watched, sink);
@@ -312,5 +321,9 @@ function run(seed: number, entries: number, versions = versionsOf(seed)): void {
 describe('shard machine and its slow twin', () => {
   it('behave the same with random batches', () => {
     for (const seed of testSeeds(rounds(histories.length + 2, 2 * histories.length))) run(seed, 200);
+  });
+
+  it('behave the same with priorities beside groups', () => {
+    for (const seed of testSeeds(rounds(4, 40))) run(seed, 200, [shardVersions.at(-1)!], jmsTerms);
   });
 });

@@ -63,6 +63,8 @@ interface TwinQueue {
   readonly singleActive: boolean;
   /** The queue respects groups, from version 7 on. */
   readonly hasGroups: boolean;
+  /** Messages without a group have priorities beside the groups. */
+  readonly isJms: boolean;
   /** The maximum of priorities, as declared. */
   readonly priorityMax: number;
   /** The maximum of priorities that counts from version 5 on. */
@@ -382,7 +384,8 @@ export class Twin {
           const isGrouped = target.hasGroups && this.#bounds.hasWorkFeatures;
           const isServed = isGrouped ? this.#pick(target) === undefined : target.ready.length === 0;
           const behind = !isServed || target.leaving.length > 0;
-          const max = isGrouped ? 0 : this.#bounds.keepsRanks ? target.rankMax : target.priorityMax;
+          const isRanked = !isGrouped || (target.isJms && command.group === undefined);
+          const max = !isRanked ? 0 : this.#bounds.keepsRanks ? target.rankMax : target.priorityMax;
           const priority = max === 0 ? target.rankUsual : Math.min(command.priority ?? target.rankUsual, max);
           if (this.#bounds.hidesReserves && priority > target.rankUsual) this.#recall(target);
           const fresh = { isBack: false, redelivered: false, count: 0, acquired: 0, due: 0, place: index };
@@ -533,10 +536,11 @@ export class Twin {
       const declaredMax = table['x-max-priority'] as number | undefined;
       const priorityMax = minds ? (declaredMax ?? 0) : 0;
       const isQuorum = table['x-queue-type'] === 'quorum' && declaredMax === undefined;
-      const [rankMax, rankUsual] = isQuorum ? [31, 4] : [priorityMax, 0];
-      const hasGroups = table['x-message-groups'] === true && !singleActive && priorityMax === 0;
+      const isJms = table['x-queue-type'] === 'jms';
+      const [rankMax, rankUsual] = isQuorum ? [31, 4] : isJms ? [9, 4] : [priorityMax, 0];
+      const hasGroups = (isJms || table['x-message-groups'] === true) && !singleActive && priorityMax === 0;
       const retry = retryOf(table);
-      const terms = { failuresMax, singleActive, hasGroups, priorityMax, rankMax, rankUsual, retry };
+      const terms = { failuresMax, singleActive, hasGroups, isJms, priorityMax, rankMax, rankUsual, retry };
       const lists = { ready: [], waiting: [], reserving: [], timed: [], leaving: [], delayed: [], ids: new Map() };
       const empty = { sealed: false, single: null, look: Number.POSITIVE_INFINITY, ...lists };
       if (queue === undefined) this.queues.push({ uid, autoDelete, ...terms, ...empty });
@@ -826,6 +830,7 @@ export class Twin {
       if (own !== undefined) return own;
     }
     if (single === undefined || first === undefined) return single ?? first;
+    if (single.priority !== first.priority) return single.priority > first.priority ? single : first;
     const isDue = single.due > 0 && !single.isBack;
     return (isDue ? single.place <= first.index : inOrder(single, first) < 0) ? single : first;
   }

@@ -66,7 +66,7 @@ function declareQueue(vhost: string, vhosts: readonly string[]): void {
     fields: [
       vhostField(vhost, vhosts),
       { name: 'name', label: 'Name' },
-      { name: 'type', label: 'Type', type: 'choice', choices: ['quorum', 'classic', 'stream'], value: 'quorum' },
+      { name: 'type', label: 'Type', type: 'choice', choices: ['quorum', 'classic', 'jms', 'stream'], value: 'quorum' },
       {
         name: 'arguments',
         label: 'Arguments',
