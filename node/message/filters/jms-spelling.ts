@@ -27,10 +27,8 @@ const createRules = (moreNameParts: string): readonly Rule<JmsValue>[] => [
   [/(?:'[^']*')+/y, (text) => ({ kind: 'string', text: unquote(text) })],
   [/(?:\d+\.\d*|\.\d+|\d+(?=E[-+]?\d|[FD]\b))(?:E[-+]?\d+)?(?:[FD]\b)?/iy, readFraction],
   [/(?:0x[\dA-F]+|\d+)(?:L(?!IKE))?/iy, readInteger],
-  [
-    /(?:XPATH|XQUERY|REGEX)(?=\s*')|convert_string_expressions(?=:)/iy,
-    (text) => `${text} is not supported; compare properties with = or LIKE`,
-  ],
+  [/(?:XPATH|XQUERY|REGEX)(?=\s*')/iy, (text) => `${text} is not supported; compare properties with = or LIKE`],
+  [/convert_string_expressions:/y, (text) => `${text} must come first`],
   [
     new RegExp(`[${nameStart}][${namePart}${moreNameParts}]*`, 'uy'),
     (text) => keywords.get(text.toLowerCase()) ?? application(text),

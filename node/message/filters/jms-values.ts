@@ -10,6 +10,8 @@ type JmsNumber = bigint | number | { readonly type: 'int' | 'float'; readonly va
 /** Undefined is NULL. `null` stands for a type that JMS lacks: the property exists, and equals nothing. */
 export type JmsValue = JmsNumber | string | boolean | null | undefined;
 
+const numberLengthMax = 40;
+
 export const int = (value: number): JmsValue => ({ type: 'int', value: value | 0 });
 export const float = (value: number): JmsValue => ({ type: 'float', value: Math.fround(value) });
 
@@ -35,6 +37,14 @@ export function jmsValueOf(value: Value | undefined): JmsValue {
     default:
       return null;
   }
+}
+
+/** Returns the number or boolean that a text spells, or else the text. */
+export function valueOfText(text: string): JmsValue {
+  if (text.length > numberLengthMax) return text;
+  if (/^[-+]?\d{1,18}$/.test(text)) return BigInt(text.replace('+', ''));
+  if (/^[-+]?\.?\d[\d.]*(e[-+]?\d+)?$/i.test(text) && !Number.isNaN(Number(text))) return Number(text);
+  return /^(true|false)$/i.test(text) ? text.toLowerCase() === 'true' : text;
 }
 
 /** Returns a negative number, 0 or a positive number; or NaN unless both values are numbers. */

@@ -8,7 +8,7 @@ import { selectorOfErlang } from './erlang.ts';
 import { evaluate, isOrdered, type Scope, type Truth } from './evaluator.ts';
 import { isReplaceable, jmsFields } from './jms-fields.ts';
 import { jmsRulesFor } from './jms-spelling.ts';
-import { applySign, calculate, compareNumbers, type JmsValue, jmsValueOf } from './jms-values.ts';
+import { applySign, calculate, compareNumbers, type JmsValue, jmsValueOf, valueOfText } from './jms-values.ts';
 import { catchProblem, createLexer, type Field } from './lexer.ts';
 import type { Pattern } from './like.ts';
 import { type Arithmetic, type Comparison, type Dialect, parseExpression, type Tree } from './parser.ts';
@@ -23,6 +23,9 @@ export interface Selector {
   readonly weight: number;
   selects(subject: Subject): boolean;
 }
+
+/** As in ActiveMQ: a text counts as a number or a boolean where it meets one. */
+export const convertingPrefix = 'convert_string_expressions:';
 
 const weightMin = 64;
 const searchWeight = 128;
@@ -40,7 +43,7 @@ const everything: Selector = { weight: weightMin, selects: () => true };
 /** One message for any number of selectors: each section is decoded, and each field converted, once. */
 export class Subject {
   /** Only for this file. */
-  readonly scope: Scope<JmsValue>;
+  readonly scope: Scope<JmsValue> & { convertsTexts: boolean };
 
   /** `deliveryCount` is JMSXDeliveryCount: 1 at the first delivery. */
   constructor(sections: Sections, deliveryCount = 1) {
@@ -60,14 +63,20 @@ export function erlangSelector(text: string, limits: SelectorLimits): Selector |
   return catchProblem('compiled selector', () => compile('decompiled selector', selectorOfErlang(text), limits));
 }
 
-function compile(language: string, text: string, limits: SelectorLimits): Selector | string {
+function compile(language: string, whole: string, limits: SelectorLimits): Selector | string {
+  const convertsTexts = whole.startsWith(convertingPrefix);
+  const text = convertsTexts ? whole.slice(convertingPrefix.length) : whole;
   const bytes = Buffer.byteLength(text);
   const excess = findExcess(language, bytes, limits.bytesMax);
   if (excess !== undefined || text.trim() === '') return excess ?? everything;
   return catchProblem(language, (): Selector => {
     const { tree, searches } = parseExpression(createLexer(text, jmsRulesFor(text)), dialect, limits.depthMax);
     const weight = Math.max(bytes, weightMin) + searchWeight * searches;
-    return { weight, selects: ({ scope }) => evaluate(tree, scope) === true };
+    const selects = ({ scope }: Subject) => {
+      scope.convertsTexts = convertsTexts;
+      return evaluate(tree, scope) === true;
+    };
+    return { weight, selects };
   });
 }
 
@@ -77,6 +86,8 @@ const findExcess = (language: string, bytes: number, bytesMax: number): string |
     : undefined;
 
 class JmsScope implements Scope<JmsValue> {
+  /** Of the selector that is being evaluated. */
+  convertsTexts = false;
   readonly #sections: Sections;
   readonly #deliveryCount: number;
   #values: Map<string, JmsValue> | undefined;
@@ -100,21 +111,28 @@ class JmsScope implements Scope<JmsValue> {
   }
 
   truthOf(value: JmsValue): Truth {
-    return value === undefined ? undefined : value === true;
+    return value === undefined ? undefined : this.#converted(value) === true;
   }
 
-  relate(sign: Comparison, left: JmsValue, right: JmsValue): boolean {
+  relate(sign: Comparison, given: JmsValue, other: JmsValue): boolean {
+    const areTexts = typeof given === 'string' && typeof other === 'string';
+    const left = areTexts ? given : this.#converted(given);
+    const right = areTexts ? other : this.#converted(other);
     if (sign !== '=' && sign !== '<>') return isOrdered(sign, compareNumbers(left, right));
     const isPlain = typeof left === 'string' || typeof left === 'boolean';
     return (isPlain ? left === right : compareNumbers(left, right) === 0) === (sign === '=');
   }
 
   calculate(sign: Arithmetic, left: JmsValue, right: JmsValue): JmsValue {
-    return calculate(sign, left, right);
+    return calculate(sign, this.#converted(left), this.#converted(right));
   }
 
   applySign(sign: '+' | '-', value: JmsValue): JmsValue {
-    return applySign(sign, value);
+    return applySign(sign, this.#converted(value));
+  }
+
+  #converted(value: JmsValue): JmsValue {
+    return this.convertsTexts && typeof value === 'string' ? valueOfText(value) : value;
   }
 
   isIn(value: JmsValue, items: readonly Tree<JmsValue>[]): Truth {
