@@ -60,6 +60,7 @@ export { letterVhostOf } from './machine/metadata/graph.ts';
 export { nodeOfProcess, nodesOf, processName } from './machine/metadata/processes.ts';
 export { Refusal, refusalText } from './machine/metadata/refusals.ts';
 export { routingTypeOf } from './machine/metadata/routing-types.ts';
+export { hasSelectors, isSelective, SelectiveArgument } from './machine/metadata/selective.ts';
 export { rateLimits, tenantLimits, userLimits, vhostLimits } from './machine/metadata/tenant-limits.ts';
 export { tenantCommandProblem } from './machine/metadata/tenant-parse.ts';
 export type * from './machine/metadata/tenant-types.ts';

@@ -8,7 +8,7 @@ import type { Death, Note } from './leading/deaths.ts';
 import type { EntryData, Log, LogOptions } from './log/types.ts';
 import type { GroupKinds } from './machine/kinds.ts';
 import type { Machine } from './machine/machine.ts';
-import type { Arguments, NodeContact } from './machine/metadata-types.ts';
+import type { Arguments, NodeContact, Route } from './machine/metadata-types.ts';
 import type { MachineVersions } from './machine/versions.ts';
 import type { LeaseOptions } from './metadata-lease/holder.ts';
 import type { PipeOptions } from './origin/pipe-types.ts';
@@ -54,6 +54,8 @@ export interface ClusterOptions {
   readonly withDeath?: (properties: Buffer, death: Death) => Buffer;
   /** Makes the properties of a message that leaves a dead-letter queue again. Default: unchanged. */
   readonly withoutDeaths?: (properties: Buffer, noted: string, kept: Note) => Buffer;
+  /** Returns a route without the selective queues that do not take a message with these properties. Default: all take it. */
+  readonly selectRoute?: (route: Route, properties: Buffer) => Route;
   /** Keys for messages on the disk. Default: none, and they are plain. */
   readonly encryption?: EncryptionKeys;
   /** Reads the keys of records. Without it, compacted streams keep all records. */

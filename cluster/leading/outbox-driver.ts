@@ -48,11 +48,16 @@ export interface OutboxContext {
     done: (views: MessageViews) => void,
   ): void;
   readonly format: PropertyFormat;
+  /** As in `ClusterOptions`. */
+  selectRoute(route: Route, properties: Buffer): Route;
   /** Milliseconds since 1970. */
   wall(): number;
   /** Calls `flush` at the end of this turn. */
   schedule(): void;
 }
+
+/** A route takes no further message once selectors have taken this long. */
+const selectingMillisecondsMax = 10;
 
 /** Rows in flight to one target. */
 interface Flow {
@@ -95,6 +100,8 @@ export class OutboxDriver {
   readonly #context: OutboxContext;
   readonly #driven = new Map<number, Driven>();
   readonly #dirty = new Set<Replica>();
+  /** The time that selectors have taken since the process began. */
+  #selectingMilliseconds = 0;
 
   constructor(context: OutboxContext) {
     this.#context = context;
@@ -190,6 +197,7 @@ export class OutboxDriver {
     const first = shard.lettersRouted;
     const routes: Destination[][] = [];
     let queues = 0;
+    const selectsUntil = this.#selectingMilliseconds + selectingMillisecondsMax;
     driven.isRouting = true;
     const propose = () => {
       driven.isRouting = false;
@@ -206,7 +214,8 @@ export class OutboxDriver {
         const destinations = this.#destinations(letter, view!, driven);
         routes.push(destinations);
         for (const [, uids] of destinations) queues += uids.length;
-        if (queues < this.#context.limits.queuesPerRouteMax && driven.filled === null) next();
+        const hasRoom = queues < this.#context.limits.queuesPerRouteMax && driven.filled === null;
+        if (hasRoom && this.#selectingMilliseconds < selectsUntil) next();
         else propose();
       }),
     );
@@ -251,11 +260,15 @@ export class OutboxDriver {
     }
   }
 
-  #routeOf({ vhost }: LetterPolicy, { exchange, routingKeys, headers }: DeadLetter): Route | undefined {
+  #routeOf({ vhost }: LetterPolicy, { exchange, routingKeys, headers, message }: DeadLetter): Route | undefined {
     const [key, ...moreKeys] = routingKeys;
-    return key === undefined
-      ? undefined
-      : this.#context.metadata.routeLetter(vhost, exchange, key, () => headers, moreKeys);
+    if (key === undefined) return undefined;
+    const route = this.#context.metadata.routeLetter(vhost, exchange, key, () => headers, moreKeys);
+    if (route?.selective === undefined) return route;
+    const began = this.#context.wall();
+    const selected = this.#context.selectRoute(route, message.properties);
+    this.#selectingMilliseconds += this.#context.wall() - began;
+    return selected;
   }
 
   #reachedBy(policy: LetterPolicy, made: DeadLetter, route = this.#routeOf(policy, made)): Destination[] {

@@ -1,7 +1,7 @@
 // Finds the bindings of an exchange that match a message, with one matcher per exchange type.
 //
 //   direct   routing key → bindings
-//   fanout   all
+//   fanout, x-jms-topic   all
 //   topic    a trie of words; `*` is any one word, `#` any number of them, none included
 //   headers  a compiled rule per binding, tried one after the other
 //   x-modulus-hash, x-consistent-hash   all: `routes.ts` picks one of them
@@ -38,6 +38,7 @@ export function createMatcher<T extends RoutingEntry>(type: RoutingType): Matche
     case 'fanout':
     case 'x-modulus-hash':
     case 'x-consistent-hash':
+    case 'x-jms-topic':
       return new FanoutMatcher<T>();
     case 'topic':
       return new TopicMatcher<T>();

@@ -17,19 +17,25 @@ export class SharedTurns {
     this.#clock = clock;
   }
 
-  /** Runs the work now, or once in a later turn. It must not throw. `isLong`: it continues work that an earlier turn has left. */
-  run(work: () => void, isLong = false): void {
-    if (this.#spent < turnMillisecondsMax) this.#measure(work);
-    else (isLong ? this.#long : this.#short).add(work);
+  get isSpent(): boolean {
+    return this.#spent >= turnMillisecondsMax;
   }
 
-  #measure(work: () => void): void {
+  /** Runs the work now, or once in a later turn. It must not throw. `isLong`: it continues work that an earlier turn has left. */
+  run(work: () => void, isLong = false): void {
+    if (this.isSpent) (isLong ? this.#long : this.#short).add(work);
+    else this.measure(work);
+  }
+
+  /** Runs the work now, and counts its time. */
+  measure<T>(work: () => T): T {
     const clock = this.#clock;
     const began = clock.now();
-    work();
+    const result = work();
     const took = clock.now() - began;
     if (this.#spent === 0 && took > 0) clock.nextTurn(() => this.#beginTurn());
     this.#spent += took;
+    return result;
   }
 
   #beginTurn(): void {
@@ -37,8 +43,8 @@ export class SharedTurns {
     for (const line of [this.#short, this.#long])
       for (const work of line) {
         line.delete(work);
-        this.#measure(work);
-        if (this.#spent >= turnMillisecondsMax) break;
+        this.measure(work);
+        if (this.isSpent) break;
       }
   }
 }

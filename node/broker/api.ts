@@ -74,6 +74,11 @@ export interface BrokerApi {
     isStaleEnough?: boolean,
     guard?: LoginGuard,
   ): () => void;
+  /**
+   * Where the other nodes serve a scheme such as `amqps`, also those that are down, by the hosts that nodes use among each other. Empty if a client has
+   * `called` this node by another host, as behind a balancer or mapped ports; null: whatever it has called.
+   */
+  otherNodes(scheme: string, called: string | null): readonly { readonly host: string; readonly port: number }[];
   /** True if the cluster has a user of this name. */
   hasUser(name: string): boolean;
   /** What a client needs to prove that it knows the password of this user. Unknown users get an answer too, so that nobody can search for names. */
@@ -98,6 +103,8 @@ export interface SessionInfo {
   readonly clientProperties: Arguments;
   /** For a protocol whose topics are not routing keys: how the variables of topic permissions are filled in, and what a binding key lets the client read. */
   readonly topics?: { readonly clientId: string; keyOf(text: string): string; patternIn?(bindingKey: string): string };
+  /** The client id of JMS. A binding with this value of `x-jms-no-local` does not take the session's messages. */
+  readonly clientId?: string;
   /** The door calls `BrokerSubscriber.claim` before all else. The session may then open at a limit of connections, since it may replace another one. */
   readonly claimsName?: boolean;
   /** For a connection with several sessions: those with the same object count once for each user and virtual host. */
@@ -126,6 +133,8 @@ export interface SessionEvents {
 export interface BrokerSession {
   /** The client has logged in again, with a new token. Returns the reason of a refusal, or null. */
   renew(principal: Principal): BrokerError | null;
+  /** Keeps `SessionInfo.clientId` from other sessions that call this, on all nodes, until the session closes. `resource-locked`: one has it. Once a session. */
+  takeClientId(reply: Reply<void>): void;
   /** Requests to lists, entries and Redis's channels get this error from now on. Those that have begun still get their answers, unless they may wait. */
   refuseRequests(error: BrokerError): void;
   /** The client has hung up, and may connect again: the session no longer counts for the limits of its user and virtual host. */
@@ -373,7 +382,12 @@ export interface ConsumeRequest {
   readonly isCredited?: boolean;
   /** Names something in the request that only a stream has. A queue refuses it before it has a consumer, whose end could delete the queue. */
   readonly streamFeature?: string | undefined;
-  /** Only for a stream: the reader passes over the other records. */
+  /**
+   * The consumer of a queue gets copies of the ready messages, oldest first, up to the last one, and then nothing more. It holds no leases, and the queue
+   * does not count it. Only with `isCredited`.
+   */
+  readonly isBrowser?: boolean;
+  /** Only for a stream or a browser, which pass over the other messages. */
   readonly selects?: ((message: StoredMessage) => boolean) | undefined;
 }
 export interface Consuming {
@@ -427,6 +441,14 @@ export interface BrokerChannel {
   checkQueue(name: string, reply: Reply<QueueState>): void;
   /** Checks no right: tell the client only after `checkQueue`, `declareQueue` or `consume`. Null: there is no such queue. */
   describeQueue(name: string): QueueDescription | null;
+  /** By this node's metadata, which may be out of date. Checks no right. */
+  hasQueue(name: string): boolean;
+  /** Replies with the bindings to a queue, if the user may do this with it. `not-found`: there is no such queue. */
+  bindingsOf(
+    name: string,
+    purpose: 'receive messages' | 'declare and delete queues',
+    reply: Reply<readonly Binding[]>,
+  ): void;
   deleteQueue(name: string, ifUnused: boolean, ifEmpty: boolean, reply: Reply<{ readonly messages: number }>): void;
   /** Unsettled messages stay, except with `takesReceived` those that are leased for a time. */
   purgeQueue(name: string, reply: Reply<{ readonly messages: number }>, takesReceived?: boolean): void;

@@ -16,6 +16,7 @@ import {
 } from '../../cluster/index.ts';
 import { type Logins, refusedLogin, SettingsUser } from '../access/logins.ts';
 import { BrokerError } from '../base/errors.ts';
+import { isSameHost, type Place, placeOf } from '../base/hosts.ts';
 import { SharedTurns } from '../base/shared-turns.ts';
 import type {
   AuditEntry,
@@ -32,6 +33,7 @@ import type {
   SessionInfo,
 } from './api.ts';
 import { ConnectionCounts } from './connection-counts.ts';
+import { BrowsingLine } from './consume/browsing-line.ts';
 import { Receivers } from './consume/receivers.ts';
 import { Reserves } from './consume/reserves.ts';
 import { ClusterGroupStore } from './consumer-groups/store.ts';
@@ -50,6 +52,7 @@ import { Surveys } from './pubsub/surveys.ts';
 import { ClientSession, tokenExpired } from './session.ts';
 import { Broadcasts } from './subscriptions/broadcasts.ts';
 import { Claims } from './subscriptions/claims.ts';
+import { ClientIds } from './subscriptions/client-ids.ts';
 import { Hub } from './subscriptions/hub.ts';
 import { answerLastValues } from './subscriptions/retained.ts';
 import { type ConsumerTally, Tallies } from './tallies.ts';
@@ -85,6 +88,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly pacer: Pacer;
   readonly unpacking: Pacer;
   readonly readingTurns: SharedTurns;
+  readonly selectingTurns: SharedTurns;
   readonly keptPieces = new KeptPieces();
   readonly census: Census;
   readonly audiences: Audiences;
@@ -95,6 +99,8 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly reads = new Reads(this);
   readonly retries = new Retries(this);
   readonly claims = new Claims(this);
+  readonly clientIds = new ClientIds(this);
+  readonly browsingLine = new BrowsingLine();
   readonly reserves: Reserves;
   readonly tallies = new Tallies();
   readonly counts: ConnectionCounts;
@@ -132,6 +138,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.pacer = new Pacer(clock);
     this.unpacking = new Pacer(clock);
     this.readingTurns = new SharedTurns(clock);
+    this.selectingTurns = new SharedTurns(clock);
     this.census = new Census(this, this.broadcasts, new Pacer(clock));
     this.audiences = new Audiences(this, this.census);
     this.outcomeAudiences = new Audiences(this, this.census);
@@ -154,6 +161,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.counts.answerOthers();
     this.rates.answerOthers();
     this.claims.answerOthers();
+    this.clientIds.answerOthers();
     this.broadcasts.answerOthers();
     this.census.answerOthers();
     answerLastValues(this.cluster);
@@ -214,6 +222,16 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
 
   get hasTransactions(): boolean {
     return isInForce('transactions', this.cluster.metadata.machineVersion);
+  }
+
+  otherNodes(scheme: string, called: string | null): Place[] {
+    const { metadata, node: self } = this.cluster;
+    const own = metadata.member(self)?.described?.doors[scheme];
+    if (own === undefined || (called !== null && !isSameHost(called, placeOf(own).host))) return [];
+    const members = [...metadata.members()].filter(({ state }) => state !== 'gone');
+    // The processes of a node share its ports.
+    const addresses = new Set(members.flatMap(({ described }) => described?.doors[scheme] ?? []));
+    return [...addresses].filter((address) => address !== own).map(placeOf);
   }
 
   hasUser(name: string): boolean {
@@ -446,5 +464,6 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.tallies.ownerGone(session);
     if (this.#sessions.delete(session) && !this.#uncounted.delete(session)) this.#countSession(session, -1);
     if (lingers) this.#lingering.add(session);
+    else this.#lingering.delete(session);
   }
 }

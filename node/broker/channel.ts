@@ -15,6 +15,7 @@ import {
   SettleOperation,
   settleFailed,
 } from '../../cluster/index.ts';
+import type { QueueOperation } from '../access/operations.ts';
 import { BrokerError } from '../base/errors.ts';
 import { publicationOf } from '../message/outgoing.ts';
 import { directReplyTo } from '../message/properties.ts';
@@ -44,6 +45,7 @@ import type {
 } from './api.ts';
 import { noted } from './auditing.ts';
 import type { ForwardEvent, ForwardRequest } from './consume/api.ts';
+import { Browser } from './consume/browser.ts';
 import {
   autoSettle,
   dropConsumer,
@@ -69,6 +71,7 @@ import type { FanOutRequest } from './publish/api.ts';
 import { Confirms } from './publish/confirms.ts';
 import { fanOut } from './publish/fan-outs.ts';
 import { delayRefusal, isPostponed, newMessage, routeTo, type Targets, targetsOf } from './publish/publishing.ts';
+import { select } from './publish/selection.ts';
 import { commit } from './publish/transactions.ts';
 import { declareReplyQueue, deleteReplyQueue } from './replies.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
@@ -78,8 +81,7 @@ import { StreamReaders } from './streams/readers.ts';
 import type { RouteTally } from './tallies.ts';
 import type { TopicChange, TopicChanged } from './topics/api.ts';
 import { changeTopic, notedChange } from './topics/changes.ts';
-import { boundArguments, describeQueue, missingQueue } from './topology/lookups.ts';
-import { streamRefusal } from './topology/stream-refusals.ts';
+import { bindingsOf, boundArguments, describeQueue, missingQueue } from './topology/lookups.ts';
 import * as topology from './topology/topology.ts';
 import { metadataUnavailable, notReturned, sessionLost } from './unavailable.ts';
 
@@ -109,6 +111,8 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   deadLetters: DeadLetters | null = null;
   /** Created for the first consumer of a stream. */
   #readers: StreamReaders | null = null;
+  /** By their numbers. Created for the first one. */
+  #browsers: Map<number, Browser> | null = null;
   /** Created for the first `get`. */
   #getters: Getters | null = null;
   #closed = false;
@@ -160,6 +164,12 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   describeQueue(name: string): QueueDescription | null {
     return describeQueue(this.session, name);
   }
+  hasQueue(name: string): boolean {
+    return this.broker.cluster.metadata.queue(this.session.vhost, name) !== undefined;
+  }
+  bindingsOf(name: string, purpose: QueueOperation, reply: Reply<readonly Binding[]>): void {
+    this.#whenFresh(reply, () => reply(bindingsOf(this.session, name, purpose)));
+  }
   deleteQueue(name: string, ifUnused: boolean, ifEmpty: boolean, reply: Reply<{ readonly messages: number }>): void {
     const answer = noted(this.session, 'deleteQueue', name, reply);
     this.#whenKnown(answer, (known) => topology.deleteQueue(this.session, name, ifUnused, ifEmpty, known));
@@ -177,13 +187,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   }
   peekQueue(name: string, count: number, bytesMax: number, done: Reply<readonly Peeked[]>): void {
     const reply = noted(this.session, 'readMessages', name, done);
-    this.#whenFresh(reply, () => {
-      const queue = topology.queueFor(this.session, 'look at waiting messages', name);
-      if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
-      const refused = streamRefusal(this.broker.cluster.metadata, queue, 'looking at waiting messages');
-      if (refused !== null) return reply({ ok: false, error: refused });
-      replyWith(peek(this.broker.cluster, queue, count, bytesMax), reply);
-    });
+    this.#whenFresh(reply, () => replyWith(peek(this.session, name, count, bytesMax), reply));
   }
   search(request: SearchRequest, reply: Reply<SearchResult>): void {
     this.#whenFresh(reply, () => replyWith(search(this.session, request), reply));
@@ -195,16 +199,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     done: Reply<void>,
   ): void {
     const reply = noted(this.session, 'moveMessages', name, done, { messages: ids.length });
-    this.#whenFresh(reply, () => {
-      const queue = topology.queueFor(this.session, 'move messages to other queues', name);
-      if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
-      const { cluster } = this.broker;
-      const refused =
-        this.session.rights.refusal('move messages to other queues', 'target', '') ??
-        streamRefusal(cluster.metadata, queue, 'a replay');
-      if (refused !== null) return reply({ ok: false, error: refused });
-      replyWith(readChosen(cluster, queue, ids, see), reply);
-    });
+    this.#whenFresh(reply, () => replyWith(readChosen(this.session, name, ids, see), reply));
   }
   bind(binding: Binding, reply: Reply<void>): void {
     this.#whenKnown(this.#notedBinding('bind', binding, reply), (answer) =>
@@ -275,7 +270,10 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     if (this.session.gate.isShut) return this.#hold(request, confirmTag);
     const { cluster, tallies } = this.broker;
     const { publication, traits } = request;
-    const tally = this.route(publication, request.properties, traits);
+    const whole = this.wholeRoute(publication, request.properties, traits);
+    if (whole instanceof BrokerError) return whole;
+    if (whole.route.selective !== undefined && this.session.waitsForTurn()) return this.#hold(request, confirmTag);
+    const tally = select(this.session, whole, request.properties);
     if (tally instanceof BrokerError) return tally;
     const { route } = tally;
     const { broadcasts } = route;
@@ -293,7 +291,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     if (shards.length === 0) {
       // No pipe confirms the publish.
       if (confirmTag > 0) this.traffic.confirmed++;
-      if (broadcasts !== undefined && confirmTag > 0 && this.session.info.hasLinks)
+      if (broadcasts !== undefined && confirmTag > 0 && publication.mandatory && this.session.info.hasLinks)
         return this.#confirmByAudience(broadcasts, publication, confirmTag);
       if (broadcasts === undefined || publication.mandatory) this.countUnroutable(publication);
       return 'unroutable';
@@ -380,8 +378,13 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     this.#events.returned(message, tag, false);
   }
 
-  /** Finds a message's route in this node's metadata, and the tally that counts it. */
   route(publication: Publication, properties: Buffer, traits: Traits | null): RouteTally | BrokerError {
+    const whole = this.wholeRoute(publication, properties, traits);
+    return whole instanceof BrokerError ? whole : select(this.session, whole, properties);
+  }
+
+  /** Finds a message's route in this node's metadata, and the tally that counts it. */
+  wholeRoute(publication: Publication, properties: Buffer, traits: Traits | null): RouteTally | BrokerError {
     const { metadata } = this.broker.cluster;
     const { topologyVersion } = metadata;
     const { vhost, rights } = this.session;
@@ -453,8 +456,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       reply(outcome);
     };
     const passesAlarm = this.session.info.hasLinks === true && publishes.length === 0;
+    const transaction = { publishes, settlements: leased, selected: new Map() };
     const attempt = () =>
-      this.#whenFresh(reply, () => commit(this, this.#events, publishes, leased, committed, attempt), passesAlarm);
+      this.#whenFresh(reply, () => commit(this, this.#events, transaction, committed, attempt), passesAlarm);
     attempt();
   }
 
@@ -506,6 +510,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     }
     const terms = consumerTerms(this.broker, queue, request);
     if (terms instanceof BrokerError) return reply({ ok: false, error: terms });
+    if (request.isBrowser) return this.#browse(queue, request, noted(this.session, 'readMessages', queue.name, reply));
     const { priority, timeoutMilliseconds } = terms;
     const { noAck, prefetch, exclusive, isLasting = false, isCredited } = request;
     const consumer = this.#newConsumer(
@@ -544,6 +549,12 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       );
   }
 
+  #browse(queue: QueueRecord, request: ConsumeRequest, reply: Reply<Consuming>): void {
+    const browser = new Browser(this.session, this.#events, queue, request.selects);
+    (this.#browsers ??= new Map()).set(browser.number, browser);
+    reply({ ok: true, value: { consumer: browser.number, timeoutMilliseconds: 0 } });
+  }
+
   /** Cancels the consumers whose user may not read their queue any more. */
   followPermission(): void {
     this.#readers?.followPermission();
@@ -570,6 +581,8 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const consumer = this.broker.consumers.get(number);
     if (consumer === undefined || consumer.channel !== this) {
       this.#readers?.cancel(number);
+      this.#browsers?.get(number)?.close();
+      this.#browsers?.delete(number);
       return reply({ ok: true, value: undefined });
     }
     consumer.cancelling = true;
@@ -616,8 +629,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
 
   credit(number: number, count: number, drained?: () => void): void {
     const consumer = this.broker.consumers.get(number);
-    if (consumer === undefined) this.#readers?.credit(number, count, drained);
-    else setCredit(this.broker, consumer, count, drained);
+    if (consumer !== undefined) setCredit(this.broker, consumer, count, drained);
+    else if (this.#browsers?.has(number)) this.#browsers.get(number)!.credit(count, drained);
+    else this.#readers?.credit(number, count, drained);
   }
 
   settle(settlement: Settlement, number: number, first: number, count: number): void {
@@ -717,9 +731,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     if (this.#closed) return done();
     this.#closed = true;
     if (this.#hasPublished) this.traffic.publishers--;
-    this.#windows.close();
-    this.#readers?.close();
-    this.deadLetters?.close();
+    this.#closeParts();
     const unwritten = this.#delivering.close();
     this.session.channelClosed(this);
     let pending = 1;
@@ -763,11 +775,16 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   abandon(): void {
     if (this.#hasPublished && !this.#closed) this.traffic.publishers--;
     this.#closed = true;
-    this.#windows.close();
-    this.#readers?.close();
-    this.deadLetters?.close();
+    this.#closeParts();
     this.#delivering.close();
     this.#consumers.clear();
+  }
+
+  #closeParts(): void {
+    this.#windows.close();
+    this.#readers?.close();
+    for (const browser of this.#browsers?.values() ?? []) browser.close();
+    this.deadLetters?.close();
   }
 
   // -- what the broker brings -----------------------------------------------------------------------------------------------------
@@ -804,6 +821,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     if (this.#closed) return;
     this.#delivering.pump();
     this.#readers?.pump();
+    if (this.#browsers !== null) for (const browser of this.#browsers.values()) browser.pump();
     for (const consumer of this.#consumers) {
       autoSettle(this.broker, consumer);
       this.#windows.grant(consumer);

@@ -16,6 +16,7 @@ import type {
 import type { SettingsUserOptions } from '../access/logins.ts';
 import type { BrokerError } from '../base/errors.ts';
 import type { SharedTurns } from '../base/shared-turns.ts';
+import type { SelectorLimits } from '../message/filters/selector.ts';
 import type { BatchLimits } from '../message/kafka-batch/batch.ts';
 import type {
   AuditEntry,
@@ -28,6 +29,7 @@ import type {
   Traits,
 } from './api.ts';
 import type { ConnectionCounts } from './connection-counts.ts';
+import type { BrowsingLine } from './consume/browsing-line.ts';
 import type { Deliveries } from './consume/deliveries.ts';
 import type { GroupStore } from './consumer-groups/api.ts';
 import type { Lines } from './entries/lines.ts';
@@ -73,6 +75,8 @@ export interface BrokerOptions extends SettingsUserOptions {
   readonly batchLimits: BatchLimits;
   /** Largest arguments of a queue, exchange or binding. */
   readonly argumentsBytesMax: number;
+  /** `totalBytesMax`: the weight of all selectors at one exchange. */
+  readonly selectorLimits: SelectorLimits & { readonly totalBytesMax: number };
   /** Longest time that a consumer of a durable queue may keep a message, unless an argument sets another; 0: no limit. */
   readonly consumerTimeoutMilliseconds: number;
   /** Longest wait of a declaration for an earlier queue of that name to be deleted. */
@@ -194,7 +198,10 @@ export interface BrokerContext {
   /** Shared by all readers that get single records of Kafka's batches. */
   readonly unpacking: Pacer;
   readonly readingTurns: SharedTurns;
+  /** For the selectors of bindings. */
+  readonly selectingTurns: SharedTurns;
   readonly keptPieces: KeptPieces;
+  readonly browsingLine: BrowsingLine;
   readonly removals: Removals;
   readonly receivers: LeaseReceivers;
   readonly reserves: WorkerReserves;
@@ -262,6 +269,8 @@ export interface SessionContext {
    * connections that publish once. Requests cannot wait, and get an error.
    */
   stopByAlarm(groups: readonly { readonly shard: number }[], bytes: number): 'held' | BrokerError | null;
+  /** Call it before selectors are evaluated. True: they have used up this turn, so the gate is shut, and the publish must wait there. */
+  waitsForTurn(): boolean;
   /** A publish waits for room, and is dropped if the connection ends. So later acknowledgements must wait behind it. */
   readonly isStoppedByAlarm: boolean;
   channelClosed(channel: ChannelContext): void;
@@ -345,6 +354,8 @@ export interface CommitContext extends ChannelContext {
   readonly broker: BrokerContext;
   readonly isClosed: boolean;
   route(publication: Publication, properties: Buffer, traits: Traits | null): RouteTally | BrokerError;
+  /** As `route`, before any selector. */
+  wholeRoute(publication: Publication, properties: Buffer, traits: Traits | null): RouteTally | BrokerError;
   countUnroutable(publication: Publication): void;
   returnUnroutable(publication: Publication, properties: Buffer, body: readonly Buffer[]): void;
   /** Returns the shard of a consumer's queue. Undefined: the queue was deleted. */

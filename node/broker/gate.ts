@@ -1,4 +1,4 @@
-// Holds a connection's operations while this node may not rely on its metadata, or a disk alarm stops its publishes.
+// Holds a connection's operations while this node may not rely on its metadata, a disk alarm stops its publishes, or selectors have used up the turn.
 //
 //   open → shut, by a chunk of bytes that came while there was no lease, or by such a publish → opened again: what waited is done, in order
 //
@@ -19,7 +19,7 @@ export interface Held {
 export class Gate {
   /** True while publishes must wait. A plain field, because every publish reads it. */
   isShut = false;
-  /** What has waited is being done. Nothing may stop it again: acknowledgements do not wait for the lease, and may have overtaken it. */
+  /** What has waited is being done. No alarm may stop it: acknowledgements do not wait for the lease, and may have overtaken it. */
   isOpening = false;
   #held: Held[] = [];
 
@@ -33,14 +33,18 @@ export class Gate {
 
   /** Operations requested from now on run at once: none of the same client can still be held here. */
   open(): void {
+    if (this.isOpening) return;
     this.isShut = false;
     const held = this.#held;
+    let done = 0;
     this.#held = [];
     this.isOpening = true;
     try {
-      for (const operation of held) operation.run();
+      while (done < held.length && !this.isShut) held[done++]!.run();
     } finally {
       this.isOpening = false;
+      // The operation that has shut the gate is held again, and stays the first.
+      this.#held = this.#held.concat(held.slice(done));
     }
   }
 

@@ -15,6 +15,7 @@ const declarable: Readonly<Record<ExchangeType, true>> = {
   'x-modulus-hash': true,
   'x-consistent-hash': true,
   'x-delayed-message': true,
+  'x-jms-topic': true,
 };
 export const exchangeTypes: readonly string[] = Object.keys(declarable);
 export const isExchangeType = (type: string): type is ExchangeType => Object.hasOwn(declarable, type);
@@ -27,6 +28,10 @@ export const keepsGroups = ({ name }: { readonly name: string }): boolean => nam
 
 /** The exchange of protocols with publish and subscribe. The compiler compares its name with the cluster's. */
 export const subscribersExchange: typeof broadcastExchange = 'amq.topic';
+
+/** Returns the pattern of the topics that fill ActiveMQ's queue `Consumer.NAME.VirtualTopic.TOPIC`; null for any other queue. */
+export const virtualTopicOf = (queue: string): string | null =>
+  /^Consumer\.[^.]+\.(VirtualTopic\..+)$/.exec(queue)?.[1] ?? null;
 
 /** What `BrokerSubscriber.answer` and `pin` have noted of a lasting consumer's lease. */
 export const LeaseMark = { answered: 1, pinned: 2 } as const;

@@ -107,6 +107,8 @@ export class ClientSession implements BrokerSession, SessionContext {
   /** Ends the session with the token of its user. */
   #expiry: Timer | null = null;
   #refusal: BrokerError | null = null;
+  #takeTurn: (() => void) | null = null;
+  #freeClientId: (() => void) | null = null;
 
   constructor(
     broker: BrokerContext & Subscribers & PubSubParts,
@@ -154,6 +156,10 @@ export class ClientSession implements BrokerSession, SessionContext {
     const rest = grant.expiresAt - clock.wall();
     if (rest <= 0) this.events.shutdown(tokenExpired('connection-forced', user));
     else this.#expiry = clock.after(Math.min(rest, expiryMillisecondsMax), () => this.followExpiry());
+  }
+
+  takeClientId(reply: Reply<void>): void {
+    this.#freeClientId = this.broker.clientIds.take(this.vhostUid, this.info.clientId ?? '', reply);
   }
 
   refuseRequests(error: BrokerError): void {
@@ -339,6 +345,19 @@ export class ClientSession implements BrokerSession, SessionContext {
     return null;
   }
 
+  waitsForTurn(): boolean {
+    const { selectingTurns, cluster } = this.broker;
+    if (!selectingTurns.isSpent) return false;
+    this.gate.isShut = true;
+    this.#takeTurn ??= () => {
+      // Otherwise the next lease opens the gate.
+      if (cluster.isFresh) this.freshAgain();
+      if (this.#closed && this.gate.isEmpty) this.broker.sessionClosed(this, false);
+    };
+    selectingTurns.run(this.#takeTurn);
+    return true;
+  }
+
   /** False if the process has no memory for so many further bytes that wait for room. */
   #countHeld(group: number, bytes: number): boolean {
     const { bytesHeldByAlarms: held, options } = this.broker;
@@ -493,6 +512,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   /** This incarnation has ended: none of its operations may be sent any more. */
   abandon(): void {
     this.#closed = true;
+    this.#freeClientId?.();
     this.#expiry?.cancel();
     this.#rest?.cancel();
     this.gate.clear();
@@ -511,6 +531,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   close(done: () => void = () => {}): void {
     if (this.#closed) return done();
     this.#closed = true;
+    this.#freeClientId?.();
     this.#expiry?.cancel();
     this.#rest?.cancel();
     for (const open of this.#receives) open.giveUp();

@@ -51,6 +51,7 @@ import { Sessions } from '../doors/http/sessions.ts';
 import type { HttpAccess } from '../doors/http/sources.ts';
 import { createManagement } from '../doors/http/wiring.ts';
 import { withDeath, withoutDeaths } from '../message/deaths.ts';
+import { selectRoute } from '../message/filters/bindings.ts';
 import { createRecordFormat } from '../message/kafka-batch/keyed.ts';
 import { readHeaders } from '../message/properties.ts';
 import { healthOf } from '../observe/health.ts';
@@ -241,6 +242,15 @@ class Parts implements NodeParts {
         readHeaders,
         withDeath,
         withoutDeaths,
+        selectRoute: (route, properties) => {
+          try {
+            return selectRoute(route, properties);
+          } catch (error) {
+            // Each later leader would meet the same message.
+            bulkhead.caught('selectors', error);
+            return route;
+          }
+        },
         recordFormat: createRecordFormat(batchLimits(settings)),
       },
       ports,
@@ -288,6 +298,11 @@ class Parts implements NodeParts {
       alarmBytesMax: settings['disk.alarm.memory.bytes'],
       lettersMilliseconds: settings['get.letters.milliseconds'],
       argumentsBytesMax: settings['arguments.bytes.max'],
+      selectorLimits: {
+        bytesMax: settings['selector.bytes.max'],
+        depthMax: settings['selector.depth.max'],
+        totalBytesMax: settings['selector.total.bytes.max'],
+      },
       consumerTimeoutMilliseconds: settings['consumer.timeout.milliseconds'],
       removalMilliseconds: settings['declare.removal.milliseconds'],
       lockedMilliseconds: settings['declare.locked.milliseconds'],

@@ -54,6 +54,11 @@ export const amqpSettings = {
     ['on', 'off'],
     'without amqp.anonymous.user, anonymous clients of AMQP 1.0 get in where guest does with the password guest',
   ),
+  'amqp.failover.list': choice(
+    'auto',
+    ['auto', 'on', 'off'],
+    'tells clients of JMS the other nodes; auto: only those that call this node by the host that other nodes use',
+  ),
   'amqp.connections.max': common(integer(20_000, 1, 1_000_000, 'client connections to this node')),
   'amqp.frame.bytes.max': bytes(128 * KiB, 4096, 16 * MiB, 'largest frame offered to clients (frame-max)'),
   'amqp.channels.max': integer(
@@ -134,8 +139,14 @@ export const amqpSettings = {
     100_000_000,
     'keys and values outside of the bodies in the open transactions of one connection of AMQP 1.0',
   ),
-  'selector.bytes.max': bytes(4 * KiB, 64, 64 * KiB, 'longest SQL filter'),
-  'selector.depth.max': integer(64, 4, 256, 'deepest nesting in an SQL filter'),
+  'selector.bytes.max': bytes(4 * KiB, 64, 64 * KiB, 'longest selector or SQL filter'),
+  'selector.depth.max': integer(64, 4, 256, 'deepest nesting in a selector or an SQL filter'),
+  'selector.total.bytes.max': bytes(
+    MiB,
+    KiB,
+    16 * MiB,
+    'selectors of all subscriptions at one exchange; each counts at least 64 bytes, and 128 more for each search of LIKE',
+  ),
   'consumer.window': integer(2000, 1, 1_000_000, 'messages in flight to a consumer that sets no prefetch limit'),
   'consumer.reserve.max': integer(
     256,

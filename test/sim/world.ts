@@ -489,6 +489,7 @@ export class World implements FaultTarget, ClientWorld {
       lists: { ...listOptions(defaultSettings()), idleMilliseconds: 1_000 },
       pubSub: pubSubOptions(defaultSettings()),
       takeoverMilliseconds: 2_000 * stretch,
+      selectorLimits: { bytesMax: 4096, depthMax: 64, totalBytesMax: 1024 * 1024 },
     });
     broker.answerOthers();
     const log = { debug: () => {}, info: () => {}, warn: () => {} };

@@ -65,6 +65,7 @@ export const createBroker = (
       lists: listOptions(defaultSettings()),
       pubSub: pubSubOptions(defaultSettings()),
       takeoverMilliseconds: 2_000,
+      selectorLimits: { bytesMax: 4096, depthMax: 64, totalBytesMax: 1024 * 1024 },
       ...more,
     },
     logins,

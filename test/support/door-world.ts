@@ -16,6 +16,7 @@ import { answerPeeks } from '../../node/broker/consume/peek.ts';
 import type { Listener, ListenerNode } from '../../node/doors/listener/listener.ts';
 import { withDeath } from '../../node/message/deaths.ts';
 import type { MessageProperties } from '../../node/message/fields.ts';
+import { selectRoute } from '../../node/message/filters/bindings.ts';
 import { composeMessage } from '../../node/message/outgoing.ts';
 import { readHeaders } from '../../node/message/properties.ts';
 import type { PublishRequest } from '../../node/message/types.ts';
@@ -32,6 +33,7 @@ export interface Terms {
   readonly broker?: Partial<BrokerOptions>;
   readonly limits?: Partial<ClusterLimits>;
   readonly versions?: MachineVersions;
+  readonly doorsOf?: MemoryCluster['doorsOf'];
 }
 
 export class DoorWorld {
@@ -53,7 +55,8 @@ export class DoorWorld {
     this.#terms = terms;
     this.cluster = new MemoryCluster(terms.nodes ?? 3, terms.seed ?? 1, terms.limits);
     this.cluster.machineVersions = terms.versions;
-    this.cluster.properties = { readHeaders, withDeath };
+    if (terms.doorsOf !== undefined) this.cluster.doorsOf = terms.doorsOf;
+    this.cluster.properties = { readHeaders, withDeath, selectRoute };
   }
 
   protected async begin(): Promise<this> {

@@ -107,7 +107,7 @@ export class MemoryCluster {
   readonly network;
   readonly nodes: MemoryNode[] = [];
   /** Functions that read and change the properties of messages. */
-  properties: Pick<ClusterOptions, 'readHeaders' | 'withDeath' | 'withoutDeaths' | 'recordFormat'> = {
+  properties: Pick<ClusterOptions, 'readHeaders' | 'withDeath' | 'withoutDeaths' | 'selectRoute' | 'recordFormat'> = {
     readHeaders: (properties) => ({ colour: properties.toString() }),
   };
   /** Where clients reach a node: HOST:PORT by the name of the protocol. */

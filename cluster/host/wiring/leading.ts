@@ -46,6 +46,7 @@ export function createOutbox({ context, host, parts }: Wiring): OutboxDriver {
       withDeath: options.withDeath ?? ((properties) => properties),
       withoutDeaths: options.withoutDeaths ?? ((properties) => properties),
     },
+    selectRoute: options.selectRoute ?? ((route) => route),
     wall: () => ports.clock.wall(),
     schedule: host.schedule,
   });

@@ -9,17 +9,20 @@
 // PURE.
 
 import { foldHash } from '../bytes.ts';
-import type { HeaderLookup, Route } from '../metadata-types.ts';
+import type { Arguments, HeaderLookup, Route } from '../metadata-types.ts';
 import { broadcastExchange } from '../own-queues.ts';
 import { argumentOf } from './arguments.ts';
 import { type Binding, type ExchangeNode, isLive, live, type QueueNode, type Vhost } from './graph.ts';
 import { textHash } from './hash.ts';
+import { hasSelectors, isSelective } from './selective.ts';
 import type { Topology } from './topology.ts';
 
 const nowhere: Route = { shards: [] };
 
 /** Size of a cached route without its queues, counted in queues. */
 const routeOverhead = 4;
+/** Size of each selective binding of a cached route, counted in queues. */
+const selectiveOverhead = 8;
 
 interface ExchangeRoutes {
   /** The route of all messages, if it depends on neither routing key nor headers. */
@@ -109,6 +112,7 @@ function resolve(
   const seen = new Set([start]);
   let dependsOn: 'nothing' | 'key' | 'headers' = 'nothing';
   const bindings: Binding[] = [];
+  const selecting: Binding[] = [];
   // The loop also visits exchanges that are added to the Set meanwhile.
   for (const exchange of seen) {
     if (needsHeaders(exchange)) dependsOn = 'headers';
@@ -131,19 +135,36 @@ function resolve(
     for (const binding of bindings) {
       if (!isLive(binding)) continue;
       isTaken = true;
-      if (binding.queue !== undefined) queues.add(binding.queue);
-      else seen.add(binding.exchange!);
+      if (binding.queue === undefined) seen.add(binding.exchange!);
+      else if (hasSelectors(exchange.type) && isSelective(binding.arguments)) selecting.push(binding);
+      else queues.add(binding.queue);
     }
     if (isTaken || exchange.alternate === undefined) continue;
     const alternate = vhost.exchanges.get(exchange.alternate);
     if (alternate !== undefined) seen.add(alternate);
   }
-  if (vhost.own.size === 0) return { route: routeTo(queues), queues: queues.size, dependsOn };
+  if (vhost.own.size + selecting.length === 0) return { route: routeTo(queues), queues: queues.size, dependsOn };
+  const selective = addSelective(queues, selecting);
   for (const own of vhost.own) queues.delete(own);
-  const route = routeTo(queues);
   const broadcasts = seen.has(vhost.exchanges.get(broadcastExchange)!) ? broadcastsOf(vhost) : [];
-  const whole = broadcasts.length === 0 ? route : { ...route, broadcasts };
-  return { route: whole, queues: queues.size + broadcasts.length, dependsOn };
+  const route = {
+    ...routeTo(queues),
+    ...(broadcasts.length > 0 && { broadcasts }),
+    ...(selective.size > 0 && { selective }),
+  };
+  return { route, queues: queues.size + broadcasts.length + selectiveOverhead * selecting.length, dependsOn };
+}
+
+/** Adds the queues of these bindings, and returns the bindings' arguments for the queues that were not there. */
+function addSelective(queues: Set<QueueNode>, bindings: readonly Binding[]): Map<number, Arguments[]> {
+  const selective = new Map<number, Arguments[]>();
+  for (const { queue, arguments: table } of bindings) {
+    const { uid } = queue!.record;
+    if (queues.has(queue!)) selective.get(uid)?.push(table);
+    else selective.set(uid, [table]);
+    queues.add(queue!);
+  }
+  return selective;
 }
 
 function broadcastsOf({ own }: Vhost): Route['shards'] {

@@ -10,6 +10,7 @@ const routingTypes: Readonly<Record<RoutingType, true>> = {
   headers: true,
   'x-modulus-hash': true,
   'x-consistent-hash': true,
+  'x-jms-topic': true,
 };
 export const isRoutingType = (value: unknown): value is RoutingType =>
   typeof value === 'string' && Object.hasOwn(routingTypes, value);

@@ -21,7 +21,14 @@ export type ArgumentValue =
   | { readonly table: Arguments };
 export type Arguments = { readonly [name: string]: ArgumentValue };
 
-export type RoutingType = 'direct' | 'fanout' | 'topic' | 'headers' | 'x-modulus-hash' | 'x-consistent-hash';
+export type RoutingType =
+  | 'direct'
+  | 'fanout'
+  | 'topic'
+  | 'headers'
+  | 'x-modulus-hash'
+  | 'x-consistent-hash'
+  | 'x-jms-topic';
 /** An exchange of type `x-delayed-message` routes like one of the type that its argument `x-delayed-type` names. */
 export type ExchangeType = RoutingType | 'x-delayed-message';
 
@@ -160,6 +167,10 @@ export interface Route {
   readonly shards: readonly { readonly shard: number; readonly queues: readonly number[] }[];
   /** Queues that get a copy which nobody waits for, and that are no part of the route (`own-queues.ts`). Absent: none. */
   readonly broadcasts?: Route['shards'];
+  /** The queues of `shards` that only selective bindings lead to, with the arguments of these (`selective.ts`). Absent: none. */
+  readonly selective?: ReadonlyMap<number, readonly Arguments[]>;
+  /** Selective bindings have been evaluated, so the route is that of one message. */
+  readonly isNarrowed?: true;
 }
 
 /** Decodes the headers of a message. Called only if an exchange routes by headers. */

@@ -133,7 +133,7 @@ export class Destination {
     return found;
   }
 
-  /** Adds the way to `ways` if it does not depend on headers. */
+  /** Adds the way to `ways` if it does not depend on headers or selectors. */
   #findWay(publish: PublishRequest, ways: Map<Publication, Way>): Way | Hindrance {
     const { cluster, options } = this.#run.node;
     const { metadata } = cluster;
@@ -159,7 +159,7 @@ export class Destination {
       if (isStream(metadata, shard)) way.stream = metadata.queueByUid(queues[0]!)!;
       else way.limited = way.limited.concat(queues.flatMap((uid) => limitsOf(metadata, uid) ?? []));
     }
-    if (!metadata.usesHeaders(onward.vhost, publication.exchange)) ways.set(publication, way);
+    if (!route.isNarrowed && !metadata.usesHeaders(onward.vhost, publication.exchange)) ways.set(publication, way);
     return way;
   }
 

@@ -19,7 +19,12 @@ const priorityMax = 0x7fff_ffff;
 export function consumerTerms(
   broker: BrokerContext,
   queue: QueueRecord,
-  { arguments: table, streamFeature }: Pick<ConsumeRequest, 'arguments' | 'streamFeature'>,
+  {
+    arguments: table,
+    streamFeature,
+    selects,
+    isBrowser,
+  }: Pick<ConsumeRequest, 'arguments' | 'streamFeature' | 'selects' | 'isBrowser'>,
 ): ConsumerTerms | BrokerError {
   const { 'x-priority': priority = 0, [timeoutName]: timeout } = table;
   const what = `queue '${queue.name}' in vhost '${queue.vhost}'`;
@@ -35,6 +40,10 @@ export function consumerTerms(
       `${what} is no stream, and only streams have ${streamFeature}`,
       'channel',
     );
+  if (selects !== undefined && isBrowser !== true) {
+    const text = `a consumer of ${what} cannot have a selector yet: subscribe to a topic with it, or use a queue for each kind of message`;
+    return new BrokerError('not-implemented', text, 'channel');
+  }
   // A consumer that expects a stream's old messages would wait forever.
   if (table['x-stream-offset'] !== undefined) return misplacedArgument('x-stream-offset', what, queue.arguments);
   return {

@@ -4,12 +4,14 @@
 //
 // Stateless.
 
-import type { Cluster, QueueRecord } from '../../../cluster/index.ts';
+import type { Clock, Cluster, QueueRecord } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
 import type { Peeked } from '../api.ts';
+import type { SessionContext } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
-import { unavailable } from '../topology/topology.ts';
+import { streamRefusal } from '../topology/stream-refusals.ts';
+import { queueFor, unavailable } from '../topology/topology.ts';
 
 const question = 'waiting messages';
 export const pageQuestion = 'page of waiting messages';
@@ -38,11 +40,16 @@ export function answerPeeks(cluster: Cluster): void {
 
 /** Rejects with a `BrokerError`. */
 export async function peek(
-  cluster: Cluster,
-  queue: QueueRecord,
+  session: SessionContext,
+  name: string,
   count: number,
   bytesMax: number,
 ): Promise<readonly Peeked[]> {
+  const { cluster } = session.broker;
+  const queue = queueFor(session, 'look at waiting messages', name);
+  if (queue instanceof BrokerError) throw queue;
+  const refused = streamRefusal(cluster.metadata, queue, 'looking at waiting messages');
+  if (refused !== null) throw refused;
   const found: Peeked[] = [];
   let bytes = 0;
   const places = await askReplicas(cluster, queue, question, { count });
@@ -101,5 +108,22 @@ export function readWaiting(
         resolve(message ? shownMessage(message) : null);
       },
     );
+  });
+}
+
+/** Resolves with the answer of a read, or with undefined if none comes in time. */
+export function waitFor<T>(
+  clock: Clock,
+  read: (done: (answer: T) => void, isWanted: () => boolean) => void,
+): Promise<T | undefined> {
+  return new Promise((resolve) => {
+    let isWanted = true;
+    const end = (answer?: T) => {
+      isWanted = false;
+      timer.cancel();
+      resolve(answer);
+    };
+    const timer = clock.after(readMilliseconds, () => end());
+    read(end, () => isWanted);
   });
 }

@@ -31,6 +31,7 @@ function storedProperties(properties: Buffer, traits: Traits | null, machineVers
   const whole = keepsHiddenKeys(traits, machineVersion) ? traits.received! : properties;
   const { wishes } = traits;
   if (wishes === null || !isInForce('workFeatures', machineVersion)) return whole;
+  if (wishes.delay === 0 && wishes.repeatId === null) return whole;
   return isAmqp10(whole) ? amend(whole, (all) => withServed(all, wishes)) : withServed(whole, wishes);
 }
 

@@ -13,6 +13,7 @@ import type { RouteTally } from '../tallies.ts';
 import { noQueue } from '../topology/topology.ts';
 import { shardUnavailable } from '../unavailable.ts';
 import { isPostponed, newMessage, type Targets, targetsOf } from './publishing.ts';
+import { select } from './selection.ts';
 import { carriedRoutes, commitWhole, fitsEntry, homeOf, type RoutedPublish } from './whole-commits.ts';
 
 /** The part of a transaction that concerns one shard. */
@@ -21,12 +22,18 @@ interface Share {
   readonly settlements: HeldSettlement[];
 }
 
-/** `hold`: a disk alarm has shut the session's gate, and nothing was done. */
+interface Transaction {
+  readonly publishes: readonly PublishRequest[];
+  readonly settlements: readonly HeldSettlement[];
+  /** What selectors have decided in earlier attempts. It stays, since subscriptions may come and go faster than all messages are evaluated. */
+  readonly selected: Map<PublishRequest, RouteTally>;
+}
+
+/** `hold`: the session's gate is shut, and nothing was sent. */
 export function commit(
   channel: CommitContext,
   events: ChannelEvents,
-  publishes: readonly PublishRequest[],
-  settlements: readonly HeldSettlement[],
+  { publishes, settlements, selected }: Transaction,
   done: Reply<void>,
   hold: () => void,
 ): void {
@@ -44,8 +51,12 @@ export function commit(
   const routed: RoutedPublish[] = [];
   const bytes = publishes.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0);
   for (const held of publishes) {
-    const tally = channel.route(held.publication, held.properties, held.traits);
+    const whole = selected.get(held) ?? channel.wholeRoute(held.publication, held.properties, held.traits);
+    if (whole instanceof BrokerError) return reply({ ok: false, error: whole });
+    if (whole.route.selective !== undefined && channel.session.waitsForTurn()) return hold();
+    const tally = select(channel.session, whole, held.properties);
     if (tally instanceof BrokerError) return reply({ ok: false, error: tally });
+    if (tally !== whole) selected.set(held, tally);
     const stop = channel.session.stopByAlarm(tally.route.shards, bytes);
     if (stop !== null) return stop === 'held' ? hold() : reply({ ok: false, error: stop });
     tallies.push(tally);

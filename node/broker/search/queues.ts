@@ -11,8 +11,10 @@ import {
 import { BrokerError } from '../../base/errors.ts';
 import type { StoredMessage } from '../api.ts';
 import { askReplicas, pageQuestion, peekedMax, readWaiting } from '../consume/peek.ts';
+import type { SessionContext } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
-import { unavailable } from '../topology/topology.ts';
+import { streamRefusal } from '../topology/stream-refusals.ts';
+import { queueFor, unavailable } from '../topology/topology.ts';
 import type { MessageId } from './api.ts';
 import type { Step } from './step.ts';
 
@@ -36,12 +38,18 @@ export async function searchQueue(step: Step, queue: QueueRecord): Promise<boole
 
 /** Shows `see` each of the messages that is ready in this queue. Fails until the cluster can take a message from the middle of a queue. */
 export async function readChosen(
-  cluster: Cluster,
-  queue: QueueRecord,
+  session: SessionContext,
+  name: string,
   ids: readonly MessageId[],
   see: (id: MessageId, message: StoredMessage) => void,
 ): Promise<void> {
+  const { cluster } = session.broker;
   const { metadata } = cluster;
+  const queue = queueFor(session, 'move messages to other queues', name);
+  if (queue instanceof BrokerError) throw queue;
+  const refused =
+    session.rights.refusal('move messages to other queues', 'target', '') ?? streamRefusal(metadata, queue, 'a replay');
+  if (refused !== null) throw refused;
   if (!isInForce('picks', metadata.machineVersion))
     throw new BrokerError('precondition-failed', notYetInForce('picks', 'a replay', metadata));
   for (const id of ids.filter(({ uid }) => uid === queue.uid)) {

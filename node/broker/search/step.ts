@@ -6,11 +6,9 @@ import type { KafkaRecord } from '../../message/kafka-batch/batch.ts';
 import { recordOf } from '../../message/kafka-batch/mapping.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
 import type { StoredMessage } from '../../message/types.ts';
+import { waitFor } from '../consume/peek.ts';
 import type { SessionContext } from '../context.ts';
 import type { Match, Position, SearchRequest } from './api.ts';
-
-/** Longest wait for nodes that have the messages. */
-const answerMilliseconds = 5_000;
 
 export class Step {
   readonly session: SessionContext;
@@ -86,16 +84,7 @@ export class Step {
 
   /** Resolves with the answer of a read, or with undefined if none comes in time. */
   wait<T>(read: (done: (answer: T) => void, isWanted: () => boolean) => void): Promise<T | undefined> {
-    return new Promise((resolve) => {
-      let isWanted = true;
-      const end = (answer?: T) => {
-        isWanted = false;
-        timer.cancel();
-        resolve(answer);
-      };
-      const timer = this.session.broker.clock.after(answerMilliseconds, () => end());
-      read(end, () => isWanted);
-    });
+    return waitFor(this.session.broker.clock, read);
   }
 
   /** Resolves with true once reads find all that was confirmed before this call. */

@@ -24,6 +24,7 @@ import { metadataUnavailable, sessionLost } from '../unavailable.ts';
 import type { BrokerSubscriber, LastingSubscription, RetainedPage, SubscriberEvents, Will } from './api.ts';
 import { type Broadcasts, routeOf } from './broadcasts.ts';
 import type { Claim, Claims } from './claims.ts';
+import type { ClientIds } from './client-ids.ts';
 import type { Hub, Subscriber } from './hub.ts';
 import { Retained } from './retained.ts';
 import { publishRefusal, readRefusal } from './topic-rights.ts';
@@ -33,6 +34,7 @@ import { KeptWill, untilArrived } from './will.ts';
 export interface Subscribers {
   readonly broadcasts: Broadcasts;
   readonly claims: Claims;
+  readonly clientIds: ClientIds;
 }
 
 export class SessionSubscriber implements BrokerSubscriber, Subscriber {

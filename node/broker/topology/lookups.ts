@@ -1,10 +1,11 @@
 // What clients of AMQP 1.0 ask of the metadata: whether a link has a target, and what `/management` tells of queues and bindings. Stateless.
 
 import { isStream } from '../../../cluster/index.ts';
-import type { BrokerError } from '../../base/errors.ts';
+import type { QueueOperation } from '../../access/operations.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { Arguments, Binding, Outcome, QueueDescription } from '../api.ts';
 import type { SessionContext } from '../context.ts';
-import { bindingRefusal, noQueue } from './topology.ts';
+import { bindingRefusal, noQueue, queueFor } from './topology.ts';
 
 /** A publisher needs no right for the queue, which may also be another connection's exclusive one. */
 export const missingQueue = ({ broker, vhost }: SessionContext, name: string): BrokerError | null =>
@@ -31,4 +32,14 @@ export function boundArguments(session: SessionContext, binding: Binding): Outco
   const all = [...session.broker.cluster.metadata.bindingsTo(session.vhost, destination.kind, destination.name)];
   const found = all.filter((one) => one.source === source && one.routingKey === routingKey);
   return { ok: true, value: found.map((one) => one.arguments) };
+}
+
+export function bindingsOf(
+  session: SessionContext,
+  name: string,
+  purpose: QueueOperation,
+): Outcome<readonly Binding[]> {
+  const queue = queueFor(session, purpose, name);
+  if (queue instanceof BrokerError) return { ok: false, error: queue };
+  return { ok: true, value: [...session.broker.cluster.metadata.bindingsTo(session.vhost, 'queue', name)] };
 }

@@ -14,6 +14,7 @@ import {
   isStream,
   justMade,
   type MetadataView,
+  type Novelty,
   notYetInForce,
   orderArgument,
   PurgeFlag,
@@ -55,6 +56,7 @@ import {
   withTypeOf,
 } from './list-queues.ts';
 import { notesArgument, parseJson, redriveRefusal } from './redrive-policy.ts';
+import { selectiveRefusal } from './selective-bindings.ts';
 import { isTopic, notesIn, snsArgument } from './sns-topics.ts';
 import { whenDeletable } from './stream-deletion.ts';
 import { streamRefusal } from './stream-refusals.ts';
@@ -463,7 +465,8 @@ export function invalidExchange(
 }
 
 /** The machine version's feature that brought a type, or null. */
-function noveltyOf(type: ExchangeType): 'modulusHash' | 'consistentHash' | 'workFeatures' | null {
+function noveltyOf({ type, arguments: args }: ExchangeDeclaration): Novelty | null {
+  if (routingTypeOf(type, args) === 'x-jms-topic') return 'jms';
   if (type === 'x-modulus-hash') return 'modulusHash';
   if (type === 'x-delayed-message') return 'workFeatures';
   return type === 'x-consistent-hash' ? 'consistentHash' : null;
@@ -484,7 +487,7 @@ export function declareExchange(session: SessionContext, wanted: ExchangeDeclara
     invalidExchange(vhost, wanted, session.broker.options) ??
     forwardingRefusal(session, 'exchange', name, args['alternate-exchange']);
   if (invalid !== null) return fail(reply, invalid);
-  const novelty = noveltyOf(type);
+  const novelty = noveltyOf(wanted);
   if (novelty !== null && !isInForce(novelty, cluster.metadata.machineVersion))
     return fail(
       reply,
@@ -587,6 +590,8 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
   const wanted = { vhost, source, destination, routingKey, arguments: plain(args) };
   // The binding is already in the wanted state.
   if (cluster.metadata.isBound(wanted) === (kind === 'bind')) return succeed(reply);
+  const unselective = kind === 'bind' ? selectiveRefusal(session, binding, type) : null;
+  if (unselective !== null) return fail(reply, unselective);
   const isOfTopic = kind === 'bind' && notesIn(wanted) !== null && isTopic(cluster.metadata.exchange(vhost, source));
   if (isOfTopic && binding.isSubscription !== true) {
     const text = `the argument '${snsArgument}' belongs to SNS: use its Subscribe, or bind without it`;

@@ -37,7 +37,11 @@ let last = { properties: empty as Buffer, sections: null as StoredSections | nul
 const cachedBytesMax = 1024;
 
 /** Returns the sections of a message of any protocol. Converted ones have no framing, and nobody has checked a body that they call `encoded`. */
-export function sectionsOf({ payload, propertiesStart, bodyStart }: StoredMessage): StoredSections {
+export function sectionsOf({
+  payload,
+  propertiesStart,
+  bodyStart,
+}: Pick<StoredMessage, 'payload' | 'propertiesStart' | 'bodyStart'>): StoredSections {
   if (isAmqp10(payload, propertiesStart)) return new StoredSections(payload, propertiesStart, bodyStart);
   const properties = payload.subarray(propertiesStart, bodyStart);
   if (last.sections !== null && last.properties.equals(properties)) return last.sections;

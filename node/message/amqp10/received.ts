@@ -22,6 +22,7 @@ const renewed = new Set(deliveryAnnotations);
 const nullCode = 0x40;
 const isBinary = (code: number) => (code & ~0x10) === 0xa0;
 const isString = (code: number) => (code & ~0x10) === 0xa1;
+const isExtension = (key = '') => key.startsWith('x-') || key.startsWith('AMQ_SCHEDULED_');
 const isBody = (section: number) => section >= Section.data && section <= Section.value;
 const nameOf = (section: number) => sectionNames[section - Section.header]!.split(':')[1]!;
 
@@ -38,7 +39,7 @@ export class ReceivedMessage implements Parts {
   body: Buffer[] = [];
   bodyBytes = 0;
   properties = noProperties;
-  /** The keys of annotations and application properties that begin with `x-`. */
+  /** The keys of annotations and application properties that begin with `x-`, or with `AMQ_SCHEDULED_`. */
   readonly extensions: string[] = [];
 
   /** Keys and values outside of the body. */
@@ -115,7 +116,7 @@ export class ReceivedMessage implements Parts {
       return;
     }
     if (section === Section.properties) this.properties = new Fields('properties', value);
-    else for (const [key] of mapIn(value)) if (textOf(key)?.startsWith('x-')) this.extensions.push(textOf(key)!);
+    else for (const [key] of mapIn(value)) if (isExtension(textOf(key))) this.extensions.push(textOf(key)!);
     if (section === Section.footer) this.footer = bytes.subarray(at, end);
     else if (section >= Section.properties) this.bare = bytes.subarray(at - this.bare.length, end);
     else if (section === Section.annotations && value !== null)

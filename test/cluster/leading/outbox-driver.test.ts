@@ -111,6 +111,7 @@ class World {
         withoutDeaths: (properties) => properties,
         withDeath: (properties) => properties,
       },
+      selectRoute: (route) => route,
       wall: () => 0,
       schedule: () => {},
     });

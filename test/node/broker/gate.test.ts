@@ -46,6 +46,7 @@ const options = {
   lists: listOptions(defaultSettings()),
   pubSub: pubSubOptions(defaultSettings()),
   takeoverMilliseconds: 2_000,
+  selectorLimits: { bytesMax: 4096, depthMax: 64, totalBytesMax: 1024 * 1024 },
 };
 
 const publication = (exchange: string, routingKey: string, mandatory = false): Publication => ({

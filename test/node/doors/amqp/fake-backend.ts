@@ -66,6 +66,7 @@ export class FakeBackend implements BrokerApi {
   readonly changes = 0;
   readonly consumerGroups = {} as never;
   readonly hasUser = {} as never;
+  readonly otherNodes = {} as never;
   readonly scramChallenge = {} as never;
   readonly loginByProof = {} as never;
   readonly queues = new Map<string, FakeQueue>();
@@ -182,6 +183,7 @@ export class FakeConnection implements BrokerSession {
   }
   refuseRequests(): void {}
   stopCounting(): void {}
+  readonly takeClientId = {} as never;
   renew(): null {
     return null;
   }
@@ -361,6 +363,8 @@ export class FakeChannel implements BrokerChannel {
     throw new Error('only AMQP 1.0 has links');
   };
   describeQueue = this.credit;
+  hasQueue = this.credit;
+  bindingsOf = this.credit;
   boundArguments = this.credit;
   checkTarget = this.credit;
   fanOut(): never {

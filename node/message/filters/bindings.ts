@@ -1,0 +1,86 @@
+// Evaluates the selective bindings of a route on a message (`cluster/machine/metadata/selective.ts`). PURE.
+//
+// State owned: the compiled selectors and the weights of routes, for as long as the metadata keeps the bindings and routes.
+
+import type { Arguments, SelectiveArgument as NamesInCluster, Route } from '../../../cluster/index.ts';
+import { sectionsOf } from '../amqp10/from-amqp091.ts';
+import { erlangSelector, jmsSelector, type Selector, type SelectorLimits, Subject } from './selector.ts';
+
+/** The compiler compares these names with the cluster's. */
+export const SelectiveArgument: typeof NamesInCluster = {
+  selector: 'x-jms-selector',
+  erlangSelector: 'rjms_erlang_selector',
+  noLocal: 'x-jms-no-local',
+};
+
+/** The highest values of the settings. The node that took a binding has checked its own. */
+const selectorLimitsMax: SelectorLimits = { bytesMax: 64 * 1024, depthMax: 256 };
+/** The weight of a route's selectors times the bytes of a message's properties: some 100 ms at worst. */
+const workMax = 2 ** 33;
+
+const compiled = new WeakMap<Arguments, Selector | null>();
+const weights = new WeakMap<object, number>();
+
+/** Returns the selector of a binding, or its problem; null: it has none. */
+export function compileBinding(table: Arguments, limits: SelectorLimits): Selector | string | null {
+  const { [SelectiveArgument.selector]: jms, [SelectiveArgument.erlangSelector]: erlang } = table;
+  const text = jms ?? erlang;
+  if (text === undefined) return null;
+  if (jms !== undefined && erlang !== undefined) return 'it has two selectors';
+  if (typeof text !== 'string') return 'its selector must be a text';
+  return jms === undefined ? erlangSelector(text, limits) : jmsSelector(text, limits);
+}
+
+/** A wrong selector is from a release that ignored it, and is still ignored. */
+function selectorOf(table: Arguments): Selector | null {
+  const known = compiled.get(table);
+  if (known !== undefined) return known;
+  const made = compileBinding(table, selectorLimitsMax);
+  const selector = typeof made === 'string' ? null : made;
+  compiled.set(table, selector);
+  return selector;
+}
+
+/** `table`: of a stored binding. */
+export const weightOfBinding = (table: Arguments): number => selectorOf(table)?.weight ?? 0;
+
+function weightOfRoute(selective: NonNullable<Route['selective']>): number {
+  let weight = weights.get(selective) ?? 0;
+  if (weights.has(selective)) return weight;
+  for (const tables of selective.values()) for (const table of tables) weight += weightOfBinding(table);
+  weights.set(selective, weight);
+  return weight;
+}
+
+/** The largest properties that `selectRoute` evaluates for this route. */
+export const selectedBytesMax = ({ selective }: Route): number =>
+  Math.floor(workMax / (selective === undefined ? 0 : weightOfRoute(selective)));
+
+/**
+ * Returns the route without the queues whose bindings do not take the message. All take a message beyond `selectedBytesMax`, which must not be lost.
+ * `properties`: stored, of any protocol. `clientId`: of the publisher, if that is known.
+ */
+export function selectRoute(route: Route, properties: Buffer, clientId?: string): Route {
+  const isEvaluated = properties.length <= selectedBytesMax(route);
+  let subject: Subject | undefined;
+  const takes = (table: Arguments) => {
+    if (clientId !== undefined && table[SelectiveArgument.noLocal] === clientId) return false;
+    const selector = isEvaluated ? selectorOf(table) : null;
+    if (selector === null) return true;
+    subject ??= new Subject(sectionsOf({ payload: properties, propertiesStart: 0, bodyStart: properties.length }));
+    return selector.selects(subject);
+  };
+  return narrowRoute(route, (tables) => tables.some(takes));
+}
+
+/** Returns the route without the selective queues that `takes` refuses. */
+function narrowRoute(route: Route, takes: (bindings: readonly Arguments[]) => boolean): Route {
+  const { selective, ...rest } = route;
+  if (selective === undefined) return route;
+  const isTaken = (uid: number) => {
+    const bindings = selective.get(uid);
+    return bindings === undefined || takes(bindings);
+  };
+  const shards = route.shards.map(({ shard, queues }) => ({ shard, queues: queues.filter(isTaken) }));
+  return { ...rest, shards: shards.filter(({ queues }) => queues.length > 0), isNarrowed: true };
+}
