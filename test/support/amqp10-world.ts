@@ -64,12 +64,17 @@ export class Script extends MemoryClient {
     this.world = world;
   }
 
-  /** Sends SASL, open and begin at once, and waits for the last answer. `open`: its fields from the hostname on. */
-  async open({ user = 'guest', open = [] as Value[], window = 100_000 } = {}): Promise<Script> {
+  /** Sends SASL, open and begin at once. `open`: its fields from the hostname on. */
+  greet({ user = 'guest', id = 'test', open = [] as Value[], window = 100_000 } = {}): void {
     this.write(saslHeader);
     this.window = window;
     this.send('sasl-init', symbol('PLAIN'), Buffer.from(`\0${user}\0${user}`)).write(amqpHeader);
-    this.send('open', 'test', ...open).send('begin', null, uint(0), uint(window), uint(100_000));
+    this.send('open', id, ...open).send('begin', null, uint(0), uint(window), uint(100_000));
+  }
+
+  /** Greets, and waits for the last answer. */
+  async open(terms?: Parameters<Script['greet']>[0]): Promise<Script> {
+    this.greet(terms);
     await this.world.until(() => this.last('begin') !== undefined || this.error !== undefined || this.isClosed);
     return this;
   }
@@ -272,8 +277,8 @@ export class ScriptLink {
     return outcome.kind === 'rejected' ? errorText(outcome.value(0)) : outcome.kind;
   }
 
-  async detach(): Promise<void> {
-    this.#script.send('detach', this.handle, true);
+  async detach(closes = true): Promise<void> {
+    this.#script.send('detach', this.handle, closes);
     await this.#script.world.until(() => this.error !== undefined);
   }
 }

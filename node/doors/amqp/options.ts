@@ -18,6 +18,8 @@ export interface AmqpService {
 interface LinkOptions {
   /** Without `anonymousUser` an anonymous client logs in as guest, with that user's first password. */
   readonly isAnonymousGuest: boolean;
+  /** Whether `open` names the other nodes to clients of JMS. `auto`: to those that reach this node directly. */
+  readonly failoverList: 'auto' | 'on' | 'off';
   /** Links of one connection. */
   readonly linksMax: number;
   /** Unsettled deliveries of one link. */
@@ -118,6 +120,7 @@ export const defaultAmqpOptions: AmqpOptions = {
   loginsByCommonName: false,
   anonymousUser: '',
   isAnonymousGuest: true,
+  failoverList: 'auto',
   linksMax: 4096,
   unsettledMax: 65_535,
   transactionsMax: 16,

@@ -10,7 +10,7 @@ import type { BrokerApi } from '../../broker/api.ts';
 export type ClientLife = 'opening' | 'running' | 'closing' | 'closed';
 
 /** A reason to pause reading a socket. */
-export type PauseReason = 'broker' | 'backlog' | 'replies' | 'rest' | 'assembly' | 'handshakes';
+export type PauseReason = 'broker' | 'backlog' | 'replies' | 'rest' | 'assembly' | 'handshakes' | 'frames';
 
 /** Among the buffers of an `Output`: ends a WebSocket message, for a protocol whose frames are text. */
 export const endOfMessage: Buffer = Buffer.alloc(0);

@@ -1,5 +1,6 @@
 // What the address of a link or a message names. The manual has the table. Throws for a wrong one. PURE, without state.
 
+import type { QueueDeclaration } from '../../../broker/api.ts';
 import { subscribersExchange } from '../../../broker/names.ts';
 import { percentDecoded, queuePrefix, topicPrefix } from '../../../message/amqp10/addresses.ts';
 import { isShort } from '../../../message/amqp10/tables.ts';
@@ -14,7 +15,35 @@ export interface Address {
   readonly routingKey: string | null;
   /** A link declares the queue if it is missing. */
   readonly mayDeclare: boolean;
+  /** A prefix or a capability names it as a destination of JMS. Null: nothing does. */
+  readonly jms: 'queue' | 'topic' | null;
 }
+
+type Place = Omit<Address, 'jms'>;
+
+/** The arguments of the queues that are made for JMS. */
+export const jmsArguments = { 'x-queue-type': 'jms' } as const;
+
+/** What ActiveMQ would read into a name. Taken as plain text, such a name would get or send other messages than its user expects. */
+const activeMqForms: readonly (readonly [kinds: string, form: RegExp, problem: string])[] = [
+  [
+    'queue topic',
+    /\?[^?=]*=/,
+    'has options, and Warren takes none: declare the queue with arguments, such as x-single-active-consumer, or set a policy',
+  ],
+  ['queue topic', /,/, 'names several destinations: send to a topic, or write /queues/a%2Cb for a queue with a comma'],
+  [
+    'queue topic',
+    /::/,
+    'is a fully qualified name of Artemis: name the queue alone, or use a shared durable subscription',
+  ],
+  ['queue', /(^|\.)[*>#](\.|$)/, 'has a wildcard, and only topics have those'],
+  [
+    'topic',
+    /^(ActiveMQ\.Advisory\.|activemq\.notifications$)/,
+    'asks for advisories, and Warren sends none: use its metrics or its HTTP API',
+  ],
+];
 
 const forms = '/queues/QUEUE, /exchanges/EXCHANGE or /exchanges/EXCHANGE/KEY, percent-encoded';
 
@@ -22,10 +51,12 @@ const forms = '/queues/QUEUE, /exchanges/EXCHANGE or /exchanges/EXCHANGE/KEY, pe
 export function readAddress(text: string, capabilities: readonly string[] = []): Address {
   const prefix = [queuePrefix, topicPrefix].find((one) => text.startsWith(one)) ?? '';
   const rest = text.slice(prefix.length);
-  const isTopic = prefix === '' ? capabilities.includes('topic') : prefix === topicPrefix;
-  const address = rest.startsWith('/')
+  const told = (['topic', 'queue'] as const).find((kind) => capabilities.includes(kind)) ?? null;
+  const jms = prefix === '' ? told : prefix === topicPrefix ? 'topic' : 'queue';
+  const isPath = rest.startsWith('/');
+  const address = isPath
     ? readPath(rest)
-    : isTopic
+    : jms === 'topic'
       ? to(subscribersExchange, rest)
       : to('', withSlashes(rest), true);
   const wrong = (rule: string) => invalidField(`the address '${text.slice(0, 200)}' ${rule}`);
@@ -33,10 +64,22 @@ export function readAddress(text: string, capabilities: readonly string[] = []):
   if (!isShort(address.exchange) || !isShort(address.routingKey ?? ''))
     throw wrong('has a name or key of more than 255 bytes');
   if (address.mayDeclare && /[\r\n]/.test(address.routingKey!)) throw wrong('has a line break in the name of a queue');
-  return address;
+  const foreign = jms && !isPath && activeMqForms.find(([kinds, form]) => kinds.includes(jms) && form.test(rest));
+  if (foreign) throw wrong(foreign[2]);
+  return { ...address, jms };
 }
 
-const to = (exchange: string, routingKey: string | null, mayDeclare = false): Address => ({
+/** Returns the binding key for a source. ActiveMQ writes `>` for any further words. */
+export const patternOf = ({ routingKey, jms }: Address): string =>
+  jms === null ? (routingKey ?? '') : (routingKey ?? '').replace(/(^|\.)>$/, '$1#');
+
+/** For the queue of an address with `mayDeclare`. */
+export const declarationOf = ({ routingKey, jms }: Address): QueueDeclaration => ({
+  ...{ name: routingKey!, durable: true, exclusive: false, autoDelete: false },
+  arguments: jms === null ? {} : jmsArguments,
+});
+
+const to = (exchange: string, routingKey: string | null, mayDeclare = false): Place => ({
   exchange,
   routingKey,
   mayDeclare,
@@ -45,7 +88,7 @@ const to = (exchange: string, routingKey: string | null, mayDeclare = false): Ad
 /** RabbitMQ's older addresses encode only the slash. */
 const withSlashes = (text: string): string => text.replaceAll('%2F', '/');
 
-function readPath(path: string): Address | null {
+function readPath(path: string): Place | null {
   if (path === '/queue') return to('', null);
   const decode = /^\/(queues|exchanges)\//.test(path) ? percentDecoded : withSlashes;
   const [kind, name, key, further] = path.slice(1).split('/', 4).map(decode);

@@ -35,7 +35,7 @@ import {
   frameBytesMin,
   saslHeader,
 } from './frames.ts';
-import { loginOf, mechanismsOf, openFields, startHeartbeats } from './handshake.ts';
+import { failoverList, loginOf, mechanismsOf, openFields, soleConnection, startHeartbeats } from './handshake.ts';
 import type { SessionHost } from './hosts.ts';
 import { RequestLine } from './request-line.ts';
 import { Session } from './session.ts';
@@ -57,6 +57,8 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
   /** The name that the client claims; verified only from the stage `open` on. */
   user = '';
   vhost = '/';
+  containerId = '';
+  isSole = false;
   writeBytesMax = frameBytesMin;
   withholdsCredit = false;
   linkCount = 0;
@@ -72,7 +74,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
   #principal: Principal | null = null;
   #forgetLogin: (() => void) | null = null;
   #clientProperties: Arguments = {};
-  #containerId = '';
+  #arePausedFrames = false;
   #broker: BrokerSession | null = null;
   /** By the client's channel, which is also this node's. */
   readonly #sessions = new Map<number, Session>();
@@ -114,6 +116,9 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
   wall(): number {
     return this.#service.wall();
   }
+  makeName(): string {
+    return this.#service.makeName();
+  }
   warn(details: object, message: string): void {
     this.#host.warn({ user: this.user, vhost: this.vhost, ...details }, message);
   }
@@ -126,8 +131,8 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
       user: this.user,
       vhost: this.vhost,
       clientProperties,
-      ...(clientProperties.connection_name === undefined && { clientName: this.#containerId }),
-      containerId: this.#containerId,
+      ...(clientProperties.connection_name === undefined && { clientName: this.containerId }),
+      containerId: this.containerId,
       mechanism: this.#mechanism,
       channelsMax: this.options.channelMax,
       frameBytesMax: this.writeBytesMax,
@@ -144,8 +149,21 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
     return this.stage === 'header' || this.stage === 'second header';
   }
   get isPaused(): boolean {
-    return this.stage === 'authenticating' || this.stage === 'closed';
+    return this.#arePausedFrames || this.stage === 'authenticating' || this.stage === 'closed';
   }
+
+  pauseFrames(): () => void {
+    this.#setFramesPaused(true);
+    return () => {
+      this.#setFramesPaused(false);
+      this.push(Buffer.alloc(0));
+    };
+  }
+  #setFramesPaused(arePaused: boolean): void {
+    this.#arePausedFrames = arePaused;
+    this.#host.setPaused('frames', arePaused);
+  }
+
   get readBytesMax(): number {
     return this.life === 'opening' ? this.options.handshakeFrameMax : this.options.frameMax;
   }
@@ -197,7 +215,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
       if (session !== this.#current) this.#current?.flush();
       this.#current = session;
       if (session === undefined || fields.kind === 'close') this.#takeOwn(channel, fields);
-      else if (fields.kind === 'end') this.#endSession(channel, session);
+      else if (fields.kind === 'end') this.#endSession(channel, session, fields.value(0) === null);
       else session.frame(fields, bytes, decoder.at, end, end - start);
     } catch (error) {
       this.fail(faultOf(error));
@@ -212,7 +230,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
       this.#logIn(this.#mechanism, fields.binary(0, 'response'), true);
     else if (stage === 'open' && kind === 'open') this.#open(fields);
     else if (stage === 'running' && kind === 'begin') this.#begin(channel, fields);
-    else if (stage === 'running' && kind === 'close') this.#closedByClient();
+    else if (stage === 'running' && kind === 'close') this.#closedByClient(fields.value(0) === null);
     else if (stage !== 'closing')
       throw new ProtocolError(
         'illegal-state',
@@ -258,7 +276,8 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
     const { broker, remoteAddress } = this.#host;
     const hostname = fields.text(1, 'hostname');
     if (hostname?.startsWith('vhost:')) this.vhost = hostname.slice('vhost:'.length);
-    this.#containerId = fields.text(0, 'container-id') ?? '';
+    this.containerId = fields.text(0, 'container-id') ?? '';
+    this.isSole = fields.symbols(8, 'desired-capabilities').includes(soleConnection);
     this.writeBytesMax = Math.min(fields.number(2, 'max-frame-size') || uintMax, options.frameMax);
     if (this.writeBytesMax < frameBytesMin)
       throw invalidField(`the max-frame-size of open must be at least ${frameBytesMin}`);
@@ -270,13 +289,27 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
       protocol,
       remoteAddress,
       clientProperties,
+      clientId: this.containerId,
       hasLinks: true,
     };
     const opened = broker.openSession(info, this);
     if (!opened.ok) throw refusalOfOpen(opened.error);
     this.#broker = opened.value;
-    this.send(0, 'open', openFields(options, this.#host, false));
-    startHeartbeats(this.#host, options, idleMilliseconds);
+    if (!this.isSole) return this.#answerOpen([], idleMilliseconds);
+    const resume = this.pauseFrames();
+    opened.value.takeClientId((outcome) => {
+      if (outcome.ok) this.#answerOpen(failoverList(options, this.#host, hostname ?? ''), idleMilliseconds);
+      else
+        this.fail(
+          new ProtocolError('invalid-field', outcome.error.detail, { 'invalid-field': symbol('container-id') }),
+        );
+      resume();
+    });
+  }
+
+  #answerOpen(failover: Value[], idleMilliseconds: number): void {
+    this.send(0, 'open', openFields(this.options, this.#host, failover));
+    startHeartbeats(this.#host, this.options, idleMilliseconds);
     this.#setStage('running');
   }
 
@@ -297,9 +330,9 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
   }
 
   /** Answers at once, because the client may use the channel again. */
-  #endSession(channel: number, session: Session): void {
+  #endSession(channel: number, session: Session, isOrderly: boolean): void {
     this.#sessions.delete(channel);
-    session.end(true);
+    session.end(true, isOrderly);
     this.send(channel, 'end', []);
   }
 
@@ -400,17 +433,17 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
   lastWords(fault: Fault): Buffer | null {
     const close = encodeFrame(0, 'close', [errorOf(fault)]);
     if (this.stage === 'open')
-      return Buffer.concat([encodeFrame(0, 'open', openFields(this.options, this.#host, true)), close]);
+      return Buffer.concat([encodeFrame(0, 'open', openFields(this.options, this.#host, null)), close]);
     return this.stage === 'running' ? close : null;
   }
 
   /** Answers once the client's messages are back in their queues and its exclusive queues are deleted, because it may check that next. */
-  #closedByClient(): void {
+  #closedByClient(isOrderly: boolean): void {
     if (this.#broker!.isStoppedByAlarm)
       return this.fail(limitExceeded('messages that waited for the end of a disk alarm are dropped'));
     this.#owesClose = true;
     this.#setStage('closing');
-    this.#leave(() => this.answerClose());
+    this.#leave(() => this.answerClose(), isOrderly);
   }
 
   answerClose(): void {
@@ -425,9 +458,11 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
     this.#leave();
   }
 
-  #leave(done?: () => void): void {
-    for (const session of this.#sessions.values()) session.end(false);
+  #leave(done?: () => void, isOrderly = false): void {
+    for (const session of this.#sessions.values()) session.end(false, isOrderly);
     this.#sessions.clear();
+    // What has paused the frames may never be answered now, and the client's close must be read.
+    this.#setFramesPaused(false);
     const broker = this.#broker;
     this.#broker = null;
     broker?.close(done);

@@ -3,16 +3,28 @@
 import type { Arguments, ConsumeRequest } from '../../../broker/api.ts';
 import { sectionsOf } from '../../../message/amqp10/from-amqp091.ts';
 import { argumentsOf } from '../../../message/amqp10/tables.ts';
-import { type Entry, isTyped, numberOf, type Sections, textOf, type Value } from '../../../message/amqp10/values.ts';
+import {
+  type Entry,
+  isTyped,
+  numberOf,
+  type Sections,
+  symbol,
+  textOf,
+  type Value,
+} from '../../../message/amqp10/values.ts';
 import { applicationPropertiesFilter, propertiesFilter } from '../../../message/filters/properties.ts';
+import { jmsSelector, Subject } from '../../../message/filters/selector.ts';
 import { sqlFilter } from '../../../message/filters/sql.ts';
-import { invalidField, notImplemented } from './composites.ts';
+import { invalidField } from './composites.ts';
 import type { SessionHost } from './hosts.ts';
 
 export interface Filters extends Pick<ConsumeRequest, 'selects' | 'streamFeature'> {
   /** The entries that are in force. The client learns from the answer which ones are not. */
   readonly known: readonly Entry[];
   readonly arguments: Arguments;
+  /** The text of the selector of JMS, which `selects` includes; null: none, or a blank one. */
+  readonly selector: string | null;
+  readonly noLocal: boolean;
 }
 
 type Test = (sections: Sections) => boolean;
@@ -39,25 +51,41 @@ const names = new Set([...descriptors.values(), ...argumentNames.keys()]);
 
 export function readFilters(entries: readonly Entry[], host: SessionHost): Filters {
   const [known, table, tests] = [new Map<string, Entry>(), [] as Entry[], [] as Test[]];
+  let text: string | null = null;
   for (const [key, filter] of entries) {
     if (filter === null) continue;
     const [name, value] = readFilter(key, filter);
     if (known.has(name)) throw invalidField(`the source has two filters of the kind ${name}`);
     const test = testOf(name, value, host);
     if (typeof test === 'string') throw invalidField(`${name}: ${test}`);
+    if (name === selector && test !== null) text = value as string;
     if (test !== null) tests.push(test);
     else if (argumentNames.has(name)) table.push([argumentNames.get(name)!, value]);
-    else continue;
+    else if (name !== selector && name !== noLocal) continue;
     known.set(name, [key, filter]);
   }
-  if (known.has(sql) && tests.length > 1) throw invalidField(`${sql} excludes filters of properties`);
-  const [first] = known.keys();
+  if (known.has(sql) && tests.length > 1) throw invalidField(`${sql} excludes selectors and filters of properties`);
+  const first = [...known.keys()].find((name) => name !== selector && name !== noLocal);
   return {
     streamFeature: first && `the filter ${first}`,
     known: [...known.values()],
     arguments: argumentsOf(table),
+    selector: text,
+    noLocal: known.has(noLocal),
     selects: tests.length === 0 ? undefined : allOf(tests),
   };
+}
+
+/** Returns the filter set of a stored subscription. */
+export function filtersOf(stored: Pick<Filters, 'selector' | 'noLocal'>): Entry[] {
+  const entry = (key: string, name: string, value: Value): Entry => [
+    symbol(key),
+    { type: 'described', descriptor: symbol(name), value },
+  ];
+  return [
+    ...(stored.selector === null ? [] : [entry('jms-selector', selector, stored.selector)]),
+    ...(stored.noLocal ? [entry('no-local', noLocal, [])] : []),
+  ];
 }
 
 /** Returns the name and the value of a filter. RabbitMQ's client for JavaScript names its filters only by their keys. */
@@ -77,12 +105,12 @@ const allOf =
 
 /** A string is the problem; null: the filter has no expression. */
 function testOf(name: string, value: Value, host: SessionHost): Test | string | null {
-  // Clients of JMS do not read the answer, and would consume the messages of others.
-  if (name === selector || name === noLocal) throw notImplemented(`${name} is not supported; streams have ${sql}`);
   if (name === properties) return propertiesFilter(value);
   if (name === applicationProperties) return applicationPropertiesFilter(value);
-  if (name !== sql) return null;
-  return typeof value === 'string'
-    ? sqlFilter(value, host.options.selectorLimits, () => host.wall())
-    : 'it must be a string';
+  if (name !== sql && name !== selector) return null;
+  if (typeof value !== 'string') return 'it must be a string';
+  if (name === sql) return sqlFilter(value, host.options.selectorLimits, () => host.wall());
+  if (value.trim() === '') return null;
+  const compiled = jmsSelector(value, host.options.selectorLimits);
+  return typeof compiled === 'string' ? compiled : (sections) => compiled.selects(new Subject(sections));
 }

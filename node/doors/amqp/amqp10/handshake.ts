@@ -10,7 +10,10 @@ import type { AmqpOptions } from '../options.ts';
 
 /** RabbitMQ's clients choose their features by this version. */
 const version = '4.2.0';
-const capabilities = array(['ANONYMOUS-RELAY', 'LINK_PAIR_V1_0'].map(symbol));
+export const soleConnection = 'sole-connection-for-container';
+const capabilities = array(
+  ['ANONYMOUS-RELAY', 'LINK_PAIR_V1_0', 'SHARED-SUBS', 'DELAYED_DELIVERY', soleConnection].map(symbol),
+);
 const tickMillisecondsMin = 100;
 
 /** RabbitMQ's clients use ANONYMOUS unless they are told otherwise. Without a user of its own it stands for PLAIN with guest's first password. */
@@ -46,12 +49,29 @@ export function loginOf(
   );
 }
 
-/** `isRefused`: a close with the reason follows. */
-export function openFields(options: AmqpOptions, { broker: { nodeName } }: SocketHost, isRefused: boolean): Value[] {
+/** Returns the other nodes for a client's `failover:`. Qpid JMS replaces its own list with this one, so it must be able to reach them. */
+export function failoverList(options: AmqpOptions, host: SocketHost, hostname: string): Value[] {
+  const scheme = host.hasTls ? 'amqps' : 'amqp';
+  const places =
+    options.failoverList === 'off'
+      ? []
+      : host.broker.otherNodes(scheme, options.failoverList === 'on' ? null : hostname);
+  return places.map(({ host: name, port }) =>
+    symbolMap({ 'network-host': name, port: { type: 'int', value: port }, scheme }),
+  );
+}
+
+/** `failover`: from `failoverList`. Null: a close with the reason of a refusal follows. */
+export function openFields(
+  options: AmqpOptions,
+  { broker: { nodeName } }: SocketHost,
+  failover: Value[] | null,
+): Value[] {
   const { product, platform, clusterName, frameMax, channelMax, heartbeatSeconds } = options;
   const properties = symbolMap({
     ...{ product, version, platform, cluster_name: clusterName, node: nodeName },
-    ...(isRefused
+    ...(failover?.length && { 'failover-server-list': failover }),
+    ...(failover === null
       ? { 'amqp:connection-establishment-failed': true }
       : { 'queue-prefix': queuePrefix, 'topic-prefix': topicPrefix }),
   });

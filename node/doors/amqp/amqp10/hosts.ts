@@ -13,6 +13,10 @@ export interface SessionHost extends OverdueHost {
   readonly options: AmqpOptions;
   readonly user: string;
   readonly vhost: string;
+  /** The client id of JMS. */
+  readonly containerId: string;
+  /** The client has asked to be the only one with its container id, as those of JMS do. */
+  readonly isSole: boolean;
   readonly output: OutputBuffer;
   /** The largest frame that the client takes. */
   readonly writeBytesMax: number;
@@ -24,6 +28,10 @@ export interface SessionHost extends OverdueHost {
   send(channel: number, kind: Kind, fields: Value[]): void;
   /** Milliseconds since 1970. */
   wall(): number;
+  /** Returns an unpredictable name of letters, digits, - and _. */
+  makeName(): string;
+  /** Reads no further frame until the returned function is called. */
+  pauseFrames(): () => void;
   warn(details: object, message: string): void;
   /** The credit of a publisher whose messages have this size; 0 while the broker has paused the connection. */
   creditFor(bytesEach: number): number;

@@ -29,6 +29,8 @@ export interface Sink {
   readonly keepsBytes?: boolean;
   /** Returns where the sections of a message begin. */
   firstSection?(bytes: Buffer, start: number): number;
+  /** Returns the work that must be done before `take`, or null. The connection's later frames wait for it. Its fault rejects the message. */
+  preparationFor?(message: ReceivedMessage): ((done: (fault: Fault | null) => void) => void) | null;
   /** Throws a fault to reject the message. */
   take(message: ReceivedMessage, arrival: Arrival, bytes: number): void;
   /** A message is rejected, or ends its link. Returns the state that stands for this outcome. */
@@ -117,11 +119,21 @@ export class Incoming implements Role {
     );
   }
 
-  #take(arrival: Arrival, bytes: Buffer, start: number, end: number): void {
+  #take(arrival: Arrival, bytes: Buffer, start: number, end: number, isPrepared = false): void {
+    const { connection } = this.#link.host;
     try {
       if (arrival.format !== 0) throw notImplemented(`the message-format is ${arrival.format}, and only 0 is known`);
       const first = this.sink.firstSection?.(bytes, start) ?? start;
-      this.sink.take(new ReceivedMessage(bytes, first, end, this.#link.host.connection.options), arrival, end - start);
+      const message = new ReceivedMessage(bytes, first, end, connection.options);
+      const prepare = isPrepared ? null : this.sink.preparationFor?.(message);
+      if (prepare == null) return this.sink.take(message, arrival, end - start);
+      const kept = arrival.isOwned ? bytes : Buffer.from(bytes.subarray(start, end));
+      const resume = connection.pauseFrames();
+      prepare((fault) => {
+        if (this.#link.stage === 'attached' && fault !== null) this.#refuse(arrival, fault);
+        else if (this.#link.stage === 'attached') this.#take({ ...arrival, isOwned: true }, kept, 0, kept.length, true);
+        resume();
+      });
     } catch (error) {
       this.#refuse(arrival, faultOf(error));
     }

@@ -5,7 +5,7 @@
 // State owned: the stage, and the client's attach until it is answered. Invariants: the client gets one attach and then one detach, also if the link is
 // refused. The link keeps its handle until the client has sent a detach too.
 
-import type { Outcome, Reply } from '../../../broker/api.ts';
+import type { Arguments, BrokerChannel, Outcome, QueueDeclaration, Reply } from '../../../broker/api.ts';
 import type { Fields } from '../../../message/amqp10/fields.ts';
 import { ubyte, uint, ulong, type Value } from '../../../message/amqp10/values.ts';
 import { errorOf, type Fault, faultOf } from './composites.ts';
@@ -22,6 +22,7 @@ export const Attach = {
   unsettled: 7,
   deliveryCount: 9,
   bytesMax: 10,
+  desiredCapabilities: 12,
   properties: 13,
 } as const;
 const SettleMode = { unsettled: 0, settled: 1, mixed: 2 } as const;
@@ -46,6 +47,8 @@ export class Link {
   role: Role | null = null;
   /** A queue that was made for this link, and is deleted with it. */
   ownQueue: string | null = null;
+  /** The queue of a durable subscription. It is deleted if the client closes the link, and does not just detach it. */
+  lastingQueue: string | null = null;
   #request: Fields | null;
   readonly #requestBytes: number;
   /** The field `closed` of the client's detach; null: it has sent none. */
@@ -85,25 +88,17 @@ export class Link {
   }
 
   /** Makes `ownQueue`, as a step of the attach. */
-  declareOwnQueue(next: (name: string) => void): void {
-    const declaration = { name: '', durable: false, exclusive: true, autoDelete: this.isOutgoing, arguments: {} };
+  declareOwnQueue(table: Arguments, next: (name: string) => void): void {
+    const declaration = { name: '', durable: false, exclusive: true, autoDelete: this.isOutgoing, arguments: table };
     this.host.backend.declareQueue(
       declaration,
       this.step(({ name }) => next((this.ownQueue = name))),
     );
   }
 
-  /** Runs a step of the attach. If that finds no queue, and `mayDeclare`, declares a durable one and repeats the step. */
-  withQueue<T>(name: string, mayDeclare: boolean, ask: (reply: Reply<T>) => void, next: (value: T) => void): void {
-    const done = this.step(next);
-    ask((first) => {
-      if (first.ok || first.error.code !== 'not-found' || !mayDeclare) return done(first);
-      const declaration = { name, durable: true, exclusive: false, autoDelete: false, arguments: {} };
-      // Another client may have declared it meanwhile, with arguments.
-      this.host.backend.declareQueue(declaration, (declared) =>
-        ask((second) => done(second.ok || declared.ok ? second : declared)),
-      );
-    });
+  /** `declareIfMissing`, as a step of the attach. */
+  withQueue<T>(declaration: QueueDeclaration | null, ask: (reply: Reply<T>) => void, next: (value: T) => void): void {
+    declareIfMissing(this.host.backend, declaration, ask, this.step(next));
   }
 
   /** `terminus`: the source or target at this node. */
@@ -167,15 +162,34 @@ export class Link {
 
   /** A client that has asked gets its answer once its messages are back and the link's queue is deleted, because it may check that next. */
   #leave(fault: Fault | null): void {
-    const { role, ownQueue, host } = this;
+    const { role, ownQueue, lastingQueue, host } = this;
     this.stage = 'leaving';
     if (host.transfers.drop(this.handle)) host.connection.after(0, () => host.resumeDeliveries());
     if (fault !== null) this.finish(fault);
     let pending = 2;
     const done = () => void (--pending > 0 || this.finish());
+    // A subscription stays while it has other consumers.
+    const unsubscribes = fault === null && this.#clientCloses === true && lastingQueue !== null;
+    const left = unsubscribes ? () => host.backend.deleteQueue(lastingQueue, true, false, done) : done;
     if (role === null) done();
-    else role.leave(fault !== null, done);
+    else role.leave(fault !== null, left);
     if (ownQueue === null) done();
     else host.backend.deleteQueue(ownQueue, false, false, done);
   }
+}
+
+/** Calls `ask`. If that finds no queue, and there is a declaration, declares it and asks again. */
+export function declareIfMissing<T>(
+  backend: BrokerChannel,
+  declaration: QueueDeclaration | null,
+  ask: (reply: Reply<T>) => void,
+  done: Reply<T>,
+): void {
+  ask((first) => {
+    if (first.ok || first.error.code !== 'not-found' || declaration === null) return done(first);
+    // Another client may have declared it meanwhile, with arguments.
+    backend.declareQueue(declaration, (declared) =>
+      ask((second) => done(second.ok || declared.ok ? second : declared)),
+    );
+  });
 }

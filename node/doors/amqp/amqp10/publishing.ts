@@ -1,27 +1,24 @@
 // Links on which a client publishes, and the outcomes of its messages. PURE.
 //
-//   accepted: on a majority's disks, for each queue        released: no queue        rejected: refused, or the result is unknown
+//   accepted: on a majority's disks, for each queue        released: no queue, and no topic of JMS        rejected: refused, or the result is unknown
 //
 // The confirm tag of a publish is its delivery id plus 1, so nothing is stored for a message that succeeds.
 
 import { BrokerError } from '../../../base/errors.ts';
-import type { Publication, Traits } from '../../../broker/api.ts';
-import { addressOfQueue } from '../../../message/amqp10/addresses.ts';
+import type { Publication, Reply } from '../../../broker/api.ts';
+import { addressOfQueue, topicPrefix } from '../../../message/amqp10/addresses.ts';
 import type { Fields } from '../../../message/amqp10/fields.ts';
 import type { ReceivedMessage } from '../../../message/amqp10/received.ts';
 import { storeParts } from '../../../message/amqp10/stored.ts';
 import { isShort } from '../../../message/amqp10/tables.ts';
-import { keysAnnotation } from '../../../message/amqp10/to-amqp091.ts';
 import { symbol, type Value } from '../../../message/amqp10/values.ts';
-import { wishHeaders } from '../../../message/extras.ts';
-import { asAmqp } from '../../../message/foreign.ts';
 import { publicationOf } from '../../../message/outgoing.ts';
-import { PropertyJudge } from '../../../message/traits.ts';
-import { type Address, readAddress } from './addresses.ts';
+import { type Address, declarationOf, jmsArguments, readAddress } from './addresses.ts';
 import { accepted, composite, type Fault, invalidField, ProtocolError, rejected, released } from './composites.ts';
 import type { LinkHost } from './hosts.ts';
 import { type Arrival, Incoming, type Sink } from './incoming.ts';
-import type { Link } from './link.ts';
+import { declareIfMissing, type Link } from './link.ts';
+import { traitsOf } from './traits.ts';
 import { type Transactions, withinTransaction } from './transactions.ts';
 
 /** What a waiting message takes beside its bytes. */
@@ -30,7 +27,6 @@ export const messageBytes = 256;
 const firstBytes = 4 * 1024;
 /** The broker keeps larger bodies without a copy. */
 const copiedBytesMax = 64 * 1024;
-const actingNames = new Set([keysAnnotation, ...wishHeaders]);
 
 const full = rejected(
   new ProtocolError('resource-limit-exceeded', 'a queue is full, and has refused the message', {
@@ -96,14 +92,23 @@ export function attachPublisher(
     if (address === null) return accept();
     const { exchange, routingKey, mayDeclare } = address;
     link.withQueue<void>(
-      routingKey!,
-      mayDeclare,
+      mayDeclare ? declarationOf(address) : null,
       (reply) => link.host.backend.checkTarget(exchange, routingKey, reply),
       accept,
     );
   };
-  if (isDynamic) link.declareOwnQueue((name) => begin(addressOfQueue(name)));
-  else begin(target.text(0, 'address'));
+  if (!isDynamic) begin(target.text(0, 'address'));
+  else if (capabilities.includes('temporary-topic')) begin(`${topicPrefix}amq.gen-${link.host.connection.makeName()}`);
+  else
+    link.declareOwnQueue(capabilities.includes('temporary-queue') ? jmsArguments : {}, (name) =>
+      begin(addressOfQueue(name)),
+    );
+}
+
+interface Destination {
+  readonly to: string;
+  readonly address: Address;
+  publication: Publication | null;
 }
 
 export class Publisher implements Sink {
@@ -115,7 +120,7 @@ export class Publisher implements Sink {
   readonly #outcomes: Outcomes;
   /** The size of recent messages: a larger one counts at once, smaller ones slowly. */
   #usualBytes = firstBytes;
-  #last: { readonly to: string | undefined; readonly address: Address; publication: Publication | null } | null = null;
+  #last: Destination | null = null;
 
   constructor(link: Link, address: Address | null, transactions: Transactions, outcomes: Outcomes) {
     this.#outcomes = outcomes;
@@ -129,15 +134,35 @@ export class Publisher implements Sink {
     return this.#link.host.connection.creditFor(this.#usualBytes + messageBytes);
   }
 
+  /** A queue of JMS is made at its first use, also by a link without a target, and again after it was deleted. */
+  preparationFor(message: ReceivedMessage): ((done: (fault: Fault | null) => void) => void) | null {
+    const { address } = this.#destinationOf(message);
+    const { backend } = this.#link.host;
+    if (address.jms === null || !address.mayDeclare || backend.hasQueue(address.routingKey!)) return null;
+    const check = (reply: Reply<void>) => backend.checkTarget('', address.routingKey, reply);
+    return (done) =>
+      declareIfMissing(backend, declarationOf(address), check, (outcome) => done(outcome.ok ? null : outcome.error));
+  }
+
   take(message: ReceivedMessage, { id, isSettled, transaction, isOwned }: Arrival, bytes: number): void {
     const { host } = this.#link;
     this.#usualBytes = Math.max(bytes, this.#usualBytes - (this.#usualBytes >> 4));
-    const publication = this.#publicationOf(message, !isSettled && transaction === null);
+    const destination = this.#destinationOf(message);
+    // JMS takes any other outcome than `accepted` for a failure, and a topic needs no subscriber.
+    const isTopic = destination.address.jms === 'topic' && destination.address.exchange !== '';
+    const publication = publicationFor(destination, message, !isSettled && transaction === null && !isTopic);
+    this.#checkUser(message);
     const properties = storeParts(message);
     const { bodyBytes } = message;
     const mustCopy = !isOwned && (transaction !== null || bodyBytes > copiedBytesMax);
     const body = mustCopy ? [Buffer.concat(message.body)] : message.body;
-    const request = { publication, properties, body, bodyBytes, traits: this.#traitsOf(message, properties) };
+    const request = {
+      publication,
+      properties,
+      body,
+      bodyBytes,
+      traits: traitsOf(message, properties, host.connection),
+    };
     if (transaction !== null) {
       this.#transactions.publish(transaction, request, bytes + 2 * messageBytes, message.valueCount);
       if (!isSettled) host.settle(id, id, withinTransaction(transaction, accepted));
@@ -151,7 +176,7 @@ export class Publisher implements Sink {
     const isGone = result === 'unroutable' ? publication.exchange === '' : result.code === 'not-found';
     const endsLink = isGone && this.#address?.routingKey != null;
     if (result !== 'unroutable' && !endsLink) throw result;
-    if (!isSettled) host.settle(id, id, released);
+    if (!isSettled) host.settle(id, id, isTopic && !isGone ? accepted : released);
     if (endsLink) this.#link.fail(result === 'unroutable' ? queueDeleted(publication.routingKey) : result);
   }
 
@@ -165,8 +190,8 @@ export class Publisher implements Sink {
     return withinTransaction(transaction, rejected(fault));
   }
 
-  /** Keeps the last one, on which the broker keeps its route. */
-  #publicationOf(message: ReceivedMessage, mandatory: boolean): Publication {
+  /** Keeps the last address and publication, on which the broker keeps its route. */
+  #destinationOf(message: ReceivedMessage): Destination {
     const to = this.#address === null ? message.text('to') : '';
     if (to === undefined)
       throw new BrokerError(
@@ -174,14 +199,10 @@ export class Publisher implements Sink {
         "the link has no target address, so each message needs the property 'to'",
       );
     if (this.#last?.to !== to) this.#last = { to, address: this.#address ?? readAddress(to), publication: null };
-    const { address, publication } = this.#last;
-    const routingKey = address.routingKey ?? message.text('subject') ?? '';
-    if (publication?.routingKey === routingKey && publication.mandatory === mandatory) return publication;
-    if (!isShort(routingKey)) throw invalidField('the subject is the routing key here, and has more than 255 bytes');
-    return (this.#last.publication = publicationOf(address.exchange, routingKey, mandatory));
+    return this.#last;
   }
 
-  #traitsOf({ properties, extensions, priority, ttl }: ReceivedMessage, stored: Buffer): Traits | null {
+  #checkUser({ properties }: ReceivedMessage): void {
     const { connection, backend } = this.#link.host;
     const named = properties.binary(1, 'user-id')?.toString();
     if (named && named !== connection.user && !backend.mayImpersonate)
@@ -189,13 +210,15 @@ export class Publisher implements Sink {
         'access-refused',
         `the user-id is '${named}', but the authenticated user is '${connection.user}'`,
       );
-    if (!extensions.some((name) => actingNames.has(name)))
-      return priority < 0 && ttl < 0 ? null : { moreKeys: [], received: null, priority, expiration: ttl, wishes: null };
-    const judge = new PropertyJudge(() => true);
-    const problem = judge.judge(asAmqp(stored), connection.user, '');
-    if (problem !== null) throw problem;
-    return judge.traits;
   }
+}
+
+function publicationFor(destination: Destination, message: ReceivedMessage, mandatory: boolean): Publication {
+  const { address, publication } = destination;
+  const routingKey = address.routingKey ?? message.text('subject') ?? '';
+  if (publication?.routingKey === routingKey && publication.mandatory === mandatory) return publication;
+  if (!isShort(routingKey)) throw invalidField('the subject is the routing key here, and has more than 255 bytes');
+  return (destination.publication = publicationOf(address.exchange, routingKey, mandatory));
 }
 
 export const queueDeleted = (name: string): Fault =>

@@ -26,6 +26,7 @@ import { Incoming, transactionIn } from './incoming.ts';
 import { Attach, Link } from './link.ts';
 import { Management } from './management.ts';
 import { attachPublisher, messageBytes, Outcomes, Publisher, queueDeleted } from './publishing.ts';
+import { attachSource, attachWithoutSource } from './sources.ts';
 import { Transactions } from './transactions.ts';
 import { Transfers } from './transfers.ts';
 
@@ -189,9 +190,10 @@ export class Session implements LinkHost, ChannelEvents {
     if (terminus.kind !== side) throw invalidField(`the ${side} of attach is of the type ${terminus.kind}`);
     if (terminus.text(0, 'address') === managementAddress) return this.#pairOf(link.name).attach(link, attach);
     if (!link.isOutgoing) return attachPublisher(link, attach, terminus, this.transactions, this.#outcomes);
-    const consumer = new Consumer(link, this.#deliveries, this.#consumers);
+    const consumer = new Consumer(link, attach, this.#deliveries, this.#consumers);
     link.role = consumer;
-    consumer.attach(attach, terminus);
+    if (attach.value(Attach.source) === null) attachWithoutSource(consumer, attach);
+    else attachSource(consumer, terminus);
   }
 
   #pairOf(name: string): Management {
@@ -205,12 +207,12 @@ export class Session implements LinkHost, ChannelEvents {
     this.#links[handle] = undefined;
   }
 
-  /** `isAlone`: the connection stays. Otherwise its end closes the broker's channel, and deletes the queues of links. */
-  end(isAlone: boolean): void {
+  /** `isAlone`: the connection stays. Otherwise its end closes the broker's channel, and deletes the queues of links. `isOrderly`: the client has asked, without an error. */
+  end(isAlone: boolean, isOrderly: boolean): void {
     this.#isOpen = false;
     this.#deliveries.close();
-    // The end of the channel returns their messages.
-    this.#consumers.clear();
+    // The end of the channel returns their messages as failed. A client of JMS has failed those that its program has seen: so its links return the others.
+    if (!isOrderly || !this.connection.isSole) this.#consumers.clear();
     for (const link of this.#links) {
       if (link === undefined) continue;
       if (!isAlone) link.ownQueue = null;
@@ -251,6 +253,10 @@ export class Session implements LinkHost, ChannelEvents {
 
   // ---- from the broker
 
+  /** A subscriber that dies with its node must not fail the sends of JMS to its topic. */
+  get acceptsEnd(): boolean {
+    return this.connection.isSole;
+  }
   get canDeliver(): boolean {
     return this.#isOpen && this.transfers.canBegin;
   }

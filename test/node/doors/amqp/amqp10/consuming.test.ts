@@ -266,7 +266,6 @@ describe('a receiver', () => {
   });
 
   it.each([
-    { 6: symbol('copy') },
     { 7: symbolMap({ from: offset('first') }) },
     { 7: symbolMap({ values: filterOf('filter', ['a']) }) },
     { 7: symbolMap({ sql: described(0x120, 'a = 1') }) },
@@ -293,7 +292,9 @@ describe('a receiver', () => {
   it('for direct replies leaves no queue if it is refused, or its session ends first', async () => {
     const { world, client } = await scene([]);
     const replies = { 4: true, 10: symbol('rabbitmq:volatile-queue') };
-    const refused = await client.receiver(source(null, { ...replies, 6: symbol('copy') }), { isSettled: true });
+    const refused = await client.receiver(source(null, { ...replies, 7: symbolMap({ from: offset('first') }) }), {
+      isSettled: true,
+    });
     client.send('attach', 'late', uint(0), true, ubyte(1), null, source(null, replies)).send('end');
     await world.run(1000);
     const names = [...world.cluster.node(1).cluster.metadata.queues()].map(({ name }) => name);
@@ -321,12 +322,13 @@ describe('a receiver', () => {
       ['/queues/none', /^amqp:not-found: no queue 'none'/],
       ['/queues/%zz', /^amqp:invalid-field: the address '\/queues\/%zz'/],
       ['/exchanges/amq.topic/a', /must be \/queues\/QUEUE/],
-      [null, /^amqp:invalid-field/],
+      [composite('source'), /^amqp:invalid-field/],
       [filtered(0x120, 'a = 1'), /only streams have the filter amqp:sql-filter/],
       [filtered(0x120, 'a = '), /^amqp:invalid-field: amqp:sql-filter/],
-      [filtered(0x468c_0000_0004, 'a = 1'), /^amqp:not-implemented/],
-      [source('/queues/q', { 6: symbol('copy') }), /only streams have the distribution-mode copy/],
-      [source('topic://a', { 1: uint(2) }), /cannot be durable/],
+      [
+        filtered(0x468c_0000_0004, 'a = 1'),
+        /^amqp:not-implemented: a consumer of queue 'q' .* cannot have a selector yet/,
+      ],
     ] as const) {
       const link = (await client.receiver(wrong)).give(1);
       expect([link.answer!.value(5), link.error]).toEqual([null, expect.stringMatching(error)]);
