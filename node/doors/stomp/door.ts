@@ -64,6 +64,7 @@ export function stompOptions(settings: Settings): StompOptions {
     requeues: settings['stomp.nack.requeue'] === 'on',
     browsersMax: settings['stomp.browsers.max'],
     browsedMax: settings['stomp.browse.messages.max'],
+    selectorLimits: { bytesMax: settings['selector.bytes.max'], depthMax: settings['selector.depth.max'] },
     subscriberBytesMax: settings['stomp.subscriber.bytes.max'],
     subscribersBytesMax: settings['stomp.subscribers.bytes.max'],
     lingerMilliseconds: settings['publish.deadline.milliseconds'],

@@ -1,5 +1,6 @@
 // The settings of the STOMP door, in the units that its code uses.
 
+import type { SelectorLimits } from '../../message/filters/selector.ts';
 import type { NamelessOptions } from '../listener/credentials.ts';
 import type { ListenerOptions } from '../listener/protocol.ts';
 
@@ -24,6 +25,7 @@ export interface StompOptions extends ListenerOptions, NamelessOptions {
   readonly requeues: boolean;
   readonly browsersMax: number;
   readonly browsedMax: number;
+  readonly selectorLimits: SelectorLimits;
   readonly subscriberBytesMax: number;
   readonly subscribersBytesMax: number;
   /** Longest time that a connection whose socket has closed waits for its last frames. */

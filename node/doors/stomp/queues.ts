@@ -69,10 +69,6 @@ export function namedSubscriptionQueue(clientId: string, headers: Headers): stri
   return queue;
 }
 
-/** Returns the pattern of the topics that fill ActiveMQ's queue `Consumer.NAME.VirtualTopic.TOPIC`; null for any other queue. */
-export const virtualTopicOf = (queue: string): string | null =>
-  /^Consumer\.[^.]+\.(VirtualTopic\..+)$/.exec(queue)?.[1] ?? null;
-
 export type ConsumerTerms = Pick<ConsumeRequest, 'prefetch' | 'exclusive' | 'arguments'>;
 
 const prefetchMax = 0xffff;

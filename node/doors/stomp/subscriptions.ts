@@ -2,15 +2,16 @@
 //
 //   a queue                                   declared if it is missing
 //   a topic, with `ack:auto`                  a broadcast, without a queue
-//   other topics and exchanges                an exclusive queue, which ends with the subscription
+//   other topics and exchanges, a selector    an exclusive queue, which ends with the subscription
 //   with `durable`, or a subscription's name  a durable queue, which only an UNSUBSCRIBE with the same header deletes
 //   a temporary queue                         an exclusive queue. A SEND that names it in `reply-to` subscribes unasked
 //
 // PURE. State owned: the running subscriptions by their names, and the temporary queues.
 
 import { BrokerError } from '../../base/errors.ts';
-import type { Binding, Consuming, Peeked, QueueState } from '../../broker/api.ts';
-import { subscribersExchange } from '../../broker/names.ts';
+import type { Arguments, Binding, Consuming, Peeked, QueueState } from '../../broker/api.ts';
+import { subscribersExchange, virtualTopicOf } from '../../broker/names.ts';
+import { SelectiveArgument } from '../../message/filters/bindings.ts';
 import { ackModes, type Deliveries, type Subscription } from './deliveries.ts';
 import { type Destination, destinationsOf, patternOf } from './destinations.ts';
 import { type Frame, type Headers, malformed } from './frames.ts';
@@ -25,8 +26,8 @@ import {
   namedDeclaration,
   namedSubscriptionQueue,
   ownQueueName,
-  virtualTopicOf,
 } from './queues.ts';
+import { selectorIn } from './selectors.ts';
 import { type Client, inTurn } from './service.ts';
 
 interface Running {
@@ -52,11 +53,11 @@ const again = (tries: number, declare: (tries: number) => void) =>
 
 const isDurable = (headers: Headers): boolean => flagIn(headers, 'durable') ?? flagIn(headers, 'persistent') ?? false;
 
-const bindingOf = (source: string, routingKey: string, name: string): Binding => ({
+const bindingOf = (source: string, routingKey: string, name: string, table: Arguments = {}): Binding => ({
   source,
   destination: { kind: 'queue', name },
   routingKey,
-  arguments: {},
+  arguments: table,
 });
 
 export class Subscriptions {
@@ -81,7 +82,7 @@ export class Subscriptions {
     const mode = headers.get('ack') ?? 'auto';
     const ack = ackModes.find((known) => known === mode);
     if (ack === undefined) throw invalid('ack', mode, `must be one of ${ackModes.join(', ')}`);
-    refuseFilters(headers);
+    const selector = selectorIn(headers, destinations, this.#client.service.options.selectorLimits);
     const terms = consumerTerms(headers, this.#client.service.options.prefetch);
     const id = shortIn(headers, 'id');
     const keepsSlashes = destinations.some(({ hasSlashes }) => hasSlashes);
@@ -101,7 +102,7 @@ export class Subscriptions {
     };
     const exchanges = destinations.filter(({ kind }) => kind === 'exchange');
     inTurn(destinations, attach, () => {
-      if (exchanges.length > 0) this.#attachExchanges(running, exchanges, headers, terms);
+      if (exchanges.length > 0) this.#attachExchanges(running, exchanges, headers, terms, selector);
     });
   }
 
@@ -127,7 +128,13 @@ export class Subscriptions {
   }
 
   /** All exchanges of a subscription share one queue, so a message that matches several comes once. */
-  #attachExchanges(running: Running, all: readonly Destination[], headers: Headers, terms: ConsumerTerms): void {
+  #attachExchanges(
+    running: Running,
+    all: readonly Destination[],
+    headers: Headers,
+    terms: ConsumerTerms,
+    selector: string | undefined,
+  ): void {
     const client = this.#client;
     const { subscription } = running;
     const patterns = all.filter(({ exchange }) => exchange === subscribersExchange).map(patternOf);
@@ -147,7 +154,8 @@ export class Subscriptions {
     const keys = all.map(({ key }) => key).join();
     const own = durable ? durableQueueName(keys, subscription.name) : null;
     const given = named ?? (shortIn(headers, 'x-queue-name') || own);
-    const needsQueue = !areTopics || subscription.ack !== 'auto' || given !== null || hasArguments(headers);
+    const needsQueue =
+      !areTopics || subscription.ack !== 'auto' || given !== null || selector !== undefined || hasArguments(headers);
     if (!needsQueue && this.#deliveries.mayBroadcast(patterns)) {
       for (const pattern of patterns)
         client.subscriber.subscribe(
@@ -182,8 +190,10 @@ export class Subscriptions {
       running.isChosen = name === headers.get('x-queue-name');
       // The consumer comes before the bindings: it keeps the queue from being deleted, and its refusal changes nothing.
       const bind = () => {
-        if (named !== null) this.#unbindOthers(name, patterns);
-        for (const one of all) client.channel.bind(bindingOf(one.exchange, patternOf(one), name), client.ask());
+        if (named !== null || (name === own && areTopics))
+          this.#unbindOthers(name, named === null ? null : patterns, selector);
+        const table = selector === undefined ? {} : { [SelectiveArgument.selector]: selector };
+        for (const one of all) client.channel.bind(bindingOf(one.exchange, patternOf(one), name, table), client.ask());
       };
       // A named subscription has one client at a time, as in ActiveMQ: a second one could change its topics.
       this.#consume(
@@ -197,19 +207,22 @@ export class Subscriptions {
     inTurn(all, check, () => declare(0));
   }
 
-  /** A named subscription that comes back with other topics no longer gets the earlier ones. */
-  #unbindOthers(name: string, wanted: readonly string[]): void {
+  /** A durable subscription that comes back with another selector loses the earlier one. `wanted`: a named one keeps only these patterns. */
+  #unbindOthers(name: string, wanted: readonly string[] | null, selector: string | undefined): void {
     const client = this.#client;
     const bound = client.subscriber.subscriptionsOf(name);
     client.subscriber.forget(name);
     if (!bound.ok) throw bound.error;
-    if (this.#hasWaited && bound.value.some(({ pattern }) => !wanted.includes(pattern))) {
-      const text = `the subscription in queue '${name}' has another topic, and this connection has waited for a name: connect again to change it`;
+    const others = bound.value.filter(
+      ({ pattern, arguments: given }) =>
+        wanted?.includes(pattern) === false || given[SelectiveArgument.selector] !== selector,
+    );
+    if (this.#hasWaited && others.length > 0) {
+      const text = `the subscription in queue '${name}' has another topic or selector, and this connection has waited for a name: connect again to change it`;
       throw new BrokerError('resource-locked', text);
     }
-    for (const { pattern, arguments: given } of bound.value)
-      if (!wanted.includes(pattern))
-        client.channel.unbind({ ...bindingOf(subscribersExchange, pattern, name), arguments: given }, client.ask());
+    for (const { pattern, arguments: given } of others)
+      client.channel.unbind(bindingOf(subscribersExchange, pattern, name, given), client.ask());
   }
 
   #consume(
@@ -322,13 +335,4 @@ export class Subscriptions {
     for (const [name, { owner }] of this.#temporary) if (owner === subscription) this.#temporary.delete(name);
     this.#deliveries.end(subscription, then);
   }
-}
-
-/** A client must not get, and so consume, messages that it has asked to be spared. */
-function refuseFilters(headers: Headers): void {
-  const isLocal = (name: string) => flagIn(headers, name);
-  const header = headers.get('selector')?.trim() ? 'selector' : ['activemq.noLocal', 'no-local'].find(isLocal);
-  if (header === undefined) return;
-  const text = `the header '${header}' is not available: choose messages by their topic, or bind a queue to a headers exchange`;
-  throw new BrokerError('not-implemented', text);
 }

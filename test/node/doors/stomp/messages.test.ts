@@ -188,6 +188,8 @@ it.each([
   ['SEND', { destination, AMQ_SCHEDULED_CRON: '* * * * *' }, "'AMQ_SCHEDULED_CRON' is not available"],
   ['SEND', { destination, transaction: 't' }, 'send BEGIN first'],
   ['SUBSCRIBE', { id: 1, destination, selector: 'a = 1' }, "the header 'selector' is not available"],
+  ['SUBSCRIBE', { id: 1, destination: '/topic/t', selector: 'a = ' }, 'invalid selector at character'],
+  ['SUBSCRIBE', { id: 1, destination: '/topic/t', selector: 'a = 1', 'x-queue-name': 'q' }, 'share that queue'],
   ['SUBSCRIBE', { id: 1, destination, ack: 'never' }, "the header 'ack' is 'never'"],
   ['SUBSCRIBE', { id: 1, destination: '/queue/a.>' }, 'only topics have wildcards'],
   ['SUBSCRIBE', { id: 1, destination: '/amq/queue/none' }, "no queue 'none'"],

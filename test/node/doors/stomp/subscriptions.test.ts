@@ -594,3 +594,39 @@ describe('rights', () => {
     expect(script.error!.body).toContain("read access to topic 'own'");
   });
 });
+
+describe('a selector', () => {
+  async function scene(headers: object) {
+    const world = await StompWorld.start({ nodes: 1 });
+    const [publisher, connect] = [await world.connect(), () => world.connect(1, { 'client-id': 'c' })];
+    const subscribe = async (selector: string) =>
+      (await connect()).do('SUBSCRIBE', { id: 1, ...topic, ...headers, selector });
+    const send = async () => {
+      for (const price of [5, 50, 'none']) await publisher.do('SEND', { ...topic, price }, `${price}`);
+    };
+    return { subscribe, send };
+  }
+
+  it.each([
+    ['price > 10', ['50']],
+    ['price * 2 = 10', ['5']],
+    ["price = '5' OR price LIKE 'n%'", ['5', 'none']],
+  ])('compares headers with numbers and texts: %s', async (selector, expected) => {
+    const { subscribe, send } = await scene({});
+    const script = await subscribe(selector);
+    await send();
+    expect(await script.heard()).toEqual(expected);
+  });
+
+  it.each([{ durable: 'true' }, { 'durable-subscription-name': 'n' }])(
+    'replaces the earlier one: %j',
+    async (headers) => {
+      const { subscribe, send } = await scene(headers);
+      await (await subscribe('')).do('DISCONNECT');
+      await (await subscribe('price > 10')).do('DISCONNECT');
+      const script = await subscribe('price < 10');
+      await send();
+      expect(await script.heard()).toEqual(['5']);
+    },
+  );
+});
