@@ -59,6 +59,7 @@ import { type ConsumerTally, Tallies } from './tallies.ts';
 import { ProducerIds } from './topics/producer-ids.ts';
 import { TopicTable } from './topics/table.ts';
 import { Removals } from './topology/removals.ts';
+import { SelectiveBindings } from './topology/selective-bindings.ts';
 import type { Traffic } from './traffic.ts';
 import { metadataUnavailable } from './unavailable.ts';
 
@@ -99,6 +100,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly reads = new Reads(this);
   readonly retries = new Retries(this);
   readonly claims = new Claims(this);
+  readonly selectiveBindings = new SelectiveBindings(this);
   readonly clientIds = new ClientIds(this);
   readonly browsingLine = new BrowsingLine();
   readonly reserves: Reserves;

@@ -46,6 +46,7 @@ import type { ConsumerTally, RouteTally, Tallies } from './tallies.ts';
 import type { ProducerIds } from './topics/producer-ids.ts';
 import type { TopicTable } from './topics/table.ts';
 import type { Removals } from './topology/removals.ts';
+import type { SelectiveBindings } from './topology/selective-bindings.ts';
 import type { Traffic } from './traffic.ts';
 
 export interface BrokerOptions extends SettingsUserOptions {
@@ -203,6 +204,7 @@ export interface BrokerContext {
   readonly keptPieces: KeptPieces;
   readonly browsingLine: BrowsingLine;
   readonly removals: Removals;
+  readonly selectiveBindings: SelectiveBindings;
   readonly receivers: LeaseReceivers;
   readonly reserves: WorkerReserves;
   readonly tickets: Tickets;

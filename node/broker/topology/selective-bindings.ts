@@ -1,41 +1,79 @@
-// Checks a new binding that has a selector or leaves out a client's messages. Stateless.
+// Checks new bindings that have a selector or leave out a client's messages, and bounds the selectors of each exchange.
+//
+// State owned: the weight of each exchange's selectors, with those that this process is about to bind. Other processes can add as much at the same time.
 
 import {
+  type ExchangeRecord,
   hasSelectors,
   isInForce,
   isSelective,
   notYetInForce,
-  type RoutingType,
+  routingTypeOf,
   SelectiveArgument,
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { compileBinding, weightOfBinding } from '../../message/filters/bindings.ts';
 import type { Binding } from '../api.ts';
-import type { SessionContext } from '../context.ts';
+import type { BrokerContext } from '../context.ts';
 
-/** Returns the reason why the binding cannot be made, or null. `type`: of its source. */
-export function selectiveRefusal(
-  { broker, vhost }: SessionContext,
-  { source, destination, arguments: table }: Binding,
-  type: RoutingType | null,
-): BrokerError | null {
-  if (!isSelective(table)) return null;
-  const { metadata } = broker.cluster;
-  const { selectorLimits: limits } = broker.options;
-  const what = `the binding of '${destination.name}' to '${source}'`;
-  const invalid = (problem: string) => new BrokerError('precondition-failed', `${what} is invalid: ${problem}`);
-  if (!hasSelectors(type) || destination.kind !== 'queue')
-    return invalid('only a queue at an exchange of the type topic or x-jms-topic can have a selector or noLocal');
-  if (!isInForce('jms', metadata.machineVersion))
-    return new BrokerError('precondition-failed', notYetInForce('jms', `a selector or noLocal for ${what}`, metadata));
-  if (typeof (table[SelectiveArgument.noLocal] ?? '') !== 'string')
-    return invalid(`${SelectiveArgument.noLocal} must be a text, the client id`);
-  const selector = compileBinding(table, limits);
-  if (selector === null) return null;
-  if (typeof selector === 'string') return invalid(selector);
-  let { weight } = selector;
-  for (const other of metadata.bindingsFrom(vhost, source)) weight += weightOfBinding(other.arguments);
-  if (weight <= limits.totalBytesMax) return null;
-  const text = `the selectors at exchange '${source}' would have over ${limits.totalBytesMax} bytes (selector.total.bytes.max)`;
-  return new BrokerError('resource-error', text);
+/** A count takes a step for each binding of the exchange, so a burst of subscriptions shares one. */
+const countMilliseconds = 250;
+
+interface Total {
+  stored: number;
+  pending: number;
+  countedAt: number;
+}
+
+export class SelectiveBindings {
+  readonly #broker: Pick<BrokerContext, 'cluster' | 'clock' | 'options'>;
+  readonly #totals = new WeakMap<ExchangeRecord, Total>();
+
+  constructor(broker: Pick<BrokerContext, 'cluster' | 'clock' | 'options'>) {
+    this.#broker = broker;
+  }
+
+  /** Returns the reason of a refusal, or a function to call when the binding's command is answered; null: it has no selector. The source must exist. */
+  admit(vhost: string, { source, destination, arguments: table }: Binding): BrokerError | (() => void) | null {
+    if (!isSelective(table)) return null;
+    const { metadata } = this.#broker.cluster;
+    const { selectorLimits: limits } = this.#broker.options;
+    const exchange = metadata.exchange(vhost, source)!;
+    const what = `the binding of '${destination.name}' to '${source}'`;
+    const invalid = (problem: string) => new BrokerError('precondition-failed', `${what} is invalid: ${problem}`);
+    if (!hasSelectors(routingTypeOf(exchange.type, exchange.arguments)) || destination.kind !== 'queue')
+      return invalid('only a queue at an exchange of the type topic or x-jms-topic can have a selector or noLocal');
+    if (!isInForce('jms', metadata.machineVersion))
+      return new BrokerError(
+        'precondition-failed',
+        notYetInForce('jms', `a selector or noLocal for ${what}`, metadata),
+      );
+    if (typeof (table[SelectiveArgument.noLocal] ?? '') !== 'string')
+      return invalid(`${SelectiveArgument.noLocal} must be a text, the client id`);
+    const selector = compileBinding(table, limits);
+    if (selector === null) return null;
+    if (typeof selector === 'string') return invalid(selector);
+    const [total, { weight }] = [this.#totalOf(exchange), selector];
+    if (total.stored + total.pending + weight > limits.totalBytesMax) {
+      const text = `the selectors at exchange '${source}' would have over ${limits.totalBytesMax} bytes (selector.total.bytes.max)`;
+      return new BrokerError('resource-error', text);
+    }
+    total.pending += weight;
+    return () => {
+      total.pending -= weight;
+      total.stored += weight;
+    };
+  }
+
+  #totalOf(exchange: ExchangeRecord): Total {
+    const { cluster, clock } = this.#broker;
+    const total = this.#totals.get(exchange) ?? { stored: 0, pending: 0, countedAt: Number.NEGATIVE_INFINITY };
+    this.#totals.set(exchange, total);
+    if (clock.now() < total.countedAt + countMilliseconds) return total;
+    total.stored = 0;
+    for (const other of cluster.metadata.bindingsFrom(exchange.vhost, exchange.name))
+      if (isSelective(other.arguments)) total.stored += weightOfBinding(other.arguments);
+    total.countedAt = clock.now();
+    return total;
+  }
 }

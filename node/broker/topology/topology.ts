@@ -56,7 +56,6 @@ import {
   withTypeOf,
 } from './list-queues.ts';
 import { notesArgument, parseJson, redriveRefusal } from './redrive-policy.ts';
-import { selectiveRefusal } from './selective-bindings.ts';
 import { isTopic, notesIn, snsArgument } from './sns-topics.ts';
 import { whenDeletable } from './stream-deletion.ts';
 import { streamRefusal } from './stream-refusals.ts';
@@ -590,8 +589,6 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
   const wanted = { vhost, source, destination, routingKey, arguments: plain(args) };
   // The binding is already in the wanted state.
   if (cluster.metadata.isBound(wanted) === (kind === 'bind')) return succeed(reply);
-  const unselective = kind === 'bind' ? selectiveRefusal(session, binding, type) : null;
-  if (unselective !== null) return fail(reply, unselective);
   const isOfTopic = kind === 'bind' && notesIn(wanted) !== null && isTopic(cluster.metadata.exchange(vhost, source));
   if (isOfTopic && binding.isSubscription !== true) {
     const text = `the argument '${snsArgument}' belongs to SNS: use its Subscribe, or bind without it`;
@@ -600,7 +597,10 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
     const present = [...cluster.metadata.bindingsTo(vhost, 'queue', destination.name)];
     if (present.some((one) => one.source === source && notesIn(one) !== null)) return succeed(reply);
   }
+  const admitted = kind === 'bind' ? session.broker.selectiveBindings.admit(vhost, binding) : null;
+  if (admitted instanceof BrokerError) return fail(reply, admitted);
   cluster.changeMetadata({ kind, ...wanted }, (result) => {
+    admitted?.();
     if (result === null) fail(reply, metadataUnavailable());
     else if (result.code === ResultCode.notFound && kind === 'unbind') succeed(reply);
     else if (result.code === ResultCode.notFound)

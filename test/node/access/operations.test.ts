@@ -411,9 +411,10 @@ describe('the table', () => {
   it('has an operation for each method of AMQP that clients send', () => {
     const ofServers =
       /^(connection\.(start|secure|tune|blocked|unblocked)|basic\.(return|deliver|get-empty)|(exchange|queue|tx|confirm)\..*-ok|(connection\.(open|update-secret)|channel\.open|access\.request|basic\.(qos|consume|get|recover))-ok)$/;
-    const ofAmqp10 = 'open,begin,attach (sender),attach (receiver),flow,transfer,disposition,detach,end,close'.split(
-      ',',
-    );
+    const ofAmqp10 =
+      'open,begin,attach (sender),attach (receiver),attach (browser),flow,transfer,disposition,detach,end,close'.split(
+        ',',
+      );
     expect(Object.values(amqpDoor.rights).flat().sort()).toEqual(
       [...methodNames.filter((name) => !ofServers.test(name)), ...ofAmqp10, ...Object.keys(managementRoutes)].sort(),
     );

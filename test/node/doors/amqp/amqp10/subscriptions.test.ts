@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { composite } from '../../../../../node/doors/amqp/amqp10/composites.ts';
-import { symbol } from '../../../../../node/message/amqp10/values.ts';
+import { symbol, uint } from '../../../../../node/message/amqp10/values.ts';
 import { Subject } from '../../../../../node/message/filters/selector.ts';
 import { Amqp10World, bodies, type Script } from '../../../../support/amqp10-world.ts';
 import { foreign, type Terms } from '../../../../support/door-world.ts';
@@ -238,6 +238,20 @@ describe('a selector', () => {
     for (const bytes of [70_000, 72_000])
       outcomes.push(await sender.publish({ body: '', application_properties: { n: 'x'.repeat(bytes) } }));
     expect(outcomes).toEqual(['accepted', expect.stringContaining('the selectors of its subscribers allow')]);
+  });
+
+  it('counts for that total while it is being bound, and no longer after its end', async () => {
+    const selectorLimits = { bytesMax: 4096, depthMax: 8, totalBytesMax: 10 * 64 };
+    const { world, connect } = await scene({ broker: { selectorLimits } });
+    const client = await connect();
+    const source = sourceOf(topic, { selector: 'n = 1' });
+    for (let handle = 0; handle < 30; handle++)
+      client.send('attach', `${handle}`, uint(handle), true, null, null, source);
+    await world.run(1000);
+    expect(client.frames.filter(({ kind }) => kind === 'detach')).toHaveLength(20);
+    client.close();
+    await world.run(1000);
+    expect((await (await connect()).receiver(source)).error).toBeUndefined();
   });
 
   it.each(['sends', 'a transaction', 'a client that closes'])(
