@@ -14,7 +14,7 @@ const tails = ['005377 a102 6869', '005375 a00168 005375 a00169', '005376 c00201
   hex(`005373 c00401 a1016d 005374 c10502 a1016b 41 ${body} 005378 c10502 a30166 42`),
 );
 
-async function connect(world: DoorWorld): Promise<Script> {
+export async function connect(world: DoorWorld): Promise<Script> {
   const [, accept] = await world.openDoor(1, (node) => createAmqpServer({ heartbeatSeconds: 0 }, node));
   return world.attach(new Script(world, 1), accept).open();
 }

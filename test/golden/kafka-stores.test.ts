@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import type { Post } from '../../node/bridges/ports.ts';
 import { checkMessages } from './amqp10-scene.ts';
 import { checkGroup } from './groups-scene.ts';
+import { checkJms } from './jms-scene.ts';
 import { openStore } from './kafka-stores.ts';
 import { checkTopic, countLong } from './notifications-scene.ts';
 import { checkPush } from './pushes-scene.ts';
@@ -59,4 +60,9 @@ test('bridges of machine version 30 keep their cursors, and their queues at the 
 test('messages of AMQP 1.0 from machine version 31 keep their sections', async () => {
   const { world } = await openStore('amqp10');
   for (const place of places) await checkMessages(world, place);
+});
+
+test('queues and subscriptions of JMS from machine version 32 keep their order and their selectors', async () => {
+  const { world } = await openStore('jms');
+  for (const place of places) await checkJms(world, place);
 });

@@ -31,7 +31,7 @@ export interface Frame {
 export const queues = { quorum: 'generated', stream: 'generated-stream', dead: 'generated-dead' } as const;
 
 const sources = [queues.quorum, ...Object.values(queues)].map((name) => `/queues/${name}`);
-const targets = [...sources, '/exchanges/amq.topic/a.b', '/exchanges/amq.fanout'];
+const targets = [...sources, '/exchanges/amq.topic/a.b', '/exchanges/amq.fanout', 'topic://a', 'queue://jms'];
 const oddAddresses =
   `/queues/ /queues/% /queues/%ff /queues/%00 /queues/none /queues/a/b /exchanges/ /exchanges//a /exchanges/none bare /queue/bare
   queue://bare topic://a /topic/# /amq/queue/bare /exchange/amq.topic/a /management /queues/amq.rabbitmq.reply-to.a`.split(
@@ -43,6 +43,10 @@ const requests =
   DELETE /bindings/src=amq.direct;dstq=made;key=a;args=`.split(/,|\n +/);
 const queueArguments = ['x-queue-type', 'x-message-ttl', 'x-max-length', 'x-dead-letter-exchange', 'x-match', 'x-a'];
 const sqlWords = "a p.subject h.priority = < + / % ( ) , 0 1e999 'x' '%_' ' AND NOT IN LIKE IS NULL UTC()".split(' ');
+const selectorWords =
+  `a JMSPriority JMSMessageID "x-a" = <> + / ( ) , 0x 09 1e999 'x' '%_' ' AND NOT IN LIKE ESCAPE BETWEEN IS NULL`.split(
+    ' ',
+  );
 const zero = uint(0);
 const wide = uint(100_000);
 const partBytesMax = 30_000;
@@ -75,6 +79,7 @@ export class Generator {
   /** Logs in, opens the connection, and begins a session. */
   start({ user, password }: Login = guest): Frame[] {
     const login = plainLogin(user, password);
+    const isSole = this.#dice.chance(0.3);
     const frameMax = uint(this.#dice.pick([512, 65_536, 2 ** 32 - 1]));
     return [
       { bytes: saslHeader, answer: 'saslMechanisms', describe: () => 'SASL header' },
@@ -87,7 +92,18 @@ export class Generator {
       { bytes: amqpHeader, answer: null, describe: () => 'AMQP header' },
       this.#frame(
         'open',
-        ['generated', 'vhost:/', frameMax, ushort(100), zero, null, null, null, null, symbolMap({ product: 'a' })],
+        [
+          isSole ? `generated ${this.#dice.below(2 ** 30)}` : 'generated',
+          'vhost:/',
+          frameMax,
+          ushort(100),
+          zero,
+          null,
+          null,
+          null,
+          isSole ? symbol('sole-connection-for-container') : null,
+          symbolMap({ product: 'a' }),
+        ],
         'open',
       ),
       this.#begin(),
@@ -116,7 +132,8 @@ export class Generator {
     if (dice.chance(0.03)) return [this.#frame('end', [this.#error()], 'end'), this.#begin()];
     if (dice.chance(this.#transaction === null ? 0.08 : 0.25)) return this.#transact();
     if (dice.chance(0.08) && this.#handles > 0) return [this.#detach()];
-    return dice.pick([sender, receiver, publish, publish, publish, flow, flow, settle, settle, manage])();
+    const subscriber = () => [this.#jmsReceiver(), this.flow(5, dice.chance(0.5))];
+    return dice.pick([sender, receiver, subscriber, publish, publish, publish, flow, flow, settle, settle, manage])();
   }
 
   sender(address: string | null, settleMode = 0): Frame {
@@ -147,6 +164,38 @@ export class Generator {
       capabilities,
     ];
     return this.#attach(true, settleMode, described(codes.source, source));
+  }
+
+  /** A subscription or a browser. Few names, so that links meet the subscriptions of earlier ones. */
+  #jmsReceiver(): Frame {
+    const dice = this.#dice;
+    this.#receivers.push(this.#handles);
+    const selector = dice.pick([
+      "a > 0 OR JMSType LIKE '%n_'",
+      'NOT JMSCorrelationID = JMSMessageID',
+      dice.some(6, () => dice.pick(selectorWords)).join(' '),
+    ]);
+    const filters = symbolMap({
+      ...(dice.chance(0.6) && { 'jms-selector': described(0x468c_0000_0004, selector) }),
+      ...(dice.chance(0.1) && { 'no-local': described(0x468c_0000_0003, []) }),
+    });
+    const address = dice.pick(['topic://a', 'topic://>', 'queue://jms', sources[0]!]);
+    const capabilities = array(dice.pick([[], ['topic'], ['shared'], ['shared', 'global']]).map(symbol));
+    const fields = [
+      address,
+      uint(dice.pick([0, 2])),
+      symbol('never'),
+      zero,
+      false,
+      null,
+      symbol('copy'),
+      filters,
+      null,
+      null,
+      capabilities,
+    ];
+    const source = dice.chance(0.1) ? null : described(codes.source, fields);
+    return this.#attach(true, dice.below(3), source, dice.pick(['n', 'n|2', 'n|global', 'm']));
   }
 
   flow(credit: number, isDrain: boolean, window = wide, handle = this.#dice.pick(this.#receivers)): Frame {

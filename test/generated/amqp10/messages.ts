@@ -16,9 +16,8 @@ const propertyTypes = 'id null string string string id symbol symbol timestamp t
 /** Names that a conversion, a queue or a dead letter reads or writes. */
 const keys =
   `x-a x-cc x-basic-type x-exchange x-routing-key x-death x-opt-deaths x-first-death-queue x-last-death-reason x-delivery-count
-  x-message-id x-correlation-id x-stream-offset x-stream-filter-value x-group-id x-deduplication-id x-delay x-opt-delivery-time`.split(
-    /\s+/,
-  );
+  x-message-id x-correlation-id x-stream-offset x-stream-filter-value x-group-id x-deduplication-id x-delay x-opt-delivery-time
+  x-opt-delivery-delay`.split(/\s+/);
 
 export function simpleValue(dice: Dice, type = dice.pick(simpleTypes)): Value {
   // biome-ignore format: one line for each kind
