@@ -5,7 +5,7 @@
 // The client nests a chain of n ORs n levels deep, so the reader has a stack and no recursion. It writes only the parentheses that the term needs.
 
 import { spellName } from './jms-spelling.ts';
-import { createLexer, FilterError, literal, type Meaning, type Rule } from './lexer.ts';
+import { createLexer, createSpelling, FilterError, literal, type Meaning } from './lexer.ts';
 
 /** From the weakest binding to the strongest. The last two are operands only of some operators. */
 const Rank = {
@@ -29,15 +29,15 @@ interface Term {
   readonly binary?: string;
 }
 
-const rules: readonly Rule<Term>[] = [
-  [/\s+/y, null],
-  [/[{}[\],.]|$/y, (text) => ({ kind: 'sign', text })],
-  [/'[^']*'/y, (text) => readAtom(text.slice(1, -1))],
-  [/<<"[^"\\]*(?:\\["\\][^"\\]*)*">>/y, (text) => readBinary(text.slice(3, -3))],
+const spelling = createSpelling<Term>([
+  [/\s+/y, null, /\s/],
+  [/[{}[\],.]|$/y, (text) => ({ kind: 'sign', text }), /[{}[\],.]/],
+  [/'[^']*'/y, (text) => readAtom(text.slice(1, -1)), /'/],
+  [/<<"[^"\\]*(?:\\["\\][^"\\]*)*">>/y, (text) => readBinary(text.slice(3, -3)), /</],
   [/-?\d+\.\d+(?:e[-+]?\d+)?|-?(?:0|[1-9]\d*)/iy, (text) => literal({ text, rank: Rank.primary })],
   [/[a-z]\w*/y, readAtom],
   [/./suy, (text) => `unexpected ${JSON.stringify(text)}; expected a number, an 'atom' or a <<"binary">>`],
-];
+]);
 
 /** Writes the operator with its operands, or returns undefined if they do not fit. */
 type Form = (operands: readonly Term[]) => Term | undefined;
@@ -69,7 +69,7 @@ const forms = new Map<string, Form>([
 
 /** Throws a FilterError. */
 export function selectorOfErlang(text: string): string {
-  const next = createLexer(text, rules);
+  const next = createLexer(text, spelling);
   const open: { readonly at: number; readonly closer: string; readonly terms: Term[] }[] = [];
   for (;;) {
     const { at, meaning } = next();

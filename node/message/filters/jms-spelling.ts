@@ -3,7 +3,7 @@
 // From ActiveMQ come comments, the operator %, names in "double quotes", and the prefix `hyphenated_props:`.
 
 import { float, int, type JmsValue } from './jms-values.ts';
-import { application, literal, type Meaning, type Rule, unquote } from './lexer.ts';
+import { application, createSpelling, literal, type Meaning, type Spelling, unquote } from './lexer.ts';
 
 const signs = 'AND OR NOT BETWEEN LIKE ESCAPE IN IS NULL'.split(' ');
 /** By their spelling in lower case. */
@@ -17,35 +17,35 @@ const nameStart = String.raw`\p{L}\p{Nl}\p{Sc}\p{Pc}`;
 const namePart = String.raw`${nameStart}\p{Nd}\p{Mn}\p{Mc}`;
 const wholeName = new RegExp(`^[${nameStart}][${namePart}]*$`, 'u');
 
-/** `moreNameParts` are further characters that a name may hold. */
-const createRules = (moreNameParts: string): readonly Rule<JmsValue>[] => [
-  [
-    /[ \t\n\f\r]+|--[^\n\r]*[\n\r]|\/\*.*?\*\/|^hyphenated_props:|^no_(?:hyphenated_props|convert_string_expressions):/sy,
-    null,
-  ],
-  [/<>|[<>]=|[-+*/%(),<>=]|$/y, (text) => ({ kind: 'sign', text })],
-  [/(?:'[^']*')+/y, (text) => ({ kind: 'string', text: unquote(text) })],
-  [/(?:\d+\.\d*|\.\d+|\d+(?=E[-+]?\d|[FD]\b))(?:E[-+]?\d+)?(?:[FD]\b)?/iy, readFraction],
-  [/(?:0x[\dA-F]+|\d+)(?:L(?!IKE))?/iy, readInteger],
-  [/(?:XPATH|XQUERY|REGEX)(?=\s*')/iy, (text) => `${text} is not supported; compare properties with = or LIKE`],
-  [/convert_string_expressions:/y, (text) => `${text} must come first`],
-  [
-    new RegExp(`[${nameStart}][${namePart}${moreNameParts}]*`, 'uy'),
-    (text) => keywords.get(text.toLowerCase()) ?? application(text),
-  ],
-  [/(?:"[^"]*")+/y, (text) => application(unquote(text))],
-  [/['"]/y, (text) => `close this ${text}, and double it inside the text`],
-  [/!=/y, () => 'write <> for !='],
-  [
-    /./suy,
-    (text) => `unexpected ${JSON.stringify(text)}; put a text in 'quotes' and an unusual name in "double quotes"`,
-  ],
-];
-const strictRules = createRules('');
-const hyphenatedRules = createRules('\\-');
+const skipped = /[ \t\n\f\r]+|--(?![\d(])[^\n\r]*[\n\r]|\/\*.*?\*\//sy;
+const prefixes = /^(?:(?:no_)?hyphenated_props|no_convert_string_expressions):/y;
+const unsupported = /(?:XPATH|XQUERY|REGEX)(?=\s*')/iy;
 
-export const jmsRulesFor = (text: string): readonly Rule<JmsValue>[] =>
-  text.startsWith('hyphenated_props:') ? hyphenatedRules : strictRules;
+/** `name` is the shape of a name. A rule that scans far either matches or ends the lexing, so lexing is linear. */
+const spell = (name: string) =>
+  createSpelling<JmsValue>([
+    [skipped, null, /[-/\s]/],
+    [prefixes, null, /[hn]/],
+    [/<>|[<>]=|[+*/%(),<>=]|-(?!-[^\d(])|$/y, (text) => ({ kind: 'sign', text }), /[^\w']/],
+    [/(?:'[^']*')+/y, (text) => ({ kind: 'string', text: unquote(text) }), /'/],
+    [unsupported, (text) => `${text} is not supported; compare properties with = or LIKE`, /[xr]/i],
+    [new RegExp(name, 'uy'), (text) => keywords.get(text.toLowerCase()) ?? application(text), /\D/],
+    [/(?:\d+\.\d*|\.\d+|\d+(?=E[-+]?\d|[FD]\b))(?:E[-+]?\d+)?(?:[FD]\b)?/iy, readFraction],
+    [/(?:0x[\dA-F]+|\d+)(?:L(?!IKE))?/iy, readInteger],
+    [/(?:"[^"]*")+/y, (text) => application(unquote(text))],
+    [/['"]/y, (text) => `close this ${text}, and double it inside the text`],
+    [/--/y, () => 'end this comment with a line feed, or put a space between the two signs'],
+    [/!=/y, () => 'write <> for !='],
+    [
+      /./suy,
+      (text) => `unexpected ${JSON.stringify(text)}; put a text in 'quotes' and an unusual name in "double quotes"`,
+    ],
+  ]);
+const strict = spell(`[${nameStart}][${namePart}]*`);
+const hyphenated = spell(`[${nameStart}][-${namePart}]*`);
+
+export const jmsSpellingOf = (text: string): Spelling<JmsValue> =>
+  text.startsWith('hyphenated_props:') ? hyphenated : strict;
 
 /** Returns the name as a selector spells it. */
 export const spellName = (name: string): string =>
@@ -62,7 +62,7 @@ function readFraction(text: string): Meaning<JmsValue> | string {
 function readInteger(text: string): Meaning<JmsValue> | string {
   const isLong = text.endsWith('l') || text.endsWith('L');
   let digits = isLong ? text.slice(0, -1) : text;
-  if (/^0\d/.test(digits)) {
+  if (digits[0] === '0' && /^0\d/.test(digits)) {
     if (/[89]/.test(digits)) return 'a number with a leading 0 is octal; remove the 0';
     digits = `0o${digits}`;
   }

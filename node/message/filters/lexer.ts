@@ -19,8 +19,23 @@ export interface Token<V> {
   readonly meaning: Meaning<V>;
 }
 
-/** A sticky expression, and the reader of its match. The reader returns a string to refuse the token. Null skips the match. */
-export type Rule<V> = readonly [shape: RegExp, read: ((text: string) => Meaning<V> | string) | null];
+/**
+ * `shape` is sticky. `read` returns a string to refuse the token, and null skips the match. `first` saves time: the rule is not tried
+ * at other ASCII characters.
+ */
+export type Rule<V> = readonly [shape: RegExp, read: ((text: string) => Meaning<V> | string) | null, first?: RegExp];
+
+/** The rules for each ASCII code, and then all rules. */
+export type Spelling<V> = readonly (readonly Rule<V>[])[];
+const asciiCount = 128;
+
+/** The first rule that matches wins, and one must match. */
+export const createSpelling = <V>(rules: readonly Rule<V>[]): Spelling<V> => [
+  ...Array.from({ length: asciiCount }, (_, code) =>
+    rules.filter((rule) => rule[2]?.test(String.fromCharCode(code)) ?? true),
+  ),
+  rules,
+];
 
 /** The filter is refused. The message is for the client. */
 export class FilterError extends Error {
@@ -29,12 +44,13 @@ export class FilterError extends Error {
   }
 }
 
-/** Returns a function that reads the next token, or throws a FilterError. The first rule that matches wins, and one must match. */
-export function createLexer<V>(text: string, rules: readonly Rule<V>[]): () => Token<V> {
+/** Returns a function that reads the next token, or throws a FilterError. */
+export function createLexer<V>(text: string, spelling: Spelling<V>): () => Token<V> {
   let end = 0;
   return () => {
     for (let index = 0; ; index++) {
-      const rule = rules[index]!;
+      const code = end < text.length ? Math.min(text.charCodeAt(end), asciiCount) : asciiCount;
+      const rule = spelling[code]![index]!;
       const shape = rule[0];
       const at = (shape.lastIndex = end);
       if (!shape.test(text)) continue;
@@ -61,5 +77,6 @@ export const isControl = (character: string): boolean => character < ' ' || char
 
 export const literal = <V>(value: V): Meaning<V> => ({ kind: 'literal', value });
 export const application = (name: string): Meaning<never> => ({ kind: 'field', field: { kind: 'application', name } });
-export const undouble = (text: string, mark: string): string => text.replaceAll(mark + mark, mark);
+export const undouble = (text: string, mark: string): string =>
+  text.includes(mark) ? text.replaceAll(mark + mark, mark) : text;
 export const unquote = (text: string): string => undouble(text.slice(1, -1), text[0]!);

@@ -243,8 +243,10 @@ class Parser<V> {
   }
 
   #takeOneOf<Sign extends string>(signs: readonly Sign[]): Sign | undefined {
-    for (const sign of signs) if (this.#take(sign)) return sign;
-    return undefined;
+    const { meaning } = this.#token;
+    if (meaning.kind !== 'sign' || !signs.includes(meaning.text as Sign)) return undefined;
+    this.#token = this.#next();
+    return meaning.text as Sign;
   }
 
   #expect(sign: string, expected = `'${sign}'`): void {

@@ -7,7 +7,7 @@ import type { Entry, Sections } from '../amqp10/values.ts';
 import { selectorOfErlang } from './erlang.ts';
 import { evaluate, isOrdered, type Scope, type Truth } from './evaluator.ts';
 import { isReplaceable, jmsFields } from './jms-fields.ts';
-import { jmsRulesFor } from './jms-spelling.ts';
+import { jmsSpellingOf } from './jms-spelling.ts';
 import { applySign, calculate, compareNumbers, type JmsValue, jmsValueOf, valueOfText } from './jms-values.ts';
 import { catchProblem, createLexer, type Field } from './lexer.ts';
 import type { Pattern } from './like.ts';
@@ -70,7 +70,7 @@ function compile(language: string, whole: string, limits: SelectorLimits): Selec
   const excess = findExcess(language, bytes, limits.bytesMax);
   if (excess !== undefined || text.trim() === '') return excess ?? everything;
   return catchProblem(language, (): Selector => {
-    const { tree, searches } = parseExpression(createLexer(text, jmsRulesFor(text)), dialect, limits.depthMax);
+    const { tree, searches } = parseExpression(createLexer(text, jmsSpellingOf(text)), dialect, limits.depthMax);
     const weight = Math.max(bytes, weightMin) + searchWeight * searches;
     const selects = ({ scope }: Subject) => {
       scope.convertsTexts = convertsTexts;

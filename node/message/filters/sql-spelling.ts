@@ -1,14 +1,14 @@
 // The keywords, literals and field names of SQL filters (AMQP Filter Expressions 1.0, section 6, in the subset of RabbitMQ 4.2). PURE.
 
 import { propertyNames } from '../amqp10/values.ts';
-import { application, isControl, literal, type Meaning, type Rule, undouble, unquote } from './lexer.ts';
+import { application, createSpelling, isControl, literal, type Meaning, undouble, unquote } from './lexer.ts';
 import type { Scalar } from './scalars.ts';
 
 const keywords = new Set('AND OR NOT LIKE ESCAPE IN IS NULL UTC TRUE FALSE'.split(' '));
 const reserved = new Set('DATE EXISTS INF LEFT LOWER NAN RIGHT SUBSTRING UPPER'.split(' '));
 const propertyFields = propertyNames.map((name) => name.replaceAll('-', '_'));
 
-export const sqlRules: readonly Rule<Scalar>[] = [
+export const sqlSpelling = createSpelling<Scalar>([
   [/[ \t\n\f\r]+/y, null],
   [/(?:<>|[<>!]=|[-+*/%(),<>=]|$)/y, (text) => ({ kind: 'sign', text: text === '!=' ? '<>' : text })],
   [/0x(?:[\dA-F]{2})+/y, (text) => literal(Buffer.from(text.slice(2), 'hex'))],
@@ -20,7 +20,7 @@ export const sqlRules: readonly Rule<Scalar>[] = [
   [/[a-z]\w*/iy, readWord],
   [/['"[]/y, (text) => `close this ${text}, and double it inside the text`],
   [/./suy, (text) => `unexpected ${JSON.stringify(text)}; put a text in 'quotes' and an unusual name in [brackets]`],
-];
+]);
 
 function readWord(text: string): Meaning<Scalar> | string {
   if (text === 'TRUE' || text === 'FALSE') return literal(text === 'TRUE');

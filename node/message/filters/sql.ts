@@ -8,7 +8,7 @@ import { catchProblem, createLexer, type Field } from './lexer.ts';
 import type { Pattern } from './like.ts';
 import { type Arithmetic, type Comparison, type Dialect, parseExpression, type Tree } from './parser.ts';
 import { compare, type Filter, isBytes, isEqual, isNumber, pickScalars, type Scalar, scalarOf } from './scalars.ts';
-import { sqlRules } from './sql-spelling.ts';
+import { sqlSpelling } from './sql-spelling.ts';
 
 const lineFeed = 0x0a;
 
@@ -28,7 +28,7 @@ export function sqlFilter(
   if (bytes > limits.bytesMax)
     return `the SQL filter has ${bytes} bytes; shorten it to ${limits.bytesMax}, or raise selector.bytes.max`;
   return catchProblem('SQL filter', (): Filter => {
-    const { tree, names } = parseExpression(createLexer(text, sqlRules), dialect, limits.depthMax);
+    const { tree, names } = parseExpression(createLexer(text, sqlSpelling), dialect, limits.depthMax);
     return (sections) => evaluate(tree, new SqlScope(sections, names, now)) === true;
   });
 }

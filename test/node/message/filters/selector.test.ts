@@ -32,11 +32,23 @@ const weigh = (selector: Selector | string) => (typeof selector === 'string' ? s
 const repeat = (text: string, count: number, sign: string) => Array(count).fill(text).join(sign);
 
 describe('a JMS selector', () => {
+  it.each([
+    ['number = 7 AND -number * 2 = -14 AND fraction > 1.4 AND flag AND flag = TRUE', true],
+    ["number = '7' OR word = 0 OR fraction = '1.5'", false],
+  ])('with convert_string_expressions, %s is %s, and false without', (text, expected) => {
+    const texts = Object.entries({ number: '+7', fraction: '15e-1', flag: 'True', word: '' });
+    const subject = new Subject({ ...empty, applicationProperties: texts });
+    expect([run(jms(`convert_string_expressions:${text}`), subject), run(jms(text), subject)]).toEqual([
+      expected,
+      false,
+    ]);
+  });
+
   // The last rows of each list are the cases in which Artemis differs.
   // biome-ignore format: a table
   const truths = {
     true: [
-      'yes', 'n = 7.', 'n = 07 aNd 010 = 0x8', "n <> '7'", 'n / 2 = 3.5', '-n % 2 = -1', '- -n = +7', '1 + 2 * 3 = n', '10 - 2 - 1 = n', 'max + 1 < 0',
+      'yes', 'n = 7.', 'n = 07 aNd 010 = 0x8', "n <> '7'", 'n / 2 = 3.5', '-n % 2 = -1', '- -n = +7', 'n--1 = 8', '1 + 2 * 3 = n', '10 - 2 - 1 = n', 'max + 1 < 0',
       'max * max = 1', 'n / 0 > 1e308', '9223372036854775807 + 1 = -9223372036854775808', 'f = 16777217', 'f < 16777217.0', 'n BETWEEN 7 AND 7',
       'n not between x and 6', "t IN ('a', 'b')", "s LIKE '___'", "s LIKE '%é😀%'", "lines LIKE 'a_b'", "lines LIKE '%\n%'", "n NOT LIKE '7'",
       "'%!a!' LIKE '!%!a!' ESCAPE '!'", 'nothing IS NULL', 'raw IS NOT NULL', 'x OR yes', `"a-b" = '''"\\'`, 'hyphenated_props:a-b IS NOT NULL',
@@ -75,6 +87,7 @@ describe('a JMS selector', () => {
     ['n = n = TRUE', '7: expected an operator or the end of the selector'],
     ['n + 1 IS NULL', '1: expected only a field'],
     ['NULL', '1: write IS NULL'],
+    ['n = 1 -- a', '7: end this comment'],
     ['n != 1', '3: write <>'],
     ['n = 08', '5: a number with a leading 0 is octal'],
     ['n = 9223372036854775809', '5: use an integer'],
@@ -84,7 +97,6 @@ describe('a JMS selector', () => {
     ['a.b = 1', '2: unexpected "."'],
     ["XPATH '/a'", '1: XPATH is not supported'],
     ["s regex 'a'", '3: regex is not supported'],
-    ['convert_string_expressions:n = 1', '1: convert_string_expressions is not supported'],
   ])('refuses %j at character %s', (text, problem) => expect(jms(text)).toContain(`at character ${problem}`));
 
   it.each<[number, string, (count: number) => string]>([
