@@ -35,7 +35,7 @@ const signed = [...small, -1, -7];
 const wideNumbers = {
   i: typed('int', ...signed, 2 ** 24 + 1, 2 ** 31 - 1, -(2 ** 31)),
   l: typed('long', ...signed, 2 ** 31, 2n ** 53n + 1n, 2n ** 63n - 1n, -(2n ** 63n)),
-  f: typed('float', ...signed, 0.1, 3.5, 2 ** 24, -0, Number.NaN),
+  f: typed('float', ...signed, 0.1, 3.5, 2 ** 24, 2 ** 24, 2 ** 53, 2 ** 53, -0, Number.NaN),
   d: typed('double', ...signed, 0.1, 3.5, 2 ** 53, 1e308, -0, Number.NaN, Number.POSITIVE_INFINITY),
   u: () =>
     choose(
@@ -148,6 +148,8 @@ function predicate(): string {
   const subject = () => choose(textName, textName, anyName);
   return choose(
     () => spaced(left(), orders(), right()),
+    // Promotion rounds these integers.
+    () => spaced(word('i l f d'), choose(equals, orders), word('i2 l2 f2 d2 16777217 9007199254740993')),
     () => spaced(left(), equals(), right(presentNumberName)),
     () => spaced(left(), not(), keyword('BETWEEN'), right(), keyword('AND'), right()),
     () =>
