@@ -32,9 +32,35 @@ export function runAmqpFlow(
   const [queue] = queueNames(1) as [string];
   return withQueues(urls[0]!, version, [queue], shape.queueType, async (connect) => {
     const [publisher, consumer] = [await connect(urls[0]!), await connect(urls[1 % urls.length]!)];
-    await consumer.consume(queue, shape.prefetch);
-    return new Pump(publisher, [consumer], await publisher.prepare(queue, shape.bodyBytes), shape).run(seconds, pids);
+    return pump(publisher, consumer, queue, shape, seconds, pids);
   });
+}
+
+/** For a broker without AMQP 0-9-1, which creates a durable queue for its first link. The queue is left empty. */
+export async function runAmqp10Flow(
+  { urls, pids = [] }: FlowBroker,
+  shape: StompShape,
+  seconds: number,
+): Promise<Flow> {
+  const [queue] = queueNames(1) as [string];
+  const [publisher, consumer] = [await Amqp10Client.connect(urls[0]!), await Amqp10Client.connect(urls[0]!)];
+  try {
+    return await pump(publisher, consumer, queue, shape, seconds, pids);
+  } finally {
+    await Promise.all([publisher.close(), consumer.close()]);
+  }
+}
+
+async function pump(
+  publisher: AmqpClient,
+  consumer: AmqpClient,
+  queue: string,
+  shape: StompShape,
+  seconds: number,
+  pids: readonly number[],
+): Promise<Flow> {
+  await consumer.consume(queue, shape.prefetch);
+  return new Pump(publisher, [consumer], await publisher.prepare(queue, shape.bodyBytes), shape).run(seconds, pids);
 }
 
 /** Each client has a connection to the first node, and one consumer. */

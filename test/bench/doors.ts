@@ -4,7 +4,15 @@ import process from 'node:process';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster } from '../../chaos/local-cluster.ts';
 import { RabbitCluster } from '../interop/rabbitmq-nodes.ts';
-import { type AmqpVersion, amqpBodyBytesMax, amqpVersions, runAmqpFleet, runAmqpFlow } from './amqp-versions.ts';
+import {
+  type AmqpVersion,
+  amqpBodyBytesMax,
+  amqpVersions,
+  runAmqp10Flow,
+  runAmqpFleet,
+  runAmqpFlow,
+} from './amqp-versions.ts';
+import { whyNoArtemis, withArtemis } from './artemis.ts';
 import { type Flow, type FlowBroker, idMax, numberBytes } from './flow.ts';
 import { type Fleet, type FleetBroker, runFleet } from './mqtt-fleet.ts';
 import { type MqttShape, runMqttFlow } from './mqtt-flow.ts';
@@ -84,8 +92,8 @@ export async function measureDoors(options: Options, progress: ProgressLine): Pr
     for (const shape of shapes) {
       const runners = sides.flatMap(({ name }, i) => runnersOf(name, brokers[i]!, shape, i === 0));
       const measure = (...more: Runner[]) => measureFlow(titleOf(shape), [...runners, ...more], options, progress);
-      const startsRabbit = shape.protocol === 'amqp' && against.length === 0 && process.env.RABBITMQ_SERVER;
-      result.flows.push(await (startsRabbit ? besideRabbit(shape, progress, measure) : measure()));
+      const startsPeers = shape.protocol === 'amqp' && against.length === 0;
+      result.flows.push(await (startsPeers ? besidePeers(shape, progress, measure) : measure()));
     }
   } finally {
     for (const broker of brokers) await broker.close();
@@ -172,6 +180,33 @@ const amqpRunner = (name: string, door: FlowBroker, version: AmqpVersion, shape:
   name: `${name}, AMQP ${version}`,
   run: (seconds) => runAmqpFlow(door, version, shape, seconds),
 });
+
+/** Starts those of RabbitMQ and Artemis that this machine has. */
+function besidePeers<T>(
+  shape: StompShape,
+  progress: ProgressLine,
+  work: (...runners: Runner[]) => Promise<T>,
+): Promise<T> {
+  const withOthers = (...rabbit: Runner[]) =>
+    besideArtemis(shape, progress, (...artemis) => work(...rabbit, ...artemis));
+  return process.env.RABBITMQ_SERVER ? besideRabbit(shape, progress, withOthers) : withOthers();
+}
+
+function besideArtemis<T>(
+  shape: StompShape,
+  progress: ProgressLine,
+  work: (...runners: Runner[]) => Promise<T>,
+): Promise<T> {
+  const reason = whyNoArtemis();
+  if (reason !== null) {
+    progress.warn(`Artemis is skipped: ${reason}`);
+    return work();
+  }
+  progress.show('doors · starting Artemis');
+  return withArtemis(({ name, url, pid }) =>
+    work({ name: `${name}, AMQP 1.0`, run: (seconds) => runAmqp10Flow({ urls: [url], pids: [pid] }, shape, seconds) }),
+  );
+}
 
 async function besideRabbit<T>(
   shape: StompShape,

@@ -106,7 +106,8 @@ Suites (--suite, comma separated; default: throughput,publish,latency,fanin)
                 fanout   QoS 0 to --consumers subscribers (default 1,000)
                 stomp    1 KiB with receipts through a quorum queue, window and prefetch 1,000
                 amqp10   1 KiB through a quorum queue by AMQP 1.0, window 2,000, credit 500; the first broker also by AMQP 0-9-1. Without
-                         --against it starts three nodes of RabbitMQ 4, if RABBITMQ_SERVER names that program
+                         --against it starts three nodes of RabbitMQ 4, if RABBITMQ_SERVER names that program, and one Artemis that syncs
+                         its journal, if .ci/toolchains has installed it
                 clean    --n idle subscribers (default 10,000) at the first node: memory for each, and the time until all are subscribed at
                          the other nodes after its kill. A given broker needs --pid, and --disrupt for the kill of its first --pid
                 lasting  the same with lasting sessions

@@ -1,0 +1,26 @@
+// One embedded node of Apache Artemis that serves AMQP 1.0 on loopback. Arguments: its port and its folder. It prints `ready`, and ends with its input.
+
+import java.io.File;
+import org.apache.activemq.artemis.core.config.impl.ConfigurationImpl;
+import org.apache.activemq.artemis.core.server.embedded.EmbeddedActiveMQ;
+
+public class Artemis {
+  public static void main(String[] args) throws Exception {
+    var configuration = new ConfigurationImpl();
+    configuration.setBrokerInstance(new File(args[1]));
+    configuration.setSecurityEnabled(false).setJMXManagementEnabled(false).setMaxDiskUsage(-1);
+    // A confirm follows the sync of its message, as in Warren.
+    configuration.setPersistenceEnabled(true).setJournalDatasync(true);
+    configuration.setJournalSyncNonTransactional(true).setJournalSyncTransactional(true);
+    // The journal reuses its files, as that of an installed Artemis does.
+    configuration.setJournalPoolFiles(10);
+    // With the prefix, the addresses of RabbitMQ and Warren name a queue. The default credit of 1,000 would halve the benchmark's window.
+    var options = "protocols=AMQP;anycastPrefix=/queues/;amqpCredits=4000;amqpLowCredits=2000";
+    configuration.addAcceptorConfiguration("amqp", "tcp://127.0.0.1:" + args[0] + "?" + options);
+    var server = new EmbeddedActiveMQ().setConfiguration(configuration).start().getActiveMQServer();
+    if (!server.isActive()) System.exit(1);
+    System.out.println("ready " + server.getVersion().getFullVersion() + " " + configuration.getJournalType());
+    System.in.readAllBytes();
+    Runtime.getRuntime().halt(0);
+  }
+}
