@@ -54,7 +54,8 @@ function startJava(...args: string[]): Program {
 async function prepareQueues(): Promise<void> {
   const connection = await openConnection(cluster.urls[0]!, 10);
   const channel = await connection.createConfirmChannel();
-  for (const queue of ['worker', 'fromAmqplib', 'toAmqplib']) await channel.assertQueue(queue);
+  await channel.assertQueue('worker', { arguments: { 'x-queue-type': 'jms' } });
+  for (const queue of ['fromAmqplib', 'toAmqplib']) await channel.assertQueue(queue);
   const properties = { correlationId: 'order-7', replyTo: 'toAmqplib', headers: { region: 'eu', amount: 7 } };
   channel.sendToQueue('fromAmqplib', Buffer.from('hello'), { contentType: 'text/plain', ...properties });
   channel.sendToQueue('fromAmqplib', Buffer.from('plain bytes'));

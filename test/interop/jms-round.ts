@@ -41,7 +41,7 @@ export const round: Readonly<Record<string, readonly [title: string, ...lines: L
   ],
   groupHeld: ['a second consumer gets a group only after its holder has closed', 'a1 of a beside b1 null', '[a1, a2]'],
   groupOrder: ['two consumers get each group in order', '[a12345, b12345, c12345, d12345]'],
-  groupPriorities: ['one queue has both groups and priorities', '[b1, no group, a1]', '[a1, a2]', '[b1, b2]'],
+  groupPriorities: ['one queue has both groups and priorities', '[high, a1, low]', '[high, a1, a2]'],
   countAfterRecover: ['recover raises JMSXDeliveryCount and sets JMSRedelivered', ...counted],
   countAfterRollback: ['a rollback raises JMSXDeliveryCount and sets JMSRedelivered', ...counted],
   orderAfterRollback: [
@@ -68,6 +68,8 @@ export const round: Readonly<Record<string, readonly [title: string, ...lines: L
 
   noSubscribers: ['a topic without subscribers takes a send, and keeps nothing', '[later]'],
   plainSubscriptions: ['each plain subscriber gets every message of its topic', '[a, b]', '[a, b]'],
+  wildcards: ["a subscriber has ActiveMQ's wildcards", '[eu]', '[eu, eu.paris]'],
+  virtualTopic: ['each queue of a virtual topic keeps every message', '[a, b]', '[a, b]'],
   durable: ['a durable subscription keeps messages for its client at another node', '[meanwhile, later]'],
   durableOfTwoClients: ['two client ids have separate subscriptions of one name', '[a, b]', '[a, b]'],
   shared: ['a shared subscription splits its messages, and ends with its consumers', inTurns, '[later]'],

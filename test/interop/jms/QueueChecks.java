@@ -184,13 +184,13 @@ class QueueChecks extends Check {
   }
 
   /** The first letter of a text is its group. */
-  private void sendGrouped(int priority, String... texts) throws JMSException {
+  private void sendGrouped(String... texts) throws JMSException {
     var producer = producer(queue);
-    for (String text : texts) producer.send(text(text, "JMSXGroupID", text.substring(0, 1)), PERSISTENT, priority, 0);
+    for (String text : texts) producer.send(text(text, "JMSXGroupID", text.substring(0, 1)));
   }
 
   public void groupHeld() throws Exception {
-    sendGrouped(4, "a1", "b1", "a2");
+    sendGrouped("a1", "b1", "a2");
     var holder = connect(1, NO_PREFETCH);
     var held = next(holder.createSession(CLIENT_ACKNOWLEDGE).createConsumer(queue));
     var other = session(2, NO_PREFETCH).createConsumer(queue);
@@ -211,19 +211,19 @@ class QueueChecks extends Check {
           say("failed", error);
         }
       });
-    for (int number = 1; number <= 5; number++) sendGrouped(4, "a" + number, "b" + number, "c" + number, "d" + number);
+    for (int number = 1; number <= 5; number++) sendGrouped("a" + number, "b" + number, "c" + number, "d" + number);
     await("all messages have come", () -> remaining.getCount() == 0);
     say(texts.values());
   }
 
   public void groupPriorities() throws Exception {
-    sendGrouped(1, "a1", "a2");
-    sendGrouped(8, "b1", "b2");
-    producer(queue).send(text("no group"), PERSISTENT, 5, 0);
-    var texts = take(session(1, NO_PREFETCH).createConsumer(queue), 5);
-    // The second message of a group may wait until the acknowledgement of the first is replicated.
-    say(texts.stream().filter(text -> !text.endsWith("2")).toList());
-    for (String group : List.of("a", "b")) say(texts.stream().filter(text -> text.startsWith(group)).toList());
+    var producer = producer(queue);
+    producer.send(text("low"), PERSISTENT, 1, 0);
+    sendGrouped("a1", "a2");
+    producer.send(text("high"), PERSISTENT, 8, 0);
+    var texts = take(session(1, NO_PREFETCH).createConsumer(queue), 4);
+    // The second message of a group may wait until the acknowledgement of the first is replicated, so `low` can overtake it.
+    for (String skipped : List.of("a2", "low")) say(texts.stream().filter(text -> !text.equals(skipped)).toList());
   }
 
   private static String deliveryOf(Message message) throws JMSException {

@@ -6,7 +6,7 @@ import static jakarta.jms.Session.*;
 import com.rabbitmq.jms.admin.RMQConnectionFactory;
 import jakarta.jms.*;
 import java.util.*;
-import org.apache.qpid.jms.JmsTopic;
+import org.apache.qpid.jms.*;
 
 class TopicChecks extends Check {
   interface Subscribe {
@@ -29,6 +29,22 @@ class TopicChecks extends Check {
     send(new JmsTopic(name + ".other"), "other topic");
     send(topic, "a", "b", "end");
     for (var consumer : consumers) say(takeUntilEnd(consumer));
+  }
+
+  public void wildcards() throws Exception {
+    var session = session(1);
+    var consumers = new ArrayList<MessageConsumer>();
+    for (String wildcard : List.of("*", ">")) consumers.add(session.createConsumer(new JmsTopic(name + "." + wildcard)));
+    for (String key : List.of("eu", "eu.paris", "end")) send(new JmsTopic(name + "." + key), key);
+    for (var consumer : consumers) say(takeUntilEnd(consumer));
+  }
+
+  public void virtualTopic() throws Exception {
+    var session = session(1);
+    var queues = List.of(new JmsQueue("Consumer.A.VirtualTopic.orders"), new JmsQueue("Consumer.B.VirtualTopic.orders"));
+    for (var queue : queues) session.createConsumer(queue).close();
+    send(new JmsTopic("VirtualTopic.orders"), "a", "b", "end");
+    for (var queue : queues) say(takeUntilEnd(session.createConsumer(queue)));
   }
 
   /** Subscribes and leaves; then returns what the subscription has kept for a connection at another node. */
