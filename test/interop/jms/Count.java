@@ -1,6 +1,6 @@
 // The count: clients that work through the kill of the first node. Each has a queue or a topic of its name, and begins each line with that name.
 //
-// A client sends numbers, and prints `confirmed N` and `got N`. It consumes 20 numbers behind: at the kill, some confirmed numbers are only in the broker.
+// A client sends numbers, and prints `confirmed N` and `got N`. It consumes 20 to 40 numbers behind: at the kill, some confirmed numbers are not consumed yet.
 // When the program's input ends, the clients stop sending, print `stopped`, and consume the rest. Qpid JMS is told only the first node.
 
 import static jakarta.jms.Session.*;
@@ -8,7 +8,10 @@ import static jakarta.jms.Session.*;
 import com.rabbitmq.jms.admin.RMQConnectionFactory;
 import jakarta.jms.*;
 import java.util.List;
-import java.util.concurrent.*;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
 import org.apache.camel.builder.RouteBuilder;
 import org.apache.camel.component.jms.JmsComponent;
 import org.apache.camel.impl.DefaultCamelContext;
@@ -22,7 +25,8 @@ abstract class Count {
   static final int LAG = 20, PAUSE_MILLISECONDS = 30;
   static volatile boolean isEnding;
   final String name;
-  private volatile int sent;
+  private final AtomicInteger confirmed = new AtomicInteger();
+  private final Set<String> received = ConcurrentHashMap.newKeySet();
 
   static void runAll() throws Exception {
     for (var client : List.of(new Qpid(), new Durable(), new Pooled(), new Spring(), new Camel(), new Rabbit(), new Worker()))
@@ -43,20 +47,26 @@ abstract class Count {
 
   void run() throws Exception {
     open();
-    while (!isEnding) {
+    for (int sent = 0; !isEnding; pause()) {
+      if (lag() >= 2 * LAG) continue;
       String number = "" + ++sent;
       attempt(() -> {
         send(number);
         say("confirmed " + number);
+        confirmed.incrementAndGet();
       });
-      Thread.sleep(PAUSE_MILLISECONDS);
     }
     say("stopped");
   }
 
   void got(String number) {
-    while (!isEnding && sent < Integer.parseInt(number) + LAG) pause();
+    while (!isEnding && lag() <= LAG) pause();
     say("got " + number);
+    received.add(number);
+  }
+
+  private int lag() {
+    return confirmed.get() - received.size();
   }
 
   void onMessage(Message message) {
@@ -83,7 +93,7 @@ abstract class Count {
   }
 
   static void pause() {
-    java.util.concurrent.locks.LockSupport.parkNanos(PAUSE_MILLISECONDS * 1_000_000L);
+    LockSupport.parkNanos(PAUSE_MILLISECONDS * 1_000_000L);
   }
 
   static void inThread(Check.Step step) {
