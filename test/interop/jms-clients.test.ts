@@ -2,6 +2,7 @@
 //
 //   the round   Qpid JMS uses each feature across the nodes, and prints what it sees. `jms-round.ts` has the expected lines.
 //   the count   Qpid JMS alone, with a pool, Spring and Camel, and RabbitMQ's JMS client work while their node is killed: see `jms/Count.java`.
+//               The URL of `qpid`, `durable` and `worker` names only that node, so they need the failover-server-list of `open`.
 
 import { type ChildProcess, execFile } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -135,7 +136,7 @@ describe.skipIf(hasNoJms)('JMS', () => {
     });
   });
 
-  describe("when the clients' node is killed, the only one that their failover URL names", () => {
+  describe("when the clients' node is killed", () => {
     /** The lines of each client before the kill. */
     let before: Map<string, string[]>;
 

@@ -62,7 +62,7 @@ export const round: Readonly<Record<string, readonly [title: string, ...lines: L
   fromAmqplib: [
     'JMS reads the messages of amqplib',
     'hello order-7 eu 7',
-    'reply to JmsQueue toAmqplib',
+    'reply to JmsQueue /queues/toAmqplib',
     'plain bytes',
   ],
 

@@ -1,7 +1,7 @@
 // The count: clients that work through the kill of the first node. Each has a queue or a topic of its name, and begins each line with that name.
 //
 // A client sends numbers, and prints `confirmed N` and `got N`. It consumes 20 to 40 numbers behind: at the kill, some confirmed numbers are not consumed yet.
-// When the program's input ends, the clients stop sending, print `stopped`, and consume the rest. Qpid JMS is told only the first node.
+// When the program's input ends, the clients stop sending, print `stopped`, and consume the rest.
 
 import static jakarta.jms.Session.*;
 
@@ -107,8 +107,19 @@ abstract class Count {
     }).start();
   }
 
-  static JmsConnectionFactory failover() {
-    return new JmsConnectionFactory("guest", "guest", "failover:(amqp://" + Main.nodes.get(0) + ")?failover.maxReconnectDelay=500");
+  /** An open connection learns the other nodes from the broker. */
+  static JmsConnectionFactory firstNode() {
+    return failover(Main.nodes.subList(0, 1));
+  }
+
+  /** Pools and listener containers open new connections after a failure, and those know only the URL. */
+  static JmsConnectionFactory allNodes() {
+    return failover(Main.nodes);
+  }
+
+  private static JmsConnectionFactory failover(List<String> nodes) {
+    String url = "failover:(amqp://" + String.join(",amqp://", nodes) + ")?failover.maxReconnectDelay=500";
+    return new JmsConnectionFactory("guest", "guest", url);
   }
 
   static Connection started(Connection connection) throws JMSException {
@@ -125,7 +136,7 @@ abstract class Count {
     }
 
     void open() throws Exception {
-      var connection = started(failover().createConnection());
+      var connection = started(firstNode().createConnection());
       connection.createSession().createConsumer(new JmsQueue(name)).setMessageListener(this::onMessage);
       session = connection.createSession();
       producer = session.createProducer(new JmsQueue(name));
@@ -145,7 +156,7 @@ abstract class Count {
     }
 
     void open() throws Exception {
-      var connection = failover().createConnection();
+      var connection = firstNode().createConnection();
       connection.setClientID("subscriber");
       started(connection).createSession().createDurableConsumer(new JmsTopic(name), "numbers").setMessageListener(this::onMessage);
       producer = Check.factory(1).createContext().createProducer();
@@ -165,7 +176,7 @@ abstract class Count {
     }
 
     void open() {
-      pool.setConnectionFactory(failover());
+      pool.setConnectionFactory(allNodes());
       repeat(() -> {
         try (var connection = started(pool.createConnection())) {
           var consumer = connection.createSession(CLIENT_ACKNOWLEDGE).createConsumer(new JmsQueue(name));
@@ -189,9 +200,9 @@ abstract class Count {
     }
 
     void open() {
-      template = new JmsTemplate(new CachingConnectionFactory(failover()));
+      template = new JmsTemplate(new CachingConnectionFactory(allNodes()));
       var container = new DefaultMessageListenerContainer();
-      container.setConnectionFactory(failover());
+      container.setConnectionFactory(allNodes());
       container.setDestinationName(name);
       container.setSessionTransacted(true);
       container.setRecoveryInterval(100);
@@ -215,7 +226,7 @@ abstract class Count {
 
     void open() throws Exception {
       var pool = new JmsPoolConnectionFactory();
-      pool.setConnectionFactory(failover());
+      pool.setConnectionFactory(allNodes());
       var component = JmsComponent.jmsComponent(pool);
       component.getConfiguration().setRecoveryInterval(100);
       var context = new DefaultCamelContext();
@@ -249,7 +260,6 @@ abstract class Count {
         var factory = new RMQConnectionFactory();
         factory.setUri("amqp://guest:guest@" + node);
         factory.setAmqpConnectionFactoryPostProcessor(amqp -> amqp.setAutomaticRecoveryEnabled(false));
-        factory.setOnMessageTimeoutMs((int) Check.WAIT_MILLISECONDS);
         try {
           return started(factory.createConnection());
         } catch (JMSException error) {
@@ -264,7 +274,8 @@ abstract class Count {
         try (var connection = connect()) {
           var consuming = connection.createSession(false, CLIENT_ACKNOWLEDGE);
           var consumer = consuming.createConsumer(consuming.createQueue(name));
-          for (Message message; (message = consumer.receive()) != null; message.acknowledge()) onMessage(message);
+          // On a broken connection this client's `receive` throws nothing: it only times out.
+          for (Message message; (message = consumer.receive(1_000)) != null; message.acknowledge()) onMessage(message);
         }
       });
     }
@@ -296,7 +307,7 @@ abstract class Count {
     }
 
     void open() throws Exception {
-      session = started(failover().createConnection()).createSession(SESSION_TRANSACTED);
+      session = started(firstNode().createConnection()).createSession(SESSION_TRANSACTED);
       producer = session.createProducer(new JmsQueue(name));
       for (int number = 1; number <= NUMBERS; number++) send("" + number);
       session.commit();
