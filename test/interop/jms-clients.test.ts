@@ -41,6 +41,7 @@ let cluster: LocalCluster;
 let victim: LocalNode;
 let survivor: LocalNode;
 let program: Program;
+let example: Program;
 
 const hostOf = ({ url }: LocalNode) => new URL(url).host;
 const linesOf = (name: string) => linesAfter(program, `${name} `);
@@ -49,6 +50,12 @@ const lastLines = (name: string) => `${name}: ${linesOf(name).slice(-10).join('\
 function startJava(...args: string[]): Program {
   const classPath = [folder, join(cacheFolder, 'jms', '*')].join(delimiter);
   return startProgram({ command: 'java', args: ['-cp', classPath, ...args] }, untouchedNodes, children);
+}
+
+function startExample(): Program {
+  const file = join(folder, 'Hello.java');
+  writeFileSync(file, manualExample('jms.md', 'java').replaceAll('localhost:5672', hostOf(survivor)));
+  return startJava(file);
 }
 
 /** Declares the worker's input, and publishes the messages of the check `fromAmqplib`. */
@@ -97,6 +104,7 @@ describe.skipIf(hasNoJms)('JMS', () => {
     const others = cluster.nodes.filter((node) => node !== victim);
     survivor = others[0]!;
     program = startJava('Main', [victim, ...others].map(hostOf).join(','));
+    example = startExample();
     await program.wrote('round done');
   }, 300_000);
 
@@ -129,10 +137,7 @@ describe.skipIf(hasNoJms)('JMS', () => {
     });
 
     test("the manual's example runs", async () => {
-      const file = join(folder, 'Hello.java');
-      const host = (_: string, digit: string) => hostOf(cluster.nodes[Number(digit) - 2]!);
-      writeFileSync(file, manualExample('jms.md', 'java').replace(/localhost:567(\d)/g, host));
-      expect(await startJava(file).finished()).toEqual(['paid']);
+      expect(await example.finished()).toEqual(['paid']);
     });
   });
 
