@@ -16,7 +16,6 @@ import type {
 import type { SettingsUserOptions } from '../access/logins.ts';
 import type { BrokerError } from '../base/errors.ts';
 import type { SharedTurns } from '../base/shared-turns.ts';
-import type { SelectorLimits } from '../message/filters/selector.ts';
 import type { BatchLimits } from '../message/kafka-batch/batch.ts';
 import type {
   AuditEntry,
@@ -46,7 +45,7 @@ import type { ConsumerTally, RouteTally, Tallies } from './tallies.ts';
 import type { ProducerIds } from './topics/producer-ids.ts';
 import type { TopicTable } from './topics/table.ts';
 import type { Removals } from './topology/removals.ts';
-import type { SelectiveBindings } from './topology/selective-bindings.ts';
+import type { BindingLimits, SelectiveBindings } from './topology/selective-bindings.ts';
 import type { Traffic } from './traffic.ts';
 
 export interface BrokerOptions extends SettingsUserOptions {
@@ -76,8 +75,7 @@ export interface BrokerOptions extends SettingsUserOptions {
   readonly batchLimits: BatchLimits;
   /** Largest arguments of a queue, exchange or binding. */
   readonly argumentsBytesMax: number;
-  /** `totalBytesMax`: the weight of all selectors at one exchange. */
-  readonly selectorLimits: SelectorLimits & { readonly totalBytesMax: number };
+  readonly selectorLimits: BindingLimits;
   /** Longest time that a consumer of a durable queue may keep a message, unless an argument sets another; 0: no limit. */
   readonly consumerTimeoutMilliseconds: number;
   /** Longest wait of a declaration for an earlier queue of that name to be deleted. */

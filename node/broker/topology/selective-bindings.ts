@@ -3,6 +3,8 @@
 // State owned: the weight of each exchange's selectors, with those that this process is about to bind. Other processes can add as much at the same time.
 
 import {
+  type Clock,
+  type Cluster,
   type ExchangeRecord,
   hasSelectors,
   isInForce,
@@ -13,11 +15,20 @@ import {
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { compileBinding, weightOfBinding } from '../../message/filters/bindings.ts';
+import type { SelectorLimits } from '../../message/filters/selector.ts';
 import type { Binding } from '../api.ts';
-import type { BrokerContext } from '../context.ts';
 
 /** A count takes a step for each binding of the exchange, so a burst of subscriptions shares one. */
 const countMilliseconds = 250;
+
+/** `totalBytesMax`: the weight of all selectors at one exchange. */
+export type BindingLimits = SelectorLimits & { readonly totalBytesMax: number };
+
+interface Parts {
+  readonly cluster: Cluster;
+  readonly clock: Clock;
+  readonly options: { readonly selectorLimits: BindingLimits };
+}
 
 interface Total {
   stored: number;
@@ -26,10 +37,10 @@ interface Total {
 }
 
 export class SelectiveBindings {
-  readonly #broker: Pick<BrokerContext, 'cluster' | 'clock' | 'options'>;
+  readonly #broker: Parts;
   readonly #totals = new WeakMap<ExchangeRecord, Total>();
 
-  constructor(broker: Pick<BrokerContext, 'cluster' | 'clock' | 'options'>) {
+  constructor(broker: Parts) {
     this.#broker = broker;
   }
 
