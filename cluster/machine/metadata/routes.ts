@@ -112,7 +112,8 @@ function resolve(
   const seen = new Set([start]);
   let dependsOn: 'nothing' | 'key' | 'headers' = 'nothing';
   const bindings: Binding[] = [];
-  const selecting: Binding[] = [];
+  // A binding that several keys match is evaluated once.
+  const selecting = new Set<Binding>();
   // The loop also visits exchanges that are added to the Set meanwhile.
   for (const exchange of seen) {
     if (needsHeaders(exchange)) dependsOn = 'headers';
@@ -136,14 +137,14 @@ function resolve(
       if (!isLive(binding)) continue;
       isTaken = true;
       if (binding.queue === undefined) seen.add(binding.exchange!);
-      else if (hasSelectors(exchange.type) && isSelective(binding.arguments)) selecting.push(binding);
+      else if (hasSelectors(exchange.type) && isSelective(binding.arguments)) selecting.add(binding);
       else queues.add(binding.queue);
     }
     if (isTaken || exchange.alternate === undefined) continue;
     const alternate = vhost.exchanges.get(exchange.alternate);
     if (alternate !== undefined) seen.add(alternate);
   }
-  if (vhost.own.size + selecting.length === 0) return { route: routeTo(queues), queues: queues.size, dependsOn };
+  if (vhost.own.size + selecting.size === 0) return { route: routeTo(queues), queues: queues.size, dependsOn };
   const selective = addSelective(queues, selecting);
   for (const own of vhost.own) queues.delete(own);
   const broadcasts = seen.has(vhost.exchanges.get(broadcastExchange)!) ? broadcastsOf(vhost) : [];
@@ -152,11 +153,11 @@ function resolve(
     ...(broadcasts.length > 0 && { broadcasts }),
     ...(selective.size > 0 && { selective }),
   };
-  return { route, queues: queues.size + broadcasts.length + selectiveOverhead * selecting.length, dependsOn };
+  return { route, queues: queues.size + broadcasts.length + selectiveOverhead * selecting.size, dependsOn };
 }
 
 /** Adds the queues of these bindings, and returns the bindings' arguments for the queues that were not there. */
-function addSelective(queues: Set<QueueNode>, bindings: readonly Binding[]): Map<number, Arguments[]> {
+function addSelective(queues: Set<QueueNode>, bindings: Iterable<Binding>): Map<number, Arguments[]> {
   const selective = new Map<number, Arguments[]>();
   for (const { queue, arguments: table } of bindings) {
     const { uid } = queue!.record;
