@@ -475,6 +475,8 @@ export interface BrokerChannel {
   changeTopic(change: TopicChange, reply: Reply<TopicChanged>): void;
   bind(binding: Binding, reply: Reply<void>): void;
   unbind(binding: Binding, reply: Reply<void>): void;
+  /** Fails as `bind` would, except for a missing queue, and binds nothing. */
+  checkBinding(binding: Binding, reply: Reply<void>): void;
   /** Replies with the arguments of each binding that has the ends and the key of this one. Takes the rights to bind. */
   boundArguments(binding: Binding, reply: Reply<readonly Arguments[]>): void;
   /** As `checkPublication`, by fresh metadata; for the default exchange the queue must exist. `routingKey` null: each message brings its own. */

@@ -211,6 +211,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       topology.unbind(this.session, binding, answer),
     );
   }
+  checkBinding(binding: Binding, reply: Reply<void>): void {
+    this.#whenFresh(reply, () => replyUnless(topology.futureBindingRefusal(this.session, binding), reply));
+  }
   boundArguments(binding: Binding, reply: Reply<readonly Arguments[]>): void {
     this.#whenFresh(reply, () => reply(boundArguments(this.session, binding)));
   }
@@ -415,7 +418,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       const error =
         this.#checkKeys(exchange, routingKey === null ? [] : [routingKey]) ??
         (exchange === '' && routingKey !== null ? missingQueue(this.session, routingKey) : null);
-      reply(error === null ? { ok: true, value: undefined } : { ok: false, error });
+      replyUnless(error, reply);
     });
   }
 
@@ -859,6 +862,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     this.broker.consumers.delete(consumer.number);
   }
 }
+
+const replyUnless = (error: BrokerError | null, reply: Reply<void>): void =>
+  reply(error === null ? { ok: true, value: undefined } : { ok: false, error });
 
 function replyWith<T>(result: Promise<T>, reply: Reply<T>): void {
   result.then(

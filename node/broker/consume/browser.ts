@@ -28,6 +28,8 @@ export class Browser {
   #credit = 0;
   #drained: (() => void) | null = null;
   #delivered = 0;
+  /** Messages since the last delivery. A page has as many more. */
+  #passedOver = 0;
   #stage: 'idle' | 'stepping' | 'at the end' | 'closed' = 'idle';
 
   constructor(session: SessionContext, events: ChannelEvents, queue: QueueRecord, selects: ConsumeRequest['selects']) {
@@ -97,7 +99,7 @@ export class Browser {
       this.#after !== null ||
       (await waitFor<unknown>(clock, (done) => cluster.pipe(queue.shard).whenUpToDate(session, done)));
     const after = (this.#after ??= { index: 0, ordinal: 0 });
-    const count = this.#selects === undefined ? Math.min(peekedMax, this.#credit + 1) : peekedMax;
+    const count = Math.min(peekedMax, this.#credit + 1 + this.#passedOver);
     const page = isCaughtUp ? await askReplicas(cluster, queue, pageQuestion, { ...after, count }) : null;
     // The page of a deleted queue is empty.
     if (page === null || cluster.metadata.queueByUid(queue.uid) === undefined) throw unavailable(queue);
@@ -129,7 +131,9 @@ export class Browser {
       this.#after = { index, ordinal };
       // Without a view, the message has been consumed since.
       const message = view && shownMessage(view, this.#events.takesForeign);
+      this.#passedOver++;
       if (message === null || this.#selects?.(message) === false) continue;
+      this.#passedOver = 0;
       this.#credit--;
       this.#events.deliver(this.number, ++this.#delivered, message, wasOut, 0);
     }

@@ -10,11 +10,12 @@ import {
   isInForce,
   isSelective,
   notYetInForce,
+  type RoutingType,
   routingTypeOf,
   SelectiveArgument,
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
-import { compileBinding, weightOfBinding } from '../../message/filters/bindings.ts';
+import { compileBinding, selectorLimitsMax, weightOfBinding } from '../../message/filters/bindings.ts';
 import type { SelectorLimits } from '../../message/filters/selector.ts';
 import type { Binding } from '../api.ts';
 
@@ -44,31 +45,25 @@ export class SelectiveBindings {
     this.#broker = broker;
   }
 
-  /** Returns the reason of a refusal, or a function to call when the binding's command is answered; null: it has no selector. The source must exist. */
-  admit(vhost: string, { source, destination, arguments: table }: Binding): BrokerError | (() => void) | null {
-    if (!isSelective(table)) return null;
+  /** Returns the weight that a new binding would add, or the reason of a refusal. Its source must exist. */
+  weigh(vhost: string, binding: Binding): number | BrokerError {
+    if (!isSelective(binding.arguments)) return 0;
     const { metadata } = this.#broker.cluster;
     const { selectorLimits: limits } = this.#broker.options;
-    const exchange = metadata.exchange(vhost, source)!;
-    const what = `the binding of '${destination.name}' to '${source}'`;
-    const invalid = (problem: string) => new BrokerError('precondition-failed', `${what} is invalid: ${problem}`);
-    if (!hasSelectors(routingTypeOf(exchange.type, exchange.arguments)) || destination.kind !== 'queue')
-      return invalid('only a queue at an exchange of the type topic or x-jms-topic can have a selector or noLocal');
+    const exchange = metadata.exchange(vhost, binding.source)!;
+    const weight = weighSelective(binding, routingTypeOf(exchange.type, exchange.arguments), limits);
+    if (weight instanceof BrokerError) return weight;
     if (!isInForce('jms', metadata.machineVersion))
-      return new BrokerError(
-        'precondition-failed',
-        notYetInForce('jms', `a selector or noLocal for ${what}`, metadata),
-      );
-    if (typeof (table[SelectiveArgument.noLocal] ?? '') !== 'string')
-      return invalid(`${SelectiveArgument.noLocal} must be a text, the client id`);
-    const selector = compileBinding(table, limits);
-    if (selector === null) return null;
-    if (typeof selector === 'string') return invalid(selector);
-    const [total, { weight }] = [this.#totalOf(exchange), selector];
-    if (total.stored + total.pending + weight > limits.totalBytesMax) {
-      const text = `the selectors at exchange '${source}' would have over ${limits.totalBytesMax} bytes (selector.total.bytes.max)`;
-      return new BrokerError('resource-error', text);
-    }
+      return new BrokerError('precondition-failed', notYetInForce('jms', 'a selector or noLocal', metadata));
+    const { stored, pending } = this.#totalOf(exchange);
+    if (weight === 0 || stored + pending + weight <= limits.totalBytesMax) return weight;
+    const text = `the selectors at exchange '${binding.source}' would have over ${limits.totalBytesMax} bytes (selector.total.bytes.max)`;
+    return new BrokerError('resource-error', text);
+  }
+
+  /** Counts a binding that was just weighed. Call the returned function when its command is answered. */
+  reserve(vhost: string, source: string, weight: number): () => void {
+    const total = this.#totalOf(this.#broker.cluster.metadata.exchange(vhost, source)!);
     total.pending += weight;
     return () => {
       total.pending -= weight;
@@ -87,4 +82,24 @@ export class SelectiveBindings {
     total.countedAt = clock.now();
     return total;
   }
+}
+
+/** Returns the weight of a binding's selector, or why the binding is invalid. `type`: of its source. */
+export function weighSelective(
+  { source, destination, arguments: table }: Binding,
+  type: RoutingType | null,
+  limits = selectorLimitsMax,
+): number | BrokerError {
+  if (!isSelective(table)) return 0;
+  const invalid = (problem: string) =>
+    new BrokerError(
+      'precondition-failed',
+      `the binding of '${destination.name}' to '${source}' is invalid: ${problem}`,
+    );
+  if (!hasSelectors(type) || destination.kind !== 'queue')
+    return invalid('only a queue at an exchange of the type topic or x-jms-topic can have a selector or noLocal');
+  if (typeof (table[SelectiveArgument.noLocal] ?? '') !== 'string')
+    return invalid(`${SelectiveArgument.noLocal} must be a text, the client id`);
+  const selector = compileBinding(table, limits);
+  return typeof selector === 'string' ? invalid(selector) : (selector?.weight ?? 0);
 }

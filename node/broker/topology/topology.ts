@@ -544,6 +544,19 @@ export function unbind(session: SessionContext, binding: Binding, reply: Reply<v
   changeBinding('unbind', session, binding, reply);
 }
 
+/** Returns why `bind` would refuse this binding once its queue exists, or null. */
+export function futureBindingRefusal(session: SessionContext, binding: Binding): BrokerError | null {
+  const { broker, vhost } = session;
+  const type = routingTypeIn(session, binding.source);
+  const refused =
+    bindingRefusal(session, binding) ??
+    (type === null ? noExchange(vhost, binding.source) : invalidBinding(binding, type, broker.options));
+  if (refused !== null || broker.cluster.metadata.isBound({ ...binding, vhost, arguments: plain(binding.arguments) }))
+    return refused;
+  const weight = broker.selectiveBindings.weigh(vhost, binding);
+  return weight instanceof BrokerError ? weight : null;
+}
+
 /** Returns how an exchange routes; null if there is none. */
 export function routingTypeIn({ broker, vhost }: SessionContext, name: string): RoutingType | null {
   const exchange = broker.cluster.metadata.exchange(vhost, name);
@@ -597,10 +610,12 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
     const present = [...cluster.metadata.bindingsTo(vhost, 'queue', destination.name)];
     if (present.some((one) => one.source === source && notesIn(one) !== null)) return succeed(reply);
   }
-  const admitted = kind === 'bind' ? session.broker.selectiveBindings.admit(vhost, binding) : null;
-  if (admitted instanceof BrokerError) return fail(reply, admitted);
+  const { selectiveBindings } = session.broker;
+  const weight = kind === 'bind' ? selectiveBindings.weigh(vhost, binding) : 0;
+  if (weight instanceof BrokerError) return fail(reply, weight);
+  const answered = weight === 0 ? null : selectiveBindings.reserve(vhost, source, weight);
   cluster.changeMetadata({ kind, ...wanted }, (result) => {
-    admitted?.();
+    answered?.();
     if (result === null) fail(reply, metadataUnavailable());
     else if (result.code === ResultCode.notFound && kind === 'unbind') succeed(reply);
     else if (result.code === ResultCode.notFound)

@@ -190,10 +190,16 @@ export class Subscriptions {
       running.isChosen = name === headers.get('x-queue-name');
       // The consumer comes before the bindings: it keeps the queue from being deleted, and its refusal changes nothing.
       const bind = () => {
-        if (named !== null || (name === own && areTopics))
-          this.#unbindOthers(name, named === null ? null : patterns, selector);
+        const replaces = named !== null || (name === own && areTopics);
+        const others = replaces ? this.#otherBindings(name, named === null ? null : patterns, selector) : [];
         const table = selector === undefined ? {} : { [SelectiveArgument.selector]: selector };
-        for (const one of all) client.channel.bind(bindingOf(one.exchange, patternOf(one), name, table), client.ask());
+        // The earlier bindings stay if a new one is refused.
+        let missing = all.length;
+        const bound = () => {
+          if (--missing === 0) for (const other of others) client.channel.unbind(other, client.ask());
+        };
+        for (const one of all)
+          client.channel.bind(bindingOf(one.exchange, patternOf(one), name, table), client.ask(bound));
       };
       // A named subscription has one client at a time, as in ActiveMQ: a second one could change its topics.
       this.#consume(
@@ -207,8 +213,8 @@ export class Subscriptions {
     inTurn(all, check, () => declare(0));
   }
 
-  /** A durable subscription that comes back with another selector loses the earlier one. `wanted`: a named one keeps only these patterns. */
-  #unbindOthers(name: string, wanted: readonly string[] | null, selector: string | undefined): void {
+  /** Returns the bindings that a durable subscription loses: those with another selector. `wanted`: a named one keeps only these patterns. */
+  #otherBindings(name: string, wanted: readonly string[] | null, selector: string | undefined): Binding[] {
     const client = this.#client;
     const bound = client.subscriber.subscriptionsOf(name);
     client.subscriber.forget(name);
@@ -221,8 +227,7 @@ export class Subscriptions {
       const text = `the subscription in queue '${name}' has another topic or selector, and this connection has waited for a name: connect again to change it`;
       throw new BrokerError('resource-locked', text);
     }
-    for (const { pattern, arguments: given } of others)
-      client.channel.unbind(bindingOf(subscribersExchange, pattern, name, given), client.ask());
+    return others.map(({ pattern, arguments: given }) => bindingOf(subscribersExchange, pattern, name, given));
   }
 
   #consume(

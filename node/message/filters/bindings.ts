@@ -14,7 +14,7 @@ export const SelectiveArgument: typeof NamesInCluster = {
 };
 
 /** The highest values of the settings. The node that took a binding has checked its own. */
-const selectorLimitsMax: SelectorLimits = { bytesMax: 64 * 1024, depthMax: 256 };
+export const selectorLimitsMax: SelectorLimits = { bytesMax: 64 * 1024, depthMax: 256 };
 /** The weight of a route's selectors times the bytes of a message's properties: some 100 ms at worst. */
 const workMax = 2 ** 33;
 

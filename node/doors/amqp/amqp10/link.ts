@@ -169,8 +169,12 @@ export class Link {
     let pending = 2;
     const done = () => void (--pending > 0 || this.finish());
     // A subscription stays while it has other consumers.
+    const deleted: Reply<unknown> = (outcome) => {
+      if (!outcome.ok && outcome.error.code !== 'precondition-failed') this.finish(outcome.error);
+      done();
+    };
     const unsubscribes = fault === null && this.#clientCloses === true && lastingQueue !== null;
-    const left = unsubscribes ? () => host.backend.deleteQueue(lastingQueue, true, false, done) : done;
+    const left = unsubscribes ? () => host.backend.deleteQueue(lastingQueue, true, false, deleted) : done;
     if (role === null) done();
     else role.leave(fault !== null, left);
     if (ownQueue === null) done();

@@ -4,7 +4,8 @@ import type { ConsumeRequest, Consuming, Reply } from '../../../broker/api.ts';
 import { subscribersExchange, virtualTopicOf } from '../../../broker/names.ts';
 import { addressOfQueue, topicPrefix } from '../../../message/amqp10/addresses.ts';
 import type { Fields } from '../../../message/amqp10/fields.ts';
-import { array, map, symbol, uint, type Value } from '../../../message/amqp10/values.ts';
+import { sectionsOf } from '../../../message/amqp10/from-amqp091.ts';
+import { array, map, numberOf, propertyNames, symbol, uint, type Value } from '../../../message/amqp10/values.ts';
 import { directReplyTo } from '../../../message/properties.ts';
 import { type Address, declarationOf, jmsArguments, patternOf, readAddress } from './addresses.ts';
 import { composite, invalidField, notImplemented, released } from './composites.ts';
@@ -110,10 +111,11 @@ function attachDynamic(
   consume(directReplyTo);
 }
 
-function attachQueue(host: SourceHost, wanted: Wanted, address: Address, answer: Answer): void {
+function attachQueue(host: SourceHost, asked: Wanted, address: Address, answer: Answer): void {
   const { link } = host;
   const { backend } = link.host;
-  const { queue, isBrowser = false, selects, streamFeature } = wanted;
+  const { queue, isBrowser = false, selects, streamFeature } = asked;
+  const wanted = isBrowser && address.jms !== null ? { ...asked, selects: withoutExpired(link, selects) } : asked;
   // A link that may be meant for a stream declares no queue.
   const mayDeclare =
     address.mayDeclare &&
@@ -136,6 +138,15 @@ function attachQueue(host: SourceHost, wanted: Wanted, address: Address, answer:
   } as const;
   link.withQueue<void>(declaration, (reply) => backend.bind(binding, reply), consume);
 }
+
+/** A queue drops an expired message only at its front. */
+const withoutExpired =
+  ({ host }: Link, selects: Wanted['selects']): Wanted['selects'] =>
+  (message) => {
+    const { ttl, properties } = sectionsOf(message);
+    const expiry = ttl < 0 ? 0 : (numberOf(properties[propertyNames.indexOf('absolute-expiry-time')]) ?? 0);
+    return (expiry === 0 || expiry > host.connection.wall()) && selects?.(message) !== false;
+  };
 
 function attachSubscription(host: SourceHost, subscription: Subscription, { jms }: Address, answer: Answer): void {
   const { link } = host;

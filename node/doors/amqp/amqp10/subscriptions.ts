@@ -101,7 +101,18 @@ export function subscribeByName(link: Link, subscription: Subscription, reply: R
   const { backend } = link.host;
   const name = queueOf(link, subscription);
   const binding = bindingOf(link, subscription, name);
-  const bind = () => backend.bind(binding, (outcome) => reply(outcome.ok ? { ok: true, value: name } : outcome));
+  const differs = () =>
+    link.fail(inUse(`the subscription in queue '${name}' has consumers, and another topic, selector or noLocal`));
+  // Of two clients that make the subscription at once, the first binding stays.
+  const compare: Reply<readonly Binding[]> = (outcome) => {
+    if (!outcome.ok) return reply(outcome);
+    if (isSame(outcome.value.find(isMarked) ?? binding, binding)) reply({ ok: true, value: name });
+    else backend.unbind(binding, differs);
+  };
+  const bind = () =>
+    backend.bind(binding, (outcome) =>
+      outcome.ok ? backend.bindingsOf(name, 'receive messages', compare) : reply(outcome),
+    );
   const begin = () => backend.declareQueue(declarationOf(subscription, name), link.step(bind));
   const resume = (bindings: readonly Binding[]) => {
     if (isSharedQueue(link, name) !== subscription.isShared)
@@ -113,7 +124,7 @@ export function subscribeByName(link: Link, subscription: Subscription, reply: R
     // JMS: another topic, selector or noLocal under the same name is a new subscription.
     backend.deleteQueue(name, true, false, (outcome) => {
       if (outcome.ok || outcome.error.code !== 'precondition-failed') return link.step(begin)(outcome);
-      link.fail(inUse(`the subscription in queue '${name}' has consumers, and another topic, selector or noLocal`));
+      differs();
     });
   };
   const find = () =>
@@ -121,9 +132,8 @@ export function subscribeByName(link: Link, subscription: Subscription, reply: R
       if (outcome.ok || outcome.error.code !== 'not-found') link.step(resume)(outcome);
       else link.attempt(begin);
     });
-  // A subscription that is refused for a right or a missing exchange must neither make a queue nor delete one.
-  const check = () => backend.checkExchange(subscription.exchange, link.step(find));
-  backend.boundArguments(binding, link.step(check));
+  // A subscription whose binding is refused must neither make a queue nor delete one.
+  backend.checkBinding(binding, link.step(find));
 }
 
 /** Finds the durable subscription of a link without a source. Clients of JMS attach such a link to unsubscribe, and do not read the error of a detach. */

@@ -18,9 +18,11 @@ const noWishes = { delay: 0, delayProblem: null, repeatId: null, repeatServed: 0
 
 /** `stored`: the message's properties, as the broker gets them. */
 export function traitsOf(message: ReceivedMessage, stored: Buffer, host: SessionHost): Traits | null {
-  const { extensions, priority, ttl } = message;
+  const { extensions, priority } = message;
   const traits = extensions.some((name) => actingNames.has(name)) ? judged(stored, host.user) : null;
   const delay = extensions.length === 0 ? 0 : delayOf(extensions, stored, host);
+  // A queue counts the time to live from the end of the delay, JMS from the send.
+  const ttl = message.ttl > 0 && extensions.includes(deliveryTime) ? Math.max(0, message.ttl - delay) : message.ttl;
   const group = message.text('group-id') || null;
   const given = traits?.wishes ?? null;
   // The headers `x-delay` and `x-group-id` come first.
@@ -28,7 +30,7 @@ export function traitsOf(message: ReceivedMessage, stored: Buffer, host: Session
     delay === 0 && group === null
       ? given
       : { ...(given ?? noWishes), delay: given?.delay || delay, group: given?.group ?? group };
-  if (traits !== null) return { ...traits, wishes };
+  if (traits !== null) return { ...traits, expiration: ttl, wishes };
   return priority < 0 && ttl < 0 && wishes === null
     ? null
     : { moreKeys: [], received: null, priority, expiration: ttl, wishes };

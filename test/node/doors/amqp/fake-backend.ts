@@ -364,6 +364,7 @@ export class FakeChannel implements BrokerChannel {
   };
   describeQueue = this.credit;
   hasQueue = this.credit;
+  checkBinding = this.credit;
   bindingsOf = this.credit;
   boundArguments = this.credit;
   checkTarget = this.credit;

@@ -43,6 +43,7 @@ const channelBackend: BrokerChannel = {
   fanOut: no,
   describeQueue: no,
   hasQueue: no,
+  checkBinding: no,
   bindingsOf: no,
   boundArguments: no,
   checkTarget: no,

@@ -596,15 +596,15 @@ describe('rights', () => {
 });
 
 describe('a selector', () => {
-  async function scene(headers: object) {
-    const world = await StompWorld.start({ nodes: 1 });
+  async function scene(headers: object, broker = {}) {
+    const world = await StompWorld.start({ nodes: 1, broker });
     const [publisher, connect] = [await world.connect(), () => world.connect(1, { 'client-id': 'c' })];
     const subscribe = async (selector: string) =>
       (await connect()).do('SUBSCRIBE', { id: 1, ...topic, ...headers, selector });
     const send = async () => {
       for (const price of [5, 50, 'none']) await publisher.do('SEND', { ...topic, price }, `${price}`);
     };
-    return { subscribe, send };
+    return { world, connect, subscribe, send };
   }
 
   it.each([
@@ -629,4 +629,14 @@ describe('a selector', () => {
       expect(await script.heard()).toEqual(['5']);
     },
   );
+
+  it('that is refused leaves the earlier one', async () => {
+    const selectorLimits = { bytesMax: 4096, depthMax: 8, totalBytesMax: 100 };
+    const { world, connect, subscribe, send } = await scene({ durable: 'true' }, { selectorLimits });
+    await (await subscribe('price > 10')).do('DISCONNECT');
+    const refused = (await connect()).send('SUBSCRIBE', { id: 1, ...topic, durable: 'true', selector: 'price < 10' });
+    await world.until(() => refused.isClosed);
+    await send();
+    expect(await (await subscribe('price > 10')).heard()).toEqual(['50']);
+  });
 });

@@ -222,6 +222,19 @@ describe('a queue of JMS', () => {
     expect(await world.ready('q')).toBe(1);
   });
 
+  it('counts the time to live of a delayed message from its send', async () => {
+    const { world, link } = await filled([]);
+    await link.publish({
+      body: 'a',
+      ttl: 3000,
+      message_annotations: { 'x-opt-delivery-time': world.cluster.clock.wall() + 2000 },
+    });
+    await world.run(2400);
+    expect(await world.ready('q')).toBe(1);
+    await world.run(1500);
+    expect(await world.ready('q')).toBe(0);
+  });
+
   it.each([
     [{ message_annotations: { 'x-opt-delivery-time': 'soon' } }, /x-opt-delivery-time must be a number/],
     [{ message_annotations: { 'x-opt-delivery-delay': 1e12 } }, /over a year/],
@@ -261,6 +274,15 @@ describe('a browser', () => {
   it('finds the one match behind several pages before its drain ends', async () => {
     const { browse } = await scene(2500);
     expect(bodies(await (await browse('n = 2499')).drain())).toEqual(['2499']);
+  });
+
+  it('passes over a message that has expired behind a live one', async () => {
+    const { world, publisher, browse } = await scene(1);
+    const expiring = (ttl: number) =>
+      numbered(ttl, { ttl, absolute_expiry_time: new Date(world.cluster.clock.wall() + ttl) });
+    await publisher.fill('q', [expiring(100), expiring(9000)]);
+    await world.run(1000);
+    expect(bodies(await (await browse()).drain())).toEqual(['0', '9000']);
   });
 
   it('pauses while its socket is full', async () => {

@@ -111,6 +111,27 @@ describe('a durable subscription', () => {
     expect(await world.ready('jms-durable..n')).toBeNull();
   });
 
+  it('keeps its messages if its new selector is beyond the total', async () => {
+    const selectorLimits = { bytesMax: 4096, depthMax: 8, totalBytesMax: 100 };
+    const { send, connect } = await scene({ broker: { selectorLimits } });
+    const client = await connect();
+    await (await subscribe(client, { selector: 'n = 1' })).detach(false);
+    await send(1);
+    expect((await subscribe(client, { selector: 'n = 2' })).error).toContain('selector.total.bytes.max');
+    expect(bodies(await (await subscribe(client, { selector: 'n = 1' })).drain())).toEqual(['1']);
+  });
+
+  it('tells a client that may not delete it, with the detach', async () => {
+    const { world, connect } = await scene();
+    await (await subscribe(await world.connect(1, { id: 'a.b' }))).detach(false);
+    await world.change({ kind: 'setUser', name: 'u', tags: [] });
+    await world.change({ kind: 'setPermission', user: 'u', vhost: '/', configure: '', write: '.*', read: '.*' });
+    const link = await subscribe(await connect(2, 'u'));
+    expect(link.error).toBeUndefined();
+    await link.detach();
+    expect([link.error, await world.ready(queue)]).toEqual([expect.stringMatching(/^amqp:unauthorized-access/), 0]);
+  });
+
   it('is either shared or not', async () => {
     const client = await (await scene()).connect();
     await (await subscribe(client)).detach(false);
@@ -139,6 +160,26 @@ describe('a shared subscription', () => {
     expect(await world.ready(name)).toBe(2);
     await links[1]!.detach(!durable);
     expect(await world.ready(name)).toBe(durable ? 4 : null);
+  });
+
+  it('that two clients make at once with different selectors has one of them', async () => {
+    const { world, send } = await scene();
+    const clients = [await world.connect(2), await world.connect(3)];
+    for (const [n, client] of clients.entries())
+      client.send(
+        'attach',
+        'n',
+        uint(0),
+        true,
+        null,
+        null,
+        sourceOf(topic, { durable: true, capabilities: shared, selector: `n = ${n}` }),
+      );
+    await world.run(1000);
+    await send(0, 1);
+    expect([clients.filter((client) => client.last('detach')).length, await world.ready('jms-durable..n')]).toEqual([
+      1, 1,
+    ]);
   });
 
   it('takes a link that comes while its last one leaves', async () => {
@@ -238,6 +279,14 @@ describe('a selector', () => {
     for (const bytes of [70_000, 72_000])
       outcomes.push(await sender.publish({ body: '', application_properties: { n: 'x'.repeat(bytes) } }));
     expect(outcomes).toEqual(['accepted', expect.stringContaining('the selectors of its subscribers allow')]);
+  });
+
+  it('is evaluated once for a message with many keys that match its binding', async () => {
+    const { world, publisher } = await scene({ nodes: 1 });
+    await publisher.receiver(sourceOf('topic://#', { selector: 'n = 1' }));
+    const keys = Array.from({ length: 50 }, (_, n) => `key${n}`);
+    const { selective } = world.cluster.node(1).cluster.metadata.route('/', 'amq.topic', 't', () => ({}), keys)!;
+    expect([...selective!.values()].flat()).toHaveLength(1);
   });
 
   it('counts for that total while it is being bound, and no longer after its end', async () => {
