@@ -23,6 +23,7 @@ import { nearest } from '../../../base/nearest.ts';
 import type { Binding, ExchangeDeclaration, Principal, QueueDeclaration } from '../../../broker/api.ts';
 import { withoutLineBreaks } from '../../../broker/names.ts';
 import type { TopicChange } from '../../../broker/topics/api.ts';
+import { weighSelective } from '../../../broker/topology/selective-bindings.ts';
 import {
   differentExchange,
   differentQueue,
@@ -412,7 +413,8 @@ export class ImportPlan {
     const mayBeHidden = this.#exchange(vhost, given.name)?.arguments['x-super-stream'] === true;
     const wanted = { ...given, arguments: this.#topics.declared(vhost, given.name, mayBeHidden) ?? given.arguments };
     const type = wanted.arguments['x-queue-type'];
-    if (typeof type === 'string' && !queueTypes(this.#metadata).includes(type))
+    // No virtual host can have `jms` as its default.
+    if (typeof type === 'string' && type !== 'jms' && !queueTypes(this.#metadata).includes(type))
       throw new Unsupported(`unsupported queue type '${type}'`);
     const existing =
       this.#metadata.queue(vhost, wanted.name) ??
@@ -456,7 +458,9 @@ export class ImportPlan {
       return;
     }
     if (to === undefined) throw new Unsupported(`no ${kind} '${destination.name}' in vhost '${vhost}'`);
-    throwIfAny(invalidBinding(wanted, routingTypeOf(from.type, from.arguments), this.#context.options));
+    const routingType = routingTypeOf(from.type, from.arguments);
+    const weight = weighSelective(wanted, routingType);
+    throwIfAny(typeof weight === 'number' ? invalidBinding(wanted, routingType, this.#context.options) : weight);
     this.bridges.checkSubscription(binding);
     if (isPartition) {
       this.#topics.checkJoining(vhost, source, destination.name);

@@ -30,6 +30,28 @@ const durable = { vhost: '/', durable: true, auto_delete: false, arguments: {} }
 const all = { configure: '.*', write: '.*', read: '.*' };
 
 describe('an import', () => {
+  it('restores a subscription of JMS, and changes nothing if its selector is wrong', async () => {
+    const queues = [{ ...durable, name: 'jms-durable.c.n', arguments: { 'x-queue-type': 'jms' } }];
+    const withSelector = (selector: string) => ({
+      queues,
+      bindings: [
+        {
+          vhost: '/',
+          source: 'amq.topic',
+          destination: queues[0]!.name,
+          routing_key: 'jms',
+          arguments: { 'x-jms-selector': selector },
+        },
+      ],
+    });
+    expect((await load(withSelector('n ='))).body.reason).toMatch(/^nothing was changed: .*invalid selector/);
+    expect((await load(withSelector('n = 1'))).status).toBe(200);
+    expect(await found('queues', queues[0]!.name)).toMatchObject({ arguments: queues[0]!.arguments });
+    const reached = async (n: number) =>
+      (await ask('GET', `exchanges/%2F/amq.topic/destinations?routing_key=jms&headers={"n":${n}}`)).body.queues;
+    expect([await reached(1), await reached(2)]).toEqual([[queues[0]!.name], []]);
+  });
+
   it('beyond a limit of the cluster changes nothing, and names the limit', async () => {
     await ask('PUT', 'vhosts/many');
     const policies = Array.from({ length: 1100 }, (_, i) => ({
