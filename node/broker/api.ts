@@ -111,7 +111,7 @@ export interface SessionInfo {
   readonly connection?: object;
   /**
    * AMQP 1.0: publishers are paused by withheld credit, and each publish has its own result. So nothing but publishes waits for a disk alarm, and a
-   * failed publish drops no later one. A mandatory message counts as routed if a broadcast has reached a subscriber. A commit fails if it addresses a missing queue.
+   * failed publish drops no later one. A mandatory message counts as routed if a broadcast has reached a subscriber. A commit fails if it addresses a missing queue, unless the broker has named that.
    * The session opens once the upgrade to this release is finished.
    */
   readonly hasLinks?: boolean;

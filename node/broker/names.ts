@@ -20,6 +20,9 @@ const declarable: Readonly<Record<ExchangeType, true>> = {
 export const exchangeTypes: readonly string[] = Object.keys(declarable);
 export const isExchangeType = (type: string): type is ExchangeType => Object.hasOwn(declarable, type);
 
+/** The names that the broker gives to queues begin so. */
+export const generatedPrefix = 'amq.gen-';
+
 /** Clients may not declare queues whose names begin with `amq.`. */
 export const groupSlotPrefix = 'amq.kafka.groups-';
 

@@ -104,8 +104,8 @@ export const round: Readonly<Record<string, readonly [title: string, ...lines: L
   temporaryTopic: ['a reply from another node reaches a temporary topic', 'JmsTemporaryTopic', ...answered],
   temporaryTopicCopies: ['each subscriber of a temporary topic gets every message', '[a, b] [a, b]'],
   temporaryQueueLife: [
-    'a temporary queue outlives its consumer, and ends with its connection',
-    ...['outlives a consumer', 'InvalidDestinationException'],
+    'a temporary queue outlives its consumer, and ends with its connection; later sends do not fail',
+    ...['outlives a consumer', 'dropped'],
   ],
   destinationOptions: ["ActiveMQ's destination options are refused with a reason", ...Array(3).fill(/option/i)],
   advisories: ["ActiveMQ's advisory topics are refused with a reason", /advisor(ies|y [a-z])/],

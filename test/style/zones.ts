@@ -244,7 +244,7 @@ const zones: readonly Zone[] = [
     files: /^node\/doors\/amqp\//,
     imports: ['amqp', 'codec', 'api', 'listener', 'message', 'errors'],
     types: ['cluster/index'],
-    modules: 'none',
+    modules: 'computing',
     globals: 'pure',
   },
   {

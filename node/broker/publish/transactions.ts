@@ -9,6 +9,7 @@ import { BrokerError, InDoubtError } from '../../base/errors.ts';
 import type { ChannelEvents, HeldSettlement, PublishRequest, Reply } from '../api.ts';
 import type { CommitContext } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
+import { generatedPrefix } from '../names.ts';
 import type { RouteTally } from '../tallies.ts';
 import { noQueue } from '../topology/topology.ts';
 import { shardUnavailable } from '../unavailable.ts';
@@ -67,7 +68,10 @@ export function commit(
     else routed.push({ held, shards });
     for (const { shard, queues } of shards) shareOf(shares, shard).publishes.push({ held, queues });
   }
-  const missed = channel.session.info.hasLinks && unroutable.find(({ publication }) => publication.exchange === '');
+  // A reply to a client that has left must not fail its worker's transaction for ever.
+  const isMissed = ({ publication: { exchange, routingKey } }: PublishRequest) =>
+    exchange === '' && !routingKey.startsWith(generatedPrefix);
+  const missed = channel.session.info.hasLinks && unroutable.find(isMissed);
   if (missed) return reply({ ok: false, error: noQueue(channel.session.vhost, missed.publication.routingKey) });
   const settled = new Set<number>();
   for (const settlement of settlements) {

@@ -32,7 +32,7 @@ import type { QueueOperation } from '../../access/operations.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Binding, ExchangeDeclaration, QueueDeclaration, QueueState, Reply } from '../api.ts';
 import type { BrokerOptions, SessionContext } from '../context.ts';
-import { keepsGroups } from '../names.ts';
+import { generatedPrefix, keepsGroups } from '../names.ts';
 import { checkReplyName, isReplyName } from '../replies.ts';
 import type { Resource } from '../rights.ts';
 import { metadataUnavailable } from '../unavailable.ts';
@@ -277,7 +277,7 @@ export function declareQueue(session: SessionContext, asked: Declaration, reply:
   const wanted = withDefaultType(session, { ...asked, durable });
   const { vhost } = session;
   if (isReplyName(wanted.name)) return checkReplyName(session, wanted.name, reply);
-  const name = wanted.name === '' ? `amq.gen-${random.bytes(16).toString('base64url')}` : wanted.name;
+  const name = wanted.name === '' ? generatedPrefix + random.bytes(16).toString('base64url') : wanted.name;
   const refused = session.rights.refusal('declare and delete queues', 'queue', name);
   if (refused !== null) return fail(reply, refused);
   const existing = cluster.metadata.queue(vhost, name);

@@ -63,8 +63,11 @@ class ConnectionChecks extends Check {
     connection.close();
     // The client itself refuses the object of a closed connection, so this is a copy, as a JMSReplyTo is.
     var copy = new JmsTemporaryQueue(temporary.getQueueName());
-    await("the temporary queue is deleted", () -> refusalOf(() -> send(copy, "late")) != null);
-    say(typeOf(refusalOf(() -> send(copy, "late"))));
+    var other = connect(2).createSession();
+    Step consume = () -> other.createConsumer(other.createQueue(copy.getQueueName()));
+    await("the temporary queue is deleted", () -> refusalOf(consume) instanceof jakarta.jms.InvalidDestinationException);
+    send(copy, "late");
+    say("dropped");
   }
 
   private void sayReason(Step step) throws Exception {

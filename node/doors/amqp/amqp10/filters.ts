@@ -24,7 +24,8 @@ export interface Filters extends Pick<ConsumeRequest, 'selects' | 'streamFeature
   readonly arguments: Arguments;
   /** The text of the selector of JMS, which `selects` includes; null: none, or a blank one. */
   readonly selector: string | null;
-  readonly noLocal: boolean;
+  /** The entry of `known` for noLocal. */
+  readonly noLocal: Entry | undefined;
 }
 
 type Test = (sections: Sections) => boolean;
@@ -71,13 +72,13 @@ export function readFilters(entries: readonly Entry[], host: SessionHost): Filte
     known: [...known.values()],
     arguments: argumentsOf(table),
     selector: text,
-    noLocal: known.has(noLocal),
+    noLocal: known.get(noLocal),
     selects: tests.length === 0 ? undefined : allOf(tests),
   };
 }
 
 /** Returns the filter set of a stored subscription. */
-export function filtersOf(stored: Pick<Filters, 'selector' | 'noLocal'>): Entry[] {
+export function filtersOf(stored: { readonly selector: string | null; readonly noLocal: boolean }): Entry[] {
   const entry = (key: string, name: string, value: Value): Entry => [
     symbol(key),
     { type: 'described', descriptor: symbol(name), value },

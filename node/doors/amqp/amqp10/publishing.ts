@@ -6,6 +6,7 @@
 
 import { BrokerError } from '../../../base/errors.ts';
 import type { Publication, Reply } from '../../../broker/api.ts';
+import { generatedPrefix } from '../../../broker/names.ts';
 import { addressOfQueue, topicPrefix } from '../../../message/amqp10/addresses.ts';
 import type { Fields } from '../../../message/amqp10/fields.ts';
 import type { ReceivedMessage } from '../../../message/amqp10/received.ts';
@@ -91,6 +92,7 @@ export function attachPublisher(
       link.accept(composite('target', text ?? null, null, null, null, isDynamic, null, target.value(6)));
     if (address === null) return accept();
     const { exchange, routingKey, mayDeclare } = address;
+    if (isForReplies(link, address)) return link.host.backend.checkTarget(exchange, null, link.step(accept));
     link.withQueue<void>(
       mayDeclare ? declarationOf(address) : null,
       (reply) => link.host.backend.checkTarget(exchange, routingKey, reply),
@@ -98,12 +100,17 @@ export function attachPublisher(
     );
   };
   if (!isDynamic) begin(target.text(0, 'address'));
-  else if (capabilities.includes('temporary-topic')) begin(`${topicPrefix}amq.gen-${link.host.connection.makeName()}`);
+  else if (capabilities.includes('temporary-topic'))
+    begin(topicPrefix + generatedPrefix + link.host.connection.makeName());
   else
     link.declareOwnQueue(capabilities.includes('temporary-queue') ? jmsArguments : {}, (name) =>
       begin(addressOfQueue(name)),
     );
 }
+
+/** A client of JMS sends to a temporary queue. If that is gone the message is dropped, as in ActiveMQ: an error would make a worker repeat its request for ever. */
+const isForReplies = ({ host }: Link, { exchange, routingKey }: Address): boolean =>
+  host.connection.isSole && exchange === '' && routingKey?.startsWith(generatedPrefix) === true;
 
 interface Destination {
   readonly to: string;
@@ -138,7 +145,8 @@ export class Publisher implements Sink {
   preparationFor(message: ReceivedMessage): ((done: (fault: Fault | null) => void) => void) | null {
     const { address } = this.#destinationOf(message);
     const { backend } = this.#link.host;
-    if (address.jms === null || !address.mayDeclare || backend.hasQueue(address.routingKey!)) return null;
+    if (address.jms === null || !address.mayDeclare || isForReplies(this.#link, address)) return null;
+    if (backend.hasQueue(address.routingKey!)) return null;
     const check = (reply: Reply<void>) => backend.checkTarget('', address.routingKey, reply);
     return (done) =>
       declareIfMissing(backend, declarationOf(address), check, (outcome) => done(outcome.ok ? null : outcome.error));
@@ -149,22 +157,24 @@ export class Publisher implements Sink {
     this.#usualBytes = Math.max(bytes, this.#usualBytes - (this.#usualBytes >> 4));
     const destination = this.#destinationOf(message);
     // JMS takes any other outcome than `accepted` for a failure, and a topic needs no subscriber.
-    const isTopic = destination.address.jms === 'topic' && destination.address.exchange !== '';
-    const publication = publicationFor(destination, message, !isSettled && transaction === null && !isTopic);
+    const { address } = destination;
+    const mayDrop = address.exchange === '' ? isForReplies(this.#link, address) : address.jms === 'topic';
+    const publication = publicationFor(destination, message, !isSettled && transaction === null && !mayDrop);
     this.#checkUser(message);
     const properties = storeParts(message);
     const { bodyBytes } = message;
     const mustCopy = !isOwned && (transaction !== null || bodyBytes > copiedBytesMax);
     const body = mustCopy ? [Buffer.concat(message.body)] : message.body;
-    const request = {
-      publication,
-      properties,
-      body,
-      bodyBytes,
-      traits: traitsOf(message, properties, host.connection),
-    };
+    const heldSince = transaction === null ? null : host.connection.wall();
+    const traits = traitsOf(message, properties, host.connection, heldSince);
+    const request = { publication, properties, body, bodyBytes, traits };
     if (transaction !== null) {
-      this.#transactions.publish(transaction, request, bytes + 2 * messageBytes, message.valueCount);
+      this.#transactions.publish(
+        transaction,
+        { request, heldSince: heldSince! },
+        bytes + 2 * messageBytes,
+        message.valueCount,
+      );
       if (!isSettled) host.settle(id, id, withinTransaction(transaction, accepted));
       return;
     }
@@ -173,10 +183,10 @@ export class Publisher implements Sink {
       if (!isSettled) this.#outcomes.pending++;
       return;
     }
-    const isGone = result === 'unroutable' ? publication.exchange === '' : result.code === 'not-found';
+    const isGone = result === 'unroutable' ? publication.exchange === '' && !mayDrop : result.code === 'not-found';
     const endsLink = isGone && this.#address?.routingKey != null;
     if (result !== 'unroutable' && !endsLink) throw result;
-    if (!isSettled) host.settle(id, id, isTopic && !isGone ? accepted : released);
+    if (!isSettled) host.settle(id, id, mayDrop && !isGone ? accepted : released);
     if (endsLink) this.#link.fail(result === 'unroutable' ? queueDeleted(publication.routingKey) : result);
   }
 

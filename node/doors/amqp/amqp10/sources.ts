@@ -73,7 +73,7 @@ export function attachSource(host: SourceHost, source: Fields): void {
         exchange: address.exchange,
         pattern: patternOf(address),
         selector: filters.selector,
-        noLocal: filters.noLocal,
+        noLocal: filters.noLocal !== undefined,
       },
       isDurable: Boolean(source.number(Source.durable, 'durable')),
       isShared: capabilities.includes('shared'),
@@ -81,12 +81,13 @@ export function attachSource(host: SourceHost, source: Fields): void {
     };
     return attachSubscription(host, subscription, address, answer);
   }
-  if (filters.noLocal) throw notImplemented('only a subscription to a topic can have noLocal');
   const { selects, streamFeature, arguments: table } = filters;
   const terms = { selects, streamFeature, arguments: table };
-  if (address === null) return attachDynamic(host, terms, capabilities, answer);
+  // JMS leaves noLocal on a queue open, and ActiveMQ ignores it.
+  const ofQueue = { ...answer, filters: filters.known.filter((entry) => entry !== filters.noLocal) };
+  if (address === null) return attachDynamic(host, terms, capabilities, ofQueue);
   const isBrowser = source.text(Source.mode, 'distribution-mode') === 'copy';
-  attachQueue(host, { ...terms, queue: address.routingKey ?? '', isBrowser }, address, answer);
+  attachQueue(host, { ...terms, queue: address.routingKey ?? '', isBrowser }, address, ofQueue);
 }
 
 function attachDynamic(

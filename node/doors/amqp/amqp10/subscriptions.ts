@@ -8,10 +8,13 @@
 // The queue's binding holds topic, selector and noLocal. A durable subscription that is not shared has a single active consumer: so a client that
 // has left a dead node waits for its earlier link's end, and keeps the order.
 
+import { createHash } from 'node:crypto';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Arguments, Binding, QueueDeclaration, Reply } from '../../../broker/api.ts';
+import { withoutLineBreaks } from '../../../broker/names.ts';
 import { isShort } from '../../../message/amqp10/tables.ts';
 import { SelectiveArgument } from '../../../message/filters/bindings.ts';
+import { cutText } from '../../../message/table.ts';
 import { jmsArguments } from './addresses.ts';
 import { invalidField } from './composites.ts';
 import type { Link } from './link.ts';
@@ -45,11 +48,8 @@ function queueOf(
   const queue = `jms-${isDurable ? 'durable' : 'shared'}.${client}.${name}`;
   if (!isGlobal && client === '')
     throw invalidField('a durable or shared subscription needs a container-id, or the capability global');
-  if (!isShort(queue) || /[\r\n]/.test(queue))
-    throw invalidField(
-      'the client id and the name of a subscription must have at most 242 bytes together, and no line break',
-    );
-  return queue;
+  if (isShort(queue) && !/[\r\n]/.test(queue)) return queue;
+  return `${cutText(withoutLineBreaks(queue), 200)}~${createHash('sha256').update(queue).digest('base64url')}`;
 }
 
 function bindingOf({ host }: Link, subscription: Subscription, name: string): Binding {

@@ -5,7 +5,7 @@ import type { Traits } from '../../../broker/api.ts';
 import type { ReceivedMessage } from '../../../message/amqp10/received.ts';
 import { StoredSections } from '../../../message/amqp10/stored.ts';
 import { keysAnnotation } from '../../../message/amqp10/to-amqp091.ts';
-import { entryOf, numberOf } from '../../../message/amqp10/values.ts';
+import { entryOf, numberOf, propertyNames } from '../../../message/amqp10/values.ts';
 import { delayMillisecondsMax, wishHeaders } from '../../../message/extras.ts';
 import { asAmqp } from '../../../message/foreign.ts';
 import { PropertyJudge } from '../../../message/traits.ts';
@@ -16,11 +16,19 @@ const actingNames = new Set([keysAnnotation, ...wishHeaders]);
 const [deliveryTime, deliveryDelay] = ['x-opt-delivery-time', 'x-opt-delivery-delay'];
 const noWishes = { delay: 0, delayProblem: null, repeatId: null, repeatServed: 0, group: null, tellsPlace: false };
 
-/** `stored`: the message's properties, as the broker gets them. */
-export function traitsOf(message: ReceivedMessage, stored: Buffer, host: SessionHost): Traits | null {
+/** A delay counts from the creation-time of a message that is at most so old. */
+const transitMillisecondsMax = 1_000;
+
+/** `stored`: the message's properties, as the broker gets them. `heldSince`: the time now, if a transaction holds the message; else null. */
+export function traitsOf(
+  message: ReceivedMessage,
+  stored: Buffer,
+  host: SessionHost,
+  heldSince: number | null,
+): Traits | null {
   const { extensions, priority } = message;
   const traits = extensions.some((name) => actingNames.has(name)) ? judged(stored, host.user) : null;
-  const delay = extensions.length === 0 ? 0 : delayOf(extensions, stored, host);
+  const delay = extensions.length === 0 ? 0 : delayOf(extensions, stored, () => heldSince ?? sentAt(message, host));
   // A queue counts the time to live from the end of the delay, JMS from the send.
   const ttl = message.ttl > 0 && extensions.includes(deliveryTime) ? Math.max(0, message.ttl - delay) : message.ttl;
   const group = message.text('group-id') || null;
@@ -36,6 +44,25 @@ export function traitsOf(message: ReceivedMessage, stored: Buffer, host: Session
     : { moreKeys: [], received: null, priority, expiration: ttl, wishes };
 }
 
+/** Returns the traits of a message that a transaction has held for this time, which counts for its delay and then for its life. */
+export function aged(traits: Traits | null, milliseconds: number): Traits | null {
+  const { delay = 0 } = traits?.wishes ?? {};
+  if (traits === null || milliseconds <= 0 || (delay === 0 && traits.expiration < 0)) return traits;
+  const expiration = traits.expiration < 0 ? -1 : Math.max(0, traits.expiration - Math.max(0, milliseconds - delay));
+  return {
+    ...traits,
+    expiration,
+    wishes: traits.wishes && { ...traits.wishes, delay: Math.max(0, delay - milliseconds) },
+  };
+}
+
+/** By this node's clock alone, equal delays would differ by their time on the way, and the messages would change places. */
+function sentAt({ properties }: ReceivedMessage, host: SessionHost): number {
+  const now = host.wall();
+  const created = numberOf(properties.value(propertyNames.indexOf('creation-time'))) ?? now;
+  return Math.abs(now - created) < transitMillisecondsMax ? created : now;
+}
+
 function judged(stored: Buffer, user: string): Traits | null {
   const judge = new PropertyJudge(() => true);
   const problem = judge.judge(asAmqp(stored), user, '');
@@ -43,7 +70,7 @@ function judged(stored: Buffer, user: string): Traits | null {
   return judge.traits;
 }
 
-function delayOf(extensions: readonly string[], stored: Buffer, host: SessionHost): number {
+function delayOf(extensions: readonly string[], stored: Buffer, start: () => number): number {
   const scheduling = extensions.find((name) => !name.startsWith('x-'));
   // A message that ActiveMQ has delivered names its job, and is due.
   if (
@@ -59,7 +86,7 @@ function delayOf(extensions: readonly string[], stored: Buffer, host: SessionHos
   const number = numberOf(value);
   if (number === undefined || Number.isNaN(number))
     throw invalidField(`the annotation ${name} must be a number of milliseconds`);
-  const delay = Math.ceil(name === deliveryTime ? number - host.wall() : number);
+  const delay = Math.ceil(name === deliveryTime ? number - start() : number);
   if (delay > delayMillisecondsMax)
     throw new BrokerError('precondition-failed', `${name} asks for a delay of over a year`);
   return Math.max(0, delay);

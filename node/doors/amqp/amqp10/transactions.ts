@@ -23,6 +23,7 @@ import {
 import type { LinkHost } from './hosts.ts';
 import { type Arrival, Incoming } from './incoming.ts';
 import type { Link } from './link.ts';
+import { aged } from './traits.ts';
 
 const capabilities = array(['amqp:local-transactions', 'amqp:multi-txns-per-ssn'].map(symbol));
 /** The credit of a coordinator's link, less its pending commits. */
@@ -31,9 +32,15 @@ const requestBytesMax = 4096;
 /** The longest range of deliveries that a disposition may repeat: each is looked up. */
 const repeatedMax = 256;
 
+interface HeldPublish {
+  readonly request: PublishRequest;
+  /** Milliseconds since 1970. */
+  readonly heldSince: number;
+}
+
 interface Transaction {
   readonly coordinator: Link;
-  readonly publishes: PublishRequest[];
+  readonly publishes: HeldPublish[];
   readonly settlements: HeldSettlement[];
   /** The deliveries of these settlements. */
   readonly tags: Set<number>;
@@ -93,9 +100,9 @@ export class Transactions {
     throw new ProtocolError('transaction:unknown-id', 'the txn-id names no open transaction of this session');
   }
 
-  publish(id: string, request: PublishRequest, bytes: number, values: number): void {
+  publish(id: string, held: HeldPublish, bytes: number, values: number): void {
     const transaction = this.find(id);
-    const error = this.#host.backend.checkPublication(request.publication);
+    const error = this.#host.backend.checkPublication(held.request.publication);
     if (error !== null) throw error;
     const { connection } = this.#host;
     const { transactionValuesMax: max } = connection.options;
@@ -103,7 +110,7 @@ export class Transactions {
       throw limitExceeded(
         `the connection's transactions would have over ${max} keys and values (amqp.transaction.values.max)`,
       );
-    transaction.publishes.push(request);
+    transaction.publishes.push(held);
     transaction.bytes += bytes;
     transaction.values += values;
     connection.transactedValues += values;
@@ -155,11 +162,20 @@ export class Transactions {
     const problem = fails ? null : transaction.problem;
     if (fails || problem !== null) return end(problem);
     this.#committing++;
-    this.#host.backend.commit(transaction.publishes, transaction.settlements, (outcome) => {
+    this.#host.backend.commit(this.#requestsOf(transaction), transaction.settlements, (outcome) => {
       this.#committing--;
       if (!outcome.ok && outcome.error instanceof InDoubtError) this.#host.connection.fail(inDoubt());
       else end(outcome.ok ? null : outcome.error.detail);
     });
+  }
+
+  /** JMS counts delay and time to live from the send, and the broker from the commit. */
+  #requestsOf({ publishes }: Transaction): PublishRequest[] {
+    const { connection } = this.#host;
+    const now = connection.wall();
+    return publishes.map(({ request, heldSince }) =>
+      connection.isSole ? { ...request, traits: aged(request.traits, now - heldSince) } : request,
+    );
   }
 
   #declare(coordinator: Link, request: Fields): Value {

@@ -21,7 +21,7 @@ import { isBridgeComponent } from '../../../base/bridge-components.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { nearest } from '../../../base/nearest.ts';
 import type { Binding, ExchangeDeclaration, Principal, QueueDeclaration } from '../../../broker/api.ts';
-import { withoutLineBreaks } from '../../../broker/names.ts';
+import { generatedPrefix, withoutLineBreaks } from '../../../broker/names.ts';
 import type { TopicChange } from '../../../broker/topics/api.ts';
 import { weighSelective } from '../../../broker/topology/selective-bindings.ts';
 import {
@@ -90,7 +90,6 @@ const problemsShownMax = 20;
 /** The check stops after this many problems. */
 const problemsMax = 200;
 /** The names of queues that a broker named begin with this. */
-const generatedPrefix = 'amq.gen-';
 
 /** Exchanges that each virtual host has from the start. */
 const ownExchanges = new Map(predeclaredExchanges);

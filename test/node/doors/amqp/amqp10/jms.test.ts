@@ -121,6 +121,23 @@ describe('a destination', () => {
     expect(bodies(await subscriber.drain())).toEqual(['heard']);
   });
 
+  it('that is a temporary queue drops a reply once it is gone, and fails no commit', async () => {
+    const world = await Amqp10World.start({ nodes: 1 });
+    const [requester, worker] = [await world.connect(1, sole('requester')), await world.connect(1, sole('worker'))];
+    const address = (await requester.sender(dynamic('temporary-queue'))).terminus.text(0, '')!;
+    const [early, { within, commit }] = [await worker.sender(address), await transact(worker)];
+    await early.publish('held', within);
+    requester.close();
+    await world.run();
+    const late = await worker.sender(address);
+    expect([await commit(), await early.publish('a'), await late.publish('b')]).toEqual(Array(3).fill('accepted'));
+    expect([early.error, late.error, (await (await world.connect()).sender(address)).error]).toEqual([
+      undefined,
+      undefined,
+      expect.stringMatching(/^amqp:not-found/),
+    ]);
+  });
+
   it("has ActiveMQ's wildcard and virtual topics", async () => {
     const client = await (await Amqp10World.start({ nodes: 1 })).connect();
     const links = [
@@ -220,6 +237,45 @@ describe('a queue of JMS', () => {
     expect(await world.ready('q')).toBe(0);
     await world.run(1000);
     expect(await world.ready('q')).toBe(1);
+  });
+
+  it('counts delay and time to live from the send, also in a transaction', async () => {
+    const { world } = await filled([]);
+    const client = await world.connect(2, sole('a'));
+    const [link, { within, commit }] = [await client.sender('queue://q'), await transact(client)];
+    const delayed = (n: number, delay: number) =>
+      numbered(n, { message_annotations: { 'x-opt-delivery-time': world.cluster.clock.wall() + delay } });
+    await link.publish(delayed(0, 3000), within);
+    await link.publish(numbered(1, { ttl: 1000 }), within);
+    await world.run(2000);
+    await link.publish(delayed(2, 2000), within);
+    await commit();
+    await world.run(1200);
+    const consumer = await client.receiver('queue://q');
+    expect(bodies(await consumer.drain())).toEqual(['0']);
+    await world.run(1000);
+    expect(bodies(await consumer.drain())).toEqual(['2']);
+  });
+
+  it('keeps the order of equal delays, however long each message was on its way', async () => {
+    const { world, client, link } = await filled([]);
+    for (const [n, age] of [0, 20, 40].entries()) {
+      const created = world.cluster.clock.wall() - age;
+      link.send(
+        numbered(n, {
+          creation_time: new Date(created),
+          message_annotations: { 'x-opt-delivery-time': created + 1000 },
+        }),
+      );
+    }
+    await world.run(2000);
+    expect(bodies(await (await client.receiver('queue://q')).drain())).toEqual(['0', '1', '2']);
+  });
+
+  it('ignores noLocal, and says so', async () => {
+    const { client } = await filled([numbered(0)]);
+    const link = await client.receiver(sourceOf('queue://q', { noLocal: true }));
+    expect([link.terminus.map(7, ''), bodies(await link.drain())]).toEqual([[], ['0']]);
   });
 
   it('counts the time to live of a delayed message from its send', async () => {

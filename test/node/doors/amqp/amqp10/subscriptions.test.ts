@@ -132,6 +132,15 @@ describe('a durable subscription', () => {
     expect([link.error, await world.ready(queue)]).toEqual([expect.stringMatching(/^amqp:unauthorized-access/), 0]);
   });
 
+  it('can have a name that is too long for a queue', async () => {
+    const { send, connect } = await scene();
+    const client = await connect();
+    const names = ['a', 'b'].map((last) => 'ü'.repeat(200) + last);
+    for (const name of names) await (await subscribe(client, {}, name)).detach(false);
+    await send(1);
+    for (const name of names) expect(bodies(await (await subscribe(client, {}, name)).drain())).toEqual(['1']);
+  });
+
   it('is either shared or not', async () => {
     const client = await (await scene()).connect();
     await (await subscribe(client)).detach(false);
