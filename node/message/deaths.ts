@@ -7,6 +7,7 @@
 
 import type { Arguments, ArgumentValue, Death, Note } from '../../cluster/index.ts';
 import { amend } from './amqp10/from-amqp091.ts';
+import { withoutExpiryTime } from './amqp10/stored.ts';
 import { encodedHeader, longField, readHeaders, withHeaders, withoutExpiration } from './properties.ts';
 import { encodeShortString, encodeTable, isList, withLength } from './table.ts';
 
@@ -21,8 +22,9 @@ interface Line {
   readonly expiration: string | null;
 }
 
+/** Clients of JMS would drop a dead letter whose expiry time has passed. */
 export const withDeath = (stored: Buffer, death: Death): Buffer =>
-  amend(stored, (properties) => addDeath(properties, death));
+  amend(withoutExpiryTime(stored), (properties) => addDeath(properties, death));
 
 function addDeath(properties: Buffer, death: Death): Buffer {
   const { expiration, rest } = withoutExpiration(properties);

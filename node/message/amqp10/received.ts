@@ -22,7 +22,7 @@ const renewed = new Set(deliveryAnnotations);
 const nullCode = 0x40;
 const isBinary = (code: number) => (code & ~0x10) === 0xa0;
 const isString = (code: number) => (code & ~0x10) === 0xa1;
-const isExtension = (key = '') => key.startsWith('x-') || key.startsWith('AMQ_SCHEDULED_');
+const isExtension = (key = '') => key.startsWith('x-') || key.includes('AMQ_SCHED');
 const isBody = (section: number) => section >= Section.data && section <= Section.value;
 const nameOf = (section: number) => sectionNames[section - Section.header]!.split(':')[1]!;
 
@@ -39,7 +39,7 @@ export class ReceivedMessage implements Parts {
   body: Buffer[] = [];
   bodyBytes = 0;
   properties = noProperties;
-  /** The keys of annotations and application properties that begin with `x-`, or with `AMQ_SCHEDULED_`. */
+  /** The keys of annotations and application properties that begin with `x-`, or are for ActiveMQ's schedulers. */
   readonly extensions: string[] = [];
 
   /** Keys and values outside of the body. */
@@ -85,6 +85,15 @@ export class ReceivedMessage implements Parts {
 
   text(name: (typeof propertyNames)[number]): string | undefined {
     return this.properties.text(propertyNames.indexOf(name), name);
+  }
+
+  /** Decodes one of the message annotations. */
+  annotation(name: string): Value | undefined {
+    for (const entry of this.extensions.includes(name) ? this.annotations : none) {
+      const decoder = new Decoder(entry);
+      if (textOf(decoder.value()) === name) return decoder.value();
+    }
+    return undefined;
   }
 
   /** Decodes a body of one section. */

@@ -8,7 +8,16 @@
 
 import { copyBytes, readU32, writeU32 } from '../bytes.ts';
 import { Decoder } from './decoder.ts';
-import { type Entry, entriesOf, itemsOf, numberOf, type Sections, textOf, type Value } from './values.ts';
+import {
+  type Entry,
+  entriesOf,
+  itemsOf,
+  numberOf,
+  propertyNames,
+  type Sections,
+  textOf,
+  type Value,
+} from './values.ts';
 
 export const Section = {
   header: 0x70,
@@ -48,6 +57,7 @@ export const deliveryAnnotations = ['x-exchange', 'x-routing-key', 'x-stream-off
 
 const Bit = { kind: 3, prioritised: 4, expires: 8 } as const;
 const format = 2;
+const [list8, list32, nullValue] = [0xc0, 0xd0, Buffer.of(0x40)];
 /** The longest name of a section, encoded. */
 const descriptorBytesMax = 40;
 const layout = { bits: 4, priority: 5, ttl: 6, count: 10, starts: 14, annotations: 26 } as const;
@@ -151,6 +161,26 @@ export class StoredSections implements Sections {
       if (readSectionCode(decoder) === code) return decoder.value();
     return null;
   }
+}
+
+/** Returns stored properties of any protocol without an absolute-expiry-time. All other fields keep their bytes. */
+export function withoutExpiryTime(stored: Buffer): Buffer {
+  const sections = isAmqp10(stored) ? new StoredSections(stored) : null;
+  const place = propertyNames.indexOf('absolute-expiry-time');
+  if (sections === null || (sections.properties[place] ?? null) === null) return stored;
+  const parts = sections.partsWithout(new Set());
+  const decoder = new Decoder(parts.bare);
+  readSectionCode(decoder);
+  const code = decoder.code();
+  if (code !== list8 && code !== list32) return stored;
+  const [sizeAt, width] = [decoder.at, code === list8 ? 1 : 4];
+  decoder.at += 2 * width;
+  for (let field = 0; field < place; field++) decoder.skip();
+  const { at } = decoder;
+  decoder.skip();
+  const bare = Buffer.concat([parts.bare.subarray(0, at), nullValue, parts.bare.subarray(decoder.at)]);
+  bare.writeUIntBE(bare.readUIntBE(sizeAt, width) - (parts.bare.length - bare.length), sizeAt, width);
+  return storeParts({ ...parts, bare });
 }
 
 /** Returns the bytes of each key with its value, up to the decoder's end. */

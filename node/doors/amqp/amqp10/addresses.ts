@@ -3,7 +3,9 @@
 import type { QueueDeclaration } from '../../../broker/api.ts';
 import { subscribersExchange } from '../../../broker/names.ts';
 import { percentDecoded, queuePrefix, topicPrefix } from '../../../message/amqp10/addresses.ts';
+import type { ReceivedMessage } from '../../../message/amqp10/received.ts';
 import { isShort } from '../../../message/amqp10/tables.ts';
+import { numberOf } from '../../../message/amqp10/values.ts';
 import { invalidField } from './composites.ts';
 
 export const managementAddress = '/management';
@@ -67,6 +69,16 @@ export function readAddress(text: string, capabilities: readonly string[] = []):
   const foreign = jms && !isPath && activeMqForms.find(([kinds, form]) => kinds.includes(jms) && form.test(rest));
   if (foreign) throw wrong(foreign[2]);
   return { ...address, jms };
+}
+
+/**
+ * Returns the address in the `to` of a message, with the prefix for its annotation `x-opt-jms-dest`. Qpid JMS writes no prefix into a message that it has
+ * received from a broker without prefixes.
+ */
+export function jmsAddressIn(message: ReceivedMessage): string | undefined {
+  const to = message.text('to');
+  if (to === undefined || to.startsWith(queuePrefix) || to.startsWith(topicPrefix)) return to;
+  return ([queuePrefix, topicPrefix][numberOf(message.annotation('x-opt-jms-dest')) ?? -1] ?? '') + to;
 }
 
 /** Returns the binding key for a source. ActiveMQ writes `>` for any further words. */

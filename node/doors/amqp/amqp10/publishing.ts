@@ -14,7 +14,7 @@ import { storeParts } from '../../../message/amqp10/stored.ts';
 import { isShort } from '../../../message/amqp10/tables.ts';
 import { symbol, type Value } from '../../../message/amqp10/values.ts';
 import { publicationOf } from '../../../message/outgoing.ts';
-import { type Address, declarationOf, jmsArguments, readAddress } from './addresses.ts';
+import { type Address, declarationOf, jmsAddressIn, jmsArguments, readAddress } from './addresses.ts';
 import { accepted, composite, type Fault, invalidField, ProtocolError, rejected, released } from './composites.ts';
 import type { LinkHost } from './hosts.ts';
 import { type Arrival, Incoming, type Sink } from './incoming.ts';
@@ -202,7 +202,9 @@ export class Publisher implements Sink {
 
   /** Keeps the last address and publication, on which the broker keeps its route. */
   #destinationOf(message: ReceivedMessage): Destination {
-    const to = this.#address === null ? message.text('to') : '';
+    // Other clients may send a message on with the annotation of its earlier destination.
+    const to =
+      this.#address !== null ? '' : this.#link.host.connection.isSole ? jmsAddressIn(message) : message.text('to');
     if (to === undefined)
       throw new BrokerError(
         'precondition-failed',

@@ -1,6 +1,6 @@
 // Finds or makes the queue that a link's source names, and asks the broker for its consumer. Each step is one of the link's attach. PURE, without state.
 
-import type { ConsumeRequest, Consuming, Reply } from '../../../broker/api.ts';
+import type { Binding, ConsumeRequest, Consuming, Reply } from '../../../broker/api.ts';
 import { subscribersExchange, virtualTopicOf } from '../../../broker/names.ts';
 import { addressOfQueue, topicPrefix } from '../../../message/amqp10/addresses.ts';
 import type { Fields } from '../../../message/amqp10/fields.ts';
@@ -137,7 +137,12 @@ function attachQueue(host: SourceHost, asked: Wanted, address: Address, answer: 
     routingKey,
     arguments: {},
   } as const;
-  link.withQueue<void>(declaration, (reply) => backend.bind(binding, reply), consume);
+  // Only the first consumer needs the rights to bind.
+  const bindIfUnbound = (bindings: readonly Binding[]) =>
+    bindings.some((one) => one.source === subscribersExchange && one.routingKey === routingKey)
+      ? consume()
+      : backend.bind(binding, link.step(consume));
+  link.withQueue(declaration, (reply) => backend.bindingsOf(queue, 'receive messages', reply), bindIfUnbound);
 }
 
 /** A queue drops an expired message only at its front. */

@@ -13,7 +13,8 @@ import { invalidField, notImplemented } from './composites.ts';
 import type { SessionHost } from './hosts.ts';
 
 const actingNames = new Set([keysAnnotation, ...wishHeaders]);
-const [deliveryTime, deliveryDelay] = ['x-opt-delivery-time', 'x-opt-delivery-delay'];
+const delayNames = ['x-opt-delivery-time', 'x-opt-delivery-delay', '_AMQ_SCHED_DELIVERY'] as const;
+const [deliveryTime, deliveryDelay, artemisTime] = delayNames;
 const noWishes = { delay: 0, delayProblem: null, repeatId: null, repeatServed: 0, group: null, tellsPlace: false };
 
 /** A delay counts from the creation-time of a message that is at most so old. */
@@ -28,7 +29,7 @@ export function traitsOf(
 ): Traits | null {
   const { extensions, priority } = message;
   const traits = extensions.some((name) => actingNames.has(name)) ? judged(stored, host.user) : null;
-  const delay = extensions.length === 0 ? 0 : delayOf(extensions, stored, () => heldSince ?? sentAt(message, host));
+  const delay = extensions.length === 0 ? 0 : delayOf(message, stored, () => heldSince ?? sentAt(message, host));
   // A queue counts the time to live from the end of the delay, JMS from the send.
   const ttl = message.ttl > 0 && extensions.includes(deliveryTime) ? Math.max(0, message.ttl - delay) : message.ttl;
   const group = message.text('group-id') || null;
@@ -70,23 +71,21 @@ function judged(stored: Buffer, user: string): Traits | null {
   return judge.traits;
 }
 
-function delayOf(extensions: readonly string[], stored: Buffer, start: () => number): number {
-  const scheduling = extensions.find((name) => !name.startsWith('x-'));
+/** Returns the delay that an annotation or Artemis's property asks for. `start`: the time from which it counts. */
+function delayOf(message: ReceivedMessage, stored: Buffer, start: () => number): number {
+  const property = (name: string) => entryOf(new StoredSections(stored).applicationProperties, name);
+  const scheduling = message.extensions.find((name) => name.startsWith('AMQ_SCHEDULED_'));
   // A message that ActiveMQ has delivered names its job, and is due.
-  if (
-    scheduling !== undefined &&
-    entryOf(new StoredSections(stored).applicationProperties, 'scheduledJobId') === undefined
-  )
+  if (scheduling !== undefined && property('scheduledJobId') === undefined)
     throw notImplemented(
       `the property ${scheduling} is for ActiveMQ's scheduler: use setDeliveryDelay, or x-opt-delivery-delay`,
     );
-  const name = extensions.find((one) => one === deliveryTime) ?? extensions.find((one) => one === deliveryDelay);
-  const value = name && entryOf(new StoredSections(stored).annotations, name);
+  const name = delayNames.find((one) => message.extensions.includes(one));
+  const value = name && (name === artemisTime ? property(name) : message.annotation(name));
   if (value == null) return 0;
   const number = numberOf(value);
-  if (number === undefined || Number.isNaN(number))
-    throw invalidField(`the annotation ${name} must be a number of milliseconds`);
-  const delay = Math.ceil(name === deliveryTime ? number - start() : number);
+  if (number === undefined || Number.isNaN(number)) throw invalidField(`${name} must be a number of milliseconds`);
+  const delay = Math.ceil(name === deliveryDelay ? number : number - start());
   if (delay > delayMillisecondsMax)
     throw new BrokerError('precondition-failed', `${name} asks for a delay of over a year`);
   return Math.max(0, delay);

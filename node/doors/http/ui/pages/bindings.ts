@@ -9,7 +9,13 @@ const letterOf = (kind: string): string => (kind === 'queue' ? 'q' : 'e');
 
 /** The key and the arguments of a subscription are internal to SNS. */
 export const bindingLabel = (binding: Binding): string =>
-  'x-sns' in binding.arguments ? 'subscription of SNS' : binding.routing_key;
+  'x-sns' in binding.arguments ? 'subscription of SNS' : binding.routing_key + conditionsOf(binding);
+
+function conditionsOf({ arguments: table }: Binding): string {
+  const selector = table['x-jms-selector'] ?? table.rjms_erlang_selector;
+  const client = table['x-jms-no-local'];
+  return (selector === undefined ? '' : ` where ${selector}`) + (client === undefined ? '' : `, not from ${client}`);
+}
 
 export function bindingRemoval({
   vhost,

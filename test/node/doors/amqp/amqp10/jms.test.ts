@@ -138,6 +138,27 @@ describe('a destination', () => {
     ]);
   });
 
+  it('without a prefix is a queue or a topic by the annotation of its message', async () => {
+    const world = await Amqp10World.start({ nodes: 1 });
+    const client = await world.connect(1, sole('a'));
+    const [subscriber, link] = [await client.receiver('topic://t'), await client.sender(composite('target'))];
+    for (const kind of [0, 1])
+      await link.publish({ body: `${kind}`, to: 't', message_annotations: { 'x-opt-jms-dest': kind } });
+    expect([bodies(await (await client.receiver('/queues/t')).drain()), bodies(await subscriber.drain())]).toEqual([
+      ['0'],
+      ['1'],
+    ]);
+  });
+
+  it('that is a bound virtual topic takes only the right to read', async () => {
+    const world = await Amqp10World.start({ nodes: 1 });
+    const address = 'queue://Consumer.a.VirtualTopic.t';
+    await (await world.connect()).receiver(address);
+    await world.change({ kind: 'setUser', name: 'u', tags: [] });
+    await world.change({ kind: 'setPermission', user: 'u', vhost: '/', configure: '', write: '', read: '^Consumer' });
+    expect((await (await world.connect(1, { user: 'u' })).receiver(address)).error).toBeUndefined();
+  });
+
   it("has ActiveMQ's wildcard and virtual topics", async () => {
     const client = await (await Amqp10World.start({ nodes: 1 })).connect();
     const links = [
@@ -271,6 +292,30 @@ describe('a queue of JMS', () => {
     await world.run(2000);
     expect(bodies(await (await client.receiver('queue://q')).drain())).toEqual(['0', '1', '2']);
   });
+
+  it("delays a message by Artemis's property", async () => {
+    const { world, link } = await filled([]);
+    await link.publish({
+      body: 'a',
+      application_properties: { _AMQ_SCHED_DELIVERY: world.cluster.clock.wall() + 1000 },
+    });
+    expect(await world.ready('q')).toBe(0);
+    await world.run(1500);
+    expect(await world.ready('q')).toBe(1);
+  });
+
+  it.each(['s', 's'.repeat(300)])(
+    'gives its dead letter no expiry time, at which a client would drop it: %#',
+    async (subject) => {
+      const { world, client } = await filled([]);
+      const fields = { subject, group_id: 'g', application_properties: { n: 1 } };
+      const expiring = { body: 'a', ttl: 10, absolute_expiry_time: new Date(5), ...fields };
+      await client.fill('first', [expiring], { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'q' });
+      await world.run(1000);
+      const [letter] = await (await client.receiver('queue://q')).drain();
+      expect([letter!.absolute_expiry_time ?? null, letter]).toMatchObject([null, { body: 'a', ...fields }]);
+    },
+  );
 
   it('ignores noLocal, and says so', async () => {
     const { client } = await filled([numbered(0)]);
