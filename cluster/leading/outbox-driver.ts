@@ -56,8 +56,8 @@ export interface OutboxContext {
   schedule(): void;
 }
 
-/** A route takes no further message once selectors have taken this long. */
-const selectingMillisecondsMax = 10;
+/** Once selectors have taken this long, no shard routes a further message before the next tick. */
+const selectingMillisecondsMax = 25;
 
 /** Rows in flight to one target. */
 interface Flow {
@@ -100,8 +100,10 @@ export class OutboxDriver {
   readonly #context: OutboxContext;
   readonly #driven = new Map<number, Driven>();
   readonly #dirty = new Set<Replica>();
-  /** The time that selectors have taken since the process began. */
+  /** The time that selectors have taken since the last tick. */
   #selectingMilliseconds = 0;
+  /** Groups whose routes have waited for a tick. They come first then. */
+  readonly #putOff = new Set<Replica>();
 
   constructor(context: OutboxContext) {
     this.#context = context;
@@ -122,13 +124,15 @@ export class OutboxDriver {
 
   /** Every tick: retries what failed. */
   tick(group: Replica): void {
+    this.#selectingMilliseconds = 0;
     const driven = this.#driven.get(group.id);
     if (driven !== undefined) for (const flow of driven.flows.values()) flow.hasFailed = false;
     this.applied(group);
   }
 
   flush(): void {
-    const groups = [...this.#dirty];
+    const groups = new Set([...this.#putOff, ...this.#dirty]);
+    this.#putOff.clear();
     this.#dirty.clear();
     for (const group of groups) if (group.leads) this.#drive(group, this.#context.shards.get(group.id)!);
   }
@@ -194,13 +198,15 @@ export class OutboxDriver {
     driven.filled = null;
     const letters = shard.letters(this.#context.limits.lettersPerRouteMax);
     if (letters.length === 0 || !this.#context.isFresh()) return;
+    const isSpent = () => this.#selectingMilliseconds >= selectingMillisecondsMax;
+    if (isSpent()) return void this.#putOff.add(group);
     const first = shard.lettersRouted;
     const routes: Destination[][] = [];
     let queues = 0;
-    const selectsUntil = this.#selectingMilliseconds + selectingMillisecondsMax;
     driven.isRouting = true;
     const propose = () => {
       driven.isRouting = false;
+      if (routes.length === 0) return void this.#putOff.add(group);
       const { appliedIndex: version } = this.#context.metadata;
       const json = JSON.stringify({ first, version, letters: routes } satisfies LetterRoutes);
       if (!this.#context.batches.append(group, (batch) => void batch.addRoute(json))) return;
@@ -211,11 +217,11 @@ export class OutboxDriver {
     const read = this.#readerOf(group, driven, letters);
     inOrder(letters, propose, (letter, at, next) =>
       read(at, isOwed, (view) => {
+        if (isSpent()) return propose();
         const destinations = this.#destinations(letter, view!, driven);
         routes.push(destinations);
         for (const [, uids] of destinations) queues += uids.length;
-        const hasRoom = queues < this.#context.limits.queuesPerRouteMax && driven.filled === null;
-        if (hasRoom && this.#selectingMilliseconds < selectsUntil) next();
+        if (queues < this.#context.limits.queuesPerRouteMax && driven.filled === null) next();
         else propose();
       }),
     );

@@ -145,7 +145,7 @@ export const amqpSettings = {
     MiB,
     KiB,
     16 * MiB,
-    'selectors of all subscriptions at one exchange; each counts at least 64 bytes, and 128 more for each search of LIKE',
+    'selectors of all subscriptions of one virtual host; each counts at least 64 bytes, and 512 more for each search of LIKE',
   ),
   'consumer.window': integer(2000, 1, 1_000_000, 'messages in flight to a consumer that sets no prefetch limit'),
   'consumer.reserve.max': integer(

@@ -142,7 +142,7 @@ export class Destination {
     const routed = this.#channel.route(publication, publish.properties, publish.traits);
     if (routed instanceof BrokerError) return blocked('change', routed.detail, byItself);
     const { route } = routed;
-    const unroutable = route.shards.length === 0 ? this.#unroutable(publication) : null;
+    const unroutable = route.shards.length === 0 && !route.isNarrowed ? this.#unroutable(publication) : null;
     if (unroutable !== null) return unroutable;
     if (limit === 'never' && goesRound(this.#run, onward, publish, route))
       return blocked(

@@ -1,8 +1,9 @@
-// Checks new bindings that have a selector or leave out a client's messages, and bounds the selectors of each exchange.
+// Checks new bindings that have a selector or leave out a client's messages, and bounds the selectors of each virtual host.
 //
-// State owned: the weight of each exchange's selectors, with those that this process is about to bind. Other processes can add as much at the same time.
+// State owned: the weight of each virtual host's selectors, with those that this process is about to bind. Other processes can add as much at the same time.
 
 import {
+  broadcastExchange,
   type Clock,
   type Cluster,
   type ExchangeRecord,
@@ -19,10 +20,10 @@ import { compileBinding, selectorLimitsMax, weightOfBinding } from '../../messag
 import type { SelectorLimits } from '../../message/filters/selector.ts';
 import type { Binding } from '../api.ts';
 
-/** A count takes a step for each binding of the exchange, so a burst of subscriptions shares one. */
+/** A count takes a step for each binding of the virtual host's topic exchanges, so a burst of subscriptions shares one. */
 const countMilliseconds = 250;
 
-/** `totalBytesMax`: the weight of all selectors at one exchange. */
+/** `totalBytesMax`: the weight of all selectors of one virtual host. */
 export type BindingLimits = SelectorLimits & { readonly totalBytesMax: number };
 
 interface Parts {
@@ -39,6 +40,7 @@ interface Total {
 
 export class SelectiveBindings {
   readonly #broker: Parts;
+  /** By the record of `amq.topic`, which lasts as long as its virtual host. */
   readonly #totals = new WeakMap<ExchangeRecord, Total>();
 
   constructor(broker: Parts) {
@@ -55,15 +57,15 @@ export class SelectiveBindings {
     if (weight instanceof BrokerError) return weight;
     if (!isInForce('jms', metadata.machineVersion))
       return new BrokerError('precondition-failed', notYetInForce('jms', 'a selector or noLocal', metadata));
-    const { stored, pending } = this.#totalOf(exchange);
+    const { stored, pending } = this.#totalOf(vhost);
     if (weight === 0 || stored + pending + weight <= limits.totalBytesMax) return weight;
-    const text = `the selectors at exchange '${binding.source}' would have over ${limits.totalBytesMax} bytes (selector.total.bytes.max)`;
+    const text = `the selectors of vhost '${vhost}' would have over ${limits.totalBytesMax} bytes (selector.total.bytes.max)`;
     return new BrokerError('resource-error', text);
   }
 
   /** Counts a binding that was just weighed. Call the returned function when its command is answered. */
-  reserve(vhost: string, source: string, weight: number): () => void {
-    const total = this.#totalOf(this.#broker.cluster.metadata.exchange(vhost, source)!);
+  reserve(vhost: string, weight: number): () => void {
+    const total = this.#totalOf(vhost);
     total.pending += weight;
     return () => {
       total.pending -= weight;
@@ -71,14 +73,18 @@ export class SelectiveBindings {
     };
   }
 
-  #totalOf(exchange: ExchangeRecord): Total {
+  #totalOf(vhost: string): Total {
     const { cluster, clock } = this.#broker;
+    const exchange = cluster.metadata.exchange(vhost, broadcastExchange)!;
     const total = this.#totals.get(exchange) ?? { stored: 0, pending: 0, countedAt: Number.NEGATIVE_INFINITY };
     this.#totals.set(exchange, total);
     if (clock.now() < total.countedAt + countMilliseconds) return total;
     total.stored = 0;
-    for (const other of cluster.metadata.bindingsFrom(exchange.vhost, exchange.name))
-      if (isSelective(other.arguments)) total.stored += weightOfBinding(other.arguments);
+    for (const source of cluster.metadata.exchanges()) {
+      if (source.vhost !== vhost || !hasSelectors(routingTypeOf(source.type, source.arguments))) continue;
+      for (const other of cluster.metadata.bindingsFrom(vhost, source.name))
+        if (isSelective(other.arguments)) total.stored += weightOfBinding(other.arguments);
+    }
     total.countedAt = clock.now();
     return total;
   }

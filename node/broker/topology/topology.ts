@@ -613,7 +613,7 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
   const { selectiveBindings } = session.broker;
   const weight = kind === 'bind' ? selectiveBindings.weigh(vhost, binding) : 0;
   if (weight instanceof BrokerError) return fail(reply, weight);
-  const answered = weight === 0 ? null : selectiveBindings.reserve(vhost, source, weight);
+  const answered = weight === 0 ? null : selectiveBindings.reserve(vhost, weight);
   cluster.changeMetadata({ kind, ...wanted }, (result) => {
     answered?.();
     if (result === null) fail(reply, metadataUnavailable());

@@ -11,6 +11,7 @@
 import { BrokerError } from '../../base/errors.ts';
 import type { Arguments, Binding, Consuming, Peeked, QueueState } from '../../broker/api.ts';
 import { subscribersExchange, virtualTopicOf } from '../../broker/names.ts';
+import type { LastingSubscription } from '../../broker/subscriptions/api.ts';
 import { SelectiveArgument } from '../../message/filters/bindings.ts';
 import { ackModes, type Deliveries, type Subscription } from './deliveries.ts';
 import { type Destination, destinationsOf, patternOf } from './destinations.ts';
@@ -169,8 +170,14 @@ export class Subscriptions {
       const text = `so many subscriptions can match one message (stomp.overlap.max) that this one needs a queue, which the user may not declare`;
       throw new BrokerError('access-refused', text);
     }
-    const check = ({ exchange }: Destination, next: () => void) =>
-      durable && exchange !== subscribersExchange ? client.channel.checkExchange(exchange, client.ask(next)) : next();
+    const table = selector === undefined ? {} : { [SelectiveArgument.selector]: selector };
+    const check = (one: Destination, next: () => void) => {
+      if (selector !== undefined)
+        client.channel.checkBinding(bindingOf(one.exchange, patternOf(one), declaration.name, table), client.ask(next));
+      else if (durable && one.exchange !== subscribersExchange)
+        client.channel.checkExchange(one.exchange, client.ask(next));
+      else next();
+    };
     const declare = (tries: number) =>
       client.channel.declareQueue(
         declaration,
@@ -186,13 +193,12 @@ export class Subscriptions {
         // A client that has left must not take the name, or declare a queue that was deleted meanwhile.
         return client.rest(() => this.#deliveries.isStopped || declare(tries), nameWaitMilliseconds);
       }
+      if (name === own && areTopics) this.#requireSelector(name, patterns, selector);
       running.queue = name;
       running.isChosen = name === headers.get('x-queue-name');
       // The consumer comes before the bindings: it keeps the queue from being deleted, and its refusal changes nothing.
       const bind = () => {
-        const replaces = named !== null || (name === own && areTopics);
-        const others = replaces ? this.#otherBindings(name, named === null ? null : patterns, selector) : [];
-        const table = selector === undefined ? {} : { [SelectiveArgument.selector]: selector };
+        const others = named === null ? [] : this.#otherBindings(name, patterns, selector);
         // The earlier bindings stay if a new one is refused.
         let missing = all.length;
         const bound = () => {
@@ -213,15 +219,28 @@ export class Subscriptions {
     inTurn(all, check, () => declare(0));
   }
 
-  /** Returns the bindings that a durable subscription loses: those with another selector. `wanted`: a named one keeps only these patterns. */
-  #otherBindings(name: string, wanted: readonly string[] | null, selector: string | undefined): Binding[] {
-    const client = this.#client;
-    const bound = client.subscriber.subscriptionsOf(name);
-    client.subscriber.forget(name);
+  #bindingsOf(name: string): readonly LastingSubscription[] {
+    const { subscriber } = this.#client;
+    const bound = subscriber.subscriptionsOf(name);
+    subscriber.forget(name);
     if (!bound.ok) throw bound.error;
-    const others = bound.value.filter(
-      ({ pattern, arguments: given }) =>
-        wanted?.includes(pattern) === false || given[SelectiveArgument.selector] !== selector,
+    return bound.value;
+  }
+
+  /** Clients share a subscription with `durable:true`. Two that replaced its selector at once would leave it without a binding. */
+  #requireSelector(name: string, patterns: readonly string[], selector: string | undefined): void {
+    const stored = this.#bindingsOf(name)
+      .filter(({ pattern }) => patterns.includes(pattern))
+      .map(({ arguments: given }) => given[SelectiveArgument.selector]);
+    if (stored.length === 0 || stored.includes(selector)) return;
+    const text = `the durable subscription in queue '${name}' has another selector: choose another id, or delete that queue first`;
+    throw new BrokerError('resource-locked', text);
+  }
+
+  /** Returns the bindings that a named subscription loses: those with other topics, or another selector. */
+  #otherBindings(name: string, wanted: readonly string[], selector: string | undefined): Binding[] {
+    const others = this.#bindingsOf(name).filter(
+      ({ pattern, arguments: given }) => !wanted.includes(pattern) || given[SelectiveArgument.selector] !== selector,
     );
     if (this.#hasWaited && others.length > 0) {
       const text = `the subscription in queue '${name}' has another topic or selector, and this connection has waited for a name: connect again to change it`;

@@ -1,6 +1,6 @@
 // Evaluates the selective bindings of a route on a message (`cluster/machine/metadata/selective.ts`). PURE.
 //
-// State owned: the compiled selectors and the weights of routes, for as long as the metadata keeps the bindings and routes.
+// State owned: the compiled selectors and the passes of routes, for as long as the metadata keeps the bindings and routes.
 
 import type { Arguments, SelectiveArgument as NamesInCluster, Route } from '../../../cluster/index.ts';
 import { sectionsOf } from '../amqp10/from-amqp091.ts';
@@ -15,11 +15,11 @@ export const SelectiveArgument: typeof NamesInCluster = {
 
 /** The highest values of the settings. The node that took a binding has checked its own. */
 export const selectorLimitsMax: SelectorLimits = { bytesMax: 64 * 1024, depthMax: 256 };
-/** The weight of a route's selectors times the bytes of a message's properties: some 100 ms at worst. */
-const workMax = 2 ** 33;
+/** The passes of a route's selectors times the bytes of a message's properties. A search takes up to 10 ns a byte. */
+const workMax = 2 ** 23;
 
 const compiled = new WeakMap<Arguments, Selector | null>();
-const weights = new WeakMap<object, number>();
+const passesOfRoutes = new WeakMap<object, number>();
 
 /** Returns the selector of a binding, or its problem; null: it has none. */
 export function compileBinding(table: Arguments, limits: SelectorLimits): Selector | string | null {
@@ -44,17 +44,17 @@ function selectorOf(table: Arguments): Selector | null {
 /** `table`: of a stored binding. */
 export const weightOfBinding = (table: Arguments): number => selectorOf(table)?.weight ?? 0;
 
-function weightOfRoute(selective: NonNullable<Route['selective']>): number {
-  let weight = weights.get(selective) ?? 0;
-  if (weights.has(selective)) return weight;
-  for (const tables of selective.values()) for (const table of tables) weight += weightOfBinding(table);
-  weights.set(selective, weight);
-  return weight;
+function passesOf(selective: NonNullable<Route['selective']>): number {
+  let passes = passesOfRoutes.get(selective) ?? 0;
+  if (passesOfRoutes.has(selective)) return passes;
+  for (const tables of selective.values()) for (const table of tables) passes += selectorOf(table)?.passes ?? 0;
+  passesOfRoutes.set(selective, passes);
+  return passes;
 }
 
 /** The largest properties that `selectRoute` evaluates for this route. */
 export const selectedBytesMax = ({ selective }: Route): number =>
-  Math.floor(workMax / (selective === undefined ? 0 : weightOfRoute(selective)));
+  Math.floor(workMax / (selective === undefined ? 0 : passesOf(selective)));
 
 /**
  * Returns the route without the queues whose bindings do not take the message. All take a message beyond `selectedBytesMax`, which must not be lost.

@@ -19,8 +19,10 @@ export interface SelectorLimits {
 }
 
 export interface Selector {
-  /** What it costs to keep and evaluate: its bytes, at least 64, plus 128 for each search of LIKE. */
+  /** What it costs to keep and evaluate: its bytes, at least 64, plus 512 for each search of LIKE. */
   readonly weight: number;
+  /** How often an evaluation passes over the properties at worst. Comparisons of texts are a thousand times as quick as searches. */
+  readonly passes: number;
   selects(subject: Subject): boolean;
 }
 
@@ -28,7 +30,7 @@ export interface Selector {
 export const convertingPrefix = 'convert_string_expressions:';
 
 const weightMin = 64;
-const searchWeight = 128;
+const searchWeight = 512;
 /** The most that an Erlang term exceeds its selector: `a+` becomes 24 bytes. */
 const erlangGrowthMax = 12;
 
@@ -38,7 +40,7 @@ const dialect: Dialect<JmsValue> = {
   literalOf: (text) => text,
 };
 
-const everything: Selector = { weight: weightMin, selects: () => true };
+const everything: Selector = { weight: weightMin, passes: 0, selects: () => true };
 
 /** One message for any number of selectors: each section is decoded, and each field converted, once. */
 export class Subject {
@@ -76,7 +78,7 @@ function compile(language: string, whole: string, limits: SelectorLimits): Selec
       scope.convertsTexts = convertsTexts;
       return evaluate(tree, scope) === true;
     };
-    return { weight, selects };
+    return { weight, passes: searches + bytes / 1024, selects };
   });
 }
 

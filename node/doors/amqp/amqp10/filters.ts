@@ -24,11 +24,13 @@ export interface Filters extends Pick<ConsumeRequest, 'selects' | 'streamFeature
   readonly arguments: Arguments;
   /** The text of the selector of JMS, which `selects` includes; null: none, or a blank one. */
   readonly selector: string | null;
+  /** As `Selector.weight`; 0 without one. */
+  readonly selectorWeight: number;
   /** The entry of `known` for noLocal. */
   readonly noLocal: Entry | undefined;
 }
 
-type Test = (sections: Sections) => boolean;
+type Test = ((sections: Sections) => boolean) & { readonly weight?: number };
 
 const [sql, properties, applicationProperties] = [
   'amqp:sql-filter',
@@ -52,14 +54,14 @@ const names = new Set([...descriptors.values(), ...argumentNames.keys()]);
 
 export function readFilters(entries: readonly Entry[], host: SessionHost): Filters {
   const [known, table, tests] = [new Map<string, Entry>(), [] as Entry[], [] as Test[]];
-  let text: string | null = null;
+  let [text, selectorWeight]: [string | null, number] = [null, 0];
   for (const [key, filter] of entries) {
     if (filter === null) continue;
     const [name, value] = readFilter(key, filter);
     if (known.has(name)) throw invalidField(`the source has two filters of the kind ${name}`);
     const test = testOf(name, value, host);
     if (typeof test === 'string') throw invalidField(`${name}: ${test}`);
-    if (name === selector && test !== null) text = value as string;
+    if (name === selector && test !== null) [text, selectorWeight] = [value as string, test.weight ?? 0];
     if (test !== null) tests.push(test);
     else if (argumentNames.has(name)) table.push([argumentNames.get(name)!, value]);
     else if (name !== selector && name !== noLocal) continue;
@@ -72,6 +74,7 @@ export function readFilters(entries: readonly Entry[], host: SessionHost): Filte
     known: [...known.values()],
     arguments: argumentsOf(table),
     selector: text,
+    selectorWeight,
     noLocal: known.get(noLocal),
     selects: tests.length === 0 ? undefined : allOf(tests),
   };
@@ -113,5 +116,6 @@ function testOf(name: string, value: Value, host: SessionHost): Test | string | 
   if (name === sql) return sqlFilter(value, host.options.selectorLimits, () => host.wall());
   if (value.trim() === '') return null;
   const compiled = jmsSelector(value, host.options.selectorLimits);
-  return typeof compiled === 'string' ? compiled : (sections) => compiled.selects(new Subject(sections));
+  if (typeof compiled === 'string') return compiled;
+  return Object.assign((sections: Sections) => compiled.selects(new Subject(sections)), { weight: compiled.weight });
 }

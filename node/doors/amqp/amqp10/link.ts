@@ -8,7 +8,7 @@
 import type { Arguments, BrokerChannel, Outcome, QueueDeclaration, Reply } from '../../../broker/api.ts';
 import type { Fields } from '../../../message/amqp10/fields.ts';
 import { ubyte, uint, ulong, type Value } from '../../../message/amqp10/values.ts';
-import { errorOf, type Fault, faultOf } from './composites.ts';
+import { errorOf, type Fault, faultOf, limitExceeded } from './composites.ts';
 import type { LinkHost } from './hosts.ts';
 
 /** The places of the fields of `attach`. */
@@ -26,6 +26,11 @@ export const Attach = {
   properties: 13,
 } as const;
 const SettleMode = { unsettled: 0, settled: 1, mixed: 2 } as const;
+
+export const tooManyLinks = ({ linksMax }: { readonly linksMax: number }): Fault =>
+  limitExceeded(
+    `a connection has at most ${linksMax} links, and each KiB of an attach or a selector counts as one (amqp.links.max)`,
+  );
 
 export interface Role {
   flow(fields: Fields): void;
@@ -51,6 +56,7 @@ export class Link {
   lastingQueue: string | null = null;
   #request: Fields | null;
   readonly #requestBytes: number;
+  #selectorWeight = 0;
   /** The field `closed` of the client's detach; null: it has sent none. */
   #clientCloses: boolean | null = null;
 
@@ -65,9 +71,18 @@ export class Link {
     host.connection.backlogChanged(requestBytes);
   }
 
-  /** A link keeps its name and filters, so it counts once for each KiB of its attach. */
+  /** A link keeps its name and filters, so it counts once for each KiB of its attach, or of its selector's weight. */
   get weight(): number {
-    return Math.ceil(this.#requestBytes / 1024);
+    return Math.ceil(Math.max(this.#requestBytes, this.#selectorWeight) / 1024);
+  }
+
+  /** Throws if the connection has no room for the selector that the link is to keep. */
+  keepSelector(weight: number): void {
+    const { connection } = this.host;
+    const further = Math.max(0, Math.ceil(weight / 1024) - this.weight);
+    if (connection.linkCount + further > connection.options.linksMax) throw tooManyLinks(connection.options);
+    connection.linkCount += further;
+    this.#selectorWeight = weight;
   }
 
   /** Returns a reply for one step of the attach. A fault refuses the link. */

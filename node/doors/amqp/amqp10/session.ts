@@ -13,7 +13,6 @@ import {
   composite,
   invalidField,
   type Kind,
-  limitExceeded,
   notImplemented,
   ProtocolError,
   readComposite,
@@ -23,7 +22,7 @@ import { Consumer } from './consuming.ts';
 import { Deliveries } from './deliveries.ts';
 import type { LinkHost, SessionHost } from './hosts.ts';
 import { Incoming, transactionIn } from './incoming.ts';
-import { Attach, Link } from './link.ts';
+import { Attach, Link, tooManyLinks } from './link.ts';
 import { Management } from './management.ts';
 import { attachPublisher, messageBytes, Outcomes, Publisher, queueDeleted } from './publishing.ts';
 import { attachSource, attachWithoutSource } from './sources.ts';
@@ -163,12 +162,8 @@ export class Session implements LinkHost, ChannelEvents {
     const handle = fields.required(Attach.handle, 'handle');
     if (this.#attached.has(handle))
       throw new ProtocolError('session:handle-in-use', `another link has the handle ${handle}`);
-    const tooMany = () =>
-      limitExceeded(
-        `a connection has at most ${linksMax} links, and each KiB of an attach counts as one (amqp.links.max)`,
-      );
     // A refused link counts until the client detaches it.
-    if (connection.linkCount >= 2 * linksMax) throw tooMany();
+    if (connection.linkCount >= 2 * linksMax) throw tooManyLinks(connection.options);
     const name = fields.text(Attach.name, 'name');
     // The client may attach a link again before its detach is answered.
     for (const other of this.#links) if (other?.stage === 'leaving' && other.name === name) other.finish();
@@ -177,7 +172,7 @@ export class Session implements LinkHost, ChannelEvents {
     this.#links[link.handle] = link;
     this.#attached.set(handle, link);
     connection.linkCount += link.weight;
-    if (connection.linkCount > linksMax) link.fail(tooMany());
+    if (connection.linkCount > linksMax) link.fail(tooManyLinks(connection.options));
     else link.attempt(() => this.#giveRole(link, fields));
   }
 

@@ -81,6 +81,7 @@ export function attachSource(host: SourceHost, source: Fields): void {
     };
     return attachSubscription(host, subscription, address, answer);
   }
+  host.link.keepSelector(filters.selectorWeight);
   const { selects, streamFeature, arguments: table } = filters;
   const terms = { selects, streamFeature, arguments: table };
   // JMS leaves noLocal on a queue open, and ActiveMQ ignores it.

@@ -144,7 +144,8 @@ export function findSubscription(
 ): void {
   const { backend } = link.host;
   const whole = queueOf(link, { isDurable: true, isShared: false, isGlobal });
-  const name = backend.hasQueue(whole) ? whole : queueOf(link, { isDurable: true, isShared: true, isGlobal });
+  const shared = queueOf(link, { isDurable: true, isShared: true, isGlobal });
+  const name = backend.hasQueue(whole) || !isSharedQueue(link, shared) ? whole : shared;
   const found = (bindings: readonly Binding[]) => {
     const { source: exchange = '', routingKey: pattern = '', arguments: table = {} } = bindings.find(isMarked) ?? {};
     const selector = table[SelectiveArgument.selector];

@@ -7,8 +7,6 @@ import { settleInTurns } from '../../../base/turns.ts';
 import { alarmed } from '../../../broker/unavailable.ts';
 import { Destinations, Exchange, Routed, RoutedBatch } from '../../../http-answers/index.ts';
 import { anyOf } from '../../../http-answers/parts.ts';
-import { encodeProperties } from '../../../message/fields.ts';
-import { selectRoute } from '../../../message/filters/bindings.ts';
 import type { OutgoingMessage } from '../../../message/outgoing.ts';
 import * as f from '../../http-kit/fields.ts';
 import { list, listing } from '../../http-kit/lists.ts';
@@ -122,7 +120,7 @@ export function exchangeRoutes(context: Context): Route[] {
       'GET',
       'exchanges/:vhost/:exchange/destinations',
       {
-        about: 'the queues that a message would reach; publishes nothing',
+        about: 'the queues that a message would reach, before selectors; publishes nothing',
         query: {
           routing_key: f.optional(f.shortText, ''),
           headers: f.optional(f.about(f.text, 'as JSON, for exchanges that look at them'), '{}'),
@@ -133,9 +131,7 @@ export function exchangeRoutes(context: Context): Route[] {
         const { name } = context.exchange(vhost, exchange);
         const key = query.routing_key;
         const headers = readArguments(parseJson(query.headers), 'headers');
-        const whole = metadata.route(vhost, name, key, () => headers) ?? { shards: [] };
-        const { shards } = whole.selective === undefined ? whole : selectRoute(whole, encodeProperties({ headers }));
-        const found = shards.flatMap((shard) => shard.queues);
+        const found = metadata.route(vhost, name, key, () => headers)?.shards.flatMap((shard) => shard.queues) ?? [];
         const queues = found.flatMap((uid) => metadata.queueByUid(uid)?.name ?? []);
         return ok({ routed: queues.length > 0, queues: queues.sort() });
       },

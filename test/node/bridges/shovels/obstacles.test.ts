@@ -66,6 +66,26 @@ it.each(['wait', 'drop'] as const)('a message without a queue: %s', async (choic
   expect(world.status()).toMatchObject({ state: 'running', dropped: choice === 'wait' ? 0 : 1 });
 });
 
+it('evaluates selectors for each message, and drops one that none takes', async () => {
+  const world = await startShovels();
+  const destination = { kind: 'queue', name: 'far' } as const;
+  await world.change({
+    kind: 'bind',
+    vhost: '/',
+    source: 'amq.topic',
+    destination,
+    routingKey: 'q',
+    arguments: { 'x-jms-selector': 'n <> 1' },
+  });
+  for (const n of [0, 1, 2]) await world.send('', 'q', `${n}`, { headers: { n } });
+  await world.shovel({ 'dest-exchange': 'amq.topic' });
+  expect([await reasonOf(world), await world.bodies('far'), world.status()]).toMatchObject([
+    null,
+    ['0', '2'],
+    { dropped: 1 },
+  ]);
+});
+
 it('keeps a message that no stream takes', async () => {
   const world = await startShovels();
   await world.publish([Buffer.alloc(16 * 2 ** 20 + 1)]);

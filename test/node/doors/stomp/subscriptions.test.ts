@@ -618,25 +618,30 @@ describe('a selector', () => {
     expect(await script.heard()).toEqual(expected);
   });
 
-  it.each([{ durable: 'true' }, { 'durable-subscription-name': 'n' }])(
-    'replaces the earlier one: %j',
-    async (headers) => {
-      const { subscribe, send } = await scene(headers);
-      await (await subscribe('')).do('DISCONNECT');
+  it('replaces the earlier one of a named subscription', async () => {
+    const { subscribe, send } = await scene({ 'durable-subscription-name': 'n' });
+    await (await subscribe('')).do('DISCONNECT');
+    await (await subscribe('price > 10')).do('DISCONNECT');
+    const script = await subscribe('price < 10');
+    await send();
+    expect(await script.heard()).toEqual(['5']);
+  });
+
+  it.each([
+    [{ 'durable-subscription-name': 'n' }, 'price < 10', 100],
+    [{ durable: 'true' }, 'price < 10', 1000],
+    [{ durable: 'true' }, '', 1000],
+    [{ durable: 'true', id: 2 }, 'price < 10', 100],
+  ])(
+    'that is refused leaves the subscriptions as they were: %j, %j, a total of %i',
+    async (headers, selector, totalBytesMax) => {
+      const selectorLimits = { bytesMax: 4096, depthMax: 8, totalBytesMax };
+      const { world, connect, subscribe, send } = await scene({ ...headers, id: 1 }, { selectorLimits });
       await (await subscribe('price > 10')).do('DISCONNECT');
-      const script = await subscribe('price < 10');
+      const refused = (await connect()).send('SUBSCRIBE', { id: 1, ...topic, ...headers, selector });
+      await world.until(() => refused.isClosed);
       await send();
-      expect(await script.heard()).toEqual(['5']);
+      expect([await (await subscribe('price > 10')).heard(), world.queues.length]).toEqual([['50'], 1]);
     },
   );
-
-  it('that is refused leaves the earlier one', async () => {
-    const selectorLimits = { bytesMax: 4096, depthMax: 8, totalBytesMax: 100 };
-    const { world, connect, subscribe, send } = await scene({ durable: 'true' }, { selectorLimits });
-    await (await subscribe('price > 10')).do('DISCONNECT');
-    const refused = (await connect()).send('SUBSCRIBE', { id: 1, ...topic, durable: 'true', selector: 'price < 10' });
-    await world.until(() => refused.isClosed);
-    await send();
-    expect(await (await subscribe('price > 10')).heard()).toEqual(['50']);
-  });
 });

@@ -114,9 +114,9 @@ describe('a JMS selector', () => {
     expect([jms(''), jms(' \n'), erlang('')].map((selector) => run(selector))).toEqual([true, true, true]);
   });
 
-  it('weighs its bytes, at least 64, and 128 for each search', () => {
+  it('weighs its bytes, at least 64, and 512 for each search', () => {
     const texts = ['', "s LIKE 'a%b'", "s = 'é'".padEnd(99), "s LIKE '%a%'", `s LIKE '%${'a'.repeat(33)}%'`];
-    expect(texts.map((text) => weigh(jms(text)))).toEqual([64, 64, 100, 192, 320]);
+    expect(texts.map((text) => weigh(jms(text)))).toEqual([64, 64, 100, 576, 1088]);
   });
 });
 

@@ -386,6 +386,19 @@ describe('a browser', () => {
     expect(bodies(await (await browse()).drain())).toEqual(['0', '9000']);
   });
 
+  it('counts as more links by the searches of its selector', async () => {
+    const world = await Amqp10World.start({ nodes: 1, amqp: { linksMax: 20 } });
+    const client = await world.connect();
+    const source = sourceOf('queue://q', { browses: true, selector: Array(32).fill("a LIKE '%b%'").join(' OR ') });
+    const [first, second] = [await client.receiver(source), await client.receiver(source)];
+    await first.detach();
+    expect([first.error, second.error, (await client.receiver(source)).error]).toEqual([
+      '',
+      expect.stringContaining('amqp.links.max'),
+      undefined,
+    ]);
+  });
+
   it('pauses while its socket is full', async () => {
     const { world, publisher, client, browse } = await scene(0);
     await publisher.fill(

@@ -1,6 +1,6 @@
 // Subscriptions of JMS: durable and shared ones, selectors and noLocal.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { composite } from '../../../../../node/doors/amqp/amqp10/composites.ts';
 import { symbol, uint } from '../../../../../node/message/amqp10/values.ts';
 import { Subject } from '../../../../../node/message/filters/selector.ts';
@@ -105,6 +105,8 @@ describe('a durable subscription', () => {
     const link = await subscribe(client, { capabilities: shared, selector: 'n = 1' }, 'n|global');
     expect((await find('n|global')).error).toMatch(/^amqp:resource-locked/);
     await link.detach(false);
+    await (await subscribe(client, {}, 'own')).detach(false);
+    expect((await client.receiver(null, { name: 'own|other' })).error).toMatch(/^amqp:not-found/);
     const found = await find('n|global');
     expect([found.terminus.text(0, ''), found.terminus.map(7, '').length]).toEqual([topic, 1]);
     await found.detach();
@@ -271,7 +273,7 @@ describe('a selector', () => {
     expect(text).toMatch(error);
   });
 
-  it('beyond the total of its exchange is refused, and so is a message that would take too long', async () => {
+  it('beyond the total of its virtual host is refused, and so is a message that would take too long', async () => {
     const selectorLimits = { bytesMax: 65_536, depthMax: 8, totalBytesMax: 150_000 };
     const world = await Amqp10World.start({
       nodes: 1,
@@ -288,6 +290,28 @@ describe('a selector', () => {
     for (const bytes of [70_000, 72_000])
       outcomes.push(await sender.publish({ body: '', application_properties: { n: 'x'.repeat(bytes) } }));
     expect(outcomes).toEqual(['accepted', expect.stringContaining('the selectors of its subscribers allow')]);
+  });
+
+  it('that is slow shares a time in each tick among the dead letters of all shards', async () => {
+    const { world, publisher, connect } = await scene();
+    const link = await subscribe(await connect(), { selector: 'n >= 0' });
+    const expiring = { 'x-message-ttl': 2000, 'x-dead-letter-exchange': 'amq.topic', 'x-dead-letter-routing-key': 't' };
+    for (let q = 0; q < 6; q++)
+      await publisher.fill(
+        `q${q}`,
+        Array.from({ length: 5 }, (_, n) => numbered(n)),
+        expiring,
+      );
+    const { clock } = world.cluster;
+    const times: number[] = [];
+    const [wall, scope] = [clock.wall.bind(clock), Object.getPrototypeOf(new Subject({} as never).scope)];
+    onTestFinished(() => void vi.restoreAllMocks());
+    vi.spyOn(clock, 'wall').mockImplementation(() => wall() + 30 * times.length);
+    vi.spyOn(scope, 'relate').mockImplementation(() => times.push(clock.now()) > 0);
+    await world.run(8000);
+    expect(await link.drain()).toHaveLength(30);
+    // Each of the three nodes evaluates one message a tick.
+    expect(Math.min(...times.slice(6).map((time, at) => time - times[at]!))).toBeGreaterThanOrEqual(50);
   });
 
   it('is evaluated once for a message with many keys that match its binding', async () => {

@@ -47,9 +47,8 @@ describe('an import', () => {
     expect((await load(withSelector('n ='))).body.reason).toMatch(/^nothing was changed: .*invalid selector/);
     expect((await load(withSelector('n = 1'))).status).toBe(200);
     expect(await found('queues', queues[0]!.name)).toMatchObject({ arguments: queues[0]!.arguments });
-    const reached = async (n: number) =>
-      (await ask('GET', `exchanges/%2F/amq.topic/destinations?routing_key=jms&headers={"n":${n}}`)).body.queues;
-    expect([await reached(1), await reached(2)]).toEqual([[queues[0]!.name], []]);
+    const { bindings } = (await ask('GET', 'definitions/%2F')).body;
+    expect(bindings).toContainEqual(expect.objectContaining({ arguments: { 'x-jms-selector': 'n = 1' } }));
   });
 
   it('beyond a limit of the cluster changes nothing, and names the limit', async () => {
