@@ -36,6 +36,9 @@ export const subscribersExchange: typeof broadcastExchange = 'amq.topic';
 export const virtualTopicOf = (queue: string): string | null =>
   /^Consumer\.[^.]+\.(VirtualTopic\..+)$/.exec(queue)?.[1] ?? null;
 
+/** Marks the binding of a durable or shared subscription of JMS. Others that lead to the same queue are an operator's. */
+export const subscriptionMark = 'x-jms-subscription';
+
 /** What `BrokerSubscriber.answer` and `pin` have noted of a lasting consumer's lease. */
 export const LeaseMark = { answered: 1, pinned: 2 } as const;
 

@@ -32,7 +32,7 @@ import type { QueueOperation } from '../../access/operations.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Binding, ExchangeDeclaration, QueueDeclaration, QueueState, Reply } from '../api.ts';
 import type { BrokerOptions, SessionContext } from '../context.ts';
-import { generatedPrefix, keepsGroups } from '../names.ts';
+import { generatedPrefix, keepsGroups, subscriptionMark } from '../names.ts';
 import { checkReplyName, isReplyName } from '../replies.ts';
 import type { Resource } from '../rights.ts';
 import { metadataUnavailable } from '../unavailable.ts';
@@ -609,6 +609,11 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
     // An import keeps a present subscription.
     const present = [...cluster.metadata.bindingsTo(vhost, 'queue', destination.name)];
     if (present.some((one) => one.source === source && notesIn(one) !== null)) return succeed(reply);
+  }
+  if (kind === 'bind' && session.info.principal.isImporting === true && subscriptionMark in args) {
+    // A subscription of JMS has one topic and one selector, and keeps its present ones.
+    const present = [...cluster.metadata.bindingsTo(vhost, 'queue', destination.name)];
+    if (present.some((one) => subscriptionMark in one.arguments)) return succeed(reply);
   }
   const { selectiveBindings } = session.broker;
   const weight = kind === 'bind' ? selectiveBindings.weigh(vhost, binding) : 0;

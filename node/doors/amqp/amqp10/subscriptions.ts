@@ -11,7 +11,7 @@
 import { createHash } from 'node:crypto';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Arguments, Binding, QueueDeclaration, Reply } from '../../../broker/api.ts';
-import { withoutLineBreaks } from '../../../broker/names.ts';
+import { subscriptionMark, withoutLineBreaks } from '../../../broker/names.ts';
 import { isShort } from '../../../message/amqp10/tables.ts';
 import { SelectiveArgument } from '../../../message/filters/bindings.ts';
 import { cutText } from '../../../message/table.ts';
@@ -30,8 +30,6 @@ export interface Subscription {
   readonly isGlobal: boolean;
 }
 
-/** Marks the binding that a link has made. Others that lead to the same queue are an operator's. */
-const mark = 'x-jms-subscription';
 const single = 'x-single-active-consumer';
 /** A shared subscription whose first link never came goes after this time. */
 const unusedMilliseconds = 60_000;
@@ -55,7 +53,7 @@ function queueOf(
 function bindingOf({ host }: Link, subscription: Subscription, name: string): Binding {
   const { exchange: source, pattern: routingKey, selector, noLocal } = subscription;
   const table: Arguments = {
-    ...(isNamed(subscription) && { [mark]: true }),
+    ...(isNamed(subscription) && { [subscriptionMark]: true }),
     ...(selector !== null && { [SelectiveArgument.selector]: selector }),
     ...(noLocal && { [SelectiveArgument.noLocal]: host.connection.containerId }),
   };
@@ -67,7 +65,7 @@ const isSame = (one: Binding, other: Binding): boolean =>
   one.routingKey === other.routingKey &&
   Object.values(SelectiveArgument).every((name) => one.arguments[name] === other.arguments[name]);
 
-const isMarked = (binding: Binding): boolean => binding.arguments[mark] === true;
+const isMarked = (binding: Binding): boolean => binding.arguments[subscriptionMark] === true;
 const isSharedQueue = ({ host }: Link, name: string): boolean =>
   host.backend.describeQueue(name)?.arguments[single] !== true;
 const inUse = (problem: string) => new BrokerError('resource-locked', problem);

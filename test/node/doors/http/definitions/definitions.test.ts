@@ -30,7 +30,7 @@ const durable = { vhost: '/', durable: true, auto_delete: false, arguments: {} }
 const all = { configure: '.*', write: '.*', read: '.*' };
 
 describe('an import', () => {
-  it('restores a subscription of JMS, and changes nothing if its selector is wrong', async () => {
+  it('restores a subscription of JMS, unless its selector is wrong or it has another by now', async () => {
     const queues = [{ ...durable, name: 'jms-durable.c.n', arguments: { 'x-queue-type': 'jms' } }];
     const withSelector = (selector: string) => ({
       queues,
@@ -40,15 +40,18 @@ describe('an import', () => {
           source: 'amq.topic',
           destination: queues[0]!.name,
           routing_key: 'jms',
-          arguments: { 'x-jms-selector': selector },
+          arguments: { 'x-jms-selector': selector, 'x-jms-subscription': true },
         },
       ],
     });
     expect((await load(withSelector('n ='))).body.reason).toMatch(/^nothing was changed: .*invalid selector/);
     expect((await load(withSelector('n = 1'))).status).toBe(200);
     expect(await found('queues', queues[0]!.name)).toMatchObject({ arguments: queues[0]!.arguments });
-    const { bindings } = (await ask('GET', 'definitions/%2F')).body;
-    expect(bindings).toContainEqual(expect.objectContaining({ arguments: { 'x-jms-selector': 'n = 1' } }));
+    expect((await load(withSelector('n = 2'))).status).toBe(200);
+    const { body } = await ask('GET', `queues/%2F/${queues[0]!.name}/bindings`);
+    expect(body.flatMap((one: { arguments: Record<string, string> }) => one.arguments['x-jms-selector'] ?? [])).toEqual(
+      ['n = 1'],
+    );
   });
 
   it('beyond a limit of the cluster changes nothing, and names the limit', async () => {
