@@ -20,6 +20,7 @@ const simulated = [
   'test/node/bridges/{remote/damage,shovels/caution,shovels/inflow,shovels/remote}.test.ts',
   'test/node/broker/publish/{relayed-routes,transactions,wide-relays}.test.ts',
   'test/node/broker/{consume/moving,streams/disk-alarm,streams/streams}.test.ts',
+  'test/node/doors/amqp/amqp10/{jms,subscriptions}.test.ts',
   'test/node/doors/mqtt/{connection,faults}.test.ts',
   'test/node/doors/redis/{channels,lists,queues,streams}.test.ts',
 ];
