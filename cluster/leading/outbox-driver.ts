@@ -240,7 +240,7 @@ export class OutboxDriver {
   #routesOf(letter: Letter, view: MessageView, driven: Driven): Destination[] {
     const { ordinal, reason } = letter;
     const made = this.#letterOf({ view, ordinal, policy: letter, reason });
-    const route = this.#routeOf(letter, made);
+    const route = this.#selected(this.#routeOf(letter, made), made);
     // Rows give each subscriber one copy, whoever leads meanwhile.
     if (letter.kind === 'awaited' && !letter.isRetried)
       return [...(route?.shards ?? []), ...(route?.broadcasts ?? [])].map(({ shard, queues }) => [shard, queues]);
@@ -266,10 +266,15 @@ export class OutboxDriver {
     }
   }
 
-  #routeOf({ vhost }: LetterPolicy, { exchange, routingKeys, headers, message }: DeadLetter): Route | undefined {
+  /** Before selectors: each transfer of a moved message asks for this again. */
+  #routeOf({ vhost }: LetterPolicy, { exchange, routingKeys, headers }: DeadLetter): Route | undefined {
     const [key, ...moreKeys] = routingKeys;
-    if (key === undefined) return undefined;
-    const route = this.#context.metadata.routeLetter(vhost, exchange, key, () => headers, moreKeys);
+    return key === undefined
+      ? undefined
+      : this.#context.metadata.routeLetter(vhost, exchange, key, () => headers, moreKeys);
+  }
+
+  #selected(route: Route | undefined, { message }: DeadLetter): Route | undefined {
     if (route?.selective === undefined) return route;
     const began = this.#context.wall();
     const selected = this.#context.selectRoute(route, message.properties);

@@ -14,7 +14,7 @@ import type { Grant } from '../../node/access/principal.ts';
 import type { Broker, BrokerOptions } from '../../node/broker/broker.ts';
 import { answerPeeks } from '../../node/broker/consume/peek.ts';
 import type { Listener, ListenerNode } from '../../node/doors/listener/listener.ts';
-import { withDeath } from '../../node/message/deaths.ts';
+import { withDeath, withoutDeaths } from '../../node/message/deaths.ts';
 import type { MessageProperties } from '../../node/message/fields.ts';
 import { selectRoute } from '../../node/message/filters/bindings.ts';
 import { composeMessage } from '../../node/message/outgoing.ts';
@@ -56,7 +56,7 @@ export class DoorWorld {
     this.cluster = new MemoryCluster(terms.nodes ?? 3, terms.seed ?? 1, terms.limits);
     this.cluster.machineVersions = terms.versions;
     if (terms.doorsOf !== undefined) this.cluster.doorsOf = terms.doorsOf;
-    this.cluster.properties = { readHeaders, withDeath, selectRoute };
+    this.cluster.properties = { readHeaders, withDeath, withoutDeaths, selectRoute };
   }
 
   protected async begin(): Promise<this> {

@@ -314,6 +314,29 @@ describe('a selector', () => {
     expect(Math.min(...times.slice(6).map((time, at) => time - times[at]!))).toBeGreaterThanOrEqual(50);
   });
 
+  it('is evaluated once for a dead letter that was redriven before', async () => {
+    const { world, publisher, connect } = await scene({ nodes: 1 });
+    const link = await subscribe(await connect(1), { selector: 'n = 1' }, 'n', 'topic://#');
+    const dying = { 'x-dead-letter-exchange': 'amq.topic' };
+    await publisher.fill('work', [], dying);
+    await publisher.fill('dead');
+    await publisher.fill('first', [numbered(1)], {
+      'x-message-ttl': 0,
+      'x-dead-letter-exchange': '',
+      'x-dead-letter-routing-key': 'dead',
+    });
+    await world.run(1000);
+    const other = world.other();
+    await other.ask<void>((reply) => other.channel.redriveQueue('dead', 'work', 100, reply));
+    await world.run(2000);
+    const relate = vi.spyOn(Object.getPrototypeOf(new Subject({} as never).scope), 'relate');
+    onTestFinished(() => relate.mockRestore());
+    const [job] = await (await publisher.receiver('work')).drain();
+    publisher.settle(job!.id, composite('rejected'));
+    await world.run(1000);
+    expect([bodies(await link.drain()), relate.mock.calls.length]).toEqual([['1'], 1]);
+  });
+
   it('is evaluated once for a message with many keys that match its binding', async () => {
     const { world, publisher } = await scene({ nodes: 1 });
     await publisher.receiver(sourceOf('topic://#', { selector: 'n = 1' }));
