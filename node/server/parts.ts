@@ -65,6 +65,7 @@ import { batchLimits } from '../settings/kafka.ts';
 import { tokenBytesMax } from '../settings/oauth.ts';
 import { readPort } from '../settings/ports.ts';
 import { listOptions, pubSubOptions } from '../settings/redis.ts';
+import { selectorLimits } from '../settings/selectors.ts';
 import { NewNode } from './awaited-replicas.ts';
 import { createBridges, type OpenBridges } from './bridges.ts';
 import { type Identity, storeFolder } from './data-folder.ts';
@@ -298,11 +299,7 @@ class Parts implements NodeParts {
       alarmBytesMax: settings['disk.alarm.memory.bytes'],
       lettersMilliseconds: settings['get.letters.milliseconds'],
       argumentsBytesMax: settings['arguments.bytes.max'],
-      selectorLimits: {
-        bytesMax: settings['selector.bytes.max'],
-        depthMax: settings['selector.depth.max'],
-        totalBytesMax: settings['selector.total.bytes.max'],
-      },
+      selectorLimits: selectorLimits(settings),
       consumerTimeoutMilliseconds: settings['consumer.timeout.milliseconds'],
       removalMilliseconds: settings['declare.removal.milliseconds'],
       lockedMilliseconds: settings['declare.locked.milliseconds'],

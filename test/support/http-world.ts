@@ -59,6 +59,7 @@ export const options = {
   snapshotMilliseconds: 100,
   passwords: { lengthMin: 1, pattern: '' },
   argumentsBytesMax: 64 * 1024,
+  selectorLimits: { bytesMax: 4096, depthMax: 64, totalBytesMax: 1024 * 1024 },
   queueMilliseconds: 60_000,
   queueMessages: 1000,
   product: 'Warren',

@@ -16,7 +16,7 @@ import {
   SelectiveArgument,
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
-import { compileBinding, selectorLimitsMax, weightOfBinding } from '../../message/filters/bindings.ts';
+import { compileBinding, weightOfBinding } from '../../message/filters/bindings.ts';
 import type { SelectorLimits } from '../../message/filters/selector.ts';
 import type { Binding } from '../api.ts';
 
@@ -94,7 +94,7 @@ export class SelectiveBindings {
 export function weighSelective(
   { source, destination, arguments: table }: Binding,
   type: RoutingType | null,
-  limits = selectorLimitsMax,
+  limits: SelectorLimits,
 ): number | BrokerError {
   if (!isSelective(table)) return 0;
   const invalid = (problem: string) =>

@@ -4,6 +4,7 @@ import type { Audit } from '../../access/audit.ts';
 import type { BridgeStatus } from '../../bridges/status.ts';
 import type { ClusterStatistics } from '../../observe/statistics/cluster-statistics.ts';
 import type { Settings } from '../../settings/index.ts';
+import { selectorLimits } from '../../settings/selectors.ts';
 import type { RequestNode } from '../door.ts';
 import type { Listener } from '../listener/listener.ts';
 import { answerAudits } from './api/audit-routes.ts';
@@ -40,6 +41,7 @@ export function createManagement(settings: Settings, node: ManagedNode): Managem
   const limits = {
     bodyBytesMax: settings['http.body.bytes.max'],
     argumentsBytesMax: settings['arguments.bytes.max'],
+    selectorLimits: selectorLimits(settings),
     valueBytesMax: settings['http.value.bytes.max'],
     valuesMax: settings['http.body.values.max'] || Math.ceil(settings['http.body.bytes.max'] / 4),
     depthMax: settings['http.body.depth.max'],

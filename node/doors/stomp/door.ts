@@ -3,6 +3,7 @@
 import type { Settings } from '../../settings/index.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';
 import { readPort } from '../../settings/ports.ts';
+import { selectorLimits } from '../../settings/selectors.ts';
 import type { ConnectionDoor } from '../door.ts';
 import type { StompOptions } from './options.ts';
 
@@ -64,7 +65,7 @@ export function stompOptions(settings: Settings): StompOptions {
     requeues: settings['stomp.nack.requeue'] === 'on',
     browsersMax: settings['stomp.browsers.max'],
     browsedMax: settings['stomp.browse.messages.max'],
-    selectorLimits: { bytesMax: settings['selector.bytes.max'], depthMax: settings['selector.depth.max'] },
+    selectorLimits: selectorLimits(settings),
     subscriberBytesMax: settings['stomp.subscriber.bytes.max'],
     subscribersBytesMax: settings['stomp.subscribers.bytes.max'],
     lingerMilliseconds: settings['publish.deadline.milliseconds'],

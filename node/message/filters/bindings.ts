@@ -14,7 +14,7 @@ export const SelectiveArgument: typeof NamesInCluster = {
 };
 
 /** The highest values of the settings. The node that took a binding has checked its own. */
-export const selectorLimitsMax: SelectorLimits = { bytesMax: 64 * 1024, depthMax: 256 };
+const selectorLimitsMax: SelectorLimits = { bytesMax: 64 * 1024, depthMax: 256 };
 /** The passes of a route's selectors times the bytes of a message's properties. A search takes up to 10 ns a byte. */
 const workMax = 2 ** 23;
 
@@ -81,6 +81,10 @@ function narrowRoute(route: Route, takes: (bindings: readonly Arguments[]) => bo
     const bindings = selective.get(uid);
     return bindings === undefined || takes(bindings);
   };
-  const shards = route.shards.map(({ shard, queues }) => ({ shard, queues: queues.filter(isTaken) }));
+  const shards = route.shards.map((whole) => {
+    const queues = whole.queues.filter(isTaken);
+    // A transaction keeps the route of each message.
+    return queues.length === whole.queues.length ? whole : { shard: whole.shard, queues };
+  });
   return { ...rest, shards: shards.filter(({ queues }) => queues.length > 0), isNarrowed: true };
 }

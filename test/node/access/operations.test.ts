@@ -148,6 +148,7 @@ async function serve(): Promise<void> {
       snapshotMilliseconds: 0,
       passwords: { lengthMin: 1, pattern: '' },
       argumentsBytesMax: 1000,
+      selectorLimits: { bytesMax: 4096, depthMax: 64, totalBytesMax: 1024 * 1024 },
     },
     ...{ queueMilliseconds: 100, queueMessages: 9 },
     ...{ product: 'Warren', version: '0' },

@@ -7,6 +7,7 @@ import { collect, type Turns } from '../../../base/turns.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
 import { withoutLineBreaks } from '../../../broker/names.ts';
+import type { BindingLimits } from '../../../broker/topology/selective-bindings.ts';
 import type { ClusterStatistics } from '../../../observe/statistics/cluster-statistics.ts';
 import type { FindingLimits } from '../../../observe/statistics/findings.ts';
 import type { BodyLimits } from '../../http-kit/body.ts';
@@ -34,6 +35,7 @@ export interface ManagementOptions extends BodyLimits, PatternLimits, ListLimits
   readonly headerValuesMax: number;
   /** The broker's limit for the arguments of a queue, exchange or binding. */
   readonly argumentsBytesMax: number;
+  readonly selectorLimits: BindingLimits;
   /** The product name, as AMQP clients see it. */
   readonly product: string;
   readonly version: string;

@@ -12,6 +12,7 @@ import {
   type PolicyFinder,
   partitionName,
   predeclaredExchanges,
+  type RoutingType,
   retentionOf,
   routingTypeOf,
   settingsComponent,
@@ -130,6 +131,7 @@ export class ImportPlan {
   readonly #assembled = new Set<string>();
   /** The bindings that are taken, as the definitions have them. */
   readonly #bindings: Item<Binding>[] = [];
+  readonly #selectorWeights = new Map<string, number>();
   /** The arguments in the section `queues`, by vhost and name. */
   readonly #arguments = new Map<string, Arguments>();
   readonly #finders = new Map<string, PolicyFinder>();
@@ -458,14 +460,27 @@ export class ImportPlan {
     }
     if (to === undefined) throw new Unsupported(`no ${kind} '${destination.name}' in vhost '${vhost}'`);
     const routingType = routingTypeOf(from.type, from.arguments);
-    const weight = weighSelective(wanted, routingType);
-    throwIfAny(typeof weight === 'number' ? invalidBinding(wanted, routingType, this.#context.options) : weight);
+    throwIfAny(invalidBinding(wanted, routingType, this.#context.options));
+    this.#checkSelector(vhost, wanted, routingType);
     this.bridges.checkSubscription(binding);
     if (isPartition) {
       this.#topics.checkJoining(vhost, source, destination.name);
       this.#assembled.add(keyOf(vhost, source));
     }
     this.#bindings.push(binding);
+  }
+
+  /** Counts only the selectors of the definitions: the virtual host may have the same ones. */
+  #checkSelector(vhost: string, binding: Binding, type: RoutingType | null): void {
+    const { selectorLimits: limits } = this.#context.options;
+    const weight = weighSelective(binding, type, limits);
+    if (typeof weight !== 'number') throw weight;
+    const total = weight + (this.#selectorWeights.get(vhost) ?? 0);
+    this.#selectorWeights.set(vhost, total);
+    if (total > limits.totalBytesMax)
+      throw badRequest(
+        `the selectors of vhost '${vhost}' have over ${limits.totalBytesMax} bytes (selector.total.bytes.max)`,
+      );
   }
 
   /** Returns true if the binding asks for a partition. `ofExchange`: the arguments of its source, if that is taken. */

@@ -45,6 +45,12 @@ describe('an import', () => {
       ],
     });
     expect((await load(withSelector('n ='))).body.reason).toMatch(/^nothing was changed: .*invalid selector/);
+    const heavy = withSelector(Array(32).fill("a LIKE '%b%'").join(' OR '));
+    for (const beyond of [
+      withSelector(`${'NOT '.repeat(70)}n`),
+      { queues, bindings: Array(80).fill(heavy.bindings[0]) },
+    ])
+      expect((await load(beyond)).body.reason).toMatch(/^nothing was changed: .*selector\.(depth|total\.bytes)\.max/);
     expect((await load(withSelector('n = 1'))).status).toBe(200);
     expect(await found('queues', queues[0]!.name)).toMatchObject({ arguments: queues[0]!.arguments });
     expect((await load(withSelector('n = 2'))).status).toBe(200);
