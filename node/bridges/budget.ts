@@ -3,6 +3,7 @@
 // State owned: the number and the bytes of the requests in flight; the bytes of records, dead letters and forwards; the sources that wait for memory; the time that was spent, and that of the last deep look.
 
 import type { Clock } from '../../cluster/index.ts';
+import { SharedTurns } from '../base/shared-turns.ts';
 import { heldBytesMin, Line } from './line.ts';
 import type { BridgeOptions } from './ports.ts';
 
@@ -57,6 +58,8 @@ class Reserve {
 }
 
 export class Budget {
+  /** The time in which all shovels find the queues of their messages. */
+  readonly routing: SharedTurns;
   /** Records that were read ahead. They count apart from requests, because a target that is down keeps them for long. */
   readonly ahead: Share;
   /** Dead letters without a confirm. No socket slows them down, as it does other publishers. */
@@ -91,6 +94,7 @@ export class Budget {
     this.large = new Share(options.bytesMax / 2);
     this.incoming = new Share(options.bytesMax / 2);
     this.reserve = new Reserve(options.bytesMax / 2);
+    this.routing = new SharedTurns(clock);
     this.dials = new Line(clock, heldBytesMin);
     this.bindings = new Line(clock, Number.POSITIVE_INFINITY);
     this.reads = new Line(clock, options.readsMax * heldBytesMin);
@@ -99,7 +103,7 @@ export class Budget {
 
   /** Each shard has its own line, so that one without a majority holds up no other. Bodies in parts share one, and so do messages for many queues. */
   forwardsTo(shard: number | 'large' | 'wide'): Line {
-    if (!this.#lines.has(shard)) this.#lines.set(shard, new Line(this.#clock, this.#options.windowBytes));
+    if (!this.#lines.has(shard)) this.#lines.set(shard, new Line(this.#clock, this.#options.windowBytes, this.routing));
     return this.#lines.get(shard)!;
   }
 

@@ -3,6 +3,7 @@
 // State owned: the bytes that are on their way, and the shovels that wait, in order.
 
 import type { Clock } from '../../cluster/index.ts';
+import type { SharedTurns } from '../base/shared-turns.ts';
 
 /** Takes bytes of the line, until the returned function or `releaseAll` is called. */
 export type Hold = (session: object, bytes: number) => () => void;
@@ -14,12 +15,15 @@ const turnMillisecondsMax = 5;
 export class Line {
   readonly #clock: Clock;
   readonly #bytesMax: number;
+  readonly #turns: SharedTurns | null;
   readonly #held = new Set<{ readonly session: object; readonly bytes: number }>();
   readonly #waiting = new Set<(hold: Hold) => void>();
   #bytes = 0;
   #isDue = false;
 
-  constructor(clock: Clock, bytesMax: number) {
+  /** `turns`: shared with other lines, because one message can take long, as with selectors. */
+  constructor(clock: Clock, bytesMax: number, turns: SharedTurns | null = null) {
+    this.#turns = turns;
     this.#clock = clock;
     this.#bytesMax = bytesMax;
   }
@@ -50,14 +54,16 @@ export class Line {
   #serveSoon(): void {
     if (this.#isDue || this.#waiting.size === 0) return;
     this.#isDue = true;
-    this.#clock.soon(() => this.#serve());
+    this.#clock.soon(this.#serveInTurn);
   }
+
+  readonly #serveInTurn = (): void => (this.#turns === null ? this.#serve() : this.#turns.run(() => this.#serve()));
 
   #serve(): void {
     const deadline = this.#clock.now() + turnMillisecondsMax;
     for (const go of this.#waiting) {
       if (this.#bytes >= this.#bytesMax) break;
-      if (this.#clock.now() > deadline) return this.#clock.nextTurn(() => this.#serve());
+      if (this.#clock.now() > deadline) return this.#clock.nextTurn(this.#serveInTurn);
       this.#waiting.delete(go);
       go(this.#hold);
     }

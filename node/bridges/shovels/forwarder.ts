@@ -230,7 +230,7 @@ export class Forwarder implements Outlet {
     const usual = backoff(random, tries, retryMillisecondsMin, options.patienceMilliseconds / 2);
     const delay = Math.max(usual, this.#lasting === null && !intake.isParked ? 0 : budget.retryDelay(cost));
     if (hindrance.until === 'time') this.#rest(delay);
-    else after(delay, measure);
+    else after(delay, () => budget.routing.run(() => this.#run.compartment.run(measure)));
   }
 
   #rest(milliseconds: number): void {
