@@ -104,9 +104,9 @@ export function deadLetterOf(
   const { source } = history;
   if (source === '') return letter;
   // Several copies would multiply in the source, and a message that has left it again could go round for ever.
-  return source === queue || countQueues(letter) > 1
-    ? letterBy(chosen, history.withoutSource())
-    : { ...letter, source };
+  if (source === queue) return letterBy(chosen, history.withoutSource());
+  // Selectors may still refuse it for all of these queues.
+  return { ...(countQueues(letter) > 1 ? letterBy(chosen, history.withoutSource()) : letter), source };
 }
 
 /** Encodes two short strings. Names too long for AMQP are cut, so that the dead letter is not lost. */

@@ -52,8 +52,10 @@ export function commit(
   const routed: RoutedPublish[] = [];
   const bytes = publishes.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0);
   for (const held of publishes) {
-    const whole = selected.get(held) ?? channel.wholeRoute(held.publication, held.properties, held.traits);
-    if (whole instanceof BrokerError) return reply({ ok: false, error: whole });
+    // Each attempt checks the rights.
+    const present = channel.wholeRoute(held.publication, held.properties, held.traits);
+    if (present instanceof BrokerError) return reply({ ok: false, error: present });
+    const whole = selected.get(held) ?? present;
     if (whole.route.selective !== undefined && channel.session.waitsForTurn()) return hold();
     const tally = select(channel.session, whole, held.properties);
     if (tally instanceof BrokerError) return reply({ ok: false, error: tally });

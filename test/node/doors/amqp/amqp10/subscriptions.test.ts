@@ -5,6 +5,7 @@ import { composite } from '../../../../../node/doors/amqp/amqp10/composites.ts';
 import { symbol, uint } from '../../../../../node/message/amqp10/values.ts';
 import { Subject } from '../../../../../node/message/filters/selector.ts';
 import { Amqp10World, bodies, type Script } from '../../../../support/amqp10-world.ts';
+import { BrokerClient } from '../../../../support/broker-client.ts';
 import { foreign, type Terms } from '../../../../support/door-world.ts';
 import { numbered, sole, sourceOf, transact } from '../../../../support/jms-script.ts';
 import { slowWork } from '../../../../support/slow-work.ts';
@@ -314,27 +315,59 @@ describe('a selector', () => {
     expect(Math.min(...times.slice(6).map((time, at) => time - times[at]!))).toBeGreaterThanOrEqual(50);
   });
 
-  it('is evaluated once for a dead letter that was redriven before', async () => {
-    const { world, publisher, connect } = await scene({ nodes: 1 });
-    const link = await subscribe(await connect(1), { selector: 'n = 1' }, 'n', 'topic://#');
-    const dying = { 'x-dead-letter-exchange': 'amq.topic' };
-    await publisher.fill('work', [], dying);
-    await publisher.fill('dead');
-    await publisher.fill('first', [numbered(1)], {
-      'x-message-ttl': 0,
-      'x-dead-letter-exchange': '',
-      'x-dead-letter-routing-key': 'dead',
+  it.each([
+    [['n = 1'], 0],
+    [['n = 2'], 1],
+    [['n = 2', 'n = 3'], 1],
+  ])(
+    'of %j is evaluated once for a redriven dead letter, and %i returns to its source',
+    async (selectors, returned) => {
+      const { world, publisher } = await scene({ nodes: 1 });
+      const links = [];
+      for (const selector of selectors) links.push(await subscribe(publisher, { selector }, selector, 'topic://#'));
+      await publisher.fill('work', [], { 'x-dead-letter-exchange': 'amq.topic' });
+      await publisher.fill('dead');
+      await publisher.fill('first', [numbered(1)], {
+        'x-message-ttl': 0,
+        'x-dead-letter-exchange': '',
+        'x-dead-letter-routing-key': 'dead',
+      });
+      await world.run(1000);
+      const other = world.other();
+      await other.ask<void>((reply) => other.channel.redriveQueue('dead', 'work', 100, reply));
+      await world.run(2000);
+      const relate = vi.spyOn(Object.getPrototypeOf(new Subject({} as never).scope), 'relate');
+      onTestFinished(() => relate.mockRestore());
+      const [job] = await (await publisher.receiver('work')).drain();
+      publisher.settle(job!.id, composite('rejected'));
+      await world.run(1000);
+      const counts = [(await links[0]!.drain()).length, await world.ready('dead'), relate.mock.calls.length];
+      expect(counts).toEqual([1 - returned, returned, selectors.length]);
+    },
+  );
+
+  it('does not spare a commit that an alarm holds the check of rights', async () => {
+    const { world, connect } = await scene({ nodes: 1 });
+    await subscribe(await connect(1), { selector: 'n = 1' });
+    const allow = (write: string) =>
+      world.change({ kind: 'setPermission', user: 'u', vhost: '/', configure: '', write, read: '' });
+    await world.change({ kind: 'setUser', name: 'u', tags: [] });
+    await allow('.*');
+    const { cluster } = world.cluster.node(1);
+    const client = new BrokerClient(world.brokers[1]!, world.cluster, {
+      user: 'u',
+      uid: cluster.metadata.access.user('u')!.uid,
+      tags: [],
     });
-    await world.run(1000);
-    const other = world.other();
-    await other.ask<void>((reply) => other.channel.redriveQueue('dead', 'work', 100, reply));
-    await world.run(2000);
-    const relate = vi.spyOn(Object.getPrototypeOf(new Subject({} as never).scope), 'relate');
-    onTestFinished(() => relate.mockRestore());
-    const [job] = await (await publisher.receiver('work')).drain();
-    publisher.settle(job!.id, composite('rejected'));
-    await world.run(1000);
-    expect([bodies(await link.drain()), relate.mock.calls.length]).toEqual([['1'], 1]);
+    const alarm = vi.spyOn(cluster, 'alarm', 'get').mockReturnValue('low on disk space');
+    onTestFinished(() => alarm.mockRestore());
+    const answers: boolean[] = [];
+    client.channel.commit([foreign('t', '1', { headers: { n: 1 } })], [], ({ ok }) => answers.push(ok));
+    await allow('');
+    expect(answers).toEqual([]);
+    alarm.mockRestore();
+    world.brokers[1]!.congestionChanged();
+    expect([await world.ready(queue), answers]).toEqual([0, [false]]);
   });
 
   it('is evaluated once for a message with many keys that match its binding', async () => {
