@@ -44,15 +44,15 @@ export interface DeadLetter {
 export const noExpiration = 0xffff_ffff;
 
 /**
- * `now`: seconds since 1970. `takesNotes`: all nodes know how to hide headers from consumers. `countQueues`: how many a dead letter would reach; asked
- * only for a message that was moved.
+ * `now`: seconds since 1970. `takesNotes`: all nodes know how to hide headers from consumers. `countQueues`: how many a dead letter would reach, with
+ * selective ones unless `areSure`; asked only for a message that was moved.
  */
 export function deadLetterOf(
   { view, ordinal, policy, reason }: DeadMessage,
   now: number,
   takesNotes: boolean,
   format: PropertyFormat,
-  countQueues: (letter: DeadLetter) => number,
+  countQueues: (letter: DeadLetter, areSure?: boolean) => number,
 ): DeadLetter {
   const { payload, propertiesStart, bodyStart, bodyEnd, before } = view;
   const { exchange, routingKey, queueName: queue } = policy;
@@ -98,8 +98,10 @@ export function deadLetterOf(
   if (isRekeyed) return letterBy(history.present, noEarlierKeys);
   const [best, spare] = history.choicesAt(queue);
   const first = letterBy(best!);
-  const isBound = ({ key }: Arrival) => countQueues({ ...first, routingKeys: [key] }) > 0;
-  const chosen = spare !== undefined && !isBound(best!) && isBound(spare) ? spare : best!;
+  const isBound = ({ key }: Arrival, areSure: boolean) => countQueues({ ...first, routingKeys: [key] }, areSure) > 0;
+  // A key that only selectors take may still lead nowhere.
+  const isSpareBetter = (areSure: boolean) => !isBound(best!, areSure) && isBound(spare!, areSure);
+  const chosen = spare !== undefined && (isSpareBetter(true) || isSpareBetter(false)) ? spare : best!;
   const letter = chosen === best ? first : letterBy(chosen);
   const { source } = history;
   if (source === '') return letter;

@@ -198,8 +198,7 @@ export class OutboxDriver {
     driven.filled = null;
     const letters = shard.letters(this.#context.limits.lettersPerRouteMax);
     if (letters.length === 0 || !this.#context.isFresh()) return;
-    const isSpent = () => this.#selectingMilliseconds >= selectingMillisecondsMax;
-    if (isSpent()) return void this.#putOff.add(group);
+    if (this.#isSpent) return void this.#putOff.add(group);
     const first = shard.lettersRouted;
     const routes: Destination[][] = [];
     let queues = 0;
@@ -217,7 +216,7 @@ export class OutboxDriver {
     const read = this.#readerOf(group, driven, letters);
     inOrder(letters, propose, (letter, at, next) =>
       read(at, isOwed, (view) => {
-        if (isSpent()) return propose();
+        if (this.#isSpent) return propose();
         const destinations = this.#destinations(letter, view!, driven);
         routes.push(destinations);
         for (const [, uids] of destinations) queues += uids.length;
@@ -269,9 +268,12 @@ export class OutboxDriver {
   /** Before selectors: each transfer of a moved message asks for this again. */
   #routeOf({ vhost }: LetterPolicy, { exchange, routingKeys, headers }: DeadLetter): Route | undefined {
     const [key, ...moreKeys] = routingKeys;
-    return key === undefined
-      ? undefined
-      : this.#context.metadata.routeLetter(vhost, exchange, key, () => headers, moreKeys);
+    if (key === undefined) return undefined;
+    const began = this.#context.wall();
+    const route = this.#context.metadata.routeLetter(vhost, exchange, key, () => headers, moreKeys);
+    // Thousands of subscriptions may match, and lead to no row that would bound the work.
+    if (route?.selective !== undefined) this.#selectingMilliseconds += this.#context.wall() - began;
+    return route;
   }
 
   #selected(route: Route | undefined, { message }: DeadLetter): Route | undefined {
@@ -280,6 +282,10 @@ export class OutboxDriver {
     const selected = this.#context.selectRoute(route, message.properties);
     this.#selectingMilliseconds += this.#context.wall() - began;
     return selected;
+  }
+
+  get #isSpent(): boolean {
+    return this.#selectingMilliseconds >= selectingMillisecondsMax;
   }
 
   #reachedBy(policy: LetterPolicy, made: DeadLetter, route = this.#routeOf(policy, made)): Destination[] {
@@ -303,7 +309,11 @@ export class OutboxDriver {
     if (message.policy.kind === 'postponed') return postponedMessage(message, format);
     if (message.policy.kind === 'redriven') return redrivenMessage(message, format);
     const takesNotes = isInForce('hiddenHeaders', metadata.machineVersion);
-    const countQueues = (made: DeadLetter) => this.#reachedBy(message.policy, made).flatMap(([, uids]) => uids).length;
+    const countQueues = (made: DeadLetter, areSure = false) => {
+      const route = this.#routeOf(message.policy, made);
+      const uids = this.#reachedBy(message.policy, made, route).flatMap(([, queues]) => queues);
+      return (areSure ? uids.filter((uid) => !route!.selective?.has(uid)) : uids).length;
+    };
     return deadLetterOf(message, Math.floor(this.#context.wall() / 1000), takesNotes, format, countQueues);
   }
 
@@ -371,9 +381,10 @@ export class OutboxDriver {
       const isOwed = () => shard.outbox.rows(target, 1, row.row - 1)[0]?.row === row.row;
       read(at, isOwed, (view) => {
         if (flow.attempt !== attempt) return;
+        const selecting = this.#selectingMilliseconds;
         if (view === null) flow.sentTo = row.row;
         else this.#transfer(group, shard, target, flow, row, view);
-        if (flow.bytes >= bytesInFlightMax) stop();
+        if (flow.bytes >= bytesInFlightMax || (this.#isSpent && this.#selectingMilliseconds > selecting)) stop();
         else next();
       });
     });

@@ -346,6 +346,30 @@ describe('a selector', () => {
     },
   );
 
+  it("that refuses a redriven message's old key leaves it the binding of its queue's name", async () => {
+    const { world, publisher, send } = await scene({ nodes: 1 });
+    await publisher.manage('PUT /exchanges/x', { type: 'topic' });
+    const bind = (source: string, name: string, key: string, table = {}) =>
+      publisher.manage('POST /bindings', { source, destination_queue: name, binding_key: key, arguments: table });
+    await publisher.fill('work', [], { 'x-dead-letter-exchange': 'x' });
+    for (const name of ['parked', 'byname', 'selective']) await publisher.fill(name);
+    await bind('amq.topic', 'work', 't');
+    await bind('x', 'byname', 'work');
+    await bind('x', 'selective', 't', { 'x-jms-selector': 'n = 2' });
+    await send(1);
+    const other = world.other();
+    for (const [from, to] of [
+      ['work', 'parked'],
+      ['parked', 'work'],
+    ] as const) {
+      await other.ask<void>((reply) => other.channel.redriveQueue(from, to, 100, reply));
+      await world.run(2000);
+    }
+    publisher.settle((await (await publisher.receiver('work')).drain())[0]!.id, composite('rejected'));
+    await world.run(1000);
+    expect(await world.ready('byname')).toBe(1);
+  });
+
   it('does not spare a commit that an alarm holds the check of rights', async () => {
     const { world, connect } = await scene({ nodes: 1 });
     await subscribe(await connect(1), { selector: 'n = 1' });
