@@ -19,7 +19,7 @@ import { quietObserver } from './scene.ts';
 const folder = mkdtempSync(join(tmpdir(), 'warren-chaos-run-'));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-/** Light load and long timeouts, because a small machine may be busy. */
+/** Light load, which the protocols of a run share, and long timeouts, because a small machine may be busy. */
 const rate = 200;
 export const scenarioMilliseconds = 150_000;
 /** The original Toxiproxy may need a second run, see below. */
@@ -51,7 +51,7 @@ export async function expectCleanRun(
     scenarios: chosen,
     seconds: 6,
     seed: testSeed,
-    rate: rate * protocols.length,
+    rate,
     features,
     protocols,
     qos,
