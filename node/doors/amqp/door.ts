@@ -3,7 +3,6 @@
 import type { Settings } from '../../settings/index.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';
 import { readPort } from '../../settings/ports.ts';
-import { selectorLimits } from '../../settings/selectors.ts';
 import type { ConnectionDoor } from '../door.ts';
 import type { AmqpOptions } from './options.ts';
 
@@ -99,7 +98,7 @@ export function amqpOptions(settings: Settings) {
     sectionsBytesMax: settings['amqp.sections.bytes.max'],
     valuesMax: settings['amqp.values.max'],
     transactionValuesMax: settings['amqp.transaction.values.max'],
-    selectorLimits: selectorLimits(settings),
+    selectorLimits: { bytesMax: settings['selector.bytes.max'], depthMax: settings['selector.depth.max'] },
     tokenBytesMax: tokenBytesMax(settings),
     largeBytesAtOnce: settings['large.bytes.at.once'],
     largeRestMilliseconds: settings['large.rest.milliseconds'],
