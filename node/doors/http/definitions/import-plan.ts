@@ -90,7 +90,6 @@ const aboutTheVhost: ReadonlySet<string> = new Set([
 const problemsShownMax = 20;
 /** The check stops after this many problems. */
 const problemsMax = 200;
-/** The names of queues that a broker named begin with this. */
 
 /** Exchanges that each virtual host has from the start. */
 const ownExchanges = new Map(predeclaredExchanges);
