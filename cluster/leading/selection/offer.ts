@@ -8,8 +8,8 @@
 // The work of an offer is bounded. To pass thousands of matches that wait for their groups, several offers continue one round (`Search.round`).
 
 import { creditOf, type Found, type HandOver, lookUp } from '../../machine/queue/hand-overs.ts';
-import { type Consumer, isEarlier, type Place, type Queue } from '../../machine/queue/queue.ts';
-import { aheadMin, type Match, type Round, type Search } from './search.ts';
+import type { Consumer, Place, Queue } from '../../machine/queue/queue.ts';
+import { aheadMin, type Match, type Round, type Search, type Track } from './search.ts';
 
 /** Messages of one hand-over. */
 const handedMax = 4_096;
@@ -31,9 +31,7 @@ export interface OfferTerms {
   readonly queue: Queue;
   /** The last entry that was applied. */
   readonly asOf: number;
-  /** The priorities that can have messages, highest first. */
-  readonly priorities: readonly number[];
-  /** No ready message comes after this place. Each change of the queue makes a new object. */
+  /** As `Horizons.last`. */
   readonly horizon: Place;
   /** The most matches of one search. */
   readonly matchesMax: number;
@@ -79,12 +77,9 @@ export class Offer {
 
   /** Adds the matches of a search that has seen all latecomers. */
   add(search: Search): Outcome {
-    const { priorities, horizon, asOf, queue } = this.#terms;
+    const { horizon, asOf, queue } = this.#terms;
     this.work += 2;
-    const isDone = priorities.every((priority) => {
-      const { cursor, matches } = search.track(priority);
-      return matches.length === 0 && !isEarlier(cursor, horizon);
-    });
+    const isDone = search.tracks.length === 0 && search.unseen < 0;
     if (isDone && queue.leaving === null) search.emptyAt = asOf;
     const all = isDone ? [] : this.#takersOf(search);
     const takers = this.#withoutReturning(all, search.servedAt);
@@ -107,20 +102,19 @@ export class Offer {
 
   /** True if the takers that still have credit can get nothing more. */
   #handMatches(search: Search, round: Round, takers: Taker[]): boolean {
-    const { priorities, horizon, matchesMax } = this.#terms;
-    let [passed, isExhausted] = [0, true];
-    for (const priority of priorities) {
-      passed += this.#handTrack(search, priority, round, takers);
-      const isCut = takers.length === 0 || this.isFull;
-      round.isAtEnd = !isCut;
-      if (!isCut && !isEarlier(search.track(priority).cursor, horizon)) continue;
-      // Matches that wait for their groups can fill a search's memory. It cannot go on then.
-      isExhausted = !isCut && round.passed >= matchesMax;
-      break;
+    const { unseen } = search;
+    let passed = 0;
+    round.isAtEnd = true;
+    for (const track of search.tracks) {
+      if (track.priority < unseen || !round.isAtEnd) break;
+      passed += this.#handTrack(search, track, round, takers);
+      round.isAtEnd = takers.length > 0 && !this.isFull;
     }
+    search.tracks = search.tracks.filter(({ matches }) => matches.length > 0);
     const credit = takers.reduce((sum, taker) => sum + taker.credit, 0);
     search.wanted = passed + Math.max(round.passed, Math.min(credit, furtherMax)) + aheadMin;
-    return isExhausted;
+    // Matches that wait for their groups can fill a search's memory. It cannot go on then.
+    return round.isAtEnd && (unseen < 0 || round.passed >= this.#terms.matchesMax);
   }
 
   /** Adds the rows of the takers. True if there are any. `emptyAt`: for the others; 0: more may come. */
@@ -162,8 +156,7 @@ export class Offer {
   }
 
   /** Drops the matches that have left the queue, as far as it looks. Returns how many others it has passed. */
-  #handTrack(search: Search, priority: number, round: Round, takers: Taker[]): number {
-    const { matches } = search.track(priority);
+  #handTrack(search: Search, { priority, matches }: Track, round: Round, takers: Taker[]): number {
     const hasGroups = priority === this.#terms.queue.terms.rankUsual;
     const first = hasGroups ? round.passed : 0;
     let [at, kept] = [first, first];

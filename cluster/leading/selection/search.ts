@@ -1,6 +1,6 @@
 // What a leader knows of one selector on one queue: how far it has looked, and the matches that it has not handed over. PURE.
 //
-//   for each priority:   looked at: only the matches are kept   | cursor |   not looked at
+//   for each priority:   looked at: only the matches are kept   | cursor |   not looked at   | horizon |
 //
 // Invariant: a ready message that the selector matches is among the matches of its priority, or beyond the cursor, or among the latecomers from
 // `lateAt` on. A match may have left the queue since.
@@ -8,17 +8,18 @@
 import { countWhile } from '../../machine/bisection.ts';
 import { type Consumer, isEarlier, type Place } from '../../machine/queue/queue.ts';
 import type { Selector } from '../../options.ts';
+import { beginning, type Horizons } from './horizons.ts';
 
 export interface Match extends Place {
   /** The hash of its group's name, once that is known. */
   group?: number;
 }
 
+/** The matches of one priority. */
 export interface Track {
-  /** The last place that was looked at. */
-  cursor: Place;
+  readonly priority: number;
   /** By ascending places. */
-  matches: Match[];
+  readonly matches: Match[];
 }
 
 /** How far offers have passed over matches that wait for their groups. Only the usual priority has groups. */
@@ -35,8 +36,6 @@ export interface Round {
 
 /** Matches that a search finds before its consumers have wanted for them. */
 export const aheadMin = 128;
-
-const beginning: Place = { index: 0, ordinal: 0 };
 
 export class Search {
   readonly text: string;
@@ -58,24 +57,52 @@ export class Search {
   emptyAt = 0;
   /** The `asOf` of the last offer, if that has served its consumers; otherwise 0. */
   servedAt = 0;
-  readonly #tracks = new Map<number, Track>();
+  /** Highest priority first. A priority without matches needs none. */
+  tracks: Track[] = [];
+  readonly #horizons: Horizons;
+  /** By priority: the last place that was looked at. */
+  readonly #cursors: Place[] = [];
+  /** The cursors of all higher priorities are at their horizons. */
+  #unseenMax: number;
 
-  constructor(text: string, consumers: ReadonlySet<Consumer>, lateAt: number) {
+  constructor(text: string, consumers: ReadonlySet<Consumer>, lateAt: number, horizons: Horizons) {
     this.text = text;
     this.consumers = consumers;
     this.lateAt = lateAt;
+    this.#horizons = horizons;
+    this.#unseenMax = horizons.highest;
   }
 
-  track(priority: number): Track {
-    let track = this.#tracks.get(priority);
-    if (track === undefined) this.#tracks.set(priority, (track = { cursor: beginning, matches: [] }));
-    return track;
+  /** The highest priority whose cursor is not at its horizon; -1: none. */
+  get unseen(): number {
+    let priority = this.#unseenMax;
+    while (priority >= 0 && !isEarlier(this.cursorOf(priority), this.#horizons.of(priority))) priority--;
+    return (this.#unseenMax = priority);
+  }
+
+  /** The horizon of this priority, or of lower ones, has moved. */
+  noteUnseen(priority: number): void {
+    this.#unseenMax = Math.max(this.#unseenMax, priority);
+  }
+
+  cursorOf(priority: number): Place {
+    return this.#cursors[priority] ?? beginning;
+  }
+
+  moveCursor(priority: number, to: Place): void {
+    this.#cursors[priority] = to;
+  }
+
+  matchesOf(priority: number): Match[] {
+    const { tracks } = this;
+    const at = countWhile(tracks.length, (i) => tracks[i]!.priority > priority);
+    if (tracks[at]?.priority !== priority) tracks.splice(at, 0, { priority, matches: [] });
+    return tracks[at]!.matches;
   }
 
   /** Adds a match before the cursor. With more than `matchesMax`, the last one is left to be found again. */
   insert(priority: number, { index, ordinal }: Place, matchesMax: number): void {
-    const track = this.track(priority);
-    const { matches } = track;
+    const matches = this.matchesOf(priority);
     const match = { index, ordinal };
     const at = countWhile(matches.length, (i) => isEarlier(matches[i]!, match));
     if (at < matches.length && !isEarlier(match, matches[at]!)) return;
@@ -83,6 +110,7 @@ export class Search {
     this.round = null;
     if (matches.length <= matchesMax) return;
     matches.pop();
-    track.cursor = matches.at(-1)!;
+    this.moveCursor(priority, matches.at(-1)!);
+    this.noteUnseen(priority);
   }
 }

@@ -9,10 +9,11 @@
 
 import { countWhile } from '../../machine/bisection.ts';
 import type { HandOver } from '../../machine/queue/hand-overs.ts';
-import { type Consumer, isEarlier, type Place, type Queue } from '../../machine/queue/queue.ts';
+import { type Consumer, isEarlier, type Queue } from '../../machine/queue/queue.ts';
 import { type Latecomer, latecomersMax, type Selecting } from '../../machine/queue/selecting.ts';
 import { waitingPage } from '../../machine/queue/waiting-pages.ts';
 import type { Selectors } from '../../options.ts';
+import { Horizons } from './horizons.ts';
 import { Offer, type OfferTerms, type Service } from './offer.ts';
 import { Search } from './search.ts';
 import { type Budget, type Member, type Page, Step } from './step.ts';
@@ -52,11 +53,10 @@ export class Searches {
   readonly #line = new Set<Search>();
   readonly #services = new WeakMap<Consumer, Service>();
   readonly #steps = new Set<Step>();
+  readonly #horizons = new Horizons();
   #late: Latecomer[] = [];
   /** The number of the first of `#late`. */
   #lateFirst = 0;
-  #priorities: readonly number[] = [];
-  #horizon: Place = { index: 0, ordinal: 0 };
   #matchesMax = 0;
   /** The last offer has used up its work without a hand-over. The next one must reach other searches, whatever their priority. */
   #wasCut = false;
@@ -70,15 +70,14 @@ export class Searches {
 
   /** Call this first, and before all else once the queue has changed. `applied`: the last entry. */
   follow(applied: number): void {
-    const { ranks, terms } = this.#queue;
-    this.#horizon = { index: applied, ordinal: 0xffff };
-    this.#priorities = [...new Set([terms.rankUsual, ...(ranks?.priorities ?? [])])].sort((a, b) => b - a);
     const latecomers = this.selecting.takeLatecomers();
+    const moved = this.#horizons.follow(this.#queue, applied, latecomers);
     if (latecomers === null) this.close();
     else if (latecomers.length > 0) this.#late = this.#late.concat(latecomers);
     const end = this.#lateEnd;
     let first = end;
     for (const search of this.#line) {
+      search.noteUnseen(moved);
       // A search that is far behind begins again.
       if (search.consumers.size > 0 && end - search.lateAt <= latecomersMax) first = Math.min(first, search.lateAt);
       else if (this.#line.delete(search)) this.#searches.delete(search.consumers);
@@ -89,7 +88,7 @@ export class Searches {
     if (bySelector.size > this.#line.size)
       for (const [text, consumers] of bySelector) {
         if (this.#searches.has(consumers)) continue;
-        const search = new Search(text, consumers, end);
+        const search = new Search(text, consumers, end, this.#horizons);
         this.#searches.set(consumers, search);
         this.#line.add(search);
       }
@@ -106,7 +105,7 @@ export class Searches {
       const need = this.#needOf(search);
       if (need === null) continue;
       if (budget.left <= 0) return true;
-      const step = this.#begin(search, need);
+      const step = this.#begin(search, need, null);
       if (step === null) continue;
       this.#searches.delete(consumers);
       this.#searches.set(consumers, search);
@@ -117,10 +116,10 @@ export class Searches {
 
   /** Decides a hand-over by the present state. `hasMore`: without one, `advance` and another offer can achieve more. */
   offer(asOf: number): { readonly handOver: HandOver | null; readonly hasMore: boolean } {
-    const [queue, priorities, horizon, matchesMax] = [this.#queue, this.#priorities, this.#horizon, this.#matchesMax];
+    const [queue, horizon, matchesMax] = [this.#queue, this.#horizons.last, this.#matchesMax];
     const { hasExpired, budget } = this.#host;
     const serviceOf = (consumer: Consumer) => this.#serviceOf(consumer);
-    const offer = new Offer({ queue, asOf, priorities, horizon, matchesMax, serviceOf, hasExpired });
+    const offer = new Offer({ queue, asOf, horizon, matchesMax, serviceOf, hasExpired });
     const line = [...this.#line];
     if (queue.prioritised > 0 && !this.#wasCut) {
       const highest = new Map(line.map((search) => [search, highestPriority(search)]));
@@ -183,21 +182,19 @@ export class Searches {
   }
 
   #priorityFor(search: Search): number | null {
-    for (const priority of this.#priorities)
-      if (isEarlier(search.track(priority).cursor, this.#horizon))
-        return this.#wantedIn(search, priority, 0) > 0 ? priority : null;
-    return null;
+    const { unseen } = search;
+    return unseen >= 0 && this.#wantedIn(search, unseen, 0) > 0 ? unseen : null;
   }
 
   /** How many more matches of this priority the search takes, if it may have `extra` more than it wants. */
   #wantedIn(search: Search, priority: number, extra: number): number {
     let wanted = Math.min(this.#matchesMax, search.wanted + extra);
-    for (const each of this.#priorities) if (each >= priority) wanted -= search.track(each).matches.length;
+    for (const track of search.tracks) if (track.priority >= priority) wanted -= track.matches.length;
     return wanted;
   }
 
   /** Begins a step, and its reads. Null if its first message needs a reader, and none is free. */
-  #begin(search: Search, need: 'late' | number): Step | null {
+  #begin(search: Search, need: 'late' | number, before: Step | null): Step | null {
     const host = this.#host;
     const whole = this.#pageFor(search, need);
     const payloads = new Map<number, Buffer | null>();
@@ -215,7 +212,7 @@ export class Searches {
     search.awaitsReader = length === 0 && whole.messages.length > 0;
     if (search.awaitsReader) return null;
     const page = length === whole.messages.length ? whole : cutPage(whole, length);
-    const step = new Step(page, this.#membersFor(search, page), host.selectors, this.#matchesMax);
+    const step = new Step(page, this.#membersFor(search, page), host.selectors, this.#matchesMax, before);
     this.#steps.add(step);
     step.hasReader = reads > 0;
     if (reads > 0) host.useReader();
@@ -227,12 +224,14 @@ export class Searches {
   }
 
   #pageFor(search: Search, need: 'late' | number): Page {
-    const from = search.lateAt - this.#lateFirst;
-    if (need === 'late')
-      return { kind: 'late', messages: this.#late.slice(from, from + pageMax), first: search.lateAt };
-    const { messages } = waitingPage(this.#queue, search.track(need).cursor, pageMax, need);
-    const end = messages.length < pageMax ? this.#horizon : messages.at(-1)!;
-    return { kind: 'track', messages, priority: need, end };
+    if (need === 'late') {
+      const from = search.lateAt - this.#lateFirst;
+      const messages = this.#late.slice(from, from + pageMax);
+      return { kind: 'late', messages, first: search.lateAt, isLast: messages.length < pageMax };
+    }
+    const { messages } = waitingPage(this.#queue, search.cursorOf(need), pageMax, need);
+    const isLast = messages.length < pageMax;
+    return { kind: 'track', messages, priority: need, end: isLast ? this.#horizons.last : messages.at(-1)!, isLast };
   }
 
   /** The owner, and the searches whose next message is on the page. */
@@ -246,7 +245,7 @@ export class Searches {
         if (from >= 0 && from < messages.length) members.push({ search, from, wanted: 1 });
         continue;
       }
-      const [start, { cursor }] = [owner.track(page.priority).cursor, search.track(page.priority)];
+      const [start, cursor] = [owner.cursorOf(page.priority), search.cursorOf(page.priority)];
       if (isEarlier(cursor, start) || !isEarlier(cursor, page.end)) continue;
       const from = cursor === start ? 0 : countWhile(messages.length, (at) => !isEarlier(cursor, messages[at]!));
       members.push({
@@ -270,21 +269,21 @@ export class Searches {
   }
 
   /**
-   * Runs the step unless it is reading, and then one for each lower priority. Otherwise each change of the queue would send the owner back to the
-   * highest one before its next turn. False if the budget ends before that.
+   * Runs the step unless it is reading. Its owner then goes on with what has arrived meanwhile, and with lower priorities. Otherwise steady arrivals
+   * would keep it behind whenever an offer is made. False if the budget ends before that.
    */
   #run(first: Step): boolean {
     for (let step: Step | null = first; step?.reading === 0; ) {
       if (!step.run(this.#host.budget)) return false;
       this.#end(step);
-      step = this.#beginLower(step);
+      step = this.#continue(step);
     }
     return true;
   }
 
-  #beginLower({ owner, priority }: Step): Step | null {
-    const need = this.#line.has(owner) ? this.#needOf(owner) : null;
-    return typeof need === 'number' && need < priority ? this.#begin(owner, need) : null;
+  #continue(step: Step): Step | null {
+    const need = step.canContinue && this.#line.has(step.owner) ? this.#needOf(step.owner) : null;
+    return need === null ? null : this.#begin(step.owner, need, step);
   }
 
   #end(step: Step): void {
@@ -293,8 +292,8 @@ export class Searches {
 }
 
 function cutPage(page: Page, length: number): Page {
-  if (page.kind === 'late') return { ...page, messages: page.messages.slice(0, length) };
-  return { ...page, messages: page.messages.slice(0, length), end: page.messages[length - 1]! };
+  if (page.kind === 'late') return { ...page, messages: page.messages.slice(0, length), isLast: false };
+  return { ...page, messages: page.messages.slice(0, length), end: page.messages[length - 1]!, isLast: false };
 }
 
 function highestPriority({ consumers }: Search): number {

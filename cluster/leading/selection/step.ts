@@ -19,9 +19,13 @@ export interface Budget {
 }
 
 /** Messages of one priority by ascending places, with the cursor after the last one; or latecomers, with the number of the first one. */
-export type Page =
+export type Page = {
+  /** No more were there when the page was made. */
+  readonly isLast: boolean;
+} & (
   | { readonly kind: 'track'; readonly messages: readonly Place[]; readonly priority: number; readonly end: Place }
-  | { readonly kind: 'late'; readonly messages: readonly Latecomer[]; readonly first: number };
+  | { readonly kind: 'late'; readonly messages: readonly Latecomer[]; readonly first: number }
+);
 
 export interface Member {
   readonly search: Search;
@@ -59,9 +63,11 @@ export class Step {
   readonly #selectors: Selectors;
   readonly #matchesMax: number;
   #at = 0;
-  #work = 0;
+  #work: number;
 
-  constructor(page: Page, members: Member[], selectors: Selectors, matchesMax: number) {
+  /** `before`: the owner's last step, if this one continues it. They share `stepWorkMax`. */
+  constructor(page: Page, members: Member[], selectors: Selectors, matchesMax: number, before: Step | null) {
+    this.#work = before === null ? 0 : before.#work;
     this.owner = members[0]!.search;
     this.#page = page;
     this.#members = members;
@@ -70,9 +76,9 @@ export class Step {
     for (const { search } of members) [search.isInStep, search.awaitsReader] = [true, false];
   }
 
-  /** The priority of the page. Latecomers come before all priorities. */
-  get priority(): number {
-    return this.#page.kind === 'late' ? Number.POSITIVE_INFINITY : this.#page.priority;
+  /** The owner has seen all of a last page, and has work left for another step. */
+  get canContinue(): boolean {
+    return this.#page.isLast && this.#at === this.#page.messages.length && this.#work < stepWorkMax;
   }
 
   /** Evaluates as many messages as the budget allows. True if the step has ended. */
@@ -111,7 +117,7 @@ export class Step {
       const member = members[at]!;
       const { search } = member;
       // The search finds a latecomer beyond its cursor later.
-      if (member.from > this.#at || (page.kind === 'late' && isEarlier(search.track(priority).cursor, match))) continue;
+      if (member.from > this.#at || (page.kind === 'late' && isEarlier(search.cursorOf(priority), match))) continue;
       const cost = at > 0 && work > ridersWorkMax ? Number.POSITIVE_INFINITY : this.#costOf(search, properties);
       if (at > 0 && (member.wanted <= 0 || cost > riderWorkMax)) {
         this.#leave(member);
@@ -123,7 +129,7 @@ export class Step {
       if (!search.selector!.selects((subject ??= this.#selectors.subjectOf(properties)))) continue;
       if (page.kind === 'late') search.insert(priority, match, this.#matchesMax);
       else {
-        search.track(priority).matches.push(match);
+        search.matchesOf(priority).push(match);
         member.wanted--;
       }
     }
@@ -143,7 +149,7 @@ export class Step {
     const [page, at] = [this.#page, this.#at];
     search.isInStep = false;
     if (page.kind === 'late') search.lateAt = page.first + Math.max(from, at);
-    else if (at === page.messages.length) search.track(page.priority).cursor = page.end;
-    else if (at > from) search.track(page.priority).cursor = page.messages[at - 1]!;
+    else if (at === page.messages.length) search.moveCursor(page.priority, page.end);
+    else if (at > from) search.moveCursor(page.priority, page.messages[at - 1]!);
   }
 }

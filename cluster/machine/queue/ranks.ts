@@ -124,9 +124,10 @@ export class Ranks {
     );
   }
 
-  /** The priorities that have messages, highest first. */
-  get priorities(): number[] {
-    return this.#ranks.map(({ priority }) => priority);
+  /** The priorities that have messages, highest first. With `from`, only messages from that entry on count. */
+  priorities(from = 0): number[] {
+    const hasAny = (list: Fifo | Returned) => list.length > 0 && (from === 0 || !list.places(from).next().done);
+    return this.#ranks.filter(({ fifo, returned }) => hasAny(fifo) || hasAny(returned)).map(({ priority }) => priority);
   }
 
   /** True if the message is here, and was never delivered. */

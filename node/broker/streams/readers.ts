@@ -4,7 +4,7 @@
 
 import { type Arguments, PlaceFlag, type QueueRecord, type StreamStart, type Timer } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
-import { convertingPrefix, findExcess } from '../../message/filters/selector.ts';
+import { findExcess, withoutPrefix } from '../../message/filters/selector.ts';
 import type { ChannelEvents, ConsumeRequest, ConsumerFigures, Consuming, HeldSettlement, Reply } from '../api.ts';
 import type { BrokerContext, SessionContext } from '../context.ts';
 import { misplacedArgument } from '../topology/arguments.ts';
@@ -66,7 +66,7 @@ export class StreamReaders {
     const wanted = readWanted(queue, request, channelLimit, clock.wall());
     if (wanted instanceof BrokerError) return fail(wanted);
     // The door has allowed as much as for a queue, whose leader shares out the time.
-    const selectorBytes = Buffer.byteLength(request.selector?.replace(convertingPrefix, '') ?? '');
+    const selectorBytes = Buffer.byteLength(withoutPrefix(request.selector ?? ''));
     const excess = findExcess('selector', selectorBytes, this.#broker.options.selectorLimits.bytesMax);
     if (excess !== undefined) return fail(new BrokerError('precondition-failed', `stream '${queue.name}': ${excess}`));
     const begin = (from: StreamStart | null) => {

@@ -1,73 +1,215 @@
-// The searches of one queue, with a simulated host.
+// The searches of one queue, with a simulated host. Each entry has one message, and a selector is the remainder of its entry, such as `1 of 3`.
 
-import { expect, it, onTestFinished } from 'vitest';
-import { Search } from '../../../cluster/leading/selection/search.ts';
-import { Searches } from '../../../cluster/leading/selection/searches.ts';
+import { describe, expect, it } from 'vitest';
+import { Searches, type SearchHost } from '../../../cluster/leading/selection/searches.ts';
+import { OriginKind } from '../../../cluster/machine/batch.ts';
+import { BatchBuilder } from '../../../cluster/machine/batch-builder.ts';
 import { thirtyThirdStoreBounds } from '../../../cluster/machine/queue/bounds.ts';
 import { ChunkPool } from '../../../cluster/machine/queue/fifo.ts';
+import { takeUngrouped } from '../../../cluster/machine/queue/picking.ts';
 import { type Consumer, Queue } from '../../../cluster/machine/queue/queue.ts';
 import { Selecting } from '../../../cluster/machine/queue/selecting.ts';
-import { queueSelectors } from '../../support/selectors.ts';
+import { standingOf } from '../../../cluster/machine/queue/standing.ts';
+import { newMessage } from '../../support/new-message.ts';
+import { rounds } from '../../support/rounds.ts';
+import { testSeeds } from '../../support/seed.ts';
+import { randomFrom } from '../machine/shard/random.ts';
+
+const jms = '{"x-queue-type":"jms"}';
+const manyPriorities = '{"x-max-priority":255}';
+const never = (n: number) => `-1 of ${n + 1}`;
+const range = (count: number) => Array.from({ length: count }, (_, n) => n);
+
+function selects(selector: string, entry: number): boolean {
+  const [remainder, divisor] = selector.split(' of ').map(Number);
+  return entry % divisor! === remainder;
+}
+
+function payloadOf(entry: number): Buffer {
+  const builder = new BatchBuilder(256);
+  builder.addPublish([1], newMessage(Buffer.alloc(0), { key: Buffer.alloc(2), properties: Buffer.from(`${entry}`) }));
+  return builder.seal({ kind: OriginKind.node, id: 1, incarnation: 1 }, 1, 0, 0);
+}
+
+class Scene {
+  readonly queue: Queue;
+  readonly searches: Searches;
+  readonly budget = { left: 0, correct() {} };
+  readonly consumers: Consumer[] = [];
+  /** The priorities of the ready messages, by their entries. */
+  readonly ready = new Map<number, number>();
+  applied = 0;
+  #followed = -1;
+
+  /** `work`: of one evaluation. */
+  constructor(table: string, work = 10, host: Partial<SearchHost> = {}) {
+    const identity = { uid: 1, vhost: '/', name: 'q', autoDelete: false };
+    this.queue = new Queue(identity, table, new ChunkPool(), 0, { bounds: thirtyThirdStoreBounds });
+    this.queue.selecting = new Selecting();
+    this.searches = new Searches(this.queue, {
+      selectors: {
+        compile: (text) => ({ weight: 8 * work, passes: 0, selects: (entry: number) => selects(text, entry) }),
+        subjectOf: (properties) => Number(properties),
+      },
+      budget: this.budget,
+      matchesMax: () => 16,
+      cached: payloadOf,
+      read: () => expect.unreachable(),
+      requestReader: () => true,
+      useReader() {},
+      returnReader() {},
+      hasExpired: () => false,
+      wake() {},
+      ...host,
+    });
+  }
+
+  select(selector: string, grantedTo = 1): Consumer {
+    const [leases, owner, number] = [{ next: 1, unsettled: 0 }, { node: 1 }, this.consumers.length];
+    const fixed = { isServed: true, unsettledMax: 0, priority: 0, changedAt: 0 };
+    const consumer = { ...fixed, queue: this.queue, selector, grantedTo, leases, owner, number } as Consumer;
+    this.queue.selecting!.bySelector.set(selector, new Set([consumer]));
+    this.consumers.push(consumer);
+    this.applied++;
+    return consumer;
+  }
+
+  publish(priority: number): number {
+    this.queue.push(++this.applied, 0, 10, priority);
+    this.ready.set(this.applied, priority);
+    return this.applied;
+  }
+
+  take(entry: number): void {
+    expect(takeUngrouped(this.queue, { index: entry, ordinal: 0 })).not.toBeNull();
+    this.ready.delete(entry);
+    this.applied++;
+  }
+
+  giveBack(entry: number, priority: number): void {
+    this.queue.giveBack(entry, 0, 10, 0, standingOf(priority));
+    this.ready.set(entry, priority);
+    this.applied++;
+  }
+
+  /** One turn of the leader. Returns what it offers, as pairs of consumer and entries. */
+  turn(work = 100_000): [Consumer, number[]][] {
+    this.budget.left = work + Math.min(0, this.budget.left);
+    if (this.budget.left <= 0) return [];
+    if (this.#followed !== this.applied) this.searches.follow((this.#followed = this.applied));
+    this.searches.advance();
+    const rows = this.searches.offer(this.applied).handOver?.to ?? [];
+    return rows.map(([, number, ...places]) => [this.consumers[number!]!, places.filter((_, at) => at % 2 === 0)]);
+  }
+
+  /** The entries of the consumer's ready matches, in the order of the queue. */
+  matchesOf({ selector }: Consumer): number[] {
+    const matches = [...this.ready].filter(([entry]) => selects(selector!, entry));
+    return matches.sort((a, b) => b[1] - a[1] || a[0] - b[0]).map(([entry]) => entry);
+  }
+
+  /** Turns until something is offered. */
+  turnsToOffer(before: (turn: number) => void): number {
+    for (let turn = 0; turn < 1_000; turn++) {
+      before(turn);
+      if (this.turn().length > 0) return turn;
+    }
+    return Number.POSITIVE_INFINITY;
+  }
+}
 
 it('a search frees its reader after a failed read, and reads the entry again', () => {
-  const identity = { uid: 1, vhost: '/', name: 'q', autoDelete: false };
-  const queue = new Queue(identity, '{}', new ChunkPool(), 0, { bounds: thirtyThirdStoreBounds });
-  queue.push(7, 0, 10, queue.terms.rankUsual);
-  queue.selecting = new Selecting();
-  queue.selecting.bySelector.set('a = 1', new Set([{} as Consumer]));
   const reads: number[] = [];
   let readers = 0;
-  const searches = new Searches(queue, {
-    selectors: queueSelectors,
-    budget: { left: 100_000, correct() {} },
-    matchesMax: () => 16,
+  const scene = new Scene('{}', 10, {
     cached: () => null,
     read: (entry, done) => done(reads.push(entry) === 1 ? undefined : null),
     useReader: () => readers++,
-    requestReader: () => true,
-    hasExpired: () => false,
     returnReader: () => readers--,
-    wake() {},
   });
-  searches.follow(7);
-  searches.advance();
-  expect([reads, readers]).toEqual([[7], 1]);
-  expect(searches.endFailedSteps()).toBe(true);
-  searches.advance();
-  expect([reads, readers]).toEqual([[7, 7], 0]);
-  expect(searches.endFailedSteps()).toBe(false);
+  scene.publish(scene.queue.terms.rankUsual);
+  scene.select('1 of 2');
+  scene.turn();
+  expect([reads, readers]).toEqual([[1], 1]);
+  expect(scene.searches.endFailedSteps()).toBe(true);
+  scene.turn();
+  expect([reads, readers]).toEqual([[1, 1], 0]);
+  expect(scene.searches.endFailedSteps()).toBe(false);
 });
 
-it('many searches through the empty pages of many priorities end, with little work for each page', () => {
-  const identity = { uid: 1, vhost: '/', name: 'q', autoDelete: false };
-  const queue = new Queue(identity, '{"x-max-priority":255}', new ChunkPool(), 0, { bounds: thirtyThirdStoreBounds });
-  for (let priority = 0; priority < 256; priority++) queue.push(7, priority, 10, priority);
-  queue.selecting = new Selecting();
-  for (let n = 0; n < 200; n++) queue.selecting.bySelector.set(`a = ${n}`, new Set([{} as Consumer]));
-  const budget = { left: Number.POSITIVE_INFINITY, correct() {} };
-  const searches = new Searches(queue, {
-    selectors: queueSelectors,
-    budget,
-    matchesMax: () => 16,
-    hasExpired: () => false,
-    cached: () => null,
-    read: (_, done) => done(null),
-    requestReader: () => true,
-    useReader() {},
-    returnReader() {},
-    wake() {},
+describe('with priorities', () => {
+  it('a new message costs no work for the priorities that have none', () => {
+    const workFor = (priorities: number) => {
+      const scene = new Scene(manyPriorities);
+      for (const priority of range(priorities)) scene.publish(priority);
+      for (const n of range(200)) scene.select(never(n));
+      scene.turn(1e9);
+      scene.publish(1);
+      scene.turn(1e9);
+      return 1e9 - scene.budget.left;
+    };
+    expect(workFor(256)).toBe(workFor(2));
   });
-  searches.follow(7);
-  expect(searches.advance()).toBe(false);
-  searches.follow(8);
-  budget.left = 10_000;
-  const { track } = Search.prototype;
-  let lookUps = 0;
-  onTestFinished(() => void (Search.prototype.track = track));
-  Search.prototype.track = function (priority) {
-    lookUps++;
-    return track.call(this, priority);
-  };
-  expect(searches.advance()).toBe(false);
-  expect(lookUps).toBeLessThan(10 * 200 * 256);
+
+  it('a low match is offered while thousands of selectors see steady arrivals', () => {
+    const scene = new Scene(jms);
+    for (const priority of range(10)) scene.publish(priority);
+    for (const n of range(4_000)) scene.select(never(n));
+    scene.select('5000 of 1000000');
+    for (const _ of range(100)) scene.turn();
+    scene.applied = 4_999;
+    scene.publish(0);
+    expect(scene.turnsToOffer(() => scene.publish(4))).toBeLessThan(20);
+  });
+
+  it('a costly selector catches up with steady arrivals beside a long search, and gets its low match', () => {
+    const scene = new Scene(jms, 20_000);
+    const match = scene.publish(0);
+    scene.select(`${match} of 1000000`, 0);
+    for (const _ of range(2_000)) scene.publish(4);
+    for (const _ of range(1_000)) scene.turn();
+    scene.select(never(0));
+    for (const _ of range(30)) {
+      scene.publish(4);
+      scene.turn();
+    }
+    scene.consumers[0]!.grantedTo = 1;
+    expect(scene.turnsToOffer(() => scene.publish(4))).toBeLessThan(60);
+  });
+
+  it.each(testSeeds(rounds(6, 200)))('each offer has the first matches, and none is left out, seed %i', (seed) => {
+    const random = randomFrom(seed);
+    const scene = new Scene(manyPriorities, [10, 3_000][random(2)]);
+    const priorities = [0, scene.queue.terms.rankUsual, 5, 9, 255];
+    const out: [number, number][] = [];
+    const take = (entry: number) => {
+      out.push([entry, scene.ready.get(entry)!]);
+      scene.take(entry);
+    };
+    const turn = (work: number) => {
+      const offered = scene.turn(work);
+      const all = offered.flatMap(([, entries]) => entries);
+      for (const [consumer, entries] of offered) {
+        const rest = scene.matchesOf(consumer).filter((entry) => entries.includes(entry) || !all.includes(entry));
+        expect(entries).toEqual(rest.slice(0, entries.length));
+        consumer.leases.next += entries.length;
+      }
+      all.forEach(take);
+    };
+    scene.select('0 of 2', 0);
+    for (const _ of range(1_500)) {
+      const [action, entries] = [random(20), [...scene.ready.keys()]];
+      if (action < 7) scene.publish(priorities[random(1 + random(5))]!);
+      else if (action < 9 && entries.length > 0)
+        take(entries[random(2) ? entries.length - 1 : random(entries.length)]!);
+      else if (action < 12 && out.length > 0) scene.giveBack(...out.splice(random(2) ? -1 : random(out.length), 1)[0]!);
+      else if (action === 12) scene.consumers[random(scene.consumers.length)]!.grantedTo += random(4);
+      else if (action === 13 && random(20) === 0) scene.select(`${random(3)} of ${scene.consumers.length + 2}`, 0);
+      else if (action === 14 && random(20) === 0) scene.queue.selecting!.noteReordered();
+      else turn([500, 5_000, 100_000][random(3)]!);
+    }
+    for (const consumer of scene.consumers) consumer.grantedTo += 10_000;
+    for (const _ of range(500)) turn(100_000);
+    expect(scene.consumers.flatMap((consumer) => scene.matchesOf(consumer))).toEqual([]);
+  });
 });
