@@ -79,9 +79,9 @@ export class Offer {
   add(search: Search): Outcome {
     const { horizon, asOf, queue } = this.#terms;
     this.work += 2;
-    const isDone = search.tracks.length === 0 && search.unseen < 0;
-    if (isDone && queue.leaving === null) search.emptyAt = asOf;
-    const all = isDone ? [] : this.#takersOf(search);
+    const { tracks, unseen } = search;
+    if (tracks.length === 0 && unseen < 0 && queue.leaving === null) search.emptyAt = asOf;
+    const all = tracks.length === 0 || tracks[0]!.priority < unseen ? [] : this.#takersOf(search);
     const takers = this.#withoutReturning(all, search.servedAt);
     search.servedAt = 0;
     if (takers.length === 0) return 'idle';
