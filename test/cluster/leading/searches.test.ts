@@ -177,6 +177,21 @@ describe('with priorities', () => {
     expect(scene.turnsToOffer(() => scene.publish(4))).toBeLessThan(60);
   });
 
+  it('all returned matches are offered after the leader has lost count of the latecomers', () => {
+    const scene = new Scene(jms);
+    scene.select('0 of 1', 0);
+    scene.publish(0);
+    scene.turn();
+    const entries = range(40).map(() => scene.publish(0));
+    for (const entry of entries) scene.take(entry);
+    scene.turn();
+    for (const entry of entries) scene.giveBack(entry, 0);
+    scene.queue.selecting!.noteReordered();
+    scene.consumers[0]!.grantedTo = 100;
+    for (const _ of range(10)) for (const entry of scene.turn()[0]?.[1] ?? []) scene.take(entry);
+    expect(scene.ready.size).toBe(0);
+  });
+
   it.each(testSeeds(rounds(6, 200)))('each offer has the first matches, and none is left out, seed %i', (seed) => {
     const random = randomFrom(seed);
     const scene = new Scene(manyPriorities, [10, 3_000][random(2)]);
