@@ -85,19 +85,27 @@ export class Offer {
     const takers = this.#withoutReturning(all, search.servedAt);
     search.servedAt = 0;
     if (takers.length === 0) return 'idle';
-    const { round: last } = search;
-    const isStale = last === null || (last.isAtEnd && last.horizon !== horizon);
-    const round = isStale ? { asOf, horizon, passed: 0, heldUp: new Set<number>(), isAtEnd: false } : last;
-    search.round = round;
+    const round = this.#roundOf(search);
     const isExhausted = this.#handMatches(search, round, [...takers]);
-    const isServed = this.#noteService(takers, isExhausted ? (round.horizon === horizon ? asOf : round.asOf) : 0);
-    if (isServed) search.servedAt = asOf;
-    if (isServed || takers.length < all.length) {
-      search.round = null;
-      return isServed ? 'served' : 'unfinished';
+    const knownAt = round.asOf > 0 && round.horizon === horizon ? asOf : round.asOf;
+    const isServed = this.#noteService(takers, isExhausted ? knownAt : 0);
+    if (takers.length < all.length) search.round = null;
+    if (isServed) {
+      search.servedAt = asOf;
+      round.asOf = 0;
+      return 'served';
     }
-    if (search.round === null) return 'idle';
-    return round.isAtEnd && round.horizon === horizon ? 'idle' : 'unfinished';
+    if (takers.length < all.length) return 'unfinished';
+    return search.round === null || (round.isAtEnd && round.horizon === horizon) ? 'idle' : 'unfinished';
+  }
+
+  /** Continues the search's round, or begins one. */
+  #roundOf(search: Search): Round {
+    const { horizon, asOf, queue } = this.#terms;
+    const { round } = search;
+    if (round !== null && (!round.isAtEnd || round.horizon === horizon)) return round;
+    const priority = queue.terms.rankUsual;
+    return (search.round = { priority, asOf, horizon, passed: 0, heldUp: new Set(), isAtEnd: false });
   }
 
   /** True if the takers that still have credit can get nothing more. */
@@ -114,7 +122,8 @@ export class Offer {
     const credit = takers.reduce((sum, taker) => sum + taker.credit, 0);
     search.wanted = passed + Math.max(round.passed, Math.min(credit, furtherMax)) + aheadMin;
     // Matches that wait for their groups can fill a search's memory. It cannot go on then.
-    return round.isAtEnd && (unseen < 0 || round.passed >= this.#terms.matchesMax);
+    const isFilled = search.round === round && unseen <= round.priority && round.passed >= this.#terms.matchesMax;
+    return round.isAtEnd && (unseen < 0 || isFilled);
   }
 
   /** Adds the rows of the takers. True if there are any. `emptyAt`: for the others; 0: more may come. */
@@ -157,7 +166,7 @@ export class Offer {
 
   /** Drops the matches that have left the queue, as far as it looks. Returns how many others it has passed. */
   #handTrack(search: Search, { priority, matches }: Track, round: Round, takers: Taker[]): number {
-    const hasGroups = priority === this.#terms.queue.terms.rankUsual;
+    const hasGroups = priority === round.priority;
     const first = hasGroups ? round.passed : 0;
     let [at, kept] = [first, first];
     // Each search looks at one match at least, so that none starves.
@@ -168,9 +177,11 @@ export class Offer {
     ) {
       const match = matches[at]!;
       this.work += 2;
+      const count = this.#count;
       if (round.heldUp.has(match.group ?? 0) || this.#hand(match, takers, round.heldUp)) matches[kept++] = match;
-      // This match is part of the hand-over, which may have no effect. So the next offer must not begin behind it.
-      if (matches[kept - 1] === match && match.group === undefined) search.round = null;
+      // This match is part of the hand-over, which may have no effect. So the next offer must not begin behind it. Urgent ones are before any round.
+      const isHanded = this.#count > count || (matches[kept - 1] === match && match.group === undefined);
+      if (isHanded && priority <= round.priority) search.round = null;
     }
     matches.splice(kept, at - kept);
     if (hasGroups) round.passed = kept;

@@ -24,8 +24,10 @@ export interface Track {
 
 /** How far offers have passed over matches that wait for their groups. Only the usual priority has groups. */
 export interface Round {
-  /** The last entry when the round began, and the horizon then. */
-  readonly asOf: number;
+  readonly priority: number;
+  /** The last entry when the round began. 0: consumers have used credit since, so its end does not prove that the queue has nothing for them. */
+  asOf: number;
+  /** The horizon when the round began. */
   readonly horizon: Place;
   passed: number;
   /** The groups of the passed matches. */
@@ -107,7 +109,7 @@ export class Search {
     const at = countWhile(matches.length, (i) => isEarlier(matches[i]!, match));
     if (at < matches.length && !isEarlier(match, matches[at]!)) return;
     matches.splice(at, 0, match);
-    this.round = null;
+    if (priority === this.round?.priority) this.round = null;
     if (matches.length <= matchesMax) return;
     matches.pop();
     this.moveCursor(priority, matches.at(-1)!);

@@ -234,7 +234,7 @@ export class Searches {
     return { kind: 'track', messages, priority: need, end: isLast ? this.#horizons.last : messages.at(-1)!, isLast };
   }
 
-  /** The owner, and the searches whose next message is on the page. */
+  /** The owner, and the searches whose next message is on the page. Those that have seen all of it move to its end at once. */
   #membersFor(owner: Search, page: Page): Member[] {
     const { messages } = page;
     const members: Member[] = [];
@@ -248,11 +248,8 @@ export class Searches {
       const [start, cursor] = [owner.cursorOf(page.priority), search.cursorOf(page.priority)];
       if (isEarlier(cursor, start) || !isEarlier(cursor, page.end)) continue;
       const from = cursor === start ? 0 : countWhile(messages.length, (at) => !isEarlier(cursor, messages[at]!));
-      members.push({
-        search,
-        from,
-        wanted: messages.length === 0 ? 0 : this.#wantedIn(search, page.priority, riddenMax),
-      });
+      if (from === messages.length && search !== owner) search.moveCursor(page.priority, page.end);
+      else members.push({ search, from, wanted: this.#wantedIn(search, page.priority, riddenMax) });
     }
     return members;
   }

@@ -137,7 +137,63 @@ it('a search frees its reader after a failed read, and reads the entry again', (
   expect(scene.searches.endFailedSteps()).toBe(false);
 });
 
+it('a consumer is not told that the queue is empty when another selector has taken all known matches', () => {
+  const scene = new Scene(jms);
+  for (const _ of range(40)) scene.publish(4);
+  const [first, second] = [scene.select('0 of 1', 16), scene.select('0 of 01')];
+  expect(scene.turn()).toEqual([[first, range(16).map((n) => n + 1)]]);
+  expect(scene.searches.emptyAt(second)).toBe(0);
+});
+
 describe('with priorities', () => {
+  it('a new search costs little more beside finished ones', () => {
+    const workFor = (finished: number) => {
+      const scene = new Scene(jms);
+      for (const n of range(2_000)) scene.publish(n % 10);
+      for (const n of range(finished)) scene.select(never(n));
+      scene.turn(1e9);
+      scene.select(never(finished));
+      scene.turn(1e9);
+      return 1e9 - scene.budget.left;
+    };
+    expect(workFor(100)).toBeLessThan(1.05 * workFor(0));
+  });
+
+  it.each(['arrive', 'return'])('a match behind thousands of held groups is offered while urgent ones %s', (way) => {
+    const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
+    const holder = scene.select(never(0), 0);
+    for (const group of range(10_000)) {
+      scene.queue.pushOut(++scene.applied, 0, 10, group + 1, holder);
+      scene.queue.push(++scene.applied, 0, 10, 4, group + 1);
+    }
+    scene.select('0 of 1', 1_000);
+    for (const _ of range(200)) scene.turn(1e6);
+    const offered = [scene.publish(9)];
+    const match = scene.publish(4);
+    for (const _ of range(10)) {
+      const entries = scene.turn(1e6)[0]![1];
+      for (const entry of entries) scene.take(entry);
+      offered.push(...entries);
+      if (way === 'arrive') scene.publish(9);
+      else scene.giveBack(offered[0]!, 9);
+    }
+    expect(offered).toContain(match);
+  });
+
+  it('a match whose group is free again comes before more of a lower priority', () => {
+    const scene = new Scene(jms);
+    const holder = scene.select(never(0), 0);
+    scene.queue.pushOut(++scene.applied, 0, 10, 1, holder);
+    const held = ++scene.applied;
+    scene.queue.push(held, 0, 10, 4, 1);
+    const [low] = [scene.publish(0), scene.publish(0)];
+    scene.select('0 of 1');
+    expect(scene.turn()[0]![1]).toEqual([low]);
+    scene.take(low);
+    scene.queue.groups!.settle(held - 1, 0);
+    expect(scene.turn()[0]![1]).toEqual([held]);
+  });
+
   it('a new message costs no work for the priorities that have none', () => {
     const workFor = (priorities: number) => {
       const scene = new Scene(manyPriorities);
