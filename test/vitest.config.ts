@@ -13,7 +13,7 @@ import { filesWith, seededFiles, shortenedFiles } from './support/test-files.ts'
 /** Slow files with a simulated clock or none: no delay changes their results. They run with the simulator, so none may have a time limit of its own. */
 const simulated = [
   'test/cluster/{declarations,five-nodes,follower-faults,hardships,large-snapshot,processes,relay,three-nodes}.test.ts',
-  'test/cluster/{leading/version-raiser,membership/membership,remote-reads/liveness}.test.ts',
+  'test/cluster/{leading/searches,leading/version-raiser,membership/membership,remote-reads/liveness}.test.ts',
   'test/cluster/machine/{metadata/topics,streams/entries,streams/streams}.test.ts',
   'test/cluster/machine/shard/{hand-overs,lists,locks,model,picks,snapshot}.test.ts',
   'test/golden/golden.test.ts',

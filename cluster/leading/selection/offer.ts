@@ -81,18 +81,20 @@ export class Offer {
     this.work += 2;
     const { tracks, unseen } = search;
     if (tracks.length === 0 && unseen < 0 && queue.leaving === null) search.emptyAt = asOf;
-    const all = tracks.length === 0 || tracks[0]!.priority < unseen ? [] : this.#takersOf(search);
-    const takers = this.#withoutReturning(all, search.servedAt);
+    const { servedAt } = search;
     search.servedAt = 0;
-    if (takers.length === 0) return 'idle';
-    const round = this.#roundOf(search);
+    if (tracks.length === 0 || tracks[0]!.priority < unseen) return 'idle';
+    const all = this.#takersOf(search);
+    if (all.length === 0) {
+      search.round = null;
+      return 'idle';
+    }
+    const takers = this.#withoutReturning(all, servedAt);
+    const round = this.#roundOf(search, takers);
     const isExhausted = this.#handMatches(search, round, [...takers]);
-    const knownAt = round.asOf > 0 && round.horizon === horizon ? asOf : round.asOf;
-    const isServed = this.#noteService(takers, isExhausted ? knownAt : 0);
-    if (takers.length < all.length) search.round = null;
-    if (isServed) {
+    round.takers = new Set(takers.filter(({ credit }) => credit > 0).map(({ consumer }) => consumer));
+    if (this.#noteService(takers, isExhausted ? (round.horizon === horizon ? asOf : round.asOf) : 0)) {
       search.servedAt = asOf;
-      round.asOf = 0;
       return 'served';
     }
     if (takers.length < all.length) return 'unfinished';
@@ -100,12 +102,14 @@ export class Offer {
   }
 
   /** Continues the search's round, or begins one. */
-  #roundOf(search: Search): Round {
+  #roundOf(search: Search, takers: readonly Taker[]): Round {
     const { horizon, asOf, queue } = this.#terms;
     const { round } = search;
-    if (round !== null && (!round.isAtEnd || round.horizon === horizon)) return round;
+    const isCurrent = round !== null && (!round.isAtEnd || round.horizon === horizon);
+    if (isCurrent && takers.every(({ consumer }) => round.takers.has(consumer))) return round;
     const priority = queue.terms.rankUsual;
-    return (search.round = { priority, asOf, horizon, passed: 0, heldUp: new Set(), isAtEnd: false });
+    search.round = { priority, asOf, horizon, takers: new Set(), passed: 0, heldUp: new Set(), isAtEnd: false };
+    return search.round;
   }
 
   /** True if the takers that still have credit can get nothing more. */
@@ -120,7 +124,9 @@ export class Offer {
     }
     search.tracks = search.tracks.filter(({ matches }) => matches.length > 0);
     const credit = takers.reduce((sum, taker) => sum + taker.credit, 0);
-    search.wanted = passed + Math.max(round.passed, Math.min(credit, furtherMax)) + aheadMin;
+    const wanted = passed + Math.max(round.passed, Math.min(credit, furtherMax)) + aheadMin;
+    // A full offer has not counted all waiting matches. If the search stopped for them, it would never reach lower priorities.
+    search.wanted = this.isFull ? Math.max(search.wanted, wanted) : wanted;
     // Matches that wait for their groups can fill a search's memory. It cannot go on then.
     const isFilled = search.round === round && unseen <= round.priority && round.passed >= this.#terms.matchesMax;
     return round.isAtEnd && (unseen < 0 || isFilled);

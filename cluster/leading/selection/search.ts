@@ -25,10 +25,11 @@ export interface Track {
 /** How far offers have passed over matches that wait for their groups. Only the usual priority has groups. */
 export interface Round {
   readonly priority: number;
-  /** The last entry when the round began. 0: consumers have used credit since, so its end does not prove that the queue has nothing for them. */
-  asOf: number;
-  /** The horizon when the round began. */
+  /** The last entry when the round began, and the horizon then. */
+  readonly asOf: number;
   readonly horizon: Place;
+  /** The consumers that have had credit ever since. For any other one, a passed group may have become free before it asked. */
+  takers: ReadonlySet<Consumer>;
   passed: number;
   /** The groups of the passed matches. */
   readonly heldUp: Set<number>;

@@ -92,6 +92,23 @@ class Scene {
     this.applied++;
   }
 
+  /** Adds groups that a consumer without a search holds, each with waiting messages. Returns the entries of those that it has. */
+  holdGroups(count: number, waiting = 1): number[] {
+    const holder = this.select(never(0), 0);
+    this.queue.selecting!.bySelector.delete(never(0));
+    const out = range(count).map((group) => {
+      this.queue.pushOut(++this.applied, 0, 10, group + 1, holder);
+      return this.applied;
+    });
+    for (const n of range(count * waiting)) this.queue.push(++this.applied, 0, 10, 4, (n % count) + 1);
+    return out;
+  }
+
+  settle(entry: number): void {
+    this.queue.groups!.settle(entry, 0);
+    this.applied++;
+  }
+
   /** One turn of the leader. Returns what it offers, as pairs of consumer and entries. */
   turn(work = 100_000): [Consumer, number[]][] {
     this.budget.left = work + Math.min(0, this.budget.left);
@@ -161,13 +178,9 @@ describe('with priorities', () => {
 
   it.each(['arrive', 'return'])('a match behind thousands of held groups is offered while urgent ones %s', (way) => {
     const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
-    const holder = scene.select(never(0), 0);
-    for (const group of range(10_000)) {
-      scene.queue.pushOut(++scene.applied, 0, 10, group + 1, holder);
-      scene.queue.push(++scene.applied, 0, 10, 4, group + 1);
-    }
+    scene.holdGroups(10_000);
     scene.select('0 of 1', 1_000);
-    for (const _ of range(200)) scene.turn(1e6);
+    for (const _ of range(60)) scene.turn(1e6);
     const offered = [scene.publish(9)];
     const match = scene.publish(4);
     for (const _ of range(10)) {
@@ -180,18 +193,49 @@ describe('with priorities', () => {
     expect(offered).toContain(match);
   });
 
+  it.each(['used', 'lost'])(
+    'a consumer that has %s its credit among held groups begins with the oldest free one',
+    (way) => {
+      const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
+      const out = scene.holdGroups(10_000);
+      const consumer = scene.select('0 of 1');
+      for (const _ of range(60)) scene.turn(1e6);
+      scene.applied++;
+      scene.turn(1e6);
+      if (way === 'used') {
+        const urgent = scene.publish(9);
+        expect(scene.turn(1e6)).toEqual([[consumer, [urgent]]]);
+        scene.take(urgent);
+      } else {
+        consumer.grantedTo = 0;
+        scene.turn(1e6);
+        consumer.grantedTo = 1;
+      }
+      for (const entry of out) scene.settle(entry);
+      expect(scene.turn(1e6)).toEqual([[consumer, [out.at(-1)! + 1]]]);
+    },
+  );
+
+  it('a low match behind thousands of held groups is offered while the queue keeps changing', () => {
+    const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
+    scene.holdGroups(5_000, 3);
+    scene.select('0 of 1');
+    for (const _ of range(60)) scene.turn(1e6);
+    scene.applied++;
+    scene.turn(1e6);
+    scene.publish(0);
+    expect(scene.turnsToOffer(() => scene.applied++)).toBeLessThan(20);
+  });
+
   it('a match whose group is free again comes before more of a lower priority', () => {
     const scene = new Scene(jms);
-    const holder = scene.select(never(0), 0);
-    scene.queue.pushOut(++scene.applied, 0, 10, 1, holder);
-    const held = ++scene.applied;
-    scene.queue.push(held, 0, 10, 4, 1);
+    const [out] = scene.holdGroups(1);
     const [low] = [scene.publish(0), scene.publish(0)];
     scene.select('0 of 1');
     expect(scene.turn()[0]![1]).toEqual([low]);
     scene.take(low);
-    scene.queue.groups!.settle(held - 1, 0);
-    expect(scene.turn()[0]![1]).toEqual([held]);
+    scene.settle(out!);
+    expect(scene.turn()[0]![1]).toEqual([out! + 1]);
   });
 
   it('a new message costs no work for the priorities that have none', () => {
