@@ -5,15 +5,16 @@
 //
 // Order: consumers of a higher priority first, equal ones in turn. Each gets its matches by priority, then by place.
 //
-// The work of an offer is bounded. To pass thousands of matches that wait for their groups, several offers continue one round (`Search.round`).
+// The work of an offer is bounded. One that ends among matches that wait for their groups leaves less for the next (`held-groups.ts`).
 
 import { creditOf, type Found, type HandOver, lookUp } from '../../machine/queue/hand-overs.ts';
 import type { Consumer, Place, Queue } from '../../machine/queue/queue.ts';
-import { aheadMin, type Match, type Round, type Search, type Track } from './search.ts';
+import { HeldGroups } from './held-groups.ts';
+import { aheadMin, type Match, type Search } from './search.ts';
 
 /** Messages of one hand-over. */
 const handedMax = 4_096;
-/** Each replica repeats the work for the messages that are handed over. */
+/** Each replica repeats the work for the messages that are handed over. Within one search only look-ups count, so that it reaches its last match. */
 const offerWorkMax = 150_000;
 const lookUpWork = 30;
 /** A search for consumers with credit goes on by this many matches at a time. */
@@ -50,7 +51,8 @@ interface Taker {
 export type Outcome = 'idle' | 'served' | 'unfinished';
 
 export class Offer {
-  work = 0;
+  #passingWork = 0;
+  #lookUpWork = 0;
   readonly #terms: OfferTerms;
   readonly #rows: number[][] = [];
   /** The ordinals of the handed messages, by their entries. */
@@ -58,10 +60,14 @@ export class Offer {
   /** The groups that this offer gives to a consumer. */
   readonly #holders = new Map<number, Consumer>();
   #count = 0;
-  readonly #searched = (rows: number) => void (this.work += rows / 2);
+  readonly #searched = (rows: number) => void (this.#lookUpWork += rows / 2);
 
   constructor(terms: OfferTerms) {
     this.#terms = terms;
+  }
+
+  get work(): number {
+    return this.#passingWork + this.#lookUpWork;
   }
 
   /** Null: there is nothing to hand over. */
@@ -78,58 +84,42 @@ export class Offer {
   /** Adds the matches of a search that has seen all latecomers. */
   add(search: Search): Outcome {
     const { horizon, asOf, queue } = this.#terms;
-    this.work += 2;
-    const { tracks, unseen } = search;
-    if (tracks.length === 0 && unseen < 0 && queue.leaving === null) search.emptyAt = asOf;
-    const { servedAt } = search;
+    const { tracks, unseen, servedAt, pass } = search;
+    this.#passingWork += 2;
     search.servedAt = 0;
-    if (tracks.length === 0 || tracks[0]!.priority < unseen) return 'idle';
-    const all = this.#takersOf(search);
-    if (all.length === 0) {
-      search.round = null;
-      return 'idle';
-    }
+    if (tracks.length === 0 && unseen < 0 && queue.leaving === null) search.emptyAt = asOf;
+    const all = tracks.length === 0 || tracks[0]!.priority < unseen ? [] : this.#takersOf(search);
     const takers = this.#withoutReturning(all, servedAt);
-    const round = this.#roundOf(search, takers);
-    const isExhausted = this.#handMatches(search, round, [...takers]);
-    round.takers = new Set(takers.filter(({ credit }) => credit > 0).map(({ consumer }) => consumer));
-    if (this.#noteService(takers, isExhausted ? (round.horizon === horizon ? asOf : round.asOf) : 0)) {
+    if (takers.length === 0) return 'idle';
+    const isExhausted = pass?.horizon === horizon ? pass.isExhausted : this.#handMatches(search, [...takers]);
+    if (this.#noteService(takers, isExhausted === true ? asOf : 0)) {
       search.servedAt = asOf;
       return 'served';
     }
-    if (takers.length < all.length) return 'unfinished';
-    return search.round === null || (round.isAtEnd && round.horizon === horizon) ? 'idle' : 'unfinished';
+    if (isExhausted === null || takers.length < all.length) return 'unfinished';
+    if (this.#count === 0) search.pass = { horizon, isExhausted };
+    return 'idle';
   }
 
-  /** Continues the search's round, or begins one. */
-  #roundOf(search: Search, takers: readonly Taker[]): Round {
-    const { horizon, asOf, queue } = this.#terms;
-    const { round } = search;
-    const isCurrent = round !== null && (!round.isAtEnd || round.horizon === horizon);
-    if (isCurrent && takers.every(({ consumer }) => round.takers.has(consumer))) return round;
-    const priority = queue.terms.rankUsual;
-    search.round = { priority, asOf, horizon, takers: new Set(), passed: 0, heldUp: new Set(), isAtEnd: false };
-    return search.round;
-  }
-
-  /** True if the takers that still have credit can get nothing more. */
-  #handMatches(search: Search, round: Round, takers: Taker[]): boolean {
+  /** True if the takers that still have credit can get nothing more. Null if the offer ends before the last match. */
+  #handMatches(search: Search, takers: Taker[]): boolean | null {
     const { unseen } = search;
+    const held = new HeldGroups(takers.map(({ consumer }) => consumer));
     let passed = 0;
-    round.isAtEnd = true;
-    for (const track of search.tracks) {
-      if (track.priority < unseen || !round.isAtEnd) break;
-      passed += this.#handTrack(search, track, round, takers);
-      round.isAtEnd = takers.length > 0 && !this.isFull;
-    }
+    for (const { priority, matches } of search.tracks)
+      if (priority >= unseen) passed += this.#handTrack(matches, takers, held);
     search.tracks = search.tracks.filter(({ matches }) => matches.length > 0);
     const credit = takers.reduce((sum, taker) => sum + taker.credit, 0);
-    const wanted = passed + Math.max(round.passed, Math.min(credit, furtherMax)) + aheadMin;
-    // A full offer has not counted all waiting matches. If the search stopped for them, it would never reach lower priorities.
-    search.wanted = this.isFull ? Math.max(search.wanted, wanted) : wanted;
+    const wanted = passed + Math.max(held.blocked, Math.min(credit, furtherMax)) + aheadMin;
+    // An offer that ends early has not counted all waiting matches. If the search stopped for them, it would never reach lower priorities.
+    search.wanted = this.#isSpent ? Math.max(search.wanted, wanted) : wanted;
+    if (this.#isSpent || takers.length === 0) return null;
     // Matches that wait for their groups can fill a search's memory. It cannot go on then.
-    const isFilled = search.round === round && unseen <= round.priority && round.passed >= this.#terms.matchesMax;
-    return round.isAtEnd && (unseen < 0 || isFilled);
+    return unseen < 0 || held.blocked >= this.#terms.matchesMax;
+  }
+
+  get #isSpent(): boolean {
+    return this.#count === handedMax || this.#lookUpWork > offerWorkMax;
   }
 
   /** Adds the rows of the takers. True if there are any. `emptyAt`: for the others; 0: more may come. */
@@ -152,7 +142,7 @@ export class Offer {
       const credit = creditOf(consumer);
       if (credit > 0) takers.push({ consumer, credit, row: [consumer.owner.node, consumer.number] });
     }
-    this.work += 2 * consumers.size;
+    this.#passingWork += 2 * consumers.size;
     return takers.sort(
       ({ consumer: a }, { consumer: b }) => b.priority - a.priority || serviceOf(a).servedAt - serviceOf(b).servedAt,
     );
@@ -171,45 +161,36 @@ export class Offer {
   }
 
   /** Drops the matches that have left the queue, as far as it looks. Returns how many others it has passed. */
-  #handTrack(search: Search, { priority, matches }: Track, round: Round, takers: Taker[]): number {
-    const hasGroups = priority === round.priority;
-    const first = hasGroups ? round.passed : 0;
-    let [at, kept] = [first, first];
-    // Each search looks at one match at least, so that none starves.
-    for (
-      ;
-      at < matches.length && takers.length > 0 && this.#count < handedMax && (at === first || !this.isFull);
-      at++
-    ) {
+  #handTrack(matches: Match[], takers: Taker[], held: HeldGroups): number {
+    let [at, kept] = [0, 0];
+    for (; at < matches.length && takers.length > 0 && !this.#isSpent; at++) {
       const match = matches[at]!;
-      this.work += 2;
-      const count = this.#count;
-      if (round.heldUp.has(match.group ?? 0) || this.#hand(match, takers, round.heldUp)) matches[kept++] = match;
-      // This match is part of the hand-over, which may have no effect. So the next offer must not begin behind it. Urgent ones are before any round.
-      const isHanded = this.#count > count || (matches[kept - 1] === match && match.group === undefined);
-      if (isHanded && priority <= round.priority) search.round = null;
+      if (held.passes(match) || this.#hand(match, takers, held)) matches[kept++] = match;
     }
+    this.#passingWork += 2 * at;
     matches.splice(kept, at - kept);
-    if (hasGroups) round.passed = kept;
     return kept;
   }
 
   /** Gives the match to the next taker that may have it, if there is one. False if it has left the queue. */
-  #hand(match: Match, takers: Taker[], heldUp: Set<number>): boolean {
+  #hand(match: Match, takers: Taker[], held: HeldGroups): boolean {
     const { index, ordinal } = match;
-    const found = lookUp(this.#terms.queue, match, this.#searched);
-    this.work += lookUpWork;
+    const { queue } = this.#terms;
+    const found = lookUp(queue, match, this.#searched);
+    this.#lookUpWork += lookUpWork + takers.length / 8;
     if (found === null) return false;
     const { claim } = found;
     if (claim !== null) match.group = claim.key;
-    // The machine cannot know that an earlier message of the group is a match too.
-    if (claim !== null && heldUp.has(claim.key)) return true;
+    if (held.passes(match)) return true;
+    if (claim !== null && (claim.isHeldUp || (claim.holder !== null && !held.takers.has(claim.holder)))) {
+      held.hold(match, { watch: queue.selecting!.watchGroup(claim.key), holder: claim.isHeldUp ? null : claim.holder });
+      return true;
+    }
     const holder = claim && (claim.holder ?? this.#holders.get(claim.key));
     const at = holder ? takers.findIndex(({ consumer }) => consumer === holder) : 0;
     const handed = this.#handed.get(index) ?? new Set();
-    this.work += takers.length / 8;
-    if (at < 0 || claim?.isHeldUp || handed.has(ordinal)) {
-      if (claim !== null) heldUp.add(claim.key);
+    if (at < 0 || handed.has(ordinal)) {
+      if (claim !== null) held.hold(match, undefined);
       return true;
     }
     const taker = takers[at]!;
@@ -224,6 +205,7 @@ export class Offer {
     takers.splice(at, 1);
     const last = takers.findLastIndex((other) => other.consumer.priority >= consumer.priority);
     if (--taker.credit > 0) takers.splice(last + 1, 0, taker);
+    else held.takers.delete(consumer);
     return true;
   }
 }

@@ -7,12 +7,21 @@
 
 import { countWhile } from '../../machine/bisection.ts';
 import { type Consumer, isEarlier, type Place } from '../../machine/queue/queue.ts';
+import type { GroupWatch } from '../../machine/queue/selecting.ts';
 import type { Selector } from '../../options.ts';
 import { beginning, type Horizons } from './horizons.ts';
 
 export interface Match extends Place {
   /** The hash of its group's name, once that is known. */
   group?: number;
+  block?: Block | undefined;
+}
+
+/** Why a match has waited for its group. */
+export interface Block {
+  readonly watch: GroupWatch;
+  /** The only consumer that may have the match; null: none may. */
+  readonly holder: Consumer | null;
 }
 
 /** The matches of one priority. */
@@ -22,19 +31,11 @@ export interface Track {
   readonly matches: Match[];
 }
 
-/** How far offers have passed over matches that wait for their groups. Only the usual priority has groups. */
-export interface Round {
-  readonly priority: number;
-  /** The last entry when the round began, and the horizon then. */
-  readonly asOf: number;
+/** An offer has passed all matches of a search, and handed nothing. */
+export interface Pass {
   readonly horizon: Place;
-  /** The consumers that have had credit ever since. For any other one, a passed group may have become free before it asked. */
-  takers: ReadonlySet<Consumer>;
-  passed: number;
-  /** The groups of the passed matches. */
-  readonly heldUp: Set<number>;
-  /** The round has come to the last match. */
-  isAtEnd: boolean;
+  /** The consumers can get nothing until the queue changes. */
+  readonly isExhausted: boolean;
 }
 
 /** Matches that a search finds before its consumers have wanted for them. */
@@ -54,8 +55,8 @@ export class Search {
   isInStep = false;
   /** The search's next message is not in memory, and no reader was free. */
   awaitsReader = false;
-  /** Null: the next offer begins with the first match. */
-  round: Round | null = null;
+  /** Null once the search has found or seen more. */
+  pass: Pass | null = null;
   /** The last entry after which the queue had nothing for any of its consumers. */
   emptyAt = 0;
   /** The `asOf` of the last offer, if that has served its consumers; otherwise 0. */
@@ -94,9 +95,12 @@ export class Search {
 
   moveCursor(priority: number, to: Place): void {
     this.#cursors[priority] = to;
+    this.pass = null;
   }
 
+  /** To add matches. */
   matchesOf(priority: number): Match[] {
+    this.pass = null;
     const { tracks } = this;
     const at = countWhile(tracks.length, (i) => tracks[i]!.priority > priority);
     if (tracks[at]?.priority !== priority) tracks.splice(at, 0, { priority, matches: [] });
@@ -110,7 +114,6 @@ export class Search {
     const at = countWhile(matches.length, (i) => isEarlier(matches[i]!, match));
     if (at < matches.length && !isEarlier(match, matches[at]!)) return;
     matches.splice(at, 0, match);
-    if (priority === this.round?.priority) this.round = null;
     if (matches.length <= matchesMax) return;
     matches.pop();
     this.moveCursor(priority, matches.at(-1)!);

@@ -23,6 +23,7 @@ import type { WaitingMessage } from './fifo.ts';
 import { Field, GroupRecords } from './group-records.ts';
 import { GroupedRows, isDelayedWord, isOutWord, Mark, nowhere } from './grouped-rows.ts';
 import { Schedule } from './schedule.ts';
+import type { Selecting } from './selecting.ts';
 import { hasOwnLife, redeliveredBit } from './standing.ts';
 
 /** An owner of messages of a group: a consumer, or a single receive without one. */
@@ -61,6 +62,12 @@ interface Hold<H> {
   awaited: number;
 }
 
+/** The queue knows when messages expire, and its selecting consumers hear of changed groups. */
+interface GroupsQueue {
+  readonly expirations: Expirations | null;
+  readonly selecting?: Pick<Selecting<never>, 'noteGroupChanged'> | null;
+}
+
 const noGroup = -1;
 /** When the last message leaves, the records are freed if there were more. */
 const keptRecordsMax = 64;
@@ -76,14 +83,13 @@ export class MessageGroups<H extends Holder> {
   #expiring: Schedule | null = null;
   /** The delayed messages, with the number of their group in place of a time. */
   readonly #delayed = new Schedule(false);
-  readonly #queue: { readonly expirations: Expirations | null };
+  readonly #queue: GroupsQueue;
   /** The place of the present message: `index` and the other fields describe it, `lend` and `shift` take it. */
   #at = nowhere;
   /** Bytes of the ready messages. */
   totalBytes = 0;
 
-  /** `queue`: knows when messages expire. */
-  constructor(queue: { readonly expirations: Expirations | null }) {
+  constructor(queue: GroupsQueue) {
     this.#queue = queue;
   }
 
@@ -402,6 +408,7 @@ export class MessageGroups<H extends Holder> {
     if (place === nowhere) return;
     const group = this.#rows.group(place);
     if (this.#holdOf(group) !== null) return;
+    this.#queue.selecting?.noteGroupChanged(this.#rows.key(place));
     this.#hold(group, holder);
     this.#offer(group, null);
   }
@@ -623,6 +630,7 @@ export class MessageGroups<H extends Holder> {
     const rows = this.#rows;
     const place = this.#next(group);
     if (place === nowhere) return null;
+    this.#queue.selecting?.noteGroupChanged(rows.key(place));
     if (rows.has(Mark.free, place)) {
       rows.clear(Mark.free, place);
       return null;

@@ -33,6 +33,7 @@ export function purge(queue: Queue, debt: Debt, bounds: StoreBounds): number {
   if (groups !== null) {
     queue.groups = queue.sealed ? null : groups.withoutReady();
     debt.addPurged(groups.purged);
+    queue.selecting?.noteGroupsPurged();
   }
   if (queue.expirations !== null) pickExpirations(queue, queue.expirations, bounds);
   return count;

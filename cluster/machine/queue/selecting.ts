@@ -14,6 +14,11 @@ export interface Latecomer {
   readonly priority: number;
 }
 
+/** Tells the leader that it must look at a group again. */
+export interface GroupWatch {
+  isChanged: boolean;
+}
+
 /** Beyond this the leader looks at the whole queue again. */
 export const latecomersMax = 65_536;
 
@@ -23,6 +28,27 @@ export class Selecting<Consumer> {
   consumers = 0;
   /** Null: some were not noted. Replicas that do not lead stay like this. */
   #latecomers: Latecomer[] | null = null;
+  /** By the keys of the groups. Each has a ready message. */
+  readonly #watches = new Map<number, GroupWatch>();
+
+  /** Watches a group with a ready message, until its next change that can free a message. */
+  watchGroup(key: number): GroupWatch {
+    let watch = this.#watches.get(key);
+    if (watch === undefined) this.#watches.set(key, (watch = { isChanged: false }));
+    return watch;
+  }
+
+  noteGroupChanged(key: number): void {
+    const watch = this.#watches.get(key);
+    if (watch === undefined) return;
+    watch.isChanged = true;
+    this.#watches.delete(key);
+  }
+
+  noteGroupsPurged(): void {
+    for (const watch of this.#watches.values()) watch.isChanged = true;
+    this.#watches.clear();
+  }
 
   noteReady(index: number, ordinal: number, priority: number): void {
     if (this.#latecomers !== null && this.#latecomers.push({ index, ordinal, priority }) > latecomersMax)

@@ -216,6 +216,37 @@ describe('with priorities', () => {
     },
   );
 
+  it('a group that becomes free among thousands of held ones comes before a later match of a lower priority', () => {
+    const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
+    const out = scene.holdGroups(10_000);
+    const consumer = scene.select('0 of 1');
+    for (const _ of range(60)) scene.turn(1e6);
+    scene.applied++;
+    scene.turn(1e6);
+    scene.settle(out[0]!);
+    scene.publish(0);
+    expect(range(5).flatMap(() => scene.turn(1e6))[0]).toEqual([consumer, [out.at(-1)! + 1]]);
+  });
+
+  it('a match behind thousands of held groups is offered while the first ones become free', () => {
+    const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
+    const out = scene.holdGroups(20_000);
+    scene.select('0 of 1', 1_000);
+    for (const _ of range(80)) scene.turn(1e6);
+    const match = scene.publish(4);
+    scene.settle(out[0]!);
+    expect(scene.turn(1e6)[0]![1]).toEqual([out.at(-1)! + 1, match]);
+  });
+
+  it('searches with thousands of held groups come to rest', () => {
+    const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
+    scene.holdGroups(1_000, 30);
+    for (const n of range(4)) scene.select(`0 of ${'0'.repeat(n)}1`);
+    for (const _ of range(100)) scene.turn(1e6);
+    expect(scene.searches.offer(scene.applied)).toEqual({ handOver: null, hasMore: false });
+    expect(scene.searches.emptyAt(scene.consumers[1]!)).toBe(scene.applied);
+  });
+
   it('a low match behind thousands of held groups is offered while the queue keeps changing', () => {
     const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
     scene.holdGroups(5_000, 3);

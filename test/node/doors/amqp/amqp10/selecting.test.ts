@@ -381,6 +381,16 @@ describe('an ordered group', () => {
     expect(Math.max(...counts)).toBeLessThan(8000);
   });
 
+  it('is not held up by its delayed message once that is purged', async () => {
+    const delayed = { group_id: 'a', message_annotations: { 'x-delay': 3_600_000 } };
+    const { client, sender } = await scene([delayed, { group_id: 'a' }]);
+    const link = (await selecting(client, 'n > 0')).give(10);
+    expect(await heard(link)).toEqual([]);
+    await client.manage('DELETE /queues/q/messages');
+    await sender.publish(numbered(2, { group_id: 'a' }));
+    expect(await heard(link)).toEqual([2]);
+  });
+
   it('waits for a match whose retry is delayed', async () => {
     const retries = { 'x-delayed-retry-type': 'all', 'x-delayed-retry-min': 3000 };
     const { world, client } = await scene(groups('aaa'), retries);
