@@ -164,7 +164,7 @@ export const amqpSettings = {
     4 * MiB,
     1024,
     256 * MiB,
-    'matches that a process remembers for the selecting consumers of the queues that it leads; up to 50 bytes each',
+    'matches that a process remembers for the selecting consumers of the queues that it leads; 50 bytes each, or up to 160 while they wait for their groups',
   ),
   'selector.turn.microseconds': integer(
     1000,

@@ -11,6 +11,7 @@ import type { GroupWatch } from '../../machine/queue/selecting.ts';
 import type { Selector } from '../../options.ts';
 import { beginning, type Horizons } from './horizons.ts';
 
+/** Each search has its own object for a message: a block can depend on what else the selector matches. */
 export interface Match extends Place {
   /** The hash of its group's name, once that is known. */
   group?: number;

@@ -129,7 +129,7 @@ export class Step {
       if (!search.selector!.selects((subject ??= this.#selectors.subjectOf(properties)))) continue;
       if (page.kind === 'late') search.insert(priority, match, this.#matchesMax);
       else {
-        search.matchesOf(priority).push(match);
+        search.matchesOf(priority).push({ index, ordinal });
         member.wanted--;
       }
     }

@@ -359,3 +359,48 @@ describe('with priorities', () => {
     expect(scene.consumers.flatMap((consumer) => scene.matchesOf(consumer))).toEqual([]);
   });
 });
+
+it.each(testSeeds(rounds(10, 200)))(
+  'overlapping selectors get all that their groups allow, in order, seed %i',
+  (seed) => {
+    const random = randomFrom(seed);
+    const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
+    const { queue, ready } = scene;
+    for (const selector of ['0 of 1', '0 of 2', '1 of 3']) scene.select(selector, 0);
+    const claimOf = (entry: number) => queue.groups?.claimOf(entry, 0) ?? null;
+    const out: number[] = [];
+    const allowedFor = (consumer: Consumer) => {
+      const heldUp = new Set<number | undefined>();
+      return scene.matchesOf(consumer).filter((entry) => {
+        const claim = claimOf(entry);
+        if (claim?.isHeldUp || (claim?.holder ?? consumer) !== consumer) heldUp.add(claim!.key);
+        return !heldUp.has(claim?.key);
+      });
+    };
+    const ask = (consumer: Consumer, credit: number) => {
+      const expected = allowedFor(consumer).slice(0, credit);
+      consumer.grantedTo = credit;
+      scene.applied++;
+      expect(scene.turn(1e9)[0]?.[1] ?? []).toEqual(expected);
+      consumer.grantedTo = 0;
+      for (const entry of expected)
+        if (claimOf(entry) === null) scene.take(entry);
+        else {
+          queue.groups!.takeClaimed(entry, 0);
+          queue.groups!.rejoin(consumer, entry, 0);
+          ready.delete(entry);
+          out.push(entry);
+        }
+    };
+    for (const _ of range(600)) {
+      const action = random(12);
+      if (action < 4) {
+        queue.push(++scene.applied, 0, 10, 4, 1 + random(6));
+        ready.set(scene.applied, 4);
+      } else if (action === 4) scene.publish([0, 4, 9][random(3)]!);
+      else if (action < 8 && out.length > 0) scene.settle(out.splice(random(out.length), 1)[0]!);
+      else if (action === 8 && out.length > 0) scene.giveBack(out.splice(random(out.length), 1)[0]!, 4);
+      else ask(scene.consumers[random(3)]!, 1 + random(3));
+    }
+  },
+);

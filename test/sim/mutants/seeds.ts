@@ -232,6 +232,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'search-misses-due-messages': 42,
   'search-skips-the-rest-of-a-cut-page': 50,
   'selector-passes-a-delay-in-its-group': 42,
+  'search-misses-a-freed-group': 30,
   'hand-over-ignores-expiry': 42,
   'drain-does-not-await-its-search': 30,
 };

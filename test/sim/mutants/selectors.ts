@@ -33,6 +33,13 @@ const rows: readonly Omit<Mutant, 'simulation' | 'seedsMax' | 'pitfall'>[] = [
     replace: '(',
   },
   {
+    name: 'search-misses-a-freed-group',
+    mistake: 'a search does not learn that a group which it has passed is free again',
+    file: 'cluster/machine/queue/selecting.ts',
+    find: 'this.#watches.delete(key);',
+    replace: 'watch.isChanged = false;',
+  },
+  {
     name: 'hand-over-ignores-expiry',
     mistake: 'a hand-over leases an expired message from the middle of its queue',
     file: 'cluster/machine/queue/hand-overs.ts',
