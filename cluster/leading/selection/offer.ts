@@ -81,6 +81,11 @@ export class Offer {
     return this.#count === handedMax || this.work > offerWorkMax;
   }
 
+  /** True if it is full, and has spent its work on other things than a hand-over. */
+  get isCut(): boolean {
+    return this.isFull && (this.#count === 0 || this.#passingWork > offerWorkMax / 2);
+  }
+
   /** Adds the matches of a search that has seen all latecomers. */
   add(search: Search): Outcome {
     const { horizon, asOf, queue } = this.#terms;

@@ -58,7 +58,7 @@ export class Searches {
   /** The number of the first of `#late`. */
   #lateFirst = 0;
   #matchesMax = 0;
-  /** The last offer has used up its work without a hand-over. The next one must reach other searches, whatever their priority. */
+  /** After a cut offer (`Offer.isCut`) the next one must reach other searches, whatever their priority. */
   #wasCut = false;
 
   /** The queue must have selecting consumers. */
@@ -137,7 +137,7 @@ export class Searches {
     for (const search of offer.isFull ? [...passed, ...served] : served)
       if (this.#line.delete(search)) this.#line.add(search);
     budget.left -= offer.work;
-    this.#wasCut = offer.isFull && offer.handOver === null;
+    this.#wasCut = offer.isCut;
     return { handOver: offer.handOver, hasMore: hasMore || offer.isFull };
   }
 

@@ -247,6 +247,23 @@ describe('with priorities', () => {
     expect(scene.searches.emptyAt(scene.consumers[1]!)).toBe(scene.applied);
   });
 
+  it('busy consumers of a higher priority with many waiting matches leave a turn to another selector', () => {
+    const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
+    scene.holdGroups(1, 60_000);
+    for (const n of range(4))
+      Object.assign(scene.select(`0 of ${'0'.repeat(n)}2`, 1_000), { priority: 5, hasCredit: true });
+    const low = Object.assign(scene.select('60999 of 61000'), { hasCredit: true });
+    scene.queue.prioritised = 4;
+    for (const _ of range(200)) scene.turn(1e6);
+    // No hand-over takes effect, so from now on each offer has one for the higher consumers.
+    scene.applied = 60_997;
+    scene.publish(4);
+    for (const _ of range(5)) scene.turn(1e6);
+    scene.publish(4);
+    const served = range(5).flatMap(() => scene.turn(1e6).map(([consumer]) => consumer));
+    expect(served).toContain(low);
+  });
+
   it('a low match behind thousands of held groups is offered while the queue keeps changing', () => {
     const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
     scene.holdGroups(5_000, 3);
