@@ -193,15 +193,21 @@ describe('with priorities', () => {
     expect(offered).toContain(match);
   });
 
+  /** A consumer whose search has passed 10,000 held groups, and has had one more offer since. */
+  function amongHeldGroups() {
+    const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
+    const out = scene.holdGroups(10_000);
+    const consumer = scene.select('0 of 1');
+    for (const _ of range(60)) scene.turn(1e6);
+    scene.applied++;
+    scene.turn(1e6);
+    return { scene, out, consumer };
+  }
+
   it.each(['used', 'lost'])(
     'a consumer that has %s its credit among held groups begins with the oldest free one',
     (way) => {
-      const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
-      const out = scene.holdGroups(10_000);
-      const consumer = scene.select('0 of 1');
-      for (const _ of range(60)) scene.turn(1e6);
-      scene.applied++;
-      scene.turn(1e6);
+      const { scene, out, consumer } = amongHeldGroups();
       if (way === 'used') {
         const urgent = scene.publish(9);
         expect(scene.turn(1e6)).toEqual([[consumer, [urgent]]]);
@@ -217,12 +223,7 @@ describe('with priorities', () => {
   );
 
   it('a group that becomes free among thousands of held ones comes before a later match of a lower priority', () => {
-    const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
-    const out = scene.holdGroups(10_000);
-    const consumer = scene.select('0 of 1');
-    for (const _ of range(60)) scene.turn(1e6);
-    scene.applied++;
-    scene.turn(1e6);
+    const { scene, out, consumer } = amongHeldGroups();
     scene.settle(out[0]!);
     scene.publish(0);
     expect(range(5).flatMap(() => scene.turn(1e6))[0]).toEqual([consumer, [out.at(-1)! + 1]]);
