@@ -5,7 +5,6 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openConnection } from '../../chaos/client.ts';
 import { freePorts } from '../../chaos/free-ports.ts';
@@ -13,7 +12,7 @@ import { LocalCluster, type LocalNode, packageFolder } from '../../chaos/local-c
 import { Workload } from '../../chaos/workload.ts';
 import { checkHistory, History } from '../history.ts';
 import { buildReleased, isReleaseMissing } from './released.ts';
-import { expectClean, publishTo } from './support.ts';
+import { expectClean, expectConfirms, publishTo } from './support.ts';
 import { killWholeNode, missingProcesses, statusOf } from './whole-nodes.ts';
 
 const processesPerNode = 4;
@@ -86,15 +85,17 @@ describe.skipIf(isReleaseMissing())('nodes with data of an old release', { timeo
     const waiting = Array.from({ length: 8 }, (_, i) => `${run}-old-${i}`);
     await publishTo(first, waiting);
     const workload = await Workload.start({ urls: cluster.urls, queues, run, ...load }, history);
-    await sleep(1_000);
+    await expectConfirms(history, 100);
 
     for (const node of cluster.nodes) await upgrade(node);
+    await expectConfirms(history, 100);
     const missing = () => missingProcesses(first, processesPerNode * cluster.nodes.length);
     await expect.poll(missing, { timeout: spreadMillisecondsMax, interval: 500 }).toEqual([]);
     const status = await statusOf(first);
     expect(status.nodes.map(({ name }) => name)).toEqual(['n1', 'n2', 'n3']);
     expect(status.placements.length).toBe(shards);
     for (const { voters } of status.placements) expect(new Set(voters).size, 'nodes of a shard').toBe(3);
+    await expectConfirms(history, 100);
 
     await killWholeNode(second);
     const probes = Array.from({ length: 12 }, (_, i) => `${run}-probe-${i}`);
@@ -102,6 +103,7 @@ describe.skipIf(isReleaseMissing())('nodes with data of an old release', { timeo
     const works = async () =>
       Promise.all([first, third].map((node) => publishTo(node, probes))).then(() => true, String);
     await expect.poll(works, { timeout: 60_000, interval: 500 }).toBe(true);
+    await expectConfirms(history, 100);
 
     // One of its processes finds no data: it leaves for good, and joins again.
     rmSync(join(data, second.name, 'processes', '2'), { recursive: true });
@@ -109,6 +111,7 @@ describe.skipIf(isReleaseMissing())('nodes with data of an old release', { timeo
     await expect.poll(missing, { timeout: spreadMillisecondsMax, interval: 500 }).toEqual([]);
     await cluster.waitHealthy(cluster.nodes, startMillisecondsMax);
     for (const queue of waiting) expect(await take(second, queue)).toEqual(['through n1']);
+    await expectConfirms(history, 100);
     history.calm();
     const drained = await workload.finish();
     expectClean({ ...drained, verdict: checkHistory(history.events) }, 500);

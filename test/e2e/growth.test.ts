@@ -4,14 +4,13 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, type LocalNode, packageFolder } from '../../chaos/local-cluster.ts';
 import { Workload } from '../../chaos/workload.ts';
 import { checkHistory, History } from '../history.ts';
 import { buildReleased, isReleaseMissing, lastReleasedCommit } from './released.ts';
-import { expectClean, publishTo } from './support.ts';
+import { expectClean, expectConfirms, publishTo } from './support.ts';
 
 const nodesMax = 9;
 /** For machines that other programs use too. */
@@ -80,9 +79,11 @@ describe.skipIf(isReleaseMissing(lastReleasedCommit))('a cluster of the last rel
     const queues = Array.from({ length: 6 }, (_, i) => `${run}-${i}`);
     const load = { publishers: 3, consumers: 3, rate: 30, retry: true, requeueEvery: 101 };
     const workload = await Workload.start({ urls: cluster.urls, queues, run, ...load }, history);
-    await sleep(1_000);
+    await expectConfirms(history, 100);
     for (const node of [...cluster.nodes]) await upgrade(node);
+    await expectConfirms(history, 100);
     while (cluster.nodes.length < nodesMax) await grow();
+    await expectConfirms(history, 100);
     await expect.poll(obstacles, { timeout: spreadMillisecondsMax, interval: 500 }).toEqual([]);
 
     const { placements } = await statusOf(cluster.nodes[0]!);
@@ -101,9 +102,11 @@ describe.skipIf(isReleaseMissing(lastReleasedCommit))('a cluster of the last rel
     // A first attempt may meet the elections.
     const works = async () => Promise.all(left.map((node) => publishTo(node, probes))).then(() => true, String);
     await expect.poll(works, { timeout: 60_000, interval: 500 }).toBe(true);
+    await expectConfirms(history, 100);
 
     for (const node of lost) node.start();
     await cluster.waitHealthy(cluster.nodes, startMillisecondsMax);
+    await expectConfirms(history, 100);
     history.calm();
     const drained = await workload.finish();
     expectClean({ ...drained, verdict: checkHistory(history.events) }, 500);

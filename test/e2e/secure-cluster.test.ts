@@ -17,7 +17,7 @@ import { checkHistory, History } from '../history.ts';
 import { createAuthority, createCertificate } from '../support/certificates.ts';
 import { signRequest } from '../support/sign-request.ts';
 import { WatchedLinks } from '../support/watched-links.ts';
-import { expectClean } from './support.ts';
+import { expectClean, expectConfirms } from './support.ts';
 
 /** The whole log of a node. */
 const linesMax = 1_000_000;
@@ -181,9 +181,11 @@ describe('a cluster', { timeout: 300_000 }, () => {
     for (const kind of kinds)
       await expect.poll(readable, { timeout: 60_000, interval: 500 }).toContainEqual(expect.stringContaining(kind));
     expect(links.found).toBeGreaterThan(0);
+    await expectConfirms(history, 100);
 
     const firstKey = { 'encryption.key.file': path('first.disk') };
     await roll(withTls('optional', 'first', 'both', { 'cluster.secret.next': newSecret, ...firstKey }));
+    await expectConfirms(history, 200);
     for (const node of cluster.nodes)
       await expect
         .poll(async () => (await node.view()).encryption, { timeout: 90_000, interval: 250 })
@@ -197,6 +199,7 @@ describe('a cluster', { timeout: 300_000 }, () => {
       'encryption.old.key.file': path('first.disk'),
     };
     await roll(withTls('required', 'second', 'both', rotated));
+    await expectConfirms(history, 200);
     // All nodes require TLS now, and messages go on between them.
     links.reset();
     await expect.poll(() => links.bytes, { timeout: 60_000 }).toBeGreaterThan(1_000_000);

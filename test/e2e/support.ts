@@ -4,7 +4,7 @@ import { afterAll, beforeAll, beforeEach, expect } from 'vitest';
 import { openConnection } from '../../chaos/client.ts';
 import type { DrainReport } from '../../chaos/load.ts';
 import { LocalCluster, type LocalClusterOptions, type LocalNode } from '../../chaos/local-cluster.ts';
-import { explain, type Verdict } from '../history.ts';
+import { explain, type History, type Verdict } from '../history.ts';
 
 /** One cluster for all tests of a file. Call the result after it has started. */
 export function useCluster(options: LocalClusterOptions = {}): () => LocalCluster {
@@ -32,6 +32,16 @@ export function expectClean(report: DrainReport & { readonly verdict: Verdict },
   expect(report.verdict.counts.confirmed).toBeGreaterThanOrEqual(confirmedAtLeast);
   expect(report.unanswered).toBe(0);
   expect(report.leftovers).toEqual([]);
+}
+
+/**
+ * Waits until a running load has got `count` further confirms. A load has a fixed rate, so a fast machine confirms little during a test's steps: a
+ * test gets its total from these waits, never from the time that its steps take.
+ */
+export async function expectConfirms(history: History, count: number): Promise<void> {
+  const before = history.confirmed;
+  const waiting = { timeout: 60_000, message: 'further confirms' };
+  await expect.poll(() => history.confirmed - before, waiting).toBeGreaterThanOrEqual(count);
 }
 
 /** Publishes a message to each queue, through one node. Rejects if one is not confirmed. */

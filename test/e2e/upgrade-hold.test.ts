@@ -18,7 +18,7 @@ import { checkHistory, History } from '../history.ts';
 import { runLine } from '../support/command-line.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
 import { buildReleased, isReleaseMissing, streamsCommit } from './released.ts';
-import { expectClean } from './support.ts';
+import { expectClean, expectConfirms } from './support.ts';
 
 /** The machine version of release 0.2. */
 const releasedVersion = 11;
@@ -206,6 +206,7 @@ describe.skipIf(isReleaseMissing(streamsCommit))('an upgrade that is held', { ti
     for (const node of [first, second])
       await expect.poll(() => stateOf(node)).toMatchObject({ state: 'replacing', older_nodes: ['n2', 'n3'] });
     for (const node of [second, third]) await replace(node);
+    await expectConfirms(history, 100);
     const held = { state: 'held', machine_version: releasedVersion, hold: { hours: 2, until: expect.any(String) } };
     for (const node of cluster.nodes) await expect.poll(() => stateOf(node)).toMatchObject(held);
     expect(await warren(first, 'status')).toContain('warning: The upgrade is held');
@@ -218,6 +219,7 @@ describe.skipIf(isReleaseMissing(streamsCommit))('an upgrade that is held', { ti
 
     await replace(third, 'SIGKILL');
     for (const node of [second, first]) await replace(node);
+    await expectConfirms(history, 100);
     expect(await stateOf(first)).toMatchObject({ state: 'none', machine_version: null, hold: { hours: 2 } });
     await expectTopics();
 
@@ -231,6 +233,7 @@ describe.skipIf(isReleaseMissing(streamsCommit))('an upgrade that is held', { ti
     await topicLoad.stop();
     await expectTopics();
 
+    await expectConfirms(history, 100);
     history.calm();
     const drained = await workload.finish();
     expectClean({ ...drained, verdict: checkHistory(history.events) }, 300);

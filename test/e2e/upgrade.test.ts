@@ -4,7 +4,6 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { GetMessage } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openConnection } from '../../chaos/client.ts';
@@ -14,7 +13,7 @@ import { checkHistory, History } from '../history.ts';
 import { until } from '../interop/brokers.ts';
 import { Guest } from './guest.ts';
 import { buildReleased, isReleaseMissing } from './released.ts';
-import { expectClean } from './support.ts';
+import { expectClean, expectConfirms } from './support.ts';
 
 /** After this many entries diverging replicas have noticed it: each compares the state of every 64th entry, some entries later. */
 const noticedEntries = 1_100;
@@ -188,10 +187,11 @@ describe.skipIf(isReleaseMissing())('a rolling upgrade', { timeout: 300_000 }, (
         await publishNews(node, `${run}-news-${node.number}`, upgraded.has(node.number));
     };
     const [first, second, third] = cluster.nodes as [LocalNode, LocalNode, LocalNode];
-    await sleep(1_000);
+    await expectConfirms(history, 200);
 
     await replace(first, guests);
     await publishAll();
+    await expectConfirms(history, 200);
     // Until every node is upgraded, each can return to the old release.
     await replace(first, guests);
     await publishAll();
@@ -207,6 +207,7 @@ describe.skipIf(isReleaseMissing())('a rolling upgrade', { timeout: 300_000 }, (
         .toContain('is available once every node runs this release');
       await publishAll();
       await waitUntilCompared(node);
+      await expectConfirms(history, 200);
     }
     await replace(third, guests);
     const endedBefore = guests.map(({ ended }) => ended);
@@ -218,6 +219,7 @@ describe.skipIf(isReleaseMissing())('a rolling upgrade', { timeout: 300_000 }, (
     // Sessions from before the cluster had users continue with the rights of the first user.
     expect(guests.map(({ ended }) => ended)).toEqual(endedBefore);
     await publishAll();
+    await expectConfirms(history, 200);
 
     const received = await Promise.all(guests.map((guest) => guest.stop()));
     expect(Math.min(...received)).toBeGreaterThan(100);

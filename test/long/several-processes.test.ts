@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, type LocalNode } from '../../chaos/local-cluster.ts';
 import { Workload } from '../../chaos/workload.ts';
-import { expectClean } from '../e2e/support.ts';
+import { expectClean, expectConfirms } from '../e2e/support.ts';
 import { killWholeNode, missingProcesses, processesOf, statusOf } from '../e2e/whole-nodes.ts';
 import { checkHistory, History } from '../history.ts';
 
@@ -49,7 +49,7 @@ it('loses no confirmed message while nodes get and lose processes, and processes
   const load = { publishers: 3, consumers: 6, rate: 30, retry: true, requeueEvery: 101 };
   const workload = await Workload.start({ urls: cluster.urls, queues, run, ...load }, history);
   const waiting = { timeout: spreadMillisecondsMax, interval: 500 };
-  await sleep(1_000);
+  await expectConfirms(history, 100);
 
   const [first, second, third] = cluster.nodes as [LocalNode, LocalNode, LocalNode];
   await restartWith(2);
@@ -67,15 +67,18 @@ it('loses no confirmed message while nodes get and lose processes, and processes
       processesOf(await statusOf(third)).some((one) => one.name === name && one.up && one.pid !== victim.pid);
     await expect.poll(isBack, waiting).toBe(true);
     await cluster.waitHealthy(cluster.nodes, startMillisecondsMax);
+    await expectConfirms(history, 100);
   }
 
   await killWholeNode(second);
   await sleep(2_000);
   second.start();
   await cluster.waitHealthy(cluster.nodes, startMillisecondsMax);
+  await expectConfirms(history, 100);
 
   await restartWith(1);
   await expect.poll(() => missingProcesses(first, cluster.nodes.length), waiting).toEqual([]);
+  await expectConfirms(history, 100);
   history.calm();
   const drained = await workload.finish();
   expectClean({ ...drained, verdict: checkHistory(history.events) }, 500);
