@@ -51,6 +51,8 @@ interface Taker {
 export type Outcome = 'idle' | 'served' | 'unfinished';
 
 export class Offer {
+  /** The work before `extend`. */
+  #earlierWork = 0;
   #passingWork = 0;
   #lookUpWork = 0;
   readonly #terms: OfferTerms;
@@ -67,7 +69,7 @@ export class Offer {
   }
 
   get work(): number {
-    return this.#passingWork + this.#lookUpWork;
+    return this.#earlierWork + this.#passingWork + this.#lookUpWork;
   }
 
   /** Null: there is nothing to hand over. */
@@ -78,12 +80,13 @@ export class Offer {
 
   /** True if the rest must wait for the next offer. */
   get isFull(): boolean {
-    return this.#count === handedMax || this.work > offerWorkMax;
+    return this.#count === handedMax || this.#passingWork + this.#lookUpWork > offerWorkMax;
   }
 
-  /** True if it is full, and has spent its work on other things than a hand-over. */
-  get isCut(): boolean {
-    return this.isFull && (this.#count === 0 || this.#passingWork > offerWorkMax / 2);
+  /** Allows as much work again, for other searches. The bound on messages stays. */
+  extend(): void {
+    this.#earlierWork = this.work;
+    this.#passingWork = this.#lookUpWork = 0;
   }
 
   /** Adds the matches of a search that has seen all latecomers. */

@@ -58,8 +58,6 @@ export class Searches {
   /** The number of the first of `#late`. */
   #lateFirst = 0;
   #matchesMax = 0;
-  /** After a cut offer (`Offer.isCut`) the next one must reach other searches, whatever their priority. */
-  #wasCut = false;
 
   /** The queue must have selecting consumers. */
   constructor(queue: Queue, host: SearchHost) {
@@ -120,24 +118,27 @@ export class Searches {
     const { hasExpired, budget } = this.#host;
     const serviceOf = (consumer: Consumer) => this.#serviceOf(consumer);
     const offer = new Offer({ queue, asOf, horizon, matchesMax, serviceOf, hasExpired });
-    const line = [...this.#line];
-    if (queue.prioritised > 0 && !this.#wasCut) {
-      const highest = new Map(line.map((search) => [search, highestPriority(search)]));
-      line.sort((a, b) => highest.get(b)! - highest.get(a)!);
-    }
     const [passed, served]: [Search[], Search[]] = [[], []];
     let hasMore = false;
-    for (const search of line) {
-      if (offer.isFull) break;
-      const outcome = search.lateAt === this.#lateEnd ? offer.add(search) : 'idle';
-      (outcome === 'served' ? served : passed).push(search);
-      hasMore ||= outcome === 'unfinished' || this.#needOf(search) !== null;
+    const add = (line: Iterable<Search>) => {
+      for (const search of line) {
+        if (offer.isFull) break;
+        const outcome = search.lateAt === this.#lateEnd ? offer.add(search) : 'idle';
+        (outcome === 'served' ? served : passed).push(search);
+        hasMore ||= outcome === 'unfinished' || this.#needOf(search) !== null;
+      }
+    };
+    add(queue.prioritised > 0 ? byPriority([...this.#line]) : this.#line);
+    // Higher priorities can fill every offer. So that no search starves, those that have waited longest follow, and get what the others have left.
+    if (queue.prioritised > 0 && offer.isFull) {
+      const reached = new Set([...passed, ...served]);
+      offer.extend();
+      add([...this.#line].filter((search) => !reached.has(search)));
     }
     // The next offer begins with the searches that this one has not reached, and ends with those that it has served.
     for (const search of offer.isFull ? [...passed, ...served] : served)
       if (this.#line.delete(search)) this.#line.add(search);
     budget.left -= offer.work;
-    this.#wasCut = offer.isCut;
     return { handOver: offer.handOver, hasMore: hasMore || offer.isFull };
   }
 
@@ -291,6 +292,12 @@ export class Searches {
 function cutPage(page: Page, length: number): Page {
   if (page.kind === 'late') return { ...page, messages: page.messages.slice(0, length), isLast: false };
   return { ...page, messages: page.messages.slice(0, length), end: page.messages[length - 1]!, isLast: false };
+}
+
+/** Sorts by the highest consumer with credit. Equal searches keep their order. */
+function byPriority(line: Search[]): Search[] {
+  const highest = new Map(line.map((search) => [search, highestPriority(search)]));
+  return line.sort((a, b) => highest.get(b)! - highest.get(a)!);
 }
 
 function highestPriority({ consumers }: Search): number {

@@ -248,13 +248,18 @@ describe('with priorities', () => {
     expect(scene.searches.emptyAt(scene.consumers[1]!)).toBe(scene.applied);
   });
 
+  /** Consumers of one priority, with credit, whose different selectors all match the even entries. */
+  function overlapping(scene: Scene, count: number, priority: number): Consumer[] {
+    if (priority !== 0) scene.queue.prioritised += count;
+    const selector = () => `0 of ${'0'.repeat(scene.consumers.length)}2`;
+    return range(count).map(() => Object.assign(scene.select(selector(), 1_000), { priority, hasCredit: true }));
+  }
+
   it('busy consumers of a higher priority with many waiting matches leave a turn to another selector', () => {
     const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
     scene.holdGroups(1, 60_000);
-    for (const n of range(4))
-      Object.assign(scene.select(`0 of ${'0'.repeat(n)}2`, 1_000), { priority: 5, hasCredit: true });
+    overlapping(scene, 4, 5);
     const low = Object.assign(scene.select('60999 of 61000'), { hasCredit: true });
-    scene.queue.prioritised = 4;
     for (const _ of range(200)) scene.turn(1e6);
     // No hand-over takes effect, so from now on each offer has one for the higher consumers.
     scene.applied = 60_997;
@@ -263,6 +268,40 @@ describe('with priorities', () => {
     scene.publish(4);
     const served = range(5).flatMap(() => scene.turn(1e6).map(([consumer]) => consumer));
     expect(served).toContain(low);
+  });
+
+  /** Publishes even entries, and lets the next offer take effect. Returns the consumer of each handed message. */
+  function serve(scene: Scene, count: number): Consumer[] {
+    for (const _ of range(count)) {
+      scene.applied += 1 - (scene.applied % 2);
+      scene.publish(4);
+    }
+    const offered = scene.turn(1e7);
+    for (const entry of offered.flatMap(([, entries]) => entries)) scene.take(entry);
+    return offered.flatMap(([consumer, entries]) => entries.map(() => consumer));
+  }
+
+  it.each([
+    [100, 60],
+    [1_000, 10],
+  ])('%i higher selectors that all match %i messages an offer leave a turn to another one', (selectors, count) => {
+    const scene = new Scene(jms, 10, { matchesMax: () => 4_096 });
+    overlapping(scene, selectors, 5);
+    const low = Object.assign(scene.select('999999 of 1000000'), { hasCredit: true });
+    for (const _ of range(30)) serve(scene, count);
+    scene.applied = 999_998;
+    scene.publish(4);
+    expect(range(40).flatMap(() => serve(scene, count))).toContain(low);
+  });
+
+  it('a higher consumer gets all its matches, however much work the lower selectors make', () => {
+    const scene = new Scene(jms, 10, { matchesMax: () => 4_096 });
+    scene.holdGroups(1, 4_000);
+    overlapping(scene, 100, 0);
+    const [high] = overlapping(scene, 1, 5);
+    for (const _ of range(100)) scene.turn(1e7);
+    const served = range(20).flatMap(() => serve(scene, 3));
+    expect(served.map((consumer) => consumer === high)).toEqual(range(60).map(() => true));
   });
 
   it('a low match behind thousands of held groups is offered while the queue keeps changing', () => {
