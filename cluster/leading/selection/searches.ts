@@ -129,7 +129,8 @@ export class Searches {
       }
     };
     add(queue.prioritised > 0 ? byPriority([...this.#line]) : this.#line);
-    // Higher priorities can fill every offer. So that no search starves, those that have waited longest follow, and get what the others have left.
+    // Higher priorities can fill every offer, so the searches that have waited longest follow, and get what the others have left. The search that
+    // was cut off waits for the next offer: adding it again would count its consumers' credit twice.
     if (queue.prioritised > 0 && offer.isFull) {
       const reached = new Set([...passed, ...served]);
       offer.extend();
