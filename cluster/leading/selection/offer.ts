@@ -55,6 +55,8 @@ export class Offer {
   #earlierWork = 0;
   #passingWork = 0;
   #lookUpWork = 0;
+  /** The present search ends beyond this `#lookUpWork`. */
+  #lookUpWorkMax = offerWorkMax;
   readonly #terms: OfferTerms;
   readonly #rows: number[][] = [];
   /** The ordinals of the handed messages, by their entries. */
@@ -62,6 +64,8 @@ export class Offer {
   /** The groups that this offer gives to a consumer. */
   readonly #holders = new Map<number, Consumer>();
   #count = 0;
+  /** The present search's matches that earlier searches have handed. */
+  #shared = 0;
   readonly #searched = (rows: number) => void (this.#lookUpWork += rows / 2);
 
   constructor(terms: OfferTerms) {
@@ -89,8 +93,9 @@ export class Offer {
     this.#passingWork = this.#lookUpWork = 0;
   }
 
-  /** Adds the matches of a search that has seen all latecomers. */
-  add(search: Search): Outcome {
+  /** Adds the matches of a search that has seen all latecomers. `hasOwnAllowance`: the look-ups of earlier searches do not cut it off. */
+  add(search: Search, hasOwnAllowance: boolean): Outcome {
+    this.#lookUpWorkMax = offerWorkMax + (hasOwnAllowance ? this.#lookUpWork : 0);
     const { horizon, asOf, queue } = this.#terms;
     const { tracks, unseen, servedAt, pass } = search;
     this.#passingWork += 2;
@@ -114,11 +119,13 @@ export class Offer {
     const { unseen } = search;
     const held = new HeldGroups(takers.map(({ consumer }) => consumer));
     let passed = 0;
+    this.#shared = 0;
     for (const { priority, matches } of search.tracks)
       if (priority >= unseen) passed += this.#handTrack(matches, takers, held);
     search.tracks = search.tracks.filter(({ matches }) => matches.length > 0);
     const credit = takers.reduce((sum, taker) => sum + taker.credit, 0);
-    const wanted = passed + Math.max(held.blocked, Math.min(credit, furtherMax)) + aheadMin;
+    // As many matches may come for the others again, and the search must get past them to its own.
+    const wanted = passed + this.#shared + Math.max(held.blocked, Math.min(credit, furtherMax)) + aheadMin;
     // An offer that ends early has not counted all waiting matches. If the search stopped for them, it would never reach lower priorities.
     search.wanted = this.#isSpent ? Math.max(search.wanted, wanted) : wanted;
     if (this.#isSpent || takers.length === 0) return null;
@@ -127,7 +134,7 @@ export class Offer {
   }
 
   get #isSpent(): boolean {
-    return this.#count === handedMax || this.#lookUpWork > offerWorkMax;
+    return this.#count === handedMax || this.#lookUpWork > this.#lookUpWorkMax;
   }
 
   /** Adds the rows of the takers. True if there are any. `emptyAt`: for the others; 0: more may come. */
@@ -198,6 +205,7 @@ export class Offer {
     const at = holder ? takers.findIndex(({ consumer }) => consumer === holder) : 0;
     const handed = this.#handed.get(index) ?? new Set();
     if (at < 0 || handed.has(ordinal)) {
+      if (handed.has(ordinal)) this.#shared++;
       if (claim !== null) held.hold(match, undefined);
       return true;
     }

@@ -120,21 +120,23 @@ export class Searches {
     const offer = new Offer({ queue, asOf, horizon, matchesMax, serviceOf, hasExpired });
     const [passed, served]: [Search[], Search[]] = [[], []];
     let hasMore = false;
-    const add = (line: Iterable<Search>) => {
+    const add = (line: Iterable<Search>, hasOwnAllowance: boolean) => {
       for (const search of line) {
         if (offer.isFull) break;
-        const outcome = search.lateAt === this.#lateEnd ? offer.add(search) : 'idle';
+        const outcome = search.lateAt === this.#lateEnd ? offer.add(search, hasOwnAllowance) : 'idle';
         (outcome === 'served' ? served : passed).push(search);
         hasMore ||= outcome === 'unfinished' || this.#needOf(search) !== null;
       }
     };
-    add(queue.prioritised > 0 ? byPriority([...this.#line]) : this.#line);
-    // Higher priorities can fill every offer, so the searches that have waited longest follow, and get what the others have left. The search that
-    // was cut off waits for the next offer: adding it again would count its consumers' credit twice.
+    // The order of priorities is the same in each offer, so one search would always be cut off.
+    if (queue.prioritised > 0) add(byPriority([...this.#line]), true);
+    else add(this.#line, false);
+    // Higher priorities can fill every offer, so the searches that have waited longest follow, and get what the others have left.
     if (queue.prioritised > 0 && offer.isFull) {
       const reached = new Set([...passed, ...served]);
+      const rest = [...this.#line].filter((search) => !reached.has(search));
       offer.extend();
-      add([...this.#line].filter((search) => !reached.has(search)));
+      add(rest, false);
     }
     // The next offer begins with the searches that this one has not reached, and ends with those that it has served.
     for (const search of offer.isFull ? [...passed, ...served] : served)

@@ -294,6 +294,22 @@ describe('with priorities', () => {
     expect(range(40).flatMap(() => serve(scene, count))).toContain(low);
   });
 
+  it.each([
+    [1, 1_500],
+    [1, 2_000],
+    [4, 500],
+    [20, 115],
+  ])('a selector that shares its matches with %i higher ones, %i an offer, gets a low priority', (selectors, count) => {
+    const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
+    for (const high of overlapping(scene, selectors, 5)) high.grantedTo = 4_000;
+    const low = Object.assign(scene.select('0 of 1', 1_000), { hasCredit: true });
+    for (const _ of range(15)) serve(scene, count);
+    scene.applied += scene.applied % 2;
+    const own = scene.publish(0);
+    const served = range(3).flatMap(() => serve(scene, count));
+    expect([served.filter((consumer) => consumer === low).length, scene.ready.has(own)]).toEqual([1, false]);
+  });
+
   it('a higher consumer gets all its matches, however much work the lower selectors make', () => {
     const scene = new Scene(jms, 10, { matchesMax: () => 4_096 });
     scene.holdGroups(1, 4_000);
