@@ -1,6 +1,6 @@
 // Routes the dead letters of the shards led here, and sends them to the groups that hold their target queues.
 //
-//   dead letters → read, routed by the metadata here → `route` in the shard's log → outbox rows → `transfer` through this node's pipe to the target
+//   dead letters → read, routed (`letter-router.ts`) → `route` in the shard's log → outbox rows → `transfer` through this node's pipe to the target
 //   → applied there → `done` in the shard's log → the rows are dropped
 //
 // Each step is read from replicated state, and another leader may repeat it: a route is recorded before anything is sent, a target applies a row
@@ -8,32 +8,28 @@
 //
 // State owned, for each shard led and only in one term: the entry with the last route, and for each target the rows in flight. If the outcome of a
 // transfer is unknown (say, this node's incarnation ended), everything from the oldest row on is sent again.
-// For the process: the ways of the last dead letters that were moved before, since each transfer makes its letter anew.
 //
 // Invariants: one route at a time per shard; rows for one target are sent in order; the rows and bytes in flight are bounded.
 
 import { bytesOf } from '../machine/batch-builder.ts';
 import { ResultCode } from '../machine/commands.ts';
 import type { MessageView } from '../machine/message-view.ts';
-import { isKept, type Letter, type LetterPolicy, type LetterReason } from '../machine/messages/letters.ts';
+import { isKept, type Letter, type LetterReason } from '../machine/messages/letters.ts';
 import { type Destination, rowsAheadMax } from '../machine/messages/outbox.ts';
 import type { LetterRoutes } from '../machine/messages/store.ts';
-import type { MetadataView, Route } from '../machine/metadata-types.ts';
+import type { Route } from '../machine/metadata-types.ts';
 import type { ShardMachine } from '../machine/shard/shard.ts';
 import { isInForce } from '../machine/versions.ts';
-import type { OutboxOptions } from '../options.ts';
 import type { Pipe } from '../origin/pipe.ts';
 import type { MessageViews } from '../remote-reads/messages.ts';
 import type { Replica } from '../replica/replica.ts';
 import { isStream } from '../streams/stream-service.ts';
-import { type DeadLetter, type DeadMessage, deadLetterOf, type PropertyFormat, type Way } from './dead-letter.ts';
+import type { DeadLetter } from './dead-letter.ts';
 import { type JoinedRows, joinRows, refusedRows } from './joined-rows.ts';
 import type { LeaderBatches } from './leader-batches.ts';
-import { awaitedMessage, committedMessage, movedMessage, postponedMessage, redrivenMessage } from './relayed.ts';
+import { LetterRouter, type RouterContext } from './letter-router.ts';
 
-export interface OutboxContext {
-  readonly limits: OutboxOptions;
-  readonly metadata: MetadataView;
+export interface OutboxContext extends RouterContext {
   /** The shards that have a replica here. */
   readonly shards: ReadonlyMap<number, ShardMachine>;
   readonly batches: LeaderBatches;
@@ -48,20 +44,9 @@ export interface OutboxContext {
     isWanted: () => boolean,
     done: (views: MessageViews) => void,
   ): void;
-  readonly format: PropertyFormat;
-  /** As in `ClusterOptions`. */
-  selectRoute(route: Route, properties: Buffer): Route;
-  /** Milliseconds since 1970. */
-  wall(): number;
   /** Calls `flush` at the end of this turn. */
   schedule(): void;
 }
-
-/** Once selectors have taken this long, no shard routes a further message before the next tick. */
-const selectingMillisecondsMax = 25;
-
-/** Ways are remembered for this many full routes. */
-const rememberedRoutes = 16;
 
 /** Messages of one entry that were read, by their ordinals. */
 interface Read {
@@ -69,8 +54,6 @@ interface Read {
   views: Map<number, MessageView | null>;
 }
 const nothingRead = (): Read => ({ index: 0, views: new Map() });
-
-type Router = (made: DeadLetter) => Route | undefined;
 
 /** Rows in flight to one target. */
 interface Flow {
@@ -113,17 +96,15 @@ export type DeadLetterCounts = { [Reason in LetterReason | 'confirmed']: number 
 export class OutboxDriver {
   readonly deadLetters: DeadLetterCounts = { rejected: 0, expired: 0, maxlen: 0, delivery_limit: 0, confirmed: 0 };
   readonly #context: OutboxContext;
+  readonly #router: LetterRouter;
   readonly #driven = new Map<number, Driven>();
   readonly #dirty = new Set<Replica>();
-  /** The time that selectors have taken since the last tick. */
-  #selectingMilliseconds = 0;
   /** Groups whose routes have waited for a tick. They come first then. */
   readonly #putOff = new Set<Replica>();
-  /** By a message's place and queue, oldest first. */
-  readonly #ways = new Map<string, Way>();
 
   constructor(context: OutboxContext) {
     this.#context = context;
+    this.#router = new LetterRouter(context);
   }
 
   /** Groups are waiting for `flush`. */
@@ -141,7 +122,7 @@ export class OutboxDriver {
 
   /** Every tick: retries what failed. */
   tick(group: Replica): void {
-    this.#selectingMilliseconds = 0;
+    this.#router.tick();
     const driven = this.#driven.get(group.id);
     if (driven !== undefined) for (const flow of driven.flows.values()) flow.isPaused = false;
     this.applied(group);
@@ -219,7 +200,7 @@ export class OutboxDriver {
     driven.filled = null;
     const letters = shard.letters(this.#context.limits.lettersPerRouteMax);
     if (letters.length === 0 || !this.#context.isFresh()) return;
-    if (this.#isSpent) return void this.#putOff.add(group);
+    if (driven.unrouted !== null && this.#router.isSpent) return void this.#putOff.add(group);
     const first = shard.lettersRouted;
     const routes: Destination[][] = [];
     let queues = 0;
@@ -236,11 +217,12 @@ export class OutboxDriver {
       for (const { kind, reason } of letters.slice(0, routes.length)) if (kind === 'dead') this.deadLetters[reason]++;
     };
     const isOwed = () => true;
+    const broadcast = (route: Route, made: DeadLetter) => this.#broadcast(route, made, driven);
     const read = this.#readerOf(group, driven, letters, last);
     inOrder(letters, propose, (letter, at, next) =>
       read(at, isOwed, (view) => {
-        if (this.#isSpent) return propose();
-        const destinations = this.#destinations(letter, view!, driven);
+        const destinations = this.#router.route(letter, view!, broadcast);
+        if (destinations === null) return propose();
         routes.push(destinations);
         for (const [, uids] of destinations) queues += uids.length;
         if (queues < this.#context.limits.queuesPerRouteMax && driven.filled === null) next();
@@ -249,112 +231,13 @@ export class OutboxDriver {
     );
   }
 
-  #destinations(letter: Letter, view: MessageView, driven: Driven): Destination[] {
-    const heldFor = letter.kind === 'dead' ? undefined : letter.heldFor;
-    // The other queues have their copies: a new route would double the message there.
-    const routed = heldFor?.isCopy ? [] : this.#routesOf(letter, view, driven);
-    // A message that was routed to a queue stays for it, also when the binding has gone.
-    const queue =
-      routed.length === 0 && heldFor !== undefined ? this.#context.metadata.queueByUid(heldFor.uid) : undefined;
-    return queue === undefined ? routed : [[queue.shard, [queue.uid]]];
-  }
-
-  #routesOf(letter: Letter, view: MessageView, driven: Driven): Destination[] {
-    const { ordinal, reason } = letter;
-    const routeOf = this.#routerFor(letter);
-    const made = this.#letterOf(
-      { view, ordinal, policy: letter, reason, heldFor: letter.heldFor?.uid },
-      letter.index,
-      routeOf,
-    );
-    const route = routeOf(made);
-    // Rows give each subscriber one copy, whoever leads meanwhile.
-    if (letter.kind === 'awaited' && !letter.isRetried)
-      return [...(route?.shards ?? []), ...(route?.broadcasts ?? [])].map(({ shard, queues }) => [shard, queues]);
-    // The node of a transaction broadcasts its messages itself.
-    if (!letter.isRetried && letter.kind !== 'relayed') this.#broadcast(route, made, driven);
-    const { source } = made;
-    // A kept dead letter waits for its binding instead, and one that closes a cycle is dropped.
-    if (
-      source !== undefined &&
-      !letter.isKept &&
-      this.#reachedBy(letter, { ...made, forbidden: new Set() }, route).length === 0
-    )
-      return this.#reachedBy(letter, { ...made, exchange: '', routingKeys: [source] });
-    return this.#reachedBy(letter, made, route);
-  }
-
   /** No row records these copies, so a new leader may send them again. */
-  #broadcast(route: Route | undefined, made: DeadLetter, driven: Driven): void {
-    for (const { shard, queues } of route?.broadcasts ?? []) {
+  #broadcast(route: Route, made: DeadLetter, driven: Driven): void {
+    for (const { shard, queues } of route.broadcasts ?? []) {
       const pipe = this.#context.pipe(shard);
       if (pipe.broadcast(pipe, queues, { ...made.message, bodyBytes: bytesOf(made.message.body) }))
         driven.filled = pipe;
     }
-  }
-
-  /** Before selectors. */
-  #routeOf({ vhost }: LetterPolicy, { exchange, routingKeys, headers }: DeadLetter): Route | undefined {
-    const [key, ...moreKeys] = routingKeys;
-    if (key === undefined) return undefined;
-    const began = this.#context.wall();
-    const route = this.#context.metadata.routeLetter(vhost, exchange, key, () => headers, moreKeys);
-    // Thousands of subscriptions may match, and lead to no row that would bound the work.
-    if (route?.selective !== undefined) this.#selectingMilliseconds += this.#context.wall() - began;
-    return route;
-  }
-
-  /** Routes the variants of one message. Selectors give the same result for all, so they run once for the same keys. */
-  #routerFor(policy: LetterPolicy): Router {
-    let selected: Map<string, Route> | undefined;
-    return (made) => {
-      const route = this.#routeOf(policy, made);
-      if (route?.selective === undefined) return route;
-      const [keys, began] = [JSON.stringify(made.routingKeys), this.#context.wall()];
-      if (!(selected ??= new Map()).has(keys))
-        selected.set(keys, this.#context.selectRoute(route, made.message.properties));
-      this.#selectingMilliseconds += this.#context.wall() - began;
-      return selected.get(keys);
-    };
-  }
-
-  get #isSpent(): boolean {
-    return this.#selectingMilliseconds >= selectingMillisecondsMax;
-  }
-
-  #reachedBy(policy: LetterPolicy, made: DeadLetter, route = this.#routeOf(policy, made)): Destination[] {
-    const { metadata } = this.#context;
-    const [{ uid }, { forbidden }] = [policy, made];
-    const shards = route?.shards ?? [];
-    const isOpen = (to: number) => {
-      if (forbidden.size === 0) return true;
-      if (to === uid || forbidden.size === 1) return to !== uid;
-      return !forbidden.has(metadata.queueByUid(to)?.name ?? '');
-    };
-    const destinations = shards.map(({ shard, queues }): Destination => [shard, queues.filter(isOpen)]);
-    return destinations.filter(([, queues]) => queues.length > 0);
-  }
-
-  /** `index`: the message's entry. Without `routeOf` it takes the way that it was routed by, if that is remembered. */
-  #letterOf(message: DeadMessage, index: number, routeOf?: Router): DeadLetter {
-    const { metadata, format } = this.#context;
-    if (message.policy.kind === 'relayed') return committedMessage(message, format);
-    if (message.policy.kind === 'awaited') return awaitedMessage(message, format);
-    if (message.policy.kind === 'moved' || message.policy.kind === 'forwarded') return movedMessage(message, format);
-    if (message.policy.kind === 'postponed') return postponedMessage(message, format);
-    if (message.policy.kind === 'redriven') return redrivenMessage(message, format);
-    const takesNotes = isInForce('hiddenHeaders', metadata.machineVersion);
-    let router = routeOf;
-    const reach = (made: DeadLetter) => {
-      const route = (router ??= this.#routerFor(message.policy))(made);
-      return this.#reachedBy(message.policy, made, route).flatMap(([, queues]) => queues);
-    };
-    const [ways, key] = [this.#ways, () => `${message.policy.uid} ${index} ${message.ordinal}`];
-    const known = routeOf === undefined && ways.size > 0 ? ways.get(key()) : undefined;
-    const made = deadLetterOf(message, Math.floor(this.#context.wall() / 1000), takesNotes, format, reach, known);
-    if (made.way !== undefined) ways.set(key(), made.way);
-    if (ways.size > rememberedRoutes * this.#context.limits.lettersPerRouteMax) ways.delete(ways.keys().next().value!);
-    return made;
   }
 
   // ---- rows ----
@@ -421,10 +304,10 @@ export class OutboxDriver {
       const isOwed = () => shard.outbox.rows(target, 1, row.row - 1)[0]?.row === row.row;
       read(at, isOwed, (view) => {
         if (flow.attempt !== attempt) return;
-        const selecting = this.#selectingMilliseconds;
+        const { selectingMilliseconds } = this.#router;
         if (view === null) flow.sentTo = row.row;
         else this.#transfer(group, shard, target, flow, row, view);
-        if (this.#isSpent && this.#selectingMilliseconds > selecting) flow.isPaused = true;
+        if (this.#router.isSpent && this.#router.selectingMilliseconds > selectingMilliseconds) flow.isPaused = true;
         if (flow.bytes >= bytesInFlightMax || flow.isPaused) stop();
         else next();
       });
@@ -435,7 +318,7 @@ export class OutboxDriver {
     const { mark, ordinal, after } = row;
     const count = row.row - after;
     const [policy, reason] = [shard.letterTerms(mark), shard.letterReason(mark)];
-    const { message } = this.#letterOf({ view, ordinal, policy, reason }, row.index);
+    const { message } = this.#router.remake({ view, ordinal, policy, reason }, row.index);
     const { attempt } = flow;
     const bytes = bytesOf([message.properties, ...message.body]);
     flow.sentTo = row.row;

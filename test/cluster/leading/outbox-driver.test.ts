@@ -48,6 +48,7 @@ class World {
   /** Reads that wait for `answer`; null: they are answered at once. */
   held: ((views: MessageViews) => void)[] | null = null;
   reads = 0;
+  lookUps = 0;
   /** Each selection takes 30 ms. */
   wall = 0;
   halted: Error | null = null;
@@ -96,7 +97,10 @@ class World {
         },
         machineVersion: 1,
         isDropped: (group: number) => metadata.dropped.includes(group),
-        routeLetter: () => ({ shards: metadata.shards, selective: metadata.selective }),
+        routeLetter: () => {
+          this.lookUps++;
+          return { shards: metadata.shards, selective: metadata.selective };
+        },
       } as unknown as MetadataView,
       shards: this.shards,
       batches: { append } as unknown as LeaderBatches,
@@ -171,6 +175,32 @@ describe('the driver of dead letters', () => {
       reads[0]?.([letter]);
     }
     expect(world.script.machine.lettersRouted).toBe(1);
+  });
+
+  test("routes dead letters that meet no selector while another shard's selectors have used up the tick", () => {
+    const [world, busy] = [new World(), new World()];
+    const busyGroup = Object.create(busy.group, { id: { value: 5 } });
+    const routeOnce = (group: Replica) => {
+      world.driver.applied(group);
+      world.driver.flush();
+    };
+    world.shards.set(5, busy.script.machine);
+    world.metadata.selective = new Map();
+    busy.refuse(1);
+    routeOnce(busyGroup);
+    world.metadata.selective = undefined;
+    world.refuse(2);
+    routeOnce(world.group);
+    expect(world.script.machine.lettersRouted).toBe(2);
+    world.metadata.selective = new Map();
+    world.refuse(1);
+    for (let flush = 0; flush < 5; flush++) routeOnce(world.group);
+    expect([world.script.machine.lettersRouted, world.wall]).toEqual([2, 30]);
+    const { lookUps } = world;
+    routeOnce(world.group);
+    expect(world.lookUps).toBe(lookUps);
+    world.drive();
+    expect(world.script.machine.lettersRouted).toBe(3);
   });
 
   test('sends nothing with older metadata than a dead letter was routed by: its queue might not exist there yet', () => {

@@ -27,8 +27,8 @@ async function scene(ofWork: object = {}, ofExchange: object = {}) {
     await world.run(2000);
   };
   /** Returns the queues that have a message afterwards. */
-  const reject = async () => {
-    const link = await client.receiver('work');
+  const reject = async (from = 'work') => {
+    const link = await client.receiver(from);
     client.settle((await link.drain())[0]!.id, composite('rejected'));
     await world.run(1000);
     await link.detach();
@@ -38,7 +38,7 @@ async function scene(ofWork: object = {}, ofExchange: object = {}) {
   };
   await bind('work', 't', undefined, 'amq.topic');
   await (await client.sender('topic://t')).publish(numbered(1));
-  return { world, client, bind, redrive, reject };
+  return { world, client, names, bind, redrive, reject };
 }
 
 it.each([
@@ -82,6 +82,21 @@ it.each([
   for (const [at, selector] of selectors.entries()) await bind(`s${at}`, '#', selector);
   await redrive('dead', 'work');
   expect(await reject()).toEqual(expected);
+});
+
+it('a replayed dead letter that one of several selectors takes still returns to its source', async () => {
+  const { client, names, bind, redrive, reject } = await scene();
+  await bind('dead', 't');
+  await reject();
+  await client.manage('DELETE /exchanges/x');
+  await client.manage('PUT /exchanges/x', { type: 'topic' });
+  await client.fill('next', [], { 'x-dead-letter-exchange': 'amq.direct' });
+  names.add('next');
+  await bind('next', '#', 'n = 1');
+  for (const name of ['s0', 's1']) await bind(name, '#', 'n = 2');
+  await redrive('dead', 'work');
+  await reject();
+  expect(await reject('next')).toEqual(['dead']);
 });
 
 it.each(['n = 1', undefined])(
