@@ -123,6 +123,8 @@ export interface Onward {
   readonly vhost: string;
   readonly exchange: string | undefined;
   readonly routingKey: string | undefined;
+  /** The shovel sets properties or adds headers, which selectors may read. */
+  readonly changesProperties: boolean;
 }
 
 /** What a definition means. An end at another broker has an empty `vhost`, which no virtual host here has. */
@@ -164,6 +166,8 @@ export function shovelTerms(given: StoredShovel): ShovelTerms {
   const properties = Object.entries(given['dest-publish-properties'] ?? given['publish-properties'] ?? {});
   const [from, to] = [remoteOf(given, 'src-uri'), remoteOf(given, 'dest-uri')];
   const isLocal = from === null && to === null;
+  const addsHistory = given['dest-add-forward-headers'] ?? given['add-forward-headers'] ?? false;
+  const addsTime = given['dest-add-timestamp-header'] ?? given['add-timestamp-header'] ?? false;
   return {
     ...{ definition: given, from, to },
     source: end('src', given['own-queue'] ?? given['src-queue'] ?? ''),
@@ -178,13 +182,14 @@ export function shovelTerms(given: StoredShovel): ShovelTerms {
       vhost: vhostOf(given['dest-uri']) ?? '',
       exchange: queue === undefined ? given['dest-exchange'] : '',
       routingKey: queue ?? given['dest-exchange-key'],
+      changesProperties: properties.length > 0 || addsHistory || addsTime,
     },
     target: queue === undefined ? null : end('dest', queue),
     properties: Object.fromEntries(
       properties.map(([name, value]) => [name.replace(/_(.)/, (_, letter) => letter.toUpperCase()), value]),
     ),
-    addsHistory: given['dest-add-forward-headers'] ?? given['add-forward-headers'] ?? false,
-    addsTime: given['dest-add-timestamp-header'] ?? given['add-timestamp-header'] ?? false,
+    addsHistory,
+    addsTime,
     keepsUserId: isLocal || given['trust-user-id'] === true,
     hopsMax: isLocal ? 0 : (given['max-hops'] ?? hopsUsual),
   };

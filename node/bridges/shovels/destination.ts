@@ -8,6 +8,7 @@ import {
   partBytesMax,
   type QueueRecord,
   type QueueStatus,
+  type Route,
   streamBounds,
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
@@ -17,7 +18,7 @@ import { type Limited, limitsOf, roomIn } from '../../broker/publish/room.ts';
 import { metadataUnavailable } from '../../broker/unavailable.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
-import { goesRound } from './circles.ts';
+import { courseOf } from './circles.ts';
 import type { ShovelTerms } from './definition.ts';
 import type { Hindrance, Pending } from './ends.ts';
 
@@ -142,9 +143,10 @@ export class Destination {
     const routed = this.#channel.route(publication, publish.properties, publish.traits);
     if (routed instanceof BrokerError) return blocked('change', routed.detail, byItself);
     const { route } = routed;
-    const unroutable = route.shards.length === 0 && !route.isNarrowed ? this.#unroutable(publication) : null;
+    const unroutable = route.shards.length === 0 ? this.#unroutable(publication, route) : null;
     if (unroutable !== null) return unroutable;
-    if (limit === 'never' && goesRound(this.#run, onward, publish, route))
+    const course = limit === 'never' ? courseOf(this.#run, onward, publish, route) : 'open';
+    if (course === 'round')
       return blocked(
         'change',
         `a message with the routing key '${publication.routingKey}' would come back to it, and go round for ever`,
@@ -159,15 +161,22 @@ export class Destination {
       if (isStream(metadata, shard)) way.stream = metadata.queueByUid(queues[0]!)!;
       else way.limited = way.limited.concat(queues.flatMap((uid) => limitsOf(metadata, uid) ?? []));
     }
-    if (!route.isNarrowed && !metadata.usesHeaders(onward.vhost, publication.exchange)) ways.set(publication, way);
+    if (course === 'open' && !route.isNarrowed && !metadata.usesHeaders(onward.vhost, publication.exchange))
+      ways.set(publication, way);
     return way;
   }
 
   /** Null: the message is dropped. */
-  #unroutable({ exchange, routingKey }: Publication): Hindrance | null {
+  #unroutable({ exchange, routingKey }: Publication, { isNarrowed }: Route): Hindrance | null {
     const { target, definition } = this.#terms;
     if (target !== null) return blocked('change', `there is no queue '${target.name}'`, 'declare it');
     if (definition['dest-unroutable'] === 'drop') return null;
+    if (isNarrowed)
+      return blocked(
+        'change',
+        `no selector at exchange '${exchange}' takes its next message, with the routing key '${routingKey}'`,
+        'bind a queue without a selector, or set dest-unroutable to drop',
+      );
     return blocked(
       'change',
       `exchange '${exchange || 'amq.default'}' has no queue for its next message, with the routing key '${routingKey}'`,

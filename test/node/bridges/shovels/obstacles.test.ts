@@ -66,19 +66,16 @@ it.each(['wait', 'drop'] as const)('a message without a queue: %s', async (choic
   expect(world.status()).toMatchObject({ state: 'running', dropped: choice === 'wait' ? 0 : 1 });
 });
 
-it('evaluates selectors for each message, and drops one that none takes', async () => {
+it('waits at a message that no selector takes, until it may drop it', async () => {
   const world = await startShovels();
-  const destination = { kind: 'queue', name: 'far' } as const;
-  await world.change({
-    kind: 'bind',
-    vhost: '/',
-    source: 'amq.topic',
-    destination,
-    routingKey: 'q',
-    arguments: { 'x-jms-selector': 'n <> 1' },
-  });
+  await world.bind('amq.topic', 'far', 'q', { 'x-jms-selector': 'n <> 1' });
   for (const n of [0, 1, 2]) await world.send('', 'q', `${n}`, { headers: { n } });
   await world.shovel({ 'dest-exchange': 'amq.topic' });
+  expect([await reasonOf(world), world.depth]).toEqual([
+    "no selector at exchange 'amq.topic' takes its next message, with the routing key 'q'",
+    2,
+  ]);
+  await world.store({ ...world.stored()!, 'dest-unroutable': 'drop' });
   expect([await reasonOf(world), await world.bodies('far'), world.status()]).toMatchObject([
     null,
     ['0', '2'],
@@ -292,4 +289,37 @@ it('counts a gap once through restarts, and not for src-delete-after', async () 
   expect(world.status()?.skipped).toBe(5);
   await world.bind('amq.fanout', 'far');
   expect(await world.bodies('far')).toEqual(['5', '6']);
+});
+
+/** The shovel `back` sends on from `far`, and the selector decides whether the first shovel gets the message again. */
+async function circleBySelector(selector: string, ofBack: object = {}) {
+  const world = await startShovels();
+  await world.bind('amq.topic', 'q', '#', { 'x-jms-selector': selector });
+  await world.bind('amq.topic', 'near', '#');
+  await world.shovel({ 'src-queue': 'far', 'dest-exchange': 'amq.topic', ...ofBack }, 'back');
+  for (const n of [0, 0, 1, 0]) await world.send('', 'q', `${n}`, { headers: { n } });
+  await world.shovel({ 'dest-queue': 'far' });
+  return world;
+}
+
+it('stops only the messages that a later selector would send round', async () => {
+  const world = await circleBySelector('n = 1');
+  expect([await reasonOf(world), world.depth]).toEqual([expect.stringContaining('go round for ever'), 2]);
+  expect(await world.bodies('near')).toEqual(['0', '0']);
+});
+
+it('stops a circle through a selector that only a changed message passes', async () => {
+  const world = await circleBySelector("JMSType = 't'", { 'dest-publish-properties': { type: 't' } });
+  expect([await reasonOf(world), world.depth]).toEqual([expect.stringContaining('go round for ever'), 4]);
+});
+
+it('stops only the messages that later headers would send round', async () => {
+  const world = await startShovels();
+  await world.bind('amq.match', 'q', '', { n: 1 });
+  await world.bind('amq.match', 'near');
+  await world.shovel({ 'src-queue': 'far', 'dest-exchange': 'amq.match' }, 'back');
+  for (const n of [0, 1, 0]) await world.send('', 'q', `${n}`, { headers: { n } });
+  await world.shovel({ 'dest-queue': 'far' });
+  expect([await reasonOf(world), world.depth]).toEqual([expect.stringContaining('go round for ever'), 2]);
+  expect(await world.bodies('near')).toEqual(['0']);
 });
