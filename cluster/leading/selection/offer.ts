@@ -64,8 +64,6 @@ export class Offer {
   /** The groups that this offer gives to a consumer. */
   readonly #holders = new Map<number, Consumer>();
   #count = 0;
-  /** The present search's matches that earlier searches have handed. */
-  #shared = 0;
   readonly #searched = (rows: number) => void (this.#lookUpWork += rows / 2);
 
   constructor(terms: OfferTerms) {
@@ -93,10 +91,11 @@ export class Offer {
     this.#passingWork = this.#lookUpWork = 0;
   }
 
-  /** Adds the matches of a search that has seen all latecomers. `hasOwnAllowance`: the look-ups of earlier searches do not cut it off. */
-  add(search: Search, hasOwnAllowance: boolean): Outcome {
-    this.#lookUpWorkMax = offerWorkMax + (hasOwnAllowance ? this.#lookUpWork : 0);
-    const { horizon, asOf, queue } = this.#terms;
+  /** Adds the matches of a search that has seen all latecomers. */
+  add(search: Search): Outcome {
+    const { horizon, asOf, queue, matchesMax } = this.#terms;
+    // Priorities give each offer the same order. If earlier look-ups counted, one search would always be cut off.
+    this.#lookUpWorkMax = offerWorkMax + (queue.prioritised > 0 ? this.#lookUpWork : 0);
     const { tracks, unseen, servedAt, pass } = search;
     this.#passingWork += 2;
     search.servedAt = 0;
@@ -104,13 +103,14 @@ export class Offer {
     const all = tracks.length === 0 || tracks[0]!.priority < unseen ? [] : this.#takersOf(search);
     const takers = this.#withoutReturning(all, servedAt);
     if (takers.length === 0) return 'idle';
-    const isExhausted = pass?.horizon === horizon ? pass.isExhausted : this.#handMatches(search, [...takers]);
+    const isPassed = pass?.horizon === horizon && pass.matchesMax === matchesMax;
+    const isExhausted = isPassed ? pass.isExhausted : this.#handMatches(search, [...takers]);
     if (this.#noteService(takers, isExhausted === true ? asOf : 0)) {
       search.servedAt = asOf;
       return 'served';
     }
     if (isExhausted === null || takers.length < all.length) return 'unfinished';
-    if (this.#count === 0) search.pass = { horizon, isExhausted };
+    if (this.#count === 0) search.pass = { horizon, matchesMax, isExhausted };
     return 'idle';
   }
 
@@ -118,14 +118,15 @@ export class Offer {
   #handMatches(search: Search, takers: Taker[]): boolean | null {
     const { unseen } = search;
     const held = new HeldGroups(takers.map(({ consumer }) => consumer));
+    const handedBefore = this.#count;
     let passed = 0;
-    this.#shared = 0;
     for (const { priority, matches } of search.tracks)
       if (priority >= unseen) passed += this.#handTrack(matches, takers, held);
     search.tracks = search.tracks.filter(({ matches }) => matches.length > 0);
     const credit = takers.reduce((sum, taker) => sum + taker.credit, 0);
-    // As many matches may come for the others again, and the search must get past them to its own.
-    const wanted = passed + this.#shared + Math.max(held.blocked, Math.min(credit, furtherMax)) + aheadMin;
+    // This offer gives these matches, or their groups, to other selectors. As many may come again, and the search must get past them to its own.
+    const shared = passed - held.blocked - (this.#count - handedBefore);
+    const wanted = passed + shared + Math.max(held.blocked, Math.min(credit, furtherMax)) + aheadMin;
     // An offer that ends early has not counted all waiting matches. If the search stopped for them, it would never reach lower priorities.
     search.wanted = this.#isSpent ? Math.max(search.wanted, wanted) : wanted;
     if (this.#isSpent || takers.length === 0) return null;
@@ -205,7 +206,6 @@ export class Offer {
     const at = holder ? takers.findIndex(({ consumer }) => consumer === holder) : 0;
     const handed = this.#handed.get(index) ?? new Set();
     if (at < 0 || handed.has(ordinal)) {
-      if (handed.has(ordinal)) this.#shared++;
       if (claim !== null) held.hold(match, undefined);
       return true;
     }

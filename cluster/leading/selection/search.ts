@@ -35,6 +35,7 @@ export interface Track {
 /** An offer has passed all matches of a search, and handed nothing. */
 export interface Pass {
   readonly horizon: Place;
+  readonly matchesMax: number;
   /** The consumers can get nothing until the queue changes. */
   readonly isExhausted: boolean;
 }

@@ -120,23 +120,20 @@ export class Searches {
     const offer = new Offer({ queue, asOf, horizon, matchesMax, serviceOf, hasExpired });
     const [passed, served]: [Search[], Search[]] = [[], []];
     let hasMore = false;
-    const add = (line: Iterable<Search>, hasOwnAllowance: boolean) => {
+    const add = (line: Iterable<Search>) => {
       for (const search of line) {
         if (offer.isFull) break;
-        const outcome = search.lateAt === this.#lateEnd ? offer.add(search, hasOwnAllowance) : 'idle';
+        const outcome = search.lateAt === this.#lateEnd ? offer.add(search) : 'idle';
         (outcome === 'served' ? served : passed).push(search);
         hasMore ||= outcome === 'unfinished' || this.#needOf(search) !== null;
       }
     };
-    // The order of priorities is the same in each offer, so one search would always be cut off.
-    if (queue.prioritised > 0) add(byPriority([...this.#line]), true);
-    else add(this.#line, false);
+    add(queue.prioritised > 0 ? byPriority([...this.#line]) : this.#line);
     // Higher priorities can fill every offer, so the searches that have waited longest follow, and get what the others have left.
     if (queue.prioritised > 0 && offer.isFull) {
       const reached = new Set([...passed, ...served]);
-      const rest = [...this.#line].filter((search) => !reached.has(search));
       offer.extend();
-      add(rest, false);
+      add([...this.#line].filter((search) => !reached.has(search)));
     }
     // The next offer begins with the searches that this one has not reached, and ends with those that it has served.
     for (const search of offer.isFull ? [...passed, ...served] : served)

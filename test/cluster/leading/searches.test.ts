@@ -271,13 +271,20 @@ describe('with priorities', () => {
   });
 
   /** Publishes even entries, and lets the next offer take effect. Returns the consumer of each handed message. */
-  function serve(scene: Scene, count: number): Consumer[] {
-    for (const _ of range(count)) {
+  function serve(scene: Scene, count: number, groups = 0): Consumer[] {
+    for (const n of range(count)) {
       scene.applied += 1 - (scene.applied % 2);
-      scene.publish(4);
+      if (groups === 0) scene.publish(4);
+      else scene.queue.push(++scene.applied, 0, 10, 4, (n % groups) + 1);
     }
     const offered = scene.turn(1e7);
-    for (const entry of offered.flatMap(([, entries]) => entries)) scene.take(entry);
+    for (const entry of offered.flatMap(([, entries]) => entries)) {
+      if (scene.ready.has(entry)) scene.take(entry);
+      else {
+        scene.queue.groups!.takeClaimed(entry, 0);
+        scene.settle(entry);
+      }
+    }
     return offered.flatMap(([consumer, entries]) => entries.map(() => consumer));
   }
 
@@ -298,17 +305,21 @@ describe('with priorities', () => {
     [1, 1_500],
     [1, 2_000],
     [4, 500],
-    [20, 115],
-  ])('a selector that shares its matches with %i higher ones, %i an offer, gets a low priority', (selectors, count) => {
-    const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
-    for (const high of overlapping(scene, selectors, 5)) high.grantedTo = 4_000;
-    const low = Object.assign(scene.select('0 of 1', 1_000), { hasCredit: true });
-    for (const _ of range(15)) serve(scene, count);
-    scene.applied += scene.applied % 2;
-    const own = scene.publish(0);
-    const served = range(3).flatMap(() => serve(scene, count));
-    expect([served.filter((consumer) => consumer === low).length, scene.ready.has(own)]).toEqual([1, false]);
-  });
+    [10, 500],
+    [1, 1_500, 100],
+  ])(
+    'a selector that shares its matches with %i higher ones, %i an offer, gets a low priority',
+    (selectors, count, groups = 0) => {
+      const scene = new Scene(jms, 10, { matchesMax: () => 65_536 });
+      for (const high of overlapping(scene, selectors, 5)) high.grantedTo = 4_000;
+      const low = Object.assign(scene.select('0 of 1', 1_000), { hasCredit: true });
+      for (const _ of range(10)) serve(scene, count, groups);
+      scene.applied += scene.applied % 2;
+      const own = scene.publish(0);
+      const served = range(3).flatMap(() => serve(scene, count, groups));
+      expect([served.filter((consumer) => consumer === low).length, scene.ready.has(own)]).toEqual([1, false]);
+    },
+  );
 
   it('a higher consumer gets all its matches, however much work the lower selectors make', () => {
     const scene = new Scene(jms, 10, { matchesMax: () => 4_096 });
@@ -318,6 +329,17 @@ describe('with priorities', () => {
     for (const _ of range(100)) scene.turn(1e7);
     const served = range(20).flatMap(() => serve(scene, 3));
     expect(served.map((consumer) => consumer === high)).toEqual(range(60).map(() => true));
+  });
+
+  it.each([1, 2, 3])('a search among held groups ends when its share of matches falls after turn %i', (turns) => {
+    let matchesMax = 65_536;
+    const scene = new Scene(jms, 10, { matchesMax: () => matchesMax });
+    scene.holdGroups(1, 30_000);
+    const consumer = scene.select('0 of 1');
+    for (const _ of range(turns)) scene.turn(1e7);
+    matchesMax = 100;
+    for (const _ of range(3)) scene.turn(1e7);
+    expect(scene.searches.emptyAt(consumer)).toBe(scene.applied);
   });
 
   it('a low match behind thousands of held groups is offered while the queue keeps changing', () => {
