@@ -40,6 +40,7 @@ export interface BridgeOptions {
   readonly windowBytes: number;
   readonly patienceMilliseconds: number;
   readonly circleStepsMax: number;
+  readonly circleQueuesMax: number;
   readonly linksMax: number;
   readonly remoteMilliseconds: number;
   readonly frameBytesMax: number;

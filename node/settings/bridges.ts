@@ -97,6 +97,12 @@ export const bridgeSettings = {
     20_000,
     'further shovels that are followed to see whether a message would go round in a circle',
   ),
+  'bridges.shovel.circle.queues.max': integer(
+    32_768,
+    1,
+    1_000_000,
+    'queues, bindings with selectors and shovels that are looked at to see whether a message would go round in a circle',
+  ),
 } as const satisfies Table;
 
 export const bridgeOptions = (
@@ -126,6 +132,7 @@ export const bridgeOptions = (
   windowBytes: settings['bridges.shovel.window.bytes'],
   patienceMilliseconds: settings['bridges.shovel.patience.milliseconds'],
   circleStepsMax: settings['bridges.shovel.circle.steps.max'],
+  circleQueuesMax: settings['bridges.shovel.circle.queues.max'],
   linksMax: settings['bridges.links.max'],
   remoteMilliseconds: settings['bridges.remote.timeout.milliseconds'],
   frameBytesMax: settings['amqp.frame.bytes.max'],
