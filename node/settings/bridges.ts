@@ -98,10 +98,10 @@ export const bridgeSettings = {
     'further shovels that are followed to see whether a message would go round in a circle',
   ),
   'bridges.shovel.circle.queues.max': integer(
-    32_768,
+    65_536,
     1,
-    1_000_000,
-    'queues, bindings with selectors and shovels that are looked at to see whether a message would go round in a circle',
+    10_000_000,
+    'queues, bindings with selectors and shovels that are looked at to see whether a message would go round in a circle; beyond that its shovel waits',
   ),
 } as const satisfies Table;
 

@@ -1,7 +1,6 @@
 // Finds out whether shovels would pass a message round for ever. They are all in this cluster, so its bindings tell, and no message needs a count. PURE.
 //
-// A first walk takes all selectors for true. Only if that finds a circle, a second one evaluates them. The work of both is bounded: a circle beyond
-// the first one's reach is missed, and one that the second cannot rule out counts.
+// A first walk takes all selectors for true. Only if that finds a circle, a second one evaluates them. The work of both is bounded.
 
 import type { Arguments, Route } from '../../../cluster/index.ts';
 import { selectedBytesMax, selectRoute, weightOfBinding } from '../../message/filters/bindings.ts';
@@ -10,8 +9,11 @@ import type { PublishRequest } from '../../message/types.ts';
 import type { BareRun } from '../work.ts';
 import type { Onward } from './definition.ts';
 
-/** `round`: the shovel would get the message back, and publish it in the same way again. `open`: no message with this key would come back. */
-export type Course = 'round' | 'open' | 'open-for-this-message';
+/**
+ * `round`: the shovel would get the message back, and publish it in the same way again. `open`: no message with this key would come back. `unknown`:
+ * the later shovels lead to too many queues.
+ */
+export type Course = 'round' | 'open' | 'open-for-this-message' | 'unknown';
 
 /** Of the selectors that one check evaluates: 4,096 short ones. */
 const weightMax = 2 ** 18;
@@ -22,8 +24,9 @@ export function courseOf(run: BareRun, own: Onward, publish: PublishRequest, rou
   const { properties } = publish;
   let headers: Arguments | undefined;
   const start = { run, own, publish, route, headers: () => (headers ??= readHeaders(properties)) };
-  if (walk(start, null) !== 'back') return headers === undefined ? 'open' : 'open-for-this-message';
-  return walk(start, selectorFor(run, properties)) === 'ended' ? 'open-for-this-message' : 'round';
+  const byKeys = walk(start, null);
+  const course = byKeys === 'round' ? walk(start, selectorFor(run, properties)) : byKeys;
+  return course === 'open' && (byKeys === 'round' || headers !== undefined) ? 'open-for-this-message' : course;
 }
 
 interface Start {
@@ -37,39 +40,48 @@ interface Start {
 
 type Select = (whole: Route) => Route;
 
-/** `select` narrows the later routes, until a shovel changes the message. `cut`: a bound has left shovels out. */
-function walk({ run, own, publish, route, headers }: Start, select: Select | null): 'back' | 'ended' | 'cut' {
+/** `select` narrows the later routes, until a shovel changes the message. */
+function walk({ run, own, publish, route, headers }: Start, select: Select | null): Course {
   const { node, onwardFrom } = run;
   const { publication } = publish;
   const steps = [{ exchange: publication.exchange, routingKey: publication.routingKey, select, route }];
-  const seen = new Set<string>();
+  const [seen, deadEnds] = [new Set<string>(), new Map<string, boolean>()];
+  // With selectors each step can come twice: for the message as it is, and changed.
+  const stepsMax = node.options.circleStepsMax * (select === null ? 1 : 2);
   let [queuesLeft, isCut] = [node.options.circleQueuesMax, false];
   for (const step of steps)
     for (const onward of step.route.shards.flatMap(({ queues }) => queues.flatMap(onwardFrom))) {
       const { vhost, exchange = step.exchange, routingKey = step.routingKey } = onward;
-      if (onward === own && exchange === publication.exchange && routingKey === publication.routingKey) return 'back';
-      isCut ||= --queuesLeft < 0;
-      if (isCut) continue;
+      if (onward === own && exchange === publication.exchange && routingKey === publication.routingKey) return 'round';
+      if (isCut || seen.size === stepsMax) continue;
       const select = onward.changesProperties ? null : step.select;
       const id = JSON.stringify([vhost, exchange, routingKey, select === null]);
+      queuesLeft--;
       if (seen.has(id)) continue;
-      isCut = seen.size === node.options.circleStepsMax;
-      if (isCut) continue;
+      isCut = queuesLeft < 0;
       seen.add(id);
+      if (isCut || isDeadEnd(run, vhost, exchange, deadEnds)) continue;
       const next = node.cluster.metadata.route(vhost, exchange, routingKey, headers);
       if (next === undefined) continue;
-      queuesLeft -= sizeOf(next);
+      for (const { queues } of next.shards) queuesLeft -= queues.length;
+      if (select !== null) for (const tables of next.selective?.values() ?? []) queuesLeft -= tables.length;
       steps.push({ exchange, routingKey, select, route: select?.(next) ?? next });
     }
-  return isCut ? 'cut' : 'ended';
+  return isCut ? 'unknown' : 'open';
 }
 
-/** Counts the queues and selective bindings of a route. */
-function sizeOf({ shards, selective }: Route): number {
-  let size = 0;
-  for (const { queues } of shards) size += queues.length;
-  for (const tables of selective?.values() ?? []) size += tables.length;
-  return size;
+/** True if the exchange routes by headers, and never to a shovel. Its route would tie the result to one message. */
+function isDeadEnd(
+  { node, onwardFrom }: BareRun,
+  vhost: string,
+  exchange: string,
+  known: Map<string, boolean>,
+): boolean {
+  const { metadata } = node.cluster;
+  if (!metadata.usesHeaders(vhost, exchange)) return false;
+  const id = JSON.stringify([vhost, exchange]);
+  if (!known.has(id)) known.set(id, !metadata.mayReach(vhost, exchange, (uid) => onwardFrom(uid).length > 0));
+  return known.get(id)!;
 }
 
 /** Evaluates the selectors of queues that shovels read. All steps share one allowance; beyond it selectors count as true. */

@@ -123,7 +123,7 @@ export interface Onward {
   readonly vhost: string;
   readonly exchange: string | undefined;
   readonly routingKey: string | undefined;
-  /** The shovel sets properties or adds headers, which selectors may read. */
+  /** The shovel sets properties, which selectors may read. They do not see the headers that it adds. */
   readonly changesProperties: boolean;
 }
 
@@ -166,8 +166,6 @@ export function shovelTerms(given: StoredShovel): ShovelTerms {
   const properties = Object.entries(given['dest-publish-properties'] ?? given['publish-properties'] ?? {});
   const [from, to] = [remoteOf(given, 'src-uri'), remoteOf(given, 'dest-uri')];
   const isLocal = from === null && to === null;
-  const addsHistory = given['dest-add-forward-headers'] ?? given['add-forward-headers'] ?? false;
-  const addsTime = given['dest-add-timestamp-header'] ?? given['add-timestamp-header'] ?? false;
   return {
     ...{ definition: given, from, to },
     source: end('src', given['own-queue'] ?? given['src-queue'] ?? ''),
@@ -182,14 +180,14 @@ export function shovelTerms(given: StoredShovel): ShovelTerms {
       vhost: vhostOf(given['dest-uri']) ?? '',
       exchange: queue === undefined ? given['dest-exchange'] : '',
       routingKey: queue ?? given['dest-exchange-key'],
-      changesProperties: properties.length > 0 || addsHistory || addsTime,
+      changesProperties: properties.length > 0,
     },
     target: queue === undefined ? null : end('dest', queue),
     properties: Object.fromEntries(
       properties.map(([name, value]) => [name.replace(/_(.)/, (_, letter) => letter.toUpperCase()), value]),
     ),
-    addsHistory,
-    addsTime,
+    addsHistory: given['dest-add-forward-headers'] ?? given['add-forward-headers'] ?? false,
+    addsTime: given['dest-add-timestamp-header'] ?? given['add-timestamp-header'] ?? false,
     keepsUserId: isLocal || given['trust-user-id'] === true,
     hopsMax: isLocal ? 0 : (given['max-hops'] ?? hopsUsual),
   };

@@ -152,6 +152,12 @@ export class Destination {
         `a message with the routing key '${publication.routingKey}' would come back to it, and go round for ever`,
         'pause or change a shovel of the circle, or a binding',
       );
+    if (course === 'unknown')
+      return blocked(
+        'change',
+        'later shovels lead to more queues than bridges.shovel.circle.queues.max, so it cannot tell whether its next message would go round',
+        'raise that setting, or pause a later shovel',
+      );
     const way = { routed, copies: copiesOf(routed), limited: [] as Limited[], stream: null as QueueRecord | null };
     for (const { shard, queues } of route.shards) {
       const alarm = cluster.streamsAlarm(shard);

@@ -29,7 +29,10 @@ function check({
   ]);
   const route = vi.fn(() => ({ shards: [{ shard: 1, queues: [...selective.keys()] }], selective }));
   const run = {
-    node: { options: { circleStepsMax: 256, circleQueuesMax: queuesMax }, cluster: { metadata: { route } } },
+    node: {
+      options: { circleStepsMax: 256, circleQueuesMax: queuesMax },
+      cluster: { metadata: { route, usesHeaders: () => false } },
+    },
     onwardFrom: (uid: number) => (uid === 1 ? others : uid === 2 && isCircle ? [own] : []),
   } as unknown as BareRun;
   const message = { ...own, mandatory: false, properties: { headers: { n: 0, text } }, body: Buffer.alloc(0) };
@@ -54,11 +57,11 @@ it.each([
   expect(evaluations).toBeLessThanOrEqual(evaluationsMax);
 });
 
-it('follows shovels only up to its bound on queues', () => {
+it('gives no answer beyond its bound on queues', () => {
   const { course, lookUps } = check({ subscriptions: 100, queuesMax: 500, isCircle: false });
-  expect([course, lookUps]).toEqual(['open', 3]);
+  expect([course, lookUps]).toEqual(['unknown', 5]);
 });
 
-it('keeps to a circle that it has found by keys, if it cannot follow all selectors', () => {
-  expect(check({ subscriptions: 100, queuesMax: 500 }).course).toBe('round');
+it('gives no answer if it has found a circle by keys, and cannot follow all selectors', () => {
+  expect(check({ bindings: 100, queuesMax: 500 }).course).toBe('unknown');
 });

@@ -302,24 +302,64 @@ async function circleBySelector(selector: string, ofBack: object = {}) {
   return world;
 }
 
-it('stops only the messages that a later selector would send round', async () => {
-  const world = await circleBySelector('n = 1');
-  expect([await reasonOf(world), world.depth]).toEqual([expect.stringContaining('go round for ever'), 2]);
-  expect(await world.bodies('near')).toEqual(['0', '0']);
-});
+it.each([{}, { 'dest-add-forward-headers': true, 'dest-add-timestamp-header': true }])(
+  'stops only the messages that a later selector would send round; %j',
+  async (ofBack) => {
+    const world = await circleBySelector('n = 1', ofBack);
+    expect([await reasonOf(world), world.depth]).toEqual([expect.stringContaining('go round for ever'), 2]);
+    expect(await world.bodies('near')).toEqual(['0', '0']);
+  },
+);
 
 it('stops a circle through a selector that only a changed message passes', async () => {
   const world = await circleBySelector("JMSType = 't'", { 'dest-publish-properties': { type: 't' } });
   expect([await reasonOf(world), world.depth]).toEqual([expect.stringContaining('go round for ever'), 4]);
 });
 
-it('stops only the messages that later headers would send round', async () => {
+it.each(['binding', 'exchange', 'alternate'])(
+  'stops only the messages that later headers would send round, by %s',
+  async (way) => {
+    const world = await startShovels();
+    const exchange = { vhost: '/', type: 'headers', durable: true, autoDelete: false, internal: false } as const;
+    const table = way === 'alternate' ? { 'alternate-exchange': 'amq.fanout' } : {};
+    await world.change({ kind: 'declareExchange', ...exchange, name: 'h', arguments: table });
+    await world.bind('h', 'near', '', { n: 0 });
+    await world.bind('amq.fanout', 'q');
+    const destination = way === 'binding' ? { kind: 'queue', name: 'q' } : { kind: 'exchange', name: 'amq.fanout' };
+    if (way !== 'alternate')
+      await world.change({
+        kind: 'bind',
+        vhost: '/',
+        source: 'h',
+        destination,
+        routingKey: '',
+        arguments: { n: 1 },
+      } as never);
+    await world.shovel({ 'src-queue': 'far', 'dest-exchange': 'h' }, 'back');
+    for (const n of [0, 1, 0]) await world.send('', 'q', `${n}`, { headers: { n } });
+    await world.shovel({ 'dest-queue': 'far' });
+    expect([await reasonOf(world), world.depth]).toEqual([expect.stringContaining('go round for ever'), 2]);
+    expect(await world.bodies('near')).toEqual(['0']);
+  },
+);
+
+it('does not route by later headers that lead to no shovel', async () => {
   const world = await startShovels();
-  await world.bind('amq.match', 'q', '', { n: 1 });
   await world.bind('amq.match', 'near');
-  await world.shovel({ 'src-queue': 'far', 'dest-exchange': 'amq.match' }, 'back');
-  for (const n of [0, 1, 0]) await world.send('', 'q', `${n}`, { headers: { n } });
+  await world.shovel({ 'src-queue': 'far', 'dest-exchange': 'amq.match' }, 'later');
+  await world.publish(numbers(50));
+  const route = vi.spyOn(world.cluster.metadata, 'route');
   await world.shovel({ 'dest-queue': 'far' });
-  expect([await reasonOf(world), world.depth]).toEqual([expect.stringContaining('go round for ever'), 2]);
-  expect(await world.bodies('near')).toEqual(['0']);
+  expect(await world.bodies('near')).toEqual(numbers(50));
+  // The later shovel routes each message itself.
+  expect(route.mock.calls.filter(([, exchange]) => exchange === 'amq.match')).toHaveLength(50);
+});
+
+it('waits, and names the setting, if it cannot follow the later shovels to their end', async () => {
+  const world = await startShovels({}, {}, { circleQueuesMax: 1 });
+  await world.shovel({ 'src-queue': 'far', 'dest-queue': 'near' }, 'second');
+  await world.shovel({ 'src-queue': 'near', 'dest-queue': 'q' }, 'third');
+  await world.shovel({ 'dest-queue': 'far' });
+  await world.publish(['a']);
+  expect([await reasonOf(world), world.depth]).toEqual([expect.stringContaining('circle.queues.max'), 1]);
 });
