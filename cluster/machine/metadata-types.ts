@@ -80,8 +80,6 @@ export interface MetadataView extends TenantsView {
   ): Route | undefined;
   /** True if routes through this exchange depend on headers. Such a route must not be cached by routing key. */
   usesHeaders(vhost: string, exchange: string): boolean;
-  /** False if no message, with whatever key and headers, gets from the exchange to a sought queue. Looks at all bindings on the way. */
-  mayReach(vhost: string, exchange: string, isSought: (uid: number) => boolean): boolean;
   /** Wanted number of replicas of each shard. There are fewer if there are too few nodes. */
   readonly replication: number;
   /** True if a cluster of two nodes has two replicas of each shard, by the rules of `machineVersion`. */

@@ -854,10 +854,6 @@ export class MetadataMachine implements Machine, MetadataView {
     return this.#routes.usesHeaders(vhost, exchange);
   }
 
-  mayReach(vhost: string, exchange: string, isSought: (uid: number) => boolean): boolean {
-    return this.#routes.mayReach(vhost, exchange, isSought);
-  }
-
   changes(group: number, after: number, upTo: number): ShardChange[] {
     return this.#rows.byGroup.get(group)?.between(after, upTo) ?? [];
   }

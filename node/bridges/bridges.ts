@@ -14,7 +14,7 @@ import type { BridgeNode } from './ports.ts';
 import { planPush } from './pushes/plan.ts';
 import { Runner, type Shared } from './runner.ts';
 import { ownQueueIn, partsOf, type Unsealed, unseal } from './sealed.ts';
-import type { Onward } from './shovels/definition.ts';
+import { Onwards } from './shovels/onwards.ts';
 import { planShovel } from './shovels/plan.ts';
 import type { BridgeStatus } from './status.ts';
 import type { Plan } from './work.ts';
@@ -43,8 +43,7 @@ export class Bridges {
   readonly #read = new WeakMap<ParameterRecord, Defined | null>();
   /** By the group whose leader runs them. */
   #defined = new Map<number, Defined[]>();
-  /** By the uid of the queue that is read. */
-  #onward = new Map<number, Onward[]>();
+  #onwards: Onwards;
   #reviewedIndex = -1;
   /** Null: the definitions have changed since the runners followed them. */
   #ledGroups: string | null = null;
@@ -54,12 +53,13 @@ export class Bridges {
     this.#node = node;
     this.#leftovers = new Leftovers(node);
     this.#links = new LinkPlans(node);
+    this.#onwards = new Onwards(node.cluster);
     const handOvers = new HandOvers(node, () =>
       [...this.#runners.values()].flatMap(({ id, isWorking }) => (isWorking ? id : [])),
     );
     const budget = new Budget(node.options, node.clock);
     const isInUse = (name: string) => this.#isInUse(name);
-    this.#shared = { budget, handOvers, isInUse, onwardFrom: (uid) => this.#onward.get(uid) ?? [] };
+    this.#shared = { budget, handOvers, isInUse, onwards: () => this.#onwards };
   }
 
   start(): void {
@@ -117,7 +117,7 @@ export class Bridges {
     this.#reviewedIndex = metadata.appliedIndex;
     this.#ledGroups = null;
     this.#defined = new Map();
-    this.#onward = new Map();
+    this.#onwards = new Onwards(this.#node.cluster);
     const owned = new Set<unknown>();
     if (!isInForce('pushes', metadata.machineVersion)) return;
     for (const parameter of metadata.parameters.parameters()) {
@@ -136,7 +136,7 @@ export class Bridges {
     const { metadata } = this.#node.cluster;
     const plan = defined.plan === 'unreadable' ? undefined : defined.plan;
     const queue = plan && metadata.queue(plan.vhost, plan.queue);
-    if (queue !== undefined && plan?.onward !== undefined) addTo(this.#onward, queue.uid, plan.onward);
+    if (queue !== undefined && plan?.onward !== undefined) this.#onwards.add(queue.uid, plan.onward);
     const anyShard = () =>
       1 + (createHash('sha256').update(defined.key).digest().readUInt32BE() % metadata.firstShards);
     // A bridge whose queue is missing needs a process too, which tells why nothing moves.

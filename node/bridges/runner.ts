@@ -16,7 +16,7 @@ import type { BridgeStatus, Obstacle, Progress } from './status.ts';
 import type { BareRun, Plan, Run, Work } from './work.ts';
 
 /** What the runners of a process have in common. */
-export type Shared = Pick<Run, 'budget' | 'onwardFrom' | 'isInUse'> & { readonly handOvers: HandOvers };
+export type Shared = Pick<Run, 'budget' | 'onwards' | 'isInUse'> & { readonly handOvers: HandOvers };
 
 interface Running {
   readonly plan: Plan;

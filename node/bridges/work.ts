@@ -7,6 +7,7 @@ import type { BrokerSession, Principal } from '../broker/api.ts';
 import type { Budget } from './budget.ts';
 import type { BridgeNode, Wire, WireEvents, WirePlace } from './ports.ts';
 import type { Onward } from './shovels/definition.ts';
+import type { Onwards } from './shovels/onwards.ts';
 import type { Obstacle, Progress } from './status.ts';
 
 /** A definition, as far as runners know it. */
@@ -54,8 +55,8 @@ export interface BareRun {
   readonly progress: Progress;
   /** Returns a session that ends with `session`. Null: it was refused, and the work has failed. */
   sessionIn(vhost: string): BrokerSession | null;
-  /** Returns `Plan.onward` of the cluster's bridges that read a queue. */
-  onwardFrom(uid: number): readonly Onward[];
+  /** Returns `Plan.onward` of the cluster's bridges. */
+  onwards(): Onwards;
   /** Whether a bridge of the cluster has this `Plan.remoteQueue`, or may have it. */
   isInUse(remoteQueue: string): boolean;
   /** Opens a wire that ends with the session at the latest. */

@@ -100,6 +100,10 @@ export class Policies implements PoliciesView {
     return this.#appliedTo(this.#topology.vhost(vhost)?.exchanges.get(name));
   }
 
+  alternateOf(vhost: string, exchange: string): string | undefined {
+    return this.#topology.vhost(vhost)?.exchanges.get(exchange)?.alternate;
+  }
+
   // ---- commands ----
 
   set(command: CommandOf<'setPolicy'>, index: number): ResultCode | Refusal {

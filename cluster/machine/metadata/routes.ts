@@ -80,18 +80,6 @@ export class Routes {
     return uses;
   }
 
-  mayReach(vhostName: string, exchangeName: string, isSought: (uid: number) => boolean): boolean {
-    const vhost = this.#topology.vhost(vhostName);
-    const start = vhost?.exchanges.get(exchangeName);
-    if (vhost === undefined || start === undefined) return false;
-    for (const { matcher, outgoing } of exchangesFrom(vhost, start)) {
-      // The default exchange leads to every queue.
-      if (matcher === undefined) return true;
-      for (const { queue } of outgoing.values()) if (queue !== undefined && isSought(queue.record.uid)) return true;
-    }
-    return false;
-  }
-
   #keep(exchange: ExchangeNode, routingKey: string | null, route: Route, queues: number): void {
     const cost = queues + routeOverhead;
     if (this.#queuesKept + cost > this.#queuesMax) this.#forget();
@@ -255,19 +243,14 @@ export function routeTo(queues: ReadonlySet<Pick<QueueNode, 'record'>>): Route {
   return { shards };
 }
 
-/** True if a message can get from this exchange to one that routes by headers. */
+/** True if a message can get from this exchange to one that routes by headers, through any bindings and alternate exchanges. */
 function reachesHeaders(vhost: Vhost, start: ExchangeNode): boolean {
-  for (const exchange of exchangesFrom(vhost, start)) if (needsHeaders(exchange)) return true;
-  return false;
-}
-
-/** Yields the exchange and those behind it, through any bindings and alternate exchanges. */
-function* exchangesFrom(vhost: Vhost, start: ExchangeNode): Iterable<ExchangeNode> {
   const seen = new Set([start]);
   for (const exchange of seen) {
-    yield exchange;
+    if (needsHeaders(exchange)) return true;
     const alternate = exchange.alternate === undefined ? undefined : vhost.exchanges.get(exchange.alternate);
     if (alternate !== undefined) seen.add(alternate);
     for (const binding of exchange.outgoing.values()) if (binding.exchange !== undefined) seen.add(binding.exchange);
   }
+  return false;
 }

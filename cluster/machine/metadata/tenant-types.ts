@@ -220,6 +220,8 @@ export interface PoliciesView {
   isSwept(vhost: string): boolean;
   appliedToQueue(uid: number): AppliedPolicies;
   appliedToExchange(vhost: string, name: string): AppliedPolicies;
+  /** The alternate exchange that routes use: that of the exchange's argument, or else of its policy. */
+  alternateOf(vhost: string, exchange: string): string | undefined;
 }
 
 // ---- parameters

@@ -8,6 +8,7 @@ import { readHeaders } from '../../message/properties.ts';
 import type { PublishRequest } from '../../message/types.ts';
 import type { BareRun } from '../work.ts';
 import type { Onward } from './definition.ts';
+import type { Onwards } from './onwards.ts';
 
 /**
  * `round`: the shovel would get the message back, and publish it in the same way again. `open`: no message with this key would come back. `unknown`:
@@ -25,7 +26,7 @@ export function courseOf(run: BareRun, own: Onward, publish: PublishRequest, rou
   let headers: Arguments | undefined;
   const start = { run, own, publish, route, headers: () => (headers ??= readHeaders(properties)) };
   const byKeys = walk(start, null);
-  const course = byKeys === 'round' ? walk(start, selectorFor(run, properties)) : byKeys;
+  const course = byKeys === 'round' ? walk(start, selectorFor(run.onwards(), properties)) : byKeys;
   return course === 'open' && (byKeys === 'round' || headers !== undefined) ? 'open-for-this-message' : course;
 }
 
@@ -42,25 +43,25 @@ type Select = (whole: Route) => Route;
 
 /** `select` narrows the later routes, until a shovel changes the message. */
 function walk({ run, own, publish, route, headers }: Start, select: Select | null): Course {
-  const { node, onwardFrom } = run;
+  const [{ node }, onwards] = [run, run.onwards()];
   const { publication } = publish;
   const steps = [{ exchange: publication.exchange, routingKey: publication.routingKey, select, route }];
-  const [seen, deadEnds] = [new Set<string>(), new Map<string, boolean>()];
+  const seen = new Set<string>();
   // With selectors each step can come twice: for the message as it is, and changed.
   const stepsMax = node.options.circleStepsMax * (select === null ? 1 : 2);
   let [queuesLeft, isCut] = [node.options.circleQueuesMax, false];
   for (const step of steps)
-    for (const onward of step.route.shards.flatMap(({ queues }) => queues.flatMap(onwardFrom))) {
+    for (const onward of step.route.shards.flatMap(({ queues }) => queues.flatMap((uid) => onwards.from(uid)))) {
       const { vhost, exchange = step.exchange, routingKey = step.routingKey } = onward;
       if (onward === own && exchange === publication.exchange && routingKey === publication.routingKey) return 'round';
       if (isCut || seen.size === stepsMax) continue;
       const select = onward.changesProperties ? null : step.select;
       const id = JSON.stringify([vhost, exchange, routingKey, select === null]);
       queuesLeft--;
-      if (seen.has(id)) continue;
+      if (seen.has(id) || !onwards.isFedBy(vhost, exchange)) continue;
       isCut = queuesLeft < 0;
       seen.add(id);
-      if (isCut || isDeadEnd(run, vhost, exchange, deadEnds)) continue;
+      if (isCut) continue;
       const next = node.cluster.metadata.route(vhost, exchange, routingKey, headers);
       if (next === undefined) continue;
       for (const { queues } of next.shards) queuesLeft -= queues.length;
@@ -70,25 +71,11 @@ function walk({ run, own, publish, route, headers }: Start, select: Select | nul
   return isCut ? 'unknown' : 'open';
 }
 
-/** True if the exchange routes by headers, and never to a shovel. Its route would tie the result to one message. */
-function isDeadEnd(
-  { node, onwardFrom }: BareRun,
-  vhost: string,
-  exchange: string,
-  known: Map<string, boolean>,
-): boolean {
-  const { metadata } = node.cluster;
-  if (!metadata.usesHeaders(vhost, exchange)) return false;
-  const id = JSON.stringify([vhost, exchange]);
-  if (!known.has(id)) known.set(id, !metadata.mayReach(vhost, exchange, (uid) => onwardFrom(uid).length > 0));
-  return known.get(id)!;
-}
-
 /** Evaluates the selectors of queues that shovels read. All steps share one allowance; beyond it selectors count as true. */
-function selectorFor({ onwardFrom }: BareRun, properties: Buffer): Select {
+function selectorFor(onwards: Onwards, properties: Buffer): Select {
   let share = 0;
   return (whole) => {
-    const selective = new Map([...(whole.selective ?? [])].filter(([uid]) => onwardFrom(uid).length > 0));
+    const selective = new Map([...(whole.selective ?? [])].filter(([uid]) => onwards.from(uid).length > 0));
     if (selective.size === 0) return whole;
     const route = { ...whole, selective };
     for (const tables of selective.values()) for (const table of tables) share += weightOfBinding(table) / weightMax;

@@ -31,9 +31,12 @@ function check({
   const run = {
     node: {
       options: { circleStepsMax: 256, circleQueuesMax: queuesMax },
-      cluster: { metadata: { route, usesHeaders: () => false } },
+      cluster: { metadata: { route } },
     },
-    onwardFrom: (uid: number) => (uid === 1 ? others : uid === 2 && isCircle ? [own] : []),
+    onwards: () => ({
+      from: (uid: number) => (uid === 1 ? others : uid === 2 && isCircle ? [own] : []),
+      isFedBy: () => true,
+    }),
   } as unknown as BareRun;
   const message = { ...own, mandatory: false, properties: { headers: { n: 0, text } }, body: Buffer.alloc(0) };
   const evaluations = vi.spyOn(Subject.prototype, 'relate').mock.calls;

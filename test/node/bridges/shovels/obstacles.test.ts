@@ -316,7 +316,7 @@ it('stops a circle through a selector that only a changed message passes', async
   expect([await reasonOf(world), world.depth]).toEqual([expect.stringContaining('go round for ever'), 4]);
 });
 
-it.each(['binding', 'exchange', 'alternate'])(
+it.each(['binding', 'exchange', 'alternate', 'policy'])(
   'stops only the messages that later headers would send round, by %s',
   async (way) => {
     const world = await startShovels();
@@ -326,7 +326,19 @@ it.each(['binding', 'exchange', 'alternate'])(
     await world.bind('h', 'near', '', { n: 0 });
     await world.bind('amq.fanout', 'q');
     const destination = way === 'binding' ? { kind: 'queue', name: 'q' } : { kind: 'exchange', name: 'amq.fanout' };
-    if (way !== 'alternate')
+    if (way === 'policy') {
+      const definition = { 'alternate-exchange': 'amq.fanout' };
+      const policy = {
+        vhost: '/',
+        name: 'h',
+        pattern: '^h$',
+        applyTo: 'exchanges',
+        priority: 0,
+        isOperator: false,
+      } as const;
+      await world.change({ kind: 'setPolicy', ...policy, definition });
+      await world.run(2_000);
+    } else if (way !== 'alternate')
       await world.change({
         kind: 'bind',
         vhost: '/',
@@ -343,17 +355,26 @@ it.each(['binding', 'exchange', 'alternate'])(
   },
 );
 
-it('does not route by later headers that lead to no shovel', async () => {
-  const world = await startShovels();
-  await world.bind('amq.match', 'near');
-  await world.shovel({ 'src-queue': 'far', 'dest-exchange': 'amq.match' }, 'later');
-  await world.publish(numbers(50));
-  const route = vi.spyOn(world.cluster.metadata, 'route');
-  await world.shovel({ 'dest-queue': 'far' });
-  expect(await world.bodies('near')).toEqual(numbers(50));
-  // The later shovel routes each message itself.
-  expect(route.mock.calls.filter(([, exchange]) => exchange === 'amq.match')).toHaveLength(50);
-});
+it.each(['amq.match', 'amq.fanout'])(
+  'does not follow a later shovel to %s until that leads to a shovel',
+  async (later) => {
+    const world = await startShovels();
+    await world.bind(later, 'near');
+    await world.shovel({ 'src-queue': 'far', 'dest-exchange': later }, 'later');
+    await world.publish(numbers(50));
+    const route = vi.spyOn(world.cluster.metadata, 'route');
+    await world.shovel({ 'dest-queue': 'far' });
+    expect(await world.bodies('near')).toEqual(numbers(50));
+    // The later shovel routes each message by its headers itself, and otherwise once.
+    expect(route.mock.calls.filter(([, exchange]) => exchange === later)).toHaveLength(later === 'amq.match' ? 50 : 1);
+    await world.bind(later, 'q');
+    await world.publish(['a']);
+    expect([await reasonOf(world), world.state('near').ready]).toEqual([
+      expect.stringContaining('go round for ever'),
+      0,
+    ]);
+  },
+);
 
 it('waits, and names the setting, if it cannot follow the later shovels to their end', async () => {
   const world = await startShovels({}, {}, { circleQueuesMax: 1 });
