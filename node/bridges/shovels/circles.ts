@@ -58,7 +58,7 @@ function walk({ run, own, publish, route, headers }: Start, select: Select | nul
       const select = onward.changesProperties ? null : step.select;
       const id = JSON.stringify([vhost, exchange, routingKey, select === null]);
       queuesLeft--;
-      if (seen.has(id) || !onwards.isFedBy(vhost, exchange)) continue;
+      if (seen.has(id) || !onwards.mayBeFedBy(vhost, exchange)) continue;
       isCut = queuesLeft < 0;
       seen.add(id);
       if (isCut) continue;

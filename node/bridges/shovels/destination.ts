@@ -138,14 +138,14 @@ export class Destination {
   #findWay(publish: PublishRequest, ways: Map<Publication, Way>): Way | Hindrance {
     const { cluster, options } = this.#run.node;
     const { metadata } = cluster;
-    const { onward, limit } = this.#terms;
+    const { onward, limit, from } = this.#terms;
     const { publication } = publish;
     const routed = this.#channel.route(publication, publish.properties, publish.traits);
     if (routed instanceof BrokerError) return blocked('change', routed.detail, byItself);
     const { route } = routed;
     const unroutable = route.shards.length === 0 ? this.#unroutable(publication, route) : null;
     if (unroutable !== null) return unroutable;
-    const course = limit === 'never' ? courseOf(this.#run, onward, publish, route) : 'open';
+    const course = limit === 'never' && from === null ? courseOf(this.#run, onward, publish, route) : 'open';
     if (course === 'round')
       return blocked(
         'change',

@@ -5,6 +5,9 @@
 import type { MetadataView } from '../../../cluster/index.ts';
 import type { Onward } from './definition.ts';
 
+/** Exchanges and bindings that are read after a change of the topology, which may come with each message. The result only saves work. */
+const recordsMax = 8_192;
+
 const none: readonly Onward[] = [];
 const idOf = (vhost: string, exchange: string) => `${vhost.length} ${vhost}${exchange}`;
 
@@ -12,7 +15,7 @@ export class Onwards {
   readonly #cluster: { readonly metadata: MetadataView };
   /** By the uid of the queue that is read. */
   readonly #byQueue = new Map<number, Onward[]>();
-  #feeders: { readonly version: number; readonly ids: ReadonlySet<string> } | null = null;
+  #feeders: { readonly version: number; readonly ids: ReadonlySet<string> | null } | null = null;
 
   constructor(cluster: { readonly metadata: MetadataView }) {
     this.#cluster = cluster;
@@ -28,18 +31,21 @@ export class Onwards {
     return this.#byQueue.get(uid) ?? none;
   }
 
-  /** False if no message, with whatever key and headers, gets from the exchange to a shovel. */
-  isFedBy(vhost: string, exchange: string): boolean {
+  /** False only if no message, with whatever key and headers, gets from the exchange to a shovel. */
+  mayBeFedBy(vhost: string, exchange: string): boolean {
+    if (exchange === '') return true;
     const version = this.#cluster.metadata.topologyVersion;
     if (this.#feeders?.version !== version) this.#feeders = { version, ids: this.#findFeeders() };
-    return this.#feeders.ids.has(idOf(vhost, exchange));
+    return this.#feeders.ids?.has(idOf(vhost, exchange)) ?? true;
   }
 
-  /** Goes backwards from the shovels' queues, so the bindings of other queues cost nothing. */
-  #findFeeders(): Set<string> {
+  /** Goes backwards from the shovels' queues, so the bindings of other queues cost nothing. Null beyond `recordsMax`. */
+  #findFeeders(): Set<string> | null {
     const { metadata } = this.#cluster;
+    let left = recordsMax;
     const byAlternate = new Map<string, string[]>();
     for (const { vhost, name } of metadata.exchanges()) {
+      if (--left < 0) return null;
       const alternate = metadata.policies.alternateOf(vhost, name);
       if (alternate === undefined) continue;
       const id = idOf(vhost, alternate);
@@ -48,17 +54,23 @@ export class Onwards {
     }
     const found = new Map<string, readonly [vhost: string, name: string]>();
     const add = (vhost: string, name: string) => found.set(idOf(vhost, name), [vhost, name]);
+    const addSources = (vhost: string, kind: 'queue' | 'exchange', name: string) => {
+      for (const { source } of metadata.bindingsTo(vhost, kind, name)) {
+        if (--left < 0) return;
+        add(vhost, source);
+      }
+    };
     for (const uid of this.#byQueue.keys()) {
       const queue = metadata.queueByUid(uid);
       if (queue === undefined) continue;
       add(queue.vhost, '');
-      for (const { source } of metadata.bindingsTo(queue.vhost, 'queue', queue.name)) add(queue.vhost, source);
+      addSources(queue.vhost, 'queue', queue.name);
     }
     // The loop also visits the exchanges that are added meanwhile.
     for (const [id, [vhost, name]] of found) {
-      for (const { source } of metadata.bindingsTo(vhost, 'exchange', name)) add(vhost, source);
+      addSources(vhost, 'exchange', name);
       for (const source of byAlternate.get(id) ?? []) add(vhost, source);
     }
-    return new Set(found.keys());
+    return left < 0 ? null : new Set(found.keys());
   }
 }

@@ -35,7 +35,7 @@ function check({
     },
     onwards: () => ({
       from: (uid: number) => (uid === 1 ? others : uid === 2 && isCircle ? [own] : []),
-      isFedBy: () => true,
+      mayBeFedBy: () => true,
     }),
   } as unknown as BareRun;
   const message = { ...own, mandatory: false, properties: { headers: { n: 0, text } }, body: Buffer.alloc(0) };

@@ -5,6 +5,7 @@ import { Line } from '../../../../node/bridges/line.ts';
 import { isLarge } from '../../../../node/bridges/shovels/ends.ts';
 import { LocalIntake } from '../../../../node/bridges/shovels/intake.ts';
 import { numbers } from '../../../support/push-world.ts';
+import { directions, startRemote } from '../../../support/remote-world.ts';
 import { type ShovelWorld, startShovels, stream } from '../../../support/shovel-world.ts';
 
 async function reasonOf(world: ShovelWorld, name = 'p') {
@@ -383,4 +384,13 @@ it('waits, and names the setting, if it cannot follow the later shovels to their
   await world.shovel({ 'dest-queue': 'far' });
   await world.publish(['a']);
   expect([await reasonOf(world), world.depth]).toEqual([expect.stringContaining('circle.queues.max'), 1]);
+});
+
+it('follows no later shovel if its source is at another broker', async () => {
+  const world = await startRemote({}, {}, { circleQueuesMax: 1 });
+  await world.shovel({ 'src-queue': 'far', 'dest-queue': 'near' }, 'second');
+  await world.shovel({ 'src-queue': 'near', 'dest-queue': 'dead' }, 'third');
+  await world.shovel({ ...directions.from, 'dest-queue': 'far' });
+  await world.publish(['a']);
+  expect([await reasonOf(world), await world.bodies('dead')]).toEqual([null, ['a']]);
 });
