@@ -8,6 +8,7 @@ import {
   type BindingRecord,
   broadcastExchange,
   canonicalArguments,
+  isSelective,
   type MetadataView,
 } from '../../../cluster/index.ts';
 import { isList } from '../../message/table.ts';
@@ -66,7 +67,8 @@ function readBindings(metadata: MetadataView, { vhost, local }: Link): Wanted {
   for (const binding of metadata.bindingsFrom(vhost, local)) {
     if (isOfLink(binding)) continue;
     const { routingKey, arguments: given } = binding;
-    const table = usesHeaders ? widened(given) : {};
+    // Selectors are evaluated here. Another Warren would refuse them, since the link binds an exchange.
+    const table = usesHeaders && !isSelective(given) ? widened(given) : {};
     const id = `${routingKey.length} ${routingKey}${canonicalArguments(table)}`;
     wanted.set(id, { routingKey, arguments: table });
     if (Object.values(table).some(Number.isSafeInteger))

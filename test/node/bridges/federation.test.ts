@@ -130,6 +130,21 @@ describe('a federated exchange', () => {
     expect(await world.bodies('far')).toEqual(['a', 'b']);
   });
 
+  it.each([
+    [{ 'x-jms-selector': 'n = 1' }, ['1']],
+    [{ rjms_erlang_selector: "{'=',{'ident',<<\"n\">>},1}." }, ['1']],
+    [{ 'x-jms-no-local': 'client' }, ['0', '1']],
+  ])('keeps %j to itself, also with a headers exchange behind it', async (table, expected) => {
+    const world = await start();
+    const destination = { kind: 'exchange', name: 'amq.match' } as const;
+    await world.change({ kind: 'bind', vhost: '/', source: 'here', destination, routingKey: 'audit', arguments: {} });
+    await world.bind('here', 'far', 'k', table);
+    await world.run(500);
+    for (const n of [0, 1]) await world.send('there', 'k', `${n}`, { headers: { n } });
+    expect(await world.bodies('far')).toEqual(expected);
+    expect(world.bridges[1]!.statuses()).toMatchObject([{ state: 'running' }]);
+  });
+
   it('keeps a binding whose twin has its arguments in another order', async () => {
     const world = await start('headers');
     await world.bind('here', 'far', '', { a: '1', b: '2' });
