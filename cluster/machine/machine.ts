@@ -173,7 +173,7 @@ export interface QueueStatus {
   readonly active?: { readonly node: number; readonly consumer: number };
   /** The queue remembers so many deduplication ids that it may refuse some of those in the next entry. */
   readonly isShortOfIds?: boolean;
-  /** The queue has consumers, and all have a negative priority, as the links of federated queues do. */
+  /** The queue has consumers, and each has a negative priority, as the links of federated queues do, or a selector, which comes after them. */
   readonly hasOnlyFallbacks?: boolean;
   /** The queue has consumers, and all have a selector. */
   readonly hasOnlySelecting?: boolean;

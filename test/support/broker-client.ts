@@ -170,8 +170,11 @@ export class BrokerClient {
     return { tag, answer: this.channel.publish({ publication, ...message }, tag) };
   }
 
-  async consume(queue: string, { prefetch = 0, noAck = false } = {}): Promise<number> {
-    const request = { queue, tag: 'c', noAck, exclusive: false, prefetch, arguments: {} };
+  async consume(
+    queue: string,
+    { prefetch = 0, noAck = false, selector = undefined as string | undefined } = {},
+  ): Promise<number> {
+    const request = { queue, tag: 'c', noAck, exclusive: false, prefetch, arguments: {}, selector };
     const { consumer } = await this.ask<{ consumer: number }>((reply) => this.channel.consume(request, reply));
     return consumer;
   }

@@ -23,6 +23,7 @@ import { BrokerClient, createBroker, textOf } from './broker-client.ts';
 import { strictBulkhead } from './bulkhead.ts';
 import { MemoryBlocks } from './memory-blocks.ts';
 import { MemoryCluster } from './memory-cluster.ts';
+import { queueSelectors } from './selectors.ts';
 
 export interface Seen extends Post {
   readonly node: number;
@@ -68,7 +69,7 @@ export class PushWorld {
       streams: { ...clusterLimits(defaultSettings()).streams, closeMilliseconds: 5_000 },
     });
     this.blocks = new MemoryBlocks(this.memory.clock);
-    this.memory.properties = { readHeaders, withDeath };
+    this.memory.properties = { readHeaders, withDeath, selectors: queueSelectors };
   }
 
   /** Has the user `ann`, and the queues `q` and `dead`. */

@@ -296,8 +296,8 @@ export class Queue {
   }
 
   get hasOnlyFallbacks(): boolean {
-    if (this.consumers === 0 || this.prioritised < this.consumers) return false;
-    return this.attached.every(({ mode, priority }) => mode !== ConsumerMode.active || priority < 0);
+    if (this.consumers === 0 || this.prioritised + (this.selecting?.consumers ?? 0) < this.consumers) return false;
+    return this.attached.every((one) => one.mode !== ConsumerMode.active || one.priority < 0 || one.selector !== null);
   }
 
   /** True if active consumers are left, besides receivers. */

@@ -12,6 +12,7 @@ import type { Connection } from '../remote/connection.ts';
 import { ensureQueue } from '../remote/topology.ts';
 import type { Feed } from '../shovels/feed.ts';
 import { encodeHeaders } from '../shovels/headers.ts';
+import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
 import type { UpstreamDefinition } from './definition.ts';
 import type { Link } from './links.ts';
@@ -19,11 +20,17 @@ import { type AddOrigin, originOf } from './origin.ts';
 
 const [exchangeHeader, keyHeader] = ['x-original-exchange', 'x-original-routing-key'];
 const lookMillisecondsMin = 2;
+const onlySelecting: Obstacle = {
+  state: 'blocked',
+  reason: 'all consumers of its queue have a selector, and a link cannot select',
+  hint: 'connect them to the upstream, or move its messages with a shovel',
+};
 
 export class QueueFeed implements Feed {
   readonly queue: string;
   readonly expires: boolean;
   readonly deliveryLimit: Feed['deliveryLimit'];
+  obstacle: Obstacle | null = null;
   readonly #run: BareRun;
   readonly #link: Link;
   readonly #local: QueueRecord;
@@ -50,7 +57,8 @@ export class QueueFeed implements Feed {
     const { node, compartment } = this.#run;
     const { cluster, random, options } = node;
     cluster.queueStatus(this.#local.shard, this.#local.uid, (status) => {
-      // Links count for nothing, or two queues would pass their messages back and forth.
+      this.obstacle = status?.hasOnlySelecting === true ? onlySelecting : null;
+      // Links count for nothing, or two queues would pass their messages back and forth. So would selecting consumers, since links come before them.
       const hasConsumers = status !== undefined && status.consumers > 0 && status.hasOnlyFallbacks !== true;
       const isBusy = hasConsumers && status.ready > 0;
       const usual = options.patienceMilliseconds / 2;

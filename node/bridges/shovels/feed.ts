@@ -5,6 +5,7 @@ import type { Received } from '../../amqp-wire/client.ts';
 import type { PublishRequest } from '../../message/types.ts';
 import type { Connection } from '../remote/connection.ts';
 import { ensureQueue, ownArguments, ownName, queueBinding } from '../remote/topology.ts';
+import type { Obstacle } from '../status.ts';
 import type { ShovelTerms } from './definition.ts';
 
 export interface Feed {
@@ -16,6 +17,8 @@ export interface Feed {
   readonly expires: boolean;
   /** The queue's `x-delivery-limit`, as far as it is known; -1: none. */
   readonly deliveryLimit: ArgumentValue | undefined;
+  /** Why `demand` wants nothing although consumers wait. */
+  readonly obstacle?: Obstacle | null;
   /** Declares and binds, on a new connection. */
   prepare(connection: Connection, done: () => void): void;
   /** The metadata may have changed. */

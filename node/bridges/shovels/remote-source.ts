@@ -110,7 +110,8 @@ export class RemoteSource implements Source {
   }
 
   get obstacle(): Obstacle | null | undefined {
-    return this.#inflow.obstacle ?? this.#resting ?? this.#lacking ?? this.#peer.obstacle;
+    const own = this.#inflow.obstacle ?? this.#resting ?? this.#lacking ?? this.#peer.obstacle;
+    return own === null ? (this.#feed.obstacle ?? null) : own;
   }
 
   prepare(done: () => void): void {
@@ -245,7 +246,9 @@ export class RemoteSource implements Source {
 
   #askDemand(): void {
     if (this.#feed.demand === undefined) return this.#steer();
+    const { obstacle } = this.#feed;
     this.#feed.demand((isWanted, milliseconds) => {
+      if (this.#feed.obstacle !== obstacle) this.#course.tell();
       // Each new consumer would add its prefetch to the backlog.
       this.#isWanted = isWanted && (this.#isWanted || !this.#inflow.hasBacklog);
       if (this.#connection !== null) this.#later('demand', milliseconds, () => this.#askDemand());

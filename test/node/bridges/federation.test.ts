@@ -63,6 +63,29 @@ describe('a federated queue', () => {
     ]);
   });
 
+  it('takes nothing for selecting consumers, and says so', async () => {
+    const world = await start();
+    await world.upstream({ queue: 'far' }, 'back');
+    await world.policy('q', { 'federation-upstream': 'back' });
+    const [there, here, plain] = [world.client(), world.client(), world.client()];
+    await there.consume('q', { selector: 'n = 1' });
+    await here.consume('far', { selector: 'n = 1' });
+    await world.run(2_000);
+    for (const n of [1, 2]) await world.send('', 'q', `${n}`, { headers: { n } });
+    await world.run(2_000);
+    const idle = { state: 'blocked', delivered: 0, reason: expect.stringContaining('have a selector') };
+    expect([there.bodies, world.bridges[1]!.statuses()]).toMatchObject([['1'], [idle, idle]]);
+    await plain.consume('far');
+    await world.run(2_000);
+    expect(plain.bodies).toEqual(['2']);
+    expect(world.bridges[1]!.statuses().map(({ state, delivered }) => [state, delivered])).toEqual(
+      expect.arrayContaining([
+        ['running', 1],
+        [expect.any(String), 0],
+      ]),
+    );
+  });
+
   it('stops when its user may not write', async () => {
     const world = await start();
     await world.client().consume('far');
