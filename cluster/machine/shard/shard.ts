@@ -605,6 +605,7 @@ function statusOf(queue: Queue, store: QueueStore): QueueStatus {
     status.isShortOfIds = true;
   if (sealed) status.isSealed = true;
   if (queue.hasOnlyFallbacks) status.hasOnlyFallbacks = true;
+  if (ready === 0 && consumers > 0 && (queue.nextWaiting()?.priority ?? -1) < 0) status.isWithoutCredit = true;
   if (queue.selecting?.consumers === queue.consumers) status.hasOnlySelecting = true;
   const active = queue.terms.singleActive ? (queue.single ?? queue.nextWaiting() ?? queue.attached[0]) : undefined;
   if (active !== undefined) status.active = { node: active.owner.node, consumer: active.number };

@@ -1,6 +1,6 @@
-// A federated queue takes messages from its upstream while it has consumers and nothing for them.
+// A federated queue takes messages from its upstream while it has a consumer with credit, and nothing for it.
 //
-// State owned: how often in a row the queue had messages left.
+// State owned: how often in a row the queue had messages left, or no credit.
 
 import type { QueueRecord } from '../../../cluster/index.ts';
 import type { Received } from '../../amqp-wire/client.ts';
@@ -60,7 +60,7 @@ export class QueueFeed implements Feed {
       this.obstacle = status?.hasOnlySelecting === true ? onlySelecting : null;
       // Links count for nothing, or two queues would pass their messages back and forth. So would selecting consumers, since links come before them.
       const hasConsumers = status !== undefined && status.consumers > 0 && status.hasOnlyFallbacks !== true;
-      const isBusy = hasConsumers && status.ready > 0;
+      const isBusy = hasConsumers && (status.ready > 0 || status.isWithoutCredit === true);
       const usual = options.patienceMilliseconds / 2;
       this.#busyLooks = isBusy ? this.#busyLooks + 1 : 0;
       compartment.run(() =>

@@ -63,6 +63,28 @@ describe('a federated queue', () => {
     ]);
   });
 
+  it('takes nothing for consumers without credit, so two queues keep their messages and their order', async () => {
+    const world = await start();
+    await world.upstream({ queue: 'far' }, 'back');
+    await world.policy('q', { 'federation-upstream': 'back' });
+    const [there, here] = [world.client(), world.client()];
+    await there.consume('q', { prefetch: 1 });
+    await here.consume('far', { prefetch: 1 });
+    for (const name of ['q', 'far']) await world.send('', name, 'job');
+    await world.run(2_000);
+    await world.publish(numbers(5));
+    await world.run(2_000);
+    expect([world.state('q').ready, ...world.bridges[1]!.statuses().map(({ delivered }) => delivered)]).toEqual([
+      5, 0, 0,
+    ]);
+    for (const _ of numbers(5)) {
+      const { consumer, leaseOrdinal } = here.delivered.at(-1)!;
+      here.channel.settle('accept', consumer, leaseOrdinal, 1);
+      await world.run(2_000);
+    }
+    expect(here.bodies).toEqual(['job', ...numbers(5)]);
+  });
+
   it('takes nothing for selecting consumers, and says so', async () => {
     const world = await start();
     await world.upstream({ queue: 'far' }, 'back');

@@ -310,7 +310,13 @@ describe('purge and remove', () => {
     script.publish(7, 5);
     script.send(me, [], [settle('requeue', 1, 1)]);
     expect(script.send(me, [{ kind: 'purge', queue: 7 }])).toEqual([`result 3/0: ${ResultCode.ok} 3 0`, 'applied 3']);
-    expect(script.machine.queueStatus(7)).toEqual({ ...idle, unsettled: 2, consumers: 1, bytes: 20 });
+    expect(script.machine.queueStatus(7)).toEqual({
+      ...idle,
+      unsettled: 2,
+      consumers: 1,
+      bytes: 20,
+      isWithoutCredit: true,
+    });
     script.send(me, [], [settle('accept', 1, 2, 2)]);
     expect(script.machine.hasLiveEntries(1, 99)).toBe(false);
   });
@@ -376,7 +382,13 @@ describe('fencing', () => {
     expect(script.machine.pipesOf(2)).toEqual([]);
     // The fenced process resumes: neither its acknowledgement nor its publish counts.
     script.send(other, [publish(7)], [settle('accept', 1, 1)]);
-    expect(script.machine.queueStatus(7)).toEqual({ ...idle, unsettled: 6, consumers: 1, bytes: 60 });
+    expect(script.machine.queueStatus(7)).toEqual({
+      ...idle,
+      unsettled: 6,
+      consumers: 1,
+      bytes: 60,
+      isWithoutCredit: true,
+    });
   });
 
   it('is reported to the watched pipe, once', () => {
