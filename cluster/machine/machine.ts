@@ -175,6 +175,8 @@ export interface QueueStatus {
   readonly isShortOfIds?: boolean;
   /** The queue has consumers, and each has a negative priority, as the links of federated queues do, or a selector, which comes after them. */
   readonly hasOnlyFallbacks?: boolean;
+  /** A consumer has a negative priority. */
+  readonly hasFallback?: boolean;
   /** The queue has consumers and no ready message, and the next message would wait or go to a negative priority. */
   readonly isWithoutCredit?: boolean;
   /** The queue has consumers, and all have a selector. */

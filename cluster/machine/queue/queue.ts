@@ -295,6 +295,12 @@ export class Queue {
     if (terms.rankUsual !== rankUsual) this.selecting?.noteReordered();
   }
 
+  get hasFallback(): boolean {
+    return (
+      this.prioritised > 0 && this.attached.some(({ mode, priority }) => mode === ConsumerMode.active && priority < 0)
+    );
+  }
+
   get hasOnlyFallbacks(): boolean {
     if (this.consumers === 0 || this.prioritised + (this.selecting?.consumers ?? 0) < this.consumers) return false;
     return this.attached.every((one) => one.mode !== ConsumerMode.active || one.priority < 0 || one.selector !== null);

@@ -604,6 +604,7 @@ function statusOf(queue: Queue, store: QueueStore): QueueStatus {
   if (queue.repeats !== null && queue.repeats.length > repeatsMaxOf(store) - commandsPerBatchMax)
     status.isShortOfIds = true;
   if (sealed) status.isSealed = true;
+  if (queue.hasFallback) status.hasFallback = true;
   if (queue.hasOnlyFallbacks) status.hasOnlyFallbacks = true;
   if (ready === 0 && consumers > 0 && (queue.nextWaiting()?.priority ?? -1) < 0) status.isWithoutCredit = true;
   if (queue.selecting?.consumers === queue.consumers) status.hasOnlySelecting = true;

@@ -1,6 +1,6 @@
-// A federated queue takes messages from its upstream while it has a consumer with credit, and nothing for it.
+// A federated queue takes messages from its upstream while it has consumers and nothing for them.
 //
-// State owned: how often in a row the queue had messages left, or no credit.
+// State owned: how often in a row the queue had messages left or no credit, and whether it is an upstream itself.
 
 import type { QueueRecord } from '../../../cluster/index.ts';
 import type { Received } from '../../amqp-wire/client.ts';
@@ -36,6 +36,8 @@ export class QueueFeed implements Feed {
   readonly #local: QueueRecord;
   #addOrigin: AddOrigin | null = null;
   #busyLooks = 0;
+  /** Another link seems to have read the queue. */
+  #isUpstream = false;
 
   constructor(run: BareRun, link: Link, upstream: UpstreamDefinition) {
     this.queue = link.remote;
@@ -60,7 +62,9 @@ export class QueueFeed implements Feed {
       this.obstacle = status?.hasOnlySelecting === true ? onlySelecting : null;
       // Links count for nothing, or two queues would pass their messages back and forth. So would selecting consumers, since links come before them.
       const hasConsumers = status !== undefined && status.consumers > 0 && status.hasOnlyFallbacks !== true;
-      const isBusy = hasConsumers && (status.ready > 0 || status.isWithoutCredit === true);
+      // So would consumers without credit. Otherwise they count, because a look can miss one that has credit only for moments.
+      this.#isUpstream ||= status?.hasFallback === true;
+      const isBusy = hasConsumers && (status.ready > 0 || (this.#isUpstream && status.isWithoutCredit === true));
       const usual = options.patienceMilliseconds / 2;
       this.#busyLooks = isBusy ? this.#busyLooks + 1 : 0;
       compartment.run(() =>

@@ -85,6 +85,16 @@ describe('a federated queue', () => {
     expect(here.bodies).toEqual(['job', ...numbers(5)]);
   });
 
+  it('takes messages for a consumer without credit if it is no upstream itself: that may ask only for moments', async () => {
+    const world = await start();
+    await world.client().consume('far', { prefetch: 1 });
+    await world.send('', 'far', 'job');
+    await world.run(2_000);
+    await world.publish(numbers(5));
+    await world.run(2_000);
+    expect([world.state('q').ready, world.state('far').ready]).toEqual([0, 5]);
+  });
+
   it('takes nothing for selecting consumers, and says so', async () => {
     const world = await start();
     await world.upstream({ queue: 'far' }, 'back');

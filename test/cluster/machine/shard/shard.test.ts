@@ -66,7 +66,14 @@ describe('assignment', () => {
       'lease 1#1 = 3.5',
       'lease 1#2 = 3.6',
     ]);
-    expect(script.machine.queueStatus(7)).toEqual({ ...idle, ready: 1, unsettled: 7, consumers: 3, bytes: 80 });
+    expect(script.machine.queueStatus(7)).toEqual({
+      ...idle,
+      ready: 1,
+      unsettled: 7,
+      consumers: 3,
+      bytes: 80,
+      hasFallback: true,
+    });
     // Settling returns credit below `unsettledMax`; a grant adds more.
     expect(script.send(me, [], [settle('accept', 2, 1)])).toEqual(['lease 2#3 = 3.7', 'applied 2']);
     script.publish(7, 2);
