@@ -10,6 +10,7 @@ import { Budget } from './budget.ts';
 import { LinkPlans } from './federation/plans.ts';
 import { HandOvers } from './hand-overs.ts';
 import { Leftovers } from './leftovers.ts';
+import { addTo } from './lists.ts';
 import type { BridgeNode } from './ports.ts';
 import { planPush } from './pushes/plan.ts';
 import { Runner, type Shared } from './runner.ts';
@@ -166,8 +167,3 @@ export class Bridges {
 }
 
 const keyOf = ({ vhost, component, name }: ParameterRecord): string => JSON.stringify([vhost, component, name]);
-
-function addTo<T>(lists: Map<number, T[]>, key: number, item: T): void {
-  if (!lists.has(key)) lists.set(key, []);
-  lists.get(key)!.push(item);
-}

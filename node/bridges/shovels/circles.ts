@@ -41,14 +41,14 @@ interface Start {
 
 type Select = (whole: Route) => Route;
 
-/** `select` narrows the later routes, until a shovel changes the message. */
-function walk({ run, own, publish, route, headers }: Start, select: Select | null): Course {
+/** `first` narrows the later routes, until a shovel changes the message. */
+function walk({ run, own, publish, route, headers }: Start, first: Select | null): Course {
   const [{ node }, onwards] = [run, run.onwards()];
   const { publication } = publish;
-  const steps = [{ exchange: publication.exchange, routingKey: publication.routingKey, select, route }];
+  const steps = [{ exchange: publication.exchange, routingKey: publication.routingKey, select: first, route }];
   const seen = new Set<string>();
   // With selectors each step can come twice: for the message as it is, and changed.
-  const stepsMax = node.options.circleStepsMax * (select === null ? 1 : 2);
+  const stepsMax = node.options.circleStepsMax * (first === null ? 1 : 2);
   let [queuesLeft, isCut] = [node.options.circleQueuesMax, false];
   for (const step of steps)
     for (const onward of step.route.shards.flatMap(({ queues }) => queues.flatMap((uid) => onwards.from(uid)))) {

@@ -3,6 +3,7 @@
 // State owned: the shovels of one reading of the definitions, and those exchanges, until the topology changes.
 
 import type { MetadataView } from '../../../cluster/index.ts';
+import { addTo } from '../lists.ts';
 import type { Onward } from './definition.ts';
 
 /** Exchanges and bindings that are read after a change of the topology, which may come with each message. The result only saves work. */
@@ -22,8 +23,7 @@ export class Onwards {
   }
 
   add(uid: number, onward: Onward): void {
-    if (!this.#byQueue.has(uid)) this.#byQueue.set(uid, []);
-    this.#byQueue.get(uid)!.push(onward);
+    addTo(this.#byQueue, uid, onward);
     this.#feeders = null;
   }
 
@@ -47,10 +47,7 @@ export class Onwards {
     for (const { vhost, name } of metadata.exchanges()) {
       if (--left < 0) return null;
       const alternate = metadata.policies.alternateOf(vhost, name);
-      if (alternate === undefined) continue;
-      const id = idOf(vhost, alternate);
-      if (!byAlternate.has(id)) byAlternate.set(id, []);
-      byAlternate.get(id)!.push(name);
+      if (alternate !== undefined) addTo(byAlternate, idOf(vhost, alternate), name);
     }
     const found = new Map<string, readonly [vhost: string, name: string]>();
     const add = (vhost: string, name: string) => found.set(idOf(vhost, name), [vhost, name]);

@@ -36,14 +36,12 @@ export class Rewriter {
   readonly #run: BareRun;
   readonly #terms: ShovelTerms;
   readonly #publications = new Memo<string, Publication>(publicationsMax);
-  readonly #setsProperties: boolean;
   /** The header for a message that no shovel has had before; null: none is added. */
   readonly #history: Buffer | null;
 
   constructor(run: BareRun, terms: ShovelTerms) {
     this.#run = run;
     this.#terms = terms;
-    this.#setsProperties = Object.keys(terms.properties).length > 0;
     this.#history = terms.addsHistory ? historyOf(run, terms) : null;
   }
 
@@ -96,7 +94,7 @@ export class Rewriter {
   #change(stored: Buffer): Buffer {
     let properties = withoutRetention(stored);
     if ((this.#terms.from ?? this.#terms.to) !== null) properties = this.#cross(properties);
-    if (this.#setsProperties) properties = withProperties(properties, this.#terms.properties);
+    if (this.#terms.onward.changesProperties) properties = withProperties(properties, this.#terms.properties);
     if (this.#history !== null) properties = withHistory(properties, historyHeader, this.#history);
     if (!this.#terms.addsTime) return properties;
     return withHeaders(
