@@ -1,5 +1,5 @@
 // Remembers where the logs of a node ended before its rescue, because it adds entries of its own from then on. Of several nodes that are left, the one
-// whose log was latest has all that any of them has confirmed.
+// whose log was latest has all that any of them has confirmed. In the later entries no queue expires.
 //
 // State owned: the file `rescued`, a JSON array of [group, term, index]. The first start as a rescued node writes it, and nothing changes it.
 

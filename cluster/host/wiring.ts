@@ -104,10 +104,12 @@ function wiringOf(context: HostContext, host: PartsHost, parts: Parts): Wiring {
 }
 
 function createReplicas({ context, parts, replicaEvents, report, fatal }: Wiring): Replicas {
-  const { options, log, recovered, recoveredStreams } = context;
+  const { options, log, recovered, recoveredStreams, rescuedLogs } = context;
   const isRebuilding = (group: number) => parts.rebuilds.isRunning(group);
+  const rescuedAt = (group: number) =>
+    rescuedLogs === null ? Number.POSITIVE_INFINITY : (rescuedLogs.get(group)?.[1] ?? 0);
   const changed = replicaEvents.replicaAddedOrRemoved;
-  const replicasContext = { options, log, report, fatal, isRebuilding, changed };
+  const replicasContext = { options, log, report, fatal, rescuedAt, isRebuilding, changed };
   return new Replicas(replicasContext, replicaEvents.groupHost, recovered, recoveredStreams);
 }
 

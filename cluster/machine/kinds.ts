@@ -6,8 +6,8 @@ import { StreamMachine } from './streams/stream-machine.ts';
 import type { MachineVersions } from './versions.ts';
 
 export interface GroupKind {
-  /** An empty machine for a group with this number. */
-  create(group: number, versions: MachineVersions): Machine;
+  /** An empty machine for a group with this number. `rescuedAt`: the last entry before the replica went on alone. */
+  create(group: number, versions: MachineVersions, rescuedAt?: number): Machine;
   /** True if the machine holds nothing and owes nothing to other groups, so that its group can be dropped. */
   isSpent(machine: Machine): boolean;
 }
@@ -17,7 +17,7 @@ export type GroupKinds = Readonly<Record<string, GroupKind>>;
 
 export const groupKinds: GroupKinds = {
   queues: {
-    create: (group, versions) => new ShardMachine(group, versions.shard),
+    create: (group, versions, rescuedAt) => new ShardMachine(group, versions.shard, rescuedAt),
     isSpent: (machine) => machine instanceof ShardMachine && holdsNothing(machine),
   },
   streams: {

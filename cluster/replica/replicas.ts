@@ -35,6 +35,8 @@ export interface ReplicasContext {
   readonly log: NodeLog;
   readonly report: ReportEvent;
   readonly fatal: (error: Error) => void;
+  /** The last entry of this group before this node's rescue. Infinity: it is part of its cluster. */
+  rescuedAt(group: number): number;
   /** True while this group is being rebuilt. */
   isRebuilding(group: number): boolean;
   /** A replica was added or removed: its sessions now read it here, or on another node. */
@@ -98,7 +100,8 @@ export class Replicas {
 
   /** An empty machine for this group. */
   createMachine(id: number): Machine {
-    return id === metadataGroup ? this.#createMetadata() : this.#kindOf(id).create(id, this.#versions);
+    if (id === metadataGroup) return this.#createMetadata();
+    return this.#kindOf(id).create(id, this.#versions, this.#context.rescuedAt(id));
   }
 
   /** True if a group's machine here holds nothing, and owes nothing to other groups. */

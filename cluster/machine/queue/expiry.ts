@@ -39,6 +39,8 @@ export interface ExpiryHost {
   readonly bounds: StoreBounds;
   /** Index of the present entry. */
   readonly entry: number;
+  /** After this entry no queue is removed for being unused. */
+  readonly rescuedAt: number;
   /** The part of a limit that the present entry may use. */
   allowed(perEntryMax: number): number;
   /** The queue is about to change. */
@@ -259,16 +261,12 @@ export class Expiry {
   #look(queue: Queue): void {
     const store = this.#store;
     store.touch(queue);
-    const { expires } = queue.terms;
     const isAwaited = store.lists.isAwaited(queue);
     const isTarget = store.lists.isTarget(queue, false);
     if (isAwaited || isTarget) queue.lastUsed = this.now;
     const isOver = queue.idleAt > 0 && queue.idleAt <= this.now;
     if (isOver) this.noteChange(queue);
-    if (
-      (isOver && store.isVacant(queue) && !isTarget) ||
-      (expires >= 0 && queue.consumers === 0 && queue.lastUsed + expires <= this.now)
-    ) {
+    if ((isOver && store.isVacant(queue) && !isTarget) || this.#unusedAt(queue) <= this.now) {
       store.fold(queue.uid);
       store.sealForRemoval(queue);
       return;
@@ -312,13 +310,18 @@ export class Expiry {
 
   #next(queue: Queue): number {
     if (queue.sealed) return never;
-    const { expires, repeatWindow } = queue.terms;
+    const { repeatWindow } = queue.terms;
     let work = queue.ready > 0 ? this.firstDue(queue) : never;
     if (queue.idleAt > 0) work = Math.min(work, queue.idleAt);
     if (queue.repeats !== null) work = Math.min(work, queue.repeats.lastUntil(repeatWindow));
     if (queue.delays !== null) work = Math.min(work, queue.delays.next);
     if (queue.lastValues !== null || queue.wills !== null) work = Math.min(work, retainedDue(queue));
     if (queue.redrive !== null) work = Math.min(work, queue.redrive.next(this.now));
-    return expires >= 0 && queue.consumers === 0 ? Math.min(work, queue.lastUsed + expires) : work;
+    return Math.min(work, this.#unusedAt(queue));
+  }
+
+  /** When the queue goes by its `x-expires`. */
+  #unusedAt({ terms: { expires }, consumers, lastUsed }: Queue): number {
+    return expires < 0 || consumers > 0 || this.#store.entry > this.#store.rescuedAt ? never : lastUsed + expires;
   }
 }

@@ -69,13 +69,15 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
   entry = 0;
   /** The rules of the state's version. */
   bounds: StoreBounds;
+  readonly rescuedAt: number;
   /** Number of the last snapshot that began. */
   epoch = 0;
   /** The snapshot in progress; null: none. */
   #snapshot: QueueCapture | null = null;
 
-  constructor(bounds: StoreBounds) {
+  constructor(bounds: StoreBounds, rescuedAt = Number.POSITIVE_INFINITY) {
     this.bounds = bounds;
+    this.rescuedAt = rescuedAt;
     this.debt = new Debt(this.#pool);
     this.expiry = new Expiry(this);
     this.receivers = new Receivers(this);

@@ -106,11 +106,11 @@ export class ShardMachine implements Machine {
   #store: QueueStore;
   readonly #watchers = new Watchers();
 
-  /** `versions` is for tests: replicas with different rules behave differently. */
-  constructor(shard: number, versions: readonly StoreBounds[] = shardVersions) {
+  /** `versions` is for tests: replicas with different rules behave differently. `rescuedAt`: the last entry before this replica went on alone. */
+  constructor(shard: number, versions: readonly StoreBounds[] = shardVersions, rescuedAt?: number) {
     this.shard = shard;
     this.#versions = versions;
-    this.#store = new QueueStore(versions[0]!);
+    this.#store = new QueueStore(versions[0]!, rescuedAt);
     this.#pipes = pipesOf(this.#store);
   }
 
@@ -372,7 +372,7 @@ export class ShardMachine implements Machine {
     if (shard !== this.shard) throw new Error(`snapshot of shard ${shard} given to shard ${this.shard}`);
     const [appliedIndex, metadataVersion, ignored] = [reader.u64(), reader.u64(), reader.u64()];
     const [malformed, hash] = [reader.u64(), reader.u32()];
-    const store = new QueueStore(bounds);
+    const store = new QueueStore(bounds, this.#store.rescuedAt);
     const pipes = pipesOf(store);
     const pipesBytes = reader.u32();
     yield* reader.until(pipesBytes);
