@@ -67,6 +67,7 @@ async function restoreAll(given: RestoreJob, choice: Choice): Promise<false> {
   if (running.backup !== contents.id) throw otherRestore(running);
   const job = { ...given, id: `${given.id} ${running.began}`, run: running.began };
   if (!running.hasDefinitions) {
+    await checkAlone(job);
     await defineAll(job, choice).catch(async (error: unknown) => {
       // The cluster has refused the definitions, so the same command would not get further.
       if (Object(error).status < 500) await target.endRunning();
@@ -140,6 +141,28 @@ const rivalRestore = (saved: SavedQueue, backup: string) =>
     `another restore into ${describe(saved.topic === undefined ? 'queue' : 'stream', saved)} has not ended: --backup ${backup || 'with its id'} continues it. To start over, delete it`,
   );
 
+const wholeRestoreRuns = () =>
+  new BackupProblem(
+    `a whole restore into this cluster has not ended, and would bring the messages again: run its command again first. To give it up, delete the global parameter ${runningRestoreParameter}`,
+  );
+
+const notEmpty = (occupied: string) =>
+  new BackupProblem(
+    `${occupied} has messages, or is being restored, and a whole restore needs a cluster without any: restore into a new cluster, or one topic or queue with --topic or --queue`,
+  );
+
+/** A whole restore and that of one queue each set a mark, and then look for the other's. So at least one of them gives way. */
+async function checkAlone({ target, run }: RestoreJob): Promise<void> {
+  const { occupied } = await target.describe();
+  if (occupied === null) return;
+  const running = await target.running();
+  if (running === null || running.began !== run) throw runIsOver();
+  // The messages are those of another command of this run.
+  if (running.hasDefinitions) return;
+  await target.endRunning();
+  throw notEmpty(occupied);
+}
+
 /** Returns the restore of this backup that the cluster has begun, or null. */
 async function checkEmpty(job: RestoreJob, choice: Choice): Promise<RunningRestore | null> {
   const { target, contents, cluster, isForced } = job;
@@ -147,10 +170,7 @@ async function checkEmpty(job: RestoreJob, choice: Choice): Promise<RunningResto
   if (running?.backup === contents.id) return running;
   if (running !== null) throw otherRestore(running);
   const { occupied, consumed, cluster_id: own } = await target.describe();
-  if (occupied !== null)
-    throw new BackupProblem(
-      `${occupied} has messages, or is being restored, and a whole restore needs a cluster without any: restore into a new cluster, or one topic or queue with --topic or --queue`,
-    );
+  if (occupied !== null) throw notEmpty(occupied);
   const sign = own === cluster ? 'this is the cluster that the backup is of' : consumed && `${consumed} has a consumer`;
   if (sign !== null && !isForced)
     throw new BackupProblem(
@@ -178,10 +198,7 @@ async function checkTargets(job: RestoreJob, choice: Choice, wish: Wish): Promis
   const targets = streams.length + queues.length > 0 ? [...streams, ...queues] : [empty];
   await inParallel<SavedQueue>(targets, stepsAtOnce, async (saved) => {
     const { state, position, stream, rival, run } = await target.step(nameOf(id, saved), look);
-    if (run !== null)
-      throw new BackupProblem(
-        `a whole restore into this cluster has not ended, and would bring the messages again: run its command again first. To give it up, delete the global parameter ${runningRestoreParameter}`,
-      );
+    if (run !== null) throw wholeRestoreRuns();
     if (rival !== null) throw rivalRestore(saved, rival);
     const what = describe(stream ? 'stream' : 'queue', saved);
     if (state !== 'absent' && saved !== empty && stream !== (saved.topic !== undefined))
@@ -261,7 +278,11 @@ async function restoreQueue(job: RestoreJob, queue: SavedQueue, choice?: Choice)
   // During a whole restore the cluster holds all queues.
   if (job.wish === null || position === countOf(queue.messages))
     return loadMessages(job, name, queue.messages, position);
-  const { state, rival } = await job.target.step(name, { kind: 'hold', backup: job.contents.id });
+  const { state, rival, run } = await job.target.step(name, { kind: 'hold', backup: job.contents.id });
+  if (run !== null) {
+    if (position === 0) await job.target.step(name, { kind: 'release' });
+    throw wholeRestoreRuns();
+  }
   if (rival !== null) throw rivalRestore(queue, rival);
   if (state === 'taken')
     throw new BackupProblem(

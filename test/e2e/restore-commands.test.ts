@@ -36,6 +36,19 @@ function breakingWay() {
   return wayWith((url) => (loads >= 2 ? 'refuse' : isLoad(url) && ++loads === 2 ? 'lose-answer' : 'pass'));
 }
 
+/** Holds one request at a time. */
+function newStops() {
+  let resume: (() => void) | null = null;
+  return {
+    stop: () => new Promise<'pass'>((done) => (resume = () => done('pass'))),
+    stopped: () => expect.poll(() => resume, { timeout: 20_000 }).not.toBeNull(),
+    go() {
+      resume?.();
+      resume = null;
+    },
+  };
+}
+
 test('a restore refuses a target with messages, and a repeated one adds none', async () => {
   const folder = newFolder();
   await succeed(site, `backup ${folder}`);
@@ -468,3 +481,39 @@ test('a whole restore is refused beside the unfinished restore of an emptied que
   expect((await warren(way, `restore ${folder} --queue backlog`)).code).toBe(1);
   expect((await warren(fresh, `restore ${folder}`)).errors).toContain('is being restored');
 });
+
+test.each(['before', 'after'])(
+  'a whole restore that is marked %s the mark of one queue fills it once',
+  async (when) => {
+    const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
+    await publish(old.amqp, 'backlog', numbers(0, 5));
+    await succeed(old, `backup ${folder}`);
+    // Each command has made its last check when the other one sets its mark.
+    const [whole, single] = [newStops(), newStops()];
+    let runs = 0;
+    let definitions = 0;
+    const wholeWay = await wayWith(
+      (url) => (url === '/api/restore/run' && ++runs === 3 ? whole.stop() : isLoad(url) ? whole.stop() : 'pass'),
+      fresh,
+    );
+    const singleWay = await wayWith(
+      (url) =>
+        url === '/api/definitions' && ++definitions === 1 ? single.stop() : isLoad(url) ? single.stop() : 'pass',
+      fresh,
+    );
+    const lines = [`restore ${folder}`, `restore ${folder} --queue backlog`] as const;
+    const ended = [warren(wholeWay, lines[0]), warren(singleWay, lines[1])];
+    await Promise.all([whole.stopped(), single.stopped()]);
+    const [first, second] = when === 'before' ? [0, 1] : [1, 0];
+    const stops = [whole, single];
+    stops[first]!.go();
+    await stops[first]!.stopped();
+    stops[second]!.go();
+    await Promise.race([stops[second]!.stopped(), ended[second]]);
+    for (const { go } of stops) go();
+    expect([(await ended[first]!).code, (await ended[second]!).code]).toEqual([0, 1]);
+    expect((await drain(fresh.amqp, 'backlog')).map(String)).toEqual(numbers(0, 5));
+    // No mark stays.
+    await succeed(fresh, `backup ${newFolder()}`);
+  },
+);
