@@ -6,7 +6,7 @@
 // so they have every queue that still exists. The manifest is written last, and only if the store has every object that it names.
 
 import type { CutHandle } from '../../cluster/index.ts';
-import type { BackupCatalog, BackupSource, Definitions } from '../http-answers/index.ts';
+import type { BackupCatalog, BackupSource } from '../http-answers/index.ts';
 import {
   cutStreams,
   cutsAtOnce,
@@ -60,7 +60,7 @@ export async function takeBackup(job: BackupJob): Promise<{ manifest: Manifest; 
   const offsets = await readOffsets(source, cluster);
   const { shards, streamCuts, moments } = await cutAll(job);
   const catalog = await source.catalog();
-  const definitions = withExpiries(await source.definitions(), catalog);
+  const definitions = await source.definitions();
   const sections: Sections = new Map();
   const told = (done: number) => reporter.progress('shards of queues', done, shards.length);
   await inParallel(shards, 1, (cut) => storeMessages(source, cut, writer, sections), told);
@@ -129,19 +129,6 @@ export async function takeBackup(job: BackupJob): Promise<{ manifest: Manifest; 
     );
   }
   return { manifest, missing };
-}
-
-/** Definitions have the `x-expires` of a declaration. The catalog has the one that an MQTT session has set since. */
-function withExpiries(definitions: Definitions, catalog: BackupCatalog): Definitions {
-  const rows = new Map(catalog.queues.map((row) => [JSON.stringify([row.vhost, row.name]), row]));
-  const queues = (definitions.queues ?? []).map((queue) => {
-    const { 'x-expires': declared, ...others } = queue.arguments ?? {};
-    const row = rows.get(JSON.stringify([queue.vhost, queue.name]));
-    const expires = row === undefined ? declared : row.arguments['x-expires'];
-    if (expires === declared) return queue;
-    return { ...queue, arguments: expires === undefined ? others : { ...others, 'x-expires': expires } };
-  });
-  return { ...definitions, queues };
 }
 
 /** What lay in the groups that a rescue has lost. */

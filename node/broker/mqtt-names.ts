@@ -8,6 +8,7 @@ import type { Arguments } from '../../cluster/index.ts';
 
 const sessionPrefix = 'mqtt-subscription-';
 const sessionSuffix = 'qos1';
+const shareQueuePrefix = 'mqtt-share-';
 export const sharePrefix = '$share/';
 
 export const sessionQueueOf = (clientId: string): string => `${sessionPrefix}${clientId}${sessionSuffix}`;
@@ -23,7 +24,9 @@ export const clientIdOf = (queue: string): string | null =>
 
 /** Returns the queue of a shared subscription, or null for any other filter. */
 export const shareQueueOf = (filter: string): string | null =>
-  filter.startsWith(sharePrefix) ? `mqtt-share-${filter.slice(sharePrefix.length)}` : null;
+  filter.startsWith(sharePrefix) ? shareQueuePrefix + filter.slice(sharePrefix.length) : null;
+
+export const isShareQueue = (queue: string): boolean => queue.startsWith(shareQueuePrefix);
 
 export interface SubscriptionOptions {
   readonly qos: number;

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Partitioners } from 'kafkajs';
+import { connectAsync } from 'mqtt';
 import { expect, onTestFinished, test } from 'vitest';
 import type { LocalClusterOptions } from '../../chaos/local-cluster.ts';
 import { type Site, startSite } from '../golden/backup-scene.ts';
@@ -76,6 +77,37 @@ test('a rescued node keeps records that have grown too old meanwhile', async () 
   expect(await runLine(`backup ${folder} --http ${old.http}`, {})).toMatchObject({ code: 0 });
   expect(await runLine(`restore ${folder} --max-age forever --http ${fresh.http}`, {})).toMatchObject({ code: 0 });
   expect(await valuesOf(fresh, 'brief', 'new', 300)).toEqual(bodies);
+});
+
+test('a rescued node keeps queues and MQTT sessions that expire, and they move with their last expiry', async () => {
+  const old = await start({ nodes: 1, settings: { 'mqtt.session.expiry.seconds': '600' } });
+  const [restored, migrated] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 })]);
+  const properties = { sessionExpiryInterval: 5 };
+  const session = await connectAsync(old.mqtt, { clientId: 'd', clean: false, protocolVersion: 5, properties });
+  await session.endAsync();
+  const queues = ['brief', 'mqtt-subscription-dqos1'];
+  await askApi(old.http, 'PUT', 'queues/%2F/brief', { durable: true, arguments: { 'x-expires': 5_000 } });
+  for (const queue of queues) await succeed(old, `publish ${queue} kept`);
+  await old.nodes[0]!.kill();
+  await sleep(5_000);
+  await old.rescue(old.nodes[0]!);
+  await sleep(1_000);
+  // A replay of the log comes to the same state.
+  await old.nodes[0]!.kill();
+  await old.rescue(old.nodes[0]!);
+  const folder = newFolder();
+  await succeed(old, `backup ${folder}`);
+  const check = async ({ http, amqp }: typeof old) => {
+    for (const queue of queues) {
+      const { value } = await askApi(http, 'GET', `queues/%2F/${queue}`);
+      expect([value.arguments, `${await drain(amqp, queue)}`]).toMatchObject([{ 'x-expires': 5_000 }, 'kept']);
+    }
+  };
+  await succeed(restored, `restore ${folder}`);
+  await check(restored);
+  const migration = await startMigrate(old.http, migrated.http, ['--once']).ended;
+  expect(migration.code, JSON.stringify(migration)).toBe(0);
+  await check(migrated);
 });
 
 test('of several nodes that are left, each queue and stream comes once, from the latest copy', async () => {

@@ -22,10 +22,10 @@ import {
 import { BrokerError } from '../../base/errors.ts';
 import type { GroupSlot, GroupStore } from '../consumer-groups/api.ts';
 import { isHidden } from '../hidden-queues.ts';
-import { clientIdOf } from '../mqtt-names.ts';
 import { declareRetained } from '../subscriptions/retained.ts';
-import { listArgument, withTrueIdle } from '../topology/list-queues.ts';
+import { listArgument } from '../topology/list-queues.ts';
 import { refusedDeclaration } from '../topology/topology.ts';
+import { withTrueLife } from '../topology/true-life.ts';
 import { alarmed, metadataUnavailable, shardUnavailable } from '../unavailable.ts';
 
 /** `queue` undefined: the delayed messages that the exchanges of the virtual host keep. */
@@ -62,14 +62,6 @@ export function holdOf(metadata: MetadataView, queue: QueueRecord): { series: nu
   return holder === undefined ? null : { series: Number(series), backup };
 }
 
-/** Has the idle time of a list, and the expiry of an MQTT session, as they are now. Clients change both after the declaration. */
-export function withTrueLife(metadata: MetadataView, queue: QueueRecord): QueueRecord {
-  if (clientIdOf(queue.name) === null) return withTrueIdle(metadata, queue);
-  const { 'x-expires': _, ...others } = queue.arguments;
-  const expires = metadata.ownArguments(queue.uid)?.['x-expires'];
-  return { ...queue, arguments: expires === undefined ? others : { ...others, 'x-expires': expires } };
-}
-
 export class Restoring {
   readonly #cluster: Cluster;
   readonly #groups: () => GroupStore;
@@ -90,6 +82,7 @@ export class Restoring {
   async findUse(): Promise<{ occupied: string | null; consumed: string | null }> {
     const { metadata } = this.#cluster;
     this.checkVersion();
+    await asBrokerErrors(this.#cluster.backups.catchUp());
     let consumed: string | null = null;
     for (const record of [...metadata.queues()]) {
       if (record.home !== null || (isHidden(record) && record.name !== retainedQueue)) continue;

@@ -93,6 +93,9 @@ const fromNode =
     return answer;
   };
 
+/** The query for the definitions of a cluster that another one is to replace. */
+export const wholeExport = { secrets: 'true', expiries: 'true' };
+
 async function readDefinitions(api: Api, ask: Ask, query = {}): Promise<Definitions> {
   const { value } = await ask(pathOf('definitions'), { query });
   if (!Array.isArray(Object(value).queues)) throw foreign(api);
@@ -130,7 +133,7 @@ function httpSource(api: Api, patience: Patience, backup: string): HttpSource {
     passOn: () => askOwn('pass-on', { method: 'POST' }),
     pulls: async () => ((await askOwn('pulls')).value as BackupPulls).pulls,
     catalog: async () => (await askOwn('catalog')).value as BackupCatalog,
-    definitions: () => readDefinitions(api, ask, { secrets: 'true' }),
+    definitions: () => readDefinitions(api, ask, wholeExport),
     async noteWhole(began) {
       await ask(pathOf('global-parameters', lastBackupParameter), {
         method: 'PUT',

@@ -22,6 +22,7 @@ import {
 } from '../../migration/definitions.ts';
 import { hasExpiry, labelOf, type QueueRow } from '../../migration/queue-rules.ts';
 import { type Api, pathOf } from '../api.ts';
+import { wholeExport } from '../backup/http-site.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, isTransient } from '../errors.ts';
 import { counted, countOf } from '../format.ts';
@@ -390,12 +391,12 @@ class Migration {
   }
 }
 
-const readDefinitions = (api: Api, hasSecrets: boolean) =>
-  api.read<Definitions>('/api/definitions', hasSecrets ? { secrets: 'true' } : {});
+const readDefinitions = (api: Api, isRescue: boolean) =>
+  api.read<Definitions>('/api/definitions', isRescue ? wholeExport : {});
 
 /** Warren exports only durable objects, but RabbitMQ also exports the others. */
-async function readWithVolatile(here: Api, hasSecrets: boolean): Promise<Definitions> {
-  const definitions = { ...(await readDefinitions(here, hasSecrets)) };
+async function readWithVolatile(here: Api, isRescue: boolean): Promise<Definitions> {
+  const definitions = { ...(await readDefinitions(here, isRescue)) };
   const columns =
     'vhost,name,type,durable,auto_delete,internal,exclusive,arguments,source,destination,destination_type,routing_key';
   for (const section of ['queues', 'exchanges', 'bindings']) {

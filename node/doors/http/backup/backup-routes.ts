@@ -12,8 +12,9 @@ import {
 import type { Author } from '../../../access/changes.ts';
 import { bytesHeader } from '../../../base/backup-parameters.ts';
 import { collect } from '../../../base/turns.ts';
-import { asBrokerErrors, holdOf, withTrueLife } from '../../../broker/admin/restoring.ts';
+import { asBrokerErrors, holdOf } from '../../../broker/admin/restoring.ts';
 import { keepsGroups } from '../../../broker/names.ts';
+import { withTrueLife } from '../../../broker/topology/true-life.ts';
 import { BackupCatalog, BackupCut, BackupPulls, BackupSource } from '../../../http-answers/index.ts';
 import * as f from '../../http-kit/fields.ts';
 import { described, Rows } from '../../http-kit/lists.ts';

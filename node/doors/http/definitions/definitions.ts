@@ -24,6 +24,7 @@ import {
   notesComponent,
   parseJson,
 } from '../../../broker/topology/redrive-policy.ts';
+import { withTrueLife } from '../../../broker/topology/true-life.ts';
 import type { Definitions } from '../../../http-answers/index.ts';
 import { described, Rows } from '../../http-kit/lists.ts';
 import type { Unwritten } from '../../http-kit/routes.ts';
@@ -70,7 +71,7 @@ export const ownParameters: readonly string[] = [
 export async function exportDefinitions(
   { admin: { metadata }, options, turns, bridges }: Context,
   vhost: string | null,
-  hasSecrets: boolean,
+  { secrets: hasSecrets, expiries }: { readonly secrets: boolean; readonly expiries: boolean },
 ): Promise<Unwritten<Definitions>> {
   const { access, parameters, policies } = metadata;
   const rowsOf = async <T, Row extends Description>(
@@ -111,8 +112,9 @@ export async function exportDefinitions(
   const topics = await collect(all, needsDefinition, turns);
   const ofStreams = new Map<number, TopicState>();
   for (const topic of topics) for (const { uid } of topic.partitions) ofStreams.set(uid, topic);
+  const withLife = expiries ? withTrueLife : withTrueIdle;
   const defineQueue = (queue: QueueRecord) => ({
-    ...queueDefinition(withSettings(withTrueIdle(metadata, withoutBinaryNotes(queue)), ofStreams.get(queue.uid))),
+    ...queueDefinition(withSettings(withLife(metadata, withoutBinaryNotes(queue)), ofStreams.get(queue.uid))),
     ...(notesArgument in queue.arguments &&
       exportedAccounts(metadata, queue.vhost, parseJson(queue.arguments[notesArgument]))),
   });

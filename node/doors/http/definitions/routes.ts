@@ -9,6 +9,11 @@ import { secretsQuery } from '../api/policy-routes.ts';
 import { exportDefinitions } from './definitions.ts';
 import { importDefinitions } from './import.ts';
 
+const exportQuery = {
+  ...secretsQuery,
+  expiries: f.about(f.queryFlag, "MQTT's queues with the expiry that they have now, not that of their declaration"),
+};
+
 const importing = (about: string) => ({
   about,
   query: { skip: f.optional(f.about(f.oneOf('unsupported'), '`unsupported` leaves out what cannot be taken')) },
@@ -19,7 +24,7 @@ const importing = (about: string) => ({
 export function definitionRoutes(context: Context): Route[] {
   const { product, version } = context.options;
   const versions = { rabbitmq_version: version, product_name: product, product_version: version };
-  const exported = async (request: ApiRequest<f.Values<typeof secretsQuery>>, vhost: string | null) => {
+  const exported = async (request: ApiRequest<f.Values<typeof exportQuery>>, vhost: string | null) => {
     const { secrets } = request.query;
     context.admin.changes.note(request, {
       event: 'exportDefinitions',
@@ -27,7 +32,7 @@ export function definitionRoutes(context: Context): Route[] {
       result: 'ok',
       ...(secrets && { details: { secrets } }),
     });
-    return ok({ ...versions, ...(await exportDefinitions(context, vhost, secrets)) });
+    return ok({ ...versions, ...(await exportDefinitions(context, vhost, request.query)) });
   };
   return [
     route(
@@ -36,7 +41,7 @@ export function definitionRoutes(context: Context): Route[] {
       {
         about:
           'for a later import: virtual hosts, users with the hashes of their passwords, policies, queues and so on; no messages or access keys',
-        query: secretsQuery,
+        query: exportQuery,
         answers: { 200: Definitions },
       },
       (request) => exported(request, null),
@@ -46,7 +51,7 @@ export function definitionRoutes(context: Context): Route[] {
       'definitions/:vhost',
       {
         about: 'policies, queues, exchanges and bindings of one virtual host',
-        query: secretsQuery,
+        query: exportQuery,
         answers: { 200: Definitions },
       },
       async (request, { vhost }) => exported(request, context.admin.vhost(vhost)),
