@@ -57,6 +57,7 @@ export type { NewLease, QueueStatus } from './machine/machine.ts';
 export { Memo } from './machine/memo.ts';
 export type { MessageView } from './machine/message-view.ts';
 export { routingKeyOf, viewMessage } from './machine/message-view.ts';
+export { cursorsMax } from './machine/messages/cursors.ts';
 export { changedKeys } from './machine/metadata/access.ts';
 export type { Difference } from './machine/metadata/arguments.ts';
 export {

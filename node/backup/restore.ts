@@ -8,7 +8,7 @@
 // Invariant: nothing changes before all that is needed was read once, and found sound.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { runningRestoreParameter } from '../../cluster/index.ts';
+import { cursorsMax, runningRestoreParameter } from '../../cluster/index.ts';
 import type { Definitions, RestoreState, RunningRestore } from '../http-answers/index.ts';
 import { type Choice, chooseAll, chooseOne, thingsOf, type Wish } from './choice.ts';
 import { findDifferent } from './differences.ts';
@@ -44,6 +44,9 @@ const shownProblemsMax = 10;
 const bridgeLooks = 120;
 const bridgeLookMilliseconds = 250;
 
+/** A shard forgets its oldest cursors, so a run notes the queues that are this far behind. */
+const queuesPerNote = cursorsMax / 4;
+
 const isOfBridge = ({ name }: SavedQueue): boolean => /^amq\.(shovel|sns)\./.test(name);
 const countOf = (messages: readonly MessageRun[]): number => messages.reduce((sum, { count }) => sum + count, 0);
 
@@ -77,9 +80,12 @@ async function restoreAll(given: RestoreJob, choice: Choice): Promise<false> {
   }
   await fillStreams(job, choice);
   await define(job, choice.bridges);
-  await inParallel(contents.pulls, stepsAtOnce, (pull) => target.continuePull(pull, true));
-  await restoreOwnQueues(job, choice.queues.filter(isOfBridge));
-  await fillQueues(job, choice);
+  const continuePulls = () => inParallel(contents.pulls, stepsAtOnce, (pull) => target.continuePull(pull, true));
+  await continuePulls();
+  if (!running.queuesDone) await restoreOwnQueues(job, choice.queues.filter(isOfBridge));
+  await fillQueues(job, choice, running);
+  // The cursors of very many queues have displaced those of the shovels.
+  if (choice.queues.length > queuesPerNote) await continuePulls();
   for (const { vhost, messages } of choice.delayed)
     await loadMessages(job, { vhost, series: seriesOf(job.id, vhost) }, messages);
   await define(job, choice.late);
@@ -97,7 +103,7 @@ async function restoreOne(job: RestoreJob, choice: Choice, wish: Wish): Promise<
   if (progress === 'none') await define(job, choice.definitions);
   await fillStreams(job, choice);
   await restoreOwnQueues(job, choice.queues.filter(isOfBridge));
-  await fillQueues(job, choice);
+  await fillQueues(job, choice, null);
   await define(job, await withPresentEnds(job, choice.late));
   for (const queue of choice.queues) await job.target.step(nameOf(job.id, queue), { kind: 'release' });
   return progress === 'all';
@@ -118,16 +124,24 @@ function fillStreams(job: RestoreJob, { streams }: Choice): Promise<void> {
 }
 
 /** Queues with dead letters come last, so that those do not overtake the messages of their targets. */
-async function fillQueues(job: RestoreJob, choice: Choice): Promise<void> {
-  const queues = choice.queues.filter((queue) => !isOfBridge(queue));
-  let done = 0;
+async function fillQueues(job: RestoreJob, choice: Choice, run: RunningRestore | null): Promise<void> {
+  const all = choice.queues.filter((queue) => !isOfBridge(queue));
+  const stages = [false, true].map((isLate) =>
+    all.filter((one) => 'x-dead-letter-exchange' in one.arguments === isLate),
+  );
+  const [queues, late] = [stages.flat(), stages[0]!.length];
+  let done = run?.queuesDone ?? 0;
   const fill = async (queue: SavedQueue) => {
     await restoreQueue(job, queue, choice);
     job.reporter.progress('queues', ++done, queues.length);
   };
-  for (const isLate of [false, true]) {
-    const some = queues.filter((queue) => 'x-dead-letter-exchange' in queue.arguments === isLate);
-    await inParallel(some, targetsAtOnce, fill);
+  while (done < queues.length) {
+    const end = Math.min(done + queuesPerNote, done < late ? late : queues.length);
+    await inParallel(queues.slice(done, end), targetsAtOnce, fill);
+    if (run === null || done <= queuesPerNote) continue;
+    const noted = await job.target.setRunning({ ...run, hasDefinitions: true, queuesDone: done - queuesPerNote });
+    if (noted?.began !== run.began) throw runIsOver();
+    done = Math.max(done, noted.queuesDone ?? 0);
   }
 }
 

@@ -76,6 +76,7 @@ export const RestoreRun = v.object({
         backup: text,
         began: about(integer, 'tells it from other restores of this backup, which bring the messages again'),
         hasDefinitions: flag,
+        queuesDone: about(v.optional(integer), 'so many queues have their messages, and are not looked at again'),
       }),
     ),
     'the whole restore that has not ended',

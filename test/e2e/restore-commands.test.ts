@@ -517,3 +517,18 @@ test.each(['before', 'after'])(
     await succeed(fresh, `backup ${newFolder()}`);
   },
 );
+
+test('a whole restore does not need the cursors of the queues that it has noted as done', async () => {
+  const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
+  await publish(old.amqp, 'early', ['first']);
+  await askApi(old.http, 'PUT', 'queues/%2F/late', { durable: true, arguments: { 'x-dead-letter-exchange': '' } });
+  await succeed(old, 'publish late second');
+  await succeed(old, `backup ${folder}`);
+  const breaking = await wayWith((url) => (isLoad(url) && url.includes('=late') ? { status: 400 } : 'pass'), fresh);
+  expect((await warren(breaking, `restore ${folder}`)).code).toBe(1);
+  const { running } = (await askApi(fresh.http, 'GET', 'restore/run')).value;
+  for (const queuesDone of [1, 0]) await askApi(fresh.http, 'PUT', 'restore/run', { ...Object(running), queuesDone });
+  const forgetful = await wayWith((url) => (url.includes('=early') ? { status: 400 } : 'pass'), fresh);
+  await succeed(forgetful, `restore ${folder}`);
+  expect([`${await drain(fresh.amqp, 'early')}`, `${await drain(fresh.amqp, 'late')}`]).toEqual(['first', 'second']);
+});

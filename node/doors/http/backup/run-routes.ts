@@ -9,7 +9,12 @@ import { done, ok, type Route, route, whenDone } from '../../http-kit/routes.ts'
 import type { Context } from '../api/context.ts';
 
 const place = { vhost: null, component: '', name: runningRestoreParameter };
-const runBody = f.exactObject({ backup: f.shortText, began: f.wholeNumber(), hasDefinitions: f.boolean });
+const runBody = f.exactObject({
+  backup: f.shortText,
+  began: f.wholeNumber(),
+  hasDefinitions: f.boolean,
+  queuesDone: f.nullish(f.wholeNumber(0), 0),
+});
 
 /** Another request was faster. */
 function ignoreRival(error: unknown): void {
@@ -39,14 +44,15 @@ export function runRoutes({ admin }: Context): Route[] {
       'PUT',
       'restore/run',
       {
-        about: 'begins a whole restore unless one runs, or notes that the running one has its definitions',
+        about: 'begins a whole restore unless one runs, or notes how far the running one has come',
         body: runBody,
         answers: { 200: RestoreRun },
       },
       async (request) => {
         const value = await request.body();
         const running = await read();
-        if (value.hasDefinitions ? running?.began === value.began : running === null)
+        const isFurther = running?.began === value.began && value.queuesDone >= (running.queuesDone ?? 0);
+        if (value.hasDefinitions ? isFurther : running === null)
           await admin
             .change(request, { kind: 'setParameter', ...place, value, isChecked: true, expects: storedIn(metadata) })
             .catch(ignoreRival);
