@@ -13,7 +13,7 @@ import type { GroupRecord, MetadataCommand, MetadataView, NewGroup } from '../me
 import { isInForce } from '../versions.ts';
 import { groupsPerCommandMax } from './group-parse.ts';
 import { queuesKind, streamsKind } from './group-table.ts';
-import { bestOf, type NodesSeen, type PlanView, planMoves, planPlacement, surveyOf } from './plan.ts';
+import { bestOf, type NodesSeen, type PlanView, planMoves, planPlacement, type Survey, surveyOf } from './plan.ts';
 import { evenLeaders } from './preferences.ts';
 
 /** A sealed group takes new streams again once it is less full than this. */
@@ -48,9 +48,9 @@ export function planGroups(
   ];
 }
 
-/** Makes the first groups of streams, one for each node. Nothing: too few nodes are up or have room. */
+/** Makes the first groups of streams, one for each node. A client waits for these, so a minority of their voters may be down. Nothing: too few nodes are up or have room. */
 export const firstStreamGroups = (view: GroupPlanView, seen: NodesSeen): MetadataCommand[] =>
-  planBirths(view, seen, [...view.members()].filter(({ state }) => state === 'member').length, streamsKind);
+  planBirths(view, seen, [...view.members()].filter(({ state }) => state === 'member').length, streamsKind, true);
 
 // ---- how many groups of a kind there are ----
 
@@ -83,7 +83,13 @@ function planCount(
   return [...ends, ...later.slice(-surplus).map(({ group }): MetadataCommand => ({ kind: 'sealGroup', group }))];
 }
 
-function planBirths(view: GroupPlanView, seen: NodesSeen, count: number, kind: string): MetadataCommand[] {
+function planBirths(
+  view: GroupPlanView,
+  seen: NodesSeen,
+  count: number,
+  kind: string,
+  isUrgent = false,
+): MetadataCommand[] {
   const survey = surveyOf(view, seen, undefined, kind === streamsKind);
   const load = new Map(survey.load);
   const led = new Map<number, number>();
@@ -93,15 +99,27 @@ function planBirths(view: GroupPlanView, seen: NodesSeen, count: number, kind: s
   }
   const groups: NewGroup[] = [];
   while (groups.length < Math.min(count, groupsPerCommandMax)) {
-    const voters = survey.sizeNow === 0 ? null : bestOf({ ...survey, load }, [], survey.sizeNow);
+    const voters = firstVoters({ ...survey, load }, isUrgent);
     // Too few nodes are up, or have room: wait for them instead of making a group with fewer copies.
     if (voters === null) break;
-    const leader = voters.reduce((best, node) => ((led.get(node) ?? 0) < (led.get(best) ?? 0) ? node : best));
+    const leader = voters
+      .filter((node) => seen.alive.has(node))
+      .reduce((best, node) => ((led.get(node) ?? 0) < (led.get(best) ?? 0) ? node : best));
     for (const node of voters) load.set(node, (load.get(node) ?? 0) + 1);
     led.set(leader, (led.get(leader) ?? 0) + 1);
     groups.push({ kind, voters, leader });
   }
   return groups.length === 0 ? [] : [{ kind: 'makeGroups', after: view.lastGroup, groups }];
+}
+
+function firstVoters(survey: Survey, takesAbsent: boolean): number[] | null {
+  const { sizeNow, members, alive } = survey;
+  const absent = takesAbsent ? [...members].filter((node) => !alive.has(node)) : [];
+  for (let up = sizeNow; 2 * up > sizeNow; up--) {
+    const present = bestOf(survey, [], up);
+    if (present !== null) return bestOf({ ...survey, receivers: absent }, present, sizeNow);
+  }
+  return null;
 }
 
 // ---- groups that end ----
