@@ -62,6 +62,8 @@ export interface Backups {
   readonly isHolding: boolean;
   /** Ends that hold. Resolves once the messages that were on their way have arrived, or no more of them do. */
   passOn(): Promise<void>;
+  /** True if that hold has ended, also before a restart. */
+  hasPassedOn(): Promise<boolean>;
   /** Resolves once the metadata here has all that was confirmed before the call. */
   catchUp(): Promise<void>;
   /** The cut has all that its group had confirmed before the call. Null: the group is gone. */

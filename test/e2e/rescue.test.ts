@@ -179,6 +179,8 @@ test('a rescued node keeps dead letters in their shard until its first client, a
   await succeed(fresh, `restore ${folder}`);
   expect([await count('work'), `${await drain(fresh.amqp, 'work')}`]).toEqual([0, 'letter']);
   await expect.poll(async () => `${await drain(old.amqp, 'work')}`).toBe('letter');
+  await old.nodes[0]!.kill();
+  await old.rescue(old.nodes[0]!);
   expect(await warren(old, `backup ${folder} --survivors ${old.http}`)).toMatchObject({
     code: 1,
     errors: expect.stringContaining('has had a client since its rescue'),

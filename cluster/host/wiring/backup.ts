@@ -49,6 +49,7 @@ export function createBackups(wiring: Wiring): BackupService {
     node,
     limits,
     clock: ports.clock,
+    disk: ports.disk,
     background,
     metadata: replicas.metadata,
     cuts,

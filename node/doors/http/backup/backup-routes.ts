@@ -59,7 +59,7 @@ export function backupRoutes(context: Context): Route[] {
         await admin.backups.keep(audited(request, backup), true);
         await asBrokerErrors(admin.backups.catchUp());
         const { clusterId, clusterName, encryption, groups: replicas } = admin.status();
-        const { rescuedLogs, isHolding } = admin.backups;
+        const { rescuedLogs } = admin.backups;
         const groups = [...metadata.placements()]
           .filter(([group, { state }]) => group !== metadataGroup && state !== 'new')
           .map(([group]) => ({ group, streams: isStream(metadata, group) }));
@@ -69,7 +69,7 @@ export function backupRoutes(context: Context): Route[] {
           encrypted: encryption.isOn,
           restoring: isRestoreRunning(metadata),
           rescued_logs: rescuedLogs && Array.from(rescuedLogs, ([group, [term, index]]) => ({ group, term, index })),
-          has_passed_on: rescuedLogs !== null && !isHolding,
+          has_passed_on: await admin.backups.hasPassedOn(),
           damaged: replicas.filter(({ damaged }) => damaged).map(({ group }) => group),
           groups,
         });
