@@ -1,8 +1,9 @@
-// Finds an empty queue or topic that a cluster has already, with other settings than those of the backup. Its limits could drop what is restored. PURE.
+// Compares the queues and topics of a backup with those that a cluster has already. PURE.
 
 import { isDeepStrictEqual } from 'node:util';
 import { idleArgument } from '../../cluster/index.ts';
 import type { Definitions } from '../http-answers/index.ts';
+import { missingDefinitions } from '../migration/definitions.ts';
 import type { Choice } from './choice.ts';
 import { describe } from './site.ts';
 
@@ -28,7 +29,7 @@ const termsOf = ({ arguments: table = {} }: Row): object =>
     ),
   );
 
-/** Names the first one; null: there is none. */
+/** Names an empty queue or topic with other settings, whose limits could drop what is restored; null: there is none. */
 export function findDifferent({ definitions, queues, streams }: Choice, here: Definitions): string | null {
   const [topicsHere, topics, queuesHere] = [byName(here.topics), byName(definitions.topics), byName(here.queues)];
   for (const stream of streams) {
@@ -49,4 +50,11 @@ export function findDifferent({ definitions, queues, streams }: Choice, here: De
       return describe('queue', { vhost: queue.vhost ?? '/', name: queue.name });
   }
   return null;
+}
+
+/** The topics and queues that were deleted since the definitions were imported, with all that belongs to them. */
+export function findDeleted({ definitions }: Choice, here: Definitions): Definitions {
+  const { topics = [], exchanges = [], queues = [], bindings = [], parameters = [] } = definitions;
+  const ofSqs = parameters.filter(({ component }) => component === 'sqs');
+  return missingDefinitions({ topics, exchanges, queues, bindings, parameters: ofSqs }, here, undefined);
 }

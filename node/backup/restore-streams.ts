@@ -125,9 +125,15 @@ async function loadRecords(job: StreamsJob, stream: SavedStream, begun: number):
 }
 
 /** `ends`: the next offset of each stream. */
-async function restoreOffsets({ target }: StreamsJob, ends: ReadonlyMap<SavedStream, number>): Promise<void> {
+async function restoreOffsets({ target, id }: StreamsJob, ends: ReadonlyMap<SavedStream, number>): Promise<void> {
+  const closed: [SavedStream, number][] = [];
+  // Another command may have opened a stream, whose groups have gone on since.
+  await inParallel([...ends], stepsAtOnce, async ([stream, end]) => {
+    if (stream.offsets.length > 0 && (await target.step(nameOf(id, stream), look)).state === 'restoring')
+      closed.push([stream, end]);
+  });
   const groups = new Map<string, { vhost: string; group: string; protocolType: string; offsets: GroupOffset[] }>();
-  for (const [{ vhost, name, offsets }, end] of ends)
+  for (const [{ vhost, name, offsets }, end] of closed)
     for (const [group, protocolType, offset, note] of offsets) {
       const key = JSON.stringify([vhost, group]);
       if (!groups.has(key)) groups.set(key, { vhost, group, protocolType, offsets: [] });

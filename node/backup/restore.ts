@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { cursorsMax, runningRestoreParameter } from '../../cluster/index.ts';
 import type { Definitions, RestoreState, RunningRestore } from '../http-answers/index.ts';
 import { type Choice, chooseAll, chooseOne, thingsOf, type Wish } from './choice.ts';
-import { findDifferent } from './differences.ts';
+import { findDeleted, findDifferent } from './differences.ts';
 import type { Contents, MessageRun, SavedQueue } from './manifest.ts';
 import { type Blob, readBlob } from './pieces.ts';
 import { checkGroups, restoreStreams, type StreamsJob } from './restore-streams.ts';
@@ -62,8 +62,9 @@ export async function restore(job: RestoreJob): Promise<Restored> {
 /** The cluster is checked before the pieces too, because those can take hours. */
 async function restoreAll(given: RestoreJob, choice: Choice): Promise<false> {
   const { contents, target } = given;
-  await checkEmpty(given, choice);
+  const seen = await checkEmpty(given, choice);
   await checkPieces(given, choice);
+  if (seen !== null && (await target.running())?.began !== seen.began) throw runIsOver();
   const began = (await checkEmpty(given, choice))?.began ?? given.now();
   const running = await target.setRunning({ backup: contents.id, began, hasDefinitions: false });
   if (running === null) throw runIsOver();
@@ -77,7 +78,7 @@ async function restoreAll(given: RestoreJob, choice: Choice): Promise<false> {
       throw error;
     });
     await target.setRunning({ ...running, hasDefinitions: true });
-  }
+  } else await define(job, findDeleted(choice, await target.definitions()));
   await fillStreams(job, choice);
   await define(job, choice.bridges);
   const continuePulls = () => inParallel(contents.pulls, stepsAtOnce, (pull) => target.continuePull(pull, true));
@@ -89,7 +90,7 @@ async function restoreAll(given: RestoreJob, choice: Choice): Promise<false> {
   for (const { vhost, messages } of choice.delayed)
     await loadMessages(job, { vhost, series: seriesOf(job.id, vhost) }, messages);
   await define(job, choice.late);
-  await target.endRunning();
+  await target.endRunning(contents.id);
   const expiring = choice.queues.filter((queue) => 'x-expires' in queue.arguments).length;
   if (expiring > 0) job.reporter.note(`queues with messages that expire unless their clients come soon: ${expiring}`);
   return false;
@@ -183,10 +184,14 @@ async function checkEmpty(job: RestoreJob, choice: Choice): Promise<RunningResto
   const running = await target.running();
   if (running?.backup === contents.id) return running;
   if (running !== null) throw otherRestore(running);
-  const { occupied, consumed, cluster_id: own } = await target.describe();
+  const { occupied, consumed, restored, cluster_id: own } = await target.describe();
   if (occupied !== null) throw notEmpty(occupied);
-  const sign = own === cluster ? 'this is the cluster that the backup is of' : consumed && `${consumed} has a consumer`;
-  if (sign !== null && !isForced)
+  const sign = [
+    own === cluster && 'this is the cluster that the backup is of',
+    restored === contents.id && 'this cluster has got all of this backup already',
+    consumed !== null && `${consumed} has a consumer`,
+  ].find(Boolean);
+  if (sign && !isForced)
     throw new BackupProblem(
       `${sign}. A whole restore would bring old messages, users and passwords back: check --http, or add --force`,
     );

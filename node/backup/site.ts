@@ -62,7 +62,8 @@ export interface Target {
   running(): Promise<RunningRestore | null>;
   /** Never replaces another run. Returns the one that the cluster has then. */
   setRunning(restore: RunningRestore): Promise<RunningRestore | null>;
-  endRunning(): Promise<void>;
+  /** `restored`: the backup that the cluster has now; undefined: the restore is given up. */
+  endRunning(restored?: string): Promise<void>;
   definitions(): Promise<Definitions>;
   /** Returns what was left out, and warnings. */
   define(definitions: Definitions): Promise<readonly string[]>;

@@ -1,7 +1,10 @@
-// The global parameter that `warren backup` sets, and the headers of the answers to it and to `warren restore`.
+// The global parameters that `warren backup` and `warren restore` set, and the headers of the answers to them.
 
 /** `{ id, time }`: the last whole backup, and when it began, in milliseconds since 1970. */
 export const lastBackupParameter = 'last_backup';
+
+/** The id of the backup whose whole restore has ended last. */
+export const lastRestoreParameter = 'last_restore';
 
 interface WithParameters {
   readonly parameters: {

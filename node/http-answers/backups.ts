@@ -90,6 +90,7 @@ export type RestoreSubscriptions = Shape<typeof RestoreSubscriptions>;
 
 export const RestoreSite = v.object({
   cluster_id: text,
+  restored: about(v.nullable(text), 'the backup whose whole restore has ended last'),
   consumed: about(v.nullable(text), 'names a queue that has a consumer'),
   occupied: about(v.nullable(text), 'names a queue or stream that has messages; null: the cluster has none'),
 });

@@ -532,3 +532,65 @@ test('a whole restore does not need the cursors of the queues that it has noted 
   await succeed(forgetful, `restore ${folder}`);
   expect([`${await drain(fresh.amqp, 'early')}`, `${await drain(fresh.amqp, 'late')}`]).toEqual(['first', 'second']);
 });
+
+test('what is deleted to start over in a whole restore comes back with its settings and bindings', async () => {
+  const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
+  await askApi(old.http, 'PUT', 'topics/%2F/ledger', { partitions: 2, settings: { 'retention.ms': '-1' } });
+  await publish(old.amqp, 'ledger-1', ['record'], 'stream');
+  await publish(old.amqp, 'bound', ['record'], 'stream');
+  await askApi(old.http, 'POST', 'bindings/%2F/e/amq.fanout/q/bound', {});
+  const sqs = new SqsClient(old.http, Object((await askApi(old.http, 'POST', 'users/guest/access-keys')).value));
+  onTestFinished(() => sqs.close());
+  const { QueueUrl } = await sqs.call('CreateQueue', { QueueName: 'changed' });
+  await sqs.call('SetQueueAttributes', { QueueUrl, Attributes: { VisibilityTimeout: '600' } });
+  await succeed(old, `backup ${folder}`);
+  const breaking = await wayWith((url) => (isLoad(url) ? { status: 400 } : 'pass'), fresh);
+  expect((await warren(breaking, `restore ${folder}`)).code).toBe(1);
+  for (const path of ['topics/%2F/ledger', 'queues/%2F/bound', 'queues/%2F/changed'])
+    expect((await askApi(fresh.http, 'DELETE', path)).status).toBe(204);
+  await succeed(fresh, `restore ${folder}`);
+  const shapeOf = async ({ http }: Site) => {
+    const text = JSON.stringify((await askApi(http, 'GET', 'definitions/%2F')).value);
+    const value = JSON.parse(text, (name, one) => (name === 'uid' ? undefined : one));
+    return ['topics', 'exchanges', 'queues', 'bindings', 'parameters'].map((one) => new Set(value[one]));
+  };
+  expect(await shapeOf(fresh)).toEqual(await shapeOf(old));
+  expect(await valuesOf(fresh, 'ledger', 'new', 1)).toEqual(['record']);
+});
+
+test('no command begins anew after another one has ended the whole restore', async () => {
+  const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
+  await publish(old.amqp, 'once', ['message']);
+  await succeed(old, `backup ${folder}`);
+  const line = `restore ${folder}`;
+  await warren(await wayWith((url) => (isLoad(url) ? { status: 400 } : 'pass'), fresh), line);
+  let runs = 0;
+  const lagging = await wayWith(async (url) => {
+    if (url === '/api/restore/run' && ++runs === 2) await succeed(fresh, line).then(() => drain(fresh.amqp, 'once'));
+    return 'pass' as const;
+  }, fresh);
+  expect((await warren(lagging, `${line} --force`)).errors).toContain('another command has ended this restore');
+  expect((await warren(fresh, line)).errors).toContain('has got all of this backup already');
+  expect(await drain(fresh.amqp, 'once')).toEqual([]);
+  await succeed(fresh, `${line} --force`);
+  expect(`${await drain(fresh.amqp, 'once')}`).toBe('message');
+});
+
+test('a command that lags behind another one leaves the offsets of an open topic alone', async () => {
+  const [folder, admin] = [newFolder(), site.kafka.admin()];
+  onTestFinished(() => admin.disconnect());
+  const commit = (topic: string, offset: string) =>
+    admin.setOffsets({ groupId: 'going', topic, partitions: [{ partition: 0, offset }] });
+  await commit('events', '2');
+  await succeed(site, `backup ${folder}`);
+  const line = `restore ${folder} --topic events --as lagged`;
+  let other: Promise<unknown> | undefined;
+  const way = await wayWith(async (url) => {
+    if (isLoad(url)) await (other ??= succeed(site, line).then(() => commit('lagged', '10')));
+    return 'pass' as const;
+  });
+  await succeed(way, line);
+  expect(await admin.fetchOffsets({ groupId: 'going', topics: ['lagged'] })).toMatchObject([
+    { partitions: [{ offset: '10' }] },
+  ]);
+});

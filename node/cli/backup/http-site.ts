@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Source, Target } from '../../backup/site.ts';
 import type { Survivor } from '../../backup/survivors.ts';
-import { backupHeader, bytesHeader, lastBackupParameter } from '../../base/backup-parameters.ts';
+import { backupHeader, bytesHeader, lastBackupParameter, lastRestoreParameter } from '../../base/backup-parameters.ts';
 import type {
   BackupCatalog,
   BackupCut,
@@ -157,7 +157,11 @@ export function httpTarget(api: Api, patience: Patience): Target {
     describe: () => askOwn<RestoreSite>(''),
     running: async () => (await askOwn<RestoreRun>('/run')).running,
     setRunning: async (body) => (await askOwn<RestoreRun>('/run', { method: 'PUT', body })).running,
-    endRunning: () => askOwn('/run', { method: 'DELETE' }),
+    async endRunning(value) {
+      if (value !== undefined)
+        await ask(pathOf('global-parameters', lastRestoreParameter), { method: 'PUT', body: { value } });
+      await askOwn('/run', { method: 'DELETE' });
+    },
     definitions: () => readDefinitions(api, ask),
     async define(body) {
       const { value } = await ask(pathOf('definitions'), { method: 'POST', body, milliseconds: importMilliseconds });

@@ -5,6 +5,7 @@
 import { isStream, streamBounds } from '../../../../cluster/index.ts';
 import { type KeySealer, keyCommand } from '../../../access/access-keys.ts';
 import type { Author } from '../../../access/changes.ts';
+import { lastRestoreParameter } from '../../../base/backup-parameters.ts';
 import { shovelComponent, upstreamComponent } from '../../../base/bridge-components.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { asBrokerErrors, holdOf, type RestoreName } from '../../../broker/admin/restoring.ts';
@@ -88,7 +89,11 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
         about: 'whether the cluster is empty, as a whole [restore](backup.md#restore) needs it',
         answers: { 200: RestoreSite },
       },
-      async () => ok({ cluster_id: admin.status().clusterId, ...(await restoring.findUse()) }),
+      async () => {
+        const use = await restoring.findUse();
+        const last = metadata.parameters.parameter(null, '', lastRestoreParameter)?.value;
+        return ok({ cluster_id: admin.status().clusterId, restored: typeof last === 'string' ? last : null, ...use });
+      },
     ),
     route(
       'GET',
