@@ -3,7 +3,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { idleArgument } from '../../cluster/index.ts';
 import type { Definitions } from '../http-answers/index.ts';
-import { missingDefinitions } from '../migration/definitions.ts';
 import type { Choice } from './choice.ts';
 import { describe } from './site.ts';
 
@@ -54,7 +53,26 @@ export function findDifferent({ definitions, queues, streams }: Choice, here: De
 
 /** The topics and queues that were deleted since the definitions were imported, with all that belongs to them. */
 export function findDeleted({ definitions }: Choice, here: Definitions): Definitions {
-  const { topics = [], exchanges = [], queues = [], bindings = [], parameters = [] } = definitions;
-  const ofSqs = parameters.filter(({ component }) => component === 'sqs');
-  return missingDefinitions({ topics, exchanges, queues, bindings, parameters: ofSqs }, here, undefined);
+  const missing = <Of extends Row>(wanted: readonly Of[] = [], present?: readonly Row[]) => {
+    const known = byName(present);
+    return wanted.filter((row) => !known.has(keyOf(row)));
+  };
+  const [exchanges, queues] = [
+    missing(definitions.exchanges, here.exchanges),
+    missing(definitions.queues, here.queues),
+  ];
+  const gone = { exchange: byName(exchanges), queue: byName(queues) };
+  const isGone = (kind: string | undefined, row: Row) =>
+    (kind === 'exchange' ? gone.exchange : gone.queue).has(keyOf(row));
+  const { topics = [], bindings = [], parameters = [] } = definitions;
+  return {
+    topics: topics.filter((row) => isGone('exchange', row) || isGone('queue', row)),
+    exchanges,
+    queues,
+    bindings: bindings.filter(
+      ({ vhost, source, destination, destination_type: kind }) =>
+        isGone('exchange', { vhost, name: source }) || isGone(kind, { vhost, name: destination }),
+    ),
+    parameters: parameters.filter((row) => row.component === 'sqs' && isGone('queue', row as Row)),
+  };
 }
