@@ -15,7 +15,7 @@ import { findDeleted, findDifferent } from './differences.ts';
 import type { Contents, MessageRun, SavedQueue } from './manifest.ts';
 import { type Blob, readBlob } from './pieces.ts';
 import { checkGroups, restoreStreams, type StreamsJob } from './restore-streams.ts';
-import { BackupProblem, describe, inParallel, type TargetName } from './site.ts';
+import { BackupProblem, describe, inParallel, migrationRun, type TargetName } from './site.ts';
 import type { ObjectStore } from './stores/store.ts';
 import { blocksOf } from './stream-records.ts';
 import { define, findOrDeclare, look, nameOf, runIsOver, seriesOf, stepsAtOnce, targetsAtOnce } from './targets.ts';
@@ -148,7 +148,7 @@ async function fillQueues(job: RestoreJob, choice: Choice, run: RunningRestore |
 
 const otherRestore = ({ backup }: RunningRestore) =>
   new BackupProblem(
-    `the restore of another backup has not ended here: --backup ${backup} continues it. To give it up, delete the global parameter ${runningRestoreParameter}`,
+    `${backup === migrationRun ? 'warren migrate has not ended here: run it again' : `the restore of another backup has not ended here: --backup ${backup} continues it`}. To give it up, delete the global parameter ${runningRestoreParameter}`,
   );
 
 const rivalRestore = (saved: SavedQueue, backup: string) =>

@@ -124,3 +124,6 @@ export async function inParallel<T>(
   await Promise.all(Array.from({ length: Math.min(width, items.length) }, work));
   if (failures.length > 0) throw failures[0];
 }
+
+/** In place of a backup's id, in the run by which `warren migrate` keeps queues from expiring. */
+export const migrationRun = 'migrate';

@@ -105,9 +105,18 @@ test('a rescued node keeps queues and MQTT sessions that expire, and they move w
   };
   await succeed(restored, `restore ${folder}`);
   await check(restored);
+  // The moved messages outlast a command that is killed at its end.
+  const way = await startHttpProxy(migrated.http, (url) => {
+    if (url === '/api/whoami' && killed.out().includes('2 messages moved')) killed.kill('SIGKILL');
+    return 'pass';
+  });
+  const killed = startMigrate(old.http, way.http, ['--once']);
+  expect((await killed.ended).code).toBeNull();
+  await sleep(6_000);
   const migration = await startMigrate(old.http, migrated.http, ['--once']).ended;
   expect(migration.code, JSON.stringify(migration)).toBe(0);
   await check(migrated);
+  await expect.poll(async () => (await askApi(migrated.http, 'GET', 'queues')).value, { timeout: 15_000 }).toEqual([]);
 });
 
 test('of several nodes that are left, each queue and stream comes once, from the latest copy', async () => {

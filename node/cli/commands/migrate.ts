@@ -30,8 +30,16 @@ import { createLimitCheck } from '../migrate/limits.ts';
 import { openOther } from '../migrate/other-broker.ts';
 import { withoutEndangering } from '../migrate/policies.ts';
 import { QueueMoves } from '../migrate/queue-moves.ts';
-import { type Survey, surveyExchanges, surveyQueues, uncounted } from '../migrate/queue-survey.ts';
-import { isRescued, rescuePulls, rescueStreams, withoutBridges } from '../migrate/rescued-streams.ts';
+import { type Survey, surveyExchanges, surveyQueues } from '../migrate/queue-survey.ts';
+import {
+  explainLeft,
+  holdExpiry,
+  isRescued,
+  type Rescue,
+  rescuePulls,
+  rescueStreams,
+  withoutBridges,
+} from '../migrate/rescue.ts';
 import { MigrateTarget } from '../migrate/target.ts';
 import { importDefinitions, printImported } from './definitions.ts';
 
@@ -122,6 +130,7 @@ class Migration {
   #isRescue = false;
   /** The bridges of a rescued node come last: they must find their streams filled, and their messages must follow the older ones. */
   #holdsBridges = false;
+  #endHold: (() => Promise<void>) | null = null;
   #told = '';
   #toldAt = 0;
 
@@ -156,8 +165,10 @@ class Migration {
   async #runRounds(): Promise<void> {
     const { address, ageMilliseconds, stopping } = this.#options;
     this.#holdsBridges = this.#isRescue = await isRescued(this.#there);
+    if (this.#isRescue) this.#endHold = await holdExpiry(this.#rescue);
+    this.#target.isExpiryHeld = this.#endHold !== null;
     await this.#import('missing');
-    if (this.#isRescue) this.#streamsLeft = await this.#copyStreams(true);
+    if (this.#isRescue) this.#streamsLeft = await rescueStreams(this.#rescue, true);
     this.#activeAt = this.#unsureAt = performance.now();
     for (let answeredAt = this.#activeAt; ; ) {
       const before = this.#moves.moved;
@@ -175,9 +186,15 @@ class Migration {
     }
   }
 
-  #copyStreams(isFirst: boolean): Promise<string[] | null> {
-    const { address, stopping } = this.#options;
-    return rescueStreams(this.#call, this.#there, this.#here, address.timeoutMilliseconds, stopping, isFirst);
+  get #rescue(): Rescue {
+    const { address, stopping: signal } = this.#options;
+    return {
+      call: this.#call,
+      there: this.#there,
+      here: this.#here,
+      milliseconds: address.timeoutMilliseconds,
+      signal,
+    };
   }
 
   /** Counts all queues and moves what waits. Returns true if the migration is complete; throws if it cannot be completed. */
@@ -350,19 +367,16 @@ class Migration {
   async #finish({ left, streams: records, ready }: Survey, pending: readonly string[], clients: number): Promise<void> {
     const { given, printer, isJson } = this.#call;
     // Messages may have expired or become due into streams since the first copy.
-    const late = this.#streamsLeft === null ? [] : ((await this.#copyStreams(false)) ?? []);
+    const late = this.#streamsLeft === null ? [] : ((await rescueStreams(this.#rescue, false)) ?? []);
     this.#holdsBridges = false;
     const refusal = await this.#tryImport('needed');
-    const { address, stopping } = this.#options;
-    const places = this.#isRescue
-      ? await rescuePulls(this.#call, this.#there, this.#here, address.timeoutMilliseconds, stopping)
-      : [];
+    const places = this.#isRescue ? await rescuePulls(this.#rescue) : [];
     const streams = [...new Set([...records, ...late, ...places])];
     const [there, here] = await Promise.all([this.#readThere(), readWithVolatile(this.#here, this.#isRescue)]);
     const { name: login } = await this.#here.read<Whoami>('/api/whoami');
     const different = differentDefinitions(there, here, given.text('vhost'), login);
-    const explain = (line: string) => (this.#isRescue ? line.replace(uncounted, 'that node has no copy of it') : line);
-    const all = [...left, ...pending.map(explain), ...streams, ...different];
+    await this.#endHold?.();
+    const all = [...left, ...(this.#isRescue ? pending.map(explainLeft) : pending), ...streams, ...different];
     if (isJson) printer.json({ moved: this.#moves.moved, waiting: ready, clients, left: all });
     else for (const line of all) printer.line(`left there: ${line}`);
     const deleted = [...this.#target.deleted];

@@ -1,20 +1,40 @@
-// The part of `warren migrate` that copies the streams of a rescued Warren, with the offsets of their readers, and the places of its bridges. No state.
+// What `warren migrate` does only for a rescued Warren: it holds the expiry of queues, and copies streams, offsets and the places of bridges. No state.
 
 import { newBackupId } from '../../backup/manifest.ts';
-import { BackupProblem, lostPlace } from '../../backup/site.ts';
+import { BackupProblem, lostPlace, migrationRun } from '../../backup/site.ts';
 import { joinSurvivors } from '../../backup/survivors.ts';
 import { leaveStreams, transferStreams } from '../../backup/transfer.ts';
 import { isBridgeComponent } from '../../base/bridge-components.ts';
 import type { Definitions } from '../../migration/definitions.ts';
+import { hasExpiry, heldByClient } from '../../migration/queue-rules.ts';
 import type { Api } from '../api.ts';
-import { httpTarget, reach } from '../backup/http-site.ts';
+import { httpTarget, type Patience, reach } from '../backup/http-site.ts';
 import { Progress } from '../backup/session.ts';
 import type { Call } from '../command.ts';
 import { ApiRefusal, CommandError } from '../errors.ts';
 import { countOf } from '../format.ts';
+import { listQueues, uncounted } from './queue-survey.ts';
+
+export interface Rescue extends Omit<Patience, 'onRetry'> {
+  readonly call: Call;
+  readonly there: Api;
+  readonly here: Api;
+}
+
+const patienceOf = ({ milliseconds, signal }: Rescue, teller: { note(text: string): void }): Patience => ({
+  milliseconds,
+  signal,
+  onRetry: (problem) => teller.note(`${problem}. Trying again`),
+});
 
 export const isRescued = async (there: Api): Promise<boolean> =>
   Object((await there.answer('/cluster')).value).isRescue === true;
+
+/** Rewords why a queue stays. */
+export const explainLeft = (line: string): string =>
+  line
+    .replace(uncounted, 'that node has no copy of it')
+    .replace(heldByClient, 'a client had older messages of it: back that node up, and restore it with --queue');
 
 export const withoutBridges = (definitions: Definitions): Definitions => ({
   ...definitions,
@@ -23,17 +43,33 @@ export const withoutBridges = (definitions: Definitions): Definitions => ({
   ),
 });
 
+/**
+ * Keeps all queues here from expiring, as a whole restore does: no client can come before the end. Returns the function that ends this. Null: no queue
+ * expires, or this cluster's release cannot do it.
+ */
+export async function holdExpiry(rescue: Rescue): Promise<(() => Promise<void>) | null> {
+  const { call, there, here } = rescue;
+  if (!(await listQueues(there, call.given.text('vhost'))).some(hasExpiry)) return null;
+  const target = httpTarget(here, patienceOf(rescue, call.printer));
+  const running = await target
+    .setRunning({ backup: migrationRun, began: Date.now(), hasDefinitions: false })
+    .catch((error: unknown) => {
+      if (error instanceof ApiRefusal && error.status < 500) return null;
+      throw error;
+    });
+  if (running === null) return null;
+  if (running.backup !== migrationRun)
+    throw new CommandError(`the restore of backup ${running.backup} has not ended here: run its command again first`);
+  call.printer.note('no queue expires here until this command has run to its end: bring their clients back soon after');
+  return () => target.endRunning();
+}
+
 /** Returns a line for each thing that stays there. Null: all streams stay, by a flag or because the node's release cannot give them. `isFirst`: tells how many were copied. */
-export async function rescueStreams(
-  { given, printer, isJson }: Call,
-  there: Api,
-  here: Api,
-  milliseconds: number,
-  signal: AbortSignal,
-  isFirst: boolean,
-): Promise<string[] | null> {
+export async function rescueStreams(rescue: Rescue, isFirst: boolean): Promise<string[] | null> {
+  const { there, here, signal } = rescue;
+  const { given, printer, isJson } = rescue.call;
   const reporter = new Progress(printer);
-  const patience = { milliseconds, signal, onRetry: (problem: string) => reporter.note(`${problem}. Trying again`) };
+  const patience = patienceOf(rescue, reporter);
   let hasAnswered = false;
   try {
     const node = await reach(there, patience, newBackupId(Date.now()));
@@ -62,17 +98,12 @@ export async function rescueStreams(
 }
 
 /** Lets the imported bridges from other brokers go on where those of the rescued node were. Returns a line for each place that is lost. */
-export async function rescuePulls(
-  { given, printer }: Call,
-  there: Api,
-  here: Api,
-  milliseconds: number,
-  signal: AbortSignal,
-): Promise<string[]> {
-  const patience = { milliseconds, signal, onRetry: (problem: string) => printer.note(`${problem}. Trying again`) };
+export async function rescuePulls(rescue: Rescue): Promise<string[]> {
+  const { call, there, here } = rescue;
+  const patience = patienceOf(rescue, call.printer);
   const { source } = await reach(there, patience, newBackupId(Date.now()));
   const target = httpTarget(here, patience);
-  const pulls = (await source.pulls()).filter(({ vhost }) => vhost === (given.text('vhost') ?? vhost));
+  const pulls = (await source.pulls()).filter(({ vhost }) => vhost === (call.given.text('vhost') ?? vhost));
   // After an earlier run a bridge may have come further here.
   for (const pull of pulls) await target.continuePull(pull, false);
   return pulls.filter(({ position }) => position === null).map(lostPlace);
