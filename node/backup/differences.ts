@@ -1,4 +1,4 @@
-// Compares the queues and topics of a backup with those that a cluster has already. PURE.
+// Finds an empty queue or topic that a cluster has already, with other settings than those of the backup. Its limits could drop what is restored. PURE.
 
 import { isDeepStrictEqual } from 'node:util';
 import { idleArgument } from '../../cluster/index.ts';
@@ -28,7 +28,7 @@ const termsOf = ({ arguments: table = {} }: Row): object =>
     ),
   );
 
-/** Names an empty queue or topic with other settings, whose limits could drop what is restored; null: there is none. */
+/** Names the first one; null: there is none. */
 export function findDifferent({ definitions, queues, streams }: Choice, here: Definitions): string | null {
   const [topicsHere, topics, queuesHere] = [byName(here.topics), byName(definitions.topics), byName(here.queues)];
   for (const stream of streams) {
@@ -49,30 +49,4 @@ export function findDifferent({ definitions, queues, streams }: Choice, here: De
       return describe('queue', { vhost: queue.vhost ?? '/', name: queue.name });
   }
   return null;
-}
-
-/** The topics and queues that were deleted since the definitions were imported, with all that belongs to them. */
-export function findDeleted({ definitions }: Choice, here: Definitions): Definitions {
-  const missing = <Of extends Row>(wanted: readonly Of[] = [], present?: readonly Row[]) => {
-    const known = byName(present);
-    return wanted.filter((row) => !known.has(keyOf(row)));
-  };
-  const [exchanges, queues] = [
-    missing(definitions.exchanges, here.exchanges),
-    missing(definitions.queues, here.queues),
-  ];
-  const gone = { exchange: byName(exchanges), queue: byName(queues) };
-  const isGone = (kind: string | undefined, row: Row) =>
-    (kind === 'exchange' ? gone.exchange : gone.queue).has(keyOf(row));
-  const { topics = [], bindings = [], parameters = [] } = definitions;
-  return {
-    topics: topics.filter((row) => isGone('exchange', row) || isGone('queue', row)),
-    exchanges,
-    queues,
-    bindings: bindings.filter(
-      ({ vhost, source, destination, destination_type: kind }) =>
-        isGone('exchange', { vhost, name: source }) || isGone(kind, { vhost, name: destination }),
-    ),
-    parameters: parameters.filter((row) => row.component === 'sqs' && isGone('queue', row as Row)),
-  };
 }

@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { cursorsMax, runningRestoreParameter } from '../../cluster/index.ts';
 import type { Definitions, RestoreState, RunningRestore } from '../http-answers/index.ts';
 import { type Choice, chooseAll, chooseOne, thingsOf, type Wish } from './choice.ts';
-import { findDeleted, findDifferent } from './differences.ts';
+import { findDifferent } from './differences.ts';
 import type { Contents, MessageRun, SavedQueue } from './manifest.ts';
 import { type Blob, readBlob } from './pieces.ts';
 import { checkGroups, restoreStreams, type StreamsJob } from './restore-streams.ts';
@@ -78,7 +78,7 @@ async function restoreAll(given: RestoreJob, choice: Choice): Promise<false> {
       throw error;
     });
     await target.setRunning({ ...running, hasDefinitions: true });
-  } else await define(job, findDeleted(choice, await target.definitions()));
+  } else await defineAgain(job, choice);
   await fillStreams(job, choice);
   await define(job, choice.bridges);
   const continuePulls = () => inParallel(contents.pulls, stepsAtOnce, (pull) => target.continuePull(pull, true));
@@ -252,6 +252,28 @@ async function defineAll(job: RestoreJob, { definitions }: Choice): Promise<void
     reporter.note(
       `access keys that work only once the nodes have the old cluster.secret as cluster.secret.previous: ${unusable}`,
     );
+}
+
+/** Brings back what was deleted to start over, with all that belongs to it. Streams whose restore has begun stay as they are: they may have a longer limit by age. */
+async function defineAgain(job: RestoreJob, { definitions, streams }: Choice): Promise<void> {
+  const { topics = [], exchanges = [], queues = [], bindings = [], parameters = [] } = definitions;
+  const begun = new Set<string>();
+  await inParallel(streams, stepsAtOnce, async (stream) => {
+    const { state } = await job.target.step(nameOf(job.id, stream), look);
+    if (state === 'restoring' || state === 'open')
+      begun.add(describe('queue', stream)).add(describe('topic', { ...stream, name: stream.topic }));
+  });
+  const isUntouched = (
+    kind: string,
+    { vhost = '/', name }: { readonly vhost?: string | undefined; readonly name: string },
+  ) => !begun.has(describe(kind, { vhost, name }));
+  await define(job, {
+    topics: topics.filter((row) => isUntouched('topic', row)),
+    exchanges,
+    queues: queues.filter((row) => isUntouched('queue', row)),
+    bindings,
+    parameters: parameters.filter(({ component }) => component === 'sqs'),
+  });
 }
 
 /** Leaves out the bindings of which the cluster lacks an end. */

@@ -537,6 +537,7 @@ test('what is deleted to start over in a whole restore comes back with its setti
   const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
   await askApi(old.http, 'PUT', 'topics/%2F/ledger', { partitions: 2, settings: { 'retention.ms': '-1' } });
   await publish(old.amqp, 'ledger-1', ['record'], 'stream');
+  await askApi(old.http, 'PUT', 'topics/%2F/single', { partitions: 1, settings: { 'cleanup.policy': 'compact' } });
   await publish(old.amqp, 'bound', ['record'], 'stream');
   await askApi(old.http, 'POST', 'bindings/%2F/e/amq.fanout/q/bound', {});
   const sqs = new SqsClient(old.http, Object((await askApi(old.http, 'POST', 'users/guest/access-keys')).value));
@@ -546,8 +547,10 @@ test('what is deleted to start over in a whole restore comes back with its setti
   await succeed(old, `backup ${folder}`);
   const breaking = await wayWith((url) => (isLoad(url) ? { status: 400 } : 'pass'), fresh);
   expect((await warren(breaking, `restore ${folder}`)).code).toBe(1);
-  for (const path of ['topics/%2F/ledger', 'queues/%2F/bound', 'queues/%2F/changed'])
+  for (const path of ['topics/%2F/ledger', 'queues/%2F/single-0', 'queues/%2F/bound', 'queues/%2F/changed'])
     expect((await askApi(fresh.http, 'DELETE', path)).status).toBe(204);
+  // As after half of an import.
+  await publish(fresh.amqp, 'bound', [], 'stream');
   await succeed(fresh, `restore ${folder}`);
   const shapeOf = async ({ http }: Site) => {
     const text = JSON.stringify((await askApi(http, 'GET', 'definitions/%2F')).value);
@@ -593,4 +596,21 @@ test('a command that lags behind another one leaves the offsets of an open topic
   expect(await admin.fetchOffsets({ groupId: 'going', topics: ['lagged'] })).toMatchObject([
     { partitions: [{ offset: '10' }] },
   ]);
+});
+
+test('a continued whole restore keeps the longer limit of a topic that is open already', async () => {
+  const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
+  await askApi(old.http, 'PUT', 'topics/%2F/brief', { partitions: 2, settings: { 'retention.ms': '3000' } });
+  await publish(old.amqp, 'orders', ['message']);
+  await publish(old.amqp, 'brief-0', ['record'], 'stream');
+  await succeed(old, `backup ${folder}`);
+  await sleep(3_000);
+  const breaking = await wayWith((url) => (isLoad(url) && url.includes('=orders') ? { status: 400 } : 'pass'), fresh);
+  expect((await warren(breaking, `restore ${folder} --max-age forever`)).code).toBe(1);
+  expect((await askApi(fresh.http, 'DELETE', 'queues/%2F/brief-1')).status).toBe(204);
+  await succeed(fresh, `restore ${folder} --max-age forever`);
+  const { topics } = (await askApi(fresh.http, 'GET', 'definitions')).value;
+  expect(topics).toMatchObject([{ name: 'brief', settings: { 'retention.ms': '-1' } }]);
+  expect(await fresh.kafka.admin().fetchTopicOffsets('brief')).toHaveLength(2);
+  expect(await valuesOf(fresh, 'brief', 'new', 1)).toEqual(['record']);
 });
