@@ -8,14 +8,14 @@
 // Invariant: nothing changes before all that is needed was read once, and found sound.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { cursorsMax, runningRestoreParameter } from '../../cluster/index.ts';
+import { cursorsMax } from '../../cluster/index.ts';
 import type { Definitions, RestoreState, RunningRestore } from '../http-answers/index.ts';
 import { type Choice, chooseAll, chooseOne, thingsOf, type Wish } from './choice.ts';
 import { findDifferent } from './differences.ts';
 import type { Contents, MessageRun, SavedQueue } from './manifest.ts';
 import { type Blob, readBlob } from './pieces.ts';
 import { checkGroups, restoreStreams, type StreamsJob } from './restore-streams.ts';
-import { BackupProblem, describe, inParallel, migrationRun, type TargetName } from './site.ts';
+import { BackupProblem, describe, givingUp, inParallel, otherRun, type TargetName } from './site.ts';
 import type { ObjectStore } from './stores/store.ts';
 import { blocksOf } from './stream-records.ts';
 import { define, findOrDeclare, look, nameOf, runIsOver, seriesOf, stepsAtOnce, targetsAtOnce } from './targets.ts';
@@ -68,7 +68,7 @@ async function restoreAll(given: RestoreJob, choice: Choice): Promise<false> {
   const began = (await checkEmpty(given, choice))?.began ?? given.now();
   const running = await target.setRunning({ backup: contents.id, began, hasDefinitions: false });
   if (running === null) throw runIsOver();
-  if (running.backup !== contents.id) throw otherRestore(running);
+  if (running.backup !== contents.id) throw new BackupProblem(otherRun(running));
   const job = { ...given, id: `${given.id} ${running.began}`, run: running.began };
   if (!running.hasDefinitions) {
     await checkAlone(job);
@@ -146,11 +146,6 @@ async function fillQueues(job: RestoreJob, choice: Choice, run: RunningRestore |
   }
 }
 
-const otherRestore = ({ backup }: RunningRestore) =>
-  new BackupProblem(
-    `${backup === migrationRun ? 'warren migrate has not ended here: run it again' : `the restore of another backup has not ended here: --backup ${backup} continues it`}. To give it up, delete the global parameter ${runningRestoreParameter}`,
-  );
-
 const rivalRestore = (saved: SavedQueue, backup: string) =>
   new BackupProblem(
     `another restore into ${describe(saved.topic === undefined ? 'queue' : 'stream', saved)} has not ended: --backup ${backup || 'with its id'} continues it. To start over, delete it`,
@@ -158,7 +153,7 @@ const rivalRestore = (saved: SavedQueue, backup: string) =>
 
 const wholeRestoreRuns = () =>
   new BackupProblem(
-    `a whole restore into this cluster has not ended, and would bring the messages again: run its command again first. To give it up, delete the global parameter ${runningRestoreParameter}`,
+    `a whole restore into this cluster has not ended, and would bring the messages again: run its command again first. To give it up, ${givingUp}`,
   );
 
 const notEmpty = (occupied: string) =>
@@ -183,7 +178,7 @@ async function checkEmpty(job: RestoreJob, choice: Choice): Promise<RunningResto
   const { target, contents, cluster, isForced } = job;
   const running = await target.running();
   if (running?.backup === contents.id) return running;
-  if (running !== null) throw otherRestore(running);
+  if (running !== null) throw new BackupProblem(otherRun(running));
   const { occupied, consumed, restored, cluster_id: own } = await target.describe();
   if (occupied !== null) throw notEmpty(occupied);
   const sign = [

@@ -1,6 +1,14 @@
 // The cluster, as a backup and a restore ask it. `../cli/backup/http-site.ts` does so by HTTP. Types, and the error of both.
 
-import type { CutHandle, CutRequest, ReaderState, RecordsRead, RestoreStep } from '../../cluster/index.ts';
+import {
+  type CutHandle,
+  type CutRequest,
+  type ReaderState,
+  type RecordsRead,
+  type RestoreStep,
+  runningRestoreParameter,
+} from '../../cluster/index.ts';
+import { migrationRun } from '../base/backup-parameters.ts';
 import type {
   BackupCatalog,
   Definitions,
@@ -125,5 +133,9 @@ export async function inParallel<T>(
   if (failures.length > 0) throw failures[0];
 }
 
-/** In place of a backup's id, in the run by which `warren migrate` keeps queues from expiring. */
-export const migrationRun = 'migrate';
+export const givingUp = `delete the global parameter ${runningRestoreParameter}`;
+
+export const otherRun = ({ backup }: RunningRestore): string =>
+  backup.startsWith(migrationRun)
+    ? `warren ${backup} has not ended here: run it again. To give it up, ${givingUp}`
+    : `the restore of another backup has not ended here: --backup ${backup} continues it. To give it up, ${givingUp}`;

@@ -132,13 +132,12 @@ export const hasExpiry = (queue: QueueRow): boolean => Number.isFinite(expiryOf(
 /** A count keeps a classic queue from expiring. A quorum queue needs a request for a message, also while it is empty. */
 export const needsRequests = (queue: QueueRow): boolean => queue.type === 'quorum' && hasExpiry(queue);
 
-export const heldByClient = 'a client there holds older messages: these move when it has settled them';
-
 /** Returns why no message may be taken from the queue now, or null. */
 export function obstacleOf(queue: QueueRow, consumers: number): string | null {
   if (consumers > 0) return 'it has consumers there: its messages move when the last one has gone';
   // A cancelled consumer may still return older messages. A quorum queue counts it as a consumer until then, and the list has late numbers for that type.
-  if (queue.type !== 'quorum' && (queue.messages_unacknowledged ?? 0) > 0) return heldByClient;
+  if (queue.type !== 'quorum' && (queue.messages_unacknowledged ?? 0) > 0)
+    return 'a client there holds older messages: these move when it has settled them';
   return isPolicyKnown(queue) ? null : 'the management API does not show its policy';
 }
 

@@ -79,9 +79,9 @@ test('a rescued node keeps records that have grown too old meanwhile', async () 
   expect(await valuesOf(fresh, 'brief', 'new', 300)).toEqual(bodies);
 });
 
-test('a rescued node keeps queues and MQTT sessions that expire, and they move with their last expiry', async () => {
+test('a rescued node keeps queues and MQTT sessions that expire, and a backup has their last expiry', async () => {
   const old = await start({ nodes: 1, settings: { 'mqtt.session.expiry.seconds': '600' } });
-  const [restored, migrated] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 })]);
+  const fresh = await start({ nodes: 1 });
   const properties = { sessionExpiryInterval: 5 };
   const session = await connectAsync(old.mqtt, { clientId: 'd', clean: false, protocolVersion: 5, properties });
   await session.endAsync();
@@ -97,26 +97,44 @@ test('a rescued node keeps queues and MQTT sessions that expire, and they move w
   await old.rescue(old.nodes[0]!);
   const folder = newFolder();
   await succeed(old, `backup ${folder}`);
-  const check = async ({ http, amqp }: typeof old) => {
-    for (const queue of queues) {
-      const { value } = await askApi(http, 'GET', `queues/%2F/${queue}`);
-      expect([value.arguments, `${await drain(amqp, queue)}`]).toMatchObject([{ 'x-expires': 5_000 }, 'kept']);
-    }
-  };
-  await succeed(restored, `restore ${folder}`);
-  await check(restored);
-  // The moved messages outlast a command that is killed at its end.
-  const way = await startHttpProxy(migrated.http, (url) => {
-    if (url === '/api/whoami' && killed.out().includes('2 messages moved')) killed.kill('SIGKILL');
-    return 'pass';
+  await succeed(fresh, `restore ${folder}`);
+  for (const queue of queues) {
+    const { value } = await askApi(fresh.http, 'GET', `queues/%2F/${queue}`);
+    expect([value.arguments, `${await drain(fresh.amqp, queue)}`]).toMatchObject([{ 'x-expires': 5_000 }, 'kept']);
+  }
+  expect(await startMigrate(old.http, fresh.http, ['--once']).ended).toMatchObject({
+    code: 1,
+    errors: expect.stringContaining('has 1 MQTT session'),
   });
-  const killed = startMigrate(old.http, way.http, ['--once']);
-  expect((await killed.ended).code).toBeNull();
-  await sleep(6_000);
-  const migration = await startMigrate(old.http, migrated.http, ['--once']).ended;
-  expect(migration.code, JSON.stringify(migration)).toBe(0);
-  await check(migrated);
-  await expect.poll(async () => (await askApi(migrated.http, 'GET', 'queues')).value, { timeout: 15_000 }).toEqual([]);
+});
+
+test('no moved queue expires until its own migrate has ended with 0', async () => {
+  const [old, fresh] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 })]);
+  await askApi(old.http, 'PUT', 'vhosts/other');
+  await askApi(old.http, 'PUT', 'permissions/other/guest', { configure: '.*', write: '.*', read: '.*' });
+  await publish(old.amqp, 'brief', ['kept']);
+  await askApi(old.http, 'PUT', 'queues/other/brief', { durable: true, arguments: { 'x-expires': 60_000 } });
+  for (const { http } of [old, fresh])
+    await askApi(http, 'PUT', 'users/app', { password: 'differently salted', tags: '' });
+  await askApi(old.http, 'PUT', 'policies/%2F/brief', { pattern: 'brief', definition: { expires: 4_000 } });
+  await old.nodes[0]!.kill();
+  await old.rescue(old.nodes[0]!);
+  const migrate = (...flags: string[]) => startMigrate(old.http, fresh.http, ['--once', ...flags]).ended;
+  expect(await migrate('--vhost', '/')).toMatchObject({
+    code: 1,
+    errors: expect.stringContaining('definitions differ'),
+  });
+  expect((await migrate('--vhost', 'other')).errors).toContain('with --vhost / has not ended here');
+  await sleep(4_500);
+  // What the command leaves can be restored meanwhile.
+  const folder = newFolder();
+  await succeed(old, `backup ${folder}`);
+  await succeed(fresh, `restore ${folder} --queue brief --as copy`);
+  await askApi(old.http, 'DELETE', 'policies/%2F/brief');
+  expect(await migrate('--vhost', '/', '--skip-unsupported')).toMatchObject({ code: 0 });
+  expect(`${await drain(fresh.amqp, 'brief')}`).toBe('kept');
+  const statusOf = async () => (await askApi(fresh.http, 'GET', 'queues/%2F/brief')).status;
+  await expect.poll(statusOf, { timeout: 15_000 }).toBe(404);
 });
 
 test('of several nodes that are left, each queue and stream comes once, from the latest copy', async () => {

@@ -30,12 +30,12 @@ import { createLimitCheck } from '../migrate/limits.ts';
 import { openOther } from '../migrate/other-broker.ts';
 import { withoutEndangering } from '../migrate/policies.ts';
 import { QueueMoves } from '../migrate/queue-moves.ts';
-import { type Survey, surveyExchanges, surveyQueues } from '../migrate/queue-survey.ts';
+import { type Survey, surveyExchanges, surveyQueues, uncounted } from '../migrate/queue-survey.ts';
 import {
-  explainLeft,
   holdExpiry,
   isRescued,
   type Rescue,
+  refuseSessions,
   rescuePulls,
   rescueStreams,
   withoutBridges,
@@ -165,8 +165,11 @@ class Migration {
   async #runRounds(): Promise<void> {
     const { address, ageMilliseconds, stopping } = this.#options;
     this.#holdsBridges = this.#isRescue = await isRescued(this.#there);
-    if (this.#isRescue) this.#endHold = await holdExpiry(this.#rescue);
-    this.#target.isExpiryHeld = this.#endHold !== null;
+    if (this.#isRescue) {
+      await refuseSessions(this.#rescue);
+      this.#endHold = await holdExpiry(this.#rescue);
+      this.#target.isExpiryHeld = this.#endHold !== null;
+    }
     await this.#import('missing');
     if (this.#isRescue) this.#streamsLeft = await rescueStreams(this.#rescue, true);
     this.#activeAt = this.#unsureAt = performance.now();
@@ -375,8 +378,8 @@ class Migration {
     const [there, here] = await Promise.all([this.#readThere(), readWithVolatile(this.#here, this.#isRescue)]);
     const { name: login } = await this.#here.read<Whoami>('/api/whoami');
     const different = differentDefinitions(there, here, given.text('vhost'), login);
-    await this.#endHold?.();
-    const all = [...left, ...(this.#isRescue ? pending.map(explainLeft) : pending), ...streams, ...different];
+    const explain = (line: string) => (this.#isRescue ? line.replace(uncounted, 'that node has no copy of it') : line);
+    const all = [...left, ...pending.map(explain), ...streams, ...different];
     if (isJson) printer.json({ moved: this.#moves.moved, waiting: ready, clients, left: all });
     else for (const line of all) printer.line(`left there: ${line}`);
     const deleted = [...this.#target.deleted];
@@ -395,6 +398,7 @@ class Migration {
       refusal !== null && `the last import failed: ${refusal}`,
     ].filter((reason) => reason !== false);
     if (reasons.length > 0) throw new CommandError(`not done: ${reasons.join('; ')}`);
+    await this.#endHold?.();
     if (isJson) return;
     const empty = `no message waits there${streams.length > 0 ? ' but the records of streams' : ''}`;
     printer.line(

@@ -1,25 +1,30 @@
 // What `warren migrate` does only for a rescued Warren: it holds the expiry of queues, and copies streams, offsets and the places of bridges. No state.
 
 import { newBackupId } from '../../backup/manifest.ts';
-import { BackupProblem, lostPlace, migrationRun } from '../../backup/site.ts';
+import { BackupProblem, givingUp, lostPlace, otherRun } from '../../backup/site.ts';
 import { joinSurvivors } from '../../backup/survivors.ts';
 import { leaveStreams, transferStreams } from '../../backup/transfer.ts';
+import { migrationRun } from '../../base/backup-parameters.ts';
 import { isBridgeComponent } from '../../base/bridge-components.ts';
 import type { Definitions } from '../../migration/definitions.ts';
-import { hasExpiry, heldByClient } from '../../migration/queue-rules.ts';
-import type { Api } from '../api.ts';
+import { hasExpiry } from '../../migration/queue-rules.ts';
+import { type Api, pathOf } from '../api.ts';
 import { httpTarget, type Patience, reach } from '../backup/http-site.ts';
 import { Progress } from '../backup/session.ts';
 import type { Call } from '../command.ts';
 import { ApiRefusal, CommandError } from '../errors.ts';
 import { countOf } from '../format.ts';
-import { listQueues, uncounted } from './queue-survey.ts';
+import { listQueues } from './queue-survey.ts';
 
 export interface Rescue extends Omit<Patience, 'onRetry'> {
   readonly call: Call;
   readonly there: Api;
   readonly here: Api;
 }
+
+const notFound = 404;
+/** In characters of any width. */
+const runNameMax = 80;
 
 const patienceOf = ({ milliseconds, signal }: Rescue, teller: { note(text: string): void }): Patience => ({
   milliseconds,
@@ -30,12 +35,6 @@ const patienceOf = ({ milliseconds, signal }: Rescue, teller: { note(text: strin
 export const isRescued = async (there: Api): Promise<boolean> =>
   Object((await there.answer('/cluster')).value).isRescue === true;
 
-/** Rewords why a queue stays. */
-export const explainLeft = (line: string): string =>
-  line
-    .replace(uncounted, 'that node has no copy of it')
-    .replace(heldByClient, 'a client had older messages of it: back that node up, and restore it with --queue');
-
 export const withoutBridges = (definitions: Definitions): Definitions => ({
   ...definitions,
   parameters: ((definitions.parameters ?? []) as { component?: unknown }[]).filter(
@@ -43,25 +42,46 @@ export const withoutBridges = (definitions: Definitions): Definitions => ({
   ),
 });
 
+/** The messages move by AMQP 0-9-1, which has no QoS 2, and cannot take those that a session has in flight. */
+export async function refuseSessions({ call, there }: Rescue): Promise<void> {
+  const vhost = call.given.text('vhost');
+  const path = vhost === undefined ? pathOf('mqtt-sessions') : pathOf('mqtt-sessions', vhost);
+  const { status, value } = await there.answer(path, { query: { columns: 'name' } });
+  if (status !== notFound && !Array.isArray(value))
+    throw new CommandError(`${there.name} does not list its MQTT sessions`);
+  if (Array.isArray(value) && value.length > 0)
+    throw new CommandError(
+      `${there.name} has ${countOf(value.length, 'MQTT session')}, whose messages this command would change: use warren backup and warren restore`,
+    );
+}
+
 /**
  * Keeps all queues here from expiring, as a whole restore does: no client can come before the end. Returns the function that ends this. Null: no queue
  * expires, or this cluster's release cannot do it.
  */
 export async function holdExpiry(rescue: Rescue): Promise<(() => Promise<void>) | null> {
   const { call, there, here } = rescue;
-  if (!(await listQueues(there, call.given.text('vhost'))).some(hasExpiry)) return null;
+  const vhost = call.given.text('vhost');
+  const { name } = await there.read<{ readonly name: string }>('/cluster');
+  const backup = `${migrationRun}from ${name}${vhost === undefined ? '' : ` with --vhost ${vhost}`}`.slice(
+    0,
+    runNameMax,
+  );
   const target = httpTarget(here, patienceOf(rescue, call.printer));
-  const running = await target
-    .setRunning({ backup: migrationRun, began: Date.now(), hasDefinitions: false })
-    .catch((error: unknown) => {
-      if (error instanceof ApiRefusal && error.status < 500) return null;
-      throw error;
-    });
-  if (running === null) return null;
-  if (running.backup !== migrationRun)
-    throw new CommandError(`the restore of backup ${running.backup} has not ended here: run its command again first`);
-  call.printer.note('no queue expires here until this command has run to its end: bring their clients back soon after');
-  return () => target.endRunning();
+  const isNeeded = (await listQueues(there, vhost)).some(hasExpiry);
+  const asked = isNeeded ? target.setRunning({ backup, began: Date.now(), hasDefinitions: false }) : target.running();
+  const running = await asked.catch((error: unknown) => {
+    if (error instanceof ApiRefusal && error.status < 500) return null;
+    throw error;
+  });
+  if (running?.backup === backup) {
+    call.printer.note(
+      `no queue expires here, and all bridges are paused, until this command ends with 0, or you ${givingUp}. Bring the clients back soon after`,
+    );
+    return () => target.endRunning();
+  }
+  if (running !== null && isNeeded) throw new CommandError(otherRun(running));
+  return null;
 }
 
 /** Returns a line for each thing that stays there. Null: all streams stay, by a flag or because the node's release cannot give them. `isFirst`: tells how many were copied. */
@@ -88,7 +108,7 @@ export async function rescueStreams(rescue: Rescue, isFirst: boolean): Promise<s
     if (signal.aborted || !(error instanceof CommandError || error instanceof BackupProblem)) throw error;
     // A stream refuses dead letters until it is whole, so no queue may move.
     if (error instanceof BackupProblem) throw new CommandError(`the streams were not copied: ${error.message}`);
-    if (hasAnswered || !(error instanceof ApiRefusal) || error.status !== 404)
+    if (hasAnswered || !(error instanceof ApiRefusal) || error.status !== notFound)
       throw new CommandError(
         `the streams were not copied: ${error.message}. Run the command again; or delete the unfinished streams here, and add --leave-streams`,
       );

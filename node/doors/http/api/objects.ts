@@ -18,7 +18,6 @@ import {
 import type { Administration } from '../../../broker/admin/administration.ts';
 import { withTrueIdle } from '../../../broker/topology/list-queues.ts';
 import { type QueueArgument, queueArguments } from '../../../broker/topology/queue-arguments.ts';
-import { withTrueLife } from '../../../broker/topology/true-life.ts';
 import type { Binding, Exchange, Queue, Redrive, Retention } from '../../../http-answers/index.ts';
 import type { ClusterStatistics } from '../../../observe/statistics/cluster-statistics.ts';
 import { type Depth, messagesIn } from '../../../observe/statistics/counts.ts';
@@ -119,16 +118,14 @@ const depthColumns: Readonly<Record<string, (depth: Depth) => number>> = {
   oldest_message_seconds: ({ oldest }) => (oldest === 0 ? 0 : Number.MAX_SAFE_INTEGER - oldest),
 };
 
-function describeDeclared({ metadata, backups }: Administration, queue: QueueRecord) {
-  // `warren migrate` compares what a rescued node shows with its copy.
-  const withLife = backups.rescuedLogs === null ? withTrueIdle : withTrueLife;
+function describeDeclared({ metadata }: Administration, queue: QueueRecord) {
   const terms = metadata.effectiveArguments(queue.uid) ?? queue.arguments;
   const { definition, ...policies } = metadata.policies.appliedToQueue(queue.uid);
   const inForce = isStream(metadata, queue.shard) ? ofStreams(definition) : definition;
   const pushes = pushesByQueue(metadata).get(queue.uid)?.length;
   return {
     ...queueDefinition(queue),
-    arguments: shownArguments(withLife(metadata, queue)),
+    arguments: shownArguments(withTrueIdle(metadata, queue)),
     vhost: queue.vhost,
     exclusive: queue.exclusive !== null,
     type: (terms['x-queue-type'] as string | undefined) ?? 'classic',
