@@ -78,7 +78,7 @@ async function restoreAll(given: RestoreJob, choice: Choice): Promise<false> {
       throw error;
     });
     await target.setRunning({ ...running, hasDefinitions: true });
-  } else await defineAgain(job, choice);
+  } else await defineTopology(job, choice);
   await fillStreams(job, choice);
   await define(job, choice.bridges);
   const continuePulls = () => inParallel(contents.pulls, stepsAtOnce, (pull) => target.continuePull(pull, true));
@@ -101,7 +101,7 @@ async function restoreOne(job: RestoreJob, choice: Choice, wish: Wish): Promise<
   if ((await checkTargets(job, choice, wish)) !== 'all') await checkGroups(job, choice.streams);
   await checkPieces(job, choice);
   const progress = await checkTargets(job, choice, wish);
-  if (progress === 'none') await define(job, choice.definitions);
+  if (progress === 'none') await defineTopology(job, choice);
   await fillStreams(job, choice);
   await restoreOwnQueues(job, choice.queues.filter(isOfBridge));
   await fillQueues(job, choice, null);
@@ -148,7 +148,7 @@ async function fillQueues(job: RestoreJob, choice: Choice, run: RunningRestore |
 
 const rivalRestore = (saved: SavedQueue, backup: string) =>
   new BackupProblem(
-    `another restore into ${describe(saved.topic === undefined ? 'queue' : 'stream', saved)} has not ended: --backup ${backup || 'with its id'} continues it. To start over, delete it`,
+    `another restore into ${describe(saved.topic === undefined ? 'queue' : 'stream', saved)} has not ended: --backup ${backup || 'with its id'} continues it, unless that was a whole restore. To start over, delete it`,
   );
 
 const wholeRestoreRuns = () =>
@@ -249,8 +249,8 @@ async function defineAll(job: RestoreJob, { definitions }: Choice): Promise<void
     );
 }
 
-/** Brings back what was deleted to start over, with all that belongs to it. Streams whose restore has begun stay as they are: they may have a longer limit by age. */
-async function defineAgain(job: RestoreJob, { definitions, streams }: Choice): Promise<void> {
+/** Also brings back what was deleted to start over. Streams whose restore has begun stay as they are: they may have a longer limit by age. */
+async function defineTopology(job: RestoreJob, { definitions, streams }: Choice): Promise<void> {
   const { topics = [], exchanges = [], queues = [], bindings = [], parameters = [] } = definitions;
   const begun = new Set<string>();
   await inParallel(streams, stepsAtOnce, async (stream) => {

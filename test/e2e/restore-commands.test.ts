@@ -598,19 +598,35 @@ test('a command that lags behind another one leaves the offsets of an open topic
   ]);
 });
 
-test('a continued whole restore keeps the longer limit of a topic that is open already', async () => {
-  const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
-  await askApi(old.http, 'PUT', 'topics/%2F/brief', { partitions: 2, settings: { 'retention.ms': '3000' } });
-  await publish(old.amqp, 'orders', ['message']);
-  await publish(old.amqp, 'brief-0', ['record'], 'stream');
-  await succeed(old, `backup ${folder}`);
-  await sleep(3_000);
-  const breaking = await wayWith((url) => (isLoad(url) && url.includes('=orders') ? { status: 400 } : 'pass'), fresh);
-  expect((await warren(breaking, `restore ${folder} --max-age forever`)).code).toBe(1);
-  expect((await askApi(fresh.http, 'DELETE', 'queues/%2F/brief-1')).status).toBe(204);
-  await succeed(fresh, `restore ${folder} --max-age forever`);
-  const { topics } = (await askApi(fresh.http, 'GET', 'definitions')).value;
-  expect(topics).toMatchObject([{ name: 'brief', settings: { 'retention.ms': '-1' } }]);
-  expect(await fresh.kafka.admin().fetchTopicOffsets('brief')).toHaveLength(2);
-  expect(await valuesOf(fresh, 'brief', 'new', 1)).toEqual(['record']);
+test.each(['', '--topic brief'])(
+  'a repeated restore %s keeps the longer limit of a topic that is open already',
+  async (flag) => {
+    const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
+    await askApi(old.http, 'PUT', 'topics/%2F/brief', { partitions: 2, settings: { 'retention.ms': '3000' } });
+    await publish(old.amqp, 'orders', ['message']);
+    await publish(old.amqp, 'brief-0', ['record'], 'stream');
+    await succeed(old, `backup ${folder}`);
+    await sleep(3_000);
+    const breaking = await wayWith((url) => (isLoad(url) && url.includes('=orders') ? { status: 400 } : 'pass'), fresh);
+    const line = `restore ${folder} --max-age forever ${flag}`.trim();
+    expect((await warren(breaking, line)).code).toBe(flag === '' ? 1 : 0);
+    expect((await askApi(fresh.http, 'DELETE', 'queues/%2F/brief-1')).status).toBe(204);
+    await succeed(fresh, line);
+    const { topics } = (await askApi(fresh.http, 'GET', 'definitions')).value;
+    expect(topics).toMatchObject([{ name: 'brief', settings: { 'retention.ms': '-1' } }]);
+    expect(await fresh.kafka.admin().fetchTopicOffsets('brief')).toHaveLength(2);
+    expect(await valuesOf(fresh, 'brief', 'new', 1)).toEqual(['record']);
+  },
+);
+
+test('a whole restore refuses a cluster whose only messages are delayed by an exchange', async () => {
+  const [folder, own] = [newFolder(), await startOwn()];
+  const connection = await openConnection(own.amqp, 10);
+  const channel = await connection.createConfirmChannel();
+  await channel.assertExchange('later', 'x-delayed-message', { arguments: { 'x-delayed-type': 'fanout' } });
+  channel.publish('later', '', Buffer.from('message'), { headers: { 'x-delay': 600_000 } });
+  await channel.waitForConfirms();
+  await connection.close();
+  await succeed(own, `backup ${folder}`);
+  expect((await warren(own, `restore ${folder} --force`)).errors).toContain('an exchange that delays has messages');
 });

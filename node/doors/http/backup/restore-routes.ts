@@ -58,6 +58,14 @@ const ageBody = f.exactObject({
 });
 const keyBody = f.exactObject({ user: f.shortText, id: f.shortText, sealed: f.shortText });
 
+/** Exchanges keep delayed messages apart from all queues, and only the figures of shards count those. */
+async function findDelaying({ admin: { metadata }, statistics }: Context): Promise<string | null> {
+  if (![...metadata.exchanges()].some(({ type }) => type === 'x-delayed-message')) return null;
+  const { groups, hasAllShards } = await statistics.figures();
+  if (!hasAllShards) throw new BrokerError('unavailable', 'a shard has no leader at the moment');
+  return [...groups.values()].some(({ delayed = 0 }) => delayed > 0) ? 'an exchange that delays' : null;
+}
+
 export function backupRestoreRoutes(context: Context, sealer: KeySealer, messageBytesMax: number): Route[] {
   const { admin } = context;
   const { metadata, restoring } = admin;
@@ -91,6 +99,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       },
       async () => {
         const use = await restoring.findUse();
+        use.occupied ??= await findDelaying(context);
         const last = metadata.parameters.parameter(null, '', lastRestoreParameter)?.value;
         return ok({ cluster_id: admin.status().clusterId, restored: typeof last === 'string' ? last : null, ...use });
       },
