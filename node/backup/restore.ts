@@ -79,6 +79,7 @@ async function restoreAll(given: RestoreJob, choice: Choice): Promise<false> {
     });
     await target.setRunning({ ...running, hasDefinitions: true });
   } else await defineTopology(job, choice);
+  await target.noteOrigin(job.cluster);
   await fillStreams(job, choice);
   await define(job, choice.bridges);
   const continuePulls = () => inParallel(contents.pulls, stepsAtOnce, (pull) => target.continuePull(pull, true));
@@ -102,6 +103,7 @@ async function restoreOne(job: RestoreJob, choice: Choice, wish: Wish): Promise<
   await checkPieces(job, choice);
   const progress = await checkTargets(job, choice, wish);
   if (progress === 'none') await defineTopology(job, choice);
+  if (choice.queues.length > 0 && wish.as === wish.name) await job.target.noteOrigin(job.cluster);
   await fillStreams(job, choice);
   await restoreOwnQueues(job, choice.queues.filter(isOfBridge));
   await fillQueues(job, choice, null);

@@ -70,6 +70,8 @@ export interface Target {
   running(): Promise<RunningRestore | null>;
   /** Never replaces another run. Returns the one that the cluster has then. */
   setRunning(restore: RunningRestore): Promise<RunningRestore | null>;
+  /** Queues get messages from a backup of this cluster. */
+  noteOrigin(cluster: string): Promise<unknown>;
   /** `restored`: the backup that the cluster has now; undefined: the restore is given up. */
   endRunning(restored?: string): Promise<void>;
   definitions(): Promise<Definitions>;

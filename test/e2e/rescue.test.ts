@@ -317,3 +317,24 @@ test('migrate copies no stream that an earlier run has left', async () => {
   await publish(fresh.amqp, 'audit', ['new'], 'stream');
   expect(await valuesOf(fresh, 'audit', 'new', 1)).toEqual(['new']);
 });
+
+test('migrate does not bring again what a restore has brought, or is bringing', async () => {
+  const old = await start({ nodes: 1 });
+  await publish(old.amqp, 'orders', ['once']);
+  await old.nodes[0]!.kill();
+  await old.rescue(old.nodes[0]!);
+  const folder = newFolder();
+  await succeed(old, `backup ${folder}`);
+  for (const [flags, refused, told] of [
+    [' --queue orders', 'nothing', 'would get their messages again'],
+    ['', 'restore/data', 'would get their messages again'],
+    ['', 'global-parameters', 'has not ended here'],
+  ] as const) {
+    const fresh = await start({ nodes: 1 });
+    const way = await startHttpProxy(fresh.http, (url) => (url.includes(refused) ? { status: 400 } : 'pass'));
+    await warren(way, `restore ${folder}${flags}`);
+    expect((await startMigrate(old.http, fresh.http, ['--once']).ended).errors).toContain(told);
+    await succeed(fresh, `restore ${folder}${flags}`);
+    expect(`${await drain(fresh.amqp, 'orders')}`).toBe('once');
+  }
+});

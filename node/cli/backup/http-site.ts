@@ -5,7 +5,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Source, Target } from '../../backup/site.ts';
 import type { Survivor } from '../../backup/survivors.ts';
-import { backupHeader, bytesHeader, lastBackupParameter, lastRestoreParameter } from '../../base/backup-parameters.ts';
+import {
+  backupHeader,
+  bytesHeader,
+  lastBackupParameter,
+  lastRestoreParameter,
+  restoredFromParameter,
+} from '../../base/backup-parameters.ts';
 import type {
   BackupCatalog,
   BackupCut,
@@ -147,6 +153,8 @@ export function httpTarget(api: Api, patience: Patience): Target {
   const ask = patient(api, patience);
   const askOwn = async <T>(route: string, question: Question = {}) =>
     (await fromNode(api, ask)(`/api/restore${route}`, question)).value as T;
+  const note = (name: string, value: string) =>
+    ask(pathOf('global-parameters', name), { method: 'PUT', body: { value } });
   const post = <T>(route: string, question: Question) => askOwn<T>(`/${route}`, { method: 'POST', ...question });
   return {
     async user() {
@@ -157,9 +165,9 @@ export function httpTarget(api: Api, patience: Patience): Target {
     describe: () => askOwn<RestoreSite>(''),
     running: async () => (await askOwn<RestoreRun>('/run')).running,
     setRunning: async (body) => (await askOwn<RestoreRun>('/run', { method: 'PUT', body })).running,
-    async endRunning(value) {
-      if (value !== undefined)
-        await ask(pathOf('global-parameters', lastRestoreParameter), { method: 'PUT', body: { value } });
+    noteOrigin: (cluster) => note(restoredFromParameter, cluster),
+    async endRunning(restored) {
+      if (restored !== undefined) await note(lastRestoreParameter, restored);
       await askOwn('/run', { method: 'DELETE' });
     },
     definitions: () => readDefinitions(api, ask),

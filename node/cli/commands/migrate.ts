@@ -35,6 +35,7 @@ import {
   holdExpiry,
   isRescued,
   type Rescue,
+  refuseRestored,
   refuseSessions,
   rescuePulls,
   rescueStreams,
@@ -167,6 +168,7 @@ class Migration {
     this.#holdsBridges = this.#isRescue = await isRescued(this.#there);
     if (this.#isRescue) {
       await refuseSessions(this.#rescue);
+      await refuseRestored(this.#rescue);
       this.#endHold = await holdExpiry(this.#rescue);
       this.#target.isExpiryHeld = this.#endHold !== null;
     }

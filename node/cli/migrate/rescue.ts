@@ -4,7 +4,7 @@ import { newBackupId } from '../../backup/manifest.ts';
 import { BackupProblem, givingUp, lostPlace, otherRun } from '../../backup/site.ts';
 import { joinSurvivors } from '../../backup/survivors.ts';
 import { leaveStreams, transferStreams } from '../../backup/transfer.ts';
-import { migrationRun } from '../../base/backup-parameters.ts';
+import { migrationRun, restoredFromParameter } from '../../base/backup-parameters.ts';
 import { isBridgeComponent } from '../../base/bridge-components.ts';
 import type { Definitions } from '../../migration/definitions.ts';
 import { hasExpiry } from '../../migration/queue-rules.ts';
@@ -55,6 +55,17 @@ export async function refuseSessions({ call, there }: Rescue): Promise<void> {
     );
 }
 
+/** A restore leaves its messages on the rescued node. */
+export async function refuseRestored({ there, here }: Rescue): Promise<void> {
+  const { clusterId } = await there.read<{ readonly clusterId: string }>('/cluster');
+  const parameters =
+    await here.read<readonly { readonly name: string; readonly value: unknown }[]>('/api/global-parameters');
+  if (parameters.some(({ name, value }) => name === restoredFromParameter && value === clusterId))
+    throw new CommandError(
+      `queues here were restored from a backup of that cluster, and would get their messages again: restore the others too, or purge the restored ones there and delete the global parameter ${restoredFromParameter}`,
+    );
+}
+
 /**
  * Keeps all queues here from expiring, as a whole restore does: no client can come before the end. Returns the function that ends this. Null: no queue
  * expires, or this cluster's release cannot do it.
@@ -80,7 +91,8 @@ export async function holdExpiry(rescue: Rescue): Promise<(() => Promise<void>) 
     );
     return () => target.endRunning();
   }
-  if (running !== null && isNeeded) throw new CommandError(otherRun(running));
+  if (running !== null && (isNeeded || !running.backup.startsWith(migrationRun)))
+    throw new CommandError(otherRun(running));
   return null;
 }
 

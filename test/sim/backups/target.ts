@@ -50,6 +50,7 @@ export function createTarget(context: WorkloadContext): Target {
     running: unused,
     setRunning: unused,
     endRunning: unused,
+    noteOrigin: async () => {},
     ownQueues: unused,
     addKey: unused,
     setMaxAge: unused,

@@ -12,7 +12,7 @@ import {
   type TopicState,
   type VhostRecord,
 } from '../../../../cluster/index.ts';
-import { lastBackupParameter, lastRestoreParameter } from '../../../base/backup-parameters.ts';
+import { lastBackupParameter, lastRestoreParameter, restoredFromParameter } from '../../../base/backup-parameters.ts';
 import { collect, flatMapInTurns, type Turns } from '../../../base/turns.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
 import { isBridgeQueue } from '../../../broker/names.ts';
@@ -65,6 +65,7 @@ export const ownParameters: readonly string[] = [
   ...holdParameters,
   lastBackupParameter,
   lastRestoreParameter,
+  restoredFromParameter,
   runningRestoreParameter,
 ];
 
