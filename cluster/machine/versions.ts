@@ -107,6 +107,7 @@ export const shardVersions: readonly StoreBounds[] = [
   twentyNinthStoreBounds,
   thirtyThirdStoreBounds,
   thirtyFourthStoreBounds,
+  thirtyFourthStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -158,6 +159,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   twentyThirdMetadataRules,
   twentyThirdMetadataRules,
   twentyThirdMetadataRules,
+  thirtyFourthMetadataRules,
   thirtyFourthMetadataRules,
 ];
 export const machineVersions: MachineVersions = { shard: shardVersions, metadata: metadataVersions };
@@ -253,6 +255,8 @@ export const since = {
   restores: 34,
   /** `setReplication`, and leaders that wait for the staying replicas before a group gets smaller. */
   replication: 34,
+  /** A repeated `group` step of a restore keeps the group's consumers and pending entries. */
+  repeatedGroups: 35,
 } as const;
 export type Novelty = keyof typeof since;
 

@@ -10,6 +10,7 @@
 import type { ByteReader, ByteWriter } from '../bytes.ts';
 import { type RestoredHead, ResultCode } from '../commands.ts';
 import { isCount, isListOf, isName } from '../metadata/checks.ts';
+import { isInForce } from '../versions.ts';
 import { ConsumerGroups, isOffset, type RestoredOffset } from './consumer-groups.ts';
 import type { EntryId } from './entries/command.ts';
 import { RedisGroup } from './entries/group.ts';
@@ -96,7 +97,13 @@ export function placeRestored(
   return ResultCode.ok;
 }
 
-export function applyRestoreStep(state: State, stream: Stream, step: RestoreStep, now: number): RestoreAnswer {
+export function applyRestoreStep(
+  state: State,
+  stream: Stream,
+  step: RestoreStep,
+  now: number,
+  version: number,
+): RestoreAnswer {
   const { series } = step;
   if (step.kind === 'offsets') {
     const fits = (stream.groups ??= new ConsumerGroups()).restoreOffsets(step.group, step.protocolType, step.rows, now);
@@ -110,7 +117,7 @@ export function applyRestoreStep(state: State, stream: Stream, step: RestoreStep
       for (const [name, next] of step.rows) stream.storePlace(name, next, state.bounds.placesMax);
     else if ('group' in step) {
       state.entries.count(stream, -1);
-      restoreGroup(stream, step, now);
+      restoreGroup(stream, step, now, version);
       state.entries.count(stream, 1);
     }
   }
@@ -122,11 +129,22 @@ function stateOf({ restored, next }: Stream, series: number): RestoreAnswer['sta
   return next === 0 ? 'free' : 'taken';
 }
 
-function restoreGroup(stream: Stream, step: Exclude<ReaderState, { readonly kind: 'places' }>, now: number): void {
+function restoreGroup(
+  stream: Stream,
+  step: Exclude<ReaderState, { readonly kind: 'places' }>,
+  now: number,
+  version: number,
+): void {
   // The last records may be lost, and new ones get their offsets. A stream without any goes on at its former end.
   const end = stream.next === 0 ? Number.POSITIVE_INFINITY : stream.next;
   if (step.kind === 'group') {
-    const group = Object.assign(new RedisGroup(), { last: step.last, next: Math.min(step.next, end) });
+    const known = isInForce('repeatedGroups', version) ? stream.redisGroups?.get(step.group) : undefined;
+    // A group at another place is that of a client who came before the restore.
+    const isRepeat = known?.last.every((part, at) => part === step.last[at]) === true;
+    const group = Object.assign(isRepeat ? known : new RedisGroup(), {
+      last: step.last,
+      next: Math.min(step.next, end),
+    });
     return void (stream.redisGroups ??= new Map()).set(step.group, group);
   }
   const group = stream.redisGroups?.get(step.group);

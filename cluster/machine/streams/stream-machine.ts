@@ -574,7 +574,7 @@ export class StreamMachine implements Machine {
         if (step === null) return ResultCode.refused;
         return stream === undefined
           ? ResultCode.noQueue
-          : JSON.stringify(applyRestoreStep(this.#state, stream, step, this.#now));
+          : JSON.stringify(applyRestoreStep(this.#state, stream, step, this.#now, this.#version));
       }
       case CommandKind.part: {
         const { flags, bytes } = readPart(payload, at);
