@@ -78,7 +78,7 @@ async function restoreAll(given: RestoreJob, choice: Choice): Promise<false> {
       throw error;
     });
     await target.setRunning({ ...running, hasDefinitions: true });
-  } else await defineTopology(job, choice);
+  } else await defineAgain(job, choice);
   await target.noteOrigin(job.cluster);
   await fillStreams(job, choice);
   await define(job, choice.bridges);
@@ -102,7 +102,7 @@ async function restoreOne(job: RestoreJob, choice: Choice, wish: Wish): Promise<
   if ((await checkTargets(job, choice, wish)) !== 'all') await checkGroups(job, choice.streams);
   await checkPieces(job, choice);
   const progress = await checkTargets(job, choice, wish);
-  if (progress === 'none') await defineTopology(job, choice);
+  if (progress === 'none') await define(job, choice.definitions);
   if (choice.queues.length > 0 && wish.as === wish.name) await job.target.noteOrigin(job.cluster);
   await fillStreams(job, choice);
   await restoreOwnQueues(job, choice.queues.filter(isOfBridge));
@@ -251,26 +251,11 @@ async function defineAll(job: RestoreJob, { definitions }: Choice): Promise<void
     );
 }
 
-/** Also brings back what was deleted to start over. Streams whose restore has begun stay as they are: they may have a longer limit by age. */
-async function defineTopology(job: RestoreJob, { definitions, streams }: Choice): Promise<void> {
+/** Brings back what was deleted to start over. */
+function defineAgain(job: RestoreJob, { definitions }: Choice): Promise<void> {
   const { topics = [], exchanges = [], queues = [], bindings = [], parameters = [] } = definitions;
-  const begun = new Set<string>();
-  await inParallel(streams, stepsAtOnce, async (stream) => {
-    const { state } = await job.target.step(nameOf(job.id, stream), look);
-    if (state === 'restoring' || state === 'open')
-      begun.add(describe('queue', stream)).add(describe('topic', { ...stream, name: stream.topic }));
-  });
-  const isUntouched = (
-    kind: string,
-    { vhost = '/', name }: { readonly vhost?: string | undefined; readonly name: string },
-  ) => !begun.has(describe(kind, { vhost, name }));
-  await define(job, {
-    topics: topics.filter((row) => isUntouched('topic', row)),
-    exchanges,
-    queues: queues.filter((row) => isUntouched('queue', row)),
-    bindings,
-    parameters: parameters.filter(({ component }) => component === 'sqs'),
-  });
+  const ofSqs = parameters.filter(({ component }) => component === 'sqs');
+  return define(job, { topics, exchanges, queues, bindings, parameters: ofSqs });
 }
 
 /** Leaves out the bindings of which the cluster lacks an end. */

@@ -333,7 +333,7 @@ test('a whole restore names an empty topic with other settings, and leaves no ru
   await askApi(fresh.http, 'DELETE', 'topics/%2F/events');
   let asked = 0;
   const refusing = await wayWith(
-    (url) => (url === '/api/definitions' && ++asked > 2 ? { status: 400 } : 'pass'),
+    (url) => (url.startsWith('/api/definitions') && ++asked > 2 ? { status: 400 } : 'pass'),
     fresh,
   );
   expect((await warren(refusing, `restore ${folder}`)).code).toBe(1);
@@ -464,7 +464,7 @@ test.each([0, 4_000])(
     let imports = 0;
     // Both commands find the queue empty.
     const way = await wayWith((url) => {
-      const isLate = isLoad(url) || (url === '/api/definitions' && ++imports === 6);
+      const isLate = isLoad(url) || (url.startsWith('/api/definitions') && ++imports === 6);
       return sleep(isLate ? (isLoad(url) ? 1_500 : lag) : 0, 'pass' as const);
     });
     const ended = await Promise.all(folders.map((one) => warren(way, `restore ${one} --queue orders --as contested`)));
@@ -498,7 +498,11 @@ test.each(['before', 'after'])(
     );
     const singleWay = await wayWith(
       (url) =>
-        url === '/api/definitions' && ++definitions === 1 ? single.stop() : isLoad(url) ? single.stop() : 'pass',
+        url.startsWith('/api/definitions') && ++definitions === 1
+          ? single.stop()
+          : isLoad(url)
+            ? single.stop()
+            : 'pass',
       fresh,
     );
     const lines = [`restore ${folder}`, `restore ${folder} --queue backlog`] as const;
@@ -629,4 +633,34 @@ test('a whole restore refuses a cluster whose only messages are delayed by an ex
   await connection.close();
   await succeed(own, `backup ${folder}`);
   expect((await warren(own, `restore ${folder} --force`)).errors).toContain('an exchange that delays has messages');
+});
+
+test('late requests of another command change neither a longer limit nor pending entries', async () => {
+  const [folder, client] = [newFolder(), await connectRedis(site.redis)];
+  onTestFinished(() => client.close());
+  await askApi(site.http, 'PUT', 'topics/%2F/aging', { partitions: 2, settings: { 'retention.ms': '2000' } });
+  await publish(site.amqp, 'aging-0', ['record'], 'stream');
+  for (const line of ['XADD jobs * n 1', 'XGROUP CREATE jobs g 0', 'XREADGROUP GROUP g c STREAMS jobs >'])
+    await client.ask(line);
+  await succeed(site, `backup ${folder}`);
+  await sleep(2_000);
+  const line = `restore ${folder} --topic aging --as aged --max-age forever`;
+  const lagging = await wayWith(async (url) => {
+    if (url.startsWith('/api/definitions?spare')) await succeed(site, line);
+    return 'pass' as const;
+  });
+  await succeed(lagging, line);
+  const { topics } = (await askApi(site.http, 'GET', 'definitions')).value;
+  expect(topics).toContainEqual(expect.objectContaining({ name: 'aged', settings: { 'retention.ms': '-1' } }));
+
+  const [id] = `${await client.ask('XRANGE jobs - +')}`.split(',');
+  const group = { kind: 'group', group: 'g', last: id!.split('-').map(Number), next: 1 };
+  let isLoaded = false;
+  const repeating = await wayWith(async (url) => {
+    if (isLoaded && url.includes('/steps')) await askApi(site.http, 'POST', url.slice('/api/'.length), group);
+    isLoaded ||= isLoad(url);
+    return 'pass' as const;
+  });
+  await succeed(repeating, `restore ${folder} --topic jobs --as jobs-again`);
+  expect(`${await client.ask('XPENDING jobs-again g - + 9')}`).toContain(id);
 });

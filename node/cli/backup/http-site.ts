@@ -172,7 +172,12 @@ export function httpTarget(api: Api, patience: Patience): Target {
     },
     definitions: () => readDefinitions(api, ask),
     async define(body) {
-      const { value } = await ask(pathOf('definitions'), { method: 'POST', body, milliseconds: importMilliseconds });
+      const { value } = await ask(pathOf('definitions'), {
+        method: 'POST',
+        query: { spare: 'true' },
+        body,
+        milliseconds: importMilliseconds,
+      });
       const { skipped, warnings = [] }: Imported = Object(value);
       if (!Array.isArray(skipped)) throw foreign(api);
       return [...skipped.map((one) => `left out: ${one}`), ...warnings];
