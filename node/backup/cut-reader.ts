@@ -132,3 +132,11 @@ export const readersOf = ({ uid, readers }: StreamCut, { shovel_starts: starts }
     .map(({ reader, offset }): ReaderState => ({ kind: 'places', rows: [[reader, offset]] })),
   ...readers,
 ];
+
+/** For a rescue, where the decision of a transaction may be lost, or on another node. A cut lists the open ones as aborted at its end. */
+export function undecidedOf({ aborted, next }: StreamCut, what: string): string[] {
+  const open = aborted.filter(([, , last]) => last === next).length;
+  return open === 0
+    ? []
+    : [`open transactions in ${what} are left out, though their commits may be confirmed: ${open}`];
+}

@@ -17,6 +17,7 @@ import {
   type StreamCut,
   sectionKey,
   storeMessages,
+  undecidedOf,
 } from './cut-reader.ts';
 import {
   backupOfObject,
@@ -51,6 +52,7 @@ export interface BackupJob {
 }
 
 const streamsAtOnce = 4;
+const emptyStream = { first: 0, next: 0, lastTime: 0, last: null, records: [], aborted: [], readers: [], offsets: [] };
 
 /** `missing`: what the backup lacks, though the cluster should have it. */
 export async function takeBackup(job: BackupJob): Promise<{ manifest: Manifest; missing: readonly string[] }> {
@@ -239,9 +241,18 @@ async function copyStreams(
     const readers = readersOf(begun, catalog);
     if (time !== begun.time) moments[`stream ${uid}`] = time;
     for (const lost of copy.lost) missing.push(lostRecords(lost, what));
+    if (cluster.rescued_logs !== null) missing.push(...undecidedOf(copy.cut, what));
     const own = { first, next, lastTime, last, records: copy.records, aborted, readers };
     streams.push({ ...row, topic: row.topic!, ...own, offsets: offsets.get(uid) ?? [], messages: messagesOf(uid) });
   };
   await inParallel(wanted, streamsAtOnce, copyOne, (done) => reporter.progress('streams', done, wanted.length));
+  // No node that a rescue has left has these, but other groups may keep messages for them.
+  const cut = new Set(cuts.map(({ uid }) => uid));
+  for (const { topic, ...row } of cluster.rescued_logs === null ? [] : catalog.queues) {
+    if (topic === undefined || cut.has(row.uid)) continue;
+    if (!source.lostGroups?.has(row.group)) missing.push(`no node has a copy of ${describe('stream', row)}`);
+    const messages = messagesOf(row.uid);
+    if (messages.length > 0) streams.push({ ...row, topic, ...emptyStream, messages });
+  }
   return streams.sort((a, b) => a.uid - b.uid);
 }

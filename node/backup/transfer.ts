@@ -2,7 +2,7 @@
 // Such a node removes no records, so they can be read while they are needed. No state.
 
 import type { BackupSource } from '../http-answers/index.ts';
-import { cutStreams, readersOf, readOffsets } from './cut-reader.ts';
+import { cutStreams, readersOf, readOffsets, undecidedOf } from './cut-reader.ts';
 import type { CatalogRow, SavedStream } from './manifest.ts';
 import { restoreStreams } from './restore-streams.ts';
 import { BackupProblem, describe, inParallel, type Reporter, type Source, type Target } from './site.ts';
@@ -49,6 +49,7 @@ export async function transferStreams(job: TransferJob): Promise<{ streams: numb
       // Queues have moved since such a copy. Another one would make the stream refuse their dead letters.
       const wasCopiedEmpty =
         state === 'free' && (await target.step(nameOf(id, { ...stream, version: 0 }), look)).state === 'open';
+      left.push(...undecidedOf(cut, what));
       if (isRestoring) left.push(`${what}: it was being restored there`);
       else if (state === 'open') continue;
       else if (state !== 'taken' && !wasCopiedEmpty) streams.push(stream);

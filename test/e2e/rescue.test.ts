@@ -338,3 +338,42 @@ test('migrate does not bring again what a restore has brought, or is bringing', 
     expect(`${await drain(fresh.amqp, 'orders')}`).toBe('once');
   }
 });
+
+test('a backup keeps the dead letters for lost streams, and names open transactions', async () => {
+  const [old, fresh] = await Promise.all([start({ settings: { replication: '1' } }), start({ nodes: 1 })]);
+  const names = numbers(0, 6);
+  const keeping = {
+    'x-dead-letter-exchange': 'amq.fanout',
+    'x-dead-letter-strategy': 'at-least-once',
+    'x-overflow': 'reject-publish',
+  };
+  for (const n of names) await publish(old.nodes[Number(n) % 3]!.url, `log${n}`, [], 'stream');
+  const producer = old.kafka.producer({ transactionalId: 'open', createPartitioner: Partitioners.DefaultPartitioner });
+  await producer.connect();
+  const transaction = await producer.transaction();
+  await askApi(old.http, 'PUT', 'topics/%2F/ledger', { partitions: 3 });
+  await transaction.send({ topic: 'ledger', messages: [0, 1, 2].map((partition) => ({ partition, value: 'open' })) });
+  await producer.disconnect();
+  for (const n of names) {
+    const table = {
+      ...keeping,
+      'x-queue-type': 'quorum',
+      'x-message-ttl': 8_000,
+    };
+    await askApi(old.http, 'POST', `bindings/%2F/e/amq.fanout/q/log${n}`, {});
+    await askApi(old.http, 'PUT', `queues/%2F/wait${n}`, { durable: true, arguments: table });
+  }
+  for (const n of names) await succeed(old, `publish wait${n} letter`);
+  await Promise.all(old.nodes.map((node) => node.kill()));
+  await sleep(8_000);
+  await old.rescue(old.nodes[0]!);
+  const folder = newFolder();
+  const { errors } = await warren(old, `backup ${folder}`);
+  expect(errors).toMatch(/open transactions in stream 'ledger-\d' are left out/);
+  const kept = names.filter((n) => !errors.includes(`a copy of queue 'wait${n}'`));
+  expect(kept).not.toEqual([]);
+  expect(errors).toContain("no node has a copy of stream 'log");
+  await succeed(fresh, `restore ${folder}`);
+  for (const n of names)
+    expect(await valuesOf(fresh, `log${n}`, `new${n}`, kept.length)).toEqual(kept.map(() => 'letter'));
+});
