@@ -170,6 +170,11 @@ test('backup and migrate name the queues and streams of which a rescued node has
   const names = numbers(0, 6).map((n) => `q${n}`);
   for (const [at, name] of names.entries()) await publish(old.nodes[at % 3]!.url, name, [name]);
   for (const name of names) await publish(old.amqp, `${name}-log`, [name], 'stream');
+  await askApi(old.http, 'PUT', 'exchanges/%2F/later', {
+    type: 'x-delayed-message',
+    durable: true,
+    arguments: { 'x-delayed-type': 'fanout' },
+  });
   await Promise.all(old.nodes.map((node) => node.kill()));
   await old.rescue(old.nodes[0]!);
   const folder = newFolder();
@@ -179,6 +184,7 @@ test('backup and migrate name the queues and streams of which a rescued node has
   const migrated = await start({ nodes: 1 });
   const migration = await startMigrate(old.http, migrated.http, ['--once', '--timeout', '5']).ended;
   expect(migration.code).toBe(1);
+  expect(migration.out).toMatch(/exchange 'later' .* may hold delayed messages.*left there: shard \d/s);
   const lost = names.filter((name) => errors.includes(`no node has a copy of queue '${name}'`));
   expect(lost.length).toBeGreaterThan(0);
   expect(lost.length).toBeLessThan(names.length);
@@ -358,15 +364,21 @@ test('a backup keeps the dead letters for lost streams, and names open transacti
     const table = {
       ...keeping,
       'x-queue-type': 'quorum',
-      'x-message-ttl': 8_000,
+      'x-message-ttl': 5_000,
     };
     await askApi(old.http, 'POST', `bindings/%2F/e/amq.fanout/q/log${n}`, {});
     await askApi(old.http, 'PUT', `queues/%2F/wait${n}`, { durable: true, arguments: table });
   }
   for (const n of names) await succeed(old, `publish wait${n} letter`);
   await Promise.all(old.nodes.map((node) => node.kill()));
-  await sleep(8_000);
   await old.rescue(old.nodes[0]!);
+  const hasReady = async () =>
+    Object((await askApi(old.http, 'GET', 'queues')).value).some(
+      ({ name, messages_ready: ready }: { name: string; messages_ready?: number }) =>
+        name.startsWith('wait') && ready !== 0 && ready !== undefined,
+    );
+  await expect.poll(hasReady, { timeout: 10_000 }).toBe(true);
+  await expect.poll(hasReady, { timeout: 40_000 }).toBe(false);
   const folder = newFolder();
   const { errors } = await warren(old, `backup ${folder}`);
   expect(errors).toMatch(/open transactions in stream 'ledger-\d' are left out/);

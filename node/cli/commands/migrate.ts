@@ -34,6 +34,7 @@ import { type Survey, surveyExchanges, surveyQueues, uncounted } from '../migrat
 import {
   holdExpiry,
   isRescued,
+  lostShards,
   type Rescue,
   refuseRestored,
   refuseSessions,
@@ -376,12 +377,13 @@ class Migration {
     this.#holdsBridges = false;
     const refusal = await this.#tryImport('needed');
     const places = this.#isRescue ? await rescuePulls(this.#rescue) : [];
+    const shards = this.#isRescue ? await lostShards(this.#rescue) : [];
     const streams = [...new Set([...records, ...late, ...places])];
     const [there, here] = await Promise.all([this.#readThere(), readWithVolatile(this.#here, this.#isRescue)]);
     const { name: login } = await this.#here.read<Whoami>('/api/whoami');
     const different = differentDefinitions(there, here, given.text('vhost'), login);
     const explain = (line: string) => (this.#isRescue ? line.replace(uncounted, 'that node has no copy of it') : line);
-    const all = [...left, ...pending.map(explain), ...streams, ...different];
+    const all = [...left, ...pending.map(explain), ...shards, ...streams, ...different];
     if (isJson) printer.json({ moved: this.#moves.moved, waiting: ready, clients, left: all });
     else for (const line of all) printer.line(`left there: ${line}`);
     const deleted = [...this.#target.deleted];
@@ -389,6 +391,7 @@ class Migration {
       deleted.length > 0 && `deleted here after messages were moved: ${deleted.join(', ')}`,
       this.#expired.size > 0 && `expired or deleted there with messages: ${[...this.#expired].join(', ')}`,
       left.length + pending.length > 0 && `${countOf(left.length + pending.length, 'queue')} may still have messages`,
+      shards.length > 0 && `that node lacks ${countOf(shards.length, 'shard')}`,
       streams.length > 0 &&
         !given.has('leave-streams') &&
         (this.#streamsLeft === null

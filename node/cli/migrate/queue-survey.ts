@@ -82,6 +82,11 @@ function holdBack(survey: Survey, later: readonly QueueRow[]): void {
   }
 }
 
+interface Overview {
+  readonly product_name?: string;
+  readonly queue_totals?: { readonly messages?: number; readonly messages_delayed?: number };
+}
+
 /** Returns a line for each of these exchanges that may hold delayed messages. Only Warren counts those, and only for the whole cluster. */
 export async function surveyExchanges(
   there: Api,
@@ -90,12 +95,13 @@ export async function surveyExchanges(
 ): Promise<readonly string[]> {
   const delaying = exchanges.filter((one) => one.type === 'x-delayed-message' && one.vhost === (vhost ?? one.vhost));
   if (delaying.length === 0) return [];
-  const overview = await there.read<{ readonly queue_totals?: { readonly messages_delayed?: number } }>(
-    '/api/overview',
-  );
-  const delayed = overview.queue_totals?.messages_delayed ?? 0;
-  if (delayed === 0) return [];
-  return delaying.map((one) => `exchange ${labelOf(one)}: may hold delayed messages: the cluster has ${delayed}`);
+  const { product_name: product, queue_totals: totals = {} } = await there.read<Overview>('/api/overview');
+  const isUncounted = product === 'Warren' && totals.messages === undefined;
+  if (!isUncounted && !totals.messages_delayed) return [];
+  const why = isUncounted
+    ? 'a shard does not answer, so nothing is counted'
+    : `the cluster has ${totals.messages_delayed}`;
+  return delaying.map((one) => `exchange ${labelOf(one)}: may hold delayed messages: ${why}`);
 }
 
 export const uncounted = 'the management API has no count for it: check that the queue is running';

@@ -140,3 +140,15 @@ export async function rescuePulls(rescue: Rescue): Promise<string[]> {
   for (const pull of pulls) await target.continuePull(pull, false);
   return pulls.filter(({ position }) => position === null).map(lostPlace);
 }
+
+/** Returns a line for each shard of queues that the rescued node lacks. */
+export async function lostShards(rescue: Rescue): Promise<string[]> {
+  const { cluster } = await reach(rescue.there, patienceOf(rescue, rescue.call.printer), newBackupId(Date.now()));
+  const kept = new Set(cluster.rescued_logs!.map(({ group }) => group));
+  return cluster.groups
+    .filter(({ group, streams }) => !streams && !kept.has(group))
+    .map(
+      ({ group }) =>
+        `shard ${group}, which may have had delayed messages and dead letters: that node has no copy of it`,
+    );
+}
