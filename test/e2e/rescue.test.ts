@@ -389,3 +389,13 @@ test('a backup keeps the dead letters for lost streams, and names open transacti
   for (const n of names)
     expect(await valuesOf(fresh, `log${n}`, `new${n}`, kept.length)).toEqual(kept.map(() => 'letter'));
 });
+
+test('migrate moves the queues of a rescued node whose release has no backups', async () => {
+  const [old, fresh] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 })]);
+  await publish(old.amqp, 'orders', ['waiting']);
+  await old.nodes[0]!.kill();
+  await old.rescue(old.nodes[0]!);
+  const way = await startHttpProxy(old.http, (url) => (/backups|mqtt-sessions/.test(url) ? { status: 404 } : 'pass'));
+  const { code, errors } = await startMigrate(way.http, fresh.http, ['--once']).ended;
+  expect([code, `${await drain(fresh.amqp, 'orders')}`], errors).toEqual([0, 'waiting']);
+});

@@ -83,7 +83,6 @@ function holdBack(survey: Survey, later: readonly QueueRow[]): void {
 }
 
 interface Overview {
-  readonly product_name?: string;
   readonly queue_totals?: { readonly messages?: number; readonly messages_delayed?: number };
 }
 
@@ -92,11 +91,12 @@ export async function surveyExchanges(
   there: Api,
   exchanges: readonly QueueRow[],
   vhost: string | undefined,
+  isRescue: boolean,
 ): Promise<readonly string[]> {
   const delaying = exchanges.filter((one) => one.type === 'x-delayed-message' && one.vhost === (vhost ?? one.vhost));
   if (delaying.length === 0) return [];
-  const { product_name: product, queue_totals: totals = {} } = await there.read<Overview>('/api/overview');
-  const isUncounted = product === 'Warren' && totals.messages === undefined;
+  const { queue_totals: totals = {} } = await there.read<Overview>('/api/overview');
+  const isUncounted = isRescue && totals.messages === undefined;
   if (!isUncounted && !totals.messages_delayed) return [];
   const why = isUncounted
     ? 'a shard does not answer, so nothing is counted'

@@ -129,13 +129,19 @@ export async function rescueStreams(rescue: Rescue, isFirst: boolean): Promise<s
   }
 }
 
+/** Null: the node runs a release without backups. */
+const reachOrNull = (rescue: Rescue) =>
+  reach(rescue.there, patienceOf(rescue, rescue.call.printer), newBackupId(Date.now())).catch((error: unknown) => {
+    if (error instanceof ApiRefusal && error.status === notFound) return null;
+    throw error;
+  });
+
 /** Lets the imported bridges from other brokers go on where those of the rescued node were. Returns a line for each place that is lost. */
 export async function rescuePulls(rescue: Rescue): Promise<string[]> {
-  const { call, there, here } = rescue;
-  const patience = patienceOf(rescue, call.printer);
-  const { source } = await reach(there, patience, newBackupId(Date.now()));
-  const target = httpTarget(here, patience);
-  const pulls = (await source.pulls()).filter(({ vhost }) => vhost === (call.given.text('vhost') ?? vhost));
+  const { call, here } = rescue;
+  const target = httpTarget(here, patienceOf(rescue, call.printer));
+  const all = (await (await reachOrNull(rescue))?.source.pulls()) ?? [];
+  const pulls = all.filter(({ vhost }) => vhost === (call.given.text('vhost') ?? vhost));
   // After an earlier run a bridge may have come further here.
   for (const pull of pulls) await target.continuePull(pull, false);
   return pulls.filter(({ position }) => position === null).map(lostPlace);
@@ -143,7 +149,8 @@ export async function rescuePulls(rescue: Rescue): Promise<string[]> {
 
 /** Returns a line for each shard of queues that the rescued node lacks. */
 export async function lostShards(rescue: Rescue): Promise<string[]> {
-  const { cluster } = await reach(rescue.there, patienceOf(rescue, rescue.call.printer), newBackupId(Date.now()));
+  const { cluster } = (await reachOrNull(rescue)) ?? {};
+  if (cluster === undefined) return [];
   const kept = new Set(cluster.rescued_logs!.map(({ group }) => group));
   return cluster.groups
     .filter(({ group, streams }) => !streams && !kept.has(group))
