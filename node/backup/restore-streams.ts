@@ -1,6 +1,7 @@
 // Restores streams: claim → offsets of groups, which must have no consumers → records, readers → offsets again → open. Each step can be repeated. No state.
 
 import type { RestoreState } from '../http-answers/index.ts';
+import { losesRecords, needsMaxAge } from './ages.ts';
 import type { SavedStream } from './manifest.ts';
 import { BackupProblem, describe, type GroupOffset, inParallel } from './site.ts';
 import { findOrDeclare, look, nameOf, stepsAtOnce, type TargetJob, targetsAtOnce } from './targets.ts';
@@ -35,7 +36,8 @@ export async function restoreStreams(job: StreamsJob, streams: readonly SavedStr
       );
   });
   const begun = streams.filter((stream) => states.has(stream));
-  await keepOldRecords(job, begun, states);
+  const judged = new Set<string>();
+  await keepOldRecords(job, begun, states, judged);
   const ends = new Map(begun.map((stream) => [stream, stream.next]));
   // A group that joins from now on finds its offsets. Those beyond the last restored record are lowered afterwards.
   await restoreOffsets(job, ends);
@@ -44,6 +46,8 @@ export async function restoreStreams(job: StreamsJob, streams: readonly SavedStr
     void ends.set(stream, await loadRecords(job, stream, states.get(stream)!.position));
   await inParallel(begun, targetsAtOnce, load, (done) => reporter.progress('streams', done, begun.length));
   await restoreOffsets(job, ends);
+  // The records may have taken hours.
+  await keepOldRecords(job, begun, states, judged);
   await inParallel(begun, stepsAtOnce, async (stream) => {
     const { first, next, lastTime, last } = stream;
     // The first request may only end the range of the last records.
@@ -77,26 +81,24 @@ export async function checkGroups(
   });
 }
 
-/** Records keep their age, so a limit by age may remove them as soon as their stream is open. */
+/** Records keep their age, so a limit by age may remove them as soon as their stream is open. `seen`: the topics that need no further look. */
 async function keepOldRecords(
   job: StreamsJob,
   streams: readonly SavedStream[],
   states: ReadonlyMap<SavedStream, RestoreState>,
+  seen: Set<string>,
 ): Promise<void> {
   const { target, id, maxAge, reporter } = job;
-  const losesRecords = ({ records: [oldest] }: SavedStream, age: number | null) =>
-    age !== null && oldest !== undefined && oldest.firstTime + age < job.now();
-  const seen = new Set<string>();
   for (const stream of streams) {
     const topic = { vhost: stream.vhost, name: stream.topic };
     let age = states.get(stream)!.max_age;
-    if (!losesRecords(stream, age) || seen.has(describe('topic', topic))) continue;
+    if (!losesRecords(stream, age, job.now()) || seen.has(describe('topic', topic))) continue;
     seen.add(describe('topic', topic));
-    if (maxAge !== null && (maxAge < 0 || maxAge > age!)) {
-      await target.setMaxAge(topic.vhost, topic.name, maxAge);
+    if (needsMaxAge(stream, age, maxAge, job.now())) {
+      await target.setMaxAge(topic.vhost, topic.name, maxAge!);
       age = (await target.step(nameOf(id, stream), look)).max_age;
     }
-    if (!losesRecords(stream, age)) continue;
+    if (!losesRecords(stream, age, job.now())) continue;
     const way =
       maxAge === null
         ? 'To keep them, restore a backup of it with --max-age 30d or --max-age forever'

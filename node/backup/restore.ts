@@ -10,6 +10,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { cursorsMax } from '../../cluster/index.ts';
 import type { Definitions, RestoreState, RunningRestore } from '../http-answers/index.ts';
+import { ageRaiser } from './ages.ts';
 import { type Choice, chooseAll, chooseOne, thingsOf, type Wish } from './choice.ts';
 import { findDifferent } from './differences.ts';
 import type { Contents, MessageRun, SavedQueue } from './manifest.ts';
@@ -21,7 +22,7 @@ import { blocksOf } from './stream-records.ts';
 import { define, findOrDeclare, look, nameOf, runIsOver, seriesOf, stepsAtOnce, targetsAtOnce } from './targets.ts';
 import { findDamage } from './upkeep.ts';
 
-export interface RestoreJob extends Omit<StreamsJob, 'blocks'> {
+interface GivenJob extends Omit<StreamsJob, 'blocks'> {
   /** The id of the cluster that the backup is of. */
   readonly cluster: string;
   readonly store: ObjectStore;
@@ -29,6 +30,10 @@ export interface RestoreJob extends Omit<StreamsJob, 'blocks'> {
   readonly contents: Contents;
   /** Null: everything. */
   readonly wish: Wish | null;
+}
+
+interface RestoreJob extends GivenJob {
+  raiseAges(definitions: Definitions): Definitions;
 }
 
 /** `isRepeated`: the cluster had all of it already. */
@@ -50,13 +55,25 @@ const queuesPerNote = cursorsMax / 4;
 const isOfBridge = ({ name }: SavedQueue): boolean => /^amq\.(shovel|sns)\./.test(name);
 const countOf = (messages: readonly MessageRun[]): number => messages.reduce((sum, { count }) => sum + count, 0);
 
-export async function restore(job: RestoreJob): Promise<Restored> {
-  const { contents, target, wish } = job;
-  const choice = wish === null ? chooseAll(contents, await target.user()) : chooseOne(contents, wish);
+export async function restore(given: GivenJob): Promise<Restored> {
+  const { contents, target, wish, maxAge } = given;
+  if (wish?.kind === 'queue' && maxAge !== null) refusePartition(contents, wish);
+  const chosen = wish === null ? chooseAll(contents, await target.user()) : chooseOne(contents, wish);
+  const job = { ...given, raiseAges: ageRaiser(chosen, maxAge, given.now()) };
+  const choice = { ...chosen, definitions: job.raiseAges(chosen.definitions) };
   const isRepeated = wish === null ? await restoreAll(job, choice) : await restoreOne(job, choice, wish);
   const { streams, queues, delayed } = choice;
   const messages = countOf([...queues, ...delayed].flatMap((one) => one.messages));
   return { streams: streams.length, queues: queues.length, messages, isRepeated };
+}
+
+/** A partition joins its topic only at the end, and takes that topic's limit. */
+function refusePartition({ streams }: Contents, { vhost, name, as }: Wish): void {
+  const { topic = name } = streams.find((stream) => stream.vhost === vhost && stream.name === name) ?? {};
+  if (topic !== name && as === name)
+    throw new BackupProblem(
+      `--max-age is for a whole topic: raise the limit of ${describe('topic', { vhost, name: topic })} first, and leave the flag out`,
+    );
 }
 
 /** The cluster is checked before the pieces too, because those can take hours. */
@@ -99,17 +116,17 @@ async function restoreAll(given: RestoreJob, choice: Choice): Promise<false> {
 
 /** True: the cluster had all of it already. */
 async function restoreOne(job: RestoreJob, choice: Choice, wish: Wish): Promise<boolean> {
-  if ((await checkTargets(job, choice, wish)) !== 'all') await checkGroups(job, choice.streams);
+  if (!(await checkTargets(job, choice, wish))) await checkGroups(job, choice.streams);
   await checkPieces(job, choice);
-  const progress = await checkTargets(job, choice, wish);
-  if (progress === 'none') await define(job, choice.definitions);
+  const isWhole = await checkTargets(job, choice, wish);
+  if (!isWhole) await define(job, choice.definitions);
   if (choice.queues.length > 0 && wish.as === wish.name) await job.target.noteOrigin(job.cluster);
   await fillStreams(job, choice);
   await restoreOwnQueues(job, choice.queues.filter(isOfBridge));
   await fillQueues(job, choice, null);
   await define(job, await withPresentEnds(job, choice.late));
   for (const queue of choice.queues) await job.target.step(nameOf(job.id, queue), { kind: 'release' });
-  return progress === 'all';
+  return isWhole;
 }
 
 async function checkPieces({ store, contents, reporter }: RestoreJob, choice: Choice): Promise<void> {
@@ -196,16 +213,14 @@ async function checkEmpty(job: RestoreJob, choice: Choice): Promise<RunningResto
   return null;
 }
 
-async function checkSettings({ target }: RestoreJob, choice: Choice, way: string): Promise<void> {
-  const what = findDifferent(choice, await target.definitions());
+async function checkSettings({ target, raiseAges }: RestoreJob, choice: Choice, way: string): Promise<void> {
+  const what = findDifferent(choice, raiseAges(await target.definitions()));
   if (what !== null)
     throw new BackupProblem(`${what} exists with other settings than in the backup, which could drop messages: ${way}`);
 }
 
-/** How much the cluster has of the restore of one topic or queue. */
-type Progress = 'none' | 'definitions' | 'all';
-
-async function checkTargets(job: RestoreJob, choice: Choice, wish: Wish): Promise<Progress> {
+/** True: the cluster has all of this topic or queue. */
+async function checkTargets(job: RestoreJob, choice: Choice, wish: Wish): Promise<boolean> {
   const [{ target, id }, { streams, queues }] = [job, choice];
   const way = `restore under another name with --as, or delete the ${wish.kind} first`;
   const states: RestoreState['state'][] = [];
@@ -231,9 +246,9 @@ async function checkTargets(job: RestoreJob, choice: Choice, wish: Wish): Promis
       `topic '${wish.as}' exists with other partitions: restore under another name with --as, or delete it first`,
     );
   if (states.some((state) => state === 'restoring' || state === 'open'))
-    return states.includes('absent') ? 'none' : states.every((state) => state === 'open') ? 'all' : 'definitions';
+    return states.every((state) => state === 'open');
   if (!isNew) await checkSettings(job, choice, way);
-  return 'none';
+  return false;
 }
 
 async function defineAll(job: RestoreJob, { definitions }: Choice): Promise<void> {

@@ -650,6 +650,9 @@ test('late requests of another command change neither a longer limit nor pending
     return 'pass' as const;
   });
   await succeed(lagging, line);
+  expect((await warren(site, `restore ${folder} --queue aging-0 --max-age forever`)).errors).toContain(
+    'for a whole topic',
+  );
   const { topics } = (await askApi(site.http, 'GET', 'definitions')).value;
   expect(topics).toContainEqual(expect.objectContaining({ name: 'aged', settings: { 'retention.ms': '-1' } }));
 
@@ -663,4 +666,45 @@ test('late requests of another command change neither a longer limit nor pending
   });
   await succeed(repeating, `restore ${folder} --topic jobs --as jobs-again`);
   expect(`${await client.ask('XPENDING jobs-again g - + 9')}`).toContain(id);
+});
+
+test('the first import has the longer limit, and a restore continues after it', async () => {
+  const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
+  await askApi(old.http, 'PUT', 'topics/%2F/brief', { partitions: 2, settings: { 'retention.ms': '3000' } });
+  await publish(old.amqp, 'plain', [], 'stream');
+  await askApi(old.http, 'PUT', 'topics/%2F/plain', { settings: { 'retention.ms': '3000' } });
+  for (const stream of ['brief-0', 'plain']) await publish(old.amqp, stream, ['record'], 'stream');
+  await succeed(old, `backup ${folder}`);
+  await sleep(3_000);
+  for (const topic of ['brief', 'plain']) {
+    let isImported = false;
+    const breaking = await wayWith((url) => {
+      const fate = isImported ? { status: 400 } : 'pass';
+      isImported ||= url.includes('definitions?spare');
+      return fate;
+    }, fresh);
+    const line = `restore ${folder} --topic ${topic} --max-age 30d`;
+    expect((await warren(breaking, line)).code).toBe(1);
+    const { topics } = (await askApi(fresh.http, 'GET', 'definitions')).value;
+    expect(topics).toContainEqual(expect.objectContaining({ name: topic, settings: { 'retention.ms': '2592000000' } }));
+    await succeed(fresh, line);
+    expect(await valuesOf(fresh, topic, topic, 1)).toEqual(['record']);
+  }
+});
+
+test('a partition that a client has declared again joins its topic, and a limit that passes during the load is raised', async () => {
+  const folder = newFolder();
+  await askApi(site.http, 'PUT', 'topics/%2F/slow', { partitions: 2, settings: { 'retention.ms': '4000' } });
+  await publish(site.amqp, 'slow-0', ['record'], 'stream');
+  await succeed(site, `backup ${folder}`);
+  const line = `restore ${folder} --topic slow --as slower --max-age forever`;
+  expect((await warren(await wayWith((url) => (isLoad(url) ? { status: 400 } : 'pass')), line)).code).toBe(1);
+  await askApi(site.http, 'DELETE', 'queues/%2F/slower-1');
+  const table = { 'x-queue-type': 'stream', 'x-max-age': '4s' };
+  await askApi(site.http, 'PUT', 'queues/%2F/slower-1', { durable: true, arguments: table });
+  const { code, errors } = await warren(await wayWith((url) => sleep(isLoad(url) ? 4_000 : 0, 'pass' as const)), line);
+  expect(code, errors).toBe(0);
+  const { topics } = (await askApi(site.http, 'GET', 'definitions')).value;
+  expect(topics).toContainEqual(expect.objectContaining({ name: 'slower', settings: { 'retention.ms': '-1' } }));
+  expect(await site.kafka.admin().fetchTopicOffsets('slower')).toHaveLength(2);
 });
