@@ -20,7 +20,12 @@ export interface StreamsJob extends TargetJob {
 const offsetsAtOnce = 64;
 const charactersAtOnce = 16_000;
 
-export async function restoreStreams(job: StreamsJob, streams: readonly SavedStream[]): Promise<void> {
+/** `whenClaimed`: runs while the streams take no records, and remove none. */
+export async function restoreStreams(
+  job: StreamsJob,
+  streams: readonly SavedStream[],
+  whenClaimed?: () => Promise<void>,
+): Promise<void> {
   const { target, id, reporter } = job;
   const states = new Map<SavedStream, RestoreState>();
   await inParallel(streams, stepsAtOnce, async (stream) => {
@@ -36,8 +41,9 @@ export async function restoreStreams(job: StreamsJob, streams: readonly SavedStr
       );
   });
   const begun = streams.filter((stream) => states.has(stream));
-  const judged = new Set<string>();
-  await keepOldRecords(job, begun, states, judged);
+  await whenClaimed?.();
+  const told = new Set<string>();
+  await keepOldRecords(job, begun, told);
   const ends = new Map(begun.map((stream) => [stream, stream.next]));
   // A group that joins from now on finds its offsets. Those beyond the last restored record are lowered afterwards.
   await restoreOffsets(job, ends);
@@ -47,7 +53,7 @@ export async function restoreStreams(job: StreamsJob, streams: readonly SavedStr
   await inParallel(begun, targetsAtOnce, load, (done) => reporter.progress('streams', done, begun.length));
   await restoreOffsets(job, ends);
   // The records may have taken hours.
-  await keepOldRecords(job, begun, states, judged);
+  await keepOldRecords(job, begun, told);
   await inParallel(begun, stepsAtOnce, async (stream) => {
     const { first, next, lastTime, last } = stream;
     // The first request may only end the range of the last records.
@@ -81,32 +87,30 @@ export async function checkGroups(
   });
 }
 
-/** Records keep their age, so a limit by age may remove them as soon as their stream is open. `seen`: the topics that need no further look. */
-async function keepOldRecords(
-  job: StreamsJob,
-  streams: readonly SavedStream[],
-  states: ReadonlyMap<SavedStream, RestoreState>,
-  seen: Set<string>,
-): Promise<void> {
+/** Records keep their age, so a limit by age may remove them as soon as their stream is open. `told`: the warnings so far. */
+async function keepOldRecords(job: StreamsJob, streams: readonly SavedStream[], told: Set<string>): Promise<void> {
   const { target, id, maxAge, reporter } = job;
-  for (const stream of streams) {
-    const topic = { vhost: stream.vhost, name: stream.topic };
-    let age = states.get(stream)!.max_age;
-    if (!losesRecords(stream, age, job.now()) || seen.has(describe('topic', topic))) continue;
-    seen.add(describe('topic', topic));
+  const ageOf = async (stream: SavedStream) => (await target.step(nameOf(id, stream), look)).max_age;
+  const filled = streams.filter(({ records }) => records.length > 0);
+  const losing: SavedStream[] = [];
+  await inParallel(filled, stepsAtOnce, async (stream) => {
+    if (losesRecords(stream, await ageOf(stream), job.now())) losing.push(stream);
+  });
+  for (const stream of losing) {
+    let age = await ageOf(stream);
     if (needsMaxAge(stream, age, maxAge, job.now())) {
-      await target.setMaxAge(topic.vhost, topic.name, maxAge!);
-      age = (await target.step(nameOf(id, stream), look)).max_age;
+      await target.setMaxAge(stream.vhost, stream.name, maxAge!);
+      age = await ageOf(stream);
     }
     if (!losesRecords(stream, age, job.now())) continue;
     const way =
       maxAge === null
         ? 'To keep them, restore a backup of it with --max-age 30d or --max-age forever'
-        : 'The age of --max-age, or that of a policy, is too short for them';
-    const which = stream.lastTime + age! < job.now() ? 'all its records' : 'its oldest records';
-    reporter.note(
-      `${describe('topic', topic)} will remove ${which} at once, because they are older than its limit. ${way}`,
-    );
+        : 'The age of --max-age is too short for them or for another partition, or a policy limits them';
+    const topic = describe('topic', { vhost: stream.vhost, name: stream.topic });
+    const warning = `${topic} will remove records at once, because they are older than its limit. ${way}`;
+    if (!told.has(warning)) reporter.note(warning);
+    told.add(warning);
   }
 }
 

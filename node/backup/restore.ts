@@ -57,7 +57,6 @@ const countOf = (messages: readonly MessageRun[]): number => messages.reduce((su
 
 export async function restore(given: GivenJob): Promise<Restored> {
   const { contents, target, wish, maxAge } = given;
-  if (wish?.kind === 'queue' && maxAge !== null) refusePartition(contents, wish);
   const chosen = wish === null ? chooseAll(contents, await target.user()) : chooseOne(contents, wish);
   const job = { ...given, raiseAges: ageRaiser(chosen, maxAge, given.now()) };
   const choice = { ...chosen, definitions: job.raiseAges(chosen.definitions) };
@@ -65,15 +64,6 @@ export async function restore(given: GivenJob): Promise<Restored> {
   const { streams, queues, delayed } = choice;
   const messages = countOf([...queues, ...delayed].flatMap((one) => one.messages));
   return { streams: streams.length, queues: queues.length, messages, isRepeated };
-}
-
-/** A partition joins its topic only at the end, and takes that topic's limit. */
-function refusePartition({ streams }: Contents, { vhost, name, as }: Wish): void {
-  const { topic = name } = streams.find((stream) => stream.vhost === vhost && stream.name === name) ?? {};
-  if (topic !== name && as === name)
-    throw new BackupProblem(
-      `--max-age is for a whole topic: raise the limit of ${describe('topic', { vhost, name: topic })} first, and leave the flag out`,
-    );
 }
 
 /** The cluster is checked before the pieces too, because those can take hours. */
@@ -121,10 +111,13 @@ async function restoreOne(job: RestoreJob, choice: Choice, wish: Wish): Promise<
   const isWhole = await checkTargets(job, choice, wish);
   if (!isWhole) await define(job, choice.definitions);
   if (choice.queues.length > 0 && wish.as === wish.name) await job.target.noteOrigin(job.cluster);
-  await fillStreams(job, choice);
+  const bind = async () => define(job, await withPresentEnds(job, choice.late));
+  // A single partition must follow its topic's limits from the moment when it opens.
+  const isPartition = choice.late.bindings?.some((one) => 'x-stream-partition-order' in (one.arguments ?? {})) === true;
+  await fillStreams(job, choice, isPartition ? bind : undefined);
   await restoreOwnQueues(job, choice.queues.filter(isOfBridge));
   await fillQueues(job, choice, null);
-  await define(job, await withPresentEnds(job, choice.late));
+  if (!isPartition) await bind();
   for (const queue of choice.queues) await job.target.step(nameOf(job.id, queue), { kind: 'release' });
   return isWhole;
 }
@@ -138,9 +131,13 @@ async function checkPieces({ store, contents, reporter }: RestoreJob, choice: Ch
   );
 }
 
-function fillStreams(job: RestoreJob, { streams }: Choice): Promise<void> {
+function fillStreams(job: RestoreJob, { streams }: Choice, whenClaimed?: () => Promise<void>): Promise<void> {
   const read = (blob: Blob) => readBlob(job.store, job.key, blob);
-  return restoreStreams({ ...job, blocks: (stream, position) => blocksOf(stream, position, read) }, streams);
+  return restoreStreams(
+    { ...job, blocks: (stream, position) => blocksOf(stream, position, read) },
+    streams,
+    whenClaimed,
+  );
 }
 
 /** Queues with dead letters come last, so that those do not overtake the messages of their targets. */

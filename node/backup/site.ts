@@ -90,7 +90,8 @@ export interface Target {
   /** The topics that the members of a consumer group read. */
   subscriptions(vhost: string, group: string): Promise<readonly string[]>;
   /** `milliseconds` -1: for ever. */
-  setMaxAge(vhost: string, topic: string, milliseconds: number): Promise<void>;
+  /** For the stream's topic. It never shortens a limit. */
+  setMaxAge(vhost: string, stream: string, milliseconds: number): Promise<void>;
 }
 
 /** What the work tells its user. */

@@ -650,9 +650,6 @@ test('late requests of another command change neither a longer limit nor pending
     return 'pass' as const;
   });
   await succeed(lagging, line);
-  expect((await warren(site, `restore ${folder} --queue aging-0 --max-age forever`)).errors).toContain(
-    'for a whole topic',
-  );
   const { topics } = (await askApi(site.http, 'GET', 'definitions')).value;
   expect(topics).toContainEqual(expect.objectContaining({ name: 'aged', settings: { 'retention.ms': '-1' } }));
 
@@ -707,4 +704,40 @@ test('a partition that a client has declared again joins its topic, and a limit 
   const { topics } = (await askApi(site.http, 'GET', 'definitions')).value;
   expect(topics).toContainEqual(expect.objectContaining({ name: 'slower', settings: { 'retention.ms': '-1' } }));
   expect(await site.kafka.admin().fetchTopicOffsets('slower')).toHaveLength(2);
+});
+
+test('--max-age shortens no limit, and a single partition follows that of its topic', async () => {
+  const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
+  const declare = (name: string, age?: string) =>
+    askApi(old.http, 'PUT', `queues/%2F/${name}`, {
+      durable: true,
+      arguments: { 'x-queue-type': 'stream', 'x-max-age': age },
+    });
+  const superStream = { type: 'direct', durable: true, arguments: { 'x-super-stream': true } };
+  await askApi(old.http, 'PUT', 'exchanges/%2F/mixed', superStream);
+  await Promise.all([declare('mixed-0', '3s'), declare('mixed-1'), declare('mixed', '3s')]);
+  for (const n of [0, 1])
+    await askApi(old.http, 'POST', `bindings/%2F/e/mixed/q/mixed-${n}`, {
+      routing_key: `${n}`,
+      arguments: { 'x-stream-partition-order': n },
+    });
+  await askApi(old.http, 'PUT', 'topics/%2F/parts', { partitions: 2, settings: { 'retention.ms': '3000' } });
+  for (const stream of ['mixed-0', 'mixed-1', 'mixed', 'parts-0', 'parts-1'])
+    await succeed(old, `publish ${stream} record`);
+  await succeed(old, `backup ${folder}`);
+  await sleep(3_000);
+  const { errors } = await warren(fresh, `restore ${folder} --max-age 1h`);
+  expect(errors.match(/topic '\w+' will remove records/g)).toEqual(["topic 'mixed' will remove records"]);
+  await askApi(fresh.http, 'DELETE', 'queues/%2F/parts-1');
+  expect(await warren(fresh, `restore ${folder} --queue parts-1`)).toMatchObject({
+    code: 0,
+    errors: expect.not.stringContaining('will remove'),
+  });
+  const { queues } = (await askApi(fresh.http, 'GET', 'definitions')).value;
+  const ages = Object(queues).map(({ name, arguments: table }: { name: string; arguments: Record<string, string> }) => [
+    name,
+    table['x-max-age'],
+  ]);
+  expect(Object.fromEntries(ages)).toEqual({ 'mixed-0': '3s', mixed: '3600s', 'parts-0': '3600s', 'parts-1': '3600s' });
+  expect(await valuesOf(fresh, 'parts', 'new', 2)).toEqual(['record', 'record']);
 });

@@ -195,6 +195,6 @@ export function httpTarget(api: Api, patience: Patience): Target {
       post('offsets', { body: { vhost, group, protocol_type: protocolType, offsets } }),
     subscriptions: async (vhost, group) =>
       (await post<RestoreSubscriptions>('subscriptions', { body: { vhost, group } })).topics,
-    setMaxAge: (vhost, topic, milliseconds) => post('max-age', { body: { vhost, topic, milliseconds } }),
+    setMaxAge: (vhost, stream, milliseconds) => post('max-age', { body: { vhost, stream, milliseconds } }),
   };
 }

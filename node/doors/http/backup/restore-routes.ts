@@ -2,7 +2,7 @@
 //
 // State owned: the number of bytes that bodies of running requests take; the series that the audit log has last.
 
-import { isStream, streamBounds } from '../../../../cluster/index.ts';
+import { isStream, retentionOf, streamBounds } from '../../../../cluster/index.ts';
 import { type KeySealer, keyCommand } from '../../../access/access-keys.ts';
 import type { Author } from '../../../access/changes.ts';
 import { lastRestoreParameter, migrationRun } from '../../../base/backup-parameters.ts';
@@ -53,7 +53,7 @@ const pullBody = f.exactObject({
 });
 const ageBody = f.exactObject({
   vhost: f.shortText,
-  topic: f.shortText,
+  stream: f.about(f.shortText, 'any stream of the topic'),
   milliseconds: f.about(f.wholeNumber(-1), '-1: for ever'),
 });
 const keyBody = f.exactObject({ user: f.shortText, id: f.shortText, sealed: f.shortText });
@@ -208,14 +208,26 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'POST',
       'restore/max-age',
       {
-        about: 'sets the limit by age of a topic, without a permission in its virtual host',
+        about:
+          'sets the limit by age of a topic unless a stream of it has a longer one; needs no permission in its virtual host',
         body: ageBody,
         answers: whenDone,
       },
       async (request) => {
-        const { vhost, topic: name, milliseconds } = await request.body();
+        const { vhost, stream, milliseconds } = await request.body();
+        const { topics } = metadata;
+        const uid = metadata.queue(vhost, stream)?.uid ?? 0;
+        const place = topics.partitionOf(uid);
+        const topic = place === undefined ? topics.withId(uid) : topics.inPartitions(vhost, place.topic);
+        if (topic === undefined) throw new BrokerError('not-found', `no stream '${stream}' in vhost '${vhost}'`);
+        // With policies, and without them.
+        const ages = topic.partitions.flatMap((one) => [
+          topics.retention(one.stream.uid)!.age,
+          retentionOf(topic, one.stream.arguments).age,
+        ]);
+        if (milliseconds >= 0 && ages.some((age) => age > milliseconds)) return done;
         const changes = readChanges({ 'retention.ms': `${milliseconds}` }, 'milliseconds');
-        const change = { kind: 'configure', name, changes } as const;
+        const change = { kind: 'configure', name: topic.name, isPlain: place === undefined, changes } as const;
         await admin.as(
           request,
           vhost,
