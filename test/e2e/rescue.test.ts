@@ -399,3 +399,28 @@ test('migrate moves the queues of a rescued node whose release has no backups', 
   const { code, errors } = await startMigrate(way.http, fresh.http, ['--once']).ended;
   expect([code, `${await drain(fresh.amqp, 'orders')}`], errors).toEqual([0, 'waiting']);
 });
+
+test('exchanges that are not durable come along, and with them their delayed messages', async () => {
+  const [old, restored, migrated] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 }), start({ nodes: 1 })]);
+  await publish(old.amqp, 'due', []);
+  const later = { type: 'x-delayed-message', durable: false, arguments: { 'x-delayed-type': 'fanout' } };
+  await askApi(old.http, 'PUT', 'exchanges/%2F/later', later);
+  await askApi(old.http, 'PUT', 'exchanges/%2F/hub', { type: 'fanout', durable: false });
+  await askApi(old.http, 'POST', 'bindings/%2F/e/later/e/hub', {});
+  await askApi(old.http, 'POST', 'bindings/%2F/e/hub/q/due', {});
+  for (const delay of [8_000, 600_000]) {
+    const message = { routing_key: '', payload: `${delay}`, properties: { headers: { 'x-delay': delay } } };
+    await askApi(old.http, 'POST', 'exchanges/%2F/later/publish', message);
+  }
+  const folder = newFolder();
+  await succeed(old, `backup ${folder}`);
+  await succeed(restored, `restore ${folder}`);
+  await expect.poll(async () => `${await drain(restored.amqp, 'due')}`).toBe('8000');
+  const migrate = () => startMigrate(old.http, migrated.http, ['--once', '--timeout', '2']).ended;
+  const named = { code: 1, out: expect.stringMatching(/left there: exchange 'later' .* may hold delayed messages/) };
+  expect(await migrate()).toMatchObject(named);
+  await old.nodes[0]!.kill();
+  await old.rescue(old.nodes[0]!);
+  expect(await migrate()).toMatchObject(named);
+  expect((await askApi(migrated.http, 'GET', 'exchanges/%2F/hub')).value).toMatchObject({ durable: false });
+});

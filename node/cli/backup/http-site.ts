@@ -100,7 +100,7 @@ const fromNode =
   };
 
 /** The query for the definitions of a cluster that another one is to replace. */
-export const wholeExport = { secrets: 'true', expiries: 'true' };
+export const wholeExport = { secrets: 'true', whole: 'true' };
 
 async function readDefinitions(api: Api, ask: Ask, query = {}): Promise<Definitions> {
   const { value } = await ask(pathOf('definitions'), { query });

@@ -214,12 +214,7 @@ class Migration {
     const staleSince = isOnce ? startedAt - ageMilliseconds : Number.POSITIVE_INFINITY;
     const vhost = given.text('vhost');
     // Exchanges come first, because a message that becomes due moves from its exchange to a queue.
-    const delayed = await surveyExchanges(
-      this.#there,
-      (this.#imported.exchanges ?? []) as QueueRow[],
-      vhost,
-      this.#isRescue,
-    );
+    const delayed = await surveyExchanges(this.#there, vhost, this.#isRescue);
     const survey = await surveyQueues(this.#there, this.#moves, vhost, staleSince);
     survey.streams = this.#streamsLeft ?? survey.streams;
     const absent = this.#noticeAbsent(survey);

@@ -86,18 +86,19 @@ interface Overview {
   readonly queue_totals?: { readonly messages?: number; readonly messages_delayed?: number };
 }
 
-/** Returns a line for each of these exchanges that may hold delayed messages. Only Warren counts those, and only for the whole cluster. */
+/** Returns a line for each exchange that may hold delayed messages. Only Warren counts those, and only for the whole cluster. */
 export async function surveyExchanges(
   there: Api,
-  exchanges: readonly QueueRow[],
   vhost: string | undefined,
   isRescue: boolean,
 ): Promise<readonly string[]> {
-  const delaying = exchanges.filter((one) => one.type === 'x-delayed-message' && one.vhost === (vhost ?? one.vhost));
-  if (delaying.length === 0) return [];
   const { queue_totals: totals = {} } = await there.read<Overview>('/api/overview');
   const isUncounted = isRescue && totals.messages === undefined;
   if (!isUncounted && !totals.messages_delayed) return [];
+  // Warren's definitions lack the exchanges that are not durable.
+  const path = vhost === undefined ? pathOf('exchanges') : pathOf('exchanges', vhost);
+  const exchanges = await there.read<readonly QueueRow[]>(path, { columns: 'vhost,name,type' });
+  const delaying = exchanges.filter(({ type }) => type === 'x-delayed-message');
   const why = isUncounted
     ? 'a shard does not answer, so nothing is counted'
     : `the cluster has ${totals.messages_delayed}`;

@@ -69,11 +69,11 @@ export const ownParameters: readonly string[] = [
   runningRestoreParameter,
 ];
 
-/** Exports all durable objects of one virtual host or of all, without messages. */
+/** Exports all durable objects of one virtual host or of all, without messages. `whole`: all exchanges, because delayed messages and dead letters need them. */
 export async function exportDefinitions(
   { admin: { metadata }, options, turns, bridges }: Context,
   vhost: string | null,
-  { secrets: hasSecrets, expiries }: { readonly secrets: boolean; readonly expiries: boolean },
+  { secrets: hasSecrets, whole: isWhole }: { readonly secrets: boolean; readonly whole: boolean },
 ): Promise<Unwritten<Definitions>> {
   const { access, parameters, policies } = metadata;
   const rowsOf = async <T, Row extends Description>(
@@ -114,7 +114,7 @@ export async function exportDefinitions(
   const topics = await collect(all, needsDefinition, turns);
   const ofStreams = new Map<number, TopicState>();
   for (const topic of topics) for (const { uid } of topic.partitions) ofStreams.set(uid, topic);
-  const withLife = expiries ? withTrueLife : withTrueIdle;
+  const withLife = isWhole ? withTrueLife : withTrueIdle;
   const defineQueue = (queue: QueueRecord) => ({
     ...queueDefinition(withSettings(withLife(metadata, withoutBinaryNotes(queue)), ofStreams.get(queue.uid))),
     ...(notesArgument in queue.arguments &&
@@ -130,7 +130,7 @@ export async function exportDefinitions(
     return true;
   };
   const takesExchange = ({ vhost: of, name, durable, predeclared }: ExchangeRecord) => {
-    if (!durable && !ofTopics.has(keyOf(of, name))) return false;
+    if (!durable && !isWhole && !ofTopics.has(keyOf(of, name))) return false;
     ends.exchange.add(keyOf(of, name));
     return !predeclared;
   };

@@ -12,7 +12,10 @@ import { withoutUsedStreams } from './used-streams.ts';
 
 const exportQuery = {
   ...secretsQuery,
-  expiries: f.about(f.queryFlag, "MQTT's queues with the expiry that they have now, not that of their declaration"),
+  whole: f.about(
+    f.queryFlag,
+    "for a backup: also exchanges that are not durable, and MQTT's queues with the expiry that they have now",
+  ),
 };
 
 const importing = (about: string) => ({
@@ -22,7 +25,7 @@ const importing = (about: string) => ({
   answers: { 200: Imported },
 });
 
-const whole = importing('imports definitions, as JSON or as the file of a form');
+const ofAll = importing('imports definitions, as JSON or as the file of a form');
 const spare = f.about(f.queryFlag, 'for a restore: streams that have had records, and their topics, stay as they are');
 
 export function definitionRoutes(context: Context): Route[] {
@@ -60,7 +63,7 @@ export function definitionRoutes(context: Context): Route[] {
       },
       async (request, { vhost }) => exported(request, context.admin.vhost(vhost)),
     ),
-    route('POST', 'definitions', { ...whole, query: { ...whole.query, spare } }, async (request) => {
+    route('POST', 'definitions', { ...ofAll, query: { ...ofAll.query, spare } }, async (request) => {
       const given = await request.document();
       const document = request.query.spare ? await withoutUsedStreams(context, given) : given;
       return ok(await importDefinitions(context, request, document, null));
