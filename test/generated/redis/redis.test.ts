@@ -1,6 +1,7 @@
 // Generated commands for Redis's door: with boundary values, in any order, damaged, with long lists, and many in one pipeline.
 
 import { expect, it } from 'vitest';
+import { governsNext, needsLogin } from '../../../node/doors/redis/commands.ts';
 import { rounds } from '../../support/rounds.ts';
 import { testSeed } from '../../support/seed.ts';
 import { afterwards } from '../afterwards.ts';
@@ -51,7 +52,13 @@ it('no long list and no flood of one command harms a node', async () => {
 
 it.runIf(isSoak)('no command harms a node without a majority', async () => {
   const dice = new Dice(testSeed);
-  const talks = lasting.map((name) => ({ ...quitting, node: 0, pipelines: [[createCommand(dice, name, 0)]] }));
+  const talks = lasting.map((name): Talk => {
+    const command = createCommand(dice, name, 0);
+    // The node hangs up on these if their login fails, so that the next commands cannot run without them.
+    return governsNext(name) && needsLogin(name)
+      ? { node: 0, pipelines: [], ending: 'leave', last: command.bytes, patienceMilliseconds: 5_000 }
+      : { ...quitting, node: 0, pipelines: [[command]] };
+  });
   await bench().withoutMajority(async () => expect(await talkAll(talks)).toContain('-LOADING'));
   await bench().expectNothingLeft();
 });

@@ -9,6 +9,10 @@ import { anyMessage, type Frame } from './frames.ts';
 /** The node answers this frame in its turn, and it changes nothing. No generated frame has its id. */
 const marker = Buffer.from('UNSUBSCRIBE\nid:marker\nreceipt:marker\n\n\0');
 const answerMillisecondsMax = 8_000;
+/** A SUBSCRIBE with a name that another connection has waits for `publish.deadline.milliseconds`. */
+const nameMillisecondsMax = 15_000;
+const waitsForName = ({ command, bytes }: Frame) =>
+  command === 'SUBSCRIBE' && /subscri(ption|ber)-?name:/i.test(bytes.toString('latin1'));
 const messageMillisecondsMax = 20;
 const neededHeaders: Readonly<Record<string, readonly string[]>> = {
   CONNECTED: ['version', 'session'],
@@ -51,8 +55,8 @@ export class Caller {
     const sent = await this.#fill(frames);
     this.#isMarked = false;
     this.#write(sent, marker);
-    if (!(await this.#until(() => this.#isMarked, answerMillisecondsMax)))
-      this.fault ??= `no answer after ${[...this.seen]}`;
+    const patience = answerMillisecondsMax + nameMillisecondsMax * sent.filter(waitsForName).length;
+    if (!(await this.#until(() => this.#isMarked, patience))) this.fault ??= `no answer after ${[...this.seen]}`;
     if (!this.#isMarked) return;
     if (this.#dueReceipts.length > 0) this.fault ??= `the receipt ${this.#dueReceipts[0]} is missing`;
     for (const { command } of sent) this.seen.add(command);
