@@ -1,6 +1,6 @@
 // What a restore takes of a backup: all of it, or one topic or queue, also under another name. PURE.
 
-import { idleArgument } from '../../cluster/index.ts';
+import { idleArgument, ofKafkaArgument, orderArgument } from '../../cluster/index.ts';
 import { isBridgeComponent } from '../base/bridge-components.ts';
 import { nearest } from '../base/nearest.ts';
 import type { Definitions } from '../http-answers/index.ts';
@@ -16,6 +16,7 @@ export interface Wish {
 }
 
 type Table = Readonly<Record<string, unknown>>;
+type Topic = NonNullable<Definitions['topics']>[number];
 type Binding = NonNullable<Definitions['bindings']>[number];
 
 /** Queues and streams have the names that they get. */
@@ -53,7 +54,31 @@ export function chooseAll({ definitions, queues, streams, delayed }: Contents, u
   };
 }
 
-export function chooseOne(contents: Contents, wish: Wish): Choice {
+/** The topic that a binding of the backup makes the wished queue a partition of; undefined: there is none. */
+export function topicToJoin({ definitions }: Contents, { kind, vhost, name, as }: Wish): string | undefined {
+  const joins = (one: Binding) =>
+    one.vhost === vhost && one.destination === name && orderArgument in (one.arguments ?? {}) && !one.routes_only;
+  return kind === 'queue' && as === name ? definitions.bindings?.find(joins)?.source : undefined;
+}
+
+/** Describes a partition as a plain topic, so that it is declared as it was, and not with its topic's settings as arguments. */
+function plainTopicOf(definitions: Definitions, partition: SavedStream, hasTopic: boolean): Topic[] {
+  const { vhost, name, topic } = partition;
+  const isNamed = (wanted: string) => (row: { vhost?: string | undefined; name: string }) =>
+    row.vhost === vhost && row.name === wanted;
+  const rows = definitions.topics?.filter((row) => isNamed(topic)(row) && row.streams?.[0]?.name !== topic) ?? [];
+  if (rows[0] === undefined) return [];
+  if (hasTopic) return [{ vhost, name, settings: {}, streams: [{ name, arguments: partition.arguments }] }];
+  // Arguments take the place of defaults, which no plain topic gets.
+  const hasDefaults =
+    rows[0].defaults !== undefined || definitions.exchanges?.find(isNamed(topic))?.arguments?.[ofKafkaArgument];
+  const listed = rows.flatMap(({ streams = [] }) => streams).find((one) => one.name === name);
+  const declared = (hasDefaults ? definitions.queues?.find(isNamed(name)) : listed) ?? partition;
+  return [{ vhost, name, settings: rows[0].settings ?? {}, streams: [{ name, arguments: declared.arguments ?? {} }] }];
+}
+
+/** `hasTopic`: the cluster has the topic of `topicToJoin`, whose present settings the partition is to follow. */
+export function chooseOne(contents: Contents, wish: Wish, hasTopic: boolean): Choice {
   const { kind, vhost, name, as } = wish;
   const { definitions } = contents;
   const inVhost = <Row extends { readonly vhost?: string | undefined }>(rows: readonly Row[] = []) =>
@@ -89,12 +114,12 @@ export function chooseOne(contents: Contents, wish: Wish): Choice {
   const isInner = (one: Binding) => isOfTopic(one) && leadsToIt(one) && one.destination_type === 'queue';
   const bindings = inVhost(definitions.bindings);
   const isPlainTopic = streams.length === 1 && streams[0]!.topic === name;
-  const topics = inVhost(definitions.topics).filter(
-    (row) =>
-      row.name === name &&
-      (partitions.length > 0 || isPlainTopic) &&
-      partitions.length > 0 !== (row.streams?.[0]?.name === name),
-  );
+  const isPartition = streams.length === 1 && !isPlainTopic;
+  const topics = isPartition
+    ? plainTopicOf(definitions, streams[0]!, hasTopic)
+    : inVhost(definitions.topics).filter(
+        (row) => row.name === name && streams.length > 0 && partitions.length > 0 !== (row.streams?.[0]?.name === name),
+      );
   return {
     queues: queues.map(copied),
     streams: streams.map((stream) => ({ ...rename(stream), topic: partitions.length > 0 ? as : renamed(stream.name) })),

@@ -28,13 +28,18 @@ const termsOf = ({ arguments: table = {} }: Row): object =>
     ),
   );
 
+/** False for a plain topic without settings, which is no more than its stream. */
+const saysMore = ({ name, settings = {}, streams }: NonNullable<Definitions['topics']>[number]): boolean =>
+  streams?.[0]?.name !== name || Object.keys(settings).length > 0;
+
 /** Names the first one; null: there is none. */
 export function findDifferent({ definitions, queues, streams }: Choice, here: Definitions): string | null {
-  const [topicsHere, topics, queuesHere] = [byName(here.topics), byName(definitions.topics), byName(here.queues)];
+  const [topicsHere, topics] = [here, definitions].map(({ topics = [] }) => byName(topics.filter(saysMore)));
+  const [queuesHere, saved] = [byName(here.queues), byName(streams)];
   for (const stream of streams) {
     const topic = { vhost: stream.vhost, name: stream.topic };
-    const exists = topicsHere.has(keyOf(topic)) || queuesHere.has(keyOf(stream));
-    if (exists && !isDeepStrictEqual(topicsHere.get(keyOf(topic)), topics.get(keyOf(topic))))
+    const exists = topicsHere!.has(keyOf(topic)) || queuesHere.has(keyOf(stream));
+    if (exists && !isDeepStrictEqual(topicsHere!.get(keyOf(topic)), topics!.get(keyOf(topic))))
       return describe('topic', topic);
   }
   const declared = byName<Row>(definitions.queues);
@@ -45,7 +50,9 @@ export function findDifferent({ definitions, queues, streams }: Choice, here: De
   for (const queue of [...(definitions.queues ?? []), ...queues.filter((one) => !declared.has(keyOf(one)))]) {
     const [own] = queuesHere.get(keyOf(queue)) ?? [];
     const hasOthers = changedHere!.has(keyOf(queue)) && !changed!.has(keyOf(queue));
-    if (own !== undefined && (hasOthers || !isDeepStrictEqual(termsOf(own), termsOf(queue))))
+    // A partition that has not joined its topic yet lacks the settings.
+    const isAlike = (row: Row) => isDeepStrictEqual(termsOf(own!), termsOf(row));
+    if (own !== undefined && (hasOthers || ![queue, ...(saved.get(keyOf(queue)) ?? [])].some(isAlike)))
       return describe('queue', { vhost: queue.vhost ?? '/', name: queue.name });
   }
   return null;

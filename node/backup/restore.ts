@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { cursorsMax } from '../../cluster/index.ts';
 import type { Definitions, RestoreState, RunningRestore } from '../http-answers/index.ts';
 import { ageRaiser } from './ages.ts';
-import { type Choice, chooseAll, chooseOne, thingsOf, type Wish } from './choice.ts';
+import { type Choice, chooseAll, chooseOne, thingsOf, topicToJoin, type Wish } from './choice.ts';
 import { findDifferent } from './differences.ts';
 import type { Contents, MessageRun, SavedQueue } from './manifest.ts';
 import { type Blob, readBlob } from './pieces.ts';
@@ -57,13 +57,19 @@ const countOf = (messages: readonly MessageRun[]): number => messages.reduce((su
 
 export async function restore(given: GivenJob): Promise<Restored> {
   const { contents, target, wish, maxAge } = given;
-  const chosen = wish === null ? chooseAll(contents, await target.user()) : chooseOne(contents, wish);
+  const chosen = wish === null ? chooseAll(contents, await target.user()) : await choosePart(given, wish);
   const job = { ...given, raiseAges: ageRaiser(chosen, maxAge, given.now()) };
   const choice = { ...chosen, definitions: job.raiseAges(chosen.definitions) };
   const isRepeated = wish === null ? await restoreAll(job, choice) : await restoreOne(job, choice, wish);
   const { streams, queues, delayed } = choice;
   const messages = countOf([...queues, ...delayed].flatMap((one) => one.messages));
   return { streams: streams.length, queues: queues.length, messages, isRepeated };
+}
+
+async function choosePart({ contents, target }: GivenJob, wish: Wish): Promise<Choice> {
+  const topic = topicToJoin(contents, wish);
+  const has = async (kind: 'topic' | 'exchange') => topic !== undefined && target.has(kind, wish.vhost, topic);
+  return chooseOne(contents, wish, (await has('topic')) && (await has('exchange')));
 }
 
 /** The cluster is checked before the pieces too, because those can take hours. */
@@ -106,18 +112,20 @@ async function restoreAll(given: RestoreJob, choice: Choice): Promise<false> {
 
 /** True: the cluster had all of it already. */
 async function restoreOne(job: RestoreJob, choice: Choice, wish: Wish): Promise<boolean> {
-  if (!(await checkTargets(job, choice, wish))) await checkGroups(job, choice.streams);
+  const joined = topicToJoin(job.contents, wish);
+  const read = choice.streams.map((stream) => ({ ...stream, topic: joined ?? stream.topic }));
+  if (!(await checkTargets(job, choice, wish))) await checkGroups(job, read);
   await checkPieces(job, choice);
   const isWhole = await checkTargets(job, choice, wish);
   if (!isWhole) await define(job, choice.definitions);
   if (choice.queues.length > 0 && wish.as === wish.name) await job.target.noteOrigin(job.cluster);
   const bind = async () => define(job, await withPresentEnds(job, choice.late));
   // A single partition must follow its topic's limits from the moment when it opens.
-  const isPartition = choice.late.bindings?.some((one) => 'x-stream-partition-order' in (one.arguments ?? {})) === true;
-  await fillStreams(job, choice, isPartition ? bind : undefined);
+  const join = () => bind().then(() => checkGroups(job, isWhole ? [] : read));
+  await fillStreams(job, choice, joined === undefined ? undefined : join);
   await restoreOwnQueues(job, choice.queues.filter(isOfBridge));
   await fillQueues(job, choice, null);
-  if (!isPartition) await bind();
+  if (joined === undefined) await bind();
   for (const queue of choice.queues) await job.target.step(nameOf(job.id, queue), { kind: 'release' });
   return isWhole;
 }

@@ -12,6 +12,7 @@ import {
   type PolicyFinder,
   partitionName,
   predeclaredExchanges,
+  type QueueRecord,
   type RoutingType,
   retentionOf,
   routingTypeOf,
@@ -218,6 +219,12 @@ export class ImportPlan {
   /** True if no item is wrong. Some may be unsupported. */
   get isValid(): boolean {
     return this.#wrong.length === 0;
+  }
+
+  async isBeingRestored(stream: QueueRecord): Promise<boolean> {
+    const { admin } = this.#context;
+    await admin.whenUpToDate(stream);
+    return (await admin.streamStatus(stream))?.isRestoring === true;
   }
 
   #checkSections({ prefix, document }: Source, known: readonly string[]): void {

@@ -1,7 +1,7 @@
 // Takes the streams that are in use out of the definitions of a restore. They may have got a longer limit by age, and a late or repeated import would
 // remove their records. No state.
 
-import { isStream } from '../../../../cluster/index.ts';
+import { isStream, partitionName, topicBounds } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Document, Section } from '../../http-kit/body.ts';
 import type { Context } from '../api/context.ts';
@@ -13,12 +13,29 @@ function placeOf(row: unknown): [vhost: string, name: string] {
   return [typeof vhost === 'string' ? vhost : '/', typeof name === 'string' ? name : ''];
 }
 
-const without = (section: Section, keys: ReadonlySet<string>): Section => ({
+const without = (section: Section, keys: ReadonlySet<string>, change = (row: unknown) => row): Section => ({
   ...section,
   async *items() {
-    for await (const rows of section.items()) yield rows.filter((row) => !keys.has(keyOf(...placeOf(row))));
+    for await (const rows of section.items()) yield rows.filter((row) => !keys.has(keyOf(...placeOf(row)))).map(change);
   },
 });
+
+/** Returns what the streams of these topics were declared with. The section `queues` has their topic's settings among the arguments. */
+async function declaredIn(topics: Section, keys: ReadonlySet<string>): Promise<Map<string, unknown>> {
+  const declared = new Map<string, unknown>();
+  for await (const rows of topics.items())
+    for (const row of rows) {
+      const [vhost, name] = placeOf(row);
+      if (!keys.has(keyOf(vhost, name))) continue;
+      const { streams, partitions, 'binding-keys': given, arguments: table } = Object(row);
+      const count = Math.min(Number(partitions) || 0, topicBounds.partitions);
+      const suffixes = Array.isArray(given) ? given : Array.from({ length: count }, (_, number) => number);
+      for (const suffix of suffixes) declared.set(keyOf(vhost, partitionName(name, `${suffix}`)), table);
+      for (const one of Array.isArray(streams) ? streams : [])
+        declared.set(keyOf(vhost, placeOf(one)[1]), Object(one).arguments);
+    }
+  return declared;
+}
 
 /** Leaves out the topics with a stream that has had records or is being restored, and the streams that they have. */
 export async function withoutUsedStreams({ admin }: Context, document: Document): Promise<Document> {
@@ -39,6 +56,11 @@ export async function withoutUsedStreams({ admin }: Context, document: Document)
       if (status.next > 0 || status.isRestoring === true) used.add(topic);
     }
   const streams = new Set([...topicOf].flatMap(([stream, topic]) => (used.has(topic) ? stream : [])));
-  const spared = new Map(document).set('queues', without(queues, streams));
+  const declared = topics?.isList ? await declaredIn(topics, used) : undefined;
+  const asDeclared = (row: unknown) => {
+    const table = metadata.queue(...placeOf(row)) === undefined ? declared?.get(keyOf(...placeOf(row))) : undefined;
+    return table === undefined ? row : { ...Object(row), arguments: table };
+  };
+  const spared = new Map(document).set('queues', without(queues, streams, asDeclared));
   return topics === undefined ? spared : spared.set('topics', without(topics, used));
 }
