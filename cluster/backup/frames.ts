@@ -51,6 +51,8 @@ export interface StreamOutline {
 export type CutNote =
   /** The next messages are in this queue. `isTravelling`: they are on their way to it, or to this stream. */
   | { readonly kind: 'queue'; readonly uid: number; readonly isTravelling: boolean }
+  /** So many messages on their way were routed by this node's metadata, also to no queue. */
+  | { readonly kind: 'routed'; readonly count: number }
   /** The exchanges of this virtual host keep the next messages. */
   | { readonly kind: 'delayed'; readonly vhost: number }
   | { readonly kind: 'stream'; readonly stream: StreamOutline }

@@ -58,9 +58,10 @@ async function* queueFrames(reader: ShardReader, queue: QueueContents): Frames {
 
 async function* travellingFrames(reader: ShardReader): Frames {
   const { router, contents, exists } = reader;
-  let present = 0;
+  let [present, count] = [0, 0];
   for await (const some of withViews(reader, contents.travelling))
     for (const [letter, view] of some) {
+      count++;
       router.tick();
       let targets = letter.targets.filter(exists);
       if (targets.length === 0 && (letter.isKept || letter.targets.length === 0))
@@ -75,6 +76,7 @@ async function* travellingFrames(reader: ShardReader): Frames {
         present = uid;
       }
     }
+  if (count > 0) yield [noteFrame({ kind: 'routed', count })];
 }
 
 async function* postponedFrames(reader: ShardReader): Frames {

@@ -51,14 +51,15 @@ export type Sections = Map<string, MessageRun[]>;
 
 export const sectionKey = (kind: 'queue' | 'travelling' | 'delayed', uid: number): string => `${kind} ${uid}`;
 
+/** Returns the number of messages that the node has routed. */
 export async function storeMessages(
   source: Source,
   cut: CutHandle,
   writer: PieceWriter,
   sections: Sections,
-): Promise<void> {
+): Promise<number> {
   const waiting = new Map<string, { readonly frames: Buffer[]; bytes: number }>();
-  let [key, waitingBytes] = ['', 0];
+  let [key, waitingBytes, routed] = ['', 0, 0];
   const store = async (section: string) => {
     const { frames, bytes } = waiting.get(section)!;
     waiting.delete(section);
@@ -71,6 +72,7 @@ export async function storeMessages(
       const note = noteOf(frame);
       if (note?.kind === 'queue') key = sectionKey(note.isTravelling ? 'travelling' : 'queue', note.uid);
       else if (note?.kind === 'delayed') key = sectionKey('delayed', note.vhost);
+      else if (note?.kind === 'routed') routed = note.count;
       if (note !== null) continue;
       if (!waiting.has(key)) waiting.set(key, { frames: [], bytes: 0 });
       const run = waiting.get(key)!;
@@ -81,6 +83,7 @@ export async function storeMessages(
     if (waitingBytes >= waitingBytesMax) for (const section of [...waiting.keys()]) await store(section);
   }
   for (const section of [...waiting.keys()]) await store(section);
+  return routed;
 }
 
 /** A stream at the moment of a cut, without its records. */

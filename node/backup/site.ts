@@ -30,6 +30,8 @@ export interface Source {
   readonly doubtfulGroups?: ReadonlyMap<number, string>;
   /** After a rescue: nodes that may have moved messages into replicas that are not read. */
   readonly passingNodes?: readonly string[];
+  /** After a rescue: the node of this cut if it routes otherwise than the definitions do, or else null. */
+  outdatedNode?(cut: CutHandle): Promise<string | null>;
   cut(request: Omit<CutRequest, 'backup'>): Promise<CutHandle | null>;
   page(cut: CutHandle, page: number): Promise<Buffer>;
   records(stream: number, from: number, end: number): Promise<RecordsRead | null>;

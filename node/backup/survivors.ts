@@ -32,11 +32,18 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
   const chosen = new Map<number, Source>();
   const keepers = new WeakMap<CutHandle, Source>();
   const lostGroups = new Set<number>();
+  const routes = new Map<Source, Promise<string>>();
+  const routesOf = (one: Source) => routes.get(one) ?? routes.set(one, readRoutes(one)).get(one)!;
   let groupOfStream = new Map<number, number>();
   const source: Source = {
     lostGroups,
     doubtfulGroups: new Map(all.flatMap(({ name, cluster }) => cluster.damaged.map((group) => [group, name] as const))),
     passingNodes: all.filter(({ cluster }) => all.length > 1 && cluster.has_passed_on).map(({ name }) => name),
+    async outdatedNode(cut) {
+      const keeper = all.find((one) => one.source === keepers.get(cut))!;
+      const isAlike = keeper === newest || (await routesOf(keeper.source)) === (await routesOf(newest.source));
+      return isAlike ? null : keeper.name;
+    },
     async cut(request) {
       const { group } = request;
       const known = chosen.get(group);
@@ -95,6 +102,14 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
     definitions: () => newest.source.definitions(),
   };
   return { source, cluster: { ...newest.cluster, encrypted: all.some(({ cluster }) => cluster.encrypted) } };
+}
+
+/** Returns a text that two nodes share if they route alike. */
+async function readRoutes(source: Source): Promise<string> {
+  const { exchanges = [], bindings = [], policies = [] } = await source.definitions();
+  const queues = (await source.catalog()).queues.map(({ uid }) => uid);
+  const rows = [...exchanges, ...bindings, ...policies, ...queues];
+  return `${rows.map((row) => JSON.stringify(row)).sort()}`;
 }
 
 /** Latest log first, as Raft compares them. */

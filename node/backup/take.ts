@@ -65,10 +65,20 @@ export async function takeBackup(job: BackupJob): Promise<{ manifest: Manifest; 
   const definitions = await source.definitions();
   const sections: Sections = new Map();
   const told = (done: number) => reporter.progress('shards of queues', done, shards.length);
-  await inParallel(shards, 1, (cut) => storeMessages(source, cut, writer, sections), told);
+  const misrouted = new Map<string, number>();
+  const storeShard = async (cut: CutHandle) => {
+    const routed = await storeMessages(source, cut, writer, sections);
+    const node = routed > 0 && (await source.outdatedNode?.(cut));
+    if (node) misrouted.set(node, (misrouted.get(node) ?? 0) + routed);
+  };
+  await inParallel(shards, 1, storeShard, told);
   const messagesOf = (uid: number) =>
     (['queue', 'travelling'] as const).flatMap((kind) => sections.get(sectionKey(kind, uid)) ?? []);
   const missing = [...lostOf(source, catalog), ...doubtsOf(source, catalog)];
+  for (const [node, count] of misrouted)
+    missing.push(
+      `dead letters and delayed messages that were routed by the older bindings of ${node} may be missing: ${count}. A backup of that node alone has them in the queues that it knows`,
+    );
   for (const row of catalog.queues)
     if (row.restoring) missing.push(`the restore of ${describe('queue', row)} has not ended: run its command again`);
   for (const pull of pulls) if (pull.position === null) missing.push(lostPlace(pull));

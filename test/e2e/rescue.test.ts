@@ -27,6 +27,20 @@ async function start(options: LocalClusterOptions) {
   return { ...site, nodes: site.cluster.nodes as Node[], rescue };
 }
 
+/** Each of three nodes has the only copy of one group of streams. Just after a start the first groups can all go to one node, and move later. */
+async function startUnreplicated(settings = {}) {
+  const site = await start({ settings: { ...settings, replication: '1' } });
+  await publish(site.amqp, 'first', [], 'stream');
+  await askApi(site.http, 'DELETE', 'queues/%2F/first');
+  const holders = async () => {
+    const { placements } = await succeed(site, 'cluster');
+    const last: { voters: number[]; target: number[] | null }[] = placements.slice(-3);
+    return last.map(({ voters, target }) => (target === null ? `${voters}` : 'moving')).sort();
+  };
+  await expect.poll(holders, { timeout: 60_000 }).toEqual(['1', '2', '3']);
+  return site;
+}
+
 test('migrate brings the queues, topics and offsets of a node that was not the first of its cluster', async () => {
   const [old, fresh] = await Promise.all([start({}), start({ nodes: 1 })]);
   const [first, survivor, third] = old.nodes as [Node, Node, Node];
@@ -166,7 +180,7 @@ test('of several nodes that are left, each queue and stream comes once, from the
 });
 
 test('backup and migrate name the queues and streams of which a rescued node has no copy', async () => {
-  const [old, fresh] = await Promise.all([start({ settings: { replication: '1' } }), start({ nodes: 1 })]);
+  const [old, fresh] = await Promise.all([startUnreplicated(), start({ nodes: 1 })]);
   const names = numbers(0, 6).map((n) => `q${n}`);
   for (const [at, name] of names.entries()) await publish(old.nodes[at % 3]!.url, name, [name]);
   for (const name of names) await publish(old.amqp, `${name}-log`, [name], 'stream');
@@ -243,10 +257,7 @@ test('a backup names what it takes from an older copy because the latest one is 
 
 test("backup and migrate name the shovels whose places in another broker's stream are lost", async () => {
   const settings = { 'bridges.allow': 'loopback' };
-  const [old, fresh] = await Promise.all([
-    start({ settings: { ...settings, replication: '1' } }),
-    start({ nodes: 1, settings }),
-  ]);
+  const [old, fresh] = await Promise.all([startUnreplicated(settings), start({ nodes: 1, settings })]);
   const far = { 'src-uri': fresh.amqp, 'src-queue': 'log', 'src-consumer-args': { 'x-stream-offset': 'next' } };
   const value = { ...far, 'dest-uri': 'amqp://', 'dest-exchange': 'amq.direct', paused: true };
   for (const n of numbers(0, 12)) await askApi(old.http, 'PUT', `parameters/shovel/%2F/s${n}`, { value });
@@ -346,7 +357,7 @@ test('migrate does not bring again what a restore has brought, or is bringing', 
 });
 
 test('a backup keeps the dead letters for lost streams, and names open transactions', async () => {
-  const [old, fresh] = await Promise.all([start({ settings: { replication: '1' } }), start({ nodes: 1 })]);
+  const [old, fresh] = await Promise.all([startUnreplicated(), start({ nodes: 1 })]);
   const names = numbers(0, 6);
   const keeping = {
     'x-dead-letter-exchange': 'amq.fanout',
@@ -357,8 +368,10 @@ test('a backup keeps the dead letters for lost streams, and names open transacti
   const producer = old.kafka.producer({ transactionalId: 'open', createPartitioner: Partitioners.DefaultPartitioner });
   await producer.connect();
   const transaction = await producer.transaction();
-  await askApi(old.http, 'PUT', 'topics/%2F/ledger', { partitions: 3 });
-  await transaction.send({ topic: 'ledger', messages: [0, 1, 2].map((partition) => ({ partition, value: 'open' })) });
+  // Enough partitions for one in each group.
+  await askApi(old.http, 'PUT', 'topics/%2F/ledger', { partitions: 24 });
+  const messages = numbers(0, 24).map((n) => ({ partition: Number(n), value: 'open' }));
+  await transaction.send({ topic: 'ledger', messages });
   await producer.disconnect();
   for (const n of names) {
     const table = {
@@ -381,7 +394,7 @@ test('a backup keeps the dead letters for lost streams, and names open transacti
   await expect.poll(hasReady, { timeout: 40_000 }).toBe(false);
   const folder = newFolder();
   const { errors } = await warren(old, `backup ${folder}`);
-  expect(errors).toMatch(/open transactions in stream 'ledger-\d' are left out/);
+  expect(errors).toMatch(/open transactions in stream 'ledger-\d+' are left out/);
   const kept = names.filter((n) => !errors.includes(`a copy of queue 'wait${n}'`));
   expect(kept).not.toEqual([]);
   expect(errors).toContain("no node has a copy of stream 'log");
@@ -423,4 +436,28 @@ test('exchanges that are not durable come along, and with them their delayed mes
   await old.rescue(old.nodes[0]!);
   expect(await migrate()).toMatchObject(named);
   expect((await askApi(migrated.http, 'GET', 'exchanges/%2F/hub')).value).toMatchObject({ durable: false });
+});
+
+test('a backup names the dead letters that a node has routed by outdated bindings', async () => {
+  const [old, fresh] = await Promise.all([startUnreplicated(), start({ nodes: 1 })]);
+  const [stale, latest, lost] = old.nodes as [Node, Node, Node];
+  const bind = async (queue: string) => {
+    await askApi(latest.http, 'PUT', `queues/%2F/${queue}`, { durable: true });
+    await askApi(latest.http, 'POST', `bindings/%2F/e/amq.fanout/q/${queue}`, {});
+  };
+  await bind('first');
+  const retrying = { 'x-message-ttl': 4_000, 'x-dead-letter-exchange': 'amq.fanout' };
+  await askApi(stale.http, 'PUT', 'queues/%2F/retry', { durable: true, arguments: retrying });
+  await succeed(stale, 'publish retry letter');
+  await stale.kill();
+  await askApi(latest.http, 'DELETE', 'bindings/%2F/e/amq.fanout/q/first/~');
+  await Promise.all([latest.kill(), lost.kill()]);
+  await old.rescue(stale, latest);
+  await expect.poll(async () => (await askApi(stale.http, 'GET', 'queues/%2F/retry')).value.messages_ready).toBe(0);
+  const { code, errors } = await warren(latest, `backup ${newFolder()} --survivors ${stale.http}`);
+  expect([code, errors]).toEqual([1, expect.stringMatching(/were routed by the older bindings of .*: 1\b/)]);
+  const folder = newFolder();
+  expect((await warren(stale, `backup ${folder}`)).errors).not.toContain('older bindings');
+  await succeed(fresh, `restore ${folder} --queue first --as found`);
+  expect(`${await drain(fresh.amqp, 'found')}`).toBe('letter');
 });
