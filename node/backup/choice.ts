@@ -30,7 +30,7 @@ export interface Choice extends Pick<Contents, 'queues' | 'streams' | 'delayed'>
 }
 
 /** A copy under another name lacks these arguments: it must keep its messages, and not feed the queues of the original. */
-const passingOn = /^x-(dead-letter-|message-ttl$|expires$)/;
+const passingOn = /^x-(dead-letter-|delivery-limit$|message-ttl$|expires$)/;
 
 /** `user`: who restores. That user stays as it is, because another password would shut the restore out. */
 export function chooseAll({ definitions, queues, streams, delayed }: Contents, user: string): Choice {
@@ -97,8 +97,10 @@ export function chooseOne(contents: Contents, wish: Wish, hasTopic: boolean): Ch
         ? inVhost(contents.streams).map(nameOf)
         : inVhost([...(definitions.queues ?? []), ...contents.queues]).map((row) => row.name);
     const near = nearest(name, known);
+    const isQueue = inVhost(definitions.queues).some((row) => row.name === name);
+    const guess = near === null ? '--backup chooses an earlier one' : `did you mean '${near}'?`;
     throw new BackupProblem(
-      `backup ${contents.id} has no ${describe(kind, wish)}${near === null ? ': --backup chooses an earlier one' : `: did you mean '${near}'?`}`,
+      `backup ${contents.id} has no ${describe(kind, wish)}: ${isQueue ? '--queue restores a queue or a partition' : guess}`,
     );
   }
   const renamed = (old: string) =>

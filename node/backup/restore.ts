@@ -57,7 +57,8 @@ const countOf = (messages: readonly MessageRun[]): number => messages.reduce((su
 
 export async function restore(given: GivenJob): Promise<Restored> {
   const { contents, target, wish, maxAge } = given;
-  const chosen = wish === null ? chooseAll(contents, await target.user()) : await choosePart(given, wish);
+  const chosen =
+    wish === null ? chooseAll(contents, await target.user()) : chooseOne(contents, wish, await hasTopic(given, wish));
   const job = { ...given, raiseAges: ageRaiser(chosen, maxAge, given.now()) };
   const choice = { ...chosen, definitions: job.raiseAges(chosen.definitions) };
   const isRepeated = wish === null ? await restoreAll(job, choice) : await restoreOne(job, choice, wish);
@@ -66,10 +67,11 @@ export async function restore(given: GivenJob): Promise<Restored> {
   return { streams: streams.length, queues: queues.length, messages, isRepeated };
 }
 
-async function choosePart({ contents, target }: GivenJob, wish: Wish): Promise<Choice> {
+/** True if the wish is for a partition whose topic the cluster has. */
+async function hasTopic({ contents, target }: GivenJob, wish: Wish): Promise<boolean> {
   const topic = topicToJoin(contents, wish);
   const has = async (kind: 'topic' | 'exchange') => topic !== undefined && target.has(kind, wish.vhost, topic);
-  return chooseOne(contents, wish, (await has('topic')) && (await has('exchange')));
+  return (await has('topic')) && has('exchange');
 }
 
 /** The cluster is checked before the pieces too, because those can take hours. */
@@ -117,7 +119,9 @@ async function restoreOne(job: RestoreJob, choice: Choice, wish: Wish): Promise<
   if (!(await checkTargets(job, choice, wish))) await checkGroups(job, read);
   await checkPieces(job, choice);
   const isWhole = await checkTargets(job, choice, wish);
-  if (!isWhole) await define(job, choice.definitions);
+  // A partition may have joined already, and an import takes none for a plain topic.
+  const isDeclared = (await hasTopic(job, wish)) && (await job.target.has('queue', wish.vhost, wish.name));
+  if (!isWhole && !isDeclared) await define(job, choice.definitions);
   if (choice.queues.length > 0 && wish.as === wish.name) await job.target.noteOrigin(job.cluster);
   const bind = async () => define(job, await withPresentEnds(job, choice.late));
   // A single partition must follow its topic's limits from the moment when it opens.

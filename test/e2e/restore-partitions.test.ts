@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Site, startSite } from '../golden/backup-scene.ts';
 import { askApi } from '../interop/migration.ts';
+import { startHttpProxy } from '../support/http-proxy.ts';
 import { newFolder, publish, succeed, valuesOf, warren } from './backup-support.ts';
 
 let site: Site;
@@ -49,6 +50,32 @@ test.for([
   expect(await valuesOf(site, topic, topic, 2)).toEqual(['record', 'record']);
 });
 
+test.for([1, 2])('the restore of a partition of %i continues after each of its requests', async (partitions) => {
+  const topic = `cut${partitions}`;
+  const line = `restore ${await backUp(topic, partitions)} --queue ${topic}-0 --max-age forever`;
+  let [left, cuts] = [0, 0];
+  const way = await startHttpProxy(site.http, () => (left-- > 0 ? 'pass' : { status: 400 }));
+  for (let code = 1; code !== 0; left = ++cuts) {
+    await remove(`${topic}-0`);
+    ({ code } = await warren(way, line));
+    await succeed(site, line);
+    await declare(`${topic}-0`);
+    const ends = await site.kafka.admin().fetchTopicOffsets(topic);
+    expect([await ageOf(topic), ends.map(({ high }) => high)]).toEqual([30 * day, Array(partitions).fill('1')]);
+  }
+  expect(cuts).toBeGreaterThan(10);
+});
+
+test('an empty partition that a client has bound again is filled', async () => {
+  const folder = await backUp('bound');
+  await remove('bound-1');
+  await declare('bound-1');
+  const binding = { routing_key: '1', arguments: { 'x-stream-partition-order': 1 } };
+  await askApi(site.http, 'POST', 'bindings/%2F/e/bound/q/bound-1', binding);
+  await succeed(site, `restore ${folder} --queue bound-1`);
+  expect(await valuesOf(site, 'bound', 'bound', 2)).toEqual(['record', 'record']);
+});
+
 test("a partition without its topic, and a copy, keep the topic's settings", async () => {
   const folder = await backUp('single', 1);
   await remove('single-0');
@@ -63,10 +90,13 @@ test('a partition that is deleted to start over is declared as before', async ()
   const folder = await backUp('again');
   const line = `restore ${folder} --topic again --as other`;
   await succeed(site, line);
-  await remove('other-1');
-  await succeed(site, line);
-  await declare('other-1');
-  expect(await ageOf('other')).toBe(30 * day);
+  for (const isDeclared of [false, true]) {
+    await remove('other-1');
+    if (isDeclared) await declare('other-1');
+    await succeed(site, line);
+    await declare('other-1');
+    expect(await ageOf('other')).toBe(30 * day);
+  }
   expect(await valuesOf(site, 'other', 'other', 2)).toEqual(['record', 'record']);
 });
 

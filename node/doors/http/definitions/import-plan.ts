@@ -124,6 +124,7 @@ export class ImportPlan {
   /** True if the check stopped early, because there were too many problems. */
   #isCut = false;
   readonly #context: Context;
+  #isOfRestore = false;
   readonly #metadata: MetadataView;
   readonly #tenants: TenantPlan;
   readonly #topics: TopicPlan;
@@ -159,8 +160,10 @@ export class ImportPlan {
     sources: readonly Source[],
     vhost: string | null,
     author: Principal,
+    isOfRestore = false,
   ): Promise<ImportPlan> {
     const plan = new ImportPlan(context, vhost, author);
+    plan.#isOfRestore = isOfRestore;
     const readers: Record<string, Reader> = {};
     for (const kind of Object.keys(TenantPlan.readers))
       readers[kind] = (item, what) => plan.#tenants.read(kind, item, what);
@@ -221,10 +224,12 @@ export class ImportPlan {
     return this.#wrong.length === 0;
   }
 
-  async isBeingRestored(stream: QueueRecord): Promise<boolean> {
+  async isToBeRestored(stream: QueueRecord): Promise<boolean> {
+    if (!this.#isOfRestore) return false;
     const { admin } = this.#context;
     await admin.whenUpToDate(stream);
-    return (await admin.streamStatus(stream))?.isRestoring === true;
+    const status = await admin.streamStatus(stream);
+    return status?.isRestoring === true || status?.next === 0;
   }
 
   #checkSections({ prefix, document }: Source, known: readonly string[]): void {

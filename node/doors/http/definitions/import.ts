@@ -44,12 +44,18 @@ interface Step {
 
 export async function importDefinitions(
   context: Context,
-  request: ApiRequest<{ readonly skip?: 'unsupported' | undefined }>,
+  request: ApiRequest<{ readonly skip?: 'unsupported' | undefined; readonly spare?: boolean }>,
   document: Document,
   vhost: string | null,
 ): Promise<Imported> {
   const skips = request.query.skip !== undefined;
-  const plan = await ImportPlan.read(context, [{ prefix: '', document }], vhost, request.principal);
+  const plan = await ImportPlan.read(
+    context,
+    [{ prefix: '', document }],
+    vhost,
+    request.principal,
+    request.query.spare,
+  );
   const refusal = plan.refusal(skips);
   if (refusal !== null) {
     const hint = !skips && plan.isValid ? '; ?skip=unsupported takes the rest, without what is listed here' : '';

@@ -7,6 +7,8 @@ import type { Document, Section } from '../../http-kit/body.ts';
 import type { Context } from '../api/context.ts';
 import { keyOf } from './definitions.ts';
 
+const limits = ['x-max-age', 'x-max-length-bytes'];
+
 /** The rows are not checked yet. */
 function placeOf(row: unknown): [vhost: string, name: string] {
   const { vhost, name } = Object(row);
@@ -58,8 +60,9 @@ export async function withoutUsedStreams({ admin }: Context, document: Document)
   const streams = new Set([...topicOf].flatMap(([stream, topic]) => (used.has(topic) ? stream : [])));
   const declared = topics?.isList ? await declaredIn(topics, used) : undefined;
   const asDeclared = (row: unknown) => {
-    const table = metadata.queue(...placeOf(row)) === undefined ? declared?.get(keyOf(...placeOf(row))) : undefined;
-    return table === undefined ? row : { ...Object(row), arguments: table };
+    const [table, present] = [declared?.get(keyOf(...placeOf(row))), metadata.queue(...placeOf(row))];
+    const fits = present === undefined || limits.every((name) => present.arguments[name] === Object(table)[name]);
+    return table !== undefined && fits ? { ...Object(row), arguments: table } : row;
   };
   const spared = new Map(document).set('queues', without(queues, streams, asDeclared));
   return topics === undefined ? spared : spared.set('topics', without(topics, used));
