@@ -85,8 +85,10 @@ export class BackupService implements Backups {
     const problems: string[] = [];
     if (metadata.placement(group) === undefined) await this.catchUp();
     if (metadata.placement(group) === undefined) return null;
+    // A rescued node also gives a replica that was moving to it, or away from it.
+    const holders = this.rescuedLogs?.has(group) ? [self] : metadata.replicas(group);
     // The pages of a cut here need no way through the network.
-    for (const node of metadata.replicas(group).toSorted((a, b) => Number(b === self) - Number(a === self))) {
+    for (const node of holders.toSorted((a, b) => Number(b === self) - Number(a === self))) {
       try {
         return await this.#ask<CutHandle>(node, cutQuestion, request);
       } catch (error) {

@@ -26,7 +26,7 @@ export class BackupProblem extends Error {}
 export interface Source {
   /** After a rescue: the groups whose cuts were null, because no node has them. */
   readonly lostGroups?: ReadonlySet<number>;
-  /** After a rescue: the groups that may be read from an older replica, with the node whose own is damaged. */
+  /** After a rescue: the groups that may be read from an older replica, each with the reason. */
   readonly doubtfulGroups?: ReadonlyMap<number, string>;
   /** After a rescue: nodes that may have moved messages into replicas that are not read. */
   readonly passingNodes?: readonly string[];

@@ -35,9 +35,14 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
   const routes = new Map<Source, Promise<string>>();
   const routesOf = (one: Source) => routes.get(one) ?? routes.set(one, readRoutes(one)).get(one)!;
   let groupOfStream = new Map<number, number>();
+  const doubtfulGroups = new Map<number, string>(
+    all.flatMap(({ name, cluster }) =>
+      cluster.damaged.map((group) => [group, `the copy on ${name} is damaged`] as const),
+    ),
+  );
   const source: Source = {
     lostGroups,
-    doubtfulGroups: new Map(all.flatMap(({ name, cluster }) => cluster.damaged.map((group) => [group, name] as const))),
+    doubtfulGroups,
     passingNodes: all.filter(({ cluster }) => all.length > 1 && cluster.has_passed_on).map(({ name }) => name),
     async outdatedNode(cut) {
       const keeper = all.find((one) => one.source === keepers.get(cut))!;
@@ -57,6 +62,8 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
         const cut = await cutAt(one).catch((error: Error) => error);
         if (cut === null || cut instanceof Error) {
           reporter.note(`${name} cannot give group ${group}: ${cut?.message ?? 'its metadata is too old'}`);
+          if (!doubtfulGroups.has(group))
+            doubtfulGroups.set(group, `${name} has not given its copy: keep that node, and run the command again`);
           continue;
         }
         chosen.set(group, one);

@@ -157,11 +157,11 @@ function lostOf({ lostGroups = new Set() }: Source, { queues }: BackupCatalog): 
 
 /** What a rescue of several nodes may have lost. */
 function doubtsOf({ doubtfulGroups = new Map(), lostGroups, passingNodes = [] }: Source, { queues }: BackupCatalog) {
-  const ofDamage = [...doubtfulGroups].flatMap(([group, node]) => {
+  const ofDamage = [...doubtfulGroups].flatMap(([group, why]) => {
     if (lostGroups!.has(group)) return [];
     const things = queues.filter((row) => row.group === group);
     return [`group ${group}`, ...things.map((row) => describe(row.topic === undefined ? 'queue' : 'stream', row))].map(
-      (what) => `${what} may lack its latest changes, because the copy on ${node} is damaged`,
+      (what) => `${what} may lack its latest changes, because ${why}`,
     );
   });
   const ofClients = passingNodes.map(

@@ -461,3 +461,19 @@ test('a backup names the dead letters that a node has routed by outdated binding
   await succeed(fresh, `restore ${folder} --queue first --as found`);
   expect(`${await drain(fresh.amqp, 'found')}`).toBe('letter');
 });
+
+test('a backup is not whole if it takes an older copy because the latest one is not given', async () => {
+  const old = await start({});
+  const [stale, latest, lost] = old.nodes as [Node, Node, Node];
+  await publish(stale.url, 'events', ['early'], 'stream');
+  await expect.poll(async () => (await askApi(stale.http, 'GET', 'queues/%2F/events')).value.messages).toBe(1);
+  await stale.kill();
+  await publish(latest.url, 'events', ['late'], 'stream');
+  await Promise.all([latest.kill(), lost.kill()]);
+  await old.rescue(stale, latest);
+  const way = await startHttpProxy(latest.http, (url) => (url.includes('/cuts') ? { status: 400 } : 'pass'));
+  expect(await warren(stale, `backup ${newFolder()} --survivors ${way.http}`)).toMatchObject({
+    code: 1,
+    errors: expect.stringMatching(/stream 'events' may lack its latest changes, because .* has not given its copy/),
+  });
+});
