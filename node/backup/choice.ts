@@ -1,5 +1,6 @@
 // What a restore takes of a backup: all of it, or one topic or queue, also under another name. PURE.
 
+import { isDeepStrictEqual } from 'node:util';
 import { idleArgument, ofKafkaArgument, orderArgument } from '../../cluster/index.ts';
 import { isBridgeComponent } from '../base/bridge-components.ts';
 import { nearest } from '../base/nearest.ts';
@@ -54,11 +55,43 @@ export function chooseAll({ definitions, queues, streams, delayed }: Contents, u
   };
 }
 
+const isOfPartition = (one: Binding): boolean => orderArgument in (one.arguments ?? {}) && !one.routes_only;
+
 /** The topic that a binding of the backup makes the wished queue a partition of; undefined: there is none. */
 export function topicToJoin({ definitions }: Contents, { kind, vhost, name, as }: Wish): string | undefined {
-  const joins = (one: Binding) =>
-    one.vhost === vhost && one.destination === name && orderArgument in (one.arguments ?? {}) && !one.routes_only;
+  const joins = (one: Binding) => one.vhost === vhost && one.destination === name && isOfPartition(one);
   return kind === 'queue' && as === name ? definitions.bindings?.find(joins)?.source : undefined;
+}
+
+/** What the first partition of a topic is declared with. */
+export function declaredIn(
+  { topics = [], bindings = [], queues = [] }: Definitions,
+  vhost: string,
+  topic: string,
+): Table {
+  const row = topics.find((one) => one.vhost === vhost && one.name === topic && one.streams?.[0]?.name !== topic);
+  const bound = bindings.find((one) => one.vhost === vhost && one.source === topic && isOfPartition(one));
+  const stream = queues.find((one) => one.vhost === vhost && one.name === bound?.destination);
+  return (row?.streams?.[0] ?? row ?? stream)?.arguments ?? {};
+}
+
+/** A partition that was declared like the others is so again: its topic may have been made anew, with other limits. */
+function joining({ streams, definitions }: Contents, partition: SavedStream, present: Table): SavedStream {
+  const { vhost, topic, arguments: declared } = partition;
+  const differs = (one: SavedStream) =>
+    one.vhost === vhost && one.topic === topic && one.name !== topic && !isDeepStrictEqual(one.arguments, declared);
+  return !hasDefaults(definitions, partition) && streams.some(differs)
+    ? partition
+    : { ...partition, arguments: present };
+}
+
+/** Beside a topic's defaults, declared limits have no effect. */
+function hasDefaults({ topics = [], exchanges = [] }: Definitions, { vhost, topic }: SavedStream): boolean {
+  const isNamed = (row: { vhost?: string | undefined; name: string }) => row.vhost === vhost && row.name === topic;
+  return (
+    topics.some((row) => isNamed(row) && row.defaults !== undefined) ||
+    exchanges.find(isNamed)?.arguments?.[ofKafkaArgument] === true
+  );
 }
 
 /** Describes a partition as a plain topic, so that it is declared as it was, and not with its topic's settings as arguments. */
@@ -67,18 +100,17 @@ function plainTopicOf(definitions: Definitions, partition: SavedStream, hasTopic
   const isNamed = (wanted: string) => (row: { vhost?: string | undefined; name: string }) =>
     row.vhost === vhost && row.name === wanted;
   const rows = definitions.topics?.filter((row) => isNamed(topic)(row) && row.streams?.[0]?.name !== topic) ?? [];
-  if (rows[0] === undefined) return [];
   if (hasTopic) return [{ vhost, name, settings: {}, streams: [{ name, arguments: partition.arguments }] }];
-  // Arguments take the place of defaults, which no plain topic gets.
-  const hasDefaults =
-    rows[0].defaults !== undefined || definitions.exchanges?.find(isNamed(topic))?.arguments?.[ofKafkaArgument];
+  if (rows[0] === undefined) return [];
   const listed = rows.flatMap(({ streams = [] }) => streams).find((one) => one.name === name);
-  const declared = (hasDefaults ? definitions.queues?.find(isNamed(name)) : listed) ?? partition;
+  // Arguments take the place of defaults, which no plain topic gets.
+  const declared =
+    (hasDefaults(definitions, partition) ? definitions.queues?.find(isNamed(name)) : listed) ?? partition;
   return [{ vhost, name, settings: rows[0].settings ?? {}, streams: [{ name, arguments: declared.arguments ?? {} }] }];
 }
 
-/** `hasTopic`: the cluster has the topic of `topicToJoin`, whose present settings the partition is to follow. */
-export function chooseOne(contents: Contents, wish: Wish, hasTopic: boolean): Choice {
+/** `present`: what the partitions of `topicToJoin` are declared with in the cluster; null: it lacks that topic. */
+export function chooseOne(contents: Contents, wish: Wish, present: Table | null): Choice {
   const { kind, vhost, name, as } = wish;
   const { definitions } = contents;
   const inVhost = <Row extends { readonly vhost?: string | undefined }>(rows: readonly Row[] = []) =>
@@ -87,7 +119,8 @@ export function chooseOne(contents: Contents, wish: Wish, hasTopic: boolean): Ch
   const named = inVhost(contents.streams).filter((stream) => nameOf(stream) === name);
   // A topic in partitions hides a plain one of its name.
   const partitions = named.filter((stream) => stream.name !== name);
-  const streams = partitions.length > 0 ? partitions : named;
+  const streams =
+    partitions.length > 0 ? partitions : named.map((one) => (present ? joining(contents, one, present) : one));
   const queues = kind === 'queue' ? inVhost(contents.queues).filter((queue) => queue.name === name) : [];
   const names = new Set(kind === 'queue' ? [name] : streams.map((stream) => stream.name));
   const declared = inVhost(definitions.queues).filter((row) => names.has(row.name));
@@ -118,7 +151,7 @@ export function chooseOne(contents: Contents, wish: Wish, hasTopic: boolean): Ch
   const isPlainTopic = streams.length === 1 && streams[0]!.topic === name;
   const isPartition = streams.length === 1 && !isPlainTopic;
   const topics = isPartition
-    ? plainTopicOf(definitions, streams[0]!, hasTopic)
+    ? plainTopicOf(definitions, streams[0]!, present !== null)
     : inVhost(definitions.topics).filter(
         (row) => row.name === name && streams.length > 0 && partitions.length > 0 !== (row.streams?.[0]?.name === name),
       );

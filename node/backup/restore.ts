@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { cursorsMax } from '../../cluster/index.ts';
 import type { Definitions, RestoreState, RunningRestore } from '../http-answers/index.ts';
 import { ageRaiser } from './ages.ts';
-import { type Choice, chooseAll, chooseOne, thingsOf, topicToJoin, type Wish } from './choice.ts';
+import { type Choice, chooseAll, chooseOne, declaredIn, thingsOf, topicToJoin, type Wish } from './choice.ts';
 import { findDifferent } from './differences.ts';
 import type { Contents, MessageRun, SavedQueue } from './manifest.ts';
 import { type Blob, readBlob } from './pieces.ts';
@@ -57,14 +57,19 @@ const countOf = (messages: readonly MessageRun[]): number => messages.reduce((su
 
 export async function restore(given: GivenJob): Promise<Restored> {
   const { contents, target, wish, maxAge } = given;
-  const chosen =
-    wish === null ? chooseAll(contents, await target.user()) : chooseOne(contents, wish, await hasTopic(given, wish));
+  const chosen = wish === null ? chooseAll(contents, await target.user()) : await choosePart(given, wish);
   const job = { ...given, raiseAges: ageRaiser(chosen, maxAge, given.now()) };
   const choice = { ...chosen, definitions: job.raiseAges(chosen.definitions) };
   const isRepeated = wish === null ? await restoreAll(job, choice) : await restoreOne(job, choice, wish);
   const { streams, queues, delayed } = choice;
   const messages = countOf([...queues, ...delayed].flatMap((one) => one.messages));
   return { streams: streams.length, queues: queues.length, messages, isRepeated };
+}
+
+async function choosePart(job: GivenJob, wish: Wish): Promise<Choice> {
+  const { contents, target } = job;
+  const topic = (await hasTopic(job, wish)) ? topicToJoin(contents, wish)! : null;
+  return chooseOne(contents, wish, topic === null ? null : declaredIn(await target.definitions(), wish.vhost, topic));
 }
 
 /** True if the wish is for a partition whose topic the cluster has. */

@@ -66,6 +66,21 @@ test.for([1, 2])('the restore of a partition of %i continues after each of its r
   expect(cuts).toBeGreaterThan(10);
 });
 
+test.for(['kafka', 'amqp'])('a partition brings no old limit into a topic that was made anew: %s', async (topic) => {
+  const folder = newFolder();
+  if (topic === 'kafka') await site.kafka.admin().createTopics({ topics: [{ topic, numPartitions: 3 }] });
+  else await succeed(site, `streams declare ${topic} --partitions 3 --max-age 30D`);
+  await succeed(site, `backup ${folder}`);
+  await askApi(site.http, 'DELETE', `topics/%2F/${topic}`);
+  await succeed(site, `topics create ${topic} --partitions 3`);
+  for (const n of [0, 1, 2]) {
+    if (n !== 1) await remove(`${topic}-${n}`);
+    await succeed(site, `restore ${folder} --queue ${topic}-${n}`);
+    await declare(`${topic}-${n}`);
+    expect(await ageOf(topic)).toBe(-1);
+  }
+});
+
 test('an empty partition that a client has bound again is filled', async () => {
   const folder = await backUp('bound');
   await remove('bound-1');
