@@ -28,6 +28,8 @@ export interface Source {
   readonly lostGroups?: ReadonlySet<number>;
   /** After a rescue: the groups that may be read from an older replica, each with the reason. */
   readonly doubtfulGroups?: ReadonlyMap<number, string>;
+  /** After a rescue: the uids of the catalog that are unknown to the node which has given their group. */
+  readonly youngerQueues?: ReadonlySet<number>;
   /** After a rescue: nodes that may have moved messages into replicas that are not read. */
   readonly passingNodes?: readonly string[];
   /** After a rescue: the node of this cut if it routes otherwise than the definitions do, or else null. */

@@ -34,6 +34,7 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
   const lostGroups = new Set<number>();
   const routes = new Map<Source, Promise<string>>();
   const routesOf = (one: Source) => routes.get(one) ?? routes.set(one, readRoutes(one)).get(one)!;
+  const youngerQueues = new Set<number>();
   let groupOfStream = new Map<number, number>();
   const doubtfulGroups = new Map<number, string>(
     all.flatMap(({ name, cluster }) =>
@@ -43,6 +44,7 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
   const source: Source = {
     lostGroups,
     doubtfulGroups,
+    youngerQueues,
     passingNodes: all.filter(({ cluster }) => all.length > 1 && cluster.has_passed_on).map(({ name }) => name),
     async outdatedNode(cut) {
       const keeper = all.find((one) => one.source === keepers.get(cut))!;
@@ -104,6 +106,11 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
     async catalog() {
       const catalog = await newest.source.catalog();
       groupOfStream = new Map(catalog.queues.map(({ uid, group }) => [uid, group]));
+      for (const { source: other } of all.filter((one) => one !== newest)) {
+        const known = new Set((await other.catalog()).queues.map(({ uid }) => uid));
+        for (const { uid, group } of catalog.queues)
+          if (chosen.get(group) === other && !known.has(uid)) youngerQueues.add(uid);
+      }
       return catalog;
     },
     definitions: () => newest.source.definitions(),

@@ -75,6 +75,9 @@ export async function takeBackup(job: BackupJob): Promise<{ manifest: Manifest; 
   const messagesOf = (uid: number) =>
     (['queue', 'travelling'] as const).flatMap((kind) => sections.get(sectionKey(kind, uid)) ?? []);
   const missing = [...lostOf(source, catalog), ...doubtsOf(source, catalog)];
+  for (const row of catalog.queues)
+    if (row.topic === undefined && source.youngerQueues?.has(row.uid))
+      missing.push(`${describe('queue', row)} is younger than the latest copy of its shard, and may lack its messages`);
   for (const [node, count] of misrouted)
     missing.push(
       `dead letters and delayed messages that were routed by the older bindings of ${node} may be missing: ${count}. A backup of that node alone has them in the queues that it knows`,
@@ -83,7 +86,7 @@ export async function takeBackup(job: BackupJob): Promise<{ manifest: Manifest; 
     if (row.restoring) missing.push(`the restore of ${describe('queue', row)} has not ended: run its command again`);
   for (const pull of pulls) if (pull.position === null) missing.push(lostPlace(pull));
   if (cluster.restoring) missing.push('a restore into this cluster has not ended: run its command again');
-  const streams = await copyStreams(job, streamCuts, { catalog, earlier, offsets, messagesOf, moments, missing });
+  const streams = await copyStreams(job, streamCuts, { catalog, base, earlier, offsets, messagesOf, moments, missing });
   const queues = catalog.queues
     .map((row) => ({ ...row, messages: messagesOf(row.uid) }))
     .filter(({ topic, messages }) => topic === undefined && messages.length > 0);
@@ -218,9 +221,8 @@ async function cutAll({ source, cluster }: BackupJob) {
   return { shards, streamCuts, moments };
 }
 
-interface Gathered {
+interface Gathered extends Base {
   readonly catalog: BackupCatalog;
-  readonly earlier: ReadonlyMap<number, readonly RecordRun[]>;
   readonly offsets: Offsets;
   messagesOf(uid: number): SavedStream['messages'];
   readonly moments: Record<string, number>;
@@ -232,7 +234,7 @@ async function copyStreams(
   cuts: readonly StreamCut[],
   gathered: Gathered,
 ): Promise<SavedStream[]> {
-  const { catalog, earlier, offsets, messagesOf, moments, missing } = gathered;
+  const { catalog, base, earlier, offsets, messagesOf, moments, missing } = gathered;
   const rows = new Map(catalog.queues.map((row) => [row.uid, row]));
   const wanted = cuts.filter(({ uid }) => rows.has(uid));
   const streams: SavedStream[] = [];
@@ -252,6 +254,11 @@ async function copyStreams(
     if (time !== begun.time) moments[`stream ${uid}`] = time;
     for (const lost of copy.lost) missing.push(lostRecords(lost, what));
     if (cluster.rescued_logs !== null) missing.push(...undecidedOf(copy.cut, what));
+    const savedEnd = runs.at(-1)?.end ?? 0;
+    if (cluster.rescued_logs !== null && savedEnd > next)
+      missing.push(
+        `${what} ends before offset ${next}, and in backup ${base} before ${savedEnd}: restore it from there`,
+      );
     const own = { first, next, lastTime, last, records: copy.records, aborted, readers };
     streams.push({ ...row, topic: row.topic!, ...own, offsets: offsets.get(uid) ?? [], messages: messagesOf(uid) });
   };

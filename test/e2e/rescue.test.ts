@@ -477,3 +477,54 @@ test('a backup is not whole if it takes an older copy because the latest one is 
     errors: expect.stringMatching(/stream 'events' may lack its latest changes, because .* has not given its copy/),
   });
 });
+
+test('a redrive stands still on a rescued node', async () => {
+  const [old, fresh] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 })]);
+  await publish(old.amqp, 'failed', numbers(0, 200));
+  await publish(old.amqp, 'work', []);
+  await succeed(old, 'redrive start failed --to work --per-second 10');
+  await old.nodes[0]!.kill();
+  await old.rescue(old.nodes[0]!);
+  const waiting = async () => (await askApi(old.http, 'GET', 'queues/%2F/failed')).value.messages_ready;
+  await expect.poll(waiting).toBeGreaterThan(100);
+  const before = await waiting();
+  await sleep(2_000);
+  const folder = newFolder();
+  await succeed(old, `backup ${folder}`);
+  await succeed(fresh, `restore ${folder}`);
+  const [moved, left] = [await drain(fresh.amqp, 'work'), await drain(fresh.amqp, 'failed')];
+  expect([left.length, [...moved, ...left].map(String)]).toEqual([before, numbers(0, 200)]);
+});
+
+test('a backup names a stream that an earlier backup has further', async () => {
+  const old = await start({});
+  const [stale, latest, lost] = old.nodes as [Node, Node, Node];
+  await publish(stale.url, 'events', ['early'], 'stream');
+  await expect.poll(async () => (await askApi(stale.http, 'GET', 'queues/%2F/events')).value.messages).toBe(1);
+  await stale.kill();
+  await publish(latest.url, 'events', ['late'], 'stream');
+  const folder = newFolder();
+  const { id } = await succeed(latest, `backup ${folder}`);
+  await Promise.all([latest.kill(), lost.kill()]);
+  await old.rescue(stale);
+  expect(await warren(stale, `backup ${folder}`)).toMatchObject({
+    code: 1,
+    errors: expect.stringContaining(`stream 'events' ends before offset 1, and in backup ${id} before 2`),
+  });
+});
+
+test('a backup names the queues that are younger than the only copy of their shard', async () => {
+  const old = await start({ nodes: 5 });
+  const [stale, latest] = old.nodes as [Node, Node];
+  await stale.kill();
+  const names = numbers(0, 20).map((n) => `q${n}`);
+  for (const [at, name] of names.entries()) await publish(old.nodes[1 + (at % 4)]!.url, name, [name]);
+  await Promise.all(old.nodes.slice(1).map((node) => node.kill()));
+  await old.rescue(stale, latest);
+  const [folder, fresh] = [newFolder(), await start({ nodes: 1 })];
+  const { errors } = await warren(latest, `backup ${folder} --survivors ${stale.http}`);
+  expect(errors).toContain('is younger than');
+  await succeed(fresh, `restore ${folder}`);
+  for (const name of names)
+    expect(`${await drain(fresh.amqp, name)}`).toBe(errors.includes(`queue '${name}'`) ? '' : name);
+});

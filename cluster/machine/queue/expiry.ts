@@ -275,7 +275,7 @@ export class Expiry {
     this.isFresh(queue);
     queue.stamps?.forget(this.now, queue.terms.messageTtl);
     if (queue.repeats !== null) this.#forgetRepeats(queue, queue.repeats);
-    if (queue.redrive !== null) store.continueRedrive(queue, queue.redrive);
+    if (queue.redrive !== null && !this.#isRescued) store.continueRedrive(queue, queue.redrive);
     for (; this.#budget > 0 && retainedDue(queue) <= this.now; this.#budget -= Math.min(this.#budget, retainedWork))
       store.takeRetainedDue(queue);
     this.#queues.set(queue, hasMore ? 0 : this.#next(queue));
@@ -316,12 +316,16 @@ export class Expiry {
     if (queue.repeats !== null) work = Math.min(work, queue.repeats.lastUntil(repeatWindow));
     if (queue.delays !== null) work = Math.min(work, queue.delays.next);
     if (queue.lastValues !== null || queue.wills !== null) work = Math.min(work, retainedDue(queue));
-    if (queue.redrive !== null) work = Math.min(work, queue.redrive.next(this.now));
+    if (queue.redrive !== null && !this.#isRescued) work = Math.min(work, queue.redrive.next(this.now));
     return Math.min(work, this.#unusedAt(queue));
+  }
+
+  get #isRescued(): boolean {
+    return this.#store.entry > this.#store.rescuedAt;
   }
 
   /** When the queue goes by its `x-expires`. */
   #unusedAt({ terms: { expires }, consumers, lastUsed }: Queue): number {
-    return expires < 0 || consumers > 0 || this.#store.entry > this.#store.rescuedAt ? never : lastUsed + expires;
+    return expires < 0 || consumers > 0 || this.#isRescued ? never : lastUsed + expires;
   }
 }
