@@ -106,7 +106,8 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
     async catalog() {
       const catalog = await newest.source.catalog();
       groupOfStream = new Map(catalog.queues.map(({ uid, group }) => [uid, group]));
-      for (const { source: other } of all.filter((one) => one !== newest)) {
+      for (const other of new Set(chosen.values())) {
+        if (other === newest.source) continue;
         const known = new Set((await other.catalog()).queues.map(({ uid }) => uid));
         for (const { uid, group } of catalog.queues)
           if (chosen.get(group) === other && !known.has(uid)) youngerQueues.add(uid);
