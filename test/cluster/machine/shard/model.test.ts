@@ -323,6 +323,10 @@ describe('shard machine and its slow twin', () => {
     for (const seed of testSeeds(rounds(histories.length + 2, 2 * histories.length))) run(seed, 200);
   });
 
+  it('behave the same in the latest version', () => {
+    for (const seed of testSeeds(rounds(8, 120))) run(seed, 200, [shardVersions.at(-1)!]);
+  });
+
   it('behave the same with priorities beside groups', () => {
     for (const seed of testSeeds(rounds(4, 40))) run(seed, 200, [shardVersions.at(-1)!], jmsTerms);
   });

@@ -120,6 +120,22 @@ const before = (a: Message, b: Message): number => highestFirst(a, b) || backFir
 const beforeInOlderVersions = (a: Message, b: Message): number =>
   backFirst(a, b) || (a.isBack ? 0 : highestFirst(a, b)) || inOrder(a, b);
 
+/** Moves each message that is back behind those of its priority that were published earlier, and have waited ever since. */
+function behindEarlierOnes(sorted: readonly Message[]): Message[] {
+  const ready = [...sorted];
+  for (const back of sorted.filter(({ isBack, group }) => isBack && group === undefined).reverse()) {
+    const isEarlier = (other: Message) =>
+      other.priority === back.priority &&
+      other.group === undefined &&
+      !other.isBack &&
+      other.due === 0 &&
+      inOrder(other, back) < 0;
+    const last = ready.findLastIndex(isEarlier);
+    if (last >= 0) ready.splice(last, 0, ...ready.splice(ready.indexOf(back), 1));
+  }
+  return ready;
+}
+
 /** A message of the usual priority that was never delivered. */
 const isFresh = ({ rankUsual }: TwinQueue, message: Message): boolean =>
   message.group === undefined && message.priority === rankUsual && !message.redelivered;
@@ -348,6 +364,7 @@ export class Twin {
 
   #sort(queue: TwinQueue): void {
     queue.ready.sort(this.#bounds.keepsRanks ? before : beforeInOlderVersions);
+    if (this.#bounds.hasSelectors) queue.ready = behindEarlierOnes(queue.ready);
   }
 
   #isWatched(origin: Origin): boolean {
