@@ -22,6 +22,7 @@ import {
 import {
   backupOfObject,
   blobsOf,
+  type CatalogRow,
   type Contents,
   listBackups,
   type Manifest,
@@ -57,7 +58,8 @@ const emptyStream = { first: 0, next: 0, lastTime: 0, last: null, records: [], a
 /** `missing`: what the backup lacks, though the cluster should have it. */
 export async function takeBackup(job: BackupJob): Promise<{ manifest: Manifest; missing: readonly string[] }> {
   const { id, began, source, cluster, store, writer, key, reporter } = job;
-  const { base, earlier } = job.isFull ? noBase : await earlierRecords(job);
+  const isOfRescue = cluster.rescued_logs !== null;
+  const { base, earlier, saved } = job.isFull && !isOfRescue ? noBase : await earlierRecords(job);
   const pulls = await source.pulls();
   const offsets = await readOffsets(source, cluster);
   const { shards, streamCuts, moments } = await cutAll(job);
@@ -75,6 +77,8 @@ export async function takeBackup(job: BackupJob): Promise<{ manifest: Manifest; 
   const messagesOf = (uid: number) =>
     (['queue', 'travelling'] as const).flatMap((kind) => sections.get(sectionKey(kind, uid)) ?? []);
   const missing = [...lostOf(source, catalog), ...doubtsOf(source, catalog)];
+  for (const row of isOfRescue ? youngerThan(catalog, saved) : [])
+    missing.push(`only backup ${base} has ${describeRow(row)}: restore it from there, unless it was deleted since`);
   for (const row of catalog.queues)
     if (row.topic === undefined && source.youngerQueues?.has(row.uid))
       missing.push(`${describe('queue', row)} is younger than the latest copy of its shard, and may lack its messages`);
@@ -98,7 +102,7 @@ export async function takeBackup(job: BackupJob): Promise<{ manifest: Manifest; 
     id,
     moments,
     missing,
-    isOfRescue: cluster.rescued_logs !== null,
+    isOfRescue,
     definitions,
     accessKeys,
     ownQueues: catalog.own_queues,
@@ -146,11 +150,19 @@ export async function takeBackup(job: BackupJob): Promise<{ manifest: Manifest; 
   return { manifest, missing };
 }
 
+const describeRow = (row: CatalogRow): string => describe(row.topic === undefined ? 'queue' : 'stream', row);
+
+/** Uids ascend, so a catalog that lacks a lower one than its highest has seen that one deleted. */
+function youngerThan({ queues }: BackupCatalog, rows: readonly CatalogRow[]): CatalogRow[] {
+  const highest = queues.reduce((most, { uid }) => Math.max(most, uid), 0);
+  return rows.filter(({ uid }) => uid > highest);
+}
+
 /** What lay in the groups that a rescue has lost. */
 function lostOf({ lostGroups = new Set() }: Source, { queues }: BackupCatalog): string[] {
   const things = queues.filter(({ group }) => lostGroups.has(group));
   return [
-    ...things.map((row) => `no node has a copy of ${describe(row.topic === undefined ? 'queue' : 'stream', row)}`),
+    ...things.map((row) => `no node has a copy of ${describeRow(row)}`),
     ...Array.from(
       lostGroups,
       (group) => `no node has group ${group}, with any offsets, delayed messages and dead letters that it kept`,
@@ -163,7 +175,7 @@ function doubtsOf({ doubtfulGroups = new Map(), lostGroups, passingNodes = [] }:
   const ofDamage = [...doubtfulGroups].flatMap(([group, why]) => {
     if (lostGroups!.has(group)) return [];
     const things = queues.filter((row) => row.group === group);
-    return [`group ${group}`, ...things.map((row) => describe(row.topic === undefined ? 'queue' : 'stream', row))].map(
+    return [`group ${group}`, ...things.map(describeRow)].map(
       (what) => `${what} may lack its latest changes, because ${why}`,
     );
   });
@@ -184,20 +196,23 @@ interface Base {
   readonly base: string | null;
   /** The records of that backup, by the uid of their stream. */
   readonly earlier: ReadonlyMap<number, readonly RecordRun[]>;
+  /** Its streams, and its queues with messages. */
+  readonly saved: readonly CatalogRow[];
 }
-const noBase: Base = { base: null, earlier: new Map() };
+const noBase: Base = { base: null, earlier: new Map(), saved: [] };
 
 async function earlierRecords({ store, key, cluster, reporter }: BackupJob): Promise<Base> {
   const { manifests } = await listBackups(store);
   const own = manifests.filter((one) => one.cluster.id === cluster.cluster_id && one.key === keyIdOf(key));
   for (const last of own.reverse())
     try {
-      const { streams, isOfRescue } = await readContents(store, key, last);
+      const { streams, queues, isOfRescue } = await readContents(store, key, last);
       // A rescued node may have records that its cluster never confirmed, and has given their offsets to others.
       if (isOfRescue) continue;
       const isStored = await storedTest(store);
       const isWhole = ({ blob }: { readonly blob: Blob }) => blob.every(isStored);
-      return { base: last.id, earlier: new Map(streams.map(({ uid, records }) => [uid, records.filter(isWhole)])) };
+      const earlier = new Map(streams.map(({ uid, records }) => [uid, records.filter(isWhole)]));
+      return { base: last.id, earlier, saved: [...streams, ...queues] };
     } catch (error) {
       if (!(error instanceof Damage)) throw error;
       reporter.note(`backup ${last.id} is damaged (${error.message}), so all records are copied again`);
@@ -221,7 +236,7 @@ async function cutAll({ source, cluster }: BackupJob) {
   return { shards, streamCuts, moments };
 }
 
-interface Gathered extends Base {
+interface Gathered extends Omit<Base, 'saved'> {
   readonly catalog: BackupCatalog;
   readonly offsets: Offsets;
   messagesOf(uid: number): SavedStream['messages'];
@@ -230,7 +245,7 @@ interface Gathered extends Base {
 }
 
 async function copyStreams(
-  { source, cluster, writer, reporter }: BackupJob,
+  { source, cluster, writer, isFull, reporter }: BackupJob,
   cuts: readonly StreamCut[],
   gathered: Gathered,
 ): Promise<SavedStream[]> {
@@ -245,7 +260,7 @@ async function copyStreams(
     if (begun.isRestoring) return void missing.push(`${what} is being restored, and its records are left out`);
     const runs = earlier.get(uid) ?? [];
     // A rescued node may have unconfirmed records, whose offsets its cluster gave to others.
-    const stored = cluster.rescued_logs === null ? { runs, spare: [] } : { runs: [], spare: runs };
+    const stored = cluster.rescued_logs === null ? { runs, spare: [] } : { runs: [], spare: isFull ? [] : runs };
     const copy = await copyStream(source, writer, begun, stored, what);
     if (copy === null) return reporter.note(`${what} was deleted meanwhile: the backup has none of its records`);
     const { first, next, lastTime, last, aborted, time } = copy.cut;

@@ -496,21 +496,36 @@ test('a redrive stands still on a rescued node', async () => {
   expect([left.length, [...moved, ...left].map(String)]).toEqual([before, numbers(0, 200)]);
 });
 
-test('a backup names a stream that an earlier backup has further', async () => {
+test('a backup names what an earlier backup has beyond the survivor', async () => {
   const old = await start({});
   const [stale, latest, lost] = old.nodes as [Node, Node, Node];
   await publish(stale.url, 'events', ['early'], 'stream');
   await expect.poll(async () => (await askApi(stale.http, 'GET', 'queues/%2F/events')).value.messages).toBe(1);
   await stale.kill();
   await publish(latest.url, 'events', ['late'], 'stream');
+  await publish(latest.url, 'young', ['late'], 'stream');
+  await publish(latest.url, 'orders', ['late']);
   const folder = newFolder();
   const { id } = await succeed(latest, `backup ${folder}`);
   await Promise.all([latest.kill(), lost.kill()]);
   await old.rescue(stale);
-  expect(await warren(stale, `backup ${folder}`)).toMatchObject({
-    code: 1,
-    errors: expect.stringContaining(`stream 'events' ends before offset 1, and in backup ${id} before 2`),
-  });
+  for (const line of [`backup ${folder}`, `backup ${folder} --full`]) {
+    const { code, errors } = await warren(stale, line);
+    expect(code).toBe(1);
+    expect(errors).toContain(`stream 'events' ends before offset 1, and in backup ${id} before 2`);
+    for (const what of ["stream 'young'", "queue 'orders'"]) expect(errors).toContain(`only backup ${id} has ${what}`);
+  }
+});
+
+test('a backup does not name what was deleted before a queue that the survivor knows', async () => {
+  const [old, folder] = [await start({ nodes: 1 }), newFolder()];
+  await publish(old.amqp, 'gone', ['early'], 'stream');
+  await publish(old.amqp, 'kept', ['early']);
+  await succeed(old, `backup ${folder}`);
+  await askApi(old.http, 'DELETE', 'queues/%2F/gone');
+  await old.nodes[0]!.kill();
+  await old.rescue(old.nodes[0]!);
+  expect((await warren(old, `backup ${folder}`)).code).toBe(0);
 });
 
 test('a backup names the queues that are younger than the only copy of their shard', async () => {
