@@ -11,14 +11,15 @@ type Topic = NonNullable<Definitions['topics']>[number];
 
 export const isOfPartition = (one: Binding): boolean => orderArgument in (one.arguments ?? {}) && !one.routes_only;
 
-/** What the first partition of a topic is declared with. */
+/** What the first partition of a topic is declared with; null: there is none. */
 export function declaredIn(
   { topics = [], bindings = [], queues = [] }: Definitions,
   vhost: string,
   topic: string,
-): Table {
+): Table | null {
   const row = topics.find((one) => one.vhost === vhost && one.name === topic && one.streams?.[0]?.name !== topic);
   const bound = bindings.find((one) => one.vhost === vhost && one.source === topic && isOfPartition(one));
+  if (row === undefined && bound === undefined) return null;
   const stream = queues.find((one) => one.vhost === vhost && one.name === bound?.destination);
   return (row?.streams?.[0] ?? row ?? stream)?.arguments ?? {};
 }

@@ -14,7 +14,7 @@ import { ageRaiser } from './ages.ts';
 import { type Choice, chooseAll, chooseOne, thingsOf, topicToJoin, type Wish } from './choice.ts';
 import { findDifferent } from './differences.ts';
 import type { Contents, MessageRun, SavedQueue } from './manifest.ts';
-import { declaredIn } from './partition.ts';
+import { declaredIn, type Table } from './partition.ts';
 import { type Blob, readBlob } from './pieces.ts';
 import { checkGroups, restoreStreams, type StreamsJob } from './restore-streams.ts';
 import { BackupProblem, describe, givingUp, inParallel, otherRun, type TargetName } from './site.ts';
@@ -58,7 +58,10 @@ const countOf = (messages: readonly MessageRun[]): number => messages.reduce((su
 
 export async function restore(given: GivenJob): Promise<Restored> {
   const { contents, target, wish, maxAge } = given;
-  const chosen = wish === null ? chooseAll(contents, await target.user()) : await choosePart(given, wish);
+  const chosen =
+    wish === null
+      ? chooseAll(contents, await target.user())
+      : chooseOne(contents, wish, await presentTopic(given, wish));
   const job = { ...given, raiseAges: ageRaiser(chosen, maxAge, given.now()) };
   const choice = { ...chosen, definitions: job.raiseAges(chosen.definitions) };
   const isRepeated = wish === null ? await restoreAll(job, choice) : await restoreOne(job, choice, wish);
@@ -67,17 +70,11 @@ export async function restore(given: GivenJob): Promise<Restored> {
   return { streams: streams.length, queues: queues.length, messages, isRepeated };
 }
 
-async function choosePart(job: GivenJob, wish: Wish): Promise<Choice> {
-  const { contents, target } = job;
-  const topic = (await hasTopic(job, wish)) ? topicToJoin(contents, wish)! : null;
-  return chooseOne(contents, wish, topic === null ? null : declaredIn(await target.definitions(), wish.vhost, topic));
-}
-
-/** True if the wish is for a partition whose topic the cluster has. */
-async function hasTopic({ contents, target }: GivenJob, wish: Wish): Promise<boolean> {
+/** If the wish is for a partition whose topic the cluster has: what the partitions there are declared with. */
+async function presentTopic({ contents, target }: GivenJob, wish: Wish): Promise<Table | null> {
   const topic = topicToJoin(contents, wish);
-  const has = async (kind: 'topic' | 'exchange') => topic !== undefined && target.has(kind, wish.vhost, topic);
-  return (await has('topic')) && has('exchange');
+  if (topic === undefined || !(await target.has('topic', wish.vhost, topic))) return null;
+  return declaredIn(await target.definitions(), wish.vhost, topic);
 }
 
 /** The cluster is checked before the pieces too, because those can take hours. */
@@ -126,7 +123,7 @@ async function restoreOne(job: RestoreJob, choice: Choice, wish: Wish): Promise<
   await checkPieces(job, choice);
   const isWhole = await checkTargets(job, choice, wish);
   // A partition may have joined already, and an import takes none for a plain topic.
-  const isDeclared = (await hasTopic(job, wish)) && (await job.target.has('queue', wish.vhost, wish.name));
+  const isDeclared = (await presentTopic(job, wish)) !== null && (await job.target.has('queue', wish.vhost, wish.name));
   if (!isWhole && !isDeclared) await define(job, choice.definitions);
   if (choice.queues.length > 0 && wish.as === wish.name) await job.target.noteOrigin(job.cluster);
   const bind = async () => define(job, await withPresentEnds(job, choice.late));

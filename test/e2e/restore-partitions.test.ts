@@ -127,3 +127,21 @@ test("the restore of a partition names a group that reads the partition's topic"
   await consumer.disconnect();
   expect(refused).toMatchObject({ code: 1, errors: expect.stringContaining("group 'busy' reads topic 'read'") });
 });
+
+test("a plain stream with the name of a partition's topic does not count as that topic", async () => {
+  const folder = await backUp('hidden', 1);
+  await remove('hidden-0');
+  await succeed(site, 'streams declare hidden --max-age 1h');
+  await succeed(site, `restore ${folder} --queue hidden-0`);
+  expect(await ageOf('hidden')).toBe(30 * day);
+});
+
+test('a refused restore suggests nothing that the command lacks', async () => {
+  const folder = await backUp('late');
+  await askApi(site.http, 'DELETE', 'topics/%2F/late');
+  await succeed(site, `restore ${folder} --queue late-1`);
+  await askApi(site.http, 'PUT', 'exchanges/%2F/other-late', { type: 'fanout' });
+  const { code, errors } = await warren(site, `restore ${folder} --topic late --as other-late`);
+  expect([code, errors]).toEqual([1, expect.stringContaining('other-late')]);
+  expect(errors).not.toContain('?skip');
+});

@@ -177,6 +177,10 @@ export function httpTarget(api: Api, patience: Patience): Target {
         query: { spare: 'true' },
         body,
         milliseconds: importMilliseconds,
+      }).catch((error: unknown) => {
+        // A restore cannot follow the node's advice to skip items.
+        if (error instanceof ApiRefusal) error.message = error.message.replace(/; \?skip=unsupported .*$/, '');
+        throw error;
       });
       const { skipped, warnings = [] }: Imported = Object(value);
       if (!Array.isArray(skipped)) throw foreign(api);

@@ -63,7 +63,7 @@ export const restore: Programs = {
       );
     else
       printer.line(
-        `restored from ${from}: ${countOf(messages, 'message')} in ${countOf(queues, 'queue')}, ${countOf(streams, 'stream')}`,
+        `restored from ${from}: the records of ${countOf(streams, 'stream')}, and ${countOf(messages, 'message')} in ${countOf(queues, 'queue')}`,
       );
     return CommandExit.done;
   },
