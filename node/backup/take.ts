@@ -196,7 +196,7 @@ interface Base {
   readonly base: string | null;
   /** The records of that backup, by the uid of their stream. */
   readonly earlier: ReadonlyMap<number, readonly RecordRun[]>;
-  /** Its streams, and its queues with messages. */
+  /** The streams of that backup, and its queues with messages. */
   readonly saved: readonly CatalogRow[];
 }
 const noBase: Base = { base: null, earlier: new Map(), saved: [] };
