@@ -9,6 +9,13 @@ export type Table = Readonly<Record<string, unknown>>;
 export type Binding = NonNullable<Definitions['bindings']>[number];
 type Topic = NonNullable<Definitions['topics']>[number];
 
+const isNamed = (vhost: string, name: string | undefined) => (row: { vhost?: string | undefined; name: string }) =>
+  row.vhost === vhost && row.name === name;
+
+/** The rows of a topic with partitions. A plain stream of that name has a row too. */
+const rowsOf = (topics: readonly Topic[], vhost: string, topic: string | undefined): Topic[] =>
+  topics.filter(isNamed(vhost, topic)).filter((row) => row.streams?.[0]?.name !== topic);
+
 export const isOfPartition = (one: Binding): boolean => orderArgument in (one.arguments ?? {}) && !one.routes_only;
 
 /** What the first partition of a topic is declared with; null: there is none. */
@@ -17,10 +24,10 @@ export function declaredIn(
   vhost: string,
   topic: string,
 ): Table | null {
-  const row = topics.find((one) => one.vhost === vhost && one.name === topic && one.streams?.[0]?.name !== topic);
+  const [row] = rowsOf(topics, vhost, topic);
   const bound = bindings.find((one) => one.vhost === vhost && one.source === topic && isOfPartition(one));
   if (row === undefined && bound === undefined) return null;
-  const stream = queues.find((one) => one.vhost === vhost && one.name === bound?.destination);
+  const stream = queues.find(isNamed(vhost, bound?.destination));
   return (row?.streams?.[0] ?? row ?? stream)?.arguments ?? {};
 }
 
@@ -36,24 +43,21 @@ export function joining({ streams, definitions }: Contents, partition: SavedStre
 
 /** Beside a topic's defaults, declared limits have no effect. */
 function hasDefaults({ topics = [], exchanges = [] }: Definitions, { vhost, topic }: SavedStream): boolean {
-  const isNamed = (row: { vhost?: string | undefined; name: string }) => row.vhost === vhost && row.name === topic;
   return (
-    topics.some((row) => isNamed(row) && row.defaults !== undefined) ||
-    exchanges.find(isNamed)?.arguments?.[ofKafkaArgument] === true
+    topics.filter(isNamed(vhost, topic)).some((row) => row.defaults !== undefined) ||
+    exchanges.find(isNamed(vhost, topic))?.arguments?.[ofKafkaArgument] === true
   );
 }
 
 /** Describes a partition as a plain topic, so that it is declared as it was, and not with its topic's settings as arguments. */
 export function plainTopicOf(definitions: Definitions, partition: SavedStream, hasTopic: boolean): Topic[] {
   const { vhost, name, topic } = partition;
-  const isNamed = (wanted: string) => (row: { vhost?: string | undefined; name: string }) =>
-    row.vhost === vhost && row.name === wanted;
-  const rows = definitions.topics?.filter((row) => isNamed(topic)(row) && row.streams?.[0]?.name !== topic) ?? [];
+  const rows = rowsOf(definitions.topics ?? [], vhost, topic);
   if (hasTopic) return [{ vhost, name, settings: {}, streams: [{ name, arguments: partition.arguments }] }];
   if (rows[0] === undefined) return [];
   const listed = rows.flatMap(({ streams = [] }) => streams).find((one) => one.name === name);
   // Arguments take the place of defaults, which no plain topic gets.
   const declared =
-    (hasDefaults(definitions, partition) ? definitions.queues?.find(isNamed(name)) : listed) ?? partition;
+    (hasDefaults(definitions, partition) ? definitions.queues?.find(isNamed(vhost, name)) : listed) ?? partition;
   return [{ vhost, name, settings: rows[0].settings ?? {}, streams: [{ name, arguments: declared.arguments ?? {} }] }];
 }
