@@ -123,7 +123,8 @@ async function restoreOne(job: RestoreJob, choice: Choice, wish: Wish): Promise<
   await checkPieces(job, choice);
   const isWhole = await checkTargets(job, choice, wish);
   // A partition may have joined already, and an import takes none for a plain topic.
-  const isDeclared = (await presentTopic(job, wish)) !== null && (await job.target.has('queue', wish.vhost, wish.name));
+  const isThere = joined !== undefined && (await job.target.has('queue', wish.vhost, wish.name));
+  const isDeclared = isThere && (await presentTopic(job, wish)) !== null;
   if (!isWhole && !isDeclared) await define(job, choice.definitions);
   if (choice.queues.length > 0 && wish.as === wish.name) await job.target.noteOrigin(job.cluster);
   const bind = async () => define(job, await withPresentEnds(job, choice.late));
