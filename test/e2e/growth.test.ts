@@ -1,4 +1,4 @@
-// A cluster with data of the last release grows from three nodes to nine in three zones, under load, and then loses a zone.
+// A cluster with data of release 0.1 grows from three nodes to nine in three zones, under load, and then loses a zone.
 
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,7 +9,7 @@ import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, type LocalNode, packageFolder } from '../../chaos/local-cluster.ts';
 import { Workload } from '../../chaos/workload.ts';
 import { checkHistory, History } from '../history.ts';
-import { buildReleased, isReleaseMissing, lastReleasedCommit } from './released.ts';
+import { buildReleased, isReleaseMissing, releases } from './released.ts';
 import { expectClean, expectConfirms, publishTo } from './support.ts';
 
 const nodesMax = 9;
@@ -27,14 +27,14 @@ interface Status {
 const zoneOf = (node: number): string => 'abc'[(node - 1) % 3]!;
 const statusOf = async (node: LocalNode) => (await (await fetch(`${node.http}/cluster`)).json()) as Status;
 
-describe.skipIf(isReleaseMissing(lastReleasedCommit))('a cluster of the last release', { timeout: 500_000 }, () => {
+describe.skipIf(isReleaseMissing(releases['0.1']))('a cluster of release 0.1', { timeout: 500_000 }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'warren-released-'));
   const data = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'warren-growth-'));
   const upgraded = new Set<number>();
   let cluster: LocalCluster;
 
   beforeAll(async () => {
-    const released = { node: process.execPath, script: buildReleased(folder, lastReleasedCommit) };
+    const released = { node: process.execPath, script: buildReleased(folder, releases['0.1']) };
     const present = { node: process.execPath, script: join(packageFolder(), 'dist', 'node', 'main.js') };
     const launchOf = ({ number }: LocalNode) =>
       upgraded.has(number)

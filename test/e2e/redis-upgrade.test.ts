@@ -11,7 +11,7 @@ import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, type LocalNode, packageFolder } from '../../chaos/local-cluster.ts';
 import { connectRedis, type RedisSocket } from '../support/resp-socket.ts';
 import { isLong } from '../support/rounds.ts';
-import { buildReleased, isReleaseMissing, streamsCommit } from './released.ts';
+import { buildReleased, isReleaseMissing, releases } from './released.ts';
 
 type Entries = [id: string, fields: string[]][];
 
@@ -63,14 +63,14 @@ class Worker {
   }
 }
 
-describe.skipIf(isReleaseMissing(streamsCommit))('an upgrade node by node', { timeout: 300_000 }, () => {
+describe.skipIf(isReleaseMissing(releases['0.2']))('an upgrade node by node', { timeout: 300_000 }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'warren-released-'));
   const upgraded = new Set<number>();
   let ports: number[];
   let cluster: LocalCluster;
 
   beforeAll(async () => {
-    const released = { node: process.execPath, script: buildReleased(folder, streamsCommit) };
+    const released = { node: process.execPath, script: buildReleased(folder, releases['0.2']) };
     const present = { node: process.execPath, script: join(packageFolder(), 'dist', 'node', 'main.js') };
     ports = await freePorts(12);
     const launchOf = ({ number }: LocalNode) =>

@@ -6,15 +6,17 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { packageFolder } from '../../chaos/local-cluster.ts';
 
-/** The release from which rolling upgrades start. */
-export const releasedCommit = '762140221b043e72cb214c163c610e808a40da0a';
-/** The last release, to which a node may return. */
-export const lastReleasedCommit = 'b8bff38e8a55c4b133204755e6debf7ae3ea635a';
-/** The release that has brought streams. */
-export const streamsCommit = '41482eb1c4c5e89a69e4ad244a84461eecce4d6c';
+/** The commit of each release, oldest first. The first two both report the version 0.1.0. */
+export const releases = {
+  '0.1-early': '762140221b043e72cb214c163c610e808a40da0a',
+  '0.1': 'b8bff38e8a55c4b133204755e6debf7ae3ea635a',
+  '0.2': '41482eb1c4c5e89a69e4ad244a84461eecce4d6c',
+  '0.3': '4c39b03eb42b215ff28aba2e37189f408734f09c',
+} as const;
+export type Release = keyof typeof releases;
 
 /** For `describe.skipIf`: a clone without history lacks the commit, and a message says so. CI must have it. */
-export function isReleaseMissing(commit = releasedCommit): boolean {
+export function isReleaseMissing(commit: string): boolean {
   const { status } = spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: packageFolder() });
   if (status === 0) return false;
   const reason = `the history lacks commit ${commit.slice(0, 7)}: fetch all of it (git fetch --unshallow)`;
@@ -24,7 +26,7 @@ export function isReleaseMissing(commit = releasedCommit): boolean {
 }
 
 /** Compiles a release in an empty folder. Returns its `main.js`. */
-export function buildReleased(folder: string, commit = releasedCommit): string {
+export function buildReleased(folder: string, commit: string): string {
   const root = packageFolder();
   const parts = ['package.json', 'tsconfig.json', 'cluster', 'node'];
   const bytesMax = 64 * 2 ** 20;

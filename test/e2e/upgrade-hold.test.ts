@@ -17,7 +17,7 @@ import { fetchLines } from '../golden/streams-scene.ts';
 import { checkHistory, History } from '../history.ts';
 import { runLine } from '../support/command-line.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
-import { buildReleased, isReleaseMissing, streamsCommit } from './released.ts';
+import { buildReleased, isReleaseMissing, releases } from './released.ts';
 import { expectClean, expectConfirms } from './support.ts';
 
 /** The machine version of release 0.2. */
@@ -63,7 +63,7 @@ class TopicLoad {
   }
 }
 
-describe.skipIf(isReleaseMissing(streamsCommit))('an upgrade that is held', { timeout: 400_000 }, () => {
+describe.skipIf(isReleaseMissing(releases['0.2']))('an upgrade that is held', { timeout: 400_000 }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'warren-released-'));
   const data = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'warren-hold-'));
   const upgraded = new Set<number>();
@@ -73,7 +73,7 @@ describe.skipIf(isReleaseMissing(streamsCommit))('an upgrade that is held', { ti
   let topicLoad: TopicLoad | undefined;
 
   beforeAll(async () => {
-    const released = { node: process.execPath, script: buildReleased(folder, streamsCommit) };
+    const released = { node: process.execPath, script: buildReleased(folder, releases['0.2']) };
     const present = { node: process.execPath, script: join(packageFolder(), 'dist', 'node', 'main.js') };
     const ports = await freePorts(12);
     kafkaPorts = ports.slice(9);

@@ -12,7 +12,7 @@ import { Workload } from '../../chaos/workload.ts';
 import { checkHistory, History } from '../history.ts';
 import { until } from '../interop/brokers.ts';
 import { Guest } from './guest.ts';
-import { buildReleased, isReleaseMissing } from './released.ts';
+import { buildReleased, isReleaseMissing, releases } from './released.ts';
 import { expectClean, expectConfirms } from './support.ts';
 
 /** After this many entries diverging replicas have noticed it: each compares the state of every 64th entry, some entries later. */
@@ -117,7 +117,7 @@ async function publishNews(node: LocalNode, queue: string, isUpgraded: boolean):
   await connection.close();
 }
 
-describe.skipIf(isReleaseMissing())('a rolling upgrade', { timeout: 300_000 }, () => {
+describe.skipIf(isReleaseMissing(releases['0.1-early']))('a rolling upgrade', { timeout: 300_000 }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'warren-released-'));
   // The data is in a memory file system if there is one: a busy disk writes too few entries for this test.
   const data = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'warren-upgrade-'));
@@ -125,7 +125,7 @@ describe.skipIf(isReleaseMissing())('a rolling upgrade', { timeout: 300_000 }, (
   let cluster: LocalCluster;
 
   beforeAll(async () => {
-    const released = { node: process.execPath, script: buildReleased(folder) };
+    const released = { node: process.execPath, script: buildReleased(folder, releases['0.1-early']) };
     const present = { node: process.execPath, script: join(packageFolder(), 'dist', 'node', 'main.js') };
     const launchOf = ({ number }: LocalNode) => ({
       flags: [],

@@ -15,7 +15,7 @@ import { joinGroup, offsetCommit, syncGroup } from '../../node/doors/kafka/schem
 import { produce } from '../../node/doors/kafka/schemas/records.ts';
 import { createTopics } from '../../node/doors/kafka/schemas/topics.ts';
 import { writeBatch } from '../../node/message/kafka-batch/batch.ts';
-import { buildReleased, streamsCommit } from '../e2e/released.ts';
+import { buildReleased, releases } from '../e2e/released.ts';
 import { rawBatch, rawRecord, unusualBatches, wrongBatches } from '../support/batches.ts';
 import { KafkaSpeaker, requestOf } from '../support/kafka-world.ts';
 import {
@@ -175,7 +175,7 @@ async function makeThirteenth(script: string): Promise<void> {
 const build = mkdtempSync(join(tmpdir(), 'warren-release-'));
 try {
   if (process.argv[2] === '11') {
-    const script = buildReleased(build, streamsCommit);
+    const script = buildReleased(build, releases['0.2']);
     for (const variant of variants) await makeEleventh(variant, script);
   } else if (process.argv[2] === '13') await makeThirteenth(buildReleased(build, thirteenthCommit));
   else throw new Error('name the machine version of the folders: 11 or 13');

@@ -13,7 +13,7 @@ import { findCoordinator } from '../../node/doors/kafka/schemas/connecting.ts';
 import { offsetCommit } from '../../node/doors/kafka/schemas/groups.ts';
 import { produce } from '../../node/doors/kafka/schemas/records.ts';
 import { createTopics, incrementalAlterConfigs } from '../../node/doors/kafka/schemas/topics.ts';
-import { buildReleased, streamsCommit } from '../e2e/released.ts';
+import { buildReleased, releases } from '../e2e/released.ts';
 import { rawBatch, rawRecord } from '../support/batches.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
 import { type Files, readFolder } from './folders.ts';
@@ -118,7 +118,7 @@ async function makeFolder(
 
 const build = mkdtempSync(join(tmpdir(), 'warren-release-'));
 try {
-  if (process.argv[2] === '11') await makeFolder(topicsFolder, streamsCommit, new Map(), makeTopics);
+  if (process.argv[2] === '11') await makeFolder(topicsFolder, releases['0.2'], new Map(), makeTopics);
   else if (process.argv[2] === '14')
     await makeFolder(convertedFolder, fourteenthCommit, readFolder(topicsFolder), addToConverted);
   else throw new Error('name the machine version of the folder: 11 or 14');

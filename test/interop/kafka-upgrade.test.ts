@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline';
 import { expect, onTestFinished, test } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, packageFolder } from '../../chaos/local-cluster.ts';
-import { buildReleased, isReleaseMissing, streamsCommit } from '../e2e/released.ts';
+import { buildReleased, isReleaseMissing, releases } from '../e2e/released.ts';
 import { runLine } from '../support/command-line.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
 import { isLong } from '../support/rounds.ts';
@@ -22,13 +22,13 @@ import type { Command } from './programs.ts';
 const clients = kafkaClients.filter(({ isAbsent }) => !isAbsent);
 const producers = transactionalProducers.filter(({ isAbsent }) => !isAbsent);
 
-test.skipIf(!isLong || isReleaseMissing(streamsCommit))(
+test.skipIf(!isLong || isReleaseMissing(releases['0.2']))(
   'clients of Kafka work through an upgrade that brings ids of topics and transactions',
   { timeout: 400_000 },
   async () => {
     const folder = mkdtempSync(join(tmpdir(), 'warren-released-'));
     onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-    const released = { node: process.execPath, script: buildReleased(folder, streamsCommit) };
+    const released = { node: process.execPath, script: buildReleased(folder, releases['0.2']) };
     const present = { node: process.execPath, script: join(packageFolder(), 'dist', 'node', 'main.js') };
     const commands = clients.map(({ prepare }) => prepare());
     const ports = await freePorts(12);
