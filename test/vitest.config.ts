@@ -16,7 +16,7 @@ const simulated = [
   'test/cluster/{leading/searches,leading/version-raiser,membership/membership,remote-reads/liveness}.test.ts',
   'test/cluster/machine/{metadata/topics,streams/entries,streams/streams}.test.ts',
   'test/cluster/machine/shard/{hand-overs,lists,locks,model,picks,snapshot}.test.ts',
-  'test/golden/golden.test.ts',
+  'test/golden/{features,golden}.test.ts',
   'test/node/bridges/{remote/damage,shovels/caution,shovels/inflow,shovels/remote}.test.ts',
   'test/node/broker/publish/{relayed-routes,transactions,wide-relays}.test.ts',
   'test/node/broker/{consume/moving,streams/disk-alarm,streams/streams}.test.ts',
@@ -120,7 +120,7 @@ export default defineConfig({
         [
           'test/{history,history-delays,history-features}.test.ts',
           'test/{cluster,node,support}/**/*.test.ts',
-          'test/golden/kafka-stores.test.ts',
+          'test/golden/hashes.test.ts',
           'test/soak/{soak,suites}.test.ts',
           'test/sim/{faults,invariants,membership}.test.ts',
         ],

@@ -168,8 +168,8 @@ test('five nodes under load are backed up twice, and three new ones have all tha
   lists.close();
 }, 180_000);
 
-test('the golden backup is restored', async () => {
-  const golden = join(root, 'test/golden/backups/1');
+test.each(['backups/1', '0.3/backup'])('the golden backup %s is restored', async (name) => {
+  const golden = join(root, 'test/golden', name);
   const fresh = await start(1, { WARREN_CLUSTER_SECRET: sceneSecret });
   await succeed(fresh, `restore ${golden} --key-file ${join(golden, 'key')}`);
   await expectScene(fresh, JSON.parse(readFileSync(join(golden, 'facts.json'), 'utf8')), goldenLargeBytes);

@@ -25,10 +25,10 @@ export function isReleaseMissing(commit: string): boolean {
   return true;
 }
 
-/** Compiles a release in an empty folder. Returns its `main.js`. */
-export function buildReleased(folder: string, commit: string): string {
+/** Compiles a release in an empty folder, with `otherParts` of its repository. Returns its `main.js`. */
+export function buildReleased(folder: string, commit: string, otherParts: readonly string[] = []): string {
   const root = packageFolder();
-  const parts = ['package.json', 'tsconfig.json', 'cluster', 'node'];
+  const parts = ['package.json', 'tsconfig.json', 'cluster', 'node', ...otherParts];
   const bytesMax = 64 * 2 ** 20;
   const archive = execFileSync('git', ['archive', commit, ...parts], { cwd: root, maxBuffer: bytesMax });
   execFileSync('tar', ['x', '-C', folder], { input: archive });

@@ -1,5 +1,5 @@
-// What the golden backup holds: something of every door. `fillScene` puts it into a cluster, and `expectScene` finds it in a restored one.
-// Nothing here expires, so a later release can check the same backup.
+// The content of the golden backups and of the golden clusters of real nodes, written by real clients. `fillScene` puts it into a cluster, and
+// `expectScene` finds it in a restored or reopened cluster. Nothing here expires, so a later release can check the same backup.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ConsumeMessage, connect } from 'amqplib';
@@ -39,7 +39,11 @@ export const goldenLargeBytes = 10_000;
 /** The longest delay. */
 const year = 31_536_000_000;
 
-export async function startSite({ nodes = 3, ...options }: LocalClusterOptions = {}): Promise<Site> {
+/** `launch` returns a running cluster with the given options. */
+export async function startSite(
+  { nodes = 3, ...options }: LocalClusterOptions = {},
+  launch: (options: LocalClusterOptions) => Promise<LocalCluster> = LocalCluster.start,
+): Promise<Site> {
   const ports = await freePorts(4 * nodes);
   const portsOf = (node: number) => ({
     'kafka.port': `${ports[4 * node - 4]}`,
@@ -47,7 +51,7 @@ export async function startSite({ nodes = 3, ...options }: LocalClusterOptions =
     'redis.port': `${ports[4 * node - 2]}`,
     'stomp.port': `${ports[4 * node - 1]}`,
   });
-  const cluster = await LocalCluster.start({ nodes, ...options, settingsOf: portsOf });
+  const cluster = await launch({ nodes, ...options, settingsOf: portsOf });
   const [{ url, http }] = cluster.nodes as [LocalCluster['nodes'][number]];
   const kafka = new Kafka({ brokers: [`127.0.0.1:${ports[0]}`], logLevel: logLevel.NOTHING });
   return {
@@ -64,24 +68,42 @@ export async function startSite({ nodes = 3, ...options }: LocalClusterOptions =
 
 /** `largeBytes`: of one message. Returns a function that ends the clients, which hold messages and a transaction until then. */
 export async function fillScene(site: Site, largeBytes: number): Promise<{ facts: Facts; end(): Promise<void> }> {
-  await askApi(site.http, 'PUT', 'users/clerk', { password: 'a long password', tags: 'management' });
-  await askApi(site.http, 'PUT', 'permissions/%2F/clerk', { configure: '.*', write: '.*', read: '.*' });
-  const key = (await askApi(site.http, 'POST', 'users/clerk/access-keys')).value as unknown as AccessKey;
-  const ends = [await fillQueues(site, largeBytes), await fillTopics(site)];
-  await fillSqs(site, key);
-  await fillMqtt(site);
+  const early = await fillEarlyFeatures(site, largeBytes);
+  const late = await fillLateFeatures(site);
   return {
-    facts: { key, entryIds: await fillRedis(site), due: Date.now() + year },
-    end: async () => void (await Promise.all(ends.map((end) => end()))),
+    facts: { ...early.facts, ...late.facts },
+    end: async () => void (await Promise.all([early.end(), late.end()])),
   };
 }
 
+/** Writes the part of the scene that the state-machine version of release 0.2 supports. */
+export async function fillEarlyFeatures(site: Site, largeBytes: number) {
+  await askApi(site.http, 'PUT', 'users/clerk', { password: 'a long password', tags: 'management' });
+  await askApi(site.http, 'PUT', 'permissions/%2F/clerk', { configure: '.*', write: '.*', read: '.*' });
+  const key = (await askApi(site.http, 'POST', 'users/clerk/access-keys')).value as unknown as AccessKey;
+  const end = await fillQueues(site, largeBytes);
+  await fillLedger(site);
+  await fillSqs(site, key);
+  return { facts: { key, due: Date.now() + year }, end };
+}
+
+/** Writes the part of the scene that needs release 0.3. */
+export async function fillLateFeatures(site: Site) {
+  const end = await fillSales(site);
+  await fillMqtt(site);
+  return { facts: { entryIds: await fillRedis(site) }, end };
+}
+
 export async function expectScene(site: Site, facts: Facts, largeBytes: number): Promise<void> {
-  await expectQueues(site, largeBytes, facts.due);
-  await expectTopics(site);
-  await expectSqs(site, facts.key);
+  await Promise.all([expectEarlyFeatures(site, facts, largeBytes), expectSales(site)]);
   await expectMqtt(site);
   await expectRedis(site, facts.entryIds);
+}
+
+export async function expectEarlyFeatures(site: Site, { key, due }: Facts, largeBytes: number): Promise<void> {
+  await expectQueues(site, largeBytes, due);
+  await expectLedger(site);
+  await expectSqs(site, key);
 }
 
 // ---- AMQP ----
@@ -190,23 +212,12 @@ async function expectQueues({ amqp, http, cluster }: Site, largeBytes: number, d
 
 const forEver = [{ name: 'retention.ms', value: '-1' }];
 
-async function fillTopics({ kafka }: Site) {
-  const options = { createPartitioner: Partitioners.DefaultPartitioner };
-  const [admin, plain] = [kafka.admin(), kafka.producer(options)];
-  const transactional = kafka.producer({
-    ...options,
-    transactionalId: 'till',
-    transactionTimeout: 600_000,
-    maxInFlightRequests: 1,
-    idempotent: true,
-  });
-  await Promise.all([admin.connect(), plain.connect(), transactional.connect()]);
-  await admin.createTopics({
-    topics: [
-      { topic: 'ledger', numPartitions: 2, configEntries: forEver },
-      { topic: 'sales', configEntries: forEver },
-    ],
-  });
+const producerOptions = { createPartitioner: Partitioners.DefaultPartitioner };
+
+async function fillLedger({ kafka }: Site) {
+  const [admin, plain] = [kafka.admin(), kafka.producer(producerOptions)];
+  await Promise.all([admin.connect(), plain.connect()]);
+  await admin.createTopics({ topics: [{ topic: 'ledger', numPartitions: 2, configEntries: forEver }] });
   for (const from of [0, 5]) {
     const messages = Array.from({ length: 5 }, (_, n) => ({
       partition: 0,
@@ -220,6 +231,20 @@ async function fillTopics({ kafka }: Site) {
   await admin.fetchTopicOffsets('ledger');
   await admin.deleteTopicRecords({ topic: 'ledger', partitions: [{ partition: 0, offset: '2' }] });
   await admin.setOffsets({ groupId: 'books', topic: 'ledger', partitions: [{ partition: 0, offset: '7' }] });
+  await Promise.all([admin.disconnect(), plain.disconnect()]);
+}
+
+async function fillSales({ kafka }: Site) {
+  const [admin, plain] = [kafka.admin(), kafka.producer(producerOptions)];
+  const transactional = kafka.producer({
+    ...producerOptions,
+    transactionalId: 'till',
+    transactionTimeout: 600_000,
+    maxInFlightRequests: 1,
+    idempotent: true,
+  });
+  await Promise.all([admin.connect(), plain.connect(), transactional.connect()]);
+  await admin.createTopics({ topics: [{ topic: 'sales', configEntries: forEver }] });
   for (const outcome of ['commit', 'abort', 'commit', 'open'] as const) {
     const transaction = await transactional.transaction();
     await transaction.send({ topic: 'sales', messages: [{ value: outcome }] });
@@ -244,8 +269,8 @@ export async function readTopic(kafka: Kafka, topic: string, groupId: string, co
   return records;
 }
 
-async function expectTopics({ kafka }: Site) {
-  const [admin, producer] = [kafka.admin(), kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner })];
+async function expectLedger({ kafka }: Site) {
+  const [admin, producer] = [kafka.admin(), kafka.producer(producerOptions)];
   await Promise.all([admin.connect(), producer.connect()]);
   const ends = (await admin.fetchTopicOffsets('ledger'))
     .map(({ partition, low, high }) => [partition, low, high])
@@ -258,17 +283,18 @@ async function expectTopics({ kafka }: Site) {
   expect(
     await producer.send({ topic: 'ledger', messages: [{ partition: 0, value: '10', timestamp: `${1e12 + 10}` }] }),
   ).toMatchObject([{ baseOffset: '10' }]);
-  const [ledger, sales] = await Promise.all([
-    readTopic(kafka, 'ledger', 'books', 4),
-    readTopic(kafka, 'sales', 'new', 3),
-  ]);
+  const ledger = await readTopic(kafka, 'ledger', 'books', 4);
   expect(ledger).toEqual([7, 8, 9, 10].map((n) => [`${n}`, `${n}`, `${1e12 + n}`]));
+  await Promise.all([admin.disconnect(), producer.disconnect()]);
+}
+
+async function expectSales({ kafka }: Site) {
+  const sales = await readTopic(kafka, 'sales', 'new', 3);
   expect(sales.map(([offset, value]) => [offset, value])).toEqual([
     ['0', 'commit'],
     ['4', 'commit'],
     ['7', 'behind the open one'],
   ]);
-  await Promise.all([admin.disconnect(), producer.disconnect()]);
 }
 
 // ---- SQS ----

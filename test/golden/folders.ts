@@ -1,6 +1,6 @@
-// The golden data folders on this machine's disk: one for each version and node, as a stopped node leaves it, each file compressed.
+// Reads and writes golden data. A golden cluster has one data folder per node, in which each file is compressed:
 //
-//   <version>/n<node>/identity.gz, incarnation-….gz, store/manifest….gz, store/log/….gz, store/snapshots/….gz
+//   <name>/n<node>/identity.gz, incarnation-….gz, store/manifest….gz, store/log/….gz, store/snapshots/….gz
 
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
@@ -15,11 +15,11 @@ const root = join(repository, 'test/golden/');
 /** File contents by path below a node's data folder. */
 export type Files = ReadonlyMap<string, Buffer>;
 
-export const goldenFolder = (version: number): string => join(root, String(version));
+export const goldenPath = (...parts: string[]): string => join(root, ...parts);
 
-export const writeGolden = (version: number, node: number, files: Files): void =>
-  writeFolder(join(goldenFolder(version), `n${node}`), files);
-export const readGolden = (version: number, node: number): Files => readFolder(join(goldenFolder(version), `n${node}`));
+export const writeNode = (name: string, node: number, files: Files): void =>
+  writeFolder(goldenPath(name, `n${node}`), files);
+export const readNode = (name: string, node: number): Files => readFolder(goldenPath(name, `n${node}`));
 
 export function writeFolder(folder: string, files: Files): void {
   rmSync(folder, { recursive: true, force: true });
@@ -36,16 +36,23 @@ export function readFolder(folder: string): Files {
   );
 }
 
-export const goldenBytes = (version: number): number =>
-  listFiles(goldenFolder(version)).reduce((sum, path) => sum + statSync(path).size, 0);
+/** Reads the data folder of a real node. */
+export const readDataFolder = (folder: string): Files =>
+  new Map(listFiles(folder).map((path) => [relative(folder, path), readFileSync(path)]));
 
-export const goldenVersions = (): number[] =>
-  readdirSync(root)
-    .filter((name) => /^\d+$/.test(name))
-    .map(Number)
-    .sort((a, b) => a - b);
+/** Fills the data folder of a real node. */
+export function writeDataFolder(folder: string, files: Files): void {
+  for (const [name, bytes] of files) {
+    const path = join(folder, name);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, bytes);
+  }
+}
 
-export function listFiles(folder: string): string[] {
+export const goldenBytes = (name: string): number =>
+  listFiles(goldenPath(name)).reduce((sum, path) => sum + statSync(path).size, 0);
+
+function listFiles(folder: string): string[] {
   return readdirSync(folder, { withFileTypes: true })
     .flatMap((entry) => (entry.isDirectory() ? listFiles(join(folder, entry.name)) : [join(folder, entry.name)]))
     .sort();

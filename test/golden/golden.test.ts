@@ -1,25 +1,27 @@
 // Data folders of this and earlier versions open unchanged, have their content, and can be used further.
 
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
+import { openEncryption } from '../../cluster/encryption/node-key.ts';
 import { isStream, type MessageView } from '../../cluster/index.ts';
 import { openLog } from '../../cluster/log/index.ts';
 import type { MetadataMachine } from '../../cluster/machine/metadata.ts';
 import type { QueueRecord } from '../../cluster/machine/metadata-types.ts';
 import { secondLogMark } from '../../cluster/node-log.ts';
 import { createClock, createDisk } from '../../cluster/os/index.ts';
-import type { Disk } from '../../cluster/ports.ts';
 import type { NodeConfig } from '../../node/config/config.ts';
 import { openDataFolder, storeFolder } from '../../node/server/data-folder.ts';
 import { machineOf } from '../support/machines.ts';
 import { type Lease, MemoryCluster, type MemoryNode, statusOf } from '../support/memory-cluster.ts';
+import { createMemoryRandom } from '../support/memory-random.ts';
 import { consume, declareQueue, Publisher } from '../support/messages.ts';
 import { MqttWorld } from '../support/mqtt-world.ts';
 import { checkEntries, entriesSince } from './entries.ts';
-import { goldenBytes, goldenConfig, goldenVersions, readGolden } from './folders.ts';
+import { goldenBytes, goldenConfig, readNode, writeDataFolder } from './folders.ts';
 import { checkLists, listsSince } from './lists.ts';
+import { loadCluster } from './memory-folders.ts';
 import {
   bindings,
   bodies,
@@ -27,6 +29,7 @@ import {
   copiesSince,
   copyQueues,
   deletedQueue,
+  encryptionOf,
   exchanges,
   expectsSince,
   format,
@@ -39,6 +42,7 @@ import {
   laterSince,
   leasedHeld,
   nodes,
+  noEncryption,
   openedAfter,
   openedLater,
   pickBodies,
@@ -56,9 +60,18 @@ import {
 } from './scene.ts';
 import { checkSessions, checkSessionsLater, mqtt, places, sessionsSince } from './sessions.ts';
 
-const bytesMax = 300 * 1024;
-/** An incarnation that is higher than any in the folders. */
-const laterIncarnation = 10_000;
+/** `version` is the edition of the scene: the constants of `scene.ts` that end in `Since` refer to it. */
+const goldens = [
+  ...Array.from({ length: 17 }, (_, i) => ({
+    name: `${i + 1}`,
+    version: i + 1,
+    encryptionOf: () => noEncryption,
+    bytesMax: 300 * 1024,
+  })),
+  // Encrypted files cannot be compressed.
+  { name: '0.3/queues', version: 17, encryptionOf, bytesMax: 1024 * 1024 },
+];
+type Golden = (typeof goldens)[number];
 
 const folders: string[] = [];
 afterEach(() => {
@@ -66,62 +79,25 @@ afterEach(() => {
 });
 
 /** Returns the settings of a node with a copy of its folder on a real disk. */
-function copied(version: number, node: number): NodeConfig {
+function copied(name: string, node: number): NodeConfig {
   const parent = mkdtempSync(join(tmpdir(), 'warren-golden-'));
   folders.push(parent);
   const config = goldenConfig(node, parent);
-  const folder = config.dataFolder;
-  for (const [name, bytes] of readGolden(version, node)) {
-    mkdirSync(dirname(join(folder, name)), { recursive: true });
-    writeFileSync(join(folder, name), bytes);
-  }
+  writeDataFolder(config.dataFolder, readNode(name, node));
   return config;
 }
 
-/** Replaces the content of a node's disk in memory by its stored files. */
-async function load(cluster: MemoryCluster, version: number, { node, disk }: MemoryNode): Promise<void> {
-  await run(cluster, async () => {
-    for (const { path } of disk.paths()) await disk.remove(path);
-    for (const [name, bytes] of readGolden(version, node)) {
-      if (!name.startsWith(`${storeFolder}/`)) continue;
-      const path = name.slice(storeFolder.length + 1);
-      await disk.makeFolder(dirname(path) === '.' ? '' : dirname(path));
-      await put(disk, path, bytes);
-    }
-    for (const folder of new Set(disk.paths().map(({ path }) => dirname(path))))
-      await disk.syncFolder(folder === '.' ? '' : folder);
-  });
-}
-
-async function put(disk: Disk, path: string, bytes: Buffer): Promise<void> {
-  const file = await disk.open(path, 'create');
-  await new Promise<void>((resolve) => file.write([bytes], 0, () => resolve()));
-  await new Promise<void>((resolve) => file.sync(() => resolve()));
-  await file.close();
-}
-
-/** Advances the cluster's time until `work` has finished. */
-async function run(cluster: MemoryCluster, work: () => Promise<void>): Promise<void> {
-  let isDone = false;
-  const working = work().then(() => {
-    isDone = true;
-  });
-  expect(await cluster.until(() => isDone, 60_000)).toBe(true);
-  await working;
-}
-
 /** Starts a cluster on these folders, some time after they were written. */
-async function opened(version: number): Promise<MemoryCluster> {
+async function opened(golden: Golden): Promise<MemoryCluster> {
   const cluster = new MemoryCluster(nodes, 7, goldenLimits);
   await cluster.start();
-  await reopen(cluster, version);
+  await reopen(cluster, golden);
   return cluster;
 }
 
-async function reopen(cluster: MemoryCluster, version: number): Promise<void> {
-  for (const row of cluster.nodes) cluster.kill(row.node);
-  for (const row of cluster.nodes) await load(cluster, version, row);
-  for (const row of cluster.nodes) row.incarnation = laterIncarnation;
+async function reopen(cluster: MemoryCluster, { name, encryptionOf }: Golden): Promise<void> {
+  loadCluster(cluster, name);
+  cluster.encryptionOf = encryptionOf;
   await restartAt(cluster, openedAfter);
 }
 
@@ -243,10 +219,12 @@ async function checkWork(cluster: MemoryCluster): Promise<void> {
 const halted = (cluster: MemoryCluster) =>
   cluster.nodes.flatMap((row) => row.cluster.status().groups.flatMap(({ halted: why }) => (why === null ? [] : [why])));
 
-describe.each(goldenVersions())('the golden data folders of version %i', (version) => {
-  it('are small, and have files of every kind', () => {
-    expect(goldenBytes(version)).toBeLessThan(bytesMax);
-    const names = format.nodes.flatMap(({ node }) => [...readGolden(version, node).keys()]);
+describe.each(goldens)('the golden cluster $name', (golden) => {
+  const { version } = golden;
+
+  it('is small, and has files of every kind', () => {
+    expect(goldenBytes(golden.name)).toBeLessThan(golden.bytesMax);
+    const names = format.nodes.flatMap(({ node }) => [...readNode(golden.name, node).keys()]);
     for (const kind of [
       /^identity$/,
       /^incarnation-/,
@@ -258,27 +236,26 @@ describe.each(goldenVersions())('the golden data folders of version %i', (versio
     expect(names.filter((name) => /^store\/log\/.*\.log$/.test(name)).length).toBeGreaterThan(2 * nodes);
   });
 
-  it.each(format.nodes)(
-    'belong to a node that takes them over, and its log finds them sound: $name',
-    async ({ node, name, uuid }) => {
-      const config = copied(version, node);
-      const path = config.dataFolder;
-      const taken = openDataFolder(config);
-      expect(taken).toMatchObject({ ok: true });
-      if (taken.ok) expect(taken.folder.identity).toMatchObject({ name, node, committed: true, begun: true });
-      const options = { clusterId, nodeUuid: uuid, ...goldenLimits.log! };
-      const { log, groups } = await openLog(createDisk(join(path, storeFolder)), createClock(), options);
-      const marks = version < expectsSince ? [] : [secondLogMark];
-      expect(new Set(groups.map(({ group }) => group))).toEqual(new Set([0, 1, 2, 3, ...marks]));
-      expect(groups.filter(({ repairTo }) => repairTo > 0)).toEqual([]);
-      expect(groups.some(({ snapshot }) => snapshot.index > 0)).toBe(true);
-      await log.close();
-      expect(readFileSync(join(path, 'identity'), 'utf8')).toContain(clusterId);
-    },
-  );
+  it.each(format.nodes)('has a folder that node $name accepts, with an undamaged log', async ({ node, name, uuid }) => {
+    const config = copied(golden.name, node);
+    const path = config.dataFolder;
+    const taken = openDataFolder(config);
+    expect(taken).toMatchObject({ ok: true });
+    if (taken.ok) expect(taken.folder.identity).toMatchObject({ name, node, committed: true, begun: true });
+    const disk = createDisk(join(path, storeFolder));
+    const encryption = await openEncryption(disk, createMemoryRandom(1), golden.encryptionOf(node));
+    const options = { clusterId, nodeUuid: uuid, encryption, ...goldenLimits.log! };
+    const { log, groups } = await openLog(disk, createClock(), options);
+    const marks = version < expectsSince ? [] : [secondLogMark];
+    expect(new Set(groups.map(({ group }) => group))).toEqual(new Set([0, 1, 2, 3, ...marks]));
+    expect(groups.filter(({ repairTo }) => repairTo > 0)).toEqual([]);
+    expect(groups.some(({ snapshot }) => snapshot.index > 0)).toBe(true);
+    await log.close();
+    expect(readFileSync(join(path, 'identity'), 'utf8')).toContain(clusterId);
+  });
 
-  it('have their content for every node, and can be used further', async () => {
-    const cluster = await opened(version);
+  it('has its content for every node, and can be used further', async () => {
+    const cluster = await opened(golden);
     const { metadata } = cluster.node(1).cluster;
     for (const { name, type } of exchanges) expect(metadata.exchange('/', name)?.type).toBe(type);
     expect(metadata.queue('/', deletedQueue)).toBeUndefined();
@@ -356,9 +333,10 @@ describe.each(goldenVersions())('the golden data folders of version %i', (versio
   });
 });
 
-it.each(goldenVersions().filter((version) => version >= sessionsSince))(
-  'the golden data folders of version %i continue their sessions of MQTT, and what Redis has stored',
-  async (version) => {
+it.each(goldens.filter(({ version }) => version >= sessionsSince))(
+  'the golden cluster $name keeps its MQTT sessions and its Redis data',
+  async (golden) => {
+    const { version } = golden;
     const world = await MqttWorld.start({ nodes, seed: 7, limits: goldenLimits, mqtt });
     const openDoors = async () => {
       for (const node of [1, 2]) {
@@ -367,7 +345,7 @@ it.each(goldenVersions().filter((version) => version >= sessionsSince))(
       }
       await world.run(20_000);
     };
-    await reopen(world.cluster, version);
+    await reopen(world.cluster, golden);
     await openDoors();
     for (const place of places) await checkSessions(world, place);
     for (const place of version < listsSince ? [] : places) await checkLists(world, place);

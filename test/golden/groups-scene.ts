@@ -4,12 +4,13 @@
 import { deepStrictEqual } from 'node:assert';
 import { GroupMember } from '../support/group-member.ts';
 import type { KafkaDoors } from '../support/kafka-doors.ts';
-import { snapshotEveryEntries } from './kafka-stores.ts';
+import { snapshotEveryEntries } from './feature-world.ts';
 import type { Place } from './sessions.ts';
 
-function membersOf(kafka: KafkaDoors, name: string, staticId: string) {
+async function membersOf(kafka: KafkaDoors, name: string, staticId: string) {
+  const coordinator = await kafka.coordinatorOf(name);
   const member = (memberId: string, terms: object) =>
-    new GroupMember(kafka.connect(1), { groupId: name, memberId, ...terms });
+    new GroupMember(kafka.connect(coordinator), { groupId: name, memberId, ...terms });
   return [
     member('giver', { subscribedTopicRegex: `${name}.*` }),
     member(staticId, { subscribedTopicNames: [name], instanceId: 'static' }),
@@ -21,7 +22,7 @@ export async function writeGroup(kafka: KafkaDoors, place: Place): Promise<void>
   await kafka.makeTopic(name, 2);
   await kafka.coordinatorOf(name);
   await kafka.world.run(2_000);
-  const [giver, taker] = membersOf(kafka, name, 'before');
+  const [giver, taker] = await membersOf(kafka, name, 'before');
   for (const member of [giver, taker, giver]) await member.beat();
   deepStrictEqual([giver.epoch, giver.partitions, (await taker.beat({ memberEpoch: -2 })).errorCode], [2, [0], 0]);
   if (place === 'snapshot') for (let left = snapshotEveryEntries; left > 0; left--) await giver.commit(name, 0, 1);
@@ -29,7 +30,7 @@ export async function writeGroup(kafka: KafkaDoors, place: Place): Promise<void>
 
 export async function checkGroup(kafka: KafkaDoors, place: Place): Promise<void> {
   const name = `${place}-payments`;
-  const [giver, taker] = membersOf(kafka, name, 'after');
+  const [giver, taker] = await membersOf(kafka, name, 'after');
   giver.epoch = 2;
   await giver.beat({ subscribedTopicRegex: null, topicPartitions: null });
   deepStrictEqual([(await taker.beat()).errorCode, giver.partitions, taker.partitions], [0, [0], []]);

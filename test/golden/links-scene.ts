@@ -1,9 +1,8 @@
 // The golden segments of format 2, with the log files that they link to, one of them packed: a busy stream, of which some records came in parts, and a quiet one.
 
-import { join } from 'node:path';
-import { root } from '../support/root.ts';
+import { goldenPath } from './folders.ts';
 
-export const linksFolder = join(root, 'test/golden/streams/links');
+export const linksFolder = goldenPath('0.3', 'links');
 export const busyRecords = 300;
 /** The quiet stream gets a record after every so many of the busy one. */
 export const quietEvery = 50;

@@ -1,27 +1,28 @@
-// Makes a golden backup: `node dist/test/golden/make-backup.js test/golden/backups/N`. Make a new one whenever the format changes, and keep the others.
+// Writes a golden backup of the scene in `backup-scene.ts`. `test/e2e/backup.test.ts` restores it.
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import process from 'node:process';
 import { runLine } from '../support/command-line.ts';
 import { fillScene, goldenLargeBytes, sceneSecret, startSite } from './backup-scene.ts';
+import { goldenPath } from './folders.ts';
 
-const folder = process.argv[2]!;
-mkdirSync(folder, { recursive: true });
-writeFileSync(join(folder, 'key'), `${'90'.repeat(32)}\n`, { flag: 'wx' });
-const site = await startSite({ launchOf: () => ({ flags: [], environment: { WARREN_CLUSTER_SECRET: sceneSecret } }) });
-try {
-  const { facts, end } = await fillScene(site, goldenLargeBytes);
-  writeFileSync(join(folder, 'facts.json'), `${JSON.stringify(facts, null, 2)}\n`);
-  // The second backup shares the records of the first one.
-  for (let backups = 0; backups < 2; backups++) {
-    const { code, out, errors } = await runLine(['backup', folder, '--key-file', join(folder, 'key')], {
-      WARREN_CLI_HTTP: site.http,
-    });
-    console.log(out + errors);
-    process.exitCode ||= code;
+export async function makeBackup(release: string): Promise<void> {
+  const folder = goldenPath(release, 'backup');
+  const keyFile = join(folder, 'key');
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(keyFile, `${'90'.repeat(32)}\n`);
+  const environment = { WARREN_CLUSTER_SECRET: sceneSecret };
+  const site = await startSite({ launchOf: () => ({ flags: [], environment }) });
+  try {
+    const { facts, end } = await fillScene(site, goldenLargeBytes);
+    writeFileSync(join(folder, 'facts.json'), `${JSON.stringify(facts, null, 2)}\n`);
+    // The second backup shares the records of the first one.
+    for (let backups = 0; backups < 2; backups++) {
+      const { code, errors } = await runLine(['backup', folder, '--key-file', keyFile], { WARREN_CLI_HTTP: site.http });
+      if (code !== 0) throw new Error(`the backup exited with ${code}: ${errors}`);
+    }
+    await end();
+  } finally {
+    await site.cluster.stop('SIGKILL');
   }
-  await end();
-} finally {
-  await site.cluster.stop('SIGKILL');
 }

@@ -7,7 +7,7 @@ import { pushComponent } from '../../node/base/bridge-components.ts';
 import { type PushDefinition, readerOf, secretPushFields } from '../../node/bridges/pushes/definition.ts';
 import { seal, unseal } from '../../node/bridges/sealed.ts';
 import type { RedisWorld } from '../support/redis-world.ts';
-import { snapshotEveryEntries } from './kafka-stores.ts';
+import { snapshotEveryEntries } from './feature-world.ts';
 import type { Place } from './sessions.ts';
 
 const sealer = new KeySealer('the secret of the golden store');

@@ -30,7 +30,7 @@ const ownQueues: Record<string, string> = {
   'log-link': 'federation: log-link -> warren:bf9de67016b41224',
 };
 
-/** Starts the node's bridges, and the empty broker that they reach. */
+/** Starts the bridges of all nodes, and the empty broker that they reach. */
 export function startRemote(world: DoorWorld): RemoteBroker {
   const { clock, random } = world.cluster;
   const remote = new RemoteBroker(clock, random);

@@ -6,7 +6,7 @@ import { framesIn, isInForce, noteOf, type RestoreStep, type StreamAnswer } from
 import { type DoorWorld, foreign } from '../support/door-world.ts';
 import { numbers } from '../support/push-world.ts';
 import { stream } from '../support/shovel-world.ts';
-import { snapshotEveryEntries } from './kafka-stores.ts';
+import { snapshotEveryEntries } from './feature-world.ts';
 import type { Place } from './sessions.ts';
 import { causeSnapshots, drain } from './shovels-scene.ts';
 

@@ -1,11 +1,16 @@
-// The content of the golden data folders, defined without the code that wrote them: `make.ts` creates it, `golden.test.ts` checks it.
+// The content of the golden data folders, defined without the code that wrote them: `make-queues.ts` creates it, `golden.test.ts` checks it.
 
 import { Buffer } from 'node:buffer';
 import { type ClusterLimits, defaultLimits } from '../../cluster/index.ts';
 
-/** The folder of the version that last changed the layout of data folders. Folders of earlier versions stay beside it. */
-export const goldenVersion = 17;
 export const nodes = 3;
+
+/** The key of all encrypted golden data, as the setting `encryption.key` takes it. */
+export const encryptionKey = '0123456789abcdef'.repeat(4);
+export const encryptionKeys = { key: Buffer.from(encryptionKey, 'hex'), oldKey: null };
+export const noEncryption = { key: null, oldKey: null };
+/** Since release 0.3, node 2 of each in-memory cluster is encrypted, so that every scene exists in both forms. */
+export const encryptionOf = (node: number) => (node === 2 ? encryptionKeys : noEncryption);
 
 /** Small files and frequent snapshots, so that a small folder has files of every kind. */
 export const goldenLimits: Partial<ClusterLimits> = {

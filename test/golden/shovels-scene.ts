@@ -26,7 +26,7 @@ import { type DoorWorld, foreign } from '../support/door-world.ts';
 import { MemoryBlocks } from '../support/memory-blocks.ts';
 import { numbers } from '../support/push-world.ts';
 import { fromFirst, stream } from '../support/shovel-world.ts';
-import { snapshotEveryEntries } from './kafka-stores.ts';
+import { snapshotEveryEntries } from './feature-world.ts';
 import type { Place } from './sessions.ts';
 
 export const sealer = new KeySealer('the secret of the golden store');
@@ -104,17 +104,20 @@ export function startBridges(
   post: Requests['post'] = () => fail('a shovel sends no request'),
   open: Wires['open'] = () => fail('no bridge has a remote end'),
 ): void {
-  const [{ cluster }, { clock, random }, broker] = [world.cluster.node(1), world.cluster, world.brokers[1]!];
-  const clients = new SharedClients(broker, cluster, clock, { waitMilliseconds: 1_000 });
-  new Bridges({
-    ...{ cluster, broker, clock, random, sealer, bulkhead: strictBulkhead(), log: { info() {}, warn() {} } },
-    requests: { post },
-    wires: { open },
-    blocks: new MemoryBlocks(clock),
-    dialects: createDialects(cluster, { clients, wall: () => clock.wall() }),
-    clusterName: () => 'golden',
-    options: bridgeOptions(defaultSettings()),
-  }).start();
+  const { clock, random, nodes } = world.cluster;
+  for (const { node, cluster } of nodes) {
+    const broker = world.brokers[node]!;
+    const clients = new SharedClients(broker, cluster, clock, { waitMilliseconds: 1_000 });
+    new Bridges({
+      ...{ cluster, broker, clock, random, sealer, bulkhead: strictBulkhead(), log: { info() {}, warn() {} } },
+      requests: { post },
+      wires: { open },
+      blocks: new MemoryBlocks(clock),
+      dialects: createDialects(cluster, { clients, wall: () => clock.wall() }),
+      clusterName: () => 'golden',
+      options: bridgeOptions(defaultSettings()),
+    }).start();
+  }
 }
 
 /** A queue in every shard, bound to `amq.direct` by this key. */

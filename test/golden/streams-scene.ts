@@ -2,8 +2,7 @@
 // `test/e2e/golden-streams.test.ts` opens them. They also hold what that release accepted, and could not read again.
 // A further folder holds what machine versions 12 and 13 have added to the snapshots of streams.
 
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { join } from 'node:path';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, type LocalNode, type Program } from '../../chaos/local-cluster.ts';
 import { shimEnvironment, shimFlags } from '../../chaos/shim/send-orders.ts';
@@ -12,7 +11,8 @@ import { batches } from '../node/message/kafka-batch/client-batches.ts';
 import { rawBatch, rawRecord, readBatch, splitBatches } from '../support/batches.ts';
 import type { KafkaSpeaker } from '../support/kafka-world.ts';
 import { root } from '../support/root.ts';
-import { type Files, listFiles, writeFolder } from './folders.ts';
+import { type Files, readDataFolder, writeDataFolder, writeFolder } from './folders.ts';
+import { encryptionKey } from './scene.ts';
 
 export const variants = ['plain', 'encrypted'] as const;
 export type Variant = (typeof variants)[number];
@@ -73,7 +73,7 @@ export async function createGoldenNode(variant: Variant, now: number, program?: 
       ...{ 'log.file.bytes': '1MiB', 'log.spare.bytes': '0', 'log.reused.files': '0', 'log.kept.bytes': '0' },
       ...{ 'snapshot.every.bytes': '64KiB', 'streams.groups.per.node': '1' },
       ...{ 'streams.close.milliseconds': '1000', 'streams.compaction.milliseconds': '1000' },
-      ...(variant === 'encrypted' ? { 'encryption.key': '0123456789abcdef'.repeat(4) } : {}),
+      ...(variant === 'encrypted' ? { 'encryption.key': encryptionKey } : {}),
     }),
   });
   return { cluster, node: cluster.nodes[0]!, kafkaPort, environment };
@@ -81,18 +81,14 @@ export async function createGoldenNode(variant: Variant, now: number, program?: 
 
 /** Starts the node on a copy of these files. */
 export async function startOn({ node, cluster }: GoldenNode, files: Files): Promise<void> {
-  for (const [name, bytes] of files) {
-    const path = join(node.folder, name);
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, bytes);
-  }
+  writeDataFolder(node.folder, files);
   node.start();
   await cluster.waitHealthy();
 }
 
 export async function stopAndKeep(node: LocalNode, folder: string): Promise<void> {
   await node.stop();
-  writeFolder(folder, new Map(listFiles(node.folder).map((path) => [relative(node.folder, path), readFileSync(path)])));
+  writeFolder(folder, readDataFolder(node.folder));
 }
 
 /** Returns the batches of a topic's first partition. */

@@ -6,7 +6,7 @@ import { offsetFetch } from '../../node/doors/kafka/schemas/groups.ts';
 import { describeTransactions } from '../../node/doors/kafka/schemas/transactions.ts';
 import type { KafkaDoors } from '../support/kafka-doors.ts';
 import { fetchOnce } from '../support/transactional-client.ts';
-import { snapshotEveryEntries } from './kafka-stores.ts';
+import { snapshotEveryEntries } from './feature-world.ts';
 import { openedAfter } from './scene.ts';
 import type { Place } from './sessions.ts';
 

@@ -35,6 +35,7 @@ export interface Terms {
   readonly limits?: Partial<ClusterLimits>;
   readonly versions?: MachineVersions;
   readonly doorsOf?: MemoryCluster['doorsOf'];
+  readonly encryptionOf?: MemoryCluster['encryptionOf'];
 }
 
 export class DoorWorld {
@@ -57,6 +58,7 @@ export class DoorWorld {
     this.cluster = new MemoryCluster(terms.nodes ?? 3, terms.seed ?? 1, terms.limits);
     this.cluster.machineVersions = terms.versions;
     if (terms.doorsOf !== undefined) this.cluster.doorsOf = terms.doorsOf;
+    if (terms.encryptionOf !== undefined) this.cluster.encryptionOf = terms.encryptionOf;
     this.cluster.properties = { readHeaders, withDeath, withoutDeaths, selectRoute, selectors: queueSelectors };
   }
 
@@ -111,10 +113,10 @@ export class DoorWorld {
     for (const client of this.#clients) if (client.node === node) client.isClosed = true;
   }
 
-  async restart(node: number): Promise<void> {
-    await this.cluster.restart(node);
-    await this.until(() => this.cluster.node(node).cluster.isReady, 30_000);
-    await this.#serve(node);
+  async restart(...nodes: number[]): Promise<void> {
+    for (const node of nodes) await this.cluster.restart(node);
+    await this.until(() => nodes.every((node) => this.cluster.node(node).cluster.isReady), 30_000);
+    for (const node of nodes) await this.#serve(node);
   }
 
   /** Connects the client's socket to its node. */

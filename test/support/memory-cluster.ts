@@ -1,6 +1,7 @@
 // Several whole nodes of the cluster in one process: the production host, log, transport and machines over a simulated network, disk and clock. State
 // owned: the nodes, dead and alive. Everything repeats from one seed.
 
+import type { EncryptionKeys } from '../../cluster/encryption/node-key.ts';
 import {
   type Cluster,
   type ClusterLimits,
@@ -115,6 +116,8 @@ export class MemoryCluster {
   };
   /** Where clients reach a node: HOST:PORT by the name of the protocol. */
   doorsOf: (node: number) => Readonly<Record<string, string>> = () => ({});
+  /** The encryption keys of a node, read each time the node starts. */
+  encryptionOf: (node: number) => EncryptionKeys = () => ({ key: null, oldKey: null });
   /** The versions that all nodes know at first; undefined: all. */
   machineVersions: MachineVersions | undefined;
   /** The kinds of groups that all nodes know; undefined: all of the product. */
@@ -351,6 +354,7 @@ export class MemoryCluster {
       secret: 'a secret of the test',
       ...this.properties,
       doors: this.doorsOf(row.node),
+      encryption: this.encryptionOf(row.node),
       limits: this.#limits,
       ...(row.machineVersions === undefined ? {} : { machineVersions: row.machineVersions }),
       ...(this.groupKinds === undefined ? {} : { groupKinds: this.groupKinds }),
