@@ -372,14 +372,14 @@ class Scene {
     pipe.settle(SettleOperation.discard, settleFailed, consumer, 1, count);
   }
 
-  /** Enough entries in each shard for one more snapshot, which then holds all of this. */
+  /** Publishes to each shard until it takes a snapshot, so that the entries of the later steps stay in the log. */
   async #fill(): Promise<void> {
     for (const shard of [1, 2, 3]) {
       const name = `filler ${shard}`;
       const queue = await declareQueue(this.cluster, shard, name, {}, { near: [shard] });
       this.queues.set(name, queue);
-      // With this many, the entries of the later steps stay behind the last snapshot.
-      await this.#publish(name, 1, goldenLimits.snapshotEveryEntries! + (shard === 1 ? 40 : 0));
+      const before = this.#snapshotIndex(queue.shard);
+      for (let n = 1; this.#snapshotIndex(queue.shard) === before; n++) await this.#publish(name, n, n);
       this.cluster
         .node(shard)
         .cluster.pipe(queue.shard)
@@ -417,6 +417,11 @@ class Scene {
 
   #status(name: string) {
     return statusOf(this.cluster.node(1), this.queue(name));
+  }
+
+  #snapshotIndex(shard: number): number {
+    const { groups } = this.cluster.node(1).cluster.status();
+    return groups.find(({ group }) => group === shard)!.snapshotIndex;
   }
 
   #hasKept(node: number): boolean {
