@@ -1,6 +1,6 @@
 # Three nodes of Warren on Kubernetes, each with a disk of its own. The Helm chart in chart/ has these defaults, and more options.
 #
-#   docker build -f node/Dockerfile -t REGISTRY/warren:0.3.0 . && docker push REGISTRY/warren:0.3.0      then put that name below, at `image`
+#   docker build -f node/Dockerfile -t REGISTRY/warren:0.4.0 . && docker push REGISTRY/warren:0.4.0      then put that name below, at `image`
 #   kubectl create secret generic warren --from-literal=cluster-secret=$(openssl rand -hex 24) \
 #     --from-literal=user=admin --from-literal=password=$(openssl rand -hex 12)
 #   kubectl apply -f warren.yaml
@@ -96,7 +96,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: warren
-          image: warren:0.3.0
+          image: warren:0.4.0
           env:
             - name: WARREN_NODE_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
