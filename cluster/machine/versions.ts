@@ -1,9 +1,11 @@
-// The versions of the machines. The effect of an entry depends on its version, for ever: on every replica and at every replay. PURE.
+// The versions of the state machines. The effect of an entry depends only on its version, on every replica and at every replay. PURE.
 //
-// All machines share one number. To change the effect of an entry, add a row with the difference to both lists, and leave the old rows and their
-// effects unchanged. The metadata command `raiseVersion` brings a version into force, once every member has reported that it knows it. From then on
-// leaders write entries of that version. A machine's state has the highest version that it has applied. That version is in its snapshot, and applies
-// to later entries of lower versions too.
+// All state machines share one version number. The last version is open: every change before the next release goes into that version, and data that a
+// development build wrote with it need not stay readable. All earlier versions are closed, and their rules and effects must never change.
+// `node/CHANGELOG.md` lists the version of each release.
+//
+// The metadata command `raiseVersion` activates a version once every member has reported that it knows the version. Leaders then write entries of that
+// version. A state machine keeps the highest version that it has applied, also in its snapshot, and uses it for later entries of lower versions too.
 
 import { type HeldView, isUpgradeHeld } from './metadata/upgrade-hold.ts';
 import {
@@ -12,6 +14,7 @@ import {
   fifteenthStoreBounds,
   fifthStoreBounds,
   fourthStoreBounds,
+  openStoreBounds,
   type StoreBounds,
   secondStoreBounds,
   seventeenthStoreBounds,
@@ -108,6 +111,7 @@ export const shardVersions: readonly StoreBounds[] = [
   thirtyThirdStoreBounds,
   thirtyFourthStoreBounds,
   thirtyFourthStoreBounds,
+  openStoreBounds,
 ];
 const metadataRules: MetadataRules = { debtItemsPerEntry: 4_096 };
 const sixthMetadataRules: MetadataRules = { ...metadataRules, vhostItemsPerEntry: 1_024 };
@@ -125,6 +129,8 @@ const eighteenthMetadataRules: MetadataRules = { ...fourteenthMetadataRules, awa
 const twentySecondMetadataRules: MetadataRules = { ...eighteenthMetadataRules, configuresBases: true };
 const twentyThirdMetadataRules: MetadataRules = { ...twentySecondMetadataRules, heedsShards: true };
 const thirtyFourthMetadataRules: MetadataRules = { ...twentyThirdMetadataRules, changesReplication: true };
+/** Version 36, which is not released yet. New rules go here. */
+const openMetadataRules: MetadataRules = { ...thirtyFourthMetadataRules };
 export const metadataVersions: readonly MetadataRules[] = [
   metadataRules,
   metadataRules,
@@ -161,6 +167,7 @@ export const metadataVersions: readonly MetadataRules[] = [
   twentyThirdMetadataRules,
   thirtyFourthMetadataRules,
   thirtyFourthMetadataRules,
+  openMetadataRules,
 ];
 export const machineVersions: MachineVersions = { shard: shardVersions, metadata: metadataVersions };
 

@@ -141,5 +141,7 @@ export const twentyEighthStoreBounds: StoreBounds = { ...twentyFourthStoreBounds
 export const twentyNinthStoreBounds: StoreBounds = { ...twentyEighthStoreBounds, hasFanOuts: true };
 export const thirtyThirdStoreBounds: StoreBounds = { ...twentyNinthStoreBounds, hasSelectors: true };
 export const thirtyFourthStoreBounds: StoreBounds = { ...thirtyThirdStoreBounds, takesRestored: true };
+/** Version 36, which is not released yet. New rules go here. */
+export const openStoreBounds: StoreBounds = { ...thirtyFourthStoreBounds };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

@@ -7,6 +7,7 @@ import type { MetadataCommand } from '../../../cluster/machine/metadata-types.ts
 import { storeBounds } from '../../../cluster/machine/queue/bounds.ts';
 import type { ShardMachine } from '../../../cluster/machine/shard/shard.ts';
 import { drain } from '../../../cluster/machine/snapshot-pieces.ts';
+import { streamBounds } from '../../../cluster/machine/streams/bounds.ts';
 import {
   isInForce,
   latestVersion,
@@ -219,6 +220,17 @@ describe('a closed version', () => {
   const thirteenth = { ...twelfth, commitsHeedRepeats: true };
   const sixteenth = { ...thirteenth, picks: true, sparesKept: true, marksCopies: true };
   const seventeenth = { ...sixteenth, carriesRoutes: true, countsRerouted: true, takesOversized: true };
+  const eighteenth = { ...seventeenth, joinsRows: true, sparesParts: true };
+  const twentyFirst = { ...eighteenth, hasLastingConsumers: true, keepsLastValues: true };
+  const twentyThird = { ...twentyFirst, hasSessions: true, listWorkPerEntry: 2_097_152 };
+  const twentyFourth = {
+    ...twentyThird,
+    hasLocks: true,
+    keepsArrivalsApart: true,
+    keepsListPlaces: true,
+    servesShortened: true,
+  };
+  const twentyNinth = { ...twentyFourth, hasForwards: true, hasFanOuts: true };
   const closed = [
     first,
     second,
@@ -234,7 +246,15 @@ describe('a closed version', () => {
     { ...thirteenth, picks: true, sparesKept: true },
     sixteenth,
     seventeenth,
-    ...Array(3).fill({ ...seventeenth, joinsRows: true, sparesParts: true }),
+    ...Array(3).fill(eighteenth),
+    twentyFirst,
+    { ...twentyFirst, hasSessions: true },
+    twentyThird,
+    ...Array(4).fill(twentyFourth),
+    { ...twentyFourth, hasForwards: true },
+    ...Array(4).fill(twentyNinth),
+    { ...twentyNinth, hasSelectors: true },
+    ...Array(2).fill({ ...twentyNinth, hasSelectors: true, takesRestored: true }),
   ];
   const metadata = { debtItemsPerEntry: 4_096 };
   const sixthMetadata = { ...metadata, vhostItemsPerEntry: 1_024 };
@@ -242,12 +262,17 @@ describe('a closed version', () => {
   const eighthMetadata = { ...seventhMetadata, allowsTwoReplicas: true, dropsScramKeys: true };
   const ninthMetadata = { ...eighthMetadata, groupKinds: ['queues'], membersMax: 256 };
   const tenthMetadata = { ...ninthMetadata, groupKinds: ['queues', 'streams'] };
+  const eighteenthMetadata = { ...tenthMetadata, hasProcesses: true, hasTopics: true, awaitsSweep: true };
+  const twentyThirdMetadata = { ...eighteenthMetadata, configuresBases: true, heedsShards: true };
   const closedMetadata = [
     ...Array(5).fill(metadata),
     ...[sixthMetadata, seventhMetadata, eighthMetadata, ninthMetadata, tenthMetadata],
     ...Array(3).fill({ ...tenthMetadata, hasProcesses: true }),
     ...Array(4).fill({ ...tenthMetadata, hasProcesses: true, hasTopics: true }),
-    ...Array(3).fill({ ...tenthMetadata, hasProcesses: true, hasTopics: true, awaitsSweep: true }),
+    ...Array(4).fill(eighteenthMetadata),
+    { ...eighteenthMetadata, configuresBases: true },
+    ...Array(11).fill(twentyThirdMetadata),
+    ...Array(2).fill({ ...twentyThirdMetadata, changesReplication: true }),
   ];
   /** The first version that lists its features (`since`). */
   const firstGated = 5;
@@ -255,6 +280,27 @@ describe('a closed version', () => {
   it('never changes: replicas that replay its entries must get the same results', () => {
     expect(machineVersions.shard.slice(0, closed.length)).toEqual(closed);
     expect(machineVersions.metadata.slice(0, closed.length)).toEqual(closedMetadata);
+  });
+
+  it('keeps its limits for streams, which all versions share', () => {
+    expect(streamBounds).toMatchObject({
+      rangeBytesMax: 67_108_864,
+      rangeRowsMax: 65_536,
+      rangeMillisecondsMax: 2_592_000_000,
+      bodyBytesMax: 16_777_216,
+      placesMax: 1_024,
+      producersMax: 1_024,
+      borrowedProducersMax: 262_144,
+      sweepMilliseconds: 10_000,
+      sweptPerEntryMax: 4_096,
+      droppedPerEntryMax: 256,
+      trimmedMilliseconds: 30_000,
+      replacedPerEntryMax: 256,
+    });
+  });
+
+  it('is followed by only one open version', () => {
+    expect(latestVersion(machineVersions)).toBe(closed.length + 1);
   });
 
   it('is sent no later feature', () => {
