@@ -1,4 +1,4 @@
-// Three nodes of release 0.2 are upgraded while the upgrade is held, taken back, and upgraded for good. Clients use queues, a stream and topics
+// Three nodes of an earlier release are upgraded while the upgrade is held, taken back, and upgraded permanently. Clients use queues, a stream and topics
 // all the time. One node is encrypted, and files are small, so that each release reads snapshots and segments that the other has written.
 
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
@@ -20,8 +20,10 @@ import { KafkaSpeaker } from '../support/kafka-world.ts';
 import { buildReleased, isReleaseMissing, releases } from './released.ts';
 import { expectClean, expectConfirms } from './support.ts';
 
-/** The machine version of release 0.2. */
-const releasedVersion = 11;
+const earlierReleases = [
+  { release: '0.2', version: 11 },
+  { release: '0.3', version: 35 },
+] as const;
 const startMillisecondsMax = 90_000;
 const keys = 7;
 /** Release 0.2 halts a replica with these words if a snapshot overtakes a read of its log. A restart ends that, as the upgrade page says. */
@@ -63,7 +65,10 @@ class TopicLoad {
   }
 }
 
-describe.skipIf(isReleaseMissing(releases['0.2']))('an upgrade that is held', { timeout: 400_000 }, () => {
+const isSkipped = earlierReleases.some(({ release }) => isReleaseMissing(releases[release]));
+
+describe.skipIf(isSkipped).each(earlierReleases)('a held upgrade from $release', { timeout: 400_000 }, (earlier) => {
+  const { release, version } = earlier;
   const folder = mkdtempSync(join(tmpdir(), 'warren-released-'));
   const data = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'warren-hold-'));
   const upgraded = new Set<number>();
@@ -73,7 +78,7 @@ describe.skipIf(isReleaseMissing(releases['0.2']))('an upgrade that is held', { 
   let topicLoad: TopicLoad | undefined;
 
   beforeAll(async () => {
-    const released = { node: process.execPath, script: buildReleased(folder, releases['0.2']) };
+    const released = { node: process.execPath, script: buildReleased(folder, releases[release]) };
     const present = { node: process.execPath, script: join(packageFolder(), 'dist', 'node', 'main.js') };
     const ports = await freePorts(12);
     kafkaPorts = ports.slice(9);
@@ -128,7 +133,7 @@ describe.skipIf(isReleaseMissing(releases['0.2']))('an upgrade that is held', { 
       const trouble = node.isRunning ? await askTrouble(node.http) : node.ended().message;
       if (trouble === null) continue;
       troubles.push(`${node.name}: ${trouble}`);
-      if (upgraded.has(node.number) || !trouble.includes(overtakenRead)) continue;
+      if (release !== '0.2' || upgraded.has(node.number) || !trouble.includes(overtakenRead)) continue;
       await node.kill('SIGTERM');
       node.start();
     }
@@ -207,10 +212,11 @@ describe.skipIf(isReleaseMissing(releases['0.2']))('an upgrade that is held', { 
       await expect.poll(() => stateOf(node)).toMatchObject({ state: 'replacing', older_nodes: ['n2', 'n3'] });
     for (const node of [second, third]) await replace(node);
     await expectConfirms(history, 100);
-    const held = { state: 'held', machine_version: releasedVersion, hold: { hours: 2, until: expect.any(String) } };
+    const held = { state: 'held', machine_version: version, hold: { hours: 2, until: expect.any(String) } };
     for (const node of cluster.nodes) await expect.poll(() => stateOf(node)).toMatchObject(held);
     expect(await warren(first, 'status')).toContain('warning: The upgrade is held');
-    expect(await api(first, 'feature-flags/borrowed_producers/enable', 'PUT')).toContain('warren upgrade finish');
+    if (release === '0.2')
+      expect(await api(first, 'feature-flags/borrowed_producers/enable', 'PUT')).toContain('warren upgrade finish');
     expect(await api(first, 'global-parameters')).toContain('upgrade_hold_wait');
     expect(await api(first, 'definitions')).not.toContain('upgrade_hold');
     await createTopic('added', topics.orders);
@@ -220,7 +226,9 @@ describe.skipIf(isReleaseMissing(releases['0.2']))('an upgrade that is held', { 
     await replace(third, 'SIGKILL');
     for (const node of [second, first]) await replace(node);
     await expectConfirms(history, 100);
-    expect(await stateOf(first)).toMatchObject({ state: 'none', machine_version: null, hold: { hours: 2 } });
+    // Release 0.2 does not report its state-machine version.
+    const reported = release === '0.2' ? null : version;
+    expect(await stateOf(first)).toMatchObject({ state: 'none', machine_version: reported, hold: { hours: 2 } });
     await expectTopics();
 
     for (const node of cluster.nodes) await replace(node);
@@ -243,7 +251,9 @@ describe.skipIf(isReleaseMissing(releases['0.2']))('an upgrade that is held', { 
     const troubles = lines.filter((line) => /"level":[56]0|damage|rebuil|halt|malformed/.test(line));
     // Release 0.2 also logs an error when its stop overtakes work on segments. The stack tells the release.
     const isKnown = (line: string) =>
-      line.includes(folder) && ['the log is closed', overtakenRead].some((words) => line.includes(words));
+      release === '0.2' &&
+      line.includes(folder) &&
+      ['the log is closed', overtakenRead].some((words) => line.includes(words));
     expect(troubles.filter((line) => !isKnown(line))).toEqual([]);
   });
 });
