@@ -835,7 +835,7 @@ export class Twin {
   }
 
   /** The first message that a consumer may have; undefined: a new consumer. */
-  #firstFor({ ready, timed }: TwinQueue, consumer: TwinConsumer | undefined): Message | undefined {
+  #firstFor({ ready, timed, isJms }: TwinQueue, consumer: TwinConsumer | undefined): Message | undefined {
     const single = ready.find(({ group }) => group === undefined);
     const grouped = ready.filter((message) => message.group !== undefined && this.#mayHave(consumer, message));
     const first = grouped.sort(inOrder)[0];
@@ -847,7 +847,8 @@ export class Twin {
       if (own !== undefined) return own;
     }
     if (single === undefined || first === undefined) return single ?? first;
-    if (single.priority !== first.priority) return single.priority > first.priority ? single : first;
+    // Other queues with groups deliver in publish order, even if a message has a priority from before version 7.
+    if (isJms && single.priority !== first.priority) return single.priority > first.priority ? single : first;
     const isDue = single.due > 0 && !single.isBack;
     return (isDue ? single.place <= first.index : inOrder(single, first) < 0) ? single : first;
   }
