@@ -508,7 +508,7 @@ test('turning on encryption takes little room, and leaves no plain record', asyn
   await alternate(streams, 150, 1);
   const { disk } = cluster.node(1);
   disk.capacity = Math.round(1.3 * disk.usedBytes());
-  Object.assign(cluster.properties, { encryption: { key: Buffer.alloc(32, 7), oldKey: null } });
+  cluster.encryptionOf = () => ({ key: Buffer.alloc(32, 7), oldKey: null });
   await restartAll();
   await cluster.clock.run(30_000);
   expect(disk.paths().filter(({ path }) => disk.contents(path).includes('17.17.17.'))).toEqual([]);
