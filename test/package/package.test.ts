@@ -218,6 +218,7 @@ describe('the package', () => {
       'LICENSE',
       'README.md',
       'dist/node/library/index.d.ts',
+      'node/CHANGELOG.md',
       'node/doors/http/ui/static/icon.svg',
       'node/doors/http/ui/static/style.css',
       'node/requirements.js',
