@@ -3,16 +3,16 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runLine } from '../support/command-line.ts';
-import { fillScene, goldenLargeBytes, sceneSecret, startSite } from './backup-scene.ts';
+import { fillScene, goldenLargeBytes, startSite } from './backup-scene.ts';
 import { goldenPath } from './folders.ts';
+import { secretEnvironment } from './real-clusters.ts';
 
 export async function makeBackup(release: string): Promise<void> {
   const folder = goldenPath(release, 'backup');
   const keyFile = join(folder, 'key');
   mkdirSync(folder, { recursive: true });
   writeFileSync(keyFile, `${'90'.repeat(32)}\n`);
-  const environment = { WARREN_CLUSTER_SECRET: sceneSecret };
-  const site = await startSite({ launchOf: () => ({ flags: [], environment }) });
+  const site = await startSite({ launchOf: () => ({ flags: [], environment: secretEnvironment }) });
   try {
     const { facts, end } = await fillScene(site, goldenLargeBytes);
     writeFileSync(join(folder, 'facts.json'), `${JSON.stringify(facts, null, 2)}\n`);

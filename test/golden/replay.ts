@@ -50,7 +50,7 @@ export async function replayRelease(release: Release, create: CreateMachine): Pr
   return text;
 }
 
-export function replayEntries(group: number, machine: Machine, entries: readonly AppliedEntry[]): string {
+function replayEntries(group: number, machine: Machine, entries: readonly AppliedEntry[]): string {
   const [states, snapshots] = [createHash('sha256'), createHash('sha256')];
   const addSnapshot = () => snapshots.update(Buffer.concat(drain(machine.snapshot())));
   for (const [position, entry] of entries.entries()) {
