@@ -13,6 +13,7 @@ import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { checkHistory, History, type Verdict, type Violation } from '../test/history.ts';
 import { amqp10 } from './amqp10-dialect.ts';
+import { askApi } from './ask.ts';
 import { KafkaLoad } from './kafka-load.ts';
 import { type LedgerSummary, openLedger } from './ledger.ts';
 import { type DrainReport, joinLoads, type Load } from './load.ts';
@@ -27,7 +28,17 @@ import { RemoteLoad } from './remote-load.ts';
 import { startShovelLoad } from './shovel-load.ts';
 import { SnsLoad } from './sns-load.ts';
 import { createRandom, RunningStage, recoveryMillisecondsMax } from './stage.ts';
-import type { ChaosReport, MachinesPart, Observer, Outcome, Scenario, ScenarioReport, Stall, Target } from './types.ts';
+import type {
+  ChaosReport,
+  MachinesPart,
+  MessageBalance,
+  Observer,
+  Outcome,
+  Scenario,
+  ScenarioReport,
+  Stall,
+  Target,
+} from './types.ts';
 import { type Feature, Workload } from './workload.ts';
 
 export interface RunOptions {
@@ -266,8 +277,14 @@ class ScenarioRun {
     this.#context.observer.phase('judging');
     const summary: LedgerSummary | null = (await ledger?.close()) ?? null;
     if (summary?.failure) this.#fail(new Error(`the ledger could not be written: ${summary.failure}`));
+    const balance = drained === null ? undefined : await this.#askBalance();
     await Promise.all([this.#releaseTarget(), this.#machine?.close()]);
-    return { ...begin, ...this.#report(drained), ledger: summary === null || summary.failure !== null ? null : path };
+    return {
+      ...begin,
+      ...this.#report(drained),
+      balance,
+      ledger: summary === null || summary.failure !== null ? null : path,
+    };
   }
 
   readonly #now = (): number => performance.now() - this.#begun;
@@ -453,6 +470,13 @@ class ScenarioRun {
     this.#isAskingLeader = true;
     this.#leader = await this.#target.leader().catch(() => 0);
     this.#isAskingLeader = false;
+  }
+
+  /** Other brokers and earlier releases have no message balance. */
+  async #askBalance(): Promise<MessageBalance | undefined> {
+    const http = this.#target.nodes[0]?.http;
+    if (!http) return undefined;
+    return askApi(http, 'GET', 'message-balance').then(JSON.parse, () => undefined);
   }
 
   /** Removes the run's queues from a target that keeps running. */

@@ -243,6 +243,13 @@ export interface SnsCounts {
   readonly address: PushCounts;
 }
 
+/** The answer of `GET /api/message-balance`. */
+export interface MessageBalance {
+  readonly received: number;
+  readonly present: number;
+  readonly removed: Readonly<Record<string, number>>;
+}
+
 export interface ScenarioReport extends MachinesPart {
   readonly name: string;
   readonly says: string;
@@ -259,6 +266,8 @@ export interface ScenarioReport extends MachinesPart {
   readonly remote?: RemoteCounts | undefined;
   /** Messages that have passed all shovels of `--features shovels`. */
   readonly shovelled?: number | undefined;
+  /** The cluster's own count of its messages after the drain. Absent: the target does not report it. */
+  readonly balance?: MessageBalance | undefined;
   /** The first violations. report.json has this field, so its name cannot change. */
   readonly faults: readonly Violation[];
   /** Number of all violations. */

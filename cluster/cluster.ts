@@ -11,6 +11,7 @@ import { owesSomething } from './leading/outbox-driver.ts';
 import { whenSelected } from './leading/selection/progress.ts';
 import type { Progress } from './leading/selection/selection-driver.ts';
 import type { Log } from './log/types.ts';
+import { type Balance, type Balances, sumOfBalances } from './machine/balance.ts';
 import { ResultCode } from './machine/commands.ts';
 import { isVolatileGroup, metadataGroup, nodeOfVolatileGroup } from './machine/groups.ts';
 import type { PipeId, QueueStatus } from './machine/machine.ts';
@@ -458,6 +459,7 @@ class NodeCluster implements Cluster {
         queues: shard.queues(),
         totals: () => shard.totals(),
         headOf: (uid) => shard.headOf(uid),
+        balances: shard,
       });
     }
     return own;
@@ -619,9 +621,20 @@ class NodeCluster implements Cluster {
       else queues.push(countQueues(nameOf(id, metadata), [machine]));
     }
     queues.push(countQueues('volatile', volatile));
+    const balances = isInForce('balances', metadata.machineVersion) ? balancesOf(holders, metadata) : [];
     const { writeTimes } = this.#log.status();
     const { confirmTimes, unapplied, broadcastsDropped } = origin;
-    return { elections, writeTimes, confirmTimes, unapplied, deadLetters, broadcastsDropped, queues, streams };
+    return {
+      elections,
+      writeTimes,
+      confirmTimes,
+      unapplied,
+      deadLetters,
+      broadcastsDropped,
+      queues,
+      streams,
+      balances,
+    };
   }
 
   #zoneWaitsFor(): string | null {
@@ -758,6 +771,15 @@ const certificateProblemOf = (problem: string | null) => (problem === null ? {} 
 function nameOf(group: number, metadata: MetadataView): string {
   if (group === metadataGroup) return 'meta';
   return isStream(metadata, group) ? `stream-${group}` : `shard-${group}`;
+}
+
+function balancesOf(machines: ReadonlyMap<number, Balances>, metadata: MetadataView): ClusterMeasures['balances'] {
+  const byName = new Map<string, Balance[]>();
+  for (const [id, machine] of machines) {
+    const name = isVolatileGroup(id) ? 'volatile' : nameOf(id, metadata);
+    byName.set(name, [...(byName.get(name) ?? []), machine.balance()]);
+  }
+  return Array.from(byName, ([group, balances]) => ({ group, ...sumOfBalances(balances) }));
 }
 
 type Totalled = Pick<ShardMachine, 'totals'>;

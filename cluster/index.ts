@@ -19,6 +19,14 @@ export { type Death, hiddenHeaders, lastDeathOf, type Note } from './leading/dea
 export { KeyHistory } from './leading/earlier-keys.ts';
 export { sparePath } from './log/spare-room.ts';
 export type { Durations } from './log/time-histogram.ts';
+export {
+  type Balance,
+  type Balances,
+  lossReasons,
+  type RemovalReason,
+  removalReasons,
+  sumOfBalances,
+} from './machine/balance.ts';
 export type { NewMessage } from './machine/batch-builder.ts';
 export { countWhile } from './machine/bisection.ts';
 export { encodeRoute } from './machine/carried-route.ts';
@@ -39,7 +47,7 @@ export {
   settleRest,
 } from './machine/commands.ts';
 export { type Extras, noExtras, repeatKeyBytes } from './machine/extras.ts';
-export { isVolatileGroup, metadataGroup } from './machine/groups.ts';
+export { isVolatileGroup, metadataGroup, nodeOfVolatileGroup } from './machine/groups.ts';
 export {
   answersToldMax,
   emptyListCommand,
@@ -117,6 +125,7 @@ export type {
 export { broadcastExchange, broadcastPrefix, isOwnQueue, retainedQueue } from './machine/own-queues.ts';
 export type { Fingerprint } from './machine/queue/elements.ts';
 export type { LastValue, LastValuePage, LastValueSearch } from './machine/queue/last-values.ts';
+export type { QueueLoss } from './machine/queue/ledger.ts';
 export { perSecondMax as redrivePerSecondMax, type RedriveStatus } from './machine/queue/redrive.ts';
 export { answeredBit, pinnedBit } from './machine/queue/standing.ts';
 export { idleArgument } from './machine/queue/terms.ts';

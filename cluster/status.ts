@@ -3,9 +3,11 @@
 import type { EncryptionStatus } from './encryption/conversion.ts';
 import type { DeadLetterCounts } from './leading/outbox-driver.ts';
 import type { Durations } from './log/time-histogram.ts';
+import type { Balance, Balances } from './machine/balance.ts';
 import type { QueueStatus } from './machine/machine.ts';
 import type { ZoneLoss } from './machine/metadata/zones.ts';
 import type { MemberState } from './machine/metadata-types.ts';
+import type { QueueLoss } from './machine/queue/ledger.ts';
 import type { ShardTotals } from './machine/shard/shard.ts';
 import type { StreamGap } from './streams/missing-ranges.ts';
 
@@ -71,6 +73,8 @@ export interface ClusterMeasures {
     readonly bytes: number;
     readonly lastValues: number;
   }[];
+  /** The message balance of each group, as the replicas here know it; volatile groups are combined. Empty before machine version 36. */
+  readonly balances: readonly (Balance & { readonly group: string })[];
   /** Streams by group. */
   readonly streams: readonly {
     readonly group: string;
@@ -95,6 +99,7 @@ export interface OwnQueues {
   totals(): ShardTotals;
   /** Index of the entry with the first ready message of a queue; 0 if there is none. */
   headOf(uid: number): number;
+  readonly balances: Balances & { losses(): readonly QueueLoss[] };
 }
 
 export interface ClusterStatus {

@@ -181,12 +181,29 @@ function section(scenario: ScenarioReport, index: number): string {
     isMeasured ? legend : '',
     outcome === 'skipped' ? '' : `<div class="wide">${timelineOf(scenario)}</div>`,
     isMeasured || scenario.counts !== null ? figures(scenario) : '',
+    balanceOf(scenario),
     faultTable(scenario.spans),
     ledger === null ? '' : `<p class="soft ledger">Ledger: <code>${escaped(ledger)}</code></p>`,
     '</section>',
   ]
     .filter((part) => part !== '')
     .join('\n');
+}
+
+function balanceOf({ balance }: ScenarioReport): string {
+  if (balance === undefined) return '';
+  const removed = Object.entries(balance.removed).filter(([, messages]) => messages > 0);
+  const unaccounted = removed.reduce((rest, [, messages]) => rest - messages, balance.received - balance.present);
+  const rows = [
+    ['received', balance.received],
+    ['present', balance.present],
+    ...removed,
+    ['unaccounted', unaccounted],
+  ] as const;
+  return [
+    '<h3>Message balance, counted by the cluster since its start</h3>',
+    `<dl class="facts">${rows.map(([name, messages]) => `<dt>${escaped(name.replaceAll('_', ' '))}</dt><dd>${count(messages)}</dd>`).join('')}</dl>`,
+  ].join('\n');
 }
 
 const legend = [

@@ -264,6 +264,8 @@ export const since = {
   replication: 34,
   /** A repeated `group` step of a restore keeps the group's consumers and pending entries. */
   repeatedGroups: 35,
+  /** The message balances of streams (`streams/ledger.ts`), as `StoreBounds.countsMessages` for queues. */
+  balances: 36,
 } as const;
 export type Novelty = keyof typeof since;
 

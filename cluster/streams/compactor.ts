@@ -301,7 +301,7 @@ export class Compactor {
     const isKept = parts.every(({ range }) => machine.ranges.get(range)?.isClean === true) && parts.length === 1;
     if (isKept && removed === 0) return segments.remove(id);
     const replaced = parts.map(({ range }) => range);
-    this.#say(group, { kind: 'offer', number, stream: pass.uid, replaced, part });
+    this.#say(group, { kind: 'offer', number, stream: pass.uid, replaced, part, removed });
     await this.#until(pass, () => machine.reserved.number !== number).catch((error: Error) => {
       // The machine ignores the offer for a deleted stream. The segment stays for as long as its number is the reserved one.
       if (machine.stream(pass.uid) === undefined) this.#say(group, { kind: 'reserve' });

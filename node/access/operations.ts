@@ -372,6 +372,7 @@ export const operations = {
     requests: {
       api: [
         'GET checkup',
+        'GET message-balance',
         'GET nodes/:node/drain',
         'GET auth/attempts/:node',
         'GET health/checks/quorum-queues-without-elected-leaders/all-vhosts/pattern/:pattern',

@@ -46,6 +46,29 @@ export const StreamGroup = v.object({
 });
 export type StreamGroup = Shape<typeof StreamGroup>;
 
+export const MessageBalance = v.object({
+  received: about(integer, 'equals `present` plus the sum of `removed`'),
+  present: integer,
+  removed: about(
+    v.object({
+      acknowledged: integer,
+      moved: about(integer, 'by a shovel, a redrive, a move request or LMOVE'),
+      dead_lettered: integer,
+      expired: integer,
+      dropped_at_limit: integer,
+      rejected: about(integer, 'by a consumer, or by the delivery limit'),
+      purged: integer,
+      deleted_with_queue: integer,
+      lost_with_non_durable_queue: integer,
+      removed_by_retention: integer,
+      compacted: integer,
+      removed_by_client: about(integer, 'by LREM, LTRIM, XTRIM or DeleteRecords'),
+    }),
+    'messages that have left, by reason',
+  ),
+});
+export type MessageBalance = Shape<typeof MessageBalance>;
+
 const declared = {
   ...{ name: text, vhost: text, type: text, durable: flag, auto_delete: flag, arguments: table },
   ...{ policy: v.nullable(text), operator_policy: v.nullable(text), effective_policy_definition: table },
@@ -87,6 +110,7 @@ export const Queue = v.object({
     ),
     last_offset: about(integer, 'of a stream with transactions: where a reader of `last` begins'),
     behind: about(known, 'the lag of the slowest reader of a stream'),
+    message_balance: about(MessageBalance, 'not in lists'),
     consumer_details: about(v.array(Consumer), 'not in lists'),
     readers: about(v.array(StreamReader), 'of a stream, the slowest one first; not in lists'),
     groups: about(v.array(StreamGroup), 'consumer groups in a stream, the slowest one first; not in lists'),

@@ -96,6 +96,15 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.instance }}: published messages are dropped or returned, because no queue is bound for them"
+      # Every replica reports the counters of its group. The maximum stays level while a restarted node replays its log.
+      - alert: WarrenMessagesDestroyed
+        expr: |
+          max by (job, group, reason) (warren_messages_removed_total{group!="volatile", reason=~"expired|dropped_at_limit|rejected|deleted_with_queue"})
+            - max by (job, group, reason) (warren_messages_removed_total offset 15m) > 0
+          or increase(warren_messages_removed_total{group="volatile", reason=~"expired|dropped_at_limit|rejected"}[15m]) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $value | humanize }} unconsumed messages were destroyed in 15 minutes ({{ $labels.reason }}). warren status names their queues"
       # A cluster that was never backed up has no such series.
       - alert: WarrenBackupOld
         expr: time() - max by (job) (warren_backup_last_timestamp_seconds) > 2 * 86400

@@ -25,7 +25,7 @@ export const statisticsSettings = {
     3_600_000,
     100,
     30 * 86_400_000,
-    'an internal error, and what a push has failed to deliver, is listed as a finding for this time',
+    'how long a finding stays listed after an internal error, after a queue destroyed messages, or after a push failed',
   ),
   'findings.failures.wanted': integer(
     3,

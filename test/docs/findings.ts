@@ -1,11 +1,12 @@
 // The manual's table of findings. Its texts are those that the code gives for made-up situations, one or more for each kind.
 
-import type { ClusterStatus, MetadataView, QueueRecord, TopicState } from '../../cluster/index.ts';
+import type { ClusterStatus, MetadataView, QueueLoss, QueueRecord, TopicState } from '../../cluster/index.ts';
 import type { BridgeStatus } from '../../node/bridges/status.ts';
 import type { GroupLag } from '../../node/broker/consumer-groups/lags.ts';
 import { queueCounts, type Sums } from '../../node/broker/tallies.ts';
 import type { Unfinished } from '../../node/broker/transactions/unfinished.ts';
 import type { KnownProcess } from '../../node/observe/node-health.ts';
+import { findingsOfLosses } from '../../node/observe/statistics/balances.ts';
 import {
   BridgeFindings,
   findingOfBridged,
@@ -86,6 +87,7 @@ function ofQueues(): (Condition | null)[] {
     growing(2, 50, true),
     ...returning.findings(1000, () => orders),
     findingOfStuck(orders, partly<Depth>({ departing: 12 })),
+    ...findingsOfLosses([partly<QueueLoss>({ ...orders, lastAt: 1, removed: { expired: 12 } })], 0),
   ];
 }
 

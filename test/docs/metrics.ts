@@ -53,7 +53,7 @@ const measures = {
       ...{ node: 1, name: 'n1', nodes: [{ node: 2 }], placements: [], disk: {}, log: { setAside: [] } },
       groups: [{ lag: [{ node: 2 }] }],
     },
-    ...{ elections: {}, unapplied: {}, deadLetters: {}, queues: [{}], streams: [{}] },
+    ...{ elections: {}, unapplied: {}, deadLetters: {}, queues: [{}], streams: [{}], balances: [{ removed: {} }] },
     ...{ writeTimes: durations, confirmTimes: durations, backedUpAt: 0 },
   },
   clients: { counters: {}, tallies },

@@ -234,6 +234,49 @@ describe('monitoring tools', () => {
     });
   });
 
+  test('learn from the API, the metrics and a finding that a queue destroys messages', async () => {
+    const connection = await connect(cluster().urls[0]!);
+    const channel = await connection.createConfirmChannel();
+    await channel.assertQueue('short', { maxLength: 2 });
+    for (let i = 0; i < 5; i++) channel.sendToQueue('short', Buffer.from('hello'));
+    await channel.waitForConfirms();
+    await channel.get('short', { noAck: true });
+    for (const node of [1, 2, 3])
+      await expect
+        .poll(async () => (await get('queues/%2F/short', node)).message_balance)
+        .toMatchObject({ received: 5, present: 1, removed: { acknowledged: 1, dropped_at_limit: 3, expired: 0 } });
+    const scrape = async (path: string) => {
+      const answers = cluster().nodes.map(({ http }) => fetch(`${http}${path}`, { headers: { authorization: guest } }));
+      return (await Promise.all((await Promise.all(answers)).map((answer) => answer.text()))).join('');
+    };
+    expect(await scrape('/metrics')).toMatch(
+      /^warren_messages_removed_total\{group="shard-\d+",reason="dropped_at_limit"\} 3$/m,
+    );
+    expect(
+      (await scrape('/metrics/detailed?family=queue_balance_metrics&queue=^short$')).match(
+        /^rabbitmq_detailed_queue_.*/gm,
+      ),
+    ).toEqual([
+      'rabbitmq_detailed_queue_messages_received_total{vhost="/",queue="short"} 5',
+      'rabbitmq_detailed_queue_messages_removed_total{vhost="/",queue="short",reason="acknowledged"} 1',
+      'rabbitmq_detailed_queue_messages_removed_total{vhost="/",queue="short",reason="dropped_at_limit"} 3',
+    ]);
+    await channel.deleteQueue('short');
+    await connection.close();
+    await expect
+      .poll(async () => (await get('findings', 2)).findings)
+      .toContainEqual(
+        expect.objectContaining({
+          kind: 'queue-destroys-messages',
+          text: 'Queue short destroyed 4 messages that no consumer had processed',
+          cause: '3 dropped at the length limit, 1 deleted with the queue',
+        }),
+      );
+    const { received, present, removed } = await get('message-balance', 3);
+    expect(removed).toMatchObject({ dropped_at_limit: 3, deleted_with_queue: 1 });
+    expect(Object.values<number>(removed).reduce((sum, count) => sum + count, present)).toBe(received);
+  });
+
   test('page through queues in the order of their messages', async () => {
     await until(async () => {
       const { items } = await get('queues?page=1&page_size=1&sort=messages&sort_reverse=true', 2);

@@ -9,6 +9,7 @@
 //   B1 the log has the batches of a pipe in order, without a gap
 //   records: a new voter of a group of streams has all records, in its log or in segments, and so has each voter that stays when the replication is
 //   lowered; a replica whose log closed a range keeps the range when a snapshot replaces the log
+//   balance: the messages that each queue, stream and group has received equal those present plus those removed; replicas have the same counts
 //   deaths: a process that a node reports dead does not run
 //   placement: a node drops no replica that the newest metadata places there, nor one that votes or learns; before a shard's voters become
 //   a target of the metadata, its log has the version of that target; a node that has left does not vote on the metadata
@@ -18,6 +19,7 @@
 
 import { type Configuration, majority, type Raft } from 'raft-ts';
 import type { Log } from '../../cluster/log/types.ts';
+import { validateBalances } from '../../cluster/machine/balance.ts';
 import { isVolatileGroup, metadataGroup } from '../../cluster/machine/groups.ts';
 import { areApart, nodesOf } from '../../cluster/machine/metadata/processes.ts';
 import type { MetadataMachine } from '../../cluster/machine/metadata.ts';
@@ -83,6 +85,8 @@ interface GroupSeen {
   /** By index: term and content of the applied entry. */
   readonly applied: Map<number, number>;
   readonly hashes: Map<number, number>;
+  /** By index: the group's message balance as JSON. */
+  readonly balances: Map<number, string>;
   /** Of a group of streams, by range: the entry that closed it. */
   readonly closers: Map<number, number>;
   commit: number;
@@ -117,6 +121,7 @@ const termsMax = 2 ** 20;
 /** Before a snapshot there is nothing to check; entries older than this are not checked again. */
 const lookBackMax = 10_000;
 const manyEntries = 100;
+const balanceCheckEntries = 4;
 
 export class Invariants {
   readonly #marks: Marks;
@@ -622,10 +627,28 @@ export class Invariants {
     return replicas.flatMap(({ machine }) => (machine instanceof ShardMachine ? machine : []));
   }
 
+  #checkBalance(name: string, shard: ShardMachine | StreamMachine, { balances }: GroupSeen): void {
+    // An error in the counters stays, so a check of every few entries finds it too.
+    if (shard.appliedIndex % balanceCheckEntries !== 0) return;
+    try {
+      validateBalances(
+        shard,
+        Array.from(shard.queues(), ({ uid }) => uid),
+      );
+    } catch (error) {
+      fail('balance', `${name}: ${(error as Error).message}`);
+    }
+    const counts = JSON.stringify(shard.balance());
+    if ((balances.get(shard.appliedIndex) ?? counts) !== counts)
+      fail('balance', `${name} differs from another replica in its message balance at entry ${shard.appliedIndex}`);
+    balances.set(shard.appliedIndex, counts);
+  }
+
   /** A3, B1, and that configurations follow the versions of the metadata. */
   #checkShard(name: string, shard: ShardMachine | StreamMachine, { id, commit, configuration }: GroupSeen): void {
     const { metadataVersion, refusals } = shard;
     if (shard instanceof ShardMachine && shard.heldLetters > 0) this.#marks.hit('dead letter held');
+    this.#checkBalance(name, shard, this.#groups.get(id)!);
     if (refusals.gaps > 0) fail('B1', `${name} got a batch without the one before it`);
     for (const [node, { incarnation, version }] of this.#fences)
       if (version <= metadataVersion && !shard.isFenced({ node, incarnation }))
@@ -675,6 +698,7 @@ export class Invariants {
         entries: new Map(),
         applied: new Map(),
         hashes: new Map(),
+        balances: new Map(),
         closers: new Map(),
       };
       group = { id, ...fresh, commit: 0, commitTerm: 0, commitSeenIn: 0, configuration: null, furthest: null };

@@ -77,6 +77,7 @@ const noStatistics = {
   objects: async () => ({ missing: [], nodes: new Map() }),
   depths: () => [],
   depth: () => undefined,
+  balance: async () => null,
   queue: () => ({ counts: queueCounts.map(() => 0), rates: queueCounts.map(() => 0) }),
 } as never;
 const sealer = new KeySealer('secret');

@@ -123,6 +123,7 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     await dialog.getByRole('textbox').fill('precious');
     await button.click();
     await page.getByRole('status').getByText('precious is purged').waitFor();
+    await page.locator('dt:text-is("Purged") + dd', { hasText: /^7Destroyed$/ }).waitFor();
     await settles('precious', 0);
     // The queue is empty and unused, so nothing is lost and no question is asked.
     await page.getByRole('button', { name: 'Delete queue precious', exact: true }).click();

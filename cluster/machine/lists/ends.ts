@@ -99,6 +99,7 @@ export function pushNew(store: ListHost, queue: Queue, element: Element, end: Li
   if (queue.stamps !== null && index === store.entry) store.expiry.noteArrival(queue, index);
   else if (queue.stamps !== null)
     element.standing = store.expiry.noteLateArrival(queue, index, ordinal, element.standing);
+  store.ledger.receive(queue);
   queue.bytes += bytes;
   if (queue.ready + queue.reserved === 0) queue.frontEnd = queue.usualFrontEnd = 0;
   decideFront(queue, queue.usualFrontEnd || (end === ListEnd.left ? ListEnd.right : ListEnd.left));

@@ -6,6 +6,7 @@
 // Invariants: waiting clients are served between transactions, never within one. A popped element is in its list or in one client's answers, until
 // that client's node accepts it.
 
+import { Removal } from '../balance.ts';
 import { ResultCode } from '../commands.ts';
 import { Elements } from '../queue/elements.ts';
 import type { Owner, Queue } from '../queue/queue.ts';
@@ -180,8 +181,10 @@ export class Lists {
       if (queue === undefined) continue;
       store.touch(queue);
       queue.unsettled--;
-      if (isAccepted) forget(store, queue, row);
-      else {
+      if (isAccepted) {
+        forget(store, queue, row);
+        store.ledger.remove(queue, Removal.acknowledged);
+      } else {
         change(store, queue);
         put(queue, { ...row, history: row.history | redeliveredBit, hashLow: 0, hashHigh: 0 }, poppedAt(row));
       }

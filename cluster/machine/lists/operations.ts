@@ -1,5 +1,6 @@
 // Carries out and answers the operations of a transaction. `obstacles.ts` has made sure that each of them can be. PURE, without state.
 
+import { Removal } from '../balance.ts';
 import type { Element, Fingerprint } from '../queue/elements.ts';
 import type { Queue } from '../queue/queue.ts';
 import { isOfLock, ListEnd, ListNote, type ListOperation } from './command.ts';
@@ -109,7 +110,10 @@ function push({ store, client, isChecked }: Run, queue: Queue, end: ListEnd, cou
     for (let left = count; left > 0; left--) {
       const { index, ordinal, bytes } = values.take(true);
       if (queue.terms.overflow === 'reject-publish') store.messages.release(index, ordinal);
-      else store.drops.dropMessage(queue, index, ordinal, 'maxlen', bytes);
+      else {
+        store.ledger.receive(queue);
+        store.drops.dropMessage(queue, index, ordinal, 'maxlen', bytes);
+      }
     }
     return answers.note(ListNote.full);
   }
@@ -148,6 +152,7 @@ function move(run: Run, source: Queue, target: Queue, from: ListEnd, to: ListEnd
   client.answers.note(ListNote.elements, 1);
   copy(run, element);
   if (source === target) return put(source, element, to);
+  store.ledger.remove(source, Removal.moved);
   forget(store, source, element);
   pushNew(store, target, element, to);
   shorten(store, target, 1);
@@ -168,6 +173,7 @@ function trim(store: ListHost, queue: Queue, [skip, count]: Span): void {
   if (count === 0) queue.list = null;
   for (const part of parts) {
     store.lists.spend(part.length);
+    store.ledger.remove(queue, Removal.removed_by_client, part.length);
     if (queue.expirations === null) queue.bytes -= part.totalBytes;
     else part.each(true, 0, part.length, (element) => forget(store, queue, element));
     store.debt.addElements(part);
@@ -201,6 +207,7 @@ function remove({ store, client }: Run, queue: Queue, operation: Search): void {
   if (distances.length === 0) return;
   change(store, queue);
   store.lists.spend(distances.length * elementWork + seekWork(list.length));
+  store.ledger.remove(queue, Removal.removed_by_client, distances.length);
   const positions = isFront(queue, operation[2]) ? distances : distances.map((far) => list.length - 1 - far).reverse();
   list.remove(positions, (element) => {
     forget(store, queue, element);

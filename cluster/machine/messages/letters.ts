@@ -102,6 +102,10 @@ export class Letters {
   readonly #departing = new Map<number, number>();
   /** Messages that have left any queue or transaction and not arrived, counted once per target. */
   departing = 0;
+  /** By queue: its dead letters that are not kept and not routed yet. Follows from the rest of the state. */
+  readonly #unrouted = new Map<number, number>();
+  /** The sum of `#unrouted`. */
+  unrouted = 0;
 
   get length(): number {
     return this.#rows.length;
@@ -111,7 +115,26 @@ export class Letters {
     const mark = this.#markOf(policy, reason);
     policy.letters++;
     this.#rows.push(index, ordinal, [mark]);
+    this.#countUnrouted(mark, 1);
     this.depart(mark, 1);
+  }
+
+  unroutedFrom(uid: number): number {
+    return this.#unrouted.get(uid) ?? 0;
+  }
+
+  /** True for a dead letter that is dropped if it has no target. */
+  isAtMostOnce(mark: number): boolean {
+    return !isKept(mark) && this.terms(mark).kind === 'dead';
+  }
+
+  #countUnrouted(mark: number, by: number): void {
+    if (!this.isAtMostOnce(mark)) return;
+    const { uid } = this.terms(mark);
+    const left = this.unroutedFrom(uid) + by;
+    if (left === 0) this.#unrouted.delete(uid);
+    else this.#unrouted.set(uid, left);
+    this.unrouted += by;
   }
 
   /** Messages of the queue; 0: of transactions. */
@@ -265,6 +288,7 @@ export class Letters {
     const { mark } = this;
     if (!isKept(mark)) this.depart(mark, -1);
     else if (this.heldFor < 0) this.count(mark, -this.bytes, -1);
+    this.#countUnrouted(mark, -1);
     this.#rows.shift();
     this.routed++;
     this.release(mark);
@@ -341,6 +365,7 @@ export class Letters {
       this.retain(values[0]!);
       if (!isKept(values[0]!)) this.depart(values[0]!, 1);
       else if (values.length === 2) this.count(values[0]!, values[1]!);
+      this.#countUnrouted(values[0]!, 1);
       visit(index, ordinal);
     });
   }

@@ -15,7 +15,7 @@ import { Awaited } from './awaited.ts';
 import { Cursors } from './cursors.ts';
 import type { HeldLetter } from './held-letters.ts';
 import { KeptLetters, type KeptLettersHost } from './kept-letters.ts';
-import { isKept, Letters, type Policy, spareMarkOf } from './letters.ts';
+import { isKept, type LetterPolicy, type LetterReason, Letters, type Policy, spareMarkOf } from './letters.ts';
 import { LiveCounts } from './live.ts';
 import { type Destination, type DoneRow, Inbox, Outbox } from './outbox.ts';
 import { Parts } from './parts.ts';
@@ -37,6 +37,7 @@ export interface MessageHost {
   /** Milliseconds since 1970: the highest stamp of an entry so far. */
   readonly now: number;
   readonly bounds: KeptLettersHost['bounds'];
+  readonly ledger: { removeRouted(policy: LetterPolicy, reason: LetterReason, hasTarget: boolean): void };
   hasQueue(uid: number): boolean;
   /** Adds a change to the state hash. */
   fold(value: number): void;
@@ -153,6 +154,8 @@ export class MessageStore implements KeptLettersHost {
         destinations = destinations.filter((destination) => !isInMemory(destination));
         if (!isKept(mark)) this.awaited.change(index, ordinal, destinations.length);
       }
+      if (letters.isAtMostOnce(mark))
+        this.#host.ledger.removeRouted(letters.terms(mark), letters.reason(mark), destinations.length > 0);
       if (isKept(mark)) this.kept.route(destinations);
       else this.#send(destinations, index, ordinal, mark);
       if (isFirstTry) this.awaited.change(index, ordinal, -1);

@@ -1,5 +1,6 @@
 // Takes new messages into their queues: refuses them, gives them to a waiting consumer at once, or stores them as ready or delayed. PURE.
 
+import { Removal } from '../balance.ts';
 import type { Extras } from '../extras.ts';
 import type { Assignment } from './assignment.ts';
 import { dueTime } from './delays.ts';
@@ -31,6 +32,8 @@ export class Arrivals {
   takesAll = false;
   /** The present message stays with its source if it is refused, and comes again. So a refusal makes no dead letter. */
   isKept = false;
+  /** The present message comes from another group, which has released it. So a refusal destroys the message, and no publisher learns of that. */
+  isReleased = false;
   readonly #host: QueueHost;
   readonly #drops: Drops;
   readonly #assignment: Assignment;
@@ -66,6 +69,7 @@ export class Arrivals {
     this.#host.touch(queue);
     this.#host.messages.retain(index, ordinal);
     this.#host.mix(queue.uid, 0x85ebca6b, bytes);
+    this.#host.ledger.receive(queue);
     if (queue.stamps !== null) this.#host.expiry.noteArrival(queue, index);
     const rank = this.#rankOf(queue, priority, group);
     if (rank > queue.terms.rankUsual) recallReserves(this.#host, queue, delay);
@@ -116,6 +120,7 @@ export class Arrivals {
     host.touch(queue);
     host.messages.retain(index, ordinal);
     host.mix(queue.uid, 0x3c6ef373, bytes);
+    host.ledger.receive(queue);
     if (queue.stamps !== null) host.expiry.noteArrival(queue, index);
     if (expiration >= 0) this.#expire(queue, index, ordinal, extras.delay + expiration);
     if (extras.delay > 0) queue.delay(dueTime(host.now, extras.delay), index, ordinal, bytes, rank, group, history);
@@ -165,8 +170,11 @@ export class Arrivals {
   /** The queue is full: refuses a message. */
   #refuse(queue: Queue, index: number, ordinal: number, bytes: number): void {
     this.#host.fold(queue.uid);
-    if (queue.terms.overflow !== 'reject-publish-dlx' || this.isKept) return;
+    const makesLetter = queue.terms.overflow === 'reject-publish-dlx' && !this.isKept;
+    if (!makesLetter && !this.isReleased) return;
     this.#host.touch(queue);
+    this.#host.ledger.receive(queue);
+    if (!makesLetter) return this.#host.ledger.remove(queue, Removal.dropped_at_limit);
     this.#host.messages.retain(index, ordinal);
     this.#drops.dropMessage(queue, index, ordinal, 'maxlen', bytes);
   }

@@ -82,6 +82,8 @@ export interface StoreBounds {
   readonly hasSelectors?: boolean;
   /** Queues take the messages of backups (`shard/restored.ts`). Absent: `CommandKind.restored` is refused. */
   readonly takesRestored?: boolean;
+  /** Snapshots include the message balances (`ledger.ts`). Absent: the counters are no part of the replicated state. */
+  readonly countsMessages?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -142,6 +144,6 @@ export const twentyNinthStoreBounds: StoreBounds = { ...twentyEighthStoreBounds,
 export const thirtyThirdStoreBounds: StoreBounds = { ...twentyNinthStoreBounds, hasSelectors: true };
 export const thirtyFourthStoreBounds: StoreBounds = { ...thirtyThirdStoreBounds, takesRestored: true };
 /** Version 36, which is not released yet. New rules go here. */
-export const openStoreBounds: StoreBounds = { ...thirtyFourthStoreBounds };
+export const openStoreBounds: StoreBounds = { ...thirtyFourthStoreBounds, countsMessages: true };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

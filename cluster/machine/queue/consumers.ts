@@ -8,6 +8,7 @@
 //
 // State owned: the consumers by the node that they belong to, and the suspected nodes.
 
+import type { Removal } from '../balance.ts';
 import { ConsumeFlag, restOrdinals, SettleOperation } from '../commands.ts';
 import type { PipeSink } from '../machine.ts';
 import type { Assignment } from './assignment.ts';
@@ -135,11 +136,18 @@ export class Consumers {
     return leaseOrdinal;
   }
 
-  /** Settles the unsettled leases in [first, first + count). Other ordinals in the range are ignored. */
-  settle(consumer: Consumer, operation: SettleOperation, failed: boolean, first: number, count: number): void {
+  /** Settles the unsettled leases in [first, first + count). Other ordinals in the range are ignored. `accepted`: as in `Settlements`. */
+  settle(
+    consumer: Consumer,
+    operation: SettleOperation,
+    failed: boolean,
+    first: number,
+    count: number,
+    accepted?: Removal,
+  ): void {
     const { leases, queue } = consumer;
     this.#host.touch(queue);
-    if (this.#settlements.settle(queue, leases, operation, failed, first, count) === 0) return;
+    if (this.#settlements.settle(queue, leases, operation, failed, first, count, accepted) === 0) return;
     if (isReturn(operation)) this.#noteChange(consumer);
     // The single active consumer has no unsettled message left, so one with a higher priority may take over. Or a group became free.
     if (isReturn(operation) || queue.isBlocked || (queue.single === consumer && leases.unsettled === 0))

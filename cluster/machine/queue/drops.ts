@@ -3,9 +3,11 @@
 //
 // State owned: how many messages the present entry may still drop from queues that are too long.
 
+import { Removal } from '../balance.ts';
 import type { LetterReason } from '../messages/letters.ts';
 import type { Delays } from './delays.ts';
 import type { QueueHost } from './host.ts';
+import { removalOf } from './ledger.ts';
 import { takePlace } from './list-places.ts';
 import type { Queue } from './queue.ts';
 
@@ -43,10 +45,17 @@ export class Drops {
    * its body.
    */
   dropMessage(queue: Queue, index: number, ordinal: number, reason: LetterReason, bytes: number): void {
-    if (queue.policy === null) this.#host.messages.release(index, ordinal);
-    else if (queue.terms.keepsLetters && this.#host.bounds.keepsLetters)
-      this.#host.messages.letters.keep(queue.policy, index, ordinal, reason, bytes);
-    else this.#host.messages.letters.push(queue.policy, index, ordinal, reason);
+    const { messages, ledger, bounds } = this.#host;
+    if (queue.policy === null) {
+      messages.release(index, ordinal);
+      ledger.remove(queue, removalOf[reason]);
+    } else if (queue.terms.keepsLetters && bounds.keepsLetters) {
+      messages.letters.keep(queue.policy, index, ordinal, reason, bytes);
+      ledger.remove(queue, Removal.dead_lettered);
+    } else {
+      // This dead letter is destroyed if no queue is bound for it, so the ledger counts it when it is routed.
+      messages.letters.push(queue.policy, index, ordinal, reason);
+    }
     this.#host.mix(ordinal, 0xc2b2ae35, index);
   }
 

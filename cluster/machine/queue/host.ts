@@ -3,6 +3,7 @@
 import type { MessageStore } from '../messages/store.ts';
 import type { StoreBounds } from './bounds.ts';
 import type { Expiry } from './expiry.ts';
+import type { Ledger } from './ledger.ts';
 import type { Queue } from './queue.ts';
 import type { Receivers } from './receivers.ts';
 import type { Selections } from './selections.ts';
@@ -15,6 +16,7 @@ export interface QueueHost {
   /** Index of the present entry. */
   readonly entry: number;
   readonly messages: MessageStore;
+  readonly ledger: Ledger;
   readonly expiry: Expiry;
   readonly receivers: Receivers;
   readonly selections: Selections;

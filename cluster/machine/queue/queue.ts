@@ -7,6 +7,7 @@
 //   - `unsettled` is the sum of its consumers' unsettled leases, of those in `timed` and `leaving`, and of its popped elements; `bytes` covers ready and unsettled messages.
 //   - A sealed queue is empty and has no consumers; it waits for its deletion from the metadata.
 
+import type { RemovalCounts } from '../balance.ts';
 import type { Sections } from '../images.ts';
 import type { PipeSink } from '../machine.ts';
 import { Policy } from '../messages/letters.ts';
@@ -242,6 +243,9 @@ export class Queue {
   /** No reserve is filled until the queue is served at this stamp or later; 0: there is no pause. */
   reservesPausedUntil = 0;
   bytes = 0;
+  /** The counters of the message balance. Only `Ledger` changes them. */
+  received = 0;
+  removed: RemovalCounts | null = null;
   sealed = false;
   /** `Totals` has this queue's numbers. */
   isInTotals = false;
@@ -340,6 +344,11 @@ export class Queue {
 
   get ready(): number {
     return this.groups === null ? this.ungrouped : this.ungrouped + this.groups.length;
+  }
+
+  /** All messages in the queue: ready, unsettled and delayed ones, and last values. */
+  get stored(): number {
+    return this.ready + this.unsettled + (this.delays?.waiting ?? 0) + (this.lastValues?.size ?? 0);
   }
 
   /** Number of ready messages without a group. */

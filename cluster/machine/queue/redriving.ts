@@ -1,7 +1,9 @@
 // Begins, continues and ends the redrives of queues (`redrive.ts`). PURE.
 
+import { Removal } from '../balance.ts';
 import type { Policy } from '../messages/letters.ts';
 import type { MessageStore } from '../messages/store.ts';
+import type { Ledger } from './ledger.ts';
 import type { Queue } from './queue.ts';
 import { Redrive, type RedriveState, underwayMax } from './redrive.ts';
 
@@ -12,6 +14,7 @@ const movesPerEntryMax = 1_024;
 export interface RedriveHost {
   readonly now: number;
   readonly messages: MessageStore;
+  readonly ledger: Ledger;
   readonly expiry: { updateDue(queue: Queue): void };
   openQueue(uid: number): Queue | undefined;
   /** The queue is about to change. */
@@ -65,6 +68,7 @@ function redriveFirst(store: RedriveHost, queue: Queue, policy: Policy): void {
   const { index, ordinal, bytes } = front;
   queue.shift(front);
   queue.bytes -= bytes;
+  store.ledger.remove(queue, Removal.moved);
   store.drops.forgetExpiration(queue, index, ordinal);
   store.messages.letters.keep(policy, index, ordinal, 'rejected', bytes);
   store.mix(ordinal, 0xc2b2ae35, index);
@@ -77,6 +81,7 @@ export function takeBack(store: RedriveHost, policy: Policy, index: number, ordi
   if (queue === undefined) return false;
   store.touch(queue);
   store.messages.retain(index, ordinal);
+  store.ledger.receive(queue);
   queue.bytes += bytes;
   queue.giveBack(index, ordinal, bytes, 0, 0);
   store.markDirty(queue);

@@ -1,21 +1,34 @@
 // The rules for the messages that a queue keeps beside its own: last values (`last-values.ts`) and wills (`wills.ts`). PURE, without state.
 
+import { Removal } from '../balance.ts';
 import { dueTime } from './delays.ts';
 import type { QueueHost } from './host.ts';
 import { type LastValue, LastValues } from './last-values.ts';
 import type { Queue } from './queue.ts';
 import { type Will, Wills } from './wills.ts';
 
-/** An empty body deletes the last value. False if the queue has `valuesMax` others. */
-export function setLastValue(host: QueueHost, queue: Queue, value: LastValue, valuesMax: number): boolean {
+/** An empty body deletes the last value. False if the queue has `valuesMax` others. `deletion`: how a deleted value counts. */
+export function setLastValue(
+  host: QueueHost,
+  queue: Queue,
+  value: LastValue,
+  valuesMax: number,
+  deletion: Removal = Removal.removed_by_client,
+): boolean {
   const { key, index, ordinal, bytes } = value;
   const values = queue.lastValues ?? new LastValues();
   if (bytes > 0 && values.size >= valuesMax && !values.has(key)) return false;
   host.touch(queue);
   host.mix(queue.uid, 0x2c1b3c6d, bytes);
-  if (bytes > 0) host.messages.retain(index, ordinal);
+  if (bytes > 0) {
+    host.messages.retain(index, ordinal);
+    host.ledger.receive(queue);
+  }
   const old = bytes > 0 ? values.set(value) : values.delete(key);
-  if (old !== undefined) host.messages.release(old.index, old.ordinal);
+  if (old !== undefined) {
+    host.messages.release(old.index, old.ordinal);
+    host.ledger.remove(queue, bytes > 0 ? Removal.compacted : deletion);
+  }
   queue.lastValues = values.size === 0 ? null : values;
   if (value.until > 0) host.expiry.updateDue(queue);
   return true;
@@ -59,6 +72,6 @@ export function orphanWills(host: QueueHost, queue: Queue, node: number): void {
 export function takeRetainedDue(host: QueueHost, queue: Queue): void {
   const { lastValues, wills } = queue;
   if (lastValues !== null && lastValues.due <= host.now)
-    setLastValue(host, queue, { ...lastValues.firstToExpire, bytes: 0, until: 0 }, 0);
+    setLastValue(host, queue, { ...lastValues.firstToExpire, bytes: 0, until: 0 }, 0, Removal.removed_by_retention);
   else publishWill(host, queue, wills!.first);
 }

@@ -2,6 +2,7 @@
 //
 // State owned: the queues whose leases return in steps, and how many messages the present entry may still return.
 
+import { Removal } from '../balance.ts';
 import { SettleOperation } from '../commands.ts';
 import { Delays, dueTime } from './delays.ts';
 import type { Drops } from './drops.ts';
@@ -62,7 +63,7 @@ export class Settlements {
     return true;
   }
 
-  /** Settles the unsettled leases in [first, first + count). Returns their number. */
+  /** Settles the unsettled leases in [first, first + count). Returns their number. `accepted`: how accepted messages count. */
   settle(
     queue: Queue,
     leases: Leases,
@@ -70,6 +71,7 @@ export class Settlements {
     failed: boolean,
     first: number,
     count: number,
+    accepted: Removal = Removal.acknowledged,
   ): number {
     const returns = isReturn(operation);
     const before = leases.unsettled;
@@ -88,6 +90,7 @@ export class Settlements {
     }
     const settled = before - leases.unsettled;
     if (settled === 0) return 0;
+    if (!returns && operation !== SettleOperation.discard) this.#host.ledger.remove(queue, accepted, settled);
     queue.unsettled -= settled;
     queue.bytes -= bytes;
     this.#drops.tidyExpirations(queue);

@@ -10,10 +10,12 @@
 //   pending removals, ascending | queues with work left | debt | letters, outbox, inbox, parts | time | held letters (from machine version 5 on)
 //     | from machine version 7 on: tickets, the term, the last receiver | from machine version 8 on: postponed messages
 //     | from machine version 22 on: awaited messages | from machine version 23 on: the clients of lists | from machine version 24 on: locks
+//     | from machine version 28 on: cursors | from machine version 36 on: the ledger. Each queue has its own counters after its times.
 //
 // A queue is captured (its small values are written, its large structures become images) when its turn comes, or before its first change, whichever
 // is earlier. Everything else is captured at the beginning.
 
+import { readRemovals, writeRemovals } from '../balance.ts';
 import { type ByteReader, ByteWriter, type Steps } from '../bytes.ts';
 import { ConsumeFlag } from '../commands.ts';
 import { Sections, writtenAtOnceMax } from '../images.ts';
@@ -157,6 +159,7 @@ export class StoreSnapshot implements SnapshotPieces {
     if (hasLists(store.bounds)) store.lists.clients.capture(sections);
     if (store.bounds.hasLocks) store.lists.locks.capture(sections);
     if (store.bounds.hasForwards) store.messages.cursors.capture(sections);
+    if (store.bounds.countsMessages) store.ledger.serialise(sections.bytes);
     sections.close();
     return sections;
   }
@@ -193,6 +196,7 @@ export function* restoreStore(reader: ByteReader, store: QueueStore): Steps {
   if (hasLists(bounds)) yield* store.lists.clients.restore(reader, store);
   if (bounds.hasLocks) yield* store.lists.locks.restore(reader);
   if (bounds.hasForwards) yield* messages.cursors.restore(reader);
+  if (bounds.countsMessages) yield* store.ledger.restore(reader);
 }
 
 function* restoreNumbers(reader: ByteReader): Steps<number[]> {
@@ -234,6 +238,10 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
   if (isDue) bytes.u64(queue.due);
   bytes.u64(queue.lastUsed);
   if (queue.reservesPausedUntil > 0) bytes.u64(queue.reservesPausedUntil);
+  if (bounds.countsMessages) {
+    bytes.u64(queue.received);
+    writeRemovals(bytes, queue.removed);
+  }
   queue.stamps?.serialise(bytes);
   queue.expirations?.capture(sections);
   if (isList) captureList(sections, queue);
@@ -333,6 +341,7 @@ function* restoreQueue(reader: ByteReader, store: QueueStore, texts: string[]): 
   if ((flags & QueueFlag.due) !== 0) store.expiry.restore(queue, reader.u64());
   queue.lastUsed = reader.u64();
   if ((flags & QueueFlag.paused) !== 0) queue.reservesPausedUntil = reader.u64();
+  if (store.bounds.countsMessages) [queue.received, queue.removed] = [reader.u64(), readRemovals(reader)];
   if ((flags & QueueFlag.stamps) !== 0) {
     queue.stamps = new Stamps();
     queue.stamps.restore(reader);

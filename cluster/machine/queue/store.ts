@@ -9,6 +9,7 @@
 // Invariants: those of `queue.ts`; a queue refers to a message (`messages.retain`) from its enqueueing until it is settled, purged or dropped. The
 // messages dropped by one command are released in bounded steps (`workOff`). Until then they are debt: no longer visible, but still counted as live.
 
+import { Removal } from '../balance.ts';
 import { Lists } from '../lists/lists.ts';
 import type { AppliedEntry } from '../machine.ts';
 import type { Policy } from '../messages/letters.ts';
@@ -23,6 +24,7 @@ import { Drops } from './drops.ts';
 import { Expiry, type ExpiryHost } from './expiry.ts';
 import { ChunkPool } from './fifo.ts';
 import type { QueueHost } from './host.ts';
+import { Ledger } from './ledger.ts';
 import { purge } from './purge.ts';
 import { ConsumerMode, Queue, type QueueIdentity, type QueueImage } from './queue.ts';
 import { Receivers, type ReceiversHost } from './receivers.ts';
@@ -44,6 +46,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
   readonly queues = new Map<number, Queue>();
   readonly totals = new Totals(this.queues);
   readonly messages = new MessageStore(this);
+  readonly ledger: Ledger = new Ledger(this);
   readonly expiry: Expiry;
   readonly receivers: Receivers;
   readonly selections = new Selections();
@@ -70,14 +73,17 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
   /** The rules of the state's version. */
   bounds: StoreBounds;
   readonly rescuedAt: number;
+  /** How the messages of a deleted queue count. */
+  readonly #deletion: Removal;
   /** Number of the last snapshot that began. */
   epoch = 0;
   /** The snapshot in progress; null: none. */
   #snapshot: QueueCapture | null = null;
 
-  constructor(bounds: StoreBounds, rescuedAt = Number.POSITIVE_INFINITY) {
+  constructor(bounds: StoreBounds, rescuedAt = Number.POSITIVE_INFINITY, isDurable = true) {
     this.bounds = bounds;
     this.rescuedAt = rescuedAt;
+    this.#deletion = isDurable ? Removal.deleted_with_queue : Removal.lost_with_non_durable_queue;
     this.debt = new Debt(this.#pool);
     this.expiry = new Expiry(this);
     this.receivers = new Receivers(this);
@@ -169,7 +175,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     queue.leaving = null;
     if (queue.timed !== null) this.debt.addSchedule(queue.timed.takeRows());
     this.receivers.drop(queue);
-    this.purge(queue);
+    this.ledger.remove(queue, this.#deletion, queue.unsettled + purge(queue, this.debt, this.bounds));
     for (const { index, ordinal, bytes } of queue.wills?.rows() ?? []) queue.fifo.push(index, ordinal, bytes);
     this.debt.addFifo(queue.fifo);
     queue.wills = queue.receipts = queue.listPlaces = null;
@@ -197,7 +203,9 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
   /** Drops all ready messages, including returned ones, and the delayed ones. Returns their number. */
   purge(queue: Queue): number {
     this.touch(queue);
-    return purge(queue, this.debt, this.bounds);
+    const count = purge(queue, this.debt, this.bounds);
+    this.ledger.remove(queue, Removal.purged, count);
+    return count;
   }
 
   /** Drops the messages that are leased for a time. Returns their number. */
@@ -207,6 +215,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     this.touch(queue);
     const { length } = timed;
     if (groups !== null) for (const { index, ordinal } of timed.messages()) groups.settle(index, ordinal);
+    this.ledger.remove(queue, Removal.purged, length);
     queue.unsettled -= length;
     queue.bytes -= timed.bytes;
     this.debt.addSchedule(timed.takeRows());

@@ -32,6 +32,7 @@ export class Totals {
   #changed: Queue[] = [];
   #count = 0;
   #lastValues = 0;
+  #stored = 0;
   #ready = 0;
   #unsettled = 0;
   #returning = 0;
@@ -75,12 +76,18 @@ export class Totals {
     };
   }
 
+  /** The sum of `Queue.stored`, including the broker's own queues. */
+  stored(): number {
+    this.read();
+    return this.#stored;
+  }
+
   /** Throws if a queue changed without `exclude`. Linear in the number of queues; for tests. */
   validate(): void {
     this.read();
     for (const queue of this.#queues.values()) this.exclude(queue);
     const left = [this.#ready, this.#unsettled, this.#returning, this.#delayed, this.#consumers, this.#bytes];
-    left.push(this.#count, this.#lastValues);
+    left.push(this.#count, this.#lastValues, this.#stored);
     if (left.some((sum) => sum !== 0)) throw new Error(`the totals differ from the queues by ${left.join(', ')}`);
     // The next changes are noticed only in queues that are in the sums.
     this.read();
@@ -92,6 +99,7 @@ export class Totals {
 
   #add(queue: Queue, sign: 1 | -1): void {
     this.#lastValues += sign * (queue.lastValues?.size ?? 0);
+    this.#stored += sign * queue.stored;
     if (isOwnQueue(queue.name)) return;
     this.#count += sign;
     this.#ready += sign * (queue.ready + queue.reserved);

@@ -11,6 +11,7 @@
 // in the same moment: if a queue here is gone, nothing happens, and a relayed message without a queue returns to where it was. Nothing happens either if
 // one of the messages has been returned meanwhile, because it would be in both queues. Since machine version 8.
 
+import { Removal } from '../balance.ts';
 import { settlesPerBatchMax } from '../batch.ts';
 import { readU64 } from '../bytes.ts';
 import { carriesRoute, readRoute } from '../carried-route.ts';
@@ -89,7 +90,8 @@ export function applyCommit(command: NodeCommand, commit: CommitCommand): Commit
     if (consumer.gone) continue;
     const isFailed = (payload[at + 1]! & settleFailed) !== 0;
     const operation = payload[at] as SettleOperation;
-    store.consumers.settle(consumer, operation, isFailed, readU64(payload, at + 8), payload.readUInt32LE(at + 16));
+    const [first, count] = [readU64(payload, at + 8), payload.readUInt32LE(at + 16)];
+    store.consumers.settle(consumer, operation, isFailed, first, count, isMove ? Removal.moved : Removal.acknowledged);
   }
   if (relayed > 0) {
     const { id: node, incarnation } = header;

@@ -8,6 +8,7 @@
 //
 // No queue refuses a forwarded message for its limits, because later ones could overtake it. The node asks for room first.
 
+import { Removal } from '../balance.ts';
 import { commandOffset } from '../batch.ts';
 import { CommandKind, hasParts, publishLayout, ResultCode, readJson, SettleOperation } from '../commands.ts';
 import { copyMarkOf } from '../messages/letters.ts';
@@ -73,7 +74,7 @@ function carryOut(command: NodeCommand, forward: ForwardCommand, shard: number):
   const consumer = consumerOf(command, forward);
   const passage = { shard, source: consumer?.queue.uid ?? 0, leading: command.ordinal };
   for (const [first, count] of forward.leases)
-    if (!consumer!.gone) store.consumers.settle(consumer!, SettleOperation.accept, false, first, count);
+    if (!consumer!.gone) store.consumers.settle(consumer!, SettleOperation.accept, false, first, count, Removal.moved);
   store.assignment.assign();
   store.fold(forward.to);
   let [ordinal, rows] = [command.ordinal, 0];

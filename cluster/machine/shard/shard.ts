@@ -12,6 +12,7 @@
 // of an entry never makes it throw: a malformed batch is counted and has no effect. It throws if one of its own invariants is broken, or if an entry
 // requires an unknown machine version: then this replica must halt rather than diverge.
 
+import { type Balance, openingBalance, validateBalances } from '../balance.ts';
 import {
   type BatchHeader,
   checkBatch,
@@ -32,6 +33,7 @@ import {
   settleRecordBytes,
   settleRest,
 } from '../commands.ts';
+import { isVolatileGroup } from '../groups.ts';
 import type {
   AppliedEntry,
   Machine,
@@ -52,6 +54,7 @@ import { repeatsMaxOf } from '../queue/features.ts';
 import type { WaitingMessage } from '../queue/fifo.ts';
 import type { Found } from '../queue/hand-overs.ts';
 import type { LastValuePage } from '../queue/last-values.ts';
+import type { QueueLoss } from '../queue/ledger.ts';
 import type { Consumer, Place, Queue } from '../queue/queue.ts';
 import type { Redrive, RedriveStatus } from '../queue/redrive.ts';
 import { StoreReferences } from '../queue/references.ts';
@@ -110,7 +113,7 @@ export class ShardMachine implements Machine {
   constructor(shard: number, versions: readonly StoreBounds[] = shardVersions, rescuedAt?: number) {
     this.shard = shard;
     this.#versions = versions;
-    this.#store = new QueueStore(versions[0]!, rescuedAt);
+    this.#store = new QueueStore(versions[0]!, rescuedAt, !isVolatileGroup(shard));
     this.#pipes = pipesOf(this.#store);
   }
 
@@ -216,6 +219,24 @@ export class ShardMachine implements Machine {
     const { letters, postponed } = this.#store.messages;
     const queues = this.#store.totals.read();
     return { ...queues, delayed: queues.delayed + postponed.length, departing: letters.departing };
+  }
+
+  balanceOf(uid: number): Balance | null {
+    const queue = this.#store.queues.get(uid);
+    return queue === undefined ? null : this.#counted(this.#store.ledger.balanceOf(queue));
+  }
+
+  balance(): Balance {
+    return this.#counted(this.#store.ledger.total());
+  }
+
+  #counted(balance: Balance): Balance {
+    return this.#store.bounds.countsMessages ? balance : openingBalance(balance.present);
+  }
+
+  /** The queues that destroyed unconsumed messages most recently. */
+  losses(): QueueLoss[] {
+    return this.#store.bounds.countsMessages ? this.#store.ledger.losses() : [];
   }
 
   /** Index of the entry with which the first ready message arrived, or became due; 0 if there is none. */
@@ -372,7 +393,7 @@ export class ShardMachine implements Machine {
     if (shard !== this.shard) throw new Error(`snapshot of shard ${shard} given to shard ${this.shard}`);
     const [appliedIndex, metadataVersion, ignored] = [reader.u64(), reader.u64(), reader.u64()];
     const [malformed, hash] = [reader.u64(), reader.u32()];
-    const store = new QueueStore(bounds, this.#store.rescuedAt);
+    const store = new QueueStore(bounds, this.#store.rescuedAt, !isVolatileGroup(shard));
     const pipes = pipesOf(store);
     const pipesBytes = reader.u32();
     yield* reader.until(pipesBytes);
@@ -432,11 +453,14 @@ export class ShardMachine implements Machine {
   /** Throws if an invariant of the state is broken. Linear in the state; for tests. */
   validate(): void {
     validateQueues(this.#store);
+    validateBalances(this, this.#store.queues.keys());
   }
 
   /** Raises the state's version: all later entries are applied by its rules, even if they name an older version. */
   #raiseTo(version: number): void {
+    const { countsMessages } = this.#store.bounds;
     this.#store.bounds = rulesOf(this.#versions, version, 'an entry');
+    if (this.#store.bounds.countsMessages && !countsMessages) this.#store.ledger.begin();
     this.#version = version;
   }
 

@@ -29,8 +29,9 @@ function takeRows(command: NodeCommand): ResultCode {
     return verdict === 'repeat' ? (store.messages.inbox.refusalOf(source, row) ?? ResultCode.ok) : ResultCode.refused;
   }
   store.arrivals.isKept = isKept && store.bounds.sparesKept === true;
+  store.arrivals.isReleased = !isKept;
   const code = publish(command, publishAt);
-  store.arrivals.isKept = false;
+  store.arrivals.isKept = store.arrivals.isReleased = false;
   if (code === ResultCode.refused) return code;
   store.messages.inbox.take(source, row, isKept && code !== ResultCode.ok ? (code as Refusal) : null);
   store.fold(row);

@@ -25,6 +25,8 @@ export type CompactionCommand =
       readonly stream: number;
       readonly replaced: readonly number[];
       readonly part: Omit<RangePart, 'uid'> | null;
+      /** The number of records that compaction removed. Absent in entries before machine version 36. */
+      readonly removed?: number;
     }
   | { readonly kind: 'adopt' | 'withdraw'; readonly number: number }
   /** A pass over the stream is complete: no record before `end` is replaced by another one before it. */
@@ -45,6 +47,7 @@ export interface Offer {
   readonly replaced: readonly number[];
   /** The entry that offered the range. */
   readonly index: number;
+  readonly removed: number;
 }
 
 /** The range that a group's leader is writing, and the one that replicas copy. */
@@ -56,25 +59,26 @@ export class Rewriting {
   /** The entry that offered a range last; 0: none. */
   offeredAt = 0;
 
-  serialise(writer: ByteWriter): void {
+  serialise(writer: ByteWriter, countsRemoved: boolean): void {
     writer.u64(this.term);
     writer.u32(this.reserved);
     writer.u64(this.offeredAt);
     writer.u8(this.offer === null ? 0 : 1);
     if (this.offer === null) return;
-    const { number, stream, replaced, index } = this.offer;
+    const { number, stream, replaced, index, removed } = this.offer;
     for (const value of [number, stream, replaced.length, ...replaced]) writer.u32(value);
     writer.u64(index);
+    if (countsRemoved) writer.u64(removed);
   }
 
-  restore(reader: ByteReader): void {
+  restore(reader: ByteReader, countsRemoved: boolean): void {
     this.term = reader.u64();
     this.reserved = reader.u32();
     this.offeredAt = reader.u64();
     if (reader.u8() === 0) return;
     const [number, stream] = [reader.u32(), reader.u32()];
     const replaced = Array.from({ length: reader.u32() }, () => reader.u32());
-    this.offer = { number, stream, replaced, index: reader.u64() };
+    this.offer = { number, stream, replaced, index: reader.u64(), removed: countsRemoved ? reader.u64() : 0 };
   }
 }
 
@@ -106,14 +110,14 @@ export function applyCompaction(
     const stream = streams.get(command.stream);
     if (offer !== null || number !== rewriting.reserved || term !== rewriting.term || stream === undefined) return;
     rewriting.reserved = 0;
-    const { replaced, part } = command;
-    if (part === null) return void ranges.replace(stream, replaced, null);
+    const { replaced, part, removed = 0 } = command;
+    if (part === null) return void ranges.replace(stream, replaced, null, removed);
     ranges.add(new ClosedRange(number, 1, [{ uid: stream.uid, ...part }], true));
-    rewriting.offer = { number, stream: stream.uid, replaced, index };
+    rewriting.offer = { number, stream: stream.uid, replaced, index, removed };
     rewriting.offeredAt = index;
   } else if (offer?.number === number) {
     const isAdopted = command.kind === 'adopt';
-    if (!isAdopted || !ranges.replace(streams.get(offer.stream)!, offer.replaced, ranges.get(number)!))
+    if (!isAdopted || !ranges.replace(streams.get(offer.stream)!, offer.replaced, ranges.get(number)!, offer.removed))
       ranges.withdraw(number);
     rewriting.offer = null;
   }
@@ -161,7 +165,7 @@ export function parseCompaction(json: string, replacedMax: number): CompactionCo
 }
 
 function isCommand(value: Record<string, unknown>, replacedMax: number): boolean {
-  const { kind, number, stream, replaced, part, end } = value;
+  const { kind, number, stream, replaced, part, end, removed = 0 } = value;
   switch (kind) {
     case 'reserve':
       return true;
@@ -170,7 +174,9 @@ function isCommand(value: Record<string, unknown>, replacedMax: number): boolean
       return isNumber(number);
     case 'offer': {
       const isList = Array.isArray(replaced) && replaced.length > 0 && replaced.length <= replacedMax;
-      return isNumber(number) && isNumber(stream) && isList && replaced.every(isNumber) && isPart(part);
+      return (
+        isNumber(number) && isNumber(stream) && isList && replaced.every(isNumber) && isPart(part) && isCount(removed)
+      );
     }
     case 'passed':
       return (

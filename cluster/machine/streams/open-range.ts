@@ -166,7 +166,10 @@ export class OpenRange {
     part.count = offset + offsets - part.first;
     part.bytes += bytes;
     part.lastTime = stream.lastTime = head.time;
-    if (stream.next === 0) [stream.first, stream.firstTime] = [offset, head.time];
+    if (stream.next === 0) {
+      stream.beginAt(offset);
+      stream.firstTime = head.time;
+    }
     stream.next = offset + offsets;
     stream.bytes += bytes;
     this.bytes += bytes;

@@ -5,6 +5,7 @@
 // Invariants: rows of a range ascend by uid and never change. A row counts while its stream exists and has neither removed nor replaced it (`counts`); a
 // range without such rows is removed.
 
+import { Removal } from '../balance.ts';
 import { countWhile } from '../bisection.ts';
 import { assert } from './assert.ts';
 import type { Stream } from './stream.ts';
@@ -157,7 +158,7 @@ export class Ranges {
   }
 
   /** Removes the oldest closed part of a stream, which must have one. */
-  dropOldest(stream: Stream): void {
+  dropOldest(stream: Stream, reason: Removal): void {
     const { compacted } = stream;
     const clean = compacted.ranges[0];
     const range = this.get(clean ?? stream.firstRange);
@@ -170,8 +171,7 @@ export class Ranges {
       range.isClean || endOf(part) <= (stream.open?.first ?? stream.next),
       'a closed part reaches into later records',
     );
-    stream.first = Math.max(stream.first, endOf(part));
-    stream.participant?.forgetAborted(stream.first);
+    stream.removeBefore(endOf(part), reason);
     stream.bytes -= part.bytes;
     stream.firstTime = part.lastTime;
     if (clean === undefined) stream.firstRange = this.#next(stream.uid, stream.firstRange + 1);
@@ -179,8 +179,11 @@ export class Ranges {
     this.#release(range);
   }
 
-  /** Puts a clean range, or nothing, in the place of consecutive parts of a stream. False: some of them were removed meanwhile. */
-  replace(stream: Stream, replaced: readonly number[], by: ClosedRange | null): boolean {
+  /**
+   * Puts a clean range, or nothing, in the place of consecutive parts of a stream. False: some of them were removed meanwhile. `removed`: the number of
+   * records that the clean range lacks.
+   */
+  replace(stream: Stream, replaced: readonly number[], by: ClosedRange | null, removed: number): boolean {
     const { compacted, uid } = stream;
     const { ranges } = compacted;
     const at = ranges.indexOf(replaced[0]!);
@@ -191,7 +194,9 @@ export class Ranges {
       if (number !== (isClean ? ranges[from + i] : next)) return false;
       if (!isClean) next = this.#next(uid, next + 1);
     }
-    stream.participant?.forgetAborted(endOf(this.#partIn(uid, replaced.at(-1)!)!));
+    const end = endOf(this.#partIn(uid, replaced.at(-1)!)!);
+    stream.participant?.forgetAborted(end);
+    stream.ledger.compact(stream.first, this.#partIn(uid, replaced[0]!)!.first, end, removed);
     for (const number of replaced) {
       stream.bytes -= this.#partIn(uid, number)!.bytes;
       this.#release(this.get(number)!);
@@ -216,10 +221,9 @@ export class Ranges {
     for (;;) {
       const oldest = this.oldest(stream);
       if (oldest === undefined || endOf(oldest) > offset) break;
-      this.dropOldest(stream);
+      this.dropOldest(stream, Removal.removed_by_client);
     }
-    stream.first = offset;
-    stream.participant?.forgetAborted(offset);
+    stream.removeBefore(offset, Removal.removed_by_client);
   }
 
   /** Removes all closed parts of a deleted stream. */

@@ -166,7 +166,7 @@ function open(
     return;
   }
   // A gap at the end would keep readers from ever reaching it.
-  if (stream.next === 0) [stream.first, stream.next] = [step.next, step.next];
+  if (stream.next === 0) stream.beginAt(step.next);
   ranges.trim(stream, Math.min(step.first, stream.next));
   stream.lastTime = Math.max(stream.lastTime, Math.min(step.lastTime, now));
   if (step.last !== null) {

@@ -5,6 +5,7 @@
 //
 // State owned: how far the present sweep over all streams has come, and when the next one begins. A sweep looks at some streams with each entry.
 
+import { Removal } from '../balance.ts';
 import type { ByteReader, ByteWriter } from '../bytes.ts';
 import type { StreamBounds } from './bounds.ts';
 import type { Ranges } from './ranges.ts';
@@ -51,7 +52,7 @@ export class Retention {
       if (looked++ === bounds.sweptPerEntryMax) return dropped;
       for (; isOver(stream, ranges, now); dropped++) {
         if (dropped === bounds.droppedPerEntryMax) return dropped;
-        ranges.dropOldest(stream);
+        ranges.dropOldest(stream, Removal.removed_by_retention);
       }
       if (stream.trimmed !== null) this.#soonest = Math.min(this.#soonest, removeTrimmed(stream, ranges, now, bounds));
       if (stream.repeats !== null) this.#soonest = Math.min(this.#soonest, forgetRepeats(stream, now));

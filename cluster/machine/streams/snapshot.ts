@@ -8,6 +8,7 @@ import { isInForce } from '../versions.ts';
 import { readCompacted, writeCompacted } from './compacted.ts';
 import { ConsumerGroups } from './consumer-groups.ts';
 import { captureGroups, restoreGroups } from './entries/group.ts';
+import { StreamLedger } from './ledger.ts';
 import type { OpenRange } from './open-range.ts';
 import { Producers } from './producers.ts';
 import { ClosedRange, Ranges } from './ranges.ts';
@@ -39,6 +40,7 @@ export function snapshotOf(
     captureGroups(sections, stream.redisGroups);
     if (isInForce('transactions', version)) captureTransactions(sections, stream);
     if (isInForce('restores', version)) writeRestored(writer, stream.restored);
+    if (isInForce('balances', version)) stream.ledger.serialise(writer);
   }
   const open = range.serialise(writer);
   sections.close();
@@ -115,6 +117,7 @@ export function* restoreTables(
     stream.redisGroups = yield* restoreGroups(reader);
     if (isInForce('transactions', version)) yield* transactions.restore(reader, stream);
     if (isInForce('restores', version)) stream.restored = readRestoredState(reader);
+    if (isInForce('balances', version)) stream.ledger = StreamLedger.read(reader);
   }
   yield* range.restore(reader, (uid) => streams.get(uid));
   const last = reader.u32();

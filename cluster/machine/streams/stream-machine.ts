@@ -11,6 +11,7 @@
 // State owned: pipes, streams, the open range, closed ranges, those that take their place in compacted streams, bodies in parts, which rows of other groups' outboxes were taken, the applied version of the
 // metadata. Not part of it: closed ranges to be copied, and from where on the log must keep entries.
 
+import { type Balance, openingBalance, Removal } from '../balance.ts';
 import { type BatchHeader, checkBatch, commandOffset, OriginKind, readBatchHeader } from '../batch.ts';
 import { ByteReader, ByteWriter, dataViewOf, foldHash, type Steps } from '../bytes.ts';
 import {
@@ -159,6 +160,7 @@ export class StreamMachine implements Machine {
       throw new Error(
         `an entry needs machine version ${machineVersion}, this node knows versions up to ${this.#knownVersion}`,
       );
+    if (!this.#hasBalances && isInForce('balances', machineVersion)) this.#state.beginBalances();
     this.#version = Math.max(this.#version, machineVersion);
     this.#appliedIndex = index;
     this.#term = entry.term;
@@ -275,6 +277,22 @@ export class StreamMachine implements Machine {
       bytes += stream.bytes;
     }
     return { queues, ready, bytes, unsettled: 0, returning: 0, delayed: 0, departing: 0, lastValues: 0, consumers: 0 };
+  }
+
+  get #hasBalances(): boolean {
+    return isInForce('balances', this.#version);
+  }
+  balanceOf(uid: number): Balance | null {
+    const stream = this.#state.streams.get(uid);
+    if (stream === undefined) return null;
+    return this.#hasBalances ? stream.ledger.balance(stream) : openingBalance(stream.next - stream.first);
+  }
+  balance(): Balance {
+    return this.#hasBalances ? this.#state.balance() : openingBalance(this.totals().ready);
+  }
+  /** Consumers remove nothing from a stream, so no removal counts as a loss. */
+  losses(): [] {
+    return [];
   }
 
   /** The parts of a closed range that its segment must have, by uid. */
@@ -395,7 +413,8 @@ export class StreamMachine implements Machine {
     inbox.serialise(writer, true);
     parts.serialise(writer);
     retention.serialise(writer);
-    rewriting.serialise(writer);
+    rewriting.serialise(writer, this.#hasBalances);
+    if (this.#hasBalances) this.#state.serialiseDeleted(writer);
     return snapshotOf(writer, streams, range, ranges, this.#version);
   }
 
@@ -426,7 +445,8 @@ export class StreamMachine implements Machine {
     yield* state.inbox.restore(reader, true);
     state.parts.restore(reader);
     state.retention.restore(reader);
-    state.rewriting.restore(reader);
+    state.rewriting.restore(reader, isInForce('balances', version));
+    if (isInForce('balances', version)) state.restoreDeleted(reader);
     yield* restoreTables(reader, state, version);
     state.producerPlaces.restored(state.streams.values());
     for (const stream of state.streams.values()) state.entries.count(stream, 1);
@@ -463,7 +483,7 @@ export class StreamMachine implements Machine {
     // Nothing is left of streams that were trimmed up to their end.
     for (const uid of closed.parts.keys()) {
       const stream = streams.get(uid)!;
-      if (stream.first === stream.next) ranges.dropOldest(stream);
+      if (stream.first === stream.next) ranges.dropOldest(stream, Removal.removed_by_client);
     }
     retention.begin();
     this.#fold(number);
@@ -518,6 +538,7 @@ export class StreamMachine implements Machine {
     if (change.kind === 'delete') {
       if (stream === undefined) return;
       streams.delete(uid);
+      this.#state.countDeleted(stream);
       this.#state.producerPlaces.deleted(stream);
       this.#state.entries.count(stream, -1);
       this.#state.transactions.deleted(stream);

@@ -3,12 +3,14 @@
 // Invariants: offsets [first, next) exist, the oldest ones in closed ranges, the others in the open part. Rows of a part are only added, so a snapshot reads
 // them while further entries are applied.
 
+import type { Removal } from '../balance.ts';
 import { repeatsMax } from '../queue/features.ts';
 import { Repeats } from '../queue/repeats.ts';
 import { type Compacted, notCompacted } from './compacted.ts';
 import type { ConsumerGroups } from './consumer-groups.ts';
 import type { RedisGroup } from './entries/group.ts';
 import type { Extent } from './extents.ts';
+import { StreamLedger } from './ledger.ts';
 import type { StreamLimits } from './limits.ts';
 import type { Producers } from './producers.ts';
 import type { Decided } from './transactions/aborted.ts';
@@ -112,6 +114,7 @@ export class Stream {
   /** The oldest closed range with records of it, except for clean ones; 0: none. */
   firstRange = 0;
   compacted: Compacted = notCompacted;
+  ledger = new StreamLedger(0);
   limits: StreamLimits;
   open: OpenPart | null = null;
   /** By the name of the reader: the offset after the last record that it has acknowledged. The one that was stored longest ago comes first. */
@@ -145,6 +148,19 @@ export class Stream {
   constructor(uid: number, limits: StreamLimits) {
     this.uid = uid;
     this.limits = limits;
+  }
+
+  /** Lets an empty stream begin at a later offset, for a restore. */
+  beginAt(offset: number): void {
+    this.first = this.next = offset;
+    this.ledger = new StreamLedger(offset);
+  }
+
+  /** Removes the records before an offset. Apart from compaction, this is the only way in which records leave a stream that still exists. */
+  removeBefore(offset: number, reason: Removal): void {
+    this.ledger.removeOldest(this.first, offset, reason);
+    this.first = Math.max(this.first, offset);
+    this.participant?.forgetAborted(this.first);
   }
 
   get isRestoring(): boolean {

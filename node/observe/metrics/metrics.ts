@@ -4,7 +4,7 @@
 // as groups, nodes and fixed words together, whatever clients do: never one per queue, connection or user. Only the lag of consumer groups has a
 // series for each partition, and each push has some, which begin anew when it comes to this process. Settings bound their number.
 
-import { nodeOfProcess } from '../../../cluster/index.ts';
+import { nodeOfProcess, removalReasons } from '../../../cluster/index.ts';
 import { pushComponent, shovelComponent } from '../../base/bridge-components.ts';
 import { linkComponent } from '../../bridges/federation/definition.ts';
 import type { BridgeStatus } from '../../bridges/status.ts';
@@ -33,6 +33,7 @@ export function renderMetrics(
     writeGroups(out, cluster);
     writeQueues(out, cluster);
     writeStreams(out, cluster);
+    writeBalances(out, cluster);
   }
   out.counter(
     'warren_internal_errors_total',
@@ -364,6 +365,26 @@ function writeStreams(out: Exposition, { streams }: ClusterPart): void {
   each('warren_streams', 'Streams in the group.', (row) => row.streams);
   each('warren_stream_records', 'Records that the streams of the group keep.', ({ records }) => records);
   each('warren_stream_bytes', 'Size of these records.', ({ bytes }) => bytes);
+}
+
+function writeBalances(out: Exposition, { balances }: ClusterPart): void {
+  out.counter(
+    'warren_messages_received_total',
+    'Messages that entered the queues or streams of the group. A message counts once for each queue.',
+    balances.map(({ group, received }) => [{ group }, received]),
+  );
+  out.gauge(
+    'warren_messages_present',
+    'Received messages that have not been removed.',
+    balances.map(({ group, present }) => [{ group }, present]),
+  );
+  out.counter(
+    'warren_messages_removed_total',
+    'Messages that left the queues or streams of the group, by reason.',
+    balances.flatMap(({ group, removed }) =>
+      removalReasons.map((reason): Sample => [{ group, reason }, removed[reason]]),
+    ),
+  );
 }
 
 function writeClients(out: Exposition, clients: NonNullable<Measures['clients']>): void {

@@ -1,7 +1,7 @@
 // GET /metrics/per-object and /metrics/detailed: one series for each queue or exchange, as RabbitMQ has them. Written piece by piece, in turns of the
 // event loop, because there may be 100,000 queues.
 
-import { compilePattern, type QueueStatus } from '../../../cluster/index.ts';
+import { type Balances, compilePattern, isInForce, type QueueStatus, removalReasons } from '../../../cluster/index.ts';
 import { Turns } from '../../base/turns.ts';
 import type { StreamLag } from '../../broker/reader-sums.ts';
 import { queueCounts } from '../../broker/tallies.ts';
@@ -15,6 +15,7 @@ interface QueueRow {
   readonly isStream: boolean;
   readonly status: QueueStatus;
   readonly depth: Depth | undefined;
+  readonly balances: Balances;
 }
 type Type = 'gauge' | 'counter';
 type Series<Row> = readonly [name: string, type: Type, help: string, value: (row: Row) => number | null];
@@ -58,6 +59,31 @@ const queueFamilies: Readonly<Record<string, readonly Series<QueueRow>[]>> = {
     ],
   ],
 };
+
+/** A row holds one series: the received messages of a queue, or the messages that it removed for one reason. */
+type BalanceRow = { readonly labels: string; readonly received?: number; readonly removed?: number };
+const balanceFamilies: Readonly<Record<string, readonly Series<BalanceRow>[]>> = {
+  queue_balance_metrics: [
+    ['queue_messages_received_total', 'counter', 'Messages that entered the queue.', (row) => row.received ?? null],
+    [
+      'queue_messages_removed_total',
+      'counter',
+      'Messages that left the queue, with the label reason. A reason appears with its first message.',
+      (row) => row.removed ?? null,
+    ],
+  ],
+};
+
+function* balanceRows(queues: readonly QueueRow[]): Generator<BalanceRow> {
+  for (const { labels, status, balances } of queues) {
+    const balance = balances.balanceOf(status.uid);
+    if (balance === null) continue;
+    yield { labels, received: balance.received };
+    for (const reason of removalReasons)
+      if (balance.removed[reason] > 0)
+        yield { labels: `${labels.slice(0, -1)},reason="${reason}"}`, removed: balance.removed[reason] };
+  }
+}
 
 /** Figures of streams with readers at this node. */
 const readerFamilies: Readonly<Record<string, readonly Series<StreamLag & { readonly labels: string }>[]>> = {
@@ -113,6 +139,7 @@ const exchangeFamilies: Readonly<Record<string, readonly Series<CountRow>[]>> = 
 
 export const seriesByFamily: Readonly<Record<string, readonly Series<never>[]>> = {
   ...queueFamilies,
+  ...balanceFamilies,
   ...readerFamilies,
   ...countFamilies,
   ...exchangeFamilies,
@@ -146,11 +173,13 @@ export async function* renderObjects({ cluster, statistics }: Measures, query: O
     return found.filter(([name], at) => found.findIndex(([other]) => other === name) === at);
   };
   const ofQueues = wantedOf(queueFamilies);
-  if (ofQueues.length > 0) {
+  const ofBalances = isInForce('balances', statistics.metadata.machineVersion) ? wantedOf(balanceFamilies) : [];
+  if (ofQueues.length + ofBalances.length > 0) {
     const rows: QueueRow[] = [];
     for await (const { queue, ...row } of statistics.ownQueues())
       if (await isWanted(queue.vhost, queue.name)) rows.push({ labels: queueLabels(queue), ...row });
     yield* written(ofQueues, rows, query.prefix);
+    for (const series of ofBalances) yield* written([series], balanceRows(rows), query.prefix);
   }
   const ofReaders = wantedOf(readerFamilies);
   if (ofReaders.length > 0) {
@@ -198,7 +227,7 @@ const queueLabels = ({ vhost, name }: { readonly vhost: string; readonly name: s
 
 function* written<Row extends { readonly labels: string }>(
   series: readonly Series<Row>[],
-  rows: readonly Row[],
+  rows: Iterable<Row>,
   prefix: string,
 ): Generator<string> {
   for (const [name, type, help, read] of series) {

@@ -5,9 +5,10 @@
 // State owned: the last answers; a copy of each node's statistics of queues and exchanges, for which nodes send only changes. The copies are dropped when
 // they were not used for a while.
 
-import type { Cluster, MissingReason, QueueRecord } from '../../../cluster/index.ts';
+import type { Balance, Cluster, MissingReason, QueueRecord } from '../../../cluster/index.ts';
 import { Sweep } from '../../broker/sweep.ts';
 import { exchangeCounts, queueCounts } from '../../broker/tallies.ts';
+import { askClusterBalance, askQueueBalance } from './balances.ts';
 import {
   type Counted,
   type Depth,
@@ -124,6 +125,14 @@ export class ClusterStatistics {
 
   *depths(): Generator<Depth> {
     for (const { depths } of this.#copies.values()) yield* depths.values();
+  }
+
+  /** The message balance of a queue, or of the whole cluster. Null if it is not available at the moment. */
+  balance(queue?: QueueRecord): Promise<Balance | null> {
+    const { answerMilliseconds } = this.#options;
+    return queue === undefined
+      ? askClusterBalance(this.#cluster, answerMilliseconds)
+      : askQueueBalance(this.#cluster, queue, answerMilliseconds);
   }
 
   /** Samples of some queues, in the order of `queues`: for each queue those of every node that answered. */

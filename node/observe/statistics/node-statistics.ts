@@ -6,6 +6,7 @@
 // State owned: the timer, and an hour of samples of the whole node. The work for a sample grows with the number of changes. Only `depths.ts` visits
 // all queues that this node leads, in short turns.
 
+import type { Balances } from '../../../cluster/index.ts';
 import {
   type Clock,
   type Cluster,
@@ -23,6 +24,7 @@ import type { StreamLag } from '../../broker/reader-sums.ts';
 import type { Sums, Tallies } from '../../broker/tallies.ts';
 import type { Traffic } from '../../broker/traffic.ts';
 import { ownTransactions } from '../../broker/transactions/unfinished.ts';
+import { answerBalance, type BalanceQuestion, balanceQuestion, findingsOfLosses } from './balances.ts';
 import { BridgeFindings } from './bridge-findings.ts';
 import { Conditions, certificateConditions, conditionsOf, toleranceConditions } from './conditions.ts';
 import type { Endpoint, ListenerMeasures } from './connections.ts';
@@ -152,6 +154,7 @@ export class NodeStatistics {
     this.depths = new Depths(cluster, this.#turns);
     cluster.answer(nodeQuestion, (body) => this.figures((body as NodeQuestion).after));
     cluster.answer(objectsQuestion, (body) => this.#objects(body as ObjectsQuestion));
+    cluster.answer(balanceQuestion, (body) => answerBalance(cluster, body as BalanceQuestion));
     cluster.answer(historyQuestion, (body) => this.#historiesOf(body as HistoryQuestion));
     cluster.answer(topicHistoryQuestion, (body) => (body as TopicLine[]).map((line) => this.#topicHistories.get(line)));
   }
@@ -216,7 +219,7 @@ export class NodeStatistics {
 
   /**
    * Returns the queues whose messages this node's clients return again and again, the stream that fills this node's disk, streams that lack records,
-   * groups that fall behind, long transactions, and bridges.
+   * groups that fall behind, long transactions, bridges, and queues that destroy messages.
    */
   #queueFindings(status: ClusterStatus): readonly Finding[] {
     const { cluster, clock } = this.#sources;
@@ -235,7 +238,9 @@ export class NodeStatistics {
       isOnlyPushed(cluster.metadata, uid, this.depths.get(uid)?.consumers) ? undefined : queueOf(uid),
     );
     const ofBridges = this.#ofBridges.findings(this.bridges(), now);
-    return [...returning, ...this.#ofStreams.all, ...this.groups.findings(now), ...long, ...ofBridges];
+    const losses = cluster.ownQueues().flatMap(({ balances }) => balances.losses());
+    const destroying = findingsOfLosses(losses, now - this.#options.errorMilliseconds);
+    return [...returning, ...destroying, ...this.#ofStreams.all, ...this.groups.findings(now), ...long, ...ofBridges];
   }
 
   /** `after`: includes only samples later than this, in milliseconds since 1970. */
@@ -380,14 +385,15 @@ export class NodeStatistics {
     readonly isStream: boolean;
     readonly status: QueueStatus;
     readonly depth: Depth | undefined;
+    readonly balances: Balances;
   }> {
     const { metadata } = this.#sources.cluster;
     let steps = 0;
-    for (const { queues, areStreams: isStream } of this.#sources.cluster.ownQueues())
+    for (const { queues, areStreams: isStream, balances } of this.#sources.cluster.ownQueues())
       for (const status of queues) {
         if (++steps % queuesPerLook === 0 && this.#turns.isOver) await this.#turns.next();
         const queue = metadata.queueByUid(status.uid);
-        if (queue !== undefined) yield { queue, isStream, status, depth: this.depths.get(status.uid) };
+        if (queue !== undefined) yield { queue, isStream, status, depth: this.depths.get(status.uid), balances };
       }
   }
 

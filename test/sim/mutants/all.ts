@@ -2,6 +2,7 @@
 
 import type { Mutant, NoMutant } from '../museum/mutant.ts';
 import { backupMutants } from './backups.ts';
+import { balanceMutants } from './balances.ts';
 import { clusterMutants, clusterNoMutants } from './cluster.ts';
 import { creditMutants } from './credits.ts';
 import { entryMutants } from './entries.ts';
@@ -40,6 +41,7 @@ export const mutants: readonly Mutant[] = [
   ...creditMutants,
   ...selectorMutants,
   ...backupMutants,
+  ...balanceMutants,
 ].map((mutant) => {
   const seed = seeds[mutant.name];
   return seed === undefined ? mutant : { ...mutant, seed };

@@ -242,4 +242,6 @@ export const seeds: Readonly<Record<string, number>> = {
   'cut-releases-the-log-early': 67,
   'restored-message-is-taken-twice': 51,
   'restored-record-is-taken-twice': 51,
+  'trim-is-not-counted': 36,
+  'snapshot-forgets-the-balance': 1,
 };

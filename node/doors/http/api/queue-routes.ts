@@ -71,7 +71,10 @@ export function queueRoutes(context: Context): Route[] {
       { about: 'one queue', query: rangeQuery, answers: { 200: Queue } },
       async ({ query }, names) => {
         const queue = context.queue(names.vhost, names.queue);
-        const [described] = await queueKind(admin, statistics).more!.describe([queue]);
+        const [[described], balance] = await Promise.all([
+          queueKind(admin, statistics).more!.describe([queue]),
+          statistics.balance(queue),
+        ]);
         // A queue without consumers needs no question to other nodes.
         const consumers = described!.consumers === 0 ? [] : await consumersOf(context, queue.vhost, queue.name);
         const status = isStream(metadata, queue.shard) ? await admin.streamStatus(queue) : undefined;
@@ -82,7 +85,12 @@ export function queueRoutes(context: Context): Route[] {
                 readers: describeReaders(status, consumers, pushesByReader(metadata, queue.uid)),
                 groups: describeGroups(await groups.ofStream(queue), status),
               };
-        const description: Queue = { ...described!, consumer_details: consumers, ...readers };
+        const description: Queue = {
+          ...described!,
+          consumer_details: consumers,
+          ...readers,
+          ...(balance !== null && { message_balance: balance }),
+        };
         const [lengths, rates] = [rangeOf(query, 'lengths'), rangeOf(query, 'msg_rates')];
         if (lengths === null && rates === null) return ok(description);
         const [samples = []] = await statistics.histories([queue.uid]);

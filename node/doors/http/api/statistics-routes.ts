@@ -1,12 +1,14 @@
-// Routes for the cluster's statistics: the overview, and the findings.
+// Routes for the cluster's statistics: the overview, the message balance, and the findings.
 
+import { isInForce, notYetInForce } from '../../../../cluster/index.ts';
 import { visibleVhosts } from '../../../access/roles.ts';
 import { shovelComponent } from '../../../base/bridge-components.ts';
+import { BrokerError } from '../../../base/errors.ts';
 import { hasUnboundSubscribers } from '../../../bridges/federation/bindings.ts';
 import { isFederating, membersOf } from '../../../bridges/federation/links.ts';
 import { fieldsOf, ownQueueIn } from '../../../bridges/sealed.ts';
 import { exchangeTypes, isBridgeQueue } from '../../../broker/names.ts';
-import { Findings, Overview } from '../../../http-answers/index.ts';
+import { Findings, MessageBalance, Overview } from '../../../http-answers/index.ts';
 import { shownClusterName } from '../../../observe/cluster-name.ts';
 import {
   findingOfBridged,
@@ -39,6 +41,15 @@ export function statisticsRoutes(context: Context): Route[] {
       'overview',
       { about: 'versions, totals, rates and listeners of the cluster', query: rangeQuery, answers: { 200: Overview } },
       async ({ query }) => ok(await overview(context, query)),
+    ),
+    route(
+      'GET',
+      'message-balance',
+      {
+        about: 'messages received, present and removed, over all queues and streams',
+        answers: { 200: MessageBalance },
+      },
+      async () => ok(await messageBalance(context)),
     ),
     route(
       'GET',
@@ -99,6 +110,14 @@ async function overview(context: Context, query: RangeQuery): Promise<Overview> 
     listeners: nodes.flatMap((node) => listenersOf(node, byNode.get(node.node))),
     missing_nodes: figures.missing,
   };
+}
+
+async function messageBalance({ admin: { metadata }, statistics }: Context): Promise<MessageBalance> {
+  if (!isInForce('balances', metadata.machineVersion))
+    throw new BrokerError('unavailable', notYetInForce('balances', 'the message balance', metadata));
+  const balance = await statistics.balance();
+  if (balance !== null) return balance;
+  throw new BrokerError('unavailable', 'cannot sum the message balance: a shard has no leader that answers. Try again');
 }
 
 /** Returns the number of shovels by the uid of their source, and the names of their own queues. */

@@ -1,6 +1,7 @@
 // A table of ranges that differs from its streams throws before it deletes a record.
 
 import { expect, it } from 'vitest';
+import { Removal } from '../../../../cluster/machine/balance.ts';
 import { limitsOf } from '../../../../cluster/machine/streams/limits.ts';
 import { ClosedRange, Ranges } from '../../../../cluster/machine/streams/ranges.ts';
 import { Stream } from '../../../../cluster/machine/streams/stream.ts';
@@ -20,7 +21,7 @@ const numbersOf = (ranges: Ranges) => Array.from(ranges.values(), ({ number }) =
 
 it('the oldest part of a stream goes with its range', () => {
   const { ranges, stream } = scene();
-  ranges.dropOldest(stream);
+  ranges.dropOldest(stream, Removal.removed_by_retention);
   expect([numbersOf(ranges), stream.first, stream.bytes]).toEqual([[2], 10, 0]);
 });
 
@@ -30,14 +31,16 @@ it.each([
   [{ next: 9 }, 'a closed part reaches into later records'],
 ])('no part goes from a stream with %o', (wrong, problem) => {
   const { ranges, stream } = scene();
-  expect(() => ranges.dropOldest(Object.assign(stream, wrong))).toThrow(problem);
+  expect(() => ranges.dropOldest(Object.assign(stream, wrong), Removal.removed_by_retention)).toThrow(problem);
   expect([numbersOf(ranges), stream.first]).toEqual([[1, 2], 0]);
 });
 
 it('a range is not released more often than it has rows', () => {
   const { ranges, stream } = scene();
   ranges.get(1)!.live = 0;
-  expect(() => ranges.dropOldest(stream)).toThrow('a range is released more often than it has rows');
+  expect(() => ranges.dropOldest(stream, Removal.removed_by_retention)).toThrow(
+    'a range is released more often than it has rows',
+  );
 });
 
 it('no two ranges have the same number', () => {

@@ -42,7 +42,7 @@ export class Script {
   }
 
   #newMachine(): StreamMachine {
-    const machine = new StreamMachine(30, since.transactions, this.#bounds);
+    const machine = new StreamMachine(30, since.balances, this.#bounds);
     machine.watch({ node: 1, incarnation: 1 }, this.sink);
     return machine;
   }

@@ -2,6 +2,7 @@
 
 import { useEffect, useState } from 'preact/hooks';
 import type { Binding, Consumer, Message, Queue } from '../../../../http-answers/index.ts';
+import { Balance } from './balance.ts';
 import { diagnose, isOnlyPushed, type Step } from './causes.ts';
 import { ask, doNow } from './dialogs.ts';
 import { growthOf, outRateOf, queueKey, rateOf, remember } from './figures.ts';
@@ -59,6 +60,7 @@ export function QueuePage({ route }: { route: Route }) {
       <div class="stack rail">
         <div class="panel"><h2>Bindings</h2><${Bindings} bindings=${bindings} /></div>
         <${Settings} queue=${queue} />
+        <${Balance} queue=${queue} />
         <${Replicas} queue=${queue} />
         <div class="panel pad stack"><b>Cannot be undone</b><${Dangers} path=${path} queue=${queue} /></div>
       </div></div></section>`;

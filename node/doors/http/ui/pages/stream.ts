@@ -1,6 +1,7 @@
 // The page of one stream: how far back it goes, how fast it grows, which reader is behind, and its records at any offset or time.
 
 import type { Binding, Queue, StreamGroup, StreamReader } from '../../../../http-answers/index.ts';
+import { Balance } from './balance.ts';
 import { ask } from './dialogs.ts';
 import { queueKey, rateOf } from './figures.ts';
 import { byteSize, count, counted, dash, duration, type Known, rate } from './format.ts';
@@ -46,6 +47,7 @@ export function StreamPage({ route, path, stream, at, bindings }: Props) {
       <div class="stack rail">
         <div class="panel"><h2>Bindings</h2><${Bindings} bindings=${bindings} /></div>
         <${Settings} queue=${stream} />
+        <${Balance} queue=${stream} />
         <${Replicas} queue=${stream} />
         <div class="panel pad stack"><b>Cannot be undone</b><${Deletion} path=${path} stream=${stream} /></div>
       </div></div></section>`;

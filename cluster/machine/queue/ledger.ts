@@ -1,0 +1,156 @@
+// Counts the messages that enter and leave the queues of one shard (`../balance.ts`). Every message leaves its queue through `Ledger.remove`. PURE.
+//
+// State owned: the counters on each queue, the shard's totals, which outlive deleted queues, and the queues that have lost messages recently.
+//
+// Callers must `touch` the queue first, because its counters are part of its snapshot.
+
+import {
+  type Balance,
+  byReason,
+  lossReasons,
+  noRemovals,
+  Removal,
+  type RemovalCounts,
+  readRemovals,
+  writeRemovals,
+} from '../balance.ts';
+import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
+import type { LetterPolicy, LetterReason, Letters } from '../messages/letters.ts';
+import type { Queue } from './queue.ts';
+
+/** How a message counts that left its queue for this reason and reached no dead-letter queue. */
+export const removalOf: Readonly<Record<LetterReason, Removal>> = {
+  rejected: Removal.rejected,
+  delivery_limit: Removal.rejected,
+  expired: Removal.expired,
+  maxlen: Removal.dropped_at_limit,
+};
+
+const lossMask = lossReasons.reduce((mask, reason) => mask | (1 << Removal[reason]), 0);
+/** The number of queues whose losses a shard remembers. A further queue replaces the one with the oldest loss. A rule of machine version 36. */
+const lossesMax = 16;
+/** After a pause of this length, the losses of a queue are counted from 0 again. A rule of machine version 36. */
+const lossGapMilliseconds = 15 * 60_000;
+
+type QueueName = Pick<Queue, 'uid' | 'vhost' | 'name'>;
+
+interface LossRecord extends QueueName {
+  readonly firstAt: number;
+  lastAt: number;
+  readonly counts: RemovalCounts;
+}
+
+/** Messages that a queue has destroyed unconsumed. The queue may be deleted by now. Times are milliseconds since 1970. */
+export interface QueueLoss extends Omit<LossRecord, 'counts'> {
+  readonly removed: Balance['removed'];
+}
+
+export interface LedgerHost {
+  readonly now: number;
+  readonly queues: ReadonlyMap<number, Queue>;
+  readonly messages: { readonly letters: Letters };
+  readonly totals: { stored(): number };
+  touch(queue: Queue): void;
+}
+
+export class Ledger {
+  readonly #host: LedgerHost;
+  #received = 0;
+  #removed = noRemovals();
+  /** By queue uid, ordered by the time of the last loss. */
+  readonly #losses = new Map<number, LossRecord>();
+
+  constructor(host: LedgerHost) {
+    this.#host = host;
+  }
+
+  receive(queue: Queue, count = 1): void {
+    queue.received += count;
+    this.#received += count;
+  }
+
+  remove(queue: Queue, reason: Removal, count = 1): void {
+    if (count === 0) return;
+    (queue.removed ??= noRemovals())[reason]! += count;
+    this.#addToTotals(queue, reason, count);
+  }
+
+  /** Counts a dead letter once it is routed. Only then is it known whether the message reaches a queue or is destroyed. */
+  removeRouted({ uid, vhost, queueName: name }: LetterPolicy, reason: LetterReason, hasTarget: boolean): void {
+    const removal = hasTarget ? Removal.dead_lettered : removalOf[reason];
+    const queue = this.#host.queues.get(uid);
+    if (queue !== undefined) {
+      this.#host.touch(queue);
+      this.remove(queue, removal);
+    } else this.#addToTotals({ uid, vhost, name }, removal, 1);
+  }
+
+  /** Machine version 36 takes effect. Earlier counts depend on which snapshots this replica has restored, so they are discarded. */
+  begin(): void {
+    this.#removed = noRemovals();
+    this.#losses.clear();
+    for (const queue of this.#host.queues.values()) [queue.received, queue.removed] = [this.#presentIn(queue), null];
+    this.#received = this.total().present;
+  }
+
+  balanceOf(queue: Queue): Balance {
+    return { received: queue.received, present: this.#presentIn(queue), removed: byReason(queue.removed) };
+  }
+
+  total(): Balance {
+    const present = this.#host.totals.stored() + this.#host.messages.letters.unrouted;
+    return { received: this.#received, present, removed: byReason(this.#removed) };
+  }
+
+  losses(): QueueLoss[] {
+    return Array.from(this.#losses.values(), ({ counts, ...loss }) => ({ ...loss, removed: byReason(counts) }));
+  }
+
+  serialise(writer: ByteWriter): void {
+    writer.u64(this.#received);
+    writeRemovals(writer, this.#removed);
+    writer.u32(this.#losses.size);
+    for (const { uid, vhost, name, firstAt, lastAt, counts } of this.#losses.values()) {
+      writer.u32(uid);
+      writer.text(vhost);
+      writer.text(name);
+      writer.u64(firstAt);
+      writer.u64(lastAt);
+      writeRemovals(writer, counts);
+    }
+  }
+
+  *restore(reader: ByteReader): Steps {
+    this.#received = reader.u64();
+    this.#removed = readRemovals(reader) ?? noRemovals();
+    for (let left = reader.u32(); left > 0; left--) {
+      if (reader.isTired) yield;
+      const [uid, vhost, name] = [reader.u32(), reader.text(), reader.text()];
+      const [firstAt, lastAt, counts] = [reader.u64(), reader.u64(), readRemovals(reader) ?? noRemovals()];
+      this.#losses.set(uid, { uid, vhost, name, firstAt, lastAt, counts });
+    }
+  }
+
+  #presentIn({ uid, stored }: Queue): number {
+    return stored + this.#host.messages.letters.unroutedFrom(uid);
+  }
+
+  #addToTotals(queue: QueueName, reason: Removal, count: number): void {
+    this.#removed[reason]! += count;
+    if ((lossMask & (1 << reason)) !== 0) this.#lossRecordOf(queue).counts[reason]! += count;
+  }
+
+  #lossRecordOf({ uid, vhost, name }: QueueName): LossRecord {
+    const { now } = this.#host;
+    const losses = this.#losses;
+    let record = losses.get(uid);
+    if (record?.lastAt === now) return record;
+    if (record === undefined || now - record.lastAt >= lossGapMilliseconds)
+      record = { uid, vhost, name, firstAt: now, lastAt: now, counts: noRemovals() };
+    record.lastAt = now;
+    losses.delete(uid);
+    losses.set(uid, record);
+    if (losses.size > lossesMax) losses.delete(losses.keys().next().value!);
+    return record;
+  }
+}

@@ -1,0 +1,98 @@
+// The message balances of queues and of the cluster, and the finding for queues that destroy unconsumed messages.
+//
+// The counters are replicated state (`cluster/machine/balance.ts`), so the leader of a group answers for it. This file keeps no state.
+
+import {
+  type Balance,
+  type Cluster,
+  isInForce,
+  isOwnQueue,
+  isVolatileGroup,
+  lossReasons,
+  nodeOfVolatileGroup,
+  type QueueLoss,
+  type QueueRecord,
+  type RemovalReason,
+  sumOfBalances,
+} from '../../../cluster/index.ts';
+import type { Finding } from './counts.ts';
+import { count } from './findings.ts';
+
+export const balanceQuestion = 'statistics.balance';
+export interface BalanceQuestion {
+  /** Absent: the totals of all groups that the node leads. */
+  readonly queue?: Pick<QueueRecord, 'shard' | 'uid'>;
+}
+type BalanceAnswer = readonly (readonly [group: number, balance: Balance])[];
+
+export function answerBalance(cluster: Cluster, { queue }: BalanceQuestion): BalanceAnswer {
+  return cluster.ownQueues().flatMap(({ group, balances }) => {
+    const balance = queue === undefined ? balances.balance() : queue.shard === group && balances.balanceOf(queue.uid);
+    return balance ? [[group, balance] as const] : [];
+  });
+}
+
+/** Null if the leader of the queue's shard does not answer in time, or the cluster does not count messages yet. */
+export async function askQueueBalance(
+  cluster: Cluster,
+  { shard, uid }: QueueRecord,
+  milliseconds: number,
+): Promise<Balance | null> {
+  const leader = isVolatileGroup(shard) ? nodeOfVolatileGroup(shard) : cluster.leaderOf(shard);
+  if (leader === 0 || !isInForce('balances', cluster.metadata.machineVersion)) return null;
+  const { answers } = await cluster.ask(balanceQuestion, { queue: { shard, uid } }, { milliseconds, nodes: [leader] });
+  return (answers[0]?.value as BalanceAnswer | undefined)?.[0]?.[1] ?? null;
+}
+
+/** The sum over all queues and streams, including deleted ones. Null if a replicated group has not answered, because a partial sum would mislead. */
+export async function askClusterBalance(cluster: Cluster, milliseconds: number): Promise<Balance | null> {
+  const { answers } = await cluster.ask(balanceQuestion, {}, { milliseconds });
+  const byGroup = new Map(answers.flatMap(({ value }) => value as BalanceAnswer));
+  const placed = [...cluster.metadata.placements()];
+  const isComplete = placed.every(([group, { state }]) => state === 'new' || byGroup.has(group));
+  return isComplete ? sumOfBalances(byGroup.values()) : null;
+}
+
+const lossTexts: Partial<Record<RemovalReason, { readonly cause: string; readonly hint: string }>> = {
+  expired: {
+    cause: 'expired',
+    hint: 'raise the message TTL or add consumers, or configure a dead-letter exchange with a queue bound to it',
+  },
+  dropped_at_limit: {
+    cause: 'dropped at the length limit',
+    hint: 'raise the length limit, set overflow to reject-publish, or configure a dead-letter exchange with a queue bound to it',
+  },
+  rejected: {
+    cause: 'rejected by a consumer or by the delivery limit',
+    hint: 'configure a dead-letter exchange with a queue bound to it, to keep rejected messages',
+  },
+  deleted_with_queue: {
+    cause: 'deleted with the queue',
+    hint: 'if nobody deleted the queue on purpose, declare it without auto-delete and x-expires',
+  },
+};
+
+/** Each process reports this many queues, those with the most recent losses. */
+const lossesListedMax = 10;
+
+/** `after`: losses that ended earlier are left out, in milliseconds since 1970. */
+export function findingsOfLosses(losses: readonly QueueLoss[], after: number): Finding[] {
+  const recent = losses
+    .filter(({ name, lastAt }) => lastAt > after && !isOwnQueue(name))
+    .sort((a, b) => b.lastAt - a.lastAt);
+  return recent.slice(0, lossesListedMax).map(findingOfLoss);
+}
+
+function findingOfLoss({ vhost, name, firstAt, removed }: QueueLoss): Finding {
+  const reasons = lossReasons.filter((reason) => removed[reason] > 0).sort((a, b) => removed[b] - removed[a]);
+  const total = reasons.reduce((sum, reason) => sum + removed[reason], 0);
+  return {
+    severity: 'warning',
+    kind: 'queue-destroys-messages',
+    object: { kind: 'queue', name, vhost },
+    since: firstAt,
+    text: `Queue ${name} destroyed ${count(total, 'message')} that no consumer had processed`,
+    cause: reasons.map((reason) => `${removed[reason]} ${lossTexts[reason]!.cause}`).join(', '),
+    hint: lossTexts[reasons[0]!]!.hint,
+  };
+}
