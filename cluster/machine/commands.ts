@@ -139,7 +139,8 @@ export const TransferFlag = { kept: 1, forwarded: 2 } as const;
  * machine version 8. `carriesRoutes`: relayed publishes stand among the others, and name their queues (`carried-route.ts`). Not for moves; since 17.
  */
 export const CommitFlag = { moves: 1, carriesRoutes: 2 } as const;
-export const CancelFlag = { returnLeases: 1 } as const;
+/** `outage`: the node ends the consumer because it stops or has lost its quorum, so the client will come back. Since machine version 36. */
+export const CancelFlag = { returnLeases: 1, outage: 2 } as const;
 /** `received`: messages that are leased for a time are dropped too. Since machine version 7; from 12 on also the deduplication ids. */
 export const PurgeFlag = { received: 1 } as const;
 /** `first`: where the reader begins, unless it has a place. Since machine version 12. `onward`: a higher place stays; since version 27. */

@@ -111,6 +111,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly producerIds: ProducerIds;
   readonly consumerGroups: ClusterGroupStore;
   bytesHeldByAlarms = 0;
+  isStopping = false;
   readonly #sessions = new Set<ClientSession>();
   /** Closed sessions whose publishes still wait for the metadata. */
   readonly #lingering = new Set<ClientSession>();

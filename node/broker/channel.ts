@@ -52,6 +52,7 @@ import {
   dropConsumer,
   hasRoomToSpare,
   newConsumer,
+  outageFlag,
   returnUndelivered,
   type Terms,
 } from './consume/consumer.ts';
@@ -763,7 +764,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     };
     const mayBeLeasedMore = getter ? consumer.polling : prefetch === 0 || outstanding < prefetch;
     if (consumer.cancelled || !mayBeLeasedMore) drop();
-    else broker.cluster.pipe(shard).cancel(this.session, number, 0, drop);
+    else broker.cluster.pipe(shard).cancel(this.session, number, outageFlag(broker, shard), drop);
   }
 
   /** This incarnation has ended, and its consumers with it. */

@@ -194,6 +194,8 @@ export interface BrokerContext {
   readonly options: BrokerOptions;
   readonly clock: Clock;
   readonly random: Random;
+  /** True from the moment at which this process begins to disconnect its clients in order to stop. */
+  readonly isStopping: boolean;
   /** This node's consumers by number. */
   readonly consumers: Map<number, Consumer>;
   /** This node's consumers of streams, which lease nothing. */

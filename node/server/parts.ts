@@ -523,6 +523,7 @@ class Parts implements NodeParts {
   }
 
   disconnectClients(): Promise<void> {
+    if (this.#broker !== null) this.#broker.isStopping = true;
     return this.#doors.disconnectClients();
   }
 

@@ -84,6 +84,8 @@ export interface StoreBounds {
   readonly takesRestored?: boolean;
   /** Snapshots include the message balances (`ledger.ts`). Absent: the counters are no part of the replicated state. */
   readonly countsMessages?: boolean;
+  /** No durable queue is deleted because of an outage (`disuse.ts`). Absent: an outage counts as if the clients had left. */
+  readonly survivesOutages?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -144,6 +146,6 @@ export const twentyNinthStoreBounds: StoreBounds = { ...twentyEighthStoreBounds,
 export const thirtyThirdStoreBounds: StoreBounds = { ...twentyNinthStoreBounds, hasSelectors: true };
 export const thirtyFourthStoreBounds: StoreBounds = { ...thirtyThirdStoreBounds, takesRestored: true };
 /** Version 36, which is not released yet. New rules go here. */
-export const openStoreBounds: StoreBounds = { ...thirtyFourthStoreBounds, countsMessages: true };
+export const openStoreBounds: StoreBounds = { ...thirtyFourthStoreBounds, countsMessages: true, survivesOutages: true };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

@@ -59,6 +59,7 @@ export class Consumers {
       queue.consumers++;
       if (consumer.priority !== 0) queue.prioritised++;
       this.#noteChange(consumer);
+      if (this.#keepsQueue(consumer)) this.#host.disuse.endGrace(queue);
       this.#host.expiry.noteUse(queue);
       if ((consumer.flags & ConsumeFlag.exclusive) !== 0) queue.exclusive = consumer;
       this.#line(consumer);
@@ -91,6 +92,11 @@ export class Consumers {
 
   forwards({ flags }: Pick<Consumer, 'flags'>): boolean {
     return flags === ConsumeFlag.forwards && this.#host.bounds.hasForwards === true;
+  }
+
+  /** True if the consumer's end can lead to the deletion of its queue. Auto-delete ignores shovels, and receivers, which come and go with requests. */
+  #keepsQueue(consumer: Consumer): boolean {
+    return !consumer.queue.autoDelete || (consumer.receiver === 0 && !this.forwards(consumer));
   }
 
   isLasting({ flags }: Consumer): boolean {
@@ -173,8 +179,8 @@ export class Consumers {
     if (consumer.mode === ConsumerMode.draining && leases.unsettled === 0) this.forget(consumer);
   }
 
-  /** Cancels a consumer: it gets no more messages, and keeps its leases. It is removed at once if it has none. */
-  drain(consumer: Consumer): void {
+  /** Cancels a consumer: it gets no more messages, and keeps its leases. It is removed at once if it has none. `isOutage`: its client did not ask for this. */
+  drain(consumer: Consumer, isOutage = false): void {
     if (consumer.mode !== ConsumerMode.active) return;
     const { queue } = consumer;
     this.#host.touch(queue);
@@ -191,24 +197,25 @@ export class Consumers {
     queue.consumers--;
     if (consumer.priority !== 0) queue.prioritised--;
     if (queue.fillsReserve) this.#host.markDirty(queue);
+    const isAbandoned = (queue.autoDelete || isOutage) && this.#keepsQueue(consumer) && !queue.hasSubscribers;
+    const waits = isAbandoned && isOutage && this.#host.disuse.beginGrace(queue);
     this.#host.expiry.noteUse(queue);
     if (consumer.leases.unsettled === 0) this.forget(consumer);
-    // A receiver comes and goes with the requests of its clients.
-    if (queue.autoDelete && consumer.receiver === 0 && !this.forwards(consumer) && !queue.hasSubscribers)
-      this.#host.sealForRemoval(queue);
+    if (waits) this.#host.expiry.updateDue(queue);
+    else if (isAbandoned && queue.autoDelete) this.#host.sealForRemoval(queue);
   }
 
   /** Removes a consumer. Its leases return, at once if there are few, otherwise in steps. Those within its prefetch count as failed deliveries. */
-  withdraw(consumer: Consumer): void {
+  withdraw(consumer: Consumer, isOutage = false): void {
     const { leases, reserved, unsettledMax } = consumer;
-    if (this.#keepLeases(consumer)) return this.#remove(consumer);
+    if (this.#keepLeases(consumer)) return this.#remove(consumer, isOutage);
     this.#host.touch(consumer.queue);
     if (this.#host.bounds.hidesReserves && reserved > 0) leases.markLast(leases.unsettled - unsettledMax, reservedBit);
     if (this.forwards(consumer)) leases.markLast(leases.unsettled, reservedBit);
     if (this.#settlements.countReturns(leases.unsettled))
       this.settle(consumer, SettleOperation.requeue, true, 0, leases.next);
     else this.#settlements.returnInSteps(consumer);
-    this.#remove(consumer);
+    this.#remove(consumer, isOutage);
   }
 
   /** Keeps the leases of a lasting consumer for its successor. False if there are none to keep. */
@@ -223,8 +230,8 @@ export class Consumers {
   }
 
   /** The consumer must have no leases. */
-  #remove(consumer: Consumer): void {
-    this.drain(consumer);
+  #remove(consumer: Consumer, isOutage = false): void {
+    this.drain(consumer, isOutage);
     if (!consumer.gone) this.forget(consumer);
   }
 
@@ -233,7 +240,7 @@ export class Consumers {
     const owner = this.owners.get(node);
     if (owner === undefined) return;
     for (const consumer of [...owner.consumers.values()].sort((a, b) => a.number - b.number))
-      if (!consumer.gone) this.withdraw(consumer);
+      if (!consumer.gone) this.withdraw(consumer, true);
     this.owners.delete(node);
   }
 

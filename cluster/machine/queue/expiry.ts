@@ -1,5 +1,5 @@
 // Decides what is due: messages older than their queue (`x-message-ttl`) or their publisher allows, and queues unused for longer than they may be
-// (`x-expires`, and empty lists). PURE.
+// (`disuse.ts`, and empty lists). PURE.
 //
 // State owned: the time, which is the highest stamp of an entry so far; the queues, by the stamp at which they must be checked.
 //
@@ -14,6 +14,7 @@
 import type { LetterReason } from '../messages/letters.ts';
 import { hasLists, type StoreBounds } from './bounds.ts';
 import { Delays } from './delays.ts';
+import type { Disuse } from './disuse.ts';
 import { DueQueues } from './due.ts';
 import { Expirations } from './expirations.ts';
 import { Fifo } from './fifo.ts';
@@ -37,6 +38,7 @@ const retainedDue = ({ lastValues, wills }: Queue): number => Math.min(lastValue
 /** What expiry needs from the store of queues. */
 export interface ExpiryHost {
   readonly bounds: StoreBounds;
+  readonly disuse: Disuse;
   /** Index of the present entry. */
   readonly entry: number;
   /** After this entry no queue is removed for being unused. */
@@ -212,7 +214,7 @@ export class Expiry {
   /** The queue was used, or begins to be unused. */
   noteUse(queue: Queue): void {
     if (queue.terms.expires < 0) return;
-    queue.lastUsed = this.now;
+    this.#store.disuse.noteUse(queue);
     if (queue.consumers === 0) this.updateDue(queue);
   }
 
@@ -231,7 +233,8 @@ export class Expiry {
       queue.stamps.add(0, this.now, messageTtl);
     }
     this.noteChange(queue);
-    queue.lastUsed = this.now;
+    this.#store.disuse.track(queue);
+    this.#store.disuse.noteUse(queue);
     this.#queues.set(queue, this.#next(queue));
   }
 
@@ -240,6 +243,7 @@ export class Expiry {
     queue.stamps = null;
     queue.expirations = null;
     queue.repeats = null;
+    this.#store.disuse.track(queue);
     this.#queues.set(queue, never);
   }
 
@@ -263,7 +267,7 @@ export class Expiry {
     store.touch(queue);
     const isAwaited = store.lists.isAwaited(queue);
     const isTarget = store.lists.isTarget(queue, false);
-    if (isAwaited || isTarget) queue.lastUsed = this.now;
+    if (isAwaited || isTarget) store.disuse.noteUse(queue);
     const isOver = queue.idleAt > 0 && queue.idleAt <= this.now;
     if (isOver) this.noteChange(queue);
     if ((isOver && store.isVacant(queue) && !isTarget) || this.#unusedAt(queue) <= this.now) {
@@ -324,8 +328,8 @@ export class Expiry {
     return this.#store.entry > this.#store.rescuedAt;
   }
 
-  /** When the queue goes by its `x-expires`. */
-  #unusedAt({ terms: { expires }, consumers, lastUsed }: Queue): number {
-    return expires < 0 || consumers > 0 || this.#isRescued ? never : lastUsed + expires;
+  /** When the queue is deleted for lack of use. */
+  #unusedAt(queue: Queue): number {
+    return this.#isRescued ? never : this.#store.disuse.deletionDue(queue);
   }
 }

@@ -2,6 +2,7 @@
 
 import type { MessageStore } from '../messages/store.ts';
 import type { StoreBounds } from './bounds.ts';
+import type { Disuse } from './disuse.ts';
 import type { Expiry } from './expiry.ts';
 import type { Ledger } from './ledger.ts';
 import type { Queue } from './queue.ts';
@@ -18,6 +19,7 @@ export interface QueueHost {
   readonly messages: MessageStore;
   readonly ledger: Ledger;
   readonly expiry: Expiry;
+  readonly disuse: Disuse;
   readonly receivers: Receivers;
   readonly selections: Selections;
   readonly lists: {

@@ -196,8 +196,10 @@ export class Queue {
   receipts: Map<number, number> | null = null;
   /** The redrive of the queue's messages, running or the last one; null if there was none. */
   redrive: Redrive | null = null;
-  /** The stamp at which a consumer or a `get` last used the queue. Updated only if the queue expires. */
+  /** The shard's uptime (`disuse.ts`) at which a consumer or a `get` last used the queue. Updated only if the queue expires. */
   lastUsed = 0;
+  /** The uptime until which the queue waits for a consumer that an outage has ended; 0: it waits for none. */
+  graceUntil = 0;
   /** The stamp at which the queue is deleted if it is empty and unused; 0: never. */
   idleAt = 0;
   /** The stamp at which the queue must be checked; Infinity: never. */

@@ -78,11 +78,14 @@ export class Receivers {
     return this.#queues.first?.due ?? never;
   }
 
+  isNewTerm(term: number): boolean {
+    return term % 0x1_0000_0000 !== this.term;
+  }
+
   /** An entry begins. */
   begin(term: number): void {
-    const known = term % 0x1_0000_0000;
-    if (known === this.term) return;
-    this.term = known;
+    if (!this.isNewTerm(term)) return;
+    this.term = term % 0x1_0000_0000;
     this.termBegan = this.#host.now;
   }
 

@@ -10,7 +10,9 @@
 //   pending removals, ascending | queues with work left | debt | letters, outbox, inbox, parts | time | held letters (from machine version 5 on)
 //     | from machine version 7 on: tickets, the term, the last receiver | from machine version 8 on: postponed messages
 //     | from machine version 22 on: awaited messages | from machine version 23 on: the clients of lists | from machine version 24 on: locks
-//     | from machine version 28 on: cursors | from machine version 36 on: the ledger. Each queue has its own counters after its times.
+//     | from machine version 28 on: cursors | from machine version 36 on: the ledger and the downtime
+//
+// From machine version 36 on, the times of a queue are followed by its counters and the end of its grace period.
 //
 // A queue is captured (its small values are written, its large structures become images) when its turn comes, or before its first change, whichever
 // is earlier. Everything else is captured at the beginning.
@@ -160,6 +162,7 @@ export class StoreSnapshot implements SnapshotPieces {
     if (store.bounds.hasLocks) store.lists.locks.capture(sections);
     if (store.bounds.hasForwards) store.messages.cursors.capture(sections);
     if (store.bounds.countsMessages) store.ledger.serialise(sections.bytes);
+    if (store.bounds.survivesOutages) sections.bytes.u64(store.disuse.downtime);
     sections.close();
     return sections;
   }
@@ -197,6 +200,7 @@ export function* restoreStore(reader: ByteReader, store: QueueStore): Steps {
   if (bounds.hasLocks) yield* store.lists.locks.restore(reader);
   if (bounds.hasForwards) yield* messages.cursors.restore(reader);
   if (bounds.countsMessages) yield* store.ledger.restore(reader);
+  if (bounds.survivesOutages) store.disuse.downtime = reader.u64();
 }
 
 function* restoreNumbers(reader: ByteReader): Steps<number[]> {
@@ -242,6 +246,7 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
     bytes.u64(queue.received);
     writeRemovals(bytes, queue.removed);
   }
+  if (bounds.survivesOutages) bytes.u64(queue.graceUntil);
   queue.stamps?.serialise(bytes);
   queue.expirations?.capture(sections);
   if (isList) captureList(sections, queue);
@@ -342,6 +347,8 @@ function* restoreQueue(reader: ByteReader, store: QueueStore, texts: string[]): 
   queue.lastUsed = reader.u64();
   if ((flags & QueueFlag.paused) !== 0) queue.reservesPausedUntil = reader.u64();
   if (store.bounds.countsMessages) [queue.received, queue.removed] = [reader.u64(), readRemovals(reader)];
+  if (store.bounds.survivesOutages) queue.graceUntil = reader.u64();
+  store.disuse.track(queue);
   if ((flags & QueueFlag.stamps) !== 0) {
     queue.stamps = new Stamps();
     queue.stamps.restore(reader);

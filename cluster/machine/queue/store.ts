@@ -20,6 +20,7 @@ import { Assignment } from './assignment.ts';
 import type { StoreBounds } from './bounds.ts';
 import { Consumers } from './consumers.ts';
 import { Debt } from './debt.ts';
+import { Disuse } from './disuse.ts';
 import { Drops } from './drops.ts';
 import { Expiry, type ExpiryHost } from './expiry.ts';
 import { ChunkPool } from './fifo.ts';
@@ -48,6 +49,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
   readonly messages = new MessageStore(this);
   readonly ledger: Ledger = new Ledger(this);
   readonly expiry: Expiry;
+  readonly disuse: Disuse = new Disuse(this);
   readonly receivers: Receivers;
   readonly selections = new Selections();
   readonly drops = new Drops(this);
@@ -73,8 +75,8 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
   /** The rules of the state's version. */
   bounds: StoreBounds;
   readonly rescuedAt: number;
-  /** How the messages of a deleted queue count. */
-  readonly #deletion: Removal;
+  /** False for the group of a node's exclusive and non-durable queues. */
+  readonly isDurable: boolean;
   /** Number of the last snapshot that began. */
   epoch = 0;
   /** The snapshot in progress; null: none. */
@@ -83,7 +85,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
   constructor(bounds: StoreBounds, rescuedAt = Number.POSITIVE_INFINITY, isDurable = true) {
     this.bounds = bounds;
     this.rescuedAt = rescuedAt;
-    this.#deletion = isDurable ? Removal.deleted_with_queue : Removal.lost_with_non_durable_queue;
+    this.isDurable = isDurable;
     this.debt = new Debt(this.#pool);
     this.expiry = new Expiry(this);
     this.receivers = new Receivers(this);
@@ -175,7 +177,8 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     queue.leaving = null;
     if (queue.timed !== null) this.debt.addSchedule(queue.timed.takeRows());
     this.receivers.drop(queue);
-    this.ledger.remove(queue, this.#deletion, queue.unsettled + purge(queue, this.debt, this.bounds));
+    const reason = this.isDurable ? Removal.deleted_with_queue : Removal.lost_with_non_durable_queue;
+    this.ledger.remove(queue, reason, queue.unsettled + purge(queue, this.debt, this.bounds));
     for (const { index, ordinal, bytes } of queue.wills?.rows() ?? []) queue.fifo.push(index, ordinal, bytes);
     this.debt.addFifo(queue.fifo);
     queue.wills = queue.receipts = queue.listPlaces = null;
@@ -240,6 +243,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     this.entry = index;
     this.#elapsed = Math.max(1, stamp - this.expiry.now);
     this.#beginParts();
+    if (this.receivers.isNewTerm(term)) this.disuse.beginTerm(stamp);
     this.expiry.advance(stamp);
     if (this.bounds.hasWorkFeatures) this.receivers.begin(term);
     this.messages.begin();

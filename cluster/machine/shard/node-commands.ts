@@ -157,8 +157,9 @@ function cancel(command: NodeCommand): ResultCode {
   if (client !== undefined) command.store.lists.end(client);
   const consumer = consumerOf(command, number);
   if (consumer === undefined) return ResultCode.ok;
-  if ((flags & CancelFlag.returnLeases) !== 0) command.store.consumers.withdraw(consumer);
-  else command.store.consumers.drain(consumer);
+  const isOutage = (flags & CancelFlag.outage) !== 0;
+  if ((flags & CancelFlag.returnLeases) !== 0) command.store.consumers.withdraw(consumer, isOutage);
+  else command.store.consumers.drain(consumer, isOutage);
   return ResultCode.ok;
 }
 

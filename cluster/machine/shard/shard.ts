@@ -442,8 +442,8 @@ export class ShardMachine implements Machine {
   }
 
   get due(): number {
-    const { hasWork, expiry, receivers, messages } = this.#store;
-    return hasWork ? 0 : Math.min(expiry.due, receivers.due, messages.due);
+    const { hasWork, expiry, receivers, messages, disuse } = this.#store;
+    return hasWork ? 0 : Math.min(expiry.due, receivers.due, messages.due, disuse.heartbeatDue);
   }
 
   stateHash(): number {

@@ -117,9 +117,15 @@ export function returnUndelivered(broker: BrokerContext, consumer: Consumer): bo
   return true;
 }
 
+/** `CancelFlag.outage` if a consumer that ends now was probably ended by this node's failure, and not by its client; otherwise 0. */
+export function outageFlag({ isStopping, cluster }: BrokerContext, shard: number): number {
+  return isStopping || !cluster.isFresh || cluster.pipe(shard).isStalled ? CancelFlag.outage : 0;
+}
+
 /** Ends a consumer in the machine, which returns its messages, or keeps those of a lasting one. */
 export function dropConsumer(broker: BrokerContext, consumer: Consumer, then: (() => void) | null = null): void {
   broker.consumers.delete(consumer.number);
   const { shard, number, channel } = consumer;
-  broker.cluster.pipe(shard).cancel(channel.session, number, CancelFlag.returnLeases, then);
+  const flags = CancelFlag.returnLeases | outageFlag(broker, shard);
+  broker.cluster.pipe(shard).cancel(channel.session, number, flags, then);
 }

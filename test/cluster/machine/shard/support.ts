@@ -76,7 +76,7 @@ export type Command =
       readonly failed?: boolean;
       readonly milliseconds?: number;
     }
-  | { readonly kind: 'cancel'; readonly consumer: number; readonly returnLeases: boolean }
+  | { readonly kind: 'cancel'; readonly consumer: number; readonly returnLeases: boolean; readonly isOutage?: boolean }
   | {
       readonly kind: 'credit';
       readonly consumer: number;
@@ -297,7 +297,10 @@ function addCommand(builder: BatchBuilder, command: Command | FurtherCommand): v
       return;
     }
     case 'cancel':
-      builder.addCancel(command.consumer, command.returnLeases ? CancelFlag.returnLeases : 0);
+      builder.addCancel(
+        command.consumer,
+        (command.returnLeases ? CancelFlag.returnLeases : 0) | (command.isOutage ? CancelFlag.outage : 0),
+      );
       return;
     case 'credit':
       builder.addCredit(command.consumer, command.unsettledMax, command.grantedTo, command.reserveMax);

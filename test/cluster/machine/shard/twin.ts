@@ -574,7 +574,7 @@ export class Twin {
     const open = pipe.incarnation >= 0 && pipe.incarnation <= upTo;
     if (open && kind === OriginKind.node)
       for (const consumer of this.consumers.filter((c) => c.node === id).sort((a, b) => a.number - b.number))
-        if (this.consumers.includes(consumer)) this.#cancel(consumer, true);
+        if (this.consumers.includes(consumer)) this.#cancel(consumer, true, true);
     if (open) {
       pipe.incarnation = -1;
       pipe.last = 0;
@@ -587,7 +587,7 @@ export class Twin {
     }
   }
 
-  #cancel(consumer: TwinConsumer, returnLeases: boolean): void {
+  #cancel(consumer: TwinConsumer, returnLeases: boolean, isOutage = false): void {
     const { queue } = consumer;
     const wasActive = consumer.mode === 'active';
     if (returnLeases && this.#bounds.hidesReserves)
@@ -611,7 +611,9 @@ export class Twin {
       this.#mark(queue);
     }
     const left = this.consumers.some((other) => other.queue === queue && other.mode === 'active' && !other.isReceiver);
-    if (wasActive && queue.autoDelete && !left && !consumer.isReceiver) this.#seal(queue, true);
+    // No run of the model lasts as long as the grace period after an outage.
+    const waits = isOutage && this.#bounds.survivesOutages;
+    if (wasActive && queue.autoDelete && !left && !consumer.isReceiver && !waits) this.#seal(queue, true);
   }
 
   #seal(queue: TwinQueue, pending: boolean): void {
