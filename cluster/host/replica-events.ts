@@ -2,7 +2,7 @@
 //
 // State owned: the last version of the metadata's members that the parts were told of.
 
-import { isVolatileGroup, metadataGroup } from '../machine/groups.ts';
+import { metadataGroup } from '../machine/groups.ts';
 import { StreamMachine } from '../machine/streams/stream-machine.ts';
 import { isInForce } from '../machine/versions.ts';
 import { LogTime } from '../peers/time.ts';
@@ -78,7 +78,7 @@ export function createReplicaEvents(
     random: (bound) => random.integer(bound),
     machineVersion: () => parts.replicas.metadata.machineVersion,
     dirty: host.dirty,
-    hasRoom: ({ id }) => !parts.room.isFull(isVolatileGroup(id) ? [node] : parts.replicas.metadata.replicas(id)),
+    hasRoom: ({ id }) => !parts.room.isFull(id),
     prepare: (group, header) => parts.duties.prepare(group, header),
     answer: (to, group, { incarnation }, answer, sequence, leader) =>
       parts.mail.answer(to, { group, answer, incarnation, sequence, leader }),

@@ -5,6 +5,7 @@
 
 import { LeaderBatches } from '../leading/leader-batches.ts';
 import { isLogClosed } from '../log/index.ts';
+import { isVolatileGroup, nodeOfVolatileGroup } from '../machine/groups.ts';
 import type { MemberRecord } from '../machine/metadata-types.ts';
 import { LeftClusterError, type ReportEvent } from '../options.ts';
 import { Room } from '../peers/disk-space.ts';
@@ -124,6 +125,8 @@ function createRoom({ context, parts, report }: Wiring): Room {
     limits: options.limits,
     peers: parts.peers,
     report,
+    replicas: (group) =>
+      isVolatileGroup(group) ? [nodeOfVolatileGroup(group)] : parts.replicas.metadata.replicas(group),
     streamReplicas: (group) =>
       isStream(parts.replicas.metadata, group) ? parts.replicas.metadata.replicas(group) : [],
     written: () => processes * log.appendedBytes,

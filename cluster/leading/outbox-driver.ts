@@ -286,7 +286,7 @@ export class OutboxDriver {
     const { metadata } = this.#context;
     if (metadata.appliedIndex < shard.lettersRoutedBy || metadata.machineVersion < shard.version) return;
     const pipe = this.#context.pipe(target);
-    if (pipe.isStalled || pipe.isCongestedFor()) return;
+    if (pipe.isStalled || pipe.isFull || pipe.isCongestedFor()) return;
     // The target remembers refusals for this many rows only.
     const ahead = shard.outbox.lastDone(target) + rowsAheadMax - flow.sentTo;
     // Each stream stores its own copy.

@@ -15,7 +15,7 @@ export interface OpenBatch extends Awaited {
   part: { readonly flags: number; readonly pieces: readonly Buffer[]; readonly bytes: number } | null;
   /** In the lane of large bodies: this batch is sealed once this many batches of the other lane were sealed. */
   after: number;
-  /** In the lane of large bodies: the sources that have something in this batch; null if none. */
+  /** The sources that have something in this batch; null if none. The first batch of the ordinary lane does not record them, because it is never held. */
   sources: Set<Source> | null;
 }
 

@@ -41,7 +41,7 @@ export interface OriginContext {
   /** An incarnation has ended and this one begins: its volatile group replaces the earlier one's. */
   incarnationBegins(incarnation: number, ended: number): void;
   /** The functions of `PipeHost` that the origin cannot provide itself. */
-  readonly pipeHost: Pick<PipeHost, 'isBusy' | 'hasSmallMessages' | 'send'>;
+  readonly pipeHost: Pick<PipeHost, 'isBusy' | 'hasSmallMessages' | 'isFull' | 'send'>;
   /** Asks for `flush` at the end of this turn. */
   schedule(): void;
 }
@@ -338,6 +338,7 @@ export class LocalOrigin {
       },
       isBusy: () => false,
       hasSmallMessages: () => false,
+      isFull: () => false,
       after: () => {},
     });
   }

@@ -53,6 +53,8 @@ export interface ConfirmTarget {
   refused?(tag: number, code: ResultCode): void;
   /** A publish to a volatile group that has ended is ok: no queue is left that could miss it. */
   readonly acceptsEnd?: boolean;
+  /** The publish does not wait for a full disk. For the markers of Kafka's transactions, which readers wait for. */
+  readonly passesFullDisk?: boolean;
 }
 
 /** Answer to a command: its result, or null when its fate is unknown (deadline, or this incarnation ended). */
@@ -66,6 +68,8 @@ export interface PipeHost {
   isBusy(): boolean;
   /** True if small messages were published lately, through any node: their publishers would wait behind large ones. */
   hasSmallMessages(): boolean;
+  /** True if a node with a replica of the group has no disk space left for messages. */
+  isFull(group: number): boolean;
   after(milliseconds: number, task: () => void): void;
   /** The metadata version by which messages are routed. */
   metadataVersion(): number;

@@ -9,6 +9,9 @@
 // alternates with the other lane: a message that takes seconds does not delay other sources. The source's later requests follow in that lane until
 // the large body has left: all requests of one source are done in order.
 //
+// While a disk of the group is full, nothing is sealed from the lane of large bodies, and new publishes and the backlog of the other lane wait there too.
+// Settlements and the requests of other sources continue, because they free the disk.
+//
 // Settlements that no consumer or client waits for start no batch, because a write of their own would delay the next request. They leave with the
 // next batch, or after `settleDelayMilliseconds`.
 //
@@ -104,6 +107,8 @@ export class Pipe {
   #sent: SentBatches;
   #congested = false;
   #largeCongested = false;
+  /** Since when the lane of large bodies is held because a disk is full; null: it is not held. */
+  #heldSince: number | null = null;
   /** The open batches hold something that cannot wait. */
   #isUrgent = false;
   /** A timer for `#flushDelayedSettlements` is set. */
@@ -135,6 +140,10 @@ export class Pipe {
   get isStalled(): boolean {
     return this.#sent.isStalled;
   }
+  /** A disk of the group is full: whoever can keep a message should not publish it now. */
+  get isFull(): boolean {
+    return this.#host.isFull(this.group);
+  }
   /** Number of the batch that settlements enter now. Numbers ascend. */
   get openNumber(): number {
     return this.#lane.sealed;
@@ -164,7 +173,8 @@ export class Pipe {
   ): void {
     let stored = message;
     let parts: Buffer[][] | null = null;
-    const lane = this.#laneOf(source, message.bodyBytes > partBytesMax);
+    const mustWait = this.isFull && this.#atomic === null && target?.passesFullDisk !== true;
+    const lane = this.#laneOf(source, mustWait || message.bodyBytes > partBytesMax);
     if (message.bodyBytes > partBytesMax) {
       parts = splitBody(message.body, message.bodyBytes);
       stored = this.#sendFirstParts(message, parts);
@@ -174,7 +184,7 @@ export class Pipe {
     const before = builder.bytes;
     const ordinal = builder.addPublish(queues, stored);
     lane.bytes += builder.bytes - before;
-    if (lane === this.#largeLane) this.#noteLargeSource(source);
+    this.#noteSource(lane, source);
     if (target !== null) {
       if (open.runs.length === 0) open.publishedAt = this.#host.now();
       addToRuns(open.runs, target, tag, ordinal);
@@ -212,7 +222,7 @@ export class Pipe {
     const end = this.#laneOf(source);
     // An empty batch is never sent.
     if (end.endsEmpty) this.cancel(source, noConsumer, 0, null);
-    if (end === this.#largeLane) this.#noteLargeSource(source);
+    this.#noteSource(end, source);
     // This reply has no ordinal and so no result: it is answered when its batch is applied.
     end.last.replies.push({ ordinal: noOrdinal, reply: done });
     this.#markUrgent();
@@ -315,6 +325,12 @@ export class Pipe {
   #laneOf(source: Source, isLarge = false): Lane {
     const isBehind = isLarge || (this.#largeSources.size > 0 && this.#largeSources.has(source));
     return isBehind ? this.#largeLane : this.#lane;
+  }
+
+  /** Notes that the last batch of the lane holds something of `source`. */
+  #noteSource(lane: Lane, source: Source): void {
+    if (lane === this.#largeLane) this.#noteLargeSource(source);
+    else if (lane.open.length > 1) (lane.last.sources ??= new Set()).add(source);
   }
 
   /** Notes that the last batch of the lane of large bodies holds something of `source`: its earlier requests must be sealed before. */
@@ -504,6 +520,7 @@ export class Pipe {
 
   /** At the end of a turn: seals the batches that may leave, and sends those that no leader has received yet. */
   flush(): void {
+    this.#followDisk();
     for (;;) {
       if (this.#lane.bytes + this.#largeLane.bytes === 0) this.#isUrgent = false;
       if (!this.#isUrgent) break;
@@ -514,6 +531,38 @@ export class Pipe {
     this.#sent.send();
   }
 
+  /** Holds the lane of large bodies while a disk of the group is full, and moves the backlog of the other lane there. */
+  #followDisk(): void {
+    if (!this.isFull) {
+      this.#heldSince = null;
+      return;
+    }
+    const [lane, held] = [this.#lane, this.#largeLane];
+    // The first batch has the settlements. It leaves together with the small batches behind it, such as those of transactions that only acknowledge.
+    let [passing, bytes] = [1, 0];
+    while (passing < lane.open.length && (bytes += lane.open[passing]!.builder.bytes) < this.#options.batchBytesMax / 2)
+      passing++;
+    if (passing < lane.open.length) this.#holdBacklog(lane.open.splice(passing));
+    this.#heldSince = held.bytes === 0 ? null : (this.#heldSince ?? this.#host.now());
+  }
+
+  /** These were the last batches of the ordinary lane. They come before all large bodies, because a source reaches that lane only after this one. */
+  #holdBacklog(backlog: readonly OpenBatch[]): void {
+    const [lane, held] = [this.#lane, this.#largeLane];
+    const bytes = backlog.reduce((sum, { builder }) => sum + builder.bytes - batchHeaderBytes, 0);
+    lane.last = lane.open.at(-1)!;
+    lane.bytes -= bytes;
+    held.bytes += bytes;
+    if (held.open.length === 1 && held.endsEmpty) held.open.length = 0;
+    held.open.unshift(...backlog);
+    held.last = held.open.at(-1)!;
+    for (const [at, batch] of held.open.entries()) {
+      batch.after = lane.batches;
+      for (const source of batch.sources ?? []) this.#largeSources.set(source, held.sealed + at);
+    }
+    this.#measureCongestion();
+  }
+
   /** The lane whose next batch to seal; null if none may leave now. */
   #nextLane(): Lane | null {
     const [lane, largeLane] = [this.#lane, this.#largeLane];
@@ -521,6 +570,7 @@ export class Pipe {
       largeLane.bytes > 0 &&
       largeLane.open[0]!.after <= lane.sealed &&
       !this.#isLargePaused &&
+      this.#heldSince === null &&
       this.#hasPlace(largeLane);
     if (isLargePossible && this.#isLargeNext) return largeLane;
     if (lane.bytes > 0 && this.#hasPlace(lane)) return lane;
@@ -598,6 +648,11 @@ export class Pipe {
   /** Called every now and then: checks deadlines and resends batches that seem lost. */
   tick(): void {
     if (isVolatileGroup(this.group) && this.dropsBroadcasts) this.#host.congestion();
+    if (this.#heldSince !== null) {
+      this.#host.dirty();
+      const isOverdue = this.#host.now() - this.#heldSince > this.#options.deadlineMilliseconds;
+      if (isOverdue) for (const batch of [...this.#largeLane.open]) abandon(batch);
+    }
     if (!this.#sent.tick()) return;
     for (const batch of [...this.#lane.open, ...this.#largeLane.open]) abandon(batch);
   }
@@ -621,6 +676,7 @@ export class Pipe {
     this.#largeSent = 0;
     this.#largeInRow = 0;
     this.#isLargePaused = false;
+    this.#heldSince = null;
     this.#isUrgent = false;
     this.#measureCongestion();
     // Last: a caller may retry at once, and must do so under the new incarnation.
@@ -633,11 +689,9 @@ export class Pipe {
     const before = builder.bytes;
     const ordinal = add(builder);
     lane.bytes += builder.bytes - before;
-    if (lane === this.#largeLane) {
-      this.#noteLargeSource(source);
-      // The source's earlier settlements are in the other lane, and a cancel or a purge must not overtake them.
-      lane.last.after = this.#lane.batches;
-    }
+    this.#noteSource(lane, source);
+    // The source's earlier settlements are in the other lane, and a cancel or a purge must not overtake them.
+    if (lane === this.#largeLane) lane.last.after = this.#lane.batches;
     if (reply !== null) replies.push({ ordinal, reply });
     this.#markUrgent();
   }

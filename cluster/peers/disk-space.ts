@@ -2,7 +2,7 @@
 //
 //   ok ──► publishers to streams with a replica there are paused ──► low: publishers of the whole cluster are paused ──► full: groups with a replica there take no more messages
 //
-// The first two stop publishers before their pipes: a batch that the leader refuses holds up all that its node asks of the group.
+// The first two stop publishers before their pipes. The third stops the messages that are already in a pipe (`origin/pipe.ts`).
 // Everything else continues: acknowledgements, deletions, declarations, logins. A write that finds no room waits for it (`log/spare-room.ts`).
 // Between two checks this node counts the bytes that it accepts, in every turn, because publishers can fill a small disk in that time.
 //
@@ -32,6 +32,8 @@ export interface RoomContext {
   readonly limits: Pick<ClusterLimits, 'disk' | 'nodeDeadMilliseconds'>;
   readonly peers: Peers;
   readonly report: ReportEvent;
+  /** The nodes with a replica of any group. */
+  replicas(group: number): readonly number[];
   /** The nodes with a replica of a group of streams; none for any other group. */
   streamReplicas(group: number): readonly number[];
   /** Bytes that the logs on this disk have written since the start. */
@@ -99,10 +101,10 @@ export class Room {
       : this.withoutStreams(this.#context.streamReplicas(group));
   }
 
-  /** True if one of these nodes has no room for messages. */
-  isFull(nodes: readonly number[]): boolean {
+  /** True if a node with a replica of this group has no room for messages. */
+  isFull(group: number): boolean {
     if (this.#low.length === 0) return false;
-    return nodes.some((node) => this.#roomOf(node) === 'full');
+    return this.#context.replicas(group).some((node) => this.#roomOf(node) === 'full');
   }
 
   tick(): void {
@@ -114,6 +116,11 @@ export class Room {
       // A replica may have moved away from such a disk.
       if (this.#withoutStreams.length > 0) this.#context.alarmChanged();
     }
+    this.#updateLow();
+  }
+
+  /** Takes the peers' latest reports into account at once, instead of with the next tick. */
+  followPeers(): void {
     this.#updateLow();
   }
 

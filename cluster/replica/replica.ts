@@ -27,7 +27,7 @@ import {
 import type { Machine, Restoring } from '../machine/machine.ts';
 import type { ClusterLimits } from '../options.ts';
 import type { BatchAnswer } from '../peers/wire.ts';
-import { needsRoom } from './needs-room.ts';
+import { bytesWhileFullMax, messageBytesOf } from './needs-room.ts';
 import { Snapshots, type StateCopy } from './snapshots.ts';
 import { StateHashes } from './state-hashes.ts';
 
@@ -137,7 +137,7 @@ export class Replica {
   /** The core failed, or this replica was replaced: the core is not called any more. */
   #closed = false;
   /** While leading: the next sequence expected of each node's newest incarnation, in the term `#expectedTerm`. */
-  readonly #expected = new Map<number, { readonly incarnation: number; next: number }>();
+  readonly #expected = new Map<number, { readonly incarnation: number; next: number; bytesWhileFull: number }>();
   #expectedTerm = 0;
   /** While leading: batches that wait for entries or metadata that they depend on, in order. `retryWaiting` is called when these may have arrived. */
   #waiting: Waiting[] = [];
@@ -321,15 +321,18 @@ export class Replica {
       expected = {
         incarnation: header.incarnation,
         next: this.machine.lastSequence(pipe) + 1,
+        bytesWhileFull: 0,
       };
     if (header.sequence < expected.next) return true; // seen before
     if (header.sequence > expected.next) return this.#refuse(header, from, 'expected', expected.next);
-    if (!this.#host.hasRoom(this) && needsRoom(payload)) return this.#refuse(header, from, 'full');
+    const bytesWhileFull = this.#host.hasRoom(this) ? 0 : expected.bytesWhileFull + messageBytesOf(payload);
+    if (bytesWhileFull > bytesWhileFullMax(this.#host.limits.pipe)) return this.#refuse(header, from, 'full');
     if (this.#host.prepare(this, header) === 'wait') return false;
     if (!this.propose(payload, checksum))
       return this.#refuse(header, from, this.raft.role === 'leader' ? 'full' : 'notLeader');
     this.#awaited.set(header.id, this.raft.lastIndex);
     expected.next++;
+    expected.bytesWhileFull = bytesWhileFull;
     this.#expected.set(header.id, expected);
     return true;
   }

@@ -158,7 +158,11 @@ export class TransactionDriver {
       return true;
     }
     const pipe = this.#pipeTo(uid);
-    const target = { confirmed: (_first: number, _last: number, ok: boolean) => confirmed(ok), unroutable() {} };
+    const target = {
+      confirmed: (_first: number, _last: number, ok: boolean) => confirmed(ok),
+      unroutable() {},
+      passesFullDisk: true,
+    };
     pipe?.publish(this, [uid], markerMessage(marker, time), target, 0);
     return pipe !== null;
   }

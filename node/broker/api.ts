@@ -115,6 +115,8 @@ export interface SessionInfo {
    * The session opens once the upgrade to this release is finished.
    */
   readonly hasLinks?: boolean;
+  /** The protocol does not order acknowledgements after earlier publishes, so they do not wait behind a publish that a disk alarm holds. */
+  readonly acknowledgesEarly?: boolean;
   /** A push, a shovel or a link of federation has opened it. */
   readonly isOfBridge?: boolean;
 }

@@ -631,7 +631,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   }
 
   settle(settlement: Settlement, number: number, first: number, count: number): void {
-    if (!this.session.isStoppedByAlarm || this.session.info.hasLinks)
+    if (!this.session.isStoppedByAlarm || this.session.info.acknowledgesEarly)
       return this.settleNow(settlement, number, first, count);
     const run = () => void (this.#closed || this.settle(settlement, number, first, count));
     this.session.hold({ run, refuse: () => false });

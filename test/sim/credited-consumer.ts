@@ -118,7 +118,7 @@ export class CreditedConsumer {
     if (this.#selection !== null && !context.world.hasNewFeatures(node)) return;
     context.world.request(node, (broker) => {
       if (this.#link !== null || this.#isStopped) return;
-      const opened = broker.openSession({ ...sessionInfo, hasLinks: true }, noEvents);
+      const opened = broker.openSession({ ...sessionInfo, hasLinks: true, acknowledgesEarly: true }, noEvents);
       if (!opened.ok) return;
       const [queue, session, terms] = [this.#queue, opened.value, this.#selection?.nextTerms() ?? this.#usualTerms()];
       const { selector, isCredited, noAck, prefetch } = terms;

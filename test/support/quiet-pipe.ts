@@ -17,6 +17,7 @@ export function createQuietPipe(options: Partial<PipeOptions> = {}, host: Partia
       dirty: () => {},
       isBusy: () => false,
       hasSmallMessages: () => true,
+      isFull: () => false,
       after: () => {},
       metadataVersion: () => 5,
       send: (_group, payload) => payloads.push(payload) > 0,

@@ -61,6 +61,8 @@ export function createMail({ context, host, parts, report, gone }: Wiring): Mail
       if (its !== parts.nodes.of(node)) parts.time.heard(its, status.clock, clock.now());
       // A status that speaks of an earlier process of this node does not count as contact.
       if (status.processes.get(node) === incarnation) lease.listenedTo(peer, listened);
+      // Until the next tick, the pipes could send more than leaders accept for a full disk.
+      if (status.disk === 'full') parts.room.followPeers();
     },
     stepped: host.dirty,
     replied: (reply) => parts.origin.answered(reply),

@@ -102,6 +102,7 @@ export function createOrigin({ context, host, parts, replicaEvents }: Wiring): L
     pipeHost: {
       isBusy: () => parts.traffic.isBusy,
       hasSmallMessages: () => parts.traffic.hasSmallMessages,
+      isFull: (group) => parts.room.isFull(group),
       send: (group, payload, checksum) => parts.mail.sendBatch(group, payload, checksum),
     },
     schedule: host.schedule,

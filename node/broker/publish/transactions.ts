@@ -209,7 +209,7 @@ function send(
       // Publishes have their own results.
       (result) => answered(1, result !== null || (acceptsEnd && settlements.length === 0)),
     );
-    channel.session.published(pipe);
+    if (publishes.length > 0) channel.session.published(pipe);
   }
   answered(1, true);
 }

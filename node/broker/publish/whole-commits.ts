@@ -168,5 +168,5 @@ export function commitWhole(
       done(result?.code);
     },
   );
-  session.published(pipe);
+  if (publishes.length > 0) session.published(pipe);
 }

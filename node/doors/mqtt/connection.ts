@@ -381,7 +381,14 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     const claimsName = clientId !== '' && !this.isLeaving;
     const client = { clientProperties: { client_id: clientId }, topics: { clientId, keyOf, patternIn }, claimsName };
     const session = broker.openSession(
-      { principal, vhost: this.#login.vhost, protocol: protocolOf(this.terms), remoteAddress, ...client },
+      {
+        principal,
+        vhost: this.#login.vhost,
+        protocol: protocolOf(this.terms),
+        remoteAddress,
+        acknowledgesEarly: true,
+        ...client,
+      },
       this,
     );
     if (!session.ok) return this.fail(session.error);

@@ -325,7 +325,8 @@ describe('beside a message of many parts', () => {
         batchesInFlightMax: 1 + random.integer(4),
         largeInFlightBytes: random.integer(9) * partBytesMax,
       };
-      const host = { hasSmallMessages: () => random.integer(4) === 0 };
+      let isFull = false;
+      const host = { hasSmallMessages: () => random.integer(4) === 0, isFull: () => isFull };
       const { pipe, payloads, state, apply, applyAll } = started(limits, host);
       const clients = ['a', 'b', 'c', 'd'].map((name) => new Client(name, pipe));
       const told: { readonly key: string; readonly applied: number }[] = [];
@@ -339,9 +340,11 @@ describe('beside a message of many parts', () => {
           const key = `${client.name}${client.tag}`;
           pipe.whenApplied(client, () => told.push({ key, applied: state.applied }));
         }
+        if (random.integer(12) === 0) isFull = !isFull;
         if (random.integer(3) === 0) pipe.flush();
         if (random.integer(4) === 0 && state.applied < payloads.length) apply();
       }
+      isFull = false;
       pipe.flush();
       applyAll();
       expect(pipe.unappliedBytes, `seed ${seed}`).toBe(0);

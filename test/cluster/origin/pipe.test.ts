@@ -49,6 +49,7 @@ function harness(options: Partial<PipeOptions> = {}) {
       dirty: () => {},
       isBusy: () => state.isBusy,
       hasSmallMessages: () => true,
+      isFull: () => false,
       after: (milliseconds, task) => void state.later.push({ milliseconds, task }),
       metadataVersion: () => 5,
       send: (_group, payload) => {

@@ -126,6 +126,33 @@ describe('a disk that is full', () => {
     expect(cluster.nodes.every((row) => row.fatal === null)).toBe(true);
   });
 
+  test.each([
+    ['a large message', 1, 12 * mib],
+    ['a backlog of small messages', 1_200, 10_000],
+  ])('lets a consumer on the same node empty its queue while %s is on its way', async (_what, count, bytes) => {
+    const cluster = await started(984);
+    const [node, full] = cluster.nodes.filter((row) => row !== cluster.leaderOf(1)) as [MemoryNode, MemoryNode];
+    const broker = createBroker(node, cluster);
+    const [publisher, worker] = [new BrokerClient(broker, cluster), new BrokerClient(broker, cluster)];
+    for (const name of ['jobs', 'bulk']) await publisher.declare(name);
+    for (let i = 0; i < 20; i++) publisher.publish('jobs', 'job');
+    await cluster.clock.run(500);
+    // The pipe has the messages before its node knows that the disk is full.
+    const [bulk, jobs] = ['bulk', 'jobs'].map((name) => node.cluster.metadata.queue('/', name)!);
+    const writer = new Publisher();
+    leave(full, mib / 8);
+    cluster.pause(node.node);
+    for (let i = 0; i < count; i++) writer.publish(node, bulk!, 'x'.repeat(bytes));
+    await cluster.clock.run(300);
+    cluster.resume(node.node);
+    expect(await cluster.until(() => node.cluster.alarm !== null, 3_000)).toBe(true);
+    await cluster.clock.run(1_000);
+    for (let i = 0; i < 20; i++) expect(await worker.get('jobs', true)).not.toBeNull();
+    expect([statusOf(node, jobs!)!.ready, writer.confirmedTags.size < count]).toEqual([0, true]);
+    full.disk.capacity = Number.POSITIVE_INFINITY;
+    expect(await cluster.until(() => writer.confirmedTags.size === count, 10_000)).toBe(true);
+  });
+
   test('to the last byte makes its node wait, which resumes when there is room, with all confirmed messages', async () => {
     const cluster = new MemoryCluster(3, 983, {
       shards: 1,

@@ -291,6 +291,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
       clientProperties,
       clientId: this.containerId,
       hasLinks: true,
+      acknowledgesEarly: true,
     };
     const opened = broker.openSession(info, this);
     if (!opened.ok) throw refusalOfOpen(opened.error);

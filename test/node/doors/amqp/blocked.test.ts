@@ -74,6 +74,21 @@ test.each([
   },
 );
 
+test('a worker whose transactions only acknowledge is not stopped', async () => {
+  const { admin, worker, run, sizes } = await start(false);
+  for (let job = 0; job < 3; job++) admin.publish('jobs', 'job');
+  worker.bytes(methodFrame(1, { kind: 'tx.select' }));
+  await run(room.none);
+  for (const deliveryTag of [1, 2, 3]) {
+    worker.bytes(
+      methodFrame(1, { kind: 'basic.ack', deliveryTag, multiple: false }),
+      methodFrame(1, { kind: 'tx.commit' }),
+    );
+    expect(await run(room.none)).toEqual(['tx.commit-ok']);
+  }
+  expect(await sizes()).toEqual([0, 0]);
+});
+
 test('in the general alarm its consumers go on, because they may be the ones that end it', async () => {
   const { worker, run } = await start(true);
   await run(room.none);

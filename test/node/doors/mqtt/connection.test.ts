@@ -358,6 +358,27 @@ describe('a publisher that a disk alarm stops', () => {
     await world.until(() => listener.messages.length === bodies.length);
     expect(listener.bodies).toEqual(bodies);
   });
+
+  it('goes on receiving the messages of its session', async () => {
+    const world = await MqttWorld.start({
+      limits: { disk: { freeBytesMin: 4 * mib, reserveBytes: mib, checkMilliseconds: 100 } },
+      mqtt: { prefetch: 2 },
+    });
+    const away = await world.connect(1, { clientId: 'd', clean: false });
+    await away.subscribe('t');
+    away.close();
+    const sender = await world.connect(2);
+    for (let at = 0; at < 200; at++) sender.publish('t', `${at}`);
+    await world.until(() => sender.idsOf('puback').length === 200);
+    const { disk } = world.cluster.node(2);
+    disk.put('filler', Buffer.alloc(40 * mib));
+    disk.capacity = disk.usedBytes() + 2 * mib;
+    await world.until(() => world.cluster.node(1).cluster.alarm !== null);
+    const device = await world.connect(1, { clientId: 'd', clean: false });
+    device.publish('t', 'held');
+    await world.run(10_000);
+    expect([device.messages.length, device.idsOf('puback')]).toEqual([200, []]);
+  });
 });
 
 describe('a will', () => {
