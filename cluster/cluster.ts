@@ -623,14 +623,13 @@ class NodeCluster implements Cluster {
     queues.push(countQueues('volatile', volatile));
     const balances = isInForce('balances', metadata.machineVersion) ? balancesOf(holders, metadata) : [];
     const { writeTimes } = this.#log.status();
-    const { confirmTimes, unapplied, broadcastsDropped } = origin;
+    const { confirmTimes, unapplied } = origin;
     return {
       elections,
       writeTimes,
       confirmTimes,
       unapplied,
       deadLetters,
-      broadcastsDropped,
       queues,
       streams,
       balances,

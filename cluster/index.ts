@@ -183,6 +183,7 @@ export { type Format, type Formation, FormationError, formCluster, parseFormat }
 export { type Joining, joinCluster, type Membership, parseMembership } from './membership/joining.ts';
 export type { ClusterLimits, ClusterOptions, HostEvents, Selectors } from './options.ts';
 export { defaultLimits, LeftClusterError } from './options.ts';
+export { Broadcast } from './origin/broadcast.ts';
 export { justMade } from './origin/origin.ts';
 export { type Pipe, relayedTo } from './origin/pipe.ts';
 export type { CommandReply, ConfirmTarget } from './origin/pipe-types.ts';

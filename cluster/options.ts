@@ -430,7 +430,6 @@ export const defaultLimits: ClusterLimits = {
     largeInFlightBytes: 4 * mib,
     windowBytes: 16 * mib,
     deadlineMilliseconds: 15_000,
-    broadcastMilliseconds: 500,
     resendMilliseconds: 1_000,
     settleDelayMilliseconds: 5,
     partRestMillisecondsMax: 50,

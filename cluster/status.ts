@@ -58,8 +58,6 @@ export interface ClusterMeasures {
   /** Requests of this node's sessions that are not applied yet: their bytes, and the age of the oldest. */
   readonly unapplied: { readonly bytes: number; readonly milliseconds: number };
   readonly deadLetters: Readonly<DeadLetterCounts>;
-  /** Copies of broadcasts for other processes that did not take them. */
-  readonly broadcastsDropped: number;
   /** Numbers of each group's queues, as the replicas here know them; volatile groups are combined. */
   readonly queues: readonly {
     readonly group: string;

@@ -20,6 +20,7 @@ import type { LetterRoutes } from '../machine/messages/store.ts';
 import type { Route } from '../machine/metadata-types.ts';
 import type { ShardMachine } from '../machine/shard/shard.ts';
 import { isInForce } from '../machine/versions.ts';
+import { Broadcast } from '../origin/broadcast.ts';
 import type { Pipe } from '../origin/pipe.ts';
 import type { MessageViews } from '../remote-reads/messages.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -83,8 +84,6 @@ interface Driven {
   isRouting: boolean;
   /** The entry with the last route. */
   routedWith: number;
-  /** A pipe that copies of broadcasts have filled: further routes wait for it. */
-  filled: Pipe | null;
   /** What a route had read when it was put off. With another read it would come too late again. */
   unrouted: Read | null;
   readonly flows: Map<number, Flow>;
@@ -152,7 +151,7 @@ export class OutboxDriver {
     const { term } = group.raft;
     const known = this.#driven.get(group.id);
     if (known !== undefined && known.term === term) return known;
-    const driven: Driven = { term, isRouting: false, routedWith: 0, filled: null, unrouted: null, flows: new Map() };
+    const driven: Driven = { term, isRouting: false, routedWith: 0, unrouted: null, flows: new Map() };
     this.#driven.set(group.id, driven);
     return driven;
   }
@@ -198,8 +197,6 @@ export class OutboxDriver {
 
   #route(group: Replica, shard: ShardMachine, driven: Driven): void {
     if (driven.isRouting || group.appliedIndex < driven.routedWith) return;
-    if (driven.filled?.isCongestedFor() && !driven.filled.dropsBroadcasts) return;
-    driven.filled = null;
     const letters = shard.letters(this.#context.limits.lettersPerRouteMax);
     if (letters.length === 0 || !this.#context.isFresh()) return;
     if (driven.unrouted !== null && this.#router.isSpent) return void this.#putOff.add(group);
@@ -208,8 +205,10 @@ export class OutboxDriver {
     let queues = 0;
     const last = driven.unrouted ?? nothingRead();
     driven.isRouting = true;
-    const propose = () => {
+    const copies = new Broadcast();
+    const record = (haveCopiesArrived: boolean) => {
       driven.isRouting = false;
+      if (!haveCopiesArrived || this.#driven.get(group.id) !== driven) return;
       driven.unrouted = routes.length === 0 ? last : null;
       if (routes.length === 0) return void this.#putOff.add(group);
       const { appliedIndex: version } = this.#context.metadata;
@@ -218,8 +217,17 @@ export class OutboxDriver {
       driven.routedWith = group.raft.lastIndex;
       for (const { kind, reason } of letters.slice(0, routes.length)) if (kind === 'dead') this.deadLetters[reason]++;
     };
+    // No row records the copies for subscribers. So the routes are recorded after these have arrived, and a new leader sends them again.
+    const propose = () => copies.whenArrived(record);
     const isOwed = () => true;
-    const broadcast = (route: Route, made: DeadLetter) => this.#broadcast(route, made, driven);
+    let isCongested = false;
+    const broadcast = ({ broadcasts = [] }: Route, { message }: DeadLetter) => {
+      for (const { shard: hub, queues: uids } of broadcasts) {
+        const pipe = this.#context.pipe(hub);
+        copies.send(pipe, pipe, uids, { ...message, bodyBytes: bytesOf(message.body) });
+        isCongested ||= pipe.isCongestedFor();
+      }
+    };
     const read = this.#readerOf(group, driven, letters, last);
     inOrder(letters, propose, (letter, at, next) =>
       read(at, isOwed, (view) => {
@@ -227,19 +235,10 @@ export class OutboxDriver {
         if (destinations === null) return propose();
         routes.push(destinations);
         for (const [, uids] of destinations) queues += uids.length;
-        if (queues < this.#context.limits.queuesPerRouteMax && driven.filled === null) next();
+        if (queues < this.#context.limits.queuesPerRouteMax && !isCongested) next();
         else propose();
       }),
     );
-  }
-
-  /** No row records these copies, so a new leader may send them again. */
-  #broadcast(route: Route, made: DeadLetter, driven: Driven): void {
-    for (const { shard, queues } of route.broadcasts ?? []) {
-      const pipe = this.#context.pipe(shard);
-      if (pipe.broadcast(pipe, queues, { ...made.message, bodyBytes: bytesOf(made.message.body) }))
-        driven.filled = pipe;
-    }
   }
 
   // ---- rows ----

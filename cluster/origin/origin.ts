@@ -51,7 +51,6 @@ export class LocalOrigin {
   readonly confirmTimes = new TimeHistogram();
   /** Calls of `pipe`. */
   pipeUses = 0;
-  broadcastsDropped = 0;
   readonly #context: OriginContext;
   /** Each pipe is made at its first use. */
   readonly #pipes = new Map<number, Pipe>();
@@ -304,10 +303,6 @@ export class LocalOrigin {
       metadataVersion: () => metadata.appliedIndex,
       confirming: (milliseconds) => this.confirmTimes.add(milliseconds),
       congestion: () => this.#feed?.congestionChanged(),
-      broadcastDropped: (queues) => {
-        this.broadcastsDropped++;
-        for (const queue of queues) this.#feed?.broadcastDropped(queue);
-      },
       refused: (refusing, sequence) => {
         events.log('error', 'a batch was refused as malformed', { group: refusing, sequence });
         this.fenced();
@@ -330,7 +325,6 @@ export class LocalOrigin {
       send: () => false,
       confirming: () => {},
       congestion: () => this.#feed?.congestionChanged(),
-      broadcastDropped: () => {},
       refused: () => {},
       dirty: () => {
         this.#goneAsked = true;

@@ -23,8 +23,6 @@ export interface PipeOptions {
   readonly windowBytes: number;
   /** If a batch is not applied within this time, its publishes are nacked ("unknown") and new ones refused until the group works again. */
   readonly deadlineMilliseconds: number;
-  /** A full pipe drops copies of broadcasts, instead of pausing their publishers, once a batch has waited this long. */
-  readonly broadcastMilliseconds: number;
   /** A batch that is not applied within this time is sent again. */
   readonly resendMilliseconds: number;
   /** Settlements that can wait are sent after this delay at the latest; 0: they never wait. */
@@ -79,8 +77,6 @@ export interface PipeHost {
   confirming(milliseconds: number): void;
   /** The pipe became congested, or free again, for some source. */
   congestion(): void;
-  /** The copy of a broadcast for these queues was dropped. */
-  broadcastDropped(queues: readonly number[]): void;
   /** The group's leader finds a batch malformed. That is a bug in this node, so this incarnation must end. */
   refused(group: number, sequence: number): void;
 }

@@ -132,10 +132,6 @@ export class Pipe {
   isCongestedFor(source: Source = this): boolean {
     return this.#congested || (this.#largeCongested && this.#largeSources.has(source));
   }
-  /** The pipe is full, and its group does not answer: publishers must not wait for it because of a broadcast. */
-  get dropsBroadcasts(): boolean {
-    return (this.#congested || this.#largeCongested) && this.#sent.milliseconds >= this.#options.broadcastMilliseconds;
-  }
   /** The group has applied no batch of this pipe within the deadline: new publishes are nacked at once. */
   get isStalled(): boolean {
     return this.#sent.isStalled;
@@ -194,17 +190,18 @@ export class Pipe {
     this.#markUrgent();
   }
 
-  /** Publishes the copy of a broadcast. Returns true if `source` should pause, until the congestion ends or `dropsBroadcasts`. */
-  broadcast(source: Source, queues: readonly number[], message: NewMessage): boolean {
-    if (this.dropsBroadcasts) {
-      this.#host.broadcastDropped(queues);
-      return false;
-    }
+  /** As `publish`, for the queue of a process's subscribers. `target` should accept its end: these subscribers are then disconnected. */
+  broadcast(
+    source: Source,
+    queues: readonly number[],
+    message: NewMessage,
+    target: ConfirmTarget | null,
+    tag: number,
+  ): void {
     // All topics share the queue, so an id or a group of one topic would hold back the messages of another.
     const { extras } = message;
     const copy = extras === null ? message : { ...message, extras: { ...extras, repeatKey: null, group: 0 } };
-    this.publish(source, queues, copy, null, 0);
-    return this.isCongestedFor(source);
+    this.publish(source, queues, copy, target, tag);
   }
 
   /**
@@ -647,7 +644,6 @@ export class Pipe {
 
   /** Called every now and then: checks deadlines and resends batches that seem lost. */
   tick(): void {
-    if (isVolatileGroup(this.group) && this.dropsBroadcasts) this.#host.congestion();
     if (this.#heldSince !== null) {
       this.#host.dirty();
       const isOverdue = this.#host.now() - this.#heldSince > this.#options.deadlineMilliseconds;

@@ -22,8 +22,6 @@ export interface Feed {
   turnEnded(): void;
   /** Some publishers may be free to resume (`Pipe.isCongestedFor`, `alarm`), or clients must be told of an alarm. */
   congestionChanged(): void;
-  /** This node has dropped the copy of a broadcast for the queue with this uid (`Pipe.dropsBroadcasts`). */
-  broadcastDropped(queue: number): void;
   /** This node holds a lease on the metadata again, so it may route. */
   metadataFresh(): void;
   /** This node has had no lease for longer than a publish may take. Repeated with every tick. */

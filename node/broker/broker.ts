@@ -399,10 +399,6 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     for (const session of this.#sessions) session.congestionChanged();
   }
 
-  broadcastDropped(queue: number): void {
-    this.broadcasts.dropped(queue);
-  }
-
   metadataFresh(): void {
     for (const { run } of this.#waitingLogins.splice(0)) run();
     for (const session of [...this.#sessions, ...this.#lingering]) session.freshAgain();

@@ -3,6 +3,7 @@
 // State owned: this channel's consumers. `delivering.ts` holds the leases that wait for the socket, `windows.ts` decides how many messages each
 // consumer is leased.
 
+import type { ConfirmTarget, Pipe } from '../../cluster/index.ts';
 import {
   type CommandReply,
   ConsumeFlag,
@@ -99,6 +100,8 @@ interface CachedRoute {
   readonly accessVersion: number;
   readonly tally: RouteTally;
 }
+
+const noHubs: Targets = [];
 
 export class ClientChannel implements BrokerChannel, ChannelContext {
   readonly broker: BrokerContext;
@@ -291,47 +294,63 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
         ? targetsOf(cluster.metadata, this.session.vhost, publication, traits, route)
         : this.#sessionOf(traits.receipt.consumer);
     if (shards === null) return sessionLost();
-    if (broadcasts !== undefined && !isPostponed(shards))
-      this.session.broadcast(broadcasts, newMessage(request, cluster.metadata.machineVersion, 0));
-    if (shards.length === 0) {
+    const hubs = broadcasts === undefined || isPostponed(shards) ? noHubs : broadcasts;
+    if (shards.length + hubs.length === 0) {
       // No pipe confirms the publish.
       if (confirmTag > 0) this.traffic.confirmed++;
-      if (broadcasts !== undefined && confirmTag > 0 && publication.mandatory && this.session.info.hasLinks)
-        return this.#confirmByAudience(broadcasts, publication, confirmTag);
-      if (broadcasts === undefined || publication.mandatory) this.countUnroutable(publication);
+      this.countUnroutable(publication);
       return 'unroutable';
     }
-    const target = shards.length === 1 ? this.#confirms.one : this.#confirms.several(confirmTag, shards.length);
+    // Subscribers are no queue, so a mandatory message returns although they get it. Only AMQP 1.0 asks whether there are any.
+    const lacksQueue = shards.length === 0 && publication.mandatory;
+    const asksAudience = lacksQueue && confirmTag > 0 && this.session.info.hasLinks === true;
+    const [ofShards, ofHubs] = this.#confirms.expect(confirmTag, shards.length, hubs.length + Number(asksAudience));
+    const message = newMessage(
+      request,
+      cluster.metadata.machineVersion,
+      isPostponed(shards) ? this.session.vhostUid : 0,
+    );
+    for (let i = 0; i < hubs.length; i++) {
+      const { shard, queues } = hubs[i]!;
+      const pipe = this.#pipeFor(shard, ofHubs, confirmTag);
+      pipe?.broadcast(this.session, queues, message, confirmTag > 0 ? ofHubs : null, confirmTag);
+      if (pipe !== null) this.session.published(pipe);
+    }
     // Without confirms only the publisher of a mandatory message is told.
-    const told = confirmTag > 0 || publication.mandatory ? target : null;
-    const keptIn = isPostponed(shards) ? this.session.vhostUid : 0;
-    const message = newMessage(request, cluster.metadata.machineVersion, keptIn);
+    const told = confirmTag > 0 || publication.mandatory ? ofShards : null;
     for (let i = 0; i < shards.length; i++) {
       const { shard, queues } = shards[i]!;
-      const pipe = cluster.pipe(shard);
-      // A group without a majority for a long time accepts nothing new: refuse the publish instead of keeping the publisher waiting.
-      if (pipe.isStalled && confirmTag > 0) {
-        this.#confirms.refuse(target, confirmTag);
-        this.broker.channelDirty(this);
-      } else {
-        pipe.publish(this.session, queues, message, told, confirmTag);
-        this.session.published(pipe);
-      }
+      const pipe = this.#pipeFor(shard, ofShards, confirmTag);
+      pipe?.publish(this.session, queues, message, told, confirmTag);
+      if (pipe !== null) this.session.published(pipe);
+    }
+    if (asksAudience) this.#returnWithoutAudience(hubs, publication, ofHubs, confirmTag);
+    else if (lacksQueue) {
+      this.countUnroutable(publication);
+      this.returnUnroutable(publication, request.properties, request.body, confirmTag);
     }
     return 'routed';
   }
 
+  /** Null if the group has had no majority for a long time: the publish is then refused, instead of keeping its publisher waiting. */
+  #pipeFor(shard: number, target: ConfirmTarget, confirmTag: number): Pipe | null {
+    const pipe = this.broker.cluster.pipe(shard);
+    if (!pipe.isStalled || confirmTag === 0) return pipe;
+    this.#confirms.refuse(target, confirmTag);
+    this.broker.channelDirty(this);
+    return null;
+  }
+
   /** Only the hubs know whether a subscriber gets a broadcast. */
-  #confirmByAudience(hubs: Targets, publication: Publication, tag: number): 'routed' {
+  #returnWithoutAudience(hubs: Targets, publication: Publication, target: ConfirmTarget, tag: number): void {
     this.session.askAudience(hubs, publication.routingKey, (mayBeHeard) => {
       if (this.#closed) return;
       if (!mayBeHeard) {
         this.countUnroutable(publication);
         this.returnUnroutable(publication, Buffer.alloc(0), [], tag);
       }
-      this.#events.confirmed(tag, tag, true);
+      target.confirmed(tag, tag, true);
     });
-    return 'routed';
   }
 
   #sessionOf(consumer: number): Targets | null {

@@ -7,7 +7,6 @@ import type {
   ConnectionId,
   GroupLimits,
   NewLease,
-  NewMessage,
   Pipe,
   QueueRecord,
   Random,
@@ -265,9 +264,8 @@ export interface SessionContext {
   spend(messages: number, bytes: number): BrokerError | null;
   /** The session has published something to `pipe`. */
   published(pipe: Pipe): void;
-  /** Sends the copies of a message that no confirm waits for. */
-  broadcast(targets: Route['shards'], message: NewMessage): void;
-  readonly waitsForCopies: boolean;
+  /** True while a pipe that the session has published to is full. */
+  readonly isCongested: boolean;
   /** Finds out whether a subscriber may get a broadcast. Publishers pause while many answers are pending. */
   askAudience(hubs: Route['shards'], routingKey: string, done: (mayBeHeard: boolean) => void): void;
   /**

@@ -3,15 +3,7 @@
 // State owned: the channels, the pipes that were too full, operations that wait for the metadata or for room (`gate.ts`). Invariant: a closed session sends
 // nothing except its end.
 
-import {
-  type ConnectionId,
-  isInForce,
-  type NewMessage,
-  notYetInForce,
-  type Pipe,
-  type Route,
-  type Timer,
-} from '../../cluster/index.ts';
+import { type ConnectionId, isInForce, notYetInForce, type Pipe, type Route, type Timer } from '../../cluster/index.ts';
 import { refusalOf } from '../access/audit-entry.ts';
 import { BrokerError } from '../base/errors.ts';
 import type {
@@ -86,8 +78,6 @@ export class ClientSession implements BrokerSession, SessionContext {
   readonly #receives = new Set<{ readonly queue: string; giveUp(): void; refuse(error: BrokerError): void }>();
   /** Pipes that this connection published to and that were too full. */
   readonly #congested = new Set<Pipe>();
-  /** Pipes that were too full for this connection's copies of broadcasts. */
-  #congestedByCopies: Set<Pipe> | null = null;
   /** Calls of `askAudience` without an answer yet. */
   #questions = 0;
   #lists: SessionLists | null = null;
@@ -308,16 +298,6 @@ export class ClientSession implements BrokerSession, SessionContext {
     if (!this.#paused && (isCongested || this.broker.cluster.alarm !== null)) this.#pause();
   }
 
-  broadcast(targets: Route['shards'], message: NewMessage): void {
-    for (let i = 0; i < targets.length; i++) {
-      const { shard, queues } = targets[i]!;
-      const pipe = this.broker.cluster.pipe(shard);
-      if (!pipe.broadcast(this, queues, message)) continue;
-      (this.#congestedByCopies ??= new Set()).add(pipe);
-      if (!this.#paused) this.#pause();
-    }
-  }
-
   askAudience(hubs: Route['shards'], routingKey: string, done: (mayBeHeard: boolean) => void): void {
     if (++this.#questions > questionsMax && !this.#paused) this.#pause();
     this.broker.outcomeAudiences.count(this.vhostUid, hubs, ChannelKind.plain + routingKey, (count, isWhole) => {
@@ -460,18 +440,15 @@ export class ClientSession implements BrokerSession, SessionContext {
   resume(): void {
     if (!this.#paused || this.#rest !== null || !this.gate.isEmpty) return;
     if (this.isStoppedByAlarm || this.broker.cluster.alarm !== null) return;
-    for (const pipe of this.#congested) if (pipe.isCongestedFor(this)) return;
-    if (this.waitsForCopies || this.#questions > questionsMax) return;
+    if (this.isCongested || this.#questions > questionsMax) return;
     this.#congested.clear();
-    this.#congestedByCopies = null;
     this.#paused = false;
     this.events.unblocked();
     this.events.resume();
   }
 
-  get waitsForCopies(): boolean {
-    if (this.#congestedByCopies === null) return false;
-    for (const pipe of this.#congestedByCopies) if (pipe.isCongestedFor(this) && !pipe.dropsBroadcasts) return true;
+  get isCongested(): boolean {
+    for (const pipe of this.#congested) if (pipe.isCongestedFor(this)) return true;
     return false;
   }
 

@@ -31,7 +31,7 @@ export const publishingSettings = {
     500,
     0,
     60_000,
-    'a process that takes no messages for its subscribers pauses publishers at most this long; then these subscribers miss messages. A new subscription waits as long for a process that does not answer',
+    'how long a new subscription, and the subscriber count of a Redis PUBLISH, wait for a process that does not answer',
   ),
   'broadcast.backlog.max': integer(
     100_000,
@@ -81,7 +81,6 @@ export const publishingLimits = (settings: Values<typeof publishingSettings>) =>
       largeInFlightBytes: settings['publish.large.inflight.bytes'],
       windowBytes: settings['publish.window.bytes'],
       deadlineMilliseconds: settings['publish.deadline.milliseconds'],
-      broadcastMilliseconds: settings['broadcast.wait.milliseconds'],
       resendMilliseconds: settings['publish.resend.milliseconds'],
       settleDelayMilliseconds: settings['settle.delay.milliseconds'],
       partRestMillisecondsMax: settings['large.part.rest.milliseconds.max'],

@@ -56,7 +56,6 @@ export class RecordingFeed implements Feed {
   reconciled() {}
   turnEnded() {}
   congestionChanged() {}
-  broadcastDropped() {}
   metadataFresh() {
     this.freshCount++;
   }

@@ -22,7 +22,6 @@ export function createQuietPipe(options: Partial<PipeOptions> = {}, host: Partia
       metadataVersion: () => 5,
       send: (_group, payload) => payloads.push(payload) > 0,
       confirming: () => {},
-      broadcastDropped: () => {},
       congestion: () => {},
       refused: () => {},
       ...host,

@@ -86,6 +86,8 @@ export interface StoreBounds {
   readonly countsMessages?: boolean;
   /** No durable queue is deleted because of an outage (`disuse.ts`). Absent: an outage counts as if the clients had left. */
   readonly survivesOutages?: boolean;
+  /** The queues of subscribers ignore deduplication ids, which belong to single topics. Absent: only the sender can remove them. */
+  readonly broadcastsIgnoreIds?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -146,6 +148,11 @@ export const twentyNinthStoreBounds: StoreBounds = { ...twentyEighthStoreBounds,
 export const thirtyThirdStoreBounds: StoreBounds = { ...twentyNinthStoreBounds, hasSelectors: true };
 export const thirtyFourthStoreBounds: StoreBounds = { ...thirtyThirdStoreBounds, takesRestored: true };
 /** Version 36, which is not released yet. New rules go here. */
-export const openStoreBounds: StoreBounds = { ...thirtyFourthStoreBounds, countsMessages: true, survivesOutages: true };
+export const openStoreBounds: StoreBounds = {
+  ...thirtyFourthStoreBounds,
+  countsMessages: true,
+  survivesOutages: true,
+  broadcastsIgnoreIds: true,
+};
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

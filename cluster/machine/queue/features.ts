@@ -5,6 +5,7 @@
 
 import type { ByteReader, Steps } from '../bytes.ts';
 import { type Sections, writtenAtOnceMax } from '../images.ts';
+import { isOwnQueue } from '../own-queues.ts';
 import type { Arrival } from './arrivals.ts';
 import type { StoreBounds } from './bounds.ts';
 import { Delays } from './delays.ts';
@@ -27,7 +28,8 @@ export function enqueueWithExtras(store: QueueStore, queue: Queue, arrival: Arri
   const { index, ordinal, bytes, expiration, priority, extras } = arrival;
   const group = queue.terms.hasGroups ? extras.group : 0;
   const enqueue = () => store.arrivals.enqueue(queue, index, ordinal, bytes, expiration, priority, extras.delay, group);
-  if (extras.repeatKey === null) return enqueue() ? 'taken' : 'refused';
+  if (extras.repeatKey === null || (store.bounds.broadcastsIgnoreIds && isOwnQueue(queue.name)))
+    return enqueue() ? 'taken' : 'refused';
   const key = extras.repeatKey;
   store.touch(queue);
   queue.repeats?.forget(store.now, queue.terms.repeatWindow);

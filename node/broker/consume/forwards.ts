@@ -15,7 +15,7 @@ export function forward(channel: CommitContext, request: ForwardRequest, tell: (
   const { shard, cursor, from, consumer } = request;
   const taken = withinRates(channel, request.forwards);
   if (taken.length === 0) return 0;
-  const stored = taken.filter(({ routed }) => routed.route.shards.length > 0);
+  const stored = taken.filter(({ routed: { route } }) => route.shards.length > 0 || route.broadcasts !== undefined);
   const runs = runsOf(stored);
   const isRelayed = runs.some(([, route]) => route.some(([group]) => group !== shard));
   const ticket = isRelayed ? broker.newConsumerNumber() : 0;
@@ -29,7 +29,6 @@ export function forward(channel: CommitContext, request: ForwardRequest, tell: (
     }
     for (const { publish, routed } of taken) {
       count(channel, publish, routed as RouteTally);
-      if (routed.route.broadcasts !== undefined) session.broadcast(routed.route.broadcasts, messageOf(publish));
       countAccepted(broker, consumer);
     }
     if (consumer > 0) broker.tallies.settled.accept += taken.length;
@@ -58,7 +57,6 @@ function openTicket(
 }
 
 function withinRates({ session }: CommitContext, forwards: readonly Forward[]): readonly Forward[] {
-  if (session.waitsForCopies) return [];
   const end = forwards.findIndex(
     ({ publish }) => session.waitMilliseconds > 0 || session.spend(1, publish.bodyBytes) !== null,
   );
@@ -78,9 +76,9 @@ function runsOf(forwards: readonly Forward[]): ForwardCommand['runs'] {
     if (last?.[1] === routed.route) last[0]++;
     else runs.push([1, routed.route]);
   }
-  return runs.map(([publishes, { shards }]) => [
+  return runs.map(([publishes, { shards, broadcasts = [] }]) => [
     publishes,
-    shards.map(({ shard, queues }) => [shard, queues] as const),
+    [...shards, ...broadcasts].map(({ shard, queues }) => [shard, queues] as const),
   ]);
 }
 

@@ -1,5 +1,6 @@
 // Results of a channel's publishes, on their way from the pipes to the channel. A message for several shards is confirmed when the last of them has
-// it, and refused if one of them refused it.
+// it, and refused if one of them refused it. The processes with subscribers (hubs) count like shards, so a subscriber gets every confirmed message or
+// is disconnected.
 
 import type { ConfirmTarget, MessageView } from '../../../cluster/index.ts';
 import { PublishFlag, ResultCode } from '../../../cluster/index.ts';
@@ -7,10 +8,15 @@ import type { ChannelEvents } from '../api.ts';
 import { shownMessage } from '../hidden-headers.ts';
 import type { Traffic } from '../traffic.ts';
 
+type Targets = readonly [ofShards: ConfirmTarget, ofHubs: ConfirmTarget];
+
 export class Confirms {
   /** Receives results of messages that go to one shard. */
   readonly one: ConfirmTarget;
-  readonly #several: ConfirmTarget;
+  /** For messages with one destination, with one shard besides their hubs, and with several shards. */
+  readonly #single: Targets;
+  readonly #oneShard: Targets;
+  readonly #severalShards: Targets;
   readonly #events: ChannelEvents;
   readonly #tallies: Pick<Traffic, 'confirmed' | 'refused' | 'returned'>;
   /** By tag: the number of pending shards, and whether all others accepted the message. */
@@ -37,7 +43,7 @@ export class Confirms {
       unroutable: (tag, message) => this.#return(message, tag),
       placed: (tag, index, ordinal, isRepeat) => events.placed?.(tag, { index, ordinal, isRepeat }),
     };
-    this.#several = {
+    const part: ConfirmTarget = {
       acceptsEnd,
       refused,
       confirmed: (first, last, ok) => {
@@ -46,12 +52,17 @@ export class Confirms {
       // The message found a queue in another shard; or its queues were deleted while it was in flight, and it counts as routed.
       unroutable: () => {},
     };
+    const hubPart = { acceptsEnd: true, confirmed: part.confirmed, unroutable: part.unroutable };
+    this.#single = [this.one, { ...hubPart, confirmed: this.one.confirmed }];
+    this.#oneShard = [{ ...this.one, confirmed: part.confirmed }, hubPart];
+    this.#severalShards = [part, hubPart];
   }
 
-  /** Returns the target for the results of one message that goes to several shards. */
-  several(tag: number, shards: number): ConfirmTarget {
-    if (tag > 0) this.#waiting.set(tag, { shards, ok: true });
-    return this.#several;
+  /** Returns the targets for the results of one message that goes to this many shards and hubs. */
+  expect(tag: number, shards: number, hubs: number): Targets {
+    if (shards + hubs === 1) return this.#single;
+    if (tag > 0) this.#waiting.set(tag, { shards: shards + hubs, ok: true });
+    return shards === 1 ? this.#oneShard : this.#severalShards;
   }
 
   refuse(target: ConfirmTarget, tag: number): void {

@@ -4,7 +4,14 @@
 // Nothing is sent before every message is routed, and a shard without a majority refuses the whole transaction first. The answer waits for all
 // shards: then everything is on a majority's disks. If a part was refused (a full queue) or its result is unknown, the client gets an error.
 
-import { type Cluster, type ConfirmTarget, PublishFlag, ResultCode, relayedTo } from '../../../cluster/index.ts';
+import {
+  Broadcast,
+  type Cluster,
+  type ConfirmTarget,
+  PublishFlag,
+  ResultCode,
+  relayedTo,
+} from '../../../cluster/index.ts';
 import { BrokerError, InDoubtError } from '../../base/errors.ts';
 import type { ChannelEvents, HeldSettlement, PublishRequest, Reply } from '../api.ts';
 import type { CommitContext } from '../context.ts';
@@ -41,10 +48,15 @@ export function commit(
   const { cluster } = channel.broker;
   const copies: { readonly held: PublishRequest; readonly targets: Targets }[] = [];
   const reply: Reply<void> = (outcome) => {
-    const { machineVersion } = cluster.metadata;
-    if (outcome.ok)
-      for (const { held, targets } of copies) channel.session.broadcast(targets, newMessage(held, machineVersion, 0));
-    done(outcome);
+    if (!outcome.ok || copies.length === 0) return done(outcome);
+    const broadcast = new Broadcast();
+    for (const { held, targets } of copies)
+      for (const { shard, queues } of targets) {
+        const pipe = cluster.pipe(shard);
+        broadcast.send(pipe, channel.session, queues, newMessage(held, cluster.metadata.machineVersion, 0));
+        channel.session.published(pipe);
+      }
+    broadcast.whenArrived((isComplete) => done(isComplete ? outcome : { ok: false, error: new InDoubtError() }));
   };
   const shares = new Map<number, Share>();
   const unroutable: PublishRequest[] = [];

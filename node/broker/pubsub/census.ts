@@ -1,8 +1,6 @@
 // The questions about the subscribers of a virtual host, and this process's answers. Patterns can make an answer take seconds.
-//
-// State owned: the calls that wait to hear of a majority.
 
-import { type Answers, metadataGroup, type Route } from '../../../cluster/index.ts';
+import type { Answers, Route } from '../../../cluster/index.ts';
 import { compileGlob, globWeight } from '../../message/glob.ts';
 import type { BrokerContext } from '../context.ts';
 import type { ChannelKind } from '../names.ts';
@@ -35,8 +33,6 @@ interface Asked {
 const name = 'subscribers of channels';
 /** Below the smallest value of `question.piece.bytes`. */
 const keysBytesMax = 3_900;
-/** A majority that was heard counts this long: each question to a voter that stands still stays open for seconds. */
-const heardMilliseconds = 50;
 /** How often a question about audiences looks whether the hub has caught up. */
 const behindMilliseconds = 5;
 
@@ -47,9 +43,6 @@ export class Census {
   readonly #broker: BrokerContext;
   readonly #broadcasts: Broadcasts;
   readonly #pacer: Pacer;
-  /** Null: nobody is being asked. */
-  #doubting: ((hears: boolean) => void)[] | null = null;
-  #heardUntil = 0;
 
   constructor(broker: BrokerContext, broadcasts: Broadcasts, pacer: Pacer) {
     this.#pacer = pacer;
@@ -64,34 +57,6 @@ export class Census {
 
   ask(vhost: number, nodes: readonly number[], question: Question, milliseconds: number): Promise<Answers> {
     return this.#broker.cluster.ask(name, { vhost, milliseconds, question } satisfies Asked, { milliseconds, nodes });
-  }
-
-  /** Asks the voters of the metadata, once for all calls meanwhile. A lease of the metadata outlasts a partition by seconds. */
-  hearsMajority(done: (hears: boolean) => void): void {
-    const { cluster, clock, options } = this.#broker;
-    if (clock.now() < this.#heardUntil) return done(true);
-    if (this.#doubting?.push(done) !== undefined) return;
-    const waiting = (this.#doubting = [done]);
-    const voters = cluster.metadata.replicas(metadataGroup);
-    let [heard, left] = [0, voters.length];
-    const deadline = clock.now() + options.pubSub.questionMilliseconds;
-    const isOpen = () => this.#doubting === waiting && clock.now() < deadline;
-    const askVoter = async (node: number) => {
-      while (isOpen()) {
-        const { missing } = await this.ask(0, [node], { kind: 'counts', keys: [] }, Math.ceil(deadline - clock.now()));
-        if (missing.every(({ reason }) => reason === 'older')) return void heard++;
-        // A broken connection is back in a moment.
-        await new Promise<void>((goOn) => clock.after(heardMilliseconds, goOn));
-      }
-    };
-    const decide = () => {
-      const hears = 2 * heard > voters.length;
-      if ((--left > 0 && !hears) || this.#doubting !== waiting) return;
-      this.#doubting = null;
-      if (hears) this.#heardUntil = clock.now() + heardMilliseconds;
-      for (const one of waiting) one(hears);
-    };
-    for (const node of voters) void askVoter(node).then(decide);
   }
 
   /** Answers the questions of all processes from now on. */

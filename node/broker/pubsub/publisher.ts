@@ -12,12 +12,10 @@ import type { SessionContext } from '../context.ts';
 import { ChannelKind } from '../names.ts';
 import { routeOf } from '../subscriptions/broadcasts.ts';
 import { shardProperties } from '../subscriptions/channel-matcher.ts';
-import { metadataUnavailable, notStored } from '../unavailable.ts';
+import { notStored } from '../unavailable.ts';
 import type { Audiences } from './audiences.ts';
-import type { Census } from './census.ts';
-import { Copies } from './copies.ts';
 
-/** A publish that waits for its audience, its copies and its confirm. */
+/** A publish that waits for its audience and its confirm. */
 interface Pending {
   readonly reply: Reply<number>;
   left: number;
@@ -31,7 +29,6 @@ export class Publisher {
   readonly #session: SessionContext;
   readonly #audiences: Audiences;
   readonly #end: (error: BrokerError) => void;
-  readonly #copies: Copies;
   /** No client knows of it, so it counts for no limit. */
   #channel: ClientChannel | null = null;
   #publication: Publication | null = null;
@@ -39,11 +36,10 @@ export class Publisher {
   #lastTag = 0;
 
   /** `end` ends the session. */
-  constructor(session: SessionContext, audiences: Audiences, census: Census, end: (error: BrokerError) => void) {
+  constructor(session: SessionContext, audiences: Audiences, end: (error: BrokerError) => void) {
     this.#session = session;
     this.#audiences = audiences;
     this.#end = end;
-    this.#copies = new Copies(session, census);
   }
 
   /** As `BrokerPubSub.publish`, at once. The metadata must be fresh. */
@@ -60,11 +56,6 @@ export class Publisher {
     const pending: Pending = { reply, left: routed === 'routed' ? 2 : 1, count, error: null };
     if (routed === 'routed') this.#unconfirmed.set(this.#lastTag, pending);
     if (broadcasts === undefined) return advance(pending, 0);
-    pending.left++;
-    this.#copies.whenArrived(broadcasts, (isCutOff) => {
-      if (isCutOff) pending.error ??= metadataUnavailable();
-      advance(pending, 0);
-    });
     this.#audiences.count(vhostUid, broadcasts, kind + channel, (audience) => advance(pending, audience));
   }
 
@@ -73,13 +64,15 @@ export class Publisher {
       const pending = this.#unconfirmed.get(tag);
       if (pending !== undefined) pending.error ??= error;
     };
-    const confirmed = (first: number, last: number, ok: boolean) => {
+    const answer = (first: number, last: number, ok: boolean) => {
       for (let tag = first; tag <= last; tag++) {
         if (!ok) fail(tag, notStored());
         const pending = this.#unconfirmed.get(tag);
         if (this.#unconfirmed.delete(tag)) advance(pending!, 0);
       }
     };
+    // A hub of this process passes the messages on at the end of this turn, and a later subscription must not get them.
+    const confirmed: typeof answer = (...result) => this.#session.broker.clock.nextTurn(() => answer(...result));
     const never = () => {};
     return new ClientChannel(this.#session.broker, this.#session, {
       ...{ confirmed, acceptsEnd: true, full: (tag) => fail(tag, queueFull()) },

@@ -18,7 +18,6 @@ import { publishRefusal, readRefusal } from '../subscriptions/topic-rights.ts';
 import { metadataUnavailable } from '../unavailable.ts';
 import type { BrokerPubSub } from './api.ts';
 import type { Audiences } from './audiences.ts';
-import type { Census } from './census.ts';
 import { Publisher } from './publisher.ts';
 import { type Sorted, sortNames } from './readable-names.ts';
 import type { Surveys } from './surveys.ts';
@@ -29,7 +28,6 @@ export interface PubSubParts {
   readonly audiences: Audiences;
   /** For the outcomes of AMQP 1.0, whose publishers ask far ahead. Redis's clients must not wait behind them. */
   readonly outcomeAudiences: Audiences;
-  readonly census: Census;
   readonly surveys: Surveys;
   readonly pacer: Pacer;
 }
@@ -37,7 +35,7 @@ export interface PubSubParts {
 export interface PubSubSession extends SessionContext {
   readonly broker: SessionContext['broker'] & PubSubParts;
   /** A pipe is full of broadcasts, and its process answers. */
-  readonly waitsForCopies: boolean;
+  readonly isCongested: boolean;
 }
 
 interface Task {
@@ -73,7 +71,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
     this.events = events;
     this.end = end;
     this.#session = session;
-    this.#publisher = new Publisher(session, session.broker.audiences, session.broker.census, end);
+    this.#publisher = new Publisher(session, session.broker.audiences, end);
     this.readable = session.rights.readableKeys(broadcastExchange);
   }
 
@@ -94,7 +92,7 @@ export class SessionPubSub implements BrokerPubSub, Subscriber {
           () => this.#proceed(),
         );
       if (!this.#tasks[this.#nextTask]!.isPublish) continue;
-      const isEarly = session.waitsForCopies || session.broker.broadcasts.isOpening(session.vhost);
+      const isEarly = session.isCongested || session.broker.broadcasts.isOpening(session.vhost);
       const wait = isEarly ? retryMilliseconds : session.restMilliseconds;
       if (wait > 0) return void session.broker.clock.after(wait, () => session.attempt(() => this.#proceed()));
     }

@@ -2,6 +2,8 @@
 //
 //   amq.topic ──► a volatile queue for each process and virtual host ──► its one consumer, the hub ──► the hub's patterns ──► subscribers
 //
+// A confirm waits until each of these queues has the message, or its process was fenced, which disconnects its subscribers.
+//
 // State owned: a hub for each virtual host with subscribers; what the processes tell each other about hubs.
 
 import { broadcastExchange, type Route } from '../../../cluster/index.ts';
@@ -10,10 +12,6 @@ import { Hub, type HubOwner } from './hub.ts';
 
 const question = 'broadcasts passed on';
 const notice = 'a hub opens';
-const gap = 'a hub has missed messages';
-/** A process that drops copies looks this often whether their hub can be told. */
-const gapMilliseconds = 50;
-const gapTellMilliseconds = 1_000;
 const noHeaders = () => ({});
 
 /** Returns the queues and hubs that get a message of `amq.topic` without headers. */
@@ -26,8 +24,6 @@ export class Broadcasts {
   readonly #hubs = new Map<number, Hub>();
   /** The virtual hosts of hubs that open for a client of Redis, in any process, by the names of their queues. */
   readonly #opening = new Map<string, string>();
-  /** The queues of hubs that are still to be told of dropped copies. */
-  readonly #gaps = new Set<number>();
 
   constructor(broker: BrokerContext) {
     this.#broker = broker;
@@ -41,13 +37,10 @@ export class Broadcasts {
       this.#opening.set(name, vhost);
       clock.after(options.broadcastMilliseconds, () => this.#opening.delete(name));
     });
-    cluster.answer(gap, (uid) => {
-      for (const hub of [...this.#hubs.values()]) if (hub.queue === uid) hub.missed();
-    });
     cluster.answer(question, async (body) => {
       const queue = cluster.metadata.queue(...(body as [vhost: string, name: string]));
       const pipe = queue && cluster.pipe(queue.shard);
-      if (pipe?.dropsBroadcasts === false) await new Promise((done) => pipe.whenApplied(this, done));
+      if (pipe?.isStalled === false) await new Promise((done) => pipe.whenApplied(this, done));
     });
   }
 
@@ -73,27 +66,6 @@ export class Broadcasts {
     const { metadata } = this.#broker.cluster;
     for (const [name, of] of this.#opening) if (of === vhost && metadata.queue(vhost, name) === undefined) return true;
     return false;
-  }
-
-  /** This process drops a copy for the hub with this queue. */
-  dropped(uid: number): void {
-    if (this.#gaps.has(uid)) return;
-    this.#gaps.add(uid);
-    void this.#tellGap(uid);
-  }
-
-  async #tellGap(uid: number): Promise<void> {
-    const { cluster, clock } = this.#broker;
-    for (;;) {
-      await new Promise<void>((done) => clock.after(gapMilliseconds, done));
-      const queue = cluster.metadata.queueByUid(uid);
-      if (queue === undefined) return void this.#gaps.delete(uid);
-      if (cluster.pipe(queue.shard).dropsBroadcasts) continue;
-      this.#gaps.delete(uid);
-      const { missing } = await cluster.ask(gap, uid, { milliseconds: gapTellMilliseconds, nodes: [queue.home!.node] });
-      if (missing.some(({ reason }) => reason !== 'older')) this.dropped(uid);
-      return;
-    }
   }
 
   find(uid: number): Hub | undefined {

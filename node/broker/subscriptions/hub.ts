@@ -232,12 +232,8 @@ export class Hub implements ChannelContext {
     this.#idle = this.#broker.clock.after(idleMilliseconds, () => this.#end());
   }
 
-  get queue(): number | undefined {
-    return this.#consumer?.queue;
-  }
-
   /** Messages were dropped. Redis's clients count on getting all while they are connected. */
-  missed(): void {
+  #missed(): void {
     if (this.channels.size === 0) return;
     const error = new BrokerError('connection-forced', 'this node was too slow, and has missed messages of channels');
     for (const subscriber of [...this.#subscribers.keys()]) {
@@ -384,7 +380,7 @@ export class Hub implements ChannelContext {
     this.#work++;
     if (lined > options.broadcastBacklogMax && isTransient(message)) {
       tallies.broadcastsDropped++;
-      return this.missed();
+      return this.#missed();
     }
     this.#broadcast(leaseOrdinal, message);
   }

@@ -41,11 +41,11 @@ export function renderMetrics(
     [[{}, measures.internalErrors]],
   );
   if (clients !== null) writeClients(out, clients);
-  if (clients !== null && cluster !== null)
+  if (clients !== null)
     out.counter(
       'warren_broadcasts_dropped_total',
-      'Copies of messages for subscribers without a queue, such as clean MQTT sessions, that were dropped because a subscriber or a process was too slow.',
-      [[{}, clients.tallies.broadcastsDropped + cluster.broadcastsDropped]],
+      'Copies of messages for subscribers without a queue, such as clean MQTT sessions, that were dropped because the subscriber was too slow. Only transient messages (QoS 0) are dropped without disconnecting it.',
+      [[{}, clients.tallies.broadcastsDropped]],
     );
   if (measures.statistics) {
     writeFindings(out, measures.statistics);

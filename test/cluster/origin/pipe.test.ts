@@ -59,7 +59,6 @@ function harness(options: Partial<PipeOptions> = {}) {
         return state.accepts;
       },
       confirming: (milliseconds) => void state.confirmTimes.push(milliseconds),
-      broadcastDropped: () => {},
       congestion: () => state.congestions++,
       refused: () => state.refusals++,
     },

@@ -16,7 +16,6 @@ const manyEntries = {
   largeInFlightBytes: 0,
   windowBytes: 1 << 24,
   deadlineMilliseconds: 15_000,
-  broadcastMilliseconds: 500,
   resendMilliseconds: 1_000,
   settleDelayMilliseconds: 0,
   partRestMillisecondsMax: 0,

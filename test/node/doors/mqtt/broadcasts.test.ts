@@ -108,7 +108,8 @@ describe('broadcasts', () => {
     await other.declare('q');
     await listener.retain('t', 'm');
     await world.run(2_000);
-    expect(other.channel.publish(foreign('t', 'n'), 1)).toBe('unroutable');
+    other.channel.publish(foreign('t', 'n'), 1);
+    expect(world.cluster.node(1).cluster.metadata.route('/', 'amq.topic', 't', () => ({}))?.shards).toEqual([]);
     const own = queuesOf(world).filter(isOwnQueue);
     expect(own.map((name) => other.publish(name, 'planted').answer)).toEqual(['unroutable', 'unroutable']);
     await listener.subscribe('t');
@@ -132,7 +133,7 @@ describe('broadcasts', () => {
     expect(await devices[1]!.heard()).toEqual(['a again q1']);
   });
 
-  it('pause a flood for a slow process, and hold up nobody for a silent one', async () => {
+  it('pause a flood for a slow or silent process, whose subscribers get all of it', async () => {
     const world = await MqttWorld.start({
       limits: { pipe: { ...defaultLimits.pipe, batchBytesMax: 8_192, windowBytes: 32_768 } },
     });
@@ -140,12 +141,82 @@ describe('broadcasts', () => {
     await listener.subscribe('t');
     const flood = () => numbers(3_000).map((body) => sender.publish('t', body.padEnd(100)));
     flood();
-    await world.until(() => listener.messages.length === 3_000);
+    await world.until(() => listener.messages.length === 3_000 && sender.answers.length === 3_000);
     expect(listener.bodies.map((body) => body.trim())).toEqual(numbers(3_000));
     world.cluster.pause(2);
     flood();
-    await world.until(() => sender.answers.length === 6_000, 1_000);
-    expect(world.cluster.node(1).cluster.measures().broadcastsDropped).toBeGreaterThan(2_000);
+    await world.run(2_000);
+    expect(sender.answers.length).toBe(3_000);
+    world.cluster.resume(2);
+    await world.until(() => sender.answers.length === 6_000 && listener.messages.length === 6_000);
+    expect(listener.isClosed).toBe(false);
+  });
+
+  describe.each([
+    [
+      'a PUBACK',
+      async (world: MqttWorld) => {
+        const sender = await world.connect(1);
+        return () => {
+          sender.publish('t', 'm');
+          return () => sender.answers.length > 0;
+        };
+      },
+    ],
+    [
+      'the commit of a transaction',
+      async (world: MqttWorld) => {
+        const other = world.other(1);
+        return () => {
+          let isCommitted = false;
+          other.channel.commit([foreign('t', 'm')], [], ({ ok }) => void (isCommitted = ok));
+          return () => isCommitted;
+        };
+      },
+    ],
+  ])('%s', (_what, prepare) => {
+    it('waits for a paused process with subscribers, until that has the message', async () => {
+      const world = await MqttWorld.start();
+      const [listener, send] = [await world.connect(2), await prepare(world)];
+      await listener.subscribe('t');
+      world.cluster.pause(2);
+      const isAnswered = send();
+      await world.run(2_000);
+      expect(isAnswered()).toBe(false);
+      world.cluster.resume(2);
+      await world.until(isAnswered);
+      world.kill(1);
+      expect([await listener.heard(), listener.isClosed]).toEqual([['t m q1'], false]);
+    });
+
+    it('stops waiting when that process is fenced, which disconnects its subscribers', async () => {
+      const world = await MqttWorld.start();
+      const [listener, send] = [await world.connect(2), await prepare(world)];
+      await listener.subscribe('t');
+      world.cluster.pause(2);
+      await world.until(send(), 8_000);
+      world.cluster.resume(2);
+      await world.until(() => listener.isClosed);
+    });
+  });
+
+  it('get a dead letter although the leader of its shard dies before the copy has arrived', async () => {
+    const world = await MqttWorld.start({ nodes: 5 });
+    const table = { 'x-dead-letter-exchange': 'amq.topic', 'x-dead-letter-routing-key': 't', 'x-message-ttl': 500 };
+    await world.other(1).declare('q', { arguments: table });
+    const { metadata } = world.cluster.node(1).cluster;
+    const { shard } = metadata.queue('/', 'q')!;
+    const leader = world.cluster.leaderOf(shard)!.node;
+    const outsider = [1, 2, 3, 4, 5].find((node) => !metadata.replicas(shard).includes(node))!;
+    const listener = await world.connect(outsider);
+    await listener.subscribe('t');
+    world.other(leader).publish('q', 'm');
+    await world.run(200);
+    world.cluster.network.partition(`n${leader}`, `n${outsider}`, 'drop');
+    await world.run(500);
+    world.kill(leader);
+    await world.until(() => listener.messages.length > 0 || listener.isClosed);
+    expect(listener.bodies).toEqual(['m']);
   });
 
   it('drop transient messages while the process is behind, and no others', async () => {

@@ -638,15 +638,17 @@ describe('counts', () => {
     expect(await heard(world, stays)).toEqual(numbers(50));
   });
 
-  it('of PUBLISH wait once for a silent node, and have it again when it answers', async () => {
+  it('of PUBLISH have a silent node again when it answers, and the reply waits for that node', async () => {
     const world = await RedisWorld.start({ broker: { broadcastMilliseconds: 100 } });
-    await subscriber(world, 3, 'SUBSCRIBE c');
+    const listener = await subscriber(world, 3, 'SUBSCRIBE c');
     const client = await subscriber(world, 1, 'PING');
     world.cluster.pause(3);
-    const began = world.cluster.clock.now();
-    for (const name of numbers(5)) await client.ask(`PUBLISH ${name} x`);
-    expect(world.cluster.clock.now() - began).toBeLessThan(300);
+    client.send('PUBLISH c late');
+    await world.run(900);
+    expect(client.replies).toEqual([]);
     world.cluster.resume(3);
+    await client.take();
+    expect(await heard(world, listener)).toEqual(['late']);
     await world.run(1_000);
     expect(await client.ask('PUBLISH c x')).toBe(1);
   });
