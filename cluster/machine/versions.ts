@@ -266,6 +266,8 @@ export const since = {
   repeatedGroups: 35,
   /** The message balances of streams (`streams/ledger.ts`), as `StoreBounds.countsMessages` for queues. */
   balances: 36,
+  /** The `mark` and `hasMark` commands of sessions. */
+  sessionMarks: 36,
 } as const;
 export type Novelty = keyof typeof since;
 

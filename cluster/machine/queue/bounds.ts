@@ -88,6 +88,8 @@ export interface StoreBounds {
   readonly survivesOutages?: boolean;
   /** The queues of subscribers ignore deduplication ids, which belong to single topics. Absent: only the sender can remove them. */
   readonly broadcastsIgnoreIds?: boolean;
+  /** Sessions can keep marks (`shard/sessions.ts`). Absent: these commands are refused. */
+  readonly hasSessionMarks?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -153,6 +155,7 @@ export const openStoreBounds: StoreBounds = {
   countsMessages: true,
   survivesOutages: true,
   broadcastsIgnoreIds: true,
+  hasSessionMarks: true,
 };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

@@ -4,9 +4,10 @@
 //                   with a noted number is a repeat, unless its checksum differs: many clients forget their numbers when they start again.
 //                   `release` forgets numbers; `await` only asks about them; `look` answers `repeated` for a noted number and checksum
 //   to a client     `answer` marks leases whose messages the client has: a successor must not send them again. `pin` sets another mark
+//   marks           `mark` notes numbers without a message, until `release`; `hasMark` answers `repeated` if one of its numbers is noted. Since version 36
 //   wills           publish with `Extras.will`; `succeed` and `end` (`queue/wills.ts`)
 //
-// The first two name the session's lasting consumer, so a connection that was taken over changes nothing: it gets `lost`. The result `returning` says
+// The first three name the session's lasting consumer, so a connection that was taken over changes nothing: it gets `lost`. The result `returning` says
 // that a command has had its effect, and its messages have not reached all their queues yet. Each command can be repeated until they have.
 
 import { lifetimeOf, publishLayout, ResultCode, readJson } from '../commands.ts';
@@ -20,7 +21,9 @@ import { answeredBit, pinnedBit } from '../queue/standing.ts';
 import type { QueueStore } from '../queue/store.ts';
 import type { NodeCommand } from './command-types.ts';
 
-const consumerKinds = ['release', 'await', 'look', 'answer', 'pin'] as const;
+const consumerKinds = ['release', 'await', 'look', 'answer', 'pin', 'mark', 'hasMark'] as const;
+/** A session's noted numbers: all packet identifiers, and as many marks. A rule of machine version 36. */
+const receiptsMax = 2 * 65_536;
 
 /** The JSON of a `session` command. `name`: `Extras.repeatKey` of the will, in base64. */
 export type SessionCommand =
@@ -51,16 +54,20 @@ export function applySessionCommand(command: NodeCommand): ResultCode {
   const given = store.bounds.hasSessions ? parse(readJson(payload, at)) : null;
   if (given === null) return ResultCode.refused;
   if ('consumer' in given) {
+    if ((given.kind === 'mark' || given.kind === 'hasMark') && !store.bounds.hasSessionMarks) return ResultCode.refused;
     const consumer = lastingConsumer(command, given.consumer);
     if (consumer === undefined) return ResultCode.lost;
     if (given.kind === 'look') {
       const [number = 0, checksum = 0] = given.numbers;
       return consumer.queue.receipts?.get(number) === checksum ? ResultCode.repeated : ResultCode.ok;
     }
+    if (given.kind === 'hasMark')
+      return given.numbers.some((number) => consumer.queue.receipts?.has(number)) ? ResultCode.repeated : ResultCode.ok;
     store.touch(consumer.queue);
     store.mix(consumer.queue.uid, 0x61c88647, given.numbers.length);
     if (given.kind === 'release' || given.kind === 'await')
       return release(store, consumer.queue, given.numbers, given.kind === 'release');
+    if (given.kind === 'mark') return mark(consumer.queue, given.numbers);
     for (const ordinal of given.numbers) consumer.leases.mark(ordinal, given.kind === 'pin' ? pinnedBit : answeredBit);
     return ResultCode.ok;
   }
@@ -90,6 +97,14 @@ function lastingConsumer({ store, header }: NodeCommand, number: number): Consum
 }
 
 const receiptName = ({ uid }: Queue, number: number): string => `${uid} ${number}`;
+
+function mark(queue: Queue, numbers: readonly number[]): ResultCode {
+  // A snapshot stores each number in 32 bits.
+  if (numbers.some((number) => number > 0xffff_ffff)) return ResultCode.refused;
+  if ((queue.receipts?.size ?? 0) + numbers.length > receiptsMax) return ResultCode.rejected;
+  for (const number of numbers) (queue.receipts ??= new Map()).set(number, 0);
+  return ResultCode.ok;
+}
 
 function release({ messages }: QueueStore, queue: Queue, numbers: readonly number[], forgets: boolean): ResultCode {
   if (forgets) for (const number of numbers) queue.receipts?.delete(number);

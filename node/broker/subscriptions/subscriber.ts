@@ -165,6 +165,20 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     this.#change('await', consumer, numbers, reply);
   }
 
+  mark(consumer: number, numbers: readonly number[], reply: Reply<unknown>): void {
+    this.#changeMarks('mark', consumer, numbers, reply);
+  }
+
+  hasMark(consumer: number, numbers: readonly number[], reply: Reply<boolean>): void {
+    this.#changeMarks('hasMark', consumer, numbers, reply);
+  }
+
+  #changeMarks(kind: 'mark' | 'hasMark', consumer: number, numbers: readonly number[], reply: Reply<boolean>): void {
+    if (isInForce('sessionMarks', this.#session.broker.cluster.metadata.machineVersion))
+      this.#change(kind, consumer, numbers, reply);
+    else reply({ ok: true, value: false });
+  }
+
   pin(consumer: number, leaseOrdinals: readonly number[], reply: Reply<unknown>): void {
     this.#change('pin', consumer, leaseOrdinals, reply);
   }

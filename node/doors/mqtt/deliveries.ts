@@ -17,6 +17,7 @@ import { nothing } from './fields.ts';
 import { InFlight, idOfLease } from './in-flight.ts';
 import { PacketType, PublishFlag } from './packets.ts';
 import { Reason } from './reasons.ts';
+import { RetainedProgress } from './retained-progress.ts';
 import type { Client } from './service.ts';
 import { type Grant, grantWith, plainGrants, type Subscriptions } from './subscriptions.ts';
 import { isHiddenFrom } from './topics.ts';
@@ -36,6 +37,8 @@ export class Deliveries {
   /** For each pattern with unread retained messages: where its next page begins. */
   #unread: Map<string, { from: string }> | null = null;
   #isReading = false;
+  /** Only for a persistent session, once it has needed it. */
+  #progress: RetainedProgress | null = null;
   /** A CONNECT or SUBSCRIBE has no answer yet. */
   #isHeld = true;
   #isClosed = false;
@@ -207,6 +210,7 @@ export class Deliveries {
   acknowledged(type: number, packetId: number, reason: number): void {
     if (type === PacketType.PUBREC && reason < Reason.unspecifiedError) return this.#flight.received(packetId);
     this.#inFlight?.complete(packetId);
+    this.#progress?.packetIds.delete(packetId);
     if (this.#blocked?.packetId !== packetId) return;
     const { send } = this.#blocked;
     this.#blocked = null;
@@ -220,8 +224,32 @@ export class Deliveries {
     if (this.#isClosed) return done();
     this.#client.subscriber.refreshRetained();
     for (const pattern of patterns) (this.#unread ??= new Map()).set(pattern, { from: '' });
-    this.#onRead = done;
+    this.#onRead = () => {
+      const isUnfinished = !this.#isClosed && (this.#retained !== null || this.#unread !== null);
+      const marked = isUnfinished ? this.#acknowledgedOf(patterns) : [];
+      if (marked.length === 0) done();
+      else this.#retainedProgress.mark(marked, done);
+    };
     this.#read();
+  }
+
+  /** Reads the retained messages again that an earlier connection of the session has not acknowledged. */
+  resumeRetained(patterns: readonly string[], done: () => void): void {
+    const candidates = this.#acknowledgedOf(patterns);
+    if (candidates.length === 0) return done();
+    this.#retainedProgress.findMarked(candidates, (marked) =>
+      marked.length === 0 ? done() : this.readRetained(marked, done),
+    );
+  }
+
+  /** The patterns whose retained messages a persistent session must acknowledge. */
+  #acknowledgedOf(patterns: readonly string[]): string[] {
+    if (this.consumer === 0 || !this.#client.isUpgraded) return [];
+    return patterns.filter((pattern) => (this.#subscriptions.get(pattern)?.qos ?? 0) > 0);
+  }
+
+  get #retainedProgress(): RetainedProgress {
+    return (this.#progress ??= new RetainedProgress(this.#client, this.consumer));
   }
 
   #read(): void {
@@ -270,15 +298,16 @@ export class Deliveries {
   resume(): void {
     this.#inFlight?.store();
     if (this.#isClosed) return;
-    if (!this.#isHeld) this.#retained = this.#send(this.#retained);
+    if (!this.#isHeld) this.#retained = this.#send(this.#retained, this.#progress?.packetIds);
     this.#read();
     if (this.#isHeld || this.#unread !== null || this.#retained !== null) return;
+    this.#progress?.finish();
     this.#broadcasts = this.#send(this.#broadcasts);
     if (this.#client.hasChannel && this.canDeliver) this.#client.channel.deliveriesResumed();
   }
 
-  /** Returns null if no packet is left. */
-  #send(waiting: WaitingPackets | null): WaitingPackets | null {
+  /** Returns null if no packet is left. Adds the identifiers of the sent packets to `packetIds`. */
+  #send(waiting: WaitingPackets | null, packetIds?: Set<number>): WaitingPackets | null {
     if (waiting === null) return null;
     const { output, service } = this.#client;
     const now = service.wall();
@@ -286,7 +315,11 @@ export class Deliveries {
       const { needsId } = waiting;
       if (waiting.hasExpired(now)) waiting.send(null, 0, now);
       else if (!output.hasRoom || (needsId && !this.#hasId)) return waiting;
-      else waiting.send(output, needsId ? this.#flight.add() : 0, now);
+      else {
+        const packetId = needsId ? this.#flight.add() : 0;
+        if (needsId) packetIds?.add(packetId);
+        waiting.send(output, packetId, now);
+      }
     }
     return null;
   }

@@ -183,7 +183,9 @@ export class Session {
       else if (filterRefusal(filter, Number.POSITIVE_INFINITY) === null)
         shared.set(filter, { ...options, qos: Math.min(1, options.qos) });
     }
-    forAll([...shared], ([filter, options], next) => this.#memberships.join(filter, options, this.#then(next)), done);
+    const patterns = [...new Set(bound.map(({ pattern }) => pattern))];
+    const resume = () => this.deliveries.resumeRetained(patterns, () => void (this.#client.isAlive && done()));
+    forAll([...shared], ([filter, options], next) => this.#memberships.join(filter, options, this.#then(next)), resume);
   }
 
   get #memberships(): Shares {

@@ -5,7 +5,7 @@ import { broadcastPrefix, defaultLimits, retainedQueue } from '../../../../clust
 import { MqttWorld } from '../../../support/mqtt-world.ts';
 
 describe('retained messages', () => {
-  it('that were acknowledged before a subscription do not follow it, though their copies are slow', async () => {
+  it('that were published before a subscription do not follow it, though their copies are slow', async () => {
     const world = await MqttWorld.start();
     const [sender, earlier, listener] = [await world.connect(1), await world.connect(2), await world.connect(2)];
     await earlier.subscribe('t');
@@ -13,7 +13,8 @@ describe('retained messages', () => {
     const hub = [...cluster.metadata.queues()].find(({ name }) => name.startsWith(broadcastPrefix))!;
     // The pipe to the subscribers' process sends nothing for a moment.
     const flush = vi.spyOn(cluster.pipe(hub.shard), 'flush').mockImplementation(() => {});
-    for (const body of ['old', 'new']) await sender.retain('t', body);
+    for (const body of ['old', 'new']) sender.publish('t', body, { retain: true });
+    await world.run();
     world.cluster.clock.after(100, () => {
       flush.mockRestore();
       cluster.pipe(hub.shard).flush();
@@ -44,6 +45,26 @@ describe('retained messages', () => {
       await listener.subscribe(['+/b', '$s/#'], 0);
       expect(await listener.heard()).toEqual(['a/b new q0 retain', '$s/b special q0 retain']);
     }
+  });
+
+  it('come again at any node until a persistent session has acknowledged them', async () => {
+    const world = await MqttWorld.start();
+    const sender = await world.connect(2);
+    for (const topic of ['done', 'open/a', 'open/b', 'plain']) await sender.retain(topic, 'm');
+    const session = { clientId: 'd', clean: false };
+    const first = await world.connect(1, session);
+    await first.subscribe(['done', 'empty']);
+    await first.subscribe('plain', 0);
+    await world.run();
+    first.acknowledges = false;
+    await first.subscribe('open/+');
+    expect((await first.heard()).length).toBe(4);
+    world.kill(1);
+    const second = await world.connect(2, session);
+    expect(await second.heard()).toEqual(['open/a m q1 retain', 'open/b m q1 retain']);
+    await world.run();
+    second.close();
+    expect(await (await world.connect(3, session)).heard()).toEqual([]);
   });
 
   it('survive a power loss of all nodes, large ones too', async () => {

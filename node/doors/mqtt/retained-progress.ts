@@ -1,0 +1,66 @@
+// Remembers which subscriptions of a persistent session have retained messages that the client has not acknowledged yet.
+//
+// Retained messages do not pass through the session's queue. So the session's shard keeps a mark for each such subscription, from before the SUBACK until
+// the last PUBACK. A resumed session reads the retained messages of marked subscriptions again (MQTT 3.1.1, section 4.4).
+//
+// PURE. State owned: the marks that this connection knows, and the packet identifiers of retained messages in flight.
+
+import { crc32 } from '../../../cluster/index.ts';
+import type { Reply } from '../../broker/api.ts';
+import type { Client } from './service.ts';
+
+/** Marks share a table with the session's packet identifiers, which are lower. Two patterns with the same mark at worst cause a duplicate. */
+const markOf = (pattern: string): number => (crc32(pattern) | 0x8000_0000) >>> 0;
+
+export class RetainedProgress {
+  readonly packetIds = new Set<number>();
+  readonly #client: Client;
+  readonly #consumer: number;
+  readonly #marks = new Set<number>();
+
+  /** `consumer`: the consumer of the session's queue. */
+  constructor(client: Client, consumer: number) {
+    this.#client = client;
+    this.#consumer = consumer;
+  }
+
+  /** Calls `done` with those of the patterns that an earlier connection has left marked. */
+  findMarked(patterns: readonly string[], done: (marked: readonly string[]) => void): void {
+    if (patterns.length === 0) return done([]);
+    const decide = (isAnyMarked: boolean) => {
+      if (!isAnyMarked) return done([]);
+      if (patterns.length === 1) {
+        this.#marks.add(markOf(patterns[0]!));
+        return done(patterns);
+      }
+      const half = patterns.length >> 1;
+      this.findMarked(patterns.slice(0, half), (first) =>
+        this.findMarked(patterns.slice(half), (second) => done([...first, ...second])),
+      );
+    };
+    this.#client.subscriber.hasMark(this.#consumer, patterns.map(markOf), this.#then(decide));
+  }
+
+  /** Calls `done` when the marks are on a majority's disks. */
+  mark(patterns: readonly string[], done: () => void): void {
+    const marks = patterns.map(markOf).filter((mark) => !this.#marks.has(mark));
+    if (marks.length === 0) return done();
+    for (const mark of marks) this.#marks.add(mark);
+    this.#client.subscriber.mark(this.#consumer, marks, this.#then(done));
+  }
+
+  /** All retained messages have been sent. Removes the marks if the client has also acknowledged them. */
+  finish(): void {
+    if (this.#marks.size === 0 || this.packetIds.size > 0) return;
+    this.#client.subscriber.release(
+      this.#consumer,
+      [...this.#marks],
+      this.#then(() => {}),
+    );
+    this.#marks.clear();
+  }
+
+  #then<T>(next: (value: T) => void): Reply<T> {
+    return (outcome) => (outcome.ok ? next(outcome.value) : this.#client.fail(outcome.error));
+  }
+}
