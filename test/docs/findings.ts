@@ -87,7 +87,11 @@ function ofQueues(): (Condition | null)[] {
     growing(2, 50, true),
     ...returning.findings(1000, () => orders),
     findingOfStuck(orders, partly<Depth>({ departing: 12 })),
-    ...findingsOfLosses([partly<QueueLoss>({ ...orders, lastAt: 1, removed: { expired: 12 } })], 0),
+    ...findingsOfLosses(
+      [partly<QueueLoss>({ ...orders, lastAt: 1, vhostUid: 1, removed: { expired: 12 } })],
+      0,
+      partly({ vhosts: () => ['/'], vhost: () => ({ uid: 1 }) }),
+    ),
   ];
 }
 

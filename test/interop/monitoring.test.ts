@@ -235,7 +235,8 @@ describe('monitoring tools', () => {
   });
 
   test('learn from the API, the metrics and a finding that a queue destroys messages', async () => {
-    const connection = await connect(cluster().urls[0]!);
+    await fetch(`${cluster().nodes[0]!.http}/api/vhosts/shop`, { method: 'PUT', headers: { authorization: guest } });
+    const connection = await connect(new URL('/shop', cluster().urls[0]).href);
     const channel = await connection.createConfirmChannel();
     await channel.assertQueue('short', { maxLength: 2 });
     for (let i = 0; i < 5; i++) channel.sendToQueue('short', Buffer.from('hello'));
@@ -243,7 +244,7 @@ describe('monitoring tools', () => {
     await channel.get('short', { noAck: true });
     for (const node of [1, 2, 3])
       await expect
-        .poll(async () => (await get('queues/%2F/short', node)).message_balance)
+        .poll(async () => (await get('queues/shop/short', node)).message_balance)
         .toMatchObject({ received: 5, present: 1, removed: { acknowledged: 1, dropped_at_limit: 3, expired: 0 } });
     const scrape = async (path: string) => {
       const answers = cluster().nodes.map(({ http }) => fetch(`${http}${path}`, { headers: { authorization: guest } }));
@@ -257,9 +258,9 @@ describe('monitoring tools', () => {
         /^rabbitmq_detailed_queue_.*/gm,
       ),
     ).toEqual([
-      'rabbitmq_detailed_queue_messages_received_total{vhost="/",queue="short"} 5',
-      'rabbitmq_detailed_queue_messages_removed_total{vhost="/",queue="short",reason="acknowledged"} 1',
-      'rabbitmq_detailed_queue_messages_removed_total{vhost="/",queue="short",reason="dropped_at_limit"} 3',
+      'rabbitmq_detailed_queue_messages_received_total{vhost="shop",queue="short"} 5',
+      'rabbitmq_detailed_queue_messages_removed_total{vhost="shop",queue="short",reason="acknowledged"} 1',
+      'rabbitmq_detailed_queue_messages_removed_total{vhost="shop",queue="short",reason="dropped_at_limit"} 3',
     ]);
     await channel.deleteQueue('short');
     await connection.close();
@@ -268,6 +269,7 @@ describe('monitoring tools', () => {
       .toContainEqual(
         expect.objectContaining({
           kind: 'queue-destroys-messages',
+          object: { kind: 'queue', vhost: 'shop', name: 'short' },
           text: 'Queue short destroyed 4 messages that no consumer had processed',
           cause: '3 dropped at the length limit, 1 deleted with the queue',
         }),

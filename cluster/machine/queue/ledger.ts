@@ -16,6 +16,7 @@ import {
 } from '../balance.ts';
 import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
 import type { LetterPolicy, LetterReason, Letters } from '../messages/letters.ts';
+import { letterVhostUid } from '../metadata/graph.ts';
 import type { Queue } from './queue.ts';
 
 /** How a message counts that left its queue for this reason and reached no dead-letter queue. */
@@ -41,7 +42,8 @@ interface LossRecord extends QueueName {
 }
 
 /** Messages that a queue has destroyed unconsumed. The queue may be deleted by now. Times are milliseconds since 1970. */
-export interface QueueLoss extends Omit<LossRecord, 'counts'> {
+export interface QueueLoss extends Omit<LossRecord, 'counts' | 'vhost'> {
+  readonly vhostUid: number;
   readonly removed: Balance['removed'];
 }
 
@@ -103,7 +105,11 @@ export class Ledger {
   }
 
   losses(): QueueLoss[] {
-    return Array.from(this.#losses.values(), ({ counts, ...loss }) => ({ ...loss, removed: byReason(counts) }));
+    return Array.from(this.#losses.values(), ({ counts, vhost, ...loss }) => ({
+      ...loss,
+      vhostUid: letterVhostUid(vhost),
+      removed: byReason(counts),
+    }));
   }
 
   serialise(writer: ByteWriter): void {

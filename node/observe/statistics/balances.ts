@@ -9,6 +9,7 @@ import {
   isOwnQueue,
   isVolatileGroup,
   lossReasons,
+  type MetadataView,
   nodeOfVolatileGroup,
   type QueueLoss,
   type QueueRecord,
@@ -75,15 +76,22 @@ const lossTexts: Partial<Record<RemovalReason, { readonly cause: string; readonl
 /** Each process reports this many queues, those with the most recent losses. */
 const lossesListedMax = 10;
 
-/** `after`: losses that ended earlier are left out, in milliseconds since 1970. */
-export function findingsOfLosses(losses: readonly QueueLoss[], after: number): Finding[] {
+/** Leaves out deleted virtual hosts, and losses that ended before `after`, in milliseconds since 1970. */
+export function findingsOfLosses(
+  losses: readonly QueueLoss[],
+  after: number,
+  metadata: Pick<MetadataView, 'vhosts' | 'vhost'>,
+): Finding[] {
   const recent = losses
     .filter(({ name, lastAt }) => lastAt > after && !isOwnQueue(name))
     .sort((a, b) => b.lastAt - a.lastAt);
-  return recent.slice(0, lossesListedMax).map(findingOfLoss);
+  if (recent.length === 0) return [];
+  const vhosts = new Map(Array.from(metadata.vhosts(), (name) => [metadata.vhost(name)!.uid, name]));
+  const listed = recent.filter(({ vhostUid }) => vhosts.has(vhostUid)).slice(0, lossesListedMax);
+  return listed.map((loss) => findingOfLoss(loss, vhosts.get(loss.vhostUid)!));
 }
 
-function findingOfLoss({ vhost, name, firstAt, removed }: QueueLoss): Finding {
+function findingOfLoss({ name, firstAt, removed }: QueueLoss, vhost: string): Finding {
   const reasons = lossReasons.filter((reason) => removed[reason] > 0).sort((a, b) => removed[b] - removed[a]);
   const total = reasons.reduce((sum, reason) => sum + removed[reason], 0);
   return {

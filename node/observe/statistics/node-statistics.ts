@@ -239,7 +239,7 @@ export class NodeStatistics {
     );
     const ofBridges = this.#ofBridges.findings(this.bridges(), now);
     const losses = cluster.ownQueues().flatMap(({ balances }) => balances.losses());
-    const destroying = findingsOfLosses(losses, now - this.#options.errorMilliseconds);
+    const destroying = findingsOfLosses(losses, now - this.#options.errorMilliseconds, cluster.metadata);
     return [...returning, ...destroying, ...this.#ofStreams.all, ...this.groups.findings(now), ...long, ...ofBridges];
   }
 
