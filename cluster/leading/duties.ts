@@ -20,8 +20,10 @@
 
 import type { BatchHeader } from '../machine/batch.ts';
 import { isVolatileGroup, metadataGroup } from '../machine/groups.ts';
+import { droppedRowsMax } from '../machine/messages/postponed.ts';
 import type { MetadataCommand } from '../machine/metadata-types.ts';
 import type { ShardMachine } from '../machine/shard/shard.ts';
+import { isInForce } from '../machine/versions.ts';
 import type { ClusterLimits } from '../options.ts';
 import type { NodeMap } from '../peers/node-map.ts';
 import type { Peers } from '../peers/peers.ts';
@@ -46,6 +48,8 @@ interface Led {
   ticks: number;
   /** Metadata rows up to this version are appended. */
   version: number;
+  /** The position in the delayed messages at which the last step of dropping began. The steps go from the end to the start. */
+  droppedFrom: number;
   /** Suspicions that were appended to the shard's log; they may not be applied yet. */
   readonly reported: Map<number, { readonly incarnation: number; readonly isSuspected: boolean }>;
 }
@@ -160,6 +164,7 @@ export class Duties {
     for (const group of this.#ledShards()) {
       this.appendRows(group);
       this.#tellSuspicion(group);
+      this.#dropPostponed(group);
     }
     const metadata = this.#groups.get(metadataGroup)!;
     if (metadata.leads && !this.#context.pipe.isStalled) this.#endDeadNodes(this.#ledAs(metadata));
@@ -175,7 +180,7 @@ export class Duties {
     if (known !== undefined && known.term === term) return known;
     // This leader's first entry is applied, and so are all rows that earlier leaders appended.
     const { metadataVersion: version } = group.machine;
-    const led = { term, ticks: 0, version, reported: new Map() };
+    const led = { term, ticks: 0, version, droppedFrom: 0, reported: new Map() };
     this.#led.set(group.id, led);
     return led;
   }
@@ -201,6 +206,18 @@ export class Duties {
       for (const { node, incarnation, isSuspected } of changes) batch.addSuspect(node, incarnation, isSuspected);
     });
     if (isAppended) for (const change of changes) led.reported.set(change.node, change);
+  }
+
+  /** Takes one step in dropping the delayed messages of a deleted virtual host, which would otherwise fill the disk until they are due. */
+  #dropPostponed(group: Replica): void {
+    const { metadata, shards, commands } = this.#context;
+    const postponed = shards.get(group.id)?.postponed;
+    if (!postponed?.length || !isInForce('droppedPostponed', metadata.machineVersion)) return;
+    const vhost = [...postponed.vhosts()].find((uid) => metadata.isVhostDeleted(uid));
+    if (vhost === undefined) return;
+    const led = this.#ledAs(group);
+    const from = Math.max(0, Math.min(led.droppedFrom || postponed.length, postponed.length) - droppedRowsMax);
+    if (commands.append(group, (batch) => void batch.addDropPostponed(vhost, from))) led.droppedFrom = from;
   }
 
   /** How long a node has been silent towards this leader, in milliseconds. */

@@ -302,6 +302,9 @@ export class BatchBuilder {
   addRefused(target: number, row: number): number {
     return this.#row(CommandKind.refused, target, row);
   }
+  addDropPostponed(vhost: number, from: number): number {
+    return this.#row(CommandKind.dropPostponed, vhost, from);
+  }
   #row(kind: CommandKind, target: number, row: number): number {
     const at = this.#begin(kind, 16);
     this.#bytes.writeUInt32LE(target, at + 4);

@@ -75,6 +75,11 @@ export const CommandKind = {
   restored: 34,
   /** A step of the restore of a stream (`RestoreStep` as JSON). Only in stream groups. Since machine version 34. */
   restoreStep: 35,
+  /**
+   * From the group's own leader: drops delayed messages of a deleted virtual host (`messages/postponed.ts`), with the layout of `done`. No other command
+   * reaches these messages, because they belong to no queue. Since machine version 36.
+   */
+  dropPostponed: 36,
 } as const;
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 
@@ -298,6 +303,7 @@ const fixedBytes: Record<CommandKind, number> = {
   33: 8,
   34: restoredBytes,
   35: 12,
+  36: 16,
 };
 /** Bytes of a receiver's lease time, which follows its tag. */
 const leaseBytes = 4;

@@ -268,6 +268,8 @@ export const since = {
   balances: 36,
   /** The `mark` and `hasMark` commands of sessions. */
   sessionMarks: 36,
+  /** `CommandKind.dropPostponed`. */
+  droppedPostponed: 36,
 } as const;
 export type Novelty = keyof typeof since;
 

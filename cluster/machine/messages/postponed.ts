@@ -4,7 +4,9 @@
 //
 // So a queue may be deleted and declared again meanwhile, or be bound only later. A message without a queue when it is due is dropped.
 //
-// State owned: the messages by their due times. Each counts as a reference to its message.
+// When a virtual host is deleted, the shard's leader drops its messages in steps (`drop`).
+//
+// State owned: the messages by their due times, and their number in each virtual host. Each counts as a reference to its message.
 
 import type { ByteReader, Steps } from '../bytes.ts';
 import type { Sections } from '../images.ts';
@@ -12,10 +14,20 @@ import { Schedule, type ScheduledRow } from '../queue/schedule.ts';
 
 /** Messages that leave with one entry. */
 const perEntryMax = 1_024;
+/** Rows that one `drop` looks at. A rule of machine version 36. */
+export const droppedRowsMax = 4_096;
 
 export class Postponed {
   /** The value of a row is the bytes of the message's body, its history the uid of the virtual host. */
   readonly #schedule = new Schedule(true);
+
+  /** By the uid of the virtual host. Follows from the schedule. */
+  readonly #counts = new Map<number, number>();
+
+  /** The uids of the virtual hosts that have messages here. */
+  vhosts(): Iterable<number> {
+    return this.#counts.keys();
+  }
 
   get length(): number {
     return this.#schedule.length;
@@ -28,6 +40,22 @@ export class Postponed {
 
   push(due: number, index: number, ordinal: number, bytes: number, vhost: number): void {
     this.#schedule.push(due, index, ordinal, bytes, vhost);
+    this.#count(vhost, 1);
+  }
+
+  /** Removes the messages of a virtual host among the `droppedRowsMax` rows from position `from` on, and returns them. */
+  drop(vhost: number, from: number): ScheduledRow[] {
+    const dropped = [...this.#schedule.rows(from, from + droppedRowsMax)].filter(({ history }) => history === vhost);
+    // Removing from the end moves the fewest rows.
+    for (const { time, index, ordinal } of dropped.reverse()) this.#schedule.remove(time, index, ordinal);
+    this.#count(vhost, -dropped.length);
+    return dropped;
+  }
+
+  #count(vhost: number, by: number): void {
+    const count = (this.#counts.get(vhost) ?? 0) + by;
+    if (count === 0) this.#counts.delete(vhost);
+    else this.#counts.set(vhost, count);
   }
 
   /** Removes the messages that are due, at most as many as one entry may move, and calls `route` for each, in order. */
@@ -35,6 +63,7 @@ export class Postponed {
     for (let left = perEntryMax; left > 0 && this.#schedule.time <= now; left--) {
       const { first } = this.#schedule;
       this.#schedule.shift();
+      this.#count(first.history, -1);
       route(first);
     }
   }
@@ -55,6 +84,9 @@ export class Postponed {
 
   /** Restores into an empty object, and calls `visit` for each message. */
   restore(reader: ByteReader, visit: (message: ScheduledRow) => void): Steps {
-    return this.#schedule.restore(reader, visit);
+    return this.#schedule.restore(reader, (row) => {
+      this.#count(row.history, 1);
+      visit(row);
+    });
   }
 }

@@ -90,6 +90,8 @@ export interface StoreBounds {
   readonly broadcastsIgnoreIds?: boolean;
   /** Sessions can keep marks (`shard/sessions.ts`). Absent: these commands are refused. */
   readonly hasSessionMarks?: boolean;
+  /** Absent: `CommandKind.dropPostponed` is ignored. */
+  readonly dropsPostponed?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -156,6 +158,7 @@ export const openStoreBounds: StoreBounds = {
   survivesOutages: true,
   broadcastsIgnoreIds: true,
   hasSessionMarks: true,
+  dropsPostponed: true,
 };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

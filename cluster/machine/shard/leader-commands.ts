@@ -45,6 +45,14 @@ export class LeaderCommands {
         const { target, row } = readRow(payload, at);
         return store.bounds.keepsLetters && store.messages.outbox.refuse(target, row);
       }
+      case CommandKind.dropPostponed: {
+        if (!store.bounds.dropsPostponed) return false;
+        const { target: vhost, row: from } = readRow(payload, at);
+        const dropped = store.messages.postponed.drop(vhost, from);
+        for (const { index, ordinal } of dropped) store.messages.release(index, ordinal);
+        store.fold(dropped.length);
+        return true;
+      }
       case CommandKind.route: {
         const routes = parseRoutes(readJson(payload, at));
         return routes !== null && store.messages.route(routes, (group) => isGone(pipes, group));

@@ -47,6 +47,7 @@ import type {
 import type { Letter, LetterPolicy, LetterReason, Letters } from '../messages/letters.ts';
 import type { OutboxView } from '../messages/outbox.ts';
 import type { PartPlace } from '../messages/parts.ts';
+import type { Postponed } from '../messages/postponed.ts';
 import { isOwnQueue } from '../own-queues.ts';
 import { PipeTable } from '../pipes.ts';
 import type { StoreBounds } from '../queue/bounds.ts';
@@ -313,6 +314,11 @@ export class ShardMachine implements Machine {
   /** Messages owed to other groups, and how far each group has applied them. The leader must send them. */
   get outbox(): OutboxView {
     return this.#store.messages.outbox;
+  }
+
+  /** The delayed messages that exchanges keep. The leader must drop those of deleted virtual hosts. */
+  get postponed(): Pick<Postponed, 'length' | 'vhosts'> {
+    return this.#store.messages.postponed;
   }
 
   /** The queues with selecting consumers. The leader must find their messages. It only reads the queues. */
