@@ -92,6 +92,8 @@ export interface StoreBounds {
   readonly hasSessionMarks?: boolean;
   /** Absent: `CommandKind.dropPostponed` is ignored. */
   readonly dropsPostponed?: boolean;
+  /** The strategy at-least-once applies with every overflow behaviour. Absent: only with `reject-publish`. */
+  readonly keepsLettersAlways?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -159,6 +161,7 @@ export const openStoreBounds: StoreBounds = {
   broadcastsIgnoreIds: true,
   hasSessionMarks: true,
   dropsPostponed: true,
+  keepsLettersAlways: true,
 };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

@@ -5,6 +5,7 @@
 
 import { Removal } from '../balance.ts';
 import type { LetterReason } from '../messages/letters.ts';
+import type { StoreBounds } from './bounds.ts';
 import type { Delays } from './delays.ts';
 import type { QueueHost } from './host.ts';
 import { removalOf } from './ledger.ts';
@@ -49,7 +50,7 @@ export class Drops {
     if (queue.policy === null) {
       messages.release(index, ordinal);
       ledger.remove(queue, removalOf[reason]);
-    } else if (queue.terms.keepsLetters && bounds.keepsLetters) {
+    } else if (keepsLetters(queue, bounds)) {
       messages.letters.keep(queue.policy, index, ordinal, reason, bytes);
       ledger.remove(queue, Removal.dead_lettered);
     } else {
@@ -118,6 +119,9 @@ export class Drops {
     this.dropTaken(queue, index, ordinal, value, 'maxlen');
   }
 }
+
+const keepsLetters = ({ terms }: Queue, bounds: StoreBounds): boolean =>
+  terms.keepsLetters && bounds.keepsLetters && (bounds.keepsLettersAlways || terms.overflow === 'reject-publish');
 
 /** True if the queue has no message of any kind. */
 const isIdle = ({ ready, unsettled, delays }: Queue): boolean => ready + unsettled === 0 && delays === null;

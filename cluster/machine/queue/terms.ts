@@ -15,7 +15,7 @@ const timeMax = 2 ** 50;
 export interface QueueTerms {
   readonly deadLetterExchange: string | null;
   readonly deadLetterRoutingKey: string | null;
-  /** Dead letters stay until all their targets have them: the strategy at-least-once, which requires a queue that refuses publishes when full. */
+  /** The strategy at-least-once: dead letters stay until all their targets have them. */
   readonly keepsLetters: boolean;
   /** Time to live of a message in milliseconds; -1: unlimited. */
   readonly messageTtl: number;
@@ -119,7 +119,7 @@ function termsOf(argumentsJson: string): QueueTerms {
   return {
     deadLetterExchange: text('x-dead-letter-exchange'),
     deadLetterRoutingKey: text('x-dead-letter-routing-key'),
-    keepsLetters: all.get('x-dead-letter-strategy') === 'at-least-once' && overflow === 'reject-publish',
+    keepsLetters: all.get('x-dead-letter-strategy') === 'at-least-once',
     messageTtl: count('x-message-ttl', 0, timeMax),
     expires: count('x-expires', 1, timeMax),
     idle: count(idleArgument, 1, timeMax),

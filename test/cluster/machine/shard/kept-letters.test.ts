@@ -47,6 +47,14 @@ const rows = (script: Script) =>
 const isAlive = (script: Script) => script.machine.hasLiveEntries(1, 9_999);
 
 describe('a kept dead letter', () => {
+  it.each(['drop-head', 'reject-publish-dlx'])('waits for its binding also with the overflow %s', (overflow) => {
+    const script = started({ 'x-overflow': overflow }, shardVersions.at(-1));
+    script.publish(7, 1);
+    script.send(me, [], [settle('discard', 1, 1)]);
+    route(script, []);
+    expect([script.machine.heldLetters, isAlive(script)]).toEqual([1, true]);
+  });
+
   it('stays while its target has no room, and is retried less and less often', () => {
     const script = started();
     script.publish(7, 1);
