@@ -460,6 +460,8 @@ class NodeCluster implements Cluster {
         totals: () => shard.totals(),
         headOf: (uid) => shard.headOf(uid),
         balances: shard,
+        losses: () => this.#host.shards.get(id)?.losses() ?? [],
+        expiring: () => this.#host.shards.get(id)?.expiring() ?? [],
       });
     }
     return own;

@@ -123,6 +123,7 @@ export type {
   RoutingType,
 } from './machine/metadata-types.ts';
 export { broadcastExchange, broadcastPrefix, isOwnQueue, retainedQueue } from './machine/own-queues.ts';
+export type { ExpiringQueue } from './machine/queue/disuse.ts';
 export type { Fingerprint } from './machine/queue/elements.ts';
 export type { LastValue, LastValuePage, LastValueSearch } from './machine/queue/last-values.ts';
 export type { QueueLoss } from './machine/queue/ledger.ts';

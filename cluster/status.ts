@@ -7,6 +7,7 @@ import type { Balance, Balances } from './machine/balance.ts';
 import type { QueueStatus } from './machine/machine.ts';
 import type { ZoneLoss } from './machine/metadata/zones.ts';
 import type { MemberState } from './machine/metadata-types.ts';
+import type { ExpiringQueue } from './machine/queue/disuse.ts';
 import type { QueueLoss } from './machine/queue/ledger.ts';
 import type { ShardTotals } from './machine/shard/shard.ts';
 import type { StreamGap } from './streams/missing-ranges.ts';
@@ -97,7 +98,10 @@ export interface OwnQueues {
   totals(): ShardTotals;
   /** Index of the entry with the first ready message of a queue; 0 if there is none. */
   headOf(uid: number): number;
-  readonly balances: Balances & { losses(): readonly QueueLoss[] };
+  readonly balances: Balances;
+  /** Both are empty for streams: these do not expire, and no removal from a stream counts as a loss. */
+  losses(): readonly QueueLoss[];
+  expiring(): Iterable<ExpiringQueue>;
 }
 
 export interface ClusterStatus {

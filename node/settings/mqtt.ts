@@ -26,11 +26,17 @@ export const mqttSettings = {
   'mqtt.connections.max': common(integer(20_000, 1, 1_000_000, 'MQTT connections to this node')),
   'mqtt.session.expiry.seconds': common(
     integer(
-      86_400,
+      30 * 86_400,
       0,
       315_360_000,
-      'a lasting session is deleted after this time without its client, or sooner if a client of MQTT 5 asks for that; 0: no limit',
+      'a persistent session of MQTT 3.1.1 is deleted after this time without its client; 0: never. MQTT 5 clients choose their own interval',
     ),
+  ),
+  'mqtt.session.expiry.seconds.max': integer(
+    0,
+    0,
+    315_360_000,
+    'the longest expiry of any session, whatever its client asks for; 0: no limit',
   ),
   'mqtt.prefetch': integer(1_000, 1, 32_767, 'messages of QoS 1 and 2 that one client has not acknowledged'),
   'mqtt.receive.max': integer(

@@ -25,6 +25,7 @@ import {
 } from '../../node/observe/statistics/conditions.ts';
 import { findingOfGroup } from '../../node/observe/statistics/consumer-group-watch.ts';
 import type { Counted, Depth } from '../../node/observe/statistics/counts.ts';
+import { findingOfLargeSession, findingsOfExpiring } from '../../node/observe/statistics/expiry-findings.ts';
 import { findingOfQueue, findingOfStuck } from '../../node/observe/statistics/findings.ts';
 import { errorConditions, fileConditions } from '../../node/observe/statistics/own-conditions.ts';
 import { processConditions } from '../../node/observe/statistics/process-conditions.ts';
@@ -67,6 +68,7 @@ function findingsTable(findings: readonly (Condition | null)[]): string {
 const partly = <T>(fields: object): T => fields as T;
 
 const orders = partly<QueueRecord>({ vhost: '/', name: 'orders' });
+const session = partly<QueueRecord>({ vhost: '/', name: 'mqtt-subscription-meterqos1' });
 const events = partly<QueueRecord>({ vhost: '/', name: 'events' });
 const ratesOf = (rates: Partial<Record<(typeof queueCounts)[number], number>>) =>
   queueCounts.map((name) => rates[name] ?? 0);
@@ -87,6 +89,8 @@ function ofQueues(): (Condition | null)[] {
     growing(2, 50, true),
     ...returning.findings(1000, () => orders),
     findingOfStuck(orders, partly<Depth>({ departing: 12 })),
+    ...findingsOfExpiring([[{ uid: 1, messages: 12, expiresMilliseconds: 86_400_000, dueAt: 0 }]], 0, () => session),
+    findingOfLargeSession(session, partly<Depth>({ ready: 5000, consumers: 0 }), 1000),
     ...findingsOfLosses(
       [partly<QueueLoss>({ ...orders, lastAt: 1, vhostUid: 1, removed: { expired: 12 } })],
       0,

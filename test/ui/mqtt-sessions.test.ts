@@ -41,7 +41,7 @@ describe('the API of MQTT sessions', () => {
     const clean = await connect('phone', { clean: true });
     for (const body of ['1', '2']) await clean.publishAsync('a.b/c', body, { qos: 1 });
     await ask('PUT', 'queues/%2F/orders', {});
-    const lasting = { vhost: '/', expiry_seconds: 86_400 };
+    const lasting = { vhost: '/', expiry_seconds: 30 * 86_400 };
     await expect
       .poll(() => get('?sort=name'), patience)
       .toMatchObject([

@@ -16,6 +16,14 @@ const never = Number.POSITIVE_INFINITY;
 const graceMilliseconds = 5 * 60_000;
 const heartbeatMilliseconds = 60_000;
 
+/** A queue that will be deleted with its messages unless a client uses it. `dueAt`: milliseconds since 1970. */
+export interface ExpiringQueue {
+  readonly uid: number;
+  readonly messages: number;
+  readonly expiresMilliseconds: number;
+  readonly dueAt: number;
+}
+
 export interface DisuseHost {
   readonly bounds: StoreBounds;
   /** The stamp of the present entry. */
@@ -77,6 +85,15 @@ export class Disuse {
     if (queue.graceUntil === 0) return;
     queue.graceUntil = 0;
     this.track(queue);
+  }
+
+  /** The unused queues with `x-expires` that have messages. */
+  *expiring(): Generator<ExpiringQueue> {
+    for (const queue of this.#timed) {
+      const { uid, consumers, terms } = queue;
+      if (consumers === 0 && terms.expires >= 0 && queue.stored > 0)
+        yield { uid, messages: queue.stored, expiresMilliseconds: terms.expires, dueAt: this.deletionDue(queue) };
+    }
   }
 
   /** The stamp at which the queue is deleted, unless it is used or the shard is down meanwhile; Infinity: never. */

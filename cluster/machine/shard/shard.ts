@@ -51,6 +51,7 @@ import type { Postponed } from '../messages/postponed.ts';
 import { isOwnQueue } from '../own-queues.ts';
 import { PipeTable } from '../pipes.ts';
 import type { StoreBounds } from '../queue/bounds.ts';
+import type { ExpiringQueue } from '../queue/disuse.ts';
 import { repeatsMaxOf } from '../queue/features.ts';
 import type { WaitingMessage } from '../queue/fifo.ts';
 import type { Found } from '../queue/hand-overs.ts';
@@ -238,6 +239,10 @@ export class ShardMachine implements Machine {
   /** The queues that destroyed unconsumed messages most recently. */
   losses(): QueueLoss[] {
     return this.#store.bounds.countsMessages ? this.#store.ledger.losses() : [];
+  }
+
+  expiring(): Iterable<ExpiringQueue> {
+    return this.#store.disuse.expiring();
   }
 
   /** Index of the entry with which the first ready message arrived, or became due; 0 if there is none. */

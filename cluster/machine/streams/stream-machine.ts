@@ -290,10 +290,6 @@ export class StreamMachine implements Machine {
   balance(): Balance {
     return this.#hasBalances ? this.#state.balance() : openingBalance(this.totals().ready);
   }
-  /** Consumers remove nothing from a stream, so no removal counts as a loss. */
-  losses(): [] {
-    return [];
-  }
 
   /** The parts of a closed range that its segment must have, by uid. */
   neededParts(range: ClosedRange): Map<number, RangePart> {

@@ -7,9 +7,15 @@ export const mqttRules: Rules = {
   ...listenerRules('mqtt'),
   'mqtt.allow_anonymous': word('mqtt.anonymous', { true: 'on', false: 'off' }),
   'mqtt.ssl_cert_login': word('mqtt.certificate.login', { true: 'on', false: 'off' }),
-  'mqtt.max_session_expiry_interval_seconds': (value) => ({
-    sets: [['mqtt.session.expiry.seconds', value === 'infinity' ? '0' : value === '0' ? '1' : value]],
-  }),
+  'mqtt.max_session_expiry_interval_seconds': (value) => {
+    const seconds = value === 'infinity' ? '0' : value === '0' ? '1' : value;
+    return {
+      sets: [
+        ['mqtt.session.expiry.seconds', seconds],
+        ['mqtt.session.expiry.seconds.max', seconds],
+      ],
+    };
+  },
   'mqtt.max_packet_size_authenticated': size('mqtt.packet.bytes.max'),
   'mqtt.topic_alias_maximum': (value) => ({ sets: [['mqtt.aliases.max', value]] }),
   'mqtt.exchange': usually(['amq.topic'], 'MQTT uses amq.topic'),

@@ -61,6 +61,7 @@ export function mqttOptions(settings: Settings): MqttOptions {
     subscriptionsMax: settings['mqtt.subscriptions.max'],
     prefetch: settings['mqtt.prefetch'],
     sessionExpirySeconds: settings['mqtt.session.expiry.seconds'],
+    sessionExpirySecondsMax: settings['mqtt.session.expiry.seconds.max'],
     subscriberBytesMax: settings['mqtt.subscriber.bytes.max'],
     subscribersBytesMax: settings['mqtt.subscribers.bytes.max'],
     lingerMilliseconds: settings['publish.deadline.milliseconds'],

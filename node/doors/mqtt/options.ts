@@ -18,6 +18,7 @@ export interface MqttOptions extends ListenerOptions, NamelessOptions {
   readonly subscriptionsMax: number;
   readonly prefetch: number;
   readonly sessionExpirySeconds: number;
+  readonly sessionExpirySecondsMax: number;
   readonly subscriberBytesMax: number;
   readonly subscribersBytesMax: number;
   /** Longest time that a connection which has ended waits for its last publishes. */

@@ -9,7 +9,7 @@ import type { OutputBuffer } from '../listener/output-buffer.ts';
 import type { WaitingService } from '../listener/waiting-memory.ts';
 import type { LastMessage } from './last-message.ts';
 import type { MqttOptions } from './options.ts';
-import type { Terms } from './terms.ts';
+import { defaultExpiryOf, type Terms } from './terms.ts';
 
 export interface MqttService extends BacklogService, WaitingService {
   readonly options: MqttOptions;
@@ -45,10 +45,11 @@ export interface Client {
 }
 
 /**
- * The queue of a session, or of a shared subscription. It is declared with the longest expiry, which holds until it has a consumer, and in exported
+ * The queue of a session, or of a shared subscription. It is declared with the default expiry, which holds until it has a consumer, and in exported
  * definitions. Priorities, which quorum queues have by default, would change the order of messages from other protocols.
  */
-export const queueTerms = (name: string, { sessionExpirySeconds: seconds }: MqttOptions): QueueDeclaration => ({
-  ...{ name, durable: true, exclusive: false, autoDelete: false },
-  arguments: { 'x-queue-type': 'classic', ...(seconds > 0 && { 'x-expires': seconds * 1000 }) },
-});
+export function queueTerms(name: string, options: MqttOptions): QueueDeclaration {
+  const expires = defaultExpiryOf(options);
+  const table = { 'x-queue-type': 'classic', ...(Number.isFinite(expires) && { 'x-expires': expires }) };
+  return { name, durable: true, exclusive: false, autoDelete: false, arguments: table };
+}

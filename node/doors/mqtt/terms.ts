@@ -44,10 +44,14 @@ export const firstTerms = (level: Level, { propertiesBytesMax }: MqttOptions): T
 });
 
 /** The time that a session is granted. */
-export function expiryOf(askedSeconds: number, { sessionExpirySeconds: most }: MqttOptions): number {
+export function expiryOf(askedSeconds: number, { sessionExpirySecondsMax: most }: MqttOptions): number {
   const seconds = most === 0 ? askedSeconds : Math.min(askedSeconds, most);
   return seconds > expirySecondsMax ? Number.POSITIVE_INFINITY : seconds * 1000;
 }
+
+/** The time of a persistent session whose client cannot ask for one. */
+export const defaultExpiryOf = (options: MqttOptions): number =>
+  expiryOf(options.sessionExpirySeconds || neverExpires, options);
 
 /** `newId` names a client that has no name and needs one. */
 export function termsOf(connect: Connect, options: MqttOptions, newId: () => string): Terms {
@@ -61,7 +65,8 @@ export function termsOf(connect: Connect, options: MqttOptions, newId: () => str
     clientId: clientId === '' && (level === 5 || isBridge) ? newId() : clientId,
     keepAlive: isShortened ? longest : keepAlive,
     startsAnew: isClean,
-    expiryMilliseconds: expiryOf(level === 5 ? (properties.sessionExpiry ?? 0) : isClean ? 0 : neverExpires, options),
+    expiryMilliseconds:
+      level === 5 ? expiryOf(properties.sessionExpiry ?? 0, options) : isClean ? 0 : defaultExpiryOf(options),
     inFlightMax: Math.min(options.prefetch, properties.receiveMaximum ?? receiveMaxUsual),
     packetBytesMax: Math.min(first.packetBytesMax, properties.maximumPacketSize ?? first.packetBytesMax),
     aliasesMax: Math.min(options.aliasesMax, properties.topicAliasMaximum ?? 0),

@@ -46,6 +46,7 @@ import {
   type Sample,
 } from './counts.ts';
 import { Depths, samplesKept } from './depths.ts';
+import { findingsOfExpiring } from './expiry-findings.ts';
 import { Histories } from './histories.ts';
 import { errorConditions, fileConditions } from './own-conditions.ts';
 import { type OwnProcesses, processConditions } from './process-conditions.ts';
@@ -219,7 +220,7 @@ export class NodeStatistics {
 
   /**
    * Returns the queues whose messages this node's clients return again and again, the stream that fills this node's disk, streams that lack records,
-   * groups that fall behind, long transactions, bridges, and queues that destroy messages.
+   * groups that fall behind, long transactions, bridges, and queues that destroy messages or will soon.
    */
   #queueFindings(status: ClusterStatus): readonly Finding[] {
     const { cluster, clock } = this.#sources;
@@ -238,9 +239,23 @@ export class NodeStatistics {
       isOnlyPushed(cluster.metadata, uid, this.depths.get(uid)?.consumers) ? undefined : queueOf(uid),
     );
     const ofBridges = this.#ofBridges.findings(this.bridges(), now);
-    const losses = cluster.ownQueues().flatMap(({ balances }) => balances.losses());
+    const own = cluster.ownQueues();
+    const expiring = findingsOfExpiring(
+      own.map((group) => group.expiring()),
+      now,
+      queueOf,
+    );
+    const losses = own.flatMap((group) => group.losses());
     const destroying = findingsOfLosses(losses, now - this.#options.errorMilliseconds, cluster.metadata);
-    return [...returning, ...destroying, ...this.#ofStreams.all, ...this.groups.findings(now), ...long, ...ofBridges];
+    return [
+      ...returning,
+      ...destroying,
+      ...expiring,
+      ...this.#ofStreams.all,
+      ...this.groups.findings(now),
+      ...long,
+      ...ofBridges,
+    ];
   }
 
   /** `after`: includes only samples later than this, in milliseconds since 1970. */

@@ -18,6 +18,7 @@ import {
   findingOfUnbound,
 } from '../../../observe/statistics/bridge-findings.ts';
 import { type Condition, Conditions } from '../../../observe/statistics/conditions.ts';
+import { findingOfLargeSession } from '../../../observe/statistics/expiry-findings.ts';
 import {
   findingOfQueue,
   findingOfStuck,
@@ -163,7 +164,9 @@ async function findingsOf(context: Context, ofFederation: Conditions) {
     if (queue === undefined) continue;
     if (areStuck) found.push(findingOfStuck(queue, depth));
     if (isUnread && isBridgeQueue(queue.name) && !owned.has(queue.name)) found.push(findingOfLeftover(queue, depth));
-    if (!isWaiting) continue;
+    const large = findingOfLargeSession(queue, depth, options.queueMessages);
+    if (large !== null) found.push(large);
+    if (large !== null || !isWaiting) continue;
     const isShovelled = depth.consumers <= (counts.get(depth.uid) ?? -1);
     const isPushed = isOnlyPushed(admin.metadata, depth.uid, depth.consumers);
     const finding =

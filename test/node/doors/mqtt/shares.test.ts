@@ -121,7 +121,7 @@ it.each(['joins beside a shorter one', 'was lengthened by its DISCONNECT'])(
     // Exported definitions have the declared arguments.
     const { metadata } = world.cluster.node(1).cluster;
     for (const name of ['mqtt-share-g/t/+', 'mqtt-subscription-longqos1'])
-      expect(metadata.queue('/', name)?.arguments['x-expires']).toBe(86_400_000);
+      expect(metadata.queue('/', name)?.arguments['x-expires']).toBe(30 * 86_400_000);
   },
 );
 

@@ -30,8 +30,19 @@ async function withQueue(world: MqttWorld, name: string, terms: object = {}) {
 }
 
 describe('CONNACK', () => {
+  it('grants the session expiry that the client asks for, and 30 days to MQTT 3.1.1', async () => {
+    const world = await MqttWorld.start({ nodes: 1 });
+    const device = await world.connect5(1, { ...session(90 * 86_400), clientId: 'five' });
+    await world.connect(1, { clientId: 'three', clean: false });
+    const { metadata } = world.cluster.node(1).cluster;
+    const daysOf = (id: string) =>
+      Number(metadata.effectiveArguments(metadata.queue('/', `mqtt-subscription-${id}qos1`)!.uid)?.['x-expires']) /
+      86_400_000;
+    expect([device.granted?.sessionExpiryInterval, daysOf('five'), daysOf('three')]).toEqual([undefined, 90, 30]);
+  });
+
   it('tells what the node has chosen', async () => {
-    const mqtt = { keepAliveSecondsMax: 60, receiveMax: 10, sessionExpirySeconds: 100, packetBytesMax: 5_000 };
+    const mqtt = { keepAliveSecondsMax: 60, receiveMax: 10, sessionExpirySecondsMax: 100, packetBytesMax: 5_000 };
     const world = await MqttWorld.start({ nodes: 1, mqtt });
     const device = await world.connect5(1, { keepalive: 120, properties: { sessionExpiryInterval: 0xffff_ffff } });
     expect(device.granted).toEqual({
