@@ -81,9 +81,9 @@ const consensus: readonly Row[] = [
     pitfall: '26',
     mistake: 'consumers of an ended node are removed in the order of a map, not of their numbers',
     file: 'cluster/machine/queue/consumers.ts',
-    find: 'for (const consumer of [...owner.consumers.values()].sort((a, b) => a.number - b.number)) if (!consumer.gone) this.withdraw(consumer);',
+    find: 'for (const consumer of [...owner.consumers.values()].sort((a, b) => a.number - b.number)) if (!consumer.gone) this.withdraw(consumer, true);',
     replace:
-      'for (const consumer of [...owner.consumers.values()].reverse()) if (!consumer.gone) this.withdraw(consumer);',
+      'for (const consumer of [...owner.consumers.values()].reverse()) if (!consumer.gone) this.withdraw(consumer, true);',
     seedsMax: 60,
   },
 ];
@@ -235,8 +235,8 @@ const queues: readonly Row[] = [
     pitfall: 'lost',
     mistake: 'of the messages that an exchange keeps, only the last one that is due is routed',
     file: 'cluster/machine/messages/postponed.ts',
-    find: 'this.#schedule.shift(); route(first);',
-    replace: 'this.#schedule.shift(); if (this.#schedule.time > now) route(first);',
+    find: 'route(first);',
+    replace: 'if (this.#schedule.time > now) route(first);',
     workloads: ['delaying'],
   },
   {
