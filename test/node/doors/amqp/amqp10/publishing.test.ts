@@ -53,10 +53,10 @@ describe('a sender', () => {
     for (const to of ['/topic/news.a', '/topic/other']) outcomes.push(await (await client.sender(to)).publish('a'));
     await world.run();
     expect([outcomes, heard.length]).toEqual([['accepted', 'released'], 1]);
-    // A process that does not answer may have a subscriber.
+    // The first outcome waits until the silent process is fenced. Its subscriber was connected until then, and is gone afterwards.
     const link = await client.sender('/topic/news.a');
     world.cluster.pause(2);
-    expect([await link.publish('slow'), await link.publish('silent')]).toEqual(['accepted', 'accepted']);
+    expect([await link.publish('slow'), await link.publish('silent')]).toEqual(['accepted', 'released']);
   });
 
   it('gets no credit while many of its messages wait for the count of their subscribers', async () => {
