@@ -124,7 +124,7 @@ export class Publishing {
       request = { ...request, traits: { ...(request.traits ?? noTraits), receipt: { consumer, number: packetId } } };
     const mayRepeat = this.#mayRepeat || ((first & PublishFlag.dup) !== 0 && this.#hasReceipts);
     if (isRetained && qos === 2 && mayRepeat) this.#beginUnlessRepeated(request, tag);
-    else this.#begin(request, tag, isRetained, qos > 0);
+    else this.#begin(request, tag, isRetained);
   }
 
   /** A repeat must not replace a newer retained message. Some clients set no DUP, but send their repeats before all new messages. */
@@ -137,7 +137,7 @@ export class Publishing {
       if (!outcome.ok) return this.failed(outcome.error);
       this.#mayRepeat = outcome.value;
       if (outcome.value) this.confirmed(tag, tag, true);
-      else this.#begin(request, tag, true, true);
+      else this.#begin(request, tag, true);
       this.#client.proceed();
     });
   }
@@ -203,15 +203,15 @@ export class Publishing {
   }
 
   #beginWill({ request, isRetained }: OwnWill): void {
-    this.#begin(request, this.#expect(0, 0), isRetained, false);
+    this.#begin(request, this.#expect(0, 0), isRetained, true);
   }
 
   #expect(type: number, packetId: number): number {
     return this.#firstTag + this.#answers.push((type << 16) | packetId) - 1;
   }
 
-  /** `isAnswered`: the client learns whether the message was taken. */
-  #begin(request: PublishRequest, tag: number, isRetained: boolean, isAnswered: boolean): void {
+  /** `isWill`: no client is left that could get an error. */
+  #begin(request: PublishRequest, tag: number, isRetained: boolean, isWill = false): void {
     if (!isRetained && this.#waiting.length === 0) return this.#publish(request, tag);
     const waiting: Waiting = { request, tag, state: isRetained ? 'retaining' : 'ready' };
     this.#waiting.push(waiting);
@@ -220,9 +220,9 @@ export class Publishing {
     const failures = this.#failures;
     this.#client.subscriber.retain(request, (outcome) => {
       if (failures !== this.#failures) return;
-      const isSpared = !outcome.ok && !isAnswered && outcome.error.code === 'limit-reached';
+      const isSpared = !outcome.ok && isWill && outcome.error.code === 'limit-reached';
       waiting.state = outcome.ok || isSpared ? 'ready' : 'refused';
-      if (isSpared) this.#client.warn(outcome.error, 'a message was published, but not retained');
+      if (isSpared) this.#client.warn(outcome.error, 'a will was published, but not retained');
       else if (!outcome.ok) this.#refuse(tag, outcome.error);
       this.#publishReady();
     });

@@ -56,14 +56,18 @@ export function durableQueueName(key: string, id: string): string {
   return subscriptionPrefix + createHash('md5').update(tuple).digest('base64url');
 }
 
+export const isDurable = (headers: Headers): boolean =>
+  flagIn(headers, 'durable') ?? flagIn(headers, 'persistent') ?? false;
+
 const nameHeaders = ['activemq.subscriptionName', 'durable-subscription-name', 'durable-subscriber-name'];
 
 /** Returns the queue of a durable subscription as ActiveMQ's and Artemis' clients name it, or null if the frame names none. */
 export function namedSubscriptionQueue(clientId: string, headers: Headers): string | null {
   const header = nameHeaders.find((name) => headers.has(name));
-  // Without a client id the subscription lasts in neither ActiveMQ nor RabbitMQ.
-  if (header === undefined || clientId === '') return null;
+  // RabbitMQ's clients can send the name beside `durable:true`, which needs no client id.
+  if (header === undefined || (clientId === '' && isDurable(headers))) return null;
   const name = shortIn(headers, header)!;
+  if (clientId === '') throw invalid(header, name, `a durable subscription needs the header 'client-id' in CONNECT`);
   const queue = `${subscriptionPrefix}${clientId.replaceAll('%', '%25').replaceAll('.', '%2E')}.${name}`;
   if (!isShort(queue)) throw invalid(header, name, `is too long for the name of a queue, together with 'client-id'`);
   return queue;

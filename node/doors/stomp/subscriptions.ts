@@ -24,6 +24,7 @@ import {
   durableQueueName,
   hasArguments,
   hasTerms,
+  isDurable,
   namedDeclaration,
   namedSubscriptionQueue,
   ownQueueName,
@@ -51,8 +52,6 @@ const nameWaitMilliseconds = 250;
 
 const again = (tries: number, declare: (tries: number) => void) =>
   tries < triesMax ? () => declare(tries + 1) : undefined;
-
-const isDurable = (headers: Headers): boolean => flagIn(headers, 'durable') ?? flagIn(headers, 'persistent') ?? false;
 
 const bindingOf = (source: string, routingKey: string, name: string, table: Arguments = {}): Binding => ({
   source,

@@ -40,11 +40,13 @@ const publishBody = f.lenient(
   }),
 );
 
-/** Keeps either the list `messages`, or the fields of one message. Generated clients send an empty list beside a payload. */
+/** Keeps either the list `messages`, or the fields of one message. Generated clients send an empty value for the unused one. */
 function oneOrSeveral(given: unknown): unknown {
   if (!isObject(given) || given.messages === undefined) return given;
   const { messages, ...one } = given;
-  return isNothing(messages) && one.payload !== undefined ? one : { messages };
+  if (isNothing(messages)) return one.payload === undefined ? { messages } : one;
+  if (one.payload === undefined || one.payload === null || one.payload === '') return { messages };
+  throw badRequest('the request has both payload and messages: put the payload into messages. Nothing was published');
 }
 
 export function exchangeRoutes(context: Context): Route[] {

@@ -113,16 +113,17 @@ describe('retained messages', () => {
     expect((await listener.heard()).slice(-2)).toEqual(['t/0 new q1', 't/999 new q1']);
   });
 
-  it('have a limit: QoS 1 is refused, QoS 0 is only published, and known topics go on', async () => {
+  it('have a limit: new topics are refused with every QoS, and known topics go on', async () => {
     const world = await MqttWorld.start({ nodes: 1, broker: { retainedMax: 1 } });
     const [listener, sender] = [await world.connect(), await world.connect()];
     await listener.subscribe('#');
     await sender.retain('a', '1');
-    sender.publish('b', '2', { qos: 0, retain: true });
+    const hasty = await world.connect();
+    hasty.publish('b', '2', { qos: 0, retain: true });
     await sender.retain('a', '3');
     await sender.retain('c', '4');
-    expect([sender.isClosed, sender.idsOf('puback')]).toEqual([true, [1, 3]]);
-    expect(await listener.heard()).toEqual(['a 1 q1', 'b 2 q0', 'a 3 q1']);
+    expect([hasty.isClosed, sender.isClosed, sender.idsOf('puback')]).toEqual([true, true, [1, 2]]);
+    expect(await listener.heard()).toEqual(['a 1 q1', 'a 3 q1']);
     expect(world.warnings.filter((line) => line.includes('retained.messages.max'))).toHaveLength(2);
   });
 

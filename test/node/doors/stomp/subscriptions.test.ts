@@ -195,6 +195,16 @@ describe('a subscription to a topic', () => {
     },
   );
 
+  it('with a name is refused without a client id, because it would not be durable', async () => {
+    const world = await StompWorld.start({ nodes: 1 });
+    const subscribe = async (more = {}) =>
+      (await world.connect(1)).ask('SUBSCRIBE', { id: 1, ...topic, 'durable-subscription-name': 'n', ...more });
+    expect([await subscribe(), await subscribe({ durable: true })]).toEqual([
+      expect.stringContaining('client-id'),
+      'ok',
+    ]);
+  });
+
   it('with a name is refused for another exchange, where the name would keep nothing', async () => {
     const world = await StompWorld.start({ nodes: 1 });
     const named = { id: 1, destination: '/exchange/amq.direct/k', 'activemq.subscriptionName': 'n' };

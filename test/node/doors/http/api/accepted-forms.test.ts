@@ -49,8 +49,14 @@ it.each([
   [
     'POST',
     'exchanges/%2F//publish',
-    { messages: [{ routing_key: '', payload: '' }], payload: 5, properties: 'none' },
+    { messages: [{ routing_key: '', payload: '' }], payload: '', properties: 'none' },
     200,
+  ],
+  [
+    'POST',
+    'exchanges/%2F//publish',
+    { messages: [{ routing_key: '', payload: 'a' }], routing_key: '', payload: 'b' },
+    400,
   ],
   ['POST', 'bindings/%2F/e/amq.direct/q/orders', { routing_key: null, arguments: [] }, 201],
   ['PUT', 'exchanges/%2F/plain', { type: null, internal: 'false' }, 201],
