@@ -4,6 +4,7 @@
 
 import { BrokerError } from '../../base/errors.ts';
 import type { Turns } from '../../base/turns.ts';
+import { parseJson } from './exact-json.ts';
 import { findJsonProblem, type JsonProblem, searchJson } from './json-problem.ts';
 import { badRequest } from './values.ts';
 
@@ -142,7 +143,7 @@ export class JsonParts {
 
   parse({ start, end }: Part): unknown {
     try {
-      return JSON.parse(this.#bytes.toString('utf8', start, end));
+      return parseJson(this.#bytes.toString('utf8', start, end));
     } catch {
       throw this.#problemIn(start, end, 'comma');
     }
@@ -150,7 +151,7 @@ export class JsonParts {
 
   parseWhole(): unknown {
     try {
-      return JSON.parse(this.#bytes.toString('utf8'));
+      return parseJson(this.#bytes.toString('utf8'));
     } catch {
       throw this.#problemIn(0, this.#bytes.length, 'end');
     }

@@ -4,6 +4,7 @@ import { type Arguments, type ArgumentValue, compilePattern, createPattern } fro
 import { BrokerError } from '../../base/errors.ts';
 import { patternSize, patternSizeProblem } from '../../base/pattern-size.ts';
 import { isList, tableDepthMax } from '../../message/table.ts';
+import { writtenInteger } from './exact-json.ts';
 
 const shortStringBytesMax = 255;
 
@@ -95,22 +96,28 @@ export function readArguments(value: unknown, what: string, depth = 1): Argument
   if (isNothing(value)) return {};
   if (!isObject(value)) throw badRequest(`${what} must be an object`);
   const table: Record<string, ArgumentValue> = Object.create(null);
-  for (const [name, field] of Object.entries(value))
-    table[shortText(name, `a name in ${what}`)] = argumentOf(field, `${what}.${name}`, depth + 1);
+  for (const name of Object.keys(value))
+    table[shortText(name, `a name in ${what}`)] = argumentAt(value, name, `${what}.${name}`, depth + 1);
   return table;
 }
 
-function argumentOf(value: unknown, what: string, depth: number): ArgumentValue {
+function argumentAt(holder: object, key: string | number, what: string, depth: number): ArgumentValue {
+  const value: unknown = Reflect.get(holder, key);
   if (depth > tableDepthMax) throw badRequest(`${what} is nested too deep`);
-  if (Array.isArray(value)) return value.map((item, i) => argumentOf(item, `${what}[${i}]`, depth + 1));
-  if (Number.isInteger(value) && !Number.isSafeInteger(value)) return largeInteger(value as number);
+  if (Array.isArray(value)) return value.map((_, i) => argumentAt(value, i, `${what}[${i}]`, depth + 1));
+  if (Number.isInteger(value) && !Number.isSafeInteger(value))
+    return largeInteger(value as number, writtenInteger(holder, key), what);
   return isObject(value) ? { table: readArguments(value, what, depth) } : (value as ArgumentValue);
 }
 
 const int64Max = 2n ** 63n - 1n;
 
-/** Reads a large integer. JSON has only the nearest double, which for the largest 64-bit integer is greater by one. */
-function largeInteger(value: number): ArgumentValue {
+/** Reads an integer beyond 2^53. `value` is the nearest double, and `written` the integer in the request. */
+function largeInteger(value: number, written: bigint | undefined, what: string): ArgumentValue {
+  if (written !== undefined && BigInt.asIntN(64, written) === written) return { int64: `${written}` };
+  if (written !== undefined && written !== BigInt(value) && `${written}` !== `${value}`)
+    throw badRequest(`${what} does not fit a signed 64-bit integer: send ${written} as a string`);
+  // A JavaScript client writes the largest 64-bit integer as the nearest double, which is greater by one.
   if (Math.abs(value) > Number(int64Max)) return value;
   const exact = BigInt(value);
   return { int64: `${exact > int64Max ? int64Max : exact}` };

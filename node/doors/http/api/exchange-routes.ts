@@ -8,6 +8,7 @@ import { alarmed } from '../../../broker/unavailable.ts';
 import { Destinations, Exchange, Routed, RoutedBatch } from '../../../http-answers/index.ts';
 import { anyOf } from '../../../http-answers/parts.ts';
 import type { OutgoingMessage } from '../../../message/outgoing.ts';
+import { parseJson } from '../../http-kit/exact-json.ts';
 import * as f from '../../http-kit/fields.ts';
 import { list, listing } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
@@ -132,7 +133,7 @@ export function exchangeRoutes(context: Context): Route[] {
       ({ query }, { vhost, exchange }) => {
         const { name } = context.exchange(vhost, exchange);
         const key = query.routing_key;
-        const headers = readArguments(parseJson(query.headers), 'headers');
+        const headers = readArguments(parseHeaders(query.headers), 'headers');
         const found = metadata.route(vhost, name, key, () => headers)?.shards.flatMap((shard) => shard.queues) ?? [];
         const queues = found.flatMap((uid) => metadata.queueByUid(uid)?.name ?? []);
         return ok({ routed: queues.length > 0, queues: queues.sort() });
@@ -152,9 +153,9 @@ export function exchangeRoutes(context: Context): Route[] {
   ];
 }
 
-function parseJson(text: string): unknown {
+function parseHeaders(text: string): unknown {
   try {
-    return JSON.parse(text);
+    return parseJson(text);
   } catch {
     throw badRequest('headers must be JSON, such as {"type":"invoice"}');
   }

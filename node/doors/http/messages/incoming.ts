@@ -4,6 +4,7 @@ import type { Arguments } from '../../../../cluster/index.ts';
 import { arrayOf } from '../../../http-answers/parts.ts';
 import { delayHeader, groupHeader, repeatHeader } from '../../../message/extras.ts';
 import type { MessageProperties } from '../../../message/fields.ts';
+import { parseJson } from '../../http-kit/exact-json.ts';
 import * as f from '../../http-kit/fields.ts';
 import { badRequest, readBase64, shortText } from '../../http-kit/values.ts';
 import { propertiesField, readProperties } from '../api/properties.ts';
@@ -61,7 +62,7 @@ function textIn(header: string): string {
 
 function parse(json: string): unknown {
   try {
-    return JSON.parse(json);
+    return parseJson(json);
   } catch (error) {
     throw badRequest(`the header ${propertiesHeader} is no JSON: ${(error as Error).message}`);
   }

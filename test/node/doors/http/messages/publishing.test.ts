@@ -21,6 +21,27 @@ const next = async () => {
 };
 
 describe('a message', () => {
+  const properties =
+    '{"headers": {"id": 1234567890123456789, "more": [{"n": -9007199254740993}], "s": "\\" 1234567890123456789"}}';
+  const batch = `{"messages": [{"payload": "x", "properties": ${properties}}]}`;
+  it.each([
+    ['a request header', 'orders/messages', 'x', { 'warren-properties': properties }],
+    ['a batch', 'orders/batch', batch, {}],
+  ])('keeps all digits of 64-bit integers in %s', async (_, path, body, headers) => {
+    expect((await world.ask('POST', path, Buffer.from(body), headers)).status).toBe(200);
+    expect((await next())!.properties.headers).toEqual({
+      id: { int64: '1234567890123456789' },
+      more: [{ table: { n: { int64: '-9007199254740993' } } }],
+      s: '" 1234567890123456789',
+    });
+  });
+
+  it('is rejected if an integer in its headers would be rounded', async () => {
+    const headers = { 'warren-properties': '{"headers": {"id": 12345678901234567890123}}' };
+    const { status, body } = await world.ask('POST', 'orders/messages', Buffer.from('x'), headers);
+    expect([status, JSON.stringify(body)]).toEqual([400, expect.stringContaining('does not fit a signed 64-bit')]);
+  });
+
   it('is the body of a request, byte for byte, with its properties in headers', async () => {
     const bytes = Buffer.from([0, 255, 10, 13, 200]);
     const headers = {
