@@ -7,6 +7,7 @@ import type { BrokerContext, CommitContext } from '../context.ts';
 import { commitWhole, homeOf, type RoutedPublish } from '../publish/whole-commits.ts';
 import type { RouteTally } from '../tallies.ts';
 import { alarmed, notStored, shardUnavailable } from '../unavailable.ts';
+import { dropLimits, fits, readLoad } from './room.ts';
 
 const outcomes: ReadonlyMap<ResultCode, MoveOutcome> = new Map<ResultCode, MoveOutcome>([
   [ResultCode.ok, 'moved'],
@@ -15,7 +16,31 @@ const outcomes: ReadonlyMap<ResultCode, MoveOutcome> = new Map<ResultCode, MoveO
   [ResultCode.lost, 'gone'],
 ]);
 
+/** Treats a queue with `drop-head` as full if the messages would take it over a limit. */
 export function move(
+  channel: CommitContext,
+  events: ChannelEvents,
+  moves: readonly Move[],
+  reply: Reply<MoveOutcome>,
+): void {
+  const { session } = channel;
+  const added = { messages: moves.length, bytes: moves.reduce((sum, { publish }) => sum + publish.bodyBytes, 0) };
+  const targets = [...new Set(moves.map(({ publish }) => publish.publication.routingKey))];
+  const checkNext = (): void => {
+    const name = targets.pop();
+    if (name === undefined) return commit(channel, events, moves, reply);
+    const target = session.broker.cluster.metadata.queue(session.vhost, name);
+    const limits = target === undefined ? null : dropLimits(session, target);
+    if (target === undefined || limits === null) return checkNext();
+    readLoad(session, target, (present) => {
+      if (present === undefined || channel.isClosed) return reply({ ok: false, error: shardUnavailable(target.shard) });
+      return fits(added, present, limits) ? checkNext() : reply({ ok: true, value: 'full' });
+    });
+  };
+  checkNext();
+}
+
+function commit(
   channel: CommitContext,
   events: ChannelEvents,
   moves: readonly Move[],

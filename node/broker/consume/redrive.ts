@@ -7,6 +7,7 @@ import type { Reply } from '../api.ts';
 import type { SessionContext } from '../context.ts';
 import { streamRefusal } from '../topology/stream-refusals.ts';
 import { noQueue, queueFor, unavailable } from '../topology/topology.ts';
+import { dropLimits, fits, readLoad } from './room.ts';
 
 export function redriveQueue(
   session: SessionContext,
@@ -27,8 +28,20 @@ export function redriveQueue(
   const refused = session.rights.refusal('move messages to other queues', 'target', '');
   if (refused !== null) return fail(refused);
   if (to === name) return fail(new BrokerError('precondition-failed', `the messages are in queue '${name}' already`));
-  if (to !== null && metadata.queue(session.vhost, to) === undefined) return fail(noQueue(session.vhost, to));
-  ask(session, queue, { queue: queue.uid, to, perSecond }, reply);
+  const begin = () => ask(session, queue, { queue: queue.uid, to, perSecond }, reply);
+  if (to === null) return begin();
+  const target = metadata.queue(session.vhost, to);
+  if (target === undefined) return fail(noQueue(session.vhost, to));
+  const limits = dropLimits(session, target);
+  if (limits === null) return begin();
+  readLoad(session, queue, (added) =>
+    readLoad(session, target, (present) => {
+      if (added === undefined || present === undefined) return fail(unavailable(added === undefined ? queue : target));
+      if (fits(added, present, limits)) return begin();
+      const reason = `the messages do not fit into queue '${to}', which would drop its oldest ones: raise its limit, or set its overflow to reject-publish`;
+      fail(new BrokerError('precondition-failed', reason));
+    }),
+  );
 }
 
 export function cancelRedrive(session: SessionContext, name: string, reply: Reply<void>): void {

@@ -152,6 +152,25 @@ describe('a move', () => {
     expect([await bodiesIn('from'), await bodiesIn(near)]).toEqual([['2'], ['0', '1']]);
   });
 
+  test.each([
+    ['near', { 'x-max-length': 3 }],
+    ['far', { 'x-max-length': 3 }],
+    ['far', { 'x-max-length-bytes': 3 }],
+  ])('stops at the limit of a %s queue that would drop its oldest messages: %j', async (place, limit) => {
+    await declareQueues({ arguments: limit });
+    const to = place === 'near' ? near : far;
+    for (const body of ['1', '2', '3']) await publish('from', body);
+    await publish(to, '0');
+    const redrive = () => settled(client.ask((channel, reply) => channel.redriveQueue('from', to, 100, reply)));
+    await expect(redrive()).rejects.toThrow(`the messages do not fit into queue '${to}'`);
+    await expect(move('from', to)).rejects.toThrow(`queue '${to}' is full; 2 messages were moved`);
+    await cluster.clock.run(50);
+    expect(await bodiesIn(to)).toEqual(['0', '1', '2']);
+    await redrive();
+    await cluster.clock.run(500);
+    expect([await bodiesIn('from'), await bodiesIn(to)]).toEqual([[], ['3']]);
+  });
+
   test('takes messages too large for one commit, in order', async () => {
     await declareQueues();
     const bodies = ['small', 'l'.repeat(700_000), 'last'];
