@@ -179,9 +179,11 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
     expect((await api('GET', 'topics/%2F/audit')).status).toBe(404);
   });
 
-  it('delete an unused topic by one click, unless records have come while the page was paused', async () => {
+  it('ask before an empty topic is deleted, and count records that came while the page was paused', async () => {
     for (const name of ['spare', 'late']) await makeTopic(name, 1);
     const page = await visitors().enter(at('#/topics/%2F/spare'));
+    await press(page, 'Delete topic…');
+    await page.getByLabel('Type spare to confirm').fill('spare');
     await press(page, 'Delete topic');
     await page.getByText('Topic spare is deleted.').waitFor();
     await row(page, 'Topics', 'late').getByRole('link').click();
@@ -190,7 +192,7 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
     await page.getByRole('button', { name: 'Paused' }).waitFor();
     await write('late', 0, 1);
     await expect.poll(async () => (await api('GET', 'topics/%2F/late')).body.records).toBe(1);
-    await press(page, 'Delete topic');
+    await press(page, 'Delete topic…');
     await page.getByText('1 record is lost for good').waitFor();
   });
 

@@ -3,7 +3,7 @@
 //
 //   WARREN_SCREENSHOTS=1      also writes the manual's pictures to node/docs/images/, after five minutes of traffic
 
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { type ChannelModel, connect } from 'amqplib';
@@ -125,9 +125,35 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     await page.getByRole('status').getByText('precious is purged').waitFor();
     await page.locator('dt:text-is("Purged") + dd', { hasText: /^7Destroyed$/ }).waitFor();
     await settles('precious', 0);
-    // The queue is empty and unused, so nothing is lost and no question is asked.
-    await page.getByRole('button', { name: 'Delete queue precious', exact: true }).click();
+    await page.getByRole('button', { name: 'Delete queue precious…' }).click();
+    await dialog.getByText('Its bindings are deleted too').waitFor();
+    await dialog.getByRole('button', { name: 'Delete queue' }).click();
     await page.getByRole('heading', { name: 'Queues' }).waitFor();
+  });
+
+  it('publishes 64-bit headers with all digits, and downloads a whole large message', async () => {
+    const body = `${'ü'.repeat(50_000)}end`;
+    const channel = await fill('large', 1, body);
+    const page = await visitors().enter(at('#/queues/%2F/large'));
+    const downloaded = page.waitForEvent('download');
+    await page.getByRole('button', { name: 'Download' }).click();
+    expect(readFileSync(await (await downloaded).path(), 'utf8')).toBe(body);
+    await channel.purgeQueue('large');
+    await page.getByRole('button', { name: 'Publish…' }).click();
+    await page.getByLabel('Properties').fill('{"headers": {"order": 1234567890123456789}}');
+    await page.getByRole('button', { name: 'Publish message' }).click();
+    await page.getByRole('status').getByText('The message is published').waitFor();
+    await page.getByRole('button', { name: 'Look again' }).click();
+    await page.getByRole('button', { name: 'Properties' }).click();
+    await page.getByText('"order": "1234567890123456789"').waitFor();
+  });
+
+  it('does not replace permissions that are added a second time', async () => {
+    const page = await visitors().enter(at('#/admin/users'));
+    await page.getByRole('button', { name: 'Add permissions' }).click();
+    await page.getByLabel('Publish').fill('');
+    await page.getByRole('button', { name: 'Set permissions' }).click();
+    await page.getByRole('alert').getByText('A permission of guest in / already exists.').waitFor();
   });
 
   it('removes a node that leaves single copies only if that is accepted', async () => {

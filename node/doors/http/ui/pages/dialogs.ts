@@ -147,12 +147,19 @@ function valuesOf(form: HTMLFormElement, fields: readonly Field[]) {
   return { values, files };
 }
 
+/** Keeps a 64-bit integer as it was typed, where a number would round it. Throws in browsers without `JSON.rawJSON`. */
+function keepDigits(_name: string, value: unknown, context?: { source: string }): unknown {
+  if (!Number.isInteger(value) || Number.isSafeInteger(value)) return value;
+  if (context === undefined) throw new Error('this browser would round an integer: put it in quotes');
+  return (JSON as JSON & { rawJSON(text: string): object }).rawJSON(context.source);
+}
+
 /** Reads the JSON object in a field. The error's text is for the user. */
 export function readTable(text: string, what: string): object {
   if (text.trim() === '') return {};
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = JSON.parse(text, keepDigits);
   } catch (error) {
     throw new Error(`${what} must be JSON: ${(error as Error).message}`);
   }

@@ -8,8 +8,9 @@ import { ask } from './dialogs.ts';
 import { type Progress, summaryOf } from './find-summary.ts';
 import { count, counted, dash } from './format.ts';
 import { html } from './html.ts';
+import { getMessages } from './message-requests.ts';
 import { Messages } from './messages.ts';
-import { apiPath, ask as get, post } from './requests.ts';
+import { apiPath, post } from './requests.ts';
 import { localTime, withZone } from './times.ts';
 
 interface Props {
@@ -31,7 +32,6 @@ interface Search {
 
 /** A search pauses at this many further matches. */
 const matchesAtOnce = 50;
-const shownBytes = 65_536;
 const fields = [
   ['text', 'Text in the body'],
   ['key', 'Key'],
@@ -60,9 +60,7 @@ function Finder({ vhost, name, kind }: Props) {
     change(() => ({ isRunning: true, problem: null }));
     try {
       for (let cursor: string | null = from, left = matchesAtOnce; cursor !== null && left > 0; ) {
-        const step: SearchStep = await get(
-          `${path}/find?${query}&count=${left}&truncate=${shownBytes}&cursor=${cursor}`,
-        );
+        const step: SearchStep = await getMessages(`${path}/find?${query}&count=${left}&cursor=${cursor}`);
         if (runs.current !== own) return;
         change(({ matches }) => ({ matches: [...matches, ...step.matches], progress: step }));
         cursor = step.cursor;

@@ -3,8 +3,10 @@
 import { useState } from 'preact/hooks';
 import type { Message } from '../../../../http-answers/index.ts';
 import { type Parts, useDecoded } from './decoded-messages.ts';
+import { tell } from './dialogs.ts';
 import { byteSize, count } from './format.ts';
 import { html } from './html.ts';
+import { getPayload } from './message-requests.ts';
 import { bytesOf, hexDump, indentJson, keyBytesOf } from './payload.ts';
 import { type Column, Table } from './table.ts';
 import { localTime } from './times.ts';
@@ -116,7 +118,10 @@ export function Messages({ path, messages, label = 'Messages', leading }: Props)
 }
 
 function download(message: Message): void {
-  saveAs(new Blob([bytesOf(message) as Uint8Array<ArrayBuffer>]), 'message.bin');
+  getPayload(message).then(
+    (bytes) => saveAs(new Blob([bytes as Uint8Array<ArrayBuffer>]), 'message.bin'),
+    (error: Error) => tell(error.message),
+  );
 }
 
 export function saveAs(content: Blob, name: string): void {

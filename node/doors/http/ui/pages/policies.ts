@@ -4,7 +4,7 @@ import type { Policy } from '../../../../http-answers/index.ts';
 import { ask, readTable } from './dialogs.ts';
 import { html } from './html.ts';
 import { type Looked, useLookup } from './lookup.ts';
-import { apiPath, hasTag, put, remove } from './requests.ts';
+import { apiPath, checkAbsent, hasTag, put, remove } from './requests.ts';
 import { Table } from './table.ts';
 import { useVhosts, vhostField } from './vhosts.ts';
 
@@ -94,6 +94,7 @@ function edit({ list, noun }: Kind, known: Policy | null, policies: Looked<Polic
         definition: readTable(definition, 'Settings'),
         priority: Number(priority),
       };
+      if (known === null) await checkAbsent(apiPath(list, vhost, name), `The ${noun} ${name}`);
       await put(apiPath(list, vhost, name), body);
       await policies.again();
       return `The ${noun} ${name} is in force.`;

@@ -3,7 +3,7 @@
 import type { Push } from '../../../../http-answers/index.ts';
 import { button, define, deleteButton, pauseButton } from './bridges.ts';
 import { ask, type Field, readTable } from './dialogs.ts';
-import { apiPath, ask as read } from './requests.ts';
+import { apiPath, checkAbsent, ask as read } from './requests.ts';
 import { useVhosts, vhostField } from './vhosts.ts';
 
 /** A new push has only what its page knows. */
@@ -57,7 +57,7 @@ function edit(draft: Draft, vhosts: readonly string[]): void {
   ask({
     title: isNew ? 'Add push' : `Change push ${draft.name}`,
     text: isNew
-      ? 'Messages go to the address by POST, with your permissions. A push of the same name is replaced.'
+      ? 'Messages go to the address by POST, with your permissions.'
       : 'A secret that is (hidden) stays as it is. A new address needs all secrets again.',
     fields: [
       ...(isNew ? [vhostField(draft.vhost, vhosts), { name: 'name', label: 'Name' }] : []),
@@ -74,6 +74,7 @@ function edit(draft: Draft, vhosts: readonly string[]): void {
         ...(concurrency !== '' && { concurrency: Number(concurrency) }),
         ...readTable(more, 'Further fields'),
       };
+      if (isNew) await checkAbsent(apiPath('parameters', 'push', vhost, name), `Push ${name}`);
       await define('push', vhost, name, value);
       return `Push ${name} is ${isNew ? 'added' : 'changed'}.`;
     },

@@ -4,12 +4,13 @@ import { useEffect, useState } from 'preact/hooks';
 import type { Binding, Consumer, Message, Queue } from '../../../../http-answers/index.ts';
 import { Balance } from './balance.ts';
 import { diagnose, isOnlyPushed, type Step } from './causes.ts';
-import { ask, doNow } from './dialogs.ts';
+import { ask } from './dialogs.ts';
 import { growthOf, outRateOf, queueKey, rateOf, remember } from './figures.ts';
 import { Find } from './find.ts';
 import { byteSize, count, counted, dash, duration, type Known, rate } from './format.ts';
 import { html } from './html.ts';
 import { useLive } from './live.ts';
+import { getMessages } from './message-requests.ts';
 import { Messages } from './messages.ts';
 import { moveMessages } from './moving.ts';
 import { publishTo } from './publish.ts';
@@ -18,7 +19,7 @@ import { PushesOfQueue } from './pushes.ts';
 import { Bindings, describe, Replicas } from './queue-parts.ts';
 import { visibleName } from './queue-rows.ts';
 import { Redriving, redriveQueue } from './redriving.ts';
-import { apiPath, ask as get, remove } from './requests.ts';
+import { apiPath, remove } from './requests.ts';
 import { go, linkTo, type Route } from './router.ts';
 import { Settings } from './settings.ts';
 import { ShovelsOfQueue, useIsOnlyShovelled } from './shovels.ts';
@@ -152,14 +153,13 @@ function Consumers({ queue }: { queue: Queue }) {
 }
 
 const looked = 10;
-const shownBytes = 65_536;
 
 /** Shows the oldest messages. They stay in the queue. */
 function Look({ path, queue: { messages_ready: ready } }: { path: string; queue: Queue }) {
   const [messages, setMessages] = useState<readonly Message[] | null>(null);
   const [problem, setProblem] = useState<string | null>(null);
   const look = () =>
-    get(`${path}/messages?count=${looked}&truncate=${shownBytes}`).then(
+    getMessages<readonly Message[]>(`${path}/messages?count=${looked}`).then(
       (found) => {
         setMessages(found);
         setProblem(null);
@@ -196,7 +196,14 @@ function Dangers({ path, queue }: { path: string; queue: Queue }) {
   };
   const isUnused = messages === 0 && consumers === 0 && queue.pushes === undefined;
   // The conditions are checked again by the node, because a message or consumer may have arrived since.
-  const removeUnused = () => doNow(async () => remove(`${path}?if-empty=true&if-unused=true`).then(removed));
+  const removeUnused = () =>
+    ask({
+      title: `Delete queue ${shown}?`,
+      text: 'The queue is empty and has no consumers. Its bindings are deleted too, so later messages will not reach it.',
+      button: 'Delete queue',
+      isDanger: true,
+      run: async () => remove(`${path}?if-empty=true&if-unused=true`).then(removed),
+    });
   const removeUsed = () =>
     ask({
       title: `Delete queue ${shown}?`,
@@ -207,5 +214,5 @@ function Dangers({ path, queue }: { path: string; queue: Queue }) {
       run: async () => remove(path).then(removed),
     });
   return html`<button class="btn danger" disabled=${ready === 0} onClick=${purge}>Purge ${typeof ready === 'number' ? counted(ready, 'message') : 'messages'}…</button>
-    <button class="btn danger" onClick=${isUnused ? removeUnused : removeUsed}>Delete queue ${shown}${!isUnused && '…'}</button>`;
+    <button class="btn danger" onClick=${isUnused ? removeUnused : removeUsed}>Delete queue ${shown}…</button>`;
 }

@@ -3,13 +3,13 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Message, Queue } from '../../../../http-answers/index.ts';
 import { html } from './html.ts';
+import { getMessages } from './message-requests.ts';
 import { Messages } from './messages.ts';
 import { apiPath, ask as get } from './requests.ts';
 import { type Route, setQuery } from './router.ts';
 import { withZone } from './times.ts';
 
 const shownRecords = 10;
-const shownBytes = 65_536;
 
 /** The table shows offsets with commas. */
 const placeOf = (text: string): string => (/^\d{1,3}(,\d{3})+$/.test(text) ? text.replaceAll(',', '') : withZone(text));
@@ -44,7 +44,7 @@ export function Records({ route, stream, title }: { route: Route; stream: Queue;
   useEffect(() => {
     let isWanted = true;
     const readFrom = (offset: string): Promise<readonly Message[]> =>
-      get(`${path}/messages?offset=${encodeURIComponent(offset)}&count=${shownRecords}&truncate=${shownBytes}`);
+      getMessages(`${path}/messages?offset=${encodeURIComponent(offset)}&count=${shownRecords}`);
     const readLatest = async () => {
       const found = await readFrom(`${await findPageBefore(path, first, next)}`);
       // An answer ends early if records are large.

@@ -71,6 +71,17 @@ export const post = (path: string, body: unknown = {}) => ask(path, { method: 'P
 export const put = (path: string, body: unknown = {}) => ask(path, { method: 'PUT', body });
 export const remove = (path: string) => ask(path, { method: 'DELETE' });
 
+/** Rejects if the object exists. A PUT would replace it, which nobody expects of "Add". `what`: such as "The user anna". */
+export async function checkAbsent(path: string, what: string): Promise<void> {
+  try {
+    await ask(path);
+  } catch (error) {
+    if (error instanceof RequestError && error.status === 404) return;
+    throw error;
+  }
+  throw new Error(`${what} already exists.`);
+}
+
 /** Builds a path of the API, and encodes each part of it. */
 export const apiPath = (...names: readonly string[]): string => `/api/${names.map(encodeURIComponent).join('/')}`;
 

@@ -1,7 +1,7 @@
 // The dialogs that make, change and delete a topic. A change that loses records asks for the topic's name.
 
 import type { Retention, Topic } from '../../../../http-answers/index.ts';
-import { ask, doNow, type Field } from './dialogs.ts';
+import { ask, type Field } from './dialogs.ts';
 import { counted } from './format.ts';
 import { visibleName } from './queue-rows.ts';
 import { apiPath, ask as get, put, remove } from './requests.ts';
@@ -115,15 +115,6 @@ export function deleteTopic(topic: Topic): void {
       lost === 0 ? 'It has no records, but its readers stop.' : `${loss} lost for good, and its readers stop.`;
     ask({ title: `Delete topic ${shown}?`, text, name, button: 'Delete topic', isDanger: true, run });
   };
-  if (!isUnused(topic)) return confirm(topic);
-  doNow(async () => {
-    // The page may be paused, so its figures may be old.
-    const now: Topic = await get(`${pathOf(topic)}?streams_count=0&readers=true`);
-    if (isUnused(now)) return run();
-    confirm(now);
-    return `Topic ${shown} is in use.`;
-  });
+  // The page may be paused, so its figures may be old.
+  get(`${pathOf(topic)}?streams_count=0`).then(confirm, () => confirm({ ...topic, records: null }));
 }
-
-export const isUnused = ({ records, readers = [], readers_complete: isComplete = false }: Topic): boolean =>
-  records === 0 && readers.length === 0 && isComplete;

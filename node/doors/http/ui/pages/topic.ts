@@ -15,7 +15,7 @@ import { apiPath } from './requests.ts';
 import { retentionText } from './retention.ts';
 import { linkTo, type Route, setQuery } from './router.ts';
 import { type Column, Table } from './table.ts';
-import { addPartitions, changeRetention, deleteTopic, isUnused } from './topic-changes.ts';
+import { addPartitions, changeRetention, deleteTopic } from './topic-changes.ts';
 import { lagText, readerKey, readerName, type ShownTopic, TopicReaders } from './topic-readers.ts';
 import { HeldRecords } from './transactions.ts';
 
@@ -53,7 +53,7 @@ export function TopicPage({ route }: { route: Route }) {
     <div class="main-rail"><${Partitions} topic=${topic} chosen=${partition} first=${first} />
       <div class="stack rail"><${Settings} topic=${topic} />
         <div class="panel pad stack"><b>Cannot be undone</b>
-          <button class="btn danger" onClick=${() => deleteTopic(topic)}>Delete topic${!isUnused(topic) && '…'}</button></div></div></div></section>`;
+          <button class="btn danger" onClick=${() => deleteTopic(topic)}>Delete topic…</button></div></div></div></section>`;
 }
 
 function headlineOf({ records, readers, readers_complete: isComplete }: ShownTopic): string {

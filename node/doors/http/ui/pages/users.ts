@@ -4,7 +4,7 @@ import type { Permission, User } from '../../../../http-answers/index.ts';
 import { ask } from './dialogs.ts';
 import { html } from './html.ts';
 import { type Looked, useLookup } from './lookup.ts';
-import { apiPath, put, remove, session } from './requests.ts';
+import { apiPath, checkAbsent, put, remove, session } from './requests.ts';
 import { Table } from './table.ts';
 import { useVhosts } from './vhosts.ts';
 
@@ -69,7 +69,7 @@ function add(users: Looked<User>): void {
     ],
     button: 'Add user',
     run: async ({ name = '', password, tags }) => {
-      if (users.rows?.some((user) => user.name === name)) throw new Error(`User ${name} already exists.`);
+      await checkAbsent(apiPath('users', name), `User ${name}`);
       await put(apiPath('users', name), { password, tags });
       await users.again();
       return `User ${name} is added. Now add permissions in a virtual host.`;
@@ -135,7 +135,9 @@ function permit(
     ],
     button: 'Set permissions',
     run: async ({ user = known?.user ?? '', vhost = known?.vhost ?? '', configure, write, read }) => {
-      await put(apiPath('permissions', vhost, user), { configure, write, read });
+      const path = apiPath('permissions', vhost, user);
+      if (known === null) await checkAbsent(path, `A permission of ${user} in ${vhost}`);
+      await put(path, { configure, write, read });
       await permissions.again();
       return `The permissions of ${user} in ${vhost} are set.`;
     },

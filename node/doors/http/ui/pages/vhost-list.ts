@@ -4,7 +4,7 @@ import type { Vhost } from '../../../../http-answers/index.ts';
 import { ask } from './dialogs.ts';
 import { html } from './html.ts';
 import { type Looked, useLookup } from './lookup.ts';
-import { apiPath, hasTag, put, remove } from './requests.ts';
+import { apiPath, checkAbsent, hasTag, put, remove } from './requests.ts';
 import { linkTo } from './router.ts';
 import { Table } from './table.ts';
 import { loadVhosts } from './vhosts.ts';
@@ -59,6 +59,7 @@ function edit(known: Vhost | null, vhosts: Looked<Vhost>): void {
     ],
     button: known === null ? 'Add virtual host' : 'Change virtual host',
     run: async ({ name = known?.name ?? '', description, type: chosen }) => {
+      if (known === null) await checkAbsent(apiPath('vhosts', name), `Virtual host ${name}`);
       await put(apiPath('vhosts', name), { description, default_queue_type: chosen === unset ? null : chosen });
       await reload(vhosts);
       return `Virtual host ${name} is ${known === null ? 'added, and you may use it' : 'changed'}.`;
