@@ -325,9 +325,10 @@ export const operations = {
       cli: ['health'],
     },
   }),
-  'read metrics': look({
-    who: 'anybody',
-    requests: { http: ['GET /metrics', 'GET /metrics/per-object', 'GET /metrics/detailed'] },
+  'read metrics': look({ who: 'anybody', requests: { http: ['GET /metrics'] } }),
+  'read metrics that name queues and other objects': look({
+    who: 'monitoring',
+    requests: { http: ['GET /metrics/per-object', 'GET /metrics/detailed'] },
   }),
   'see the nodes': look({
     who: 'anybody',

@@ -41,7 +41,13 @@ const contents: Readonly<Record<string, readonly string[]>> = {
 const hashingTypes: readonly unknown[] = ['x-consistent-hash', 'x-modulus-hash'];
 
 /** Global parameters that describe one cluster. An import ignores them. */
-const ownParameters: readonly unknown[] = ['internal_cluster_id', 'cluster_name', 'upgrade_hold', 'upgrade_hold_wait'];
+const ownParameters: readonly unknown[] = [
+  'internal_cluster_id',
+  'cluster_name',
+  'upgrade_hold',
+  'upgrade_hold_wait',
+  'web_ui_sign_outs',
+];
 
 /** Returns what another broker's definitions have and this cluster lacks. `vhost`: only that virtual host; undefined: all. */
 export function missingDefinitions(there: Definitions, here: Definitions, vhost: string | undefined): Definitions {

@@ -23,6 +23,7 @@ import { Entrance } from '../access/entrance.ts';
 import type { LoopbackUsers } from '../access/logins.ts';
 import { PasswordExchange } from '../access/password-exchange.ts';
 import { sealAnew, sealBridgesAnew } from '../access/sealing.ts';
+import { SignOuts } from '../access/sign-outs.ts';
 import { createProviderLogin, createTokens } from '../access/tokens/create.ts';
 import type { Provider } from '../access/tokens/provider.ts';
 import { lastBackupTime } from '../base/backup-parameters.ts';
@@ -329,6 +330,7 @@ class Parts implements NodeParts {
       clusterId: folder.identity!.cluster.clusterId,
       secret: settings['cluster.secret'],
       otherSecrets: otherSecrets(settings),
+      signOuts: new SignOuts(cluster, clock),
       idleMilliseconds: settings['http.login.minutes'] * 60_000,
       wall: () => ports.clock.wall(),
       access: () => cluster.metadata.access,

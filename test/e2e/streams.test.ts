@@ -99,12 +99,13 @@ test('readers are listed with what they have not acknowledged, also those that a
     { name: 'search', behind: 0, next_offset: 2 },
   ]);
   const { http } = cluster().nodes[1]!;
-  const series = async () => (await fetch(`${http}/metrics/detailed?family=stream_consumer_metrics`)).text();
+  const login = { headers: { authorization: `Basic ${btoa('guest:guest')}` } };
+  const series = async () => (await fetch(`${http}/metrics/detailed?family=stream_consumer_metrics`, login)).text();
   await expect.poll(series).toContain('rabbitmq_detailed_stream_consumer_max_offset_lag{vhost="/",queue="events"} 1\n');
   const asked = () =>
     Promise.all(
       cluster().nodes.map(async (node) =>
-        (await fetch(`${node.http}/metrics/detailed?family=queue_coarse_metrics`)).text(),
+        (await fetch(`${node.http}/metrics/detailed?family=queue_coarse_metrics`, login)).text(),
       ),
     );
   // Nothing waits for a consumer.

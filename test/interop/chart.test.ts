@@ -145,13 +145,13 @@ describe.skipIf(isHelmMissing())('the Helm chart', () => {
       `${name.replace('-', '.')}.port`,
       port,
     ]);
-    expect(new Map(open)).toEqual(new Map(offered));
+    expect(new Map(open)).toEqual(new Map([...offered, ['prometheus.tls.port', 15691]]));
     expect(open.map(([key]) => key).filter((key) => key.includes('.tls.'))).toHaveLength(open.length);
     expect(settings['kafka.tls.address']).toBe(`warren-4.warren-nodes.default.svc:${settings['kafka.tls.port']}`);
     const { liveness, readiness } = podsOf(documents, secrets);
     const port = settings['http.tls.port'];
     for (const probe of [liveness, readiness]) expect(probe).toMatchObject({ scheme: 'HTTPS', port });
-    expect(find(documents, 'Service', 'warren-nodes').spec.ports).toContainEqual({ name: 'metrics', port });
+    expect(find(documents, 'Service', 'warren-nodes').spec.ports).toContainEqual({ name: 'metrics', port: 15691 });
     expect(find(documents, 'ServiceMonitor').spec.endpoints[0].scheme).toBe('https');
     expect(backupOf(documents, secrets)[0]!.args).toContain(`https://warren.default.svc:${port}`);
   });
@@ -220,6 +220,15 @@ describe.skipIf(isHelmMissing())('the Helm chart', () => {
       `backup prune ${s3.url} --s3-endpoint ${s3.endpoint} --keep 3`,
     ]);
     for (const { environment } of toS3) expect(environment).toMatchObject(secrets.s3);
+  });
+
+  it.each([
+    [{}, 15692],
+    [{ 'prometheus.port': 9419 }, 9419],
+  ])('opens the port that the ServiceMonitor scrapes, with the settings %j', async (settings, port) => {
+    const documents = await renderChart({ monitoring: { serviceMonitor: true }, settings });
+    expect(configsOf(documents)[0]!.settings['prometheus.port']).toBe(port);
+    expect(find(documents, 'Service', 'warren-nodes').spec.ports).toContainEqual({ name: 'metrics', port });
   });
 
   it('has the jobs and alerts of node/monitoring, for its own series alone', async () => {

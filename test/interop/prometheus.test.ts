@@ -50,7 +50,9 @@ const series: readonly (readonly [name: string, ...labels: string[]])[] = [
 const sizes = ['100.0', '1000.0', '10000.0', '100000.0', '1e+06', '1e+07', '5e+07', '1e+08', '+Inf'];
 
 async function scrape(path: string, node = 1): Promise<string> {
-  const response = await fetch(`${cluster().nodes[node - 1]!.http}${path}`);
+  const response = await fetch(`${cluster().nodes[node - 1]!.http}${path}`, {
+    headers: { authorization: `Basic ${btoa('guest:guest')}` },
+  });
   expect(response.status).toBe(200);
   return response.text();
 }

@@ -96,7 +96,9 @@ it('the push of a stream is among its readers, and in the metrics', async () => 
   await expect.poll(() => ask('GET', 'pushes/%2F/index')).toMatchObject({ delivered: 1, waiting: 0, node: 'n1' });
   expect((await ask('GET', 'queues/%2F/events')).readers).toMatchObject([{ push: 'index', behind: 0 }]);
   expect((await ask('GET', 'topics/%2F/events?readers=true')).readers).toMatchObject([{ push: 'index', lag: 0 }]);
-  const metrics = await (await fetch(`${http()}/metrics`)).text();
+  const metrics = await (
+    await fetch(`${http()}/metrics`, { headers: { authorization: `Basic ${btoa('guest:guest')}` } })
+  ).text();
   expect(metrics).toContain('warren_push_state{vhost="/",push="index",state="running"} 1');
   expect(metrics).toContain('warren_push_delivered_total{vhost="/",push="index"} 1');
   expect(metrics).toContain('warren_push_failed_total{vhost="/",push="index"} 0');
@@ -124,7 +126,9 @@ it('a shovel that is held up says so in the command, the findings and the metric
   await expect.poll(kinds).toEqual(['shovel-held-up']);
   expect(await shovels(add)).toContain("but moves nothing: exchange 'amq.direct' has no queue");
   expect(await shovels('show copy')).toMatch(/^copy +exchange amq.fanout +exchange amq.direct +blocked +1 +0$/m);
-  const metrics = await (await fetch(`${http()}/metrics`)).text();
+  const metrics = await (
+    await fetch(`${http()}/metrics`, { headers: { authorization: `Basic ${btoa('guest:guest')}` } })
+  ).text();
   expect(metrics).toContain('warren_shovel_state{vhost="/",shovel="copy",state="blocked"} 1');
   expect(metrics).not.toContain('push="copy"');
   expect(JSON.stringify(await ask('GET', 'definitions'))).not.toContain('amq.shovel');

@@ -49,7 +49,7 @@ const verify =
 
 const metricsAreOpen = only(
   ['false'],
-  'whoever reaches the port of /metrics may read it: limit http.host, or leave prometheus.port out',
+  'prometheus.port needs no login: leave it out, and scrape http.port as a user with the tag monitoring',
 );
 const wholeLog = 'a node writes one log, to its standard output: log.level and log.format say how';
 
@@ -94,7 +94,7 @@ export const managementRules: Rules = {
   'prometheus.path': usually(['/metrics', 'metrics'], 'metrics are at /metrics'),
   'prometheus.return_per_object_metrics': usually(['false'], 'metrics of each queue are at /metrics/per-object'),
   'prometheus.authentication.enabled': metricsAreOpen,
-  'prometheus.ssl.': unused('metrics are at /metrics of http.tls.port too'),
+  'prometheus.ssl.': unused('set prometheus.tls.port, which uses the certificate in tls.certificate.file'),
   'prometheus.': unused(ownServer),
 
   'log.console': usually(['true'], `${wholeLog}. log.level = silent turns it off`),

@@ -1,4 +1,4 @@
-// The HTTP door: management API, web UI and messages. A further port serves only the metrics.
+// The HTTP door: management API, web UI and messages. Further ports serve only the metrics.
 
 import { readPort } from '../../settings/ports.ts';
 import type { RequestDoor } from '../door.ts';
@@ -12,6 +12,12 @@ export const httpDoor: RequestDoor<HttpSources> = {
     {
       ...readPort(settings, 'http.tls.port', 'http.tls.host', 'http.host'),
       protocol: 'http',
+      hasTls: true,
+      countsDown: true,
+    },
+    {
+      ...readPort(settings, 'prometheus.tls.port', 'http.tls.host', 'http.host'),
+      protocol: 'http/prometheus',
       hasTls: true,
       countsDown: true,
     },

@@ -3,6 +3,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { compilePattern } from '../../../cluster/index.ts';
 import { patternSizeProblem } from '../../base/pattern-size.ts';
+import { withoutTenantSeries } from '../../observe/metrics/exposition.ts';
 import { joinMetrics, type ProcessMetricsText } from '../../observe/metrics/joined-metrics.ts';
 import { metricsType, renderMetrics } from '../../observe/metrics/metrics.ts';
 import { families, renderObjects } from '../../observe/metrics/object-metrics.ts';
@@ -27,11 +28,11 @@ export function metricsProblem({ query }: MetricsRequest, patternSizeMax: number
   );
 }
 
-/** Answers with the metrics of this process, and of the node's others. */
+/** Answers with the metrics of all processes of the node. `showsTenants`: false omits the series that name objects in virtual hosts. */
 export async function answerMetrics(
   request: IncomingMessage,
   response: ServerResponse,
-  asked: MetricsRequest,
+  asked: MetricsRequest & { readonly showsTenants: boolean },
   measures: Measures,
   isHealthy: boolean,
   others: () => Promise<readonly ProcessMetricsText[]>,
@@ -39,11 +40,11 @@ export async function answerMetrics(
 ): Promise<void> {
   const headers = { 'content-type': metricsType, 'cache-control': 'no-store' };
   const pieces = renderAll(asked, measures, isHealthy);
-  if (asked.path === '/metrics' || process !== null) {
+  if (asked.path === '/metrics' || process !== null || !asked.showsTenants) {
     const own = await whole(pieces);
     const all = process === null ? [] : [{ process, text: own }, ...(await others())];
     const text = process === null ? own : joinMetrics(all.sort((a, b) => a.process - b.process));
-    const bytes = Buffer.from(text);
+    const bytes = Buffer.from(asked.showsTenants ? text : withoutTenantSeries(text));
     response.writeHead(200, { ...headers, 'content-length': bytes.length });
     // For HEAD Node leaves the body out.
     response.end(bytes);

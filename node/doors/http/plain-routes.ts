@@ -5,7 +5,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Author, NodeEvent } from '../../access/changes.ts';
 import { type Access, accessOf } from '../../access/operations.ts';
-import { checkTag } from '../../access/roles.ts';
+import { checkTag, mayDo, tagRefusal } from '../../access/roles.ts';
+import { BrokerError } from '../../base/errors.ts';
 import { ClusterView, Health, Leaving, Rebuilding } from '../../http-answers/index.ts';
 import { arrayOf } from '../../http-answers/parts.ts';
 import { healthOf, readinessOf, rebuildCommand, type StatusView } from '../../observe/health.ts';
@@ -27,6 +28,8 @@ interface Asked {
   readonly sources: HttpSources;
   readonly limits: PatternLimits;
   readonly access: Access;
+  /** True on the ports that serve only metrics. Operators protect these ports by their network, so they need no login. */
+  readonly isMetricsPort: boolean;
   /** The method, and the path as the table of routes has it. */
   readonly route: string;
 }
@@ -107,7 +110,9 @@ export const plainRoutes: readonly PlainRoute[] = [
   plain(
     'GET',
     '/metrics',
-    measuring('metrics in the text format of Prometheus, with the series of RabbitMQ beside our own'),
+    measuring(
+      'metrics in the text format of Prometheus, including the series of RabbitMQ; series that name a virtual host need the tag `monitoring`',
+    ),
     measure,
   ),
   plain('GET', '/metrics/per-object', measuring('the metrics, with series for each queue and exchange'), measure),
@@ -160,6 +165,7 @@ export async function answerPlain(
   query: string,
   sources: HttpSources,
   limits: PatternLimits,
+  isMetricsPort: boolean,
 ): Promise<void> {
   const route = plainRoutes.find(({ pattern }) => pattern.test(path));
   if (route === undefined) return reply(response, 404, { error: 'not-found', paths: readPaths });
@@ -176,6 +182,7 @@ export async function answerPlain(
     sources,
     limits,
     access: route.access,
+    isMetricsPort,
     route: `${route.method} ${route.path}`,
   };
   await route.handle(asked, Number(route.pattern.exec(path)![1]));
@@ -205,10 +212,15 @@ async function change(
     reply(response, 202, { ...details, status });
   } catch (error) {
     if (by !== null) known.changes.refused(by, asked.route, error);
-    const answer = answerOf(error);
-    for (const [name, value] of Object.entries(answer.headers ?? {})) response.setHeader(name, value);
-    reply(response, answer.status, answer.body);
+    replyError(response, error);
   }
+}
+
+function replyError(response: ServerResponse, error: unknown): void {
+  const answer = answerOf(error);
+  for (const [name, value] of Object.entries(answer.headers ?? {})) response.setHeader(name, value);
+  if (answer.status === 401) response.setHeader('www-authenticate', 'Basic realm="RabbitMQ Management"');
+  reply(response, answer.status, answer.body);
 }
 
 /** Refuses a request that names another cluster: the address may belong to a different cluster than the client expects. */
@@ -220,12 +232,36 @@ function otherCluster({ query, sources }: Asked): string | null {
     : `this node belongs to cluster '${known}', not to '${wanted}'`;
 }
 
-async function measure({ request, response, path, query, sources, limits }: Asked): Promise<void> {
+const tenantMetrics = accessOf('GET /metrics/per-object', 'http');
+
+/** Returns whether the response may name objects in virtual hosts. Throws if the login fails, or if the user lacks the tag that the route requires. */
+async function mayReadTenantMetrics({ request, sources, access, route, isMetricsPort }: Asked): Promise<boolean> {
+  if (isMetricsPort) return true;
+  const known = sources.access();
+  if (access.who === 'anybody' && (known === null || request.headers.authorization === undefined)) return false;
+  if (known === null) throw new BrokerError('unavailable', 'this node is starting and cannot check logins yet');
+  // Metrics matter most during an outage, so the login uses the users that this node knew last.
+  const { principal } = await known.authentication.identify(request, access, true);
+  const error = tagRefusal(principal, access);
+  if (error === null) return mayDo(principal, tenantMetrics);
+  known.changes.refused({ principal, remoteAddress: clientAddress(request) }, route, error);
+  throw error;
+}
+
+async function measure(asked: Asked): Promise<void> {
+  const { request, response, path, query, sources, limits } = asked;
+  let showsTenants: boolean;
+  try {
+    showsTenants = await mayReadTenantMetrics(asked);
+  } catch (error) {
+    if (asked.access.who !== 'anybody' || !(error instanceof BrokerError)) return replyError(response, error);
+    showsTenants = false;
+  }
   const measures = sources.measures();
   if (measures === null) return reply(response, 503, { error: 'starting' });
   const own = healthOf(sources.phase(), sources.status(), sources.formingWith());
   const { status } = healthOfNode(own, sources.others());
-  const metrics = { path, query: new URLSearchParams(query) };
+  const metrics = { path, query: new URLSearchParams(query), showsTenants };
   const problem = metricsProblem(metrics, limits.patternSizeMax);
   if (problem !== null) return void response.writeHead(400, { 'content-type': 'text/plain' }).end(`${problem}\n`);
   const others = () => sources.metricsOfOthers(path, query);

@@ -24,7 +24,8 @@ export function openHttp(settings: Settings, sources: HttpSources, guests: reado
     },
     answer(request, response, protocol) {
       const [path, query] = splitUrl(request);
-      if (protocol === 'http/prometheus' && !metricsPaths.includes(path))
+      const isMetricsPort = protocol === 'http/prometheus';
+      if (isMetricsPort && !metricsPaths.includes(path))
         return reply(response, 404, { error: 'not-found', paths: metricsPaths });
       const guest = guestOf(request, query);
       if (guest !== undefined) return guest.answer(request, response, protocol);
@@ -38,7 +39,7 @@ export function openHttp(settings: Settings, sources: HttpSources, guests: reado
       const hasBody =
         request.headers['transfer-encoding'] !== undefined || Number(request.headers['content-length'] ?? 0) > 0;
       if (hasBody) response.setHeader('connection', 'close');
-      return answerPlain(request, response, path, query, sources, limits);
+      return answerPlain(request, response, path, query, sources, limits, isMetricsPort);
     },
     answerFailure(request, response, detail) {
       const guest = guestOf(request, splitUrl(request)[1]);

@@ -6,10 +6,11 @@
 //
 // A user who has signed in by a token has what the token allows, until it expires. The cookie holds its scopes, not the token.
 //
-// State owned: the sessions that were closed here, until they would have ended anyway.
+// State owned: none. `access/sign-outs.ts` records the sign-outs.
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { AccessView } from '../../../cluster/index.ts';
+import { type SignOuts, sessionMillisecondsMax } from '../../access/sign-outs.ts';
 import { createGrant, tagsOf } from '../../access/tokens/scopes.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Principal } from '../../broker/api.ts';
@@ -25,6 +26,7 @@ export interface SessionsContext {
   readonly takesUsers?: boolean;
   /** A session may be longer than one cookie by this much, for the scopes of a large token. */
   readonly tokenBytesMax?: number;
+  readonly signOuts: Pick<SignOuts, 'has' | 'add'>;
   /** Milliseconds since 1970. */
   wall(): number;
   /** The cluster's users. Called for each use, because the result is replaced when the node restores its metadata. */
@@ -40,14 +42,12 @@ export interface Session {
   readonly usedAt: number;
 }
 
-const lifeMillisecondsMax = 24 * 3_600_000;
 /** A request renews the cookie only if it is older than this. */
 const renewalMilliseconds = 60_000;
 /** How much the clocks of nodes may differ. */
 const clockMilliseconds = 60_000;
 /** Browsers drop cookies of more than 4096 characters. A longer session takes several. */
 export const cookieLengthMax = 3900;
-const closedMax = 10_000;
 
 export class Sessions {
   /** Cookies of a host are sent to all its ports: clusters on one machine need different names. */
@@ -56,7 +56,6 @@ export class Sessions {
   /** The first one signs. */
   readonly #keys: readonly Buffer[];
   readonly #lengthMax: number;
-  readonly #closed = new Set<string>();
 
   constructor(context: SessionsContext) {
     this.#context = context;
@@ -105,8 +104,8 @@ export class Sessions {
     if (!isRight) return null;
     const now = this.#context.wall();
     if (principal.grant !== undefined && principal.grant.expiresAt <= now) return null;
-    const isOver = now - usedAt > this.#context.idleMilliseconds || now - openedAt > lifeMillisecondsMax;
-    if (isOver || usedAt > now + clockMilliseconds || this.#closed.has(id)) return null;
+    const isOver = now - usedAt > this.#context.idleMilliseconds || now - openedAt > sessionMillisecondsMax;
+    if (isOver || usedAt > now + clockMilliseconds || this.#context.signOuts.has({ id, openedAt })) return null;
     return { id, principal, openedAt, usedAt };
   }
 
@@ -116,9 +115,9 @@ export class Sessions {
     return now - session.usedAt < renewalMilliseconds ? null : this.#tokenOf({ ...session, usedAt: now });
   }
 
-  close({ id }: Pick<Session, 'id'>): void {
-    this.#closed.add(id);
-    if (this.#closed.size > closedMax) this.#closed.delete(this.#closed.values().next().value!);
+  /** Resolves when all nodes reject the session. */
+  close(session: Session): Promise<void> {
+    return this.#context.signOuts.add(session);
   }
 
   #tokenOf({ id, principal, openedAt, usedAt }: Session): string {

@@ -58,6 +58,16 @@ export class Exposition {
   }
 }
 
+/**
+ * Removes the metric families that name objects of tenants, such as queues, consumer groups and shovels. Every such object belongs to a virtual host,
+ * so its series has the label `vhost`.
+ */
+export const withoutTenantSeries = (text: string): string =>
+  text
+    .split(/^(?=# HELP )/m)
+    .filter((family) => !/[{,]vhost="/.test(family))
+    .join('');
+
 /** Users choose the names of nodes and of the cluster, so escape them. */
 export const escaped = (text: string): string =>
   text.replace(/[\\"\n]/g, (character) => (character === '\n' ? '\\n' : `\\${character}`));

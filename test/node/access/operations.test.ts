@@ -16,6 +16,7 @@ import {
   operations,
   type RequestKind,
 } from '../../../node/access/operations.ts';
+import { SignOuts, signOutsParameter } from '../../../node/access/sign-outs.ts';
 import { methodNames } from '../../../node/amqp-wire/methods.ts';
 import { BrokerError } from '../../../node/base/errors.ts';
 import { Turns } from '../../../node/base/turns.ts';
@@ -33,6 +34,7 @@ import { plainRoutes } from '../../../node/doors/http/plain-routes.ts';
 import { Sessions } from '../../../node/doors/http/sessions.ts';
 import { operations as sqsOperations } from '../../../node/doors/sqs/service.ts';
 import { snsOperations } from '../../../node/doors/sqs/sns/service.ts';
+import { ProcessWatch } from '../../../node/observe/statistics/measures.ts';
 import { OpenDoors } from '../../../node/server/open-doors.ts';
 import { createStatistics } from '../../../node/server/statistics.ts';
 import { createBroker } from '../../support/broker-client.ts';
@@ -61,6 +63,11 @@ interface Route {
 let cluster: MemoryCluster;
 let server: OpenDoors;
 let port: number;
+let metricsPort: number;
+const watch = new ProcessWatch();
+const processMeasures = watch.read();
+watch.stop();
+const lagOfTenant = '# HELP lag Lag.\n# TYPE lag gauge\nlag{vhost="tenant",topic="takeover"} 1\n';
 let management: Management;
 const failures: string[] = [];
 const audit: AuditEntry[] = [];
@@ -114,7 +121,15 @@ async function serve(): Promise<void> {
   const row = cluster.node(1);
   const broker = createBroker(row, cluster, 1000, logins);
   const access = () => row.cluster.metadata.access;
-  const sessions = new Sessions({ clusterId: 'c', secret: 's', idleMilliseconds: 60_000, wall: () => 0, access });
+  const signOuts = new SignOuts(row.cluster, { after: (...given) => cluster.clock.after(...given), wall: () => 0 });
+  const sessions = new Sessions({
+    clusterId: 'c',
+    secret: 's',
+    idleMilliseconds: 60_000,
+    wall: () => 0,
+    access,
+    signOuts,
+  });
   const authentication = new Authentication(broker, sessions, ['own-administrator'], quietLog, null, (entry) =>
     audit.push(entry),
   );
@@ -173,24 +188,25 @@ async function serve(): Promise<void> {
   });
   management = new Management(context, authentication, { clients, publishLimits: limits, sealer });
   port = await freeHttpPort();
+  metricsPort = await freeHttpPort();
   server = await openHttp(
     {
       phase: () => 'running',
       status: () => ({ ready: true, groups: [] }),
-      measures: () => null,
+      measures: () => ({ process: processMeasures, internalErrors: 0, cluster: null, clients: null }),
       findings: () => [],
       management: () => management,
       access: () => ({ authentication, changes }),
       view: async () => ({ ready: true, groups: [] }),
-      process: () => null,
-      metricsOfOthers: async () => [],
+      process: () => 1,
+      metricsOfOthers: async () => [{ process: 2, text: lagOfTenant }],
       others: () => [],
       formingWith: () => null,
       rebuild: async () => null,
       leave: async () => null,
       failed: (path, error) => failures.push(`${path}: ${error}`),
     },
-    { 'http.port': port, 'http.live.streams.login.max': 99 },
+    { 'http.port': port, 'prometheus.port': metricsPort, 'http.live.streams.login.max': 99 },
   );
 }
 
@@ -308,6 +324,18 @@ describe('every route of the HTTP port', () => {
   });
 });
 
+it('metrics name the objects of tenants only for a monitoring user, or on the metrics port', async () => {
+  const namesTenant = async (at: number, headers: Record<string, string>) => {
+    const text = await (await fetch(`http://127.0.0.1:${at}/metrics`, { headers })).text();
+    expect(text).toContain('warren_healthy');
+    return text.includes('takeover');
+  };
+  for (const headers of [{}, as('nobody'), as('own-management')]) expect(await namesTenant(port, headers)).toBe(false);
+  expect(await namesTenant(port, as('strange-monitoring'))).toBe(true);
+  expect(await namesTenant(metricsPort, {})).toBe(true);
+  expect((await fetch(`http://127.0.0.1:${metricsPort}/metrics/per-object`)).status).toBe(200);
+});
+
 async function signIn(user: string): Promise<{ readonly status: number; readonly cookie: string }> {
   const url = `http://127.0.0.1:${port}/ui/session`;
   const response = await fetch(url, { method: 'POST', body: JSON.stringify({ user, password: 'x' }) });
@@ -323,6 +351,21 @@ it('the web UI removes a node for an administrator, and no other page does with 
   expect(await statusFor('own-monitoring', { origin: own })).toBe(401);
   expect(await statusFor('own-administrator', { origin: 'http://elsewhere.example' })).toBe(403);
   expect(await statusFor('own-administrator', {})).toBe(403);
+});
+
+it('a sign-out is stored in the metadata, where the management API can neither show nor undo it', async () => {
+  const { cookie } = await signIn('strange-administrator');
+  expect((await ask({ method: 'DELETE', path: '/ui/session' }, { cookie })).status).toBe(204);
+  expect(cluster.node(1).cluster.metadata.parameters.parameter(null, '', signOutsParameter)).toBeDefined();
+  const headers = as('strange-administrator');
+  for (const path of ['global-parameters', 'definitions'])
+    expect(await (await fetch(`http://127.0.0.1:${port}/api/${path}`, { headers })).text()).not.toContain(
+      signOutsParameter,
+    );
+  expect((await ask({ method: 'DELETE', path: `/api/global-parameters/${signOutsParameter}` }, headers)).status).toBe(
+    400,
+  );
+  expect((await ask({ method: 'GET', path: '/api/users' }, { cookie })).status).toBe(401);
 });
 
 it('an export of definitions has a line in the audit log', async () => {

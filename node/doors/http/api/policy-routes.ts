@@ -8,6 +8,7 @@ import {
   settingsComponent,
 } from '../../../../cluster/index.ts';
 import { hasTag, visibleVhosts } from '../../../access/roles.ts';
+import { signOutsParameter } from '../../../access/sign-outs.ts';
 import { isBridgeComponent, shovelComponent, upstreamComponent } from '../../../base/bridge-components.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { upstreamSetComponent } from '../../../bridges/federation/definition.ts';
@@ -266,7 +267,9 @@ function parameterRoutes(context: Context): Route[] {
       'global-parameters',
       { about: 'global parameters', answers: { 200: arrayOf(GlobalParameter) } },
       () => {
-        const given = [...metadata.parameters.parameters(null)].map(describeGlobal);
+        const given = [...metadata.parameters.parameters(null)]
+          .filter(({ name }) => name !== signOutsParameter)
+          .map(describeGlobal);
         return ok([...ownParameters().filter(({ name }) => !given.some((one) => one.name === name)), ...given]);
       },
     ),
@@ -275,6 +278,7 @@ function parameterRoutes(context: Context): Route[] {
       'global-parameters/:name',
       { about: 'one global parameter', answers: { 200: GlobalParameter } },
       (_, { name }) => {
+        checkGlobalName(name);
         const own = ownParameters().find((one) => one.name === name);
         return ok(own ?? describeGlobal(parameter(null, '', name)));
       },
@@ -284,6 +288,7 @@ function parameterRoutes(context: Context): Route[] {
       'global-parameters/:name',
       { about: 'sets a global parameter', body: parameterBody, answers: whenSet },
       async (request, { name }) => {
+        checkGlobalName(name);
         const isNew = metadata.parameters.parameter(null, '', name) === undefined;
         const value = await readValue(request);
         await context.admin.change(request, { kind: 'setParameter', vhost: null, component: '', name, value });
@@ -295,10 +300,20 @@ function parameterRoutes(context: Context): Route[] {
       'global-parameters/:name',
       { about: 'deletes a global parameter', answers: whenDone },
       async (request, { name }) => {
+        checkGlobalName(name);
         parameter(null, '', name);
         await context.admin.change(request, { kind: 'clearParameter', vhost: null, component: '', name });
         return done;
       },
     ),
   ];
+}
+
+/** A change of this parameter could make the cookies of signed-out users valid again. */
+function checkGlobalName(name: string): void {
+  if (name === signOutsParameter)
+    throw new BrokerError(
+      'precondition-failed',
+      `global parameter '${name}' is internal to Warren: choose another name`,
+    );
 }

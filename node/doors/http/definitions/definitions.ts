@@ -12,6 +12,7 @@ import {
   type TopicState,
   type VhostRecord,
 } from '../../../../cluster/index.ts';
+import { signOutsParameter } from '../../../access/sign-outs.ts';
 import { lastBackupParameter, lastRestoreParameter, restoredFromParameter } from '../../../base/backup-parameters.ts';
 import { collect, flatMapInTurns, type Turns } from '../../../base/turns.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
@@ -61,6 +62,7 @@ export const importedFileParameter = 'definitions_file_sha256';
 
 /** Parameters that describe one cluster. */
 export const ownParameters: readonly string[] = [
+  signOutsParameter,
   importedFileParameter,
   ...holdParameters,
   lastBackupParameter,

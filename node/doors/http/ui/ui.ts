@@ -9,6 +9,7 @@
 // State owned: the live streams.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { accessOf } from '../../../access/operations.ts';
 import { mayDo, tagRefusal } from '../../../access/roles.ts';
 import { callbackPath } from '../../../access/tokens/provider-login.ts';
@@ -40,6 +41,7 @@ export interface UiSources {
   failed(path: string, error: unknown): void;
 }
 
+const signOutMilliseconds = 3_000;
 const credentialsBytesMax = 4096;
 /** The permission that a user needs for the web UI. */
 const watching = accessOf('GET /ui/live', 'http');
@@ -86,7 +88,7 @@ export class Ui {
       else if (path !== '/ui/session') throw new BrokerError('not-found', `the web UI has no ${path}`);
       else if (isRead) reply(response, 200, await this.#describe(request, this.#sessionOf(request)));
       else if (method === 'POST') await this.#signIn(request, response);
-      else if (method === 'DELETE') this.#signOut(request, response);
+      else if (method === 'DELETE') await this.#signOut(request, response);
       else reply(response, 405, { error: 'method_not_allowed', reason: 'only GET, POST, DELETE' });
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
@@ -165,14 +167,21 @@ export class Ui {
     if (refused !== null) throw this.#management().authentication.withoutTag(principal, request, refused);
   }
 
-  #signOut(request: IncomingMessage, response: ServerResponse): void {
+  async #signOut(request: IncomingMessage, response: ServerResponse): Promise<void> {
     if (senderOf(request.headers) === 'other page')
       throw new BrokerError('access-refused', 'web pages of other sites may not sign out here');
     const { authentication } = this.#management();
     const session = authentication.session(request);
-    if (session !== null) authentication.sessions.close(session);
+    // Without a quorum the browser must still lose its cookie soon. Status 202 then says that the other nodes learn of the sign-out later.
+    const status =
+      session === null
+        ? 204
+        : await Promise.race([
+            authentication.sessions.close(session).then(() => 204),
+            sleep(signOutMilliseconds, 202, { ref: false }),
+          ]);
     response.setHeader('set-cookie', authentication.cookieFor(request, null));
-    response.writeHead(204, { 'cache-control': 'no-store' }).end();
+    response.writeHead(status, { 'cache-control': 'no-store' }).end();
   }
 
   #open(request: IncomingMessage, response: ServerResponse, query: URLSearchParams): void {

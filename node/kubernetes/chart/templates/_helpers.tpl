@@ -26,6 +26,13 @@ all:
 {{- end }}
 {{- end -}}
 
+{{/* The port that the ServiceMonitor scrapes. It needs no login, so the Service for clients does not include it. `settings` can choose another number. */}}
+{{- define "warren.metrics" -}}
+{{- $setting := ternary "prometheus.port" "prometheus.tls.port" .Values.tls.plain -}}
+setting: {{ $setting }}
+port: {{ get .Values.settings $setting | default (ternary 15692 15691 .Values.tls.plain) }}
+{{- end -}}
+
 {{/* What the nodes' pods and the backup's pod share. */}}
 {{- define "warren.pod" -}}
 # A service whose name begins with "warren" would set variables that look like settings.
@@ -92,6 +99,10 @@ securityContext:
   {{- if kindIs "bool" $value }}{{ $value = ternary "on" "off" $value }}{{ end -}}
   {{- if kindIs "string" $value }}{{ $value = replace "$" "$$" $value }}{{ end -}}
   {{- $_ := set $own $key $value -}}
+{{- end -}}
+{{- if $values.monitoring.serviceMonitor -}}
+  {{- $metrics := include "warren.metrics" . | fromYaml -}}
+  {{- $_ := set $own $metrics.setting $metrics.port -}}
 {{- end -}}
 {{- range $key, $value := $own }}
 - { name: WARREN_{{ $key | upper | replace "." "_" }}, value: {{ kindIs "string" $value | ternary $value (toJson $value) | toJson }} }

@@ -13,7 +13,7 @@ spec:
   ports:
     - { name: peers, port: 25672 }
     {{- if .Values.monitoring.serviceMonitor }}
-    - { name: metrics, port: {{ ternary 15672 15671 .Values.tls.plain }} }
+    - { name: metrics, port: {{ (include "warren.metrics" . | fromYaml).port }} }
     {{- end }}
 ---
 # For clients: any node serves every queue.

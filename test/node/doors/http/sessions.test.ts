@@ -3,6 +3,7 @@
 import { hostname } from 'node:os';
 import { describe, expect, it } from 'vitest';
 import type { AccessView, UserRecord } from '../../../../cluster/index.ts';
+import type { SessionId } from '../../../../node/access/sign-outs.ts';
 import { Sessions } from '../../../../node/doors/http/sessions.ts';
 import { isLocalName, senderOf } from '../../../../node/doors/http-kit/origin.ts';
 
@@ -13,8 +14,13 @@ function scene() {
   let user = { uid: 7, tags: ['management'], password: { hash: 'one' } } as unknown as UserRecord | undefined;
   let now = 1_000_000_000;
   const access = () => ({ hadUsers: true, user: (name: string) => (name === 'ann' ? user : undefined) }) as AccessView;
+  const closed = new Set<string>();
+  const signOuts = {
+    has: ({ id }: SessionId) => closed.has(id),
+    add: async ({ id }: SessionId) => void closed.add(id),
+  };
   const node = (clusterId = 'c1', secret = 'a shared secret') =>
-    new Sessions({ clusterId, secret, idleMilliseconds: 30 * minute, wall: () => now, access });
+    new Sessions({ clusterId, secret, idleMilliseconds: 30 * minute, wall: () => now, access, signOuts });
   return {
     node,
     principal: { user: 'ann', uid: 7, tags: ['management'] },
@@ -79,7 +85,7 @@ describe('a session of the web UI', () => {
     pass(2 * minute);
     const second = sessions.renew(sessions.read(first)!)!;
     sessions.close(sessions.read(first)!);
-    expect([sessions.read(first), sessions.read(second)]).toEqual([null, null]);
+    expect([sessions.read(first), node().read(second)]).toEqual([null, null]);
   });
 
   it('cannot be forged', () => {
