@@ -25,6 +25,7 @@ import type { WaitingMessage } from './machine/queue/fifo.ts';
 import type { LastValuePage, LastValueSearch } from './machine/queue/last-values.ts';
 import type { Place } from './machine/queue/queue.ts';
 import type { WaitingPage } from './machine/queue/waiting-pages.ts';
+import type { Will } from './machine/queue/wills.ts';
 import type { ShardMachine } from './machine/shard/shard.ts';
 import type { ConsumerGroups } from './machine/streams/consumer-groups.ts';
 import type { Stream } from './machine/streams/stream.ts';
@@ -153,6 +154,8 @@ export interface Cluster extends Streams {
   waitingPage(group: number, uid: number, after: Place, count: number): WaitingPage | null;
   /** A page of last values, by this node's replica. Null if there is none, or it has not applied the batch that the search names. */
   lastValues(search: LastValueSearch): LastValuePage | null;
+  /** The wills that a queue keeps, by this node's replica. Empty without a readable replica. */
+  wills(shard: number, uid: number): readonly Will[];
   /** The payload of an entry, if it is in memory here. */
   payload(shard: number, entryIndex: number): Buffer | null;
   /**
@@ -484,6 +487,10 @@ class NodeCluster implements Cluster {
     const machine = this.#host.groups.get(group)?.isReadable ? this.#host.shards.get(group) : undefined;
     if (machine === undefined || machine.lastSequence(after) < after.sequence) return null;
     return machine.lastValues(uid, pattern, from, bytesMax);
+  }
+
+  wills(shard: number, uid: number): readonly Will[] {
+    return (this.#host.groups.get(shard)?.isReadable ? this.#host.shards.get(shard)?.wills(uid) : undefined) ?? [];
   }
 
   payload(shard: number, entryIndex: number): Buffer | null {

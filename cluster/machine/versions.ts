@@ -270,6 +270,8 @@ export const since = {
   sessionMarks: 36,
   /** `CommandKind.dropPostponed`. */
   droppedPostponed: 36,
+  /** The session commands `author` and `revoke`. */
+  willAuthors: 36,
 } as const;
 export type Novelty = keyof typeof since;
 

@@ -376,6 +376,8 @@ export interface ConsumeRequest {
    * with the same lease ordinals; if the earlier one still exists, it is cancelled. Takes a subscriber's session, acknowledgements and a prefetch.
    */
   readonly isLasting?: boolean;
+  /** For a queue that only implements a subscription: what the client has subscribed to. The consumer ends when its user may no longer read one of these. */
+  readonly subscribesTo?: readonly Pick<Binding, 'source' | 'routingKey'>[];
   /** For a shovel: it replaces the queue's consumer with the same tag, and its end is no failed delivery. */
   readonly forwards?: boolean;
   /** For a named reader that may overlap with its successor: it never lowers the stream's place for its name. */

@@ -55,6 +55,7 @@ import { Claims } from './subscriptions/claims.ts';
 import { ClientIds } from './subscriptions/client-ids.ts';
 import { Hub } from './subscriptions/hub.ts';
 import { answerLastValues } from './subscriptions/retained.ts';
+import { WillPermissions } from './subscriptions/will-permissions.ts';
 import { type ConsumerTally, Tallies } from './tallies.ts';
 import { ProducerIds } from './topics/producer-ids.ts';
 import { TopicTable } from './topics/table.ts';
@@ -121,6 +122,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   /** Logins that wait until the metadata is fresh. */
   readonly #waitingLogins: { readonly run: () => void; readonly refuse: () => void }[] = [];
   #accessVersion = -1;
+  readonly #willPermissions: WillPermissions;
   /** Sessions beyond a limit of connections, which may replace another one, and those whose client has hung up. */
   readonly #uncounted = new Set<ClientSession>();
   #nextConsumer = 1;
@@ -138,6 +140,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.random = random;
     this.options = options;
     this.#logins = logins;
+    this.#willPermissions = new WillPermissions(cluster, clock);
     this.pacer = new Pacer(clock);
     this.unpacking = new Pacer(clock);
     this.readingTurns = new SharedTurns(clock);
@@ -364,6 +367,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
 
   turnEnded(): void {
     if (this.cluster.metadata.access.version !== this.#accessVersion) this.#endWithoutAccess();
+    this.#willPermissions.follow();
     this.receivers.turnEnded();
     this.links.turnEnded();
     if (this.#dirty.size === 0) return;

@@ -109,6 +109,8 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   readonly traffic: SessionContext['traffic'];
   readonly #events: ChannelEvents;
   readonly #consumers = new Set<Consumer>();
+  /** `ConsumeRequest.subscribesTo` of the consumers that have it. */
+  #subscriptions: WeakMap<Consumer, ConsumeRequest['subscribesTo']> | null = null;
   readonly #delivering: Delivering;
   readonly #windows: Windows;
   readonly #confirms: Confirms;
@@ -545,6 +547,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       hasSelector: selector !== undefined,
     });
     consumer.forwards = request.forwards === true;
+    if (request.subscribesTo !== undefined) (this.#subscriptions ??= new WeakMap()).set(consumer, request.subscribesTo);
     const flags =
       (noAck ? ConsumeFlag.noAck : 0) |
       (exclusive ? ConsumeFlag.exclusive : 0) |
@@ -554,7 +557,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const command = { consumer: number, queue: queue.uid, unsettledMax, grantedTo, priority, flags, tag: request.tag };
     const attached: CommandReply = (result) => {
       // The user may have lost the right since.
-      const refused = this.session.rights.refusal('receive messages', 'queue', queue.name);
+      const refused = this.#readRefusal(consumer, queue);
       if (result?.code === ResultCode.ok && refused === null) {
         consumer.attached = true;
         this.broker.channelDirty(this);
@@ -579,13 +582,21 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     reply({ ok: true, value: { consumer: browser.number, timeoutMilliseconds: 0 } });
   }
 
-  /** Cancels the consumers whose user may not read their queue any more. */
+  #readRefusal(consumer: Consumer, { name }: QueueRecord): BrokerError | null {
+    let refused = this.session.rights.refusal('receive messages', 'queue', name);
+    for (const source of this.#subscriptions?.get(consumer) ?? [])
+      refused ??= topology.sourceRefusal(this.session, source);
+    return refused;
+  }
+
+  /** Cancels the consumers whose user may no longer read their queue, or the topics of their subscription. */
   followPermission(): void {
     this.#readers?.followPermission();
     const { metadata } = this.broker.cluster;
-    for (const { number, queue: uid, attached, cancelling } of [...this.#consumers]) {
+    for (const consumer of [...this.#consumers]) {
+      const { number, queue: uid, attached, cancelling } = consumer;
       const queue = attached && !cancelling ? metadata.queueByUid(uid) : undefined;
-      const refused = queue && this.session.rights.refusal('receive messages', 'queue', queue.name);
+      const refused = queue && this.#readRefusal(consumer, queue);
       if (refused == null) continue;
       this.cancel(number, () => {});
       this.#events.cancelled(number, refused);

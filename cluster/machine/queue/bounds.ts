@@ -64,6 +64,8 @@ export interface StoreBounds {
   readonly keepsLastValues?: boolean;
   /** The commands of `shard/sessions.ts` count, and last values expire. Absent: these commands are refused. */
   readonly hasSessions?: boolean;
+  /** The session commands `author` and `revoke` apply. Absent: they are rejected. */
+  readonly hasWillAuthors?: boolean;
   /** An entry begins no long operation on lists after this much work (`lists/obstacles.ts`). Absent: the commands of lists are refused. */
   readonly listWorkPerEntry?: number;
   /** Locks are kept beside the lists (`../lists/locks.ts`). */
@@ -162,6 +164,7 @@ export const openStoreBounds: StoreBounds = {
   hasSessionMarks: true,
   dropsPostponed: true,
   keepsLettersAlways: true,
+  hasWillAuthors: true,
 };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

@@ -35,6 +35,8 @@ export interface Will {
   readonly key: string;
   /** Milliseconds for which it stays a last value; 0: for ever. */
   readonly lifetime: number;
+  /** Identifies the will's user for the broker's permission checks. The state machine does not interpret the text. Since version 36. */
+  readonly author?: string;
 }
 
 export class Wills {
@@ -80,7 +82,9 @@ export class Wills {
     sections.bytes.u32(this.size);
     const image = new ListImage(this.rows(), (writer, will) => {
       writer.reference(will.index, will.ordinal, will.bytes);
-      for (const text of [will.name, will.key]) writer.text(text);
+      // Names are base64 and contain no space. So the author can follow the name, and wills without one keep the format of earlier versions.
+      writer.text(will.author === undefined ? will.name : `${will.name} ${will.author}`);
+      writer.text(will.key);
       for (const number of [
         will.node,
         will.connection,
@@ -105,7 +109,7 @@ export class Wills {
       if (reader.isTired) yield;
       reader.reference();
       const { index, ordinal, bytes } = reader;
-      const [name, key, node, connection, since] = [
+      const [named, key, node, connection, since] = [
         reader.text(),
         reader.text(),
         reader.u64(),
@@ -113,7 +117,9 @@ export class Wills {
         reader.u64(),
       ];
       const [delay, due, lastValuesMax, lifetime] = [reader.u64(), reader.u64(), reader.u64(), reader.u64()];
-      this.set({ name, index, ordinal, bytes, node, connection, since, delay, due, lastValuesMax, key, lifetime });
+      const space = named.indexOf(' ');
+      const names = space < 0 ? { name: named } : { name: named.slice(0, space), author: named.slice(space + 1) };
+      this.set({ ...names, index, ordinal, bytes, node, connection, since, delay, due, lastValuesMax, key, lifetime });
       live.add(index);
     }
   }

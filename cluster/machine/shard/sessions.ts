@@ -5,7 +5,7 @@
 //                   `release` forgets numbers; `await` only asks about them; `look` answers `repeated` for a noted number and checksum
 //   to a client     `answer` marks leases whose messages the client has: a successor must not send them again. `pin` sets another mark
 //   marks           `mark` notes numbers without a message, until `release`; `hasMark` answers `repeated` if one of its numbers is noted. Since version 36
-//   wills           publish with `Extras.will`; `succeed` and `end` (`queue/wills.ts`)
+//   wills           publish with `Extras.will`; `author`, `succeed`, `end` and `revoke` (`queue/wills.ts`)
 //
 // The first three name the session's lasting consumer, so a connection that was taken over changes nothing: it gets `lost`. The result `returning` says
 // that a command has had its effect, and its messages have not reached all their queues yet. Each command can be repeated until they have.
@@ -47,12 +47,29 @@ export type SessionCommand =
       readonly name: string;
       readonly connection: number;
       readonly delay: number | null;
+    }
+  /** Follows the publish of a will, and names its user. Since version 36. */
+  | {
+      readonly kind: 'author';
+      readonly queue: number;
+      readonly name: string;
+      readonly connection: number;
+      readonly author: string;
+    }
+  /** Drops the will that was stored at this position of the log, because its user may no longer publish it. Since version 36. */
+  | {
+      readonly kind: 'revoke';
+      readonly queue: number;
+      readonly name: string;
+      readonly index: number;
+      readonly ordinal: number;
     };
 
 export function applySessionCommand(command: NodeCommand): ResultCode {
   const { store, payload, at } = command;
   const given = store.bounds.hasSessions ? parse(readJson(payload, at)) : null;
   if (given === null) return ResultCode.refused;
+  if ((given.kind === 'author' || given.kind === 'revoke') && !store.bounds.hasWillAuthors) return ResultCode.refused;
   if ('consumer' in given) {
     if ((given.kind === 'mark' || given.kind === 'hasMark') && !store.bounds.hasSessionMarks) return ResultCode.refused;
     const consumer = lastingConsumer(command, given.consumer);
@@ -84,7 +101,10 @@ export function applySessionCommand(command: NodeCommand): ResultCode {
     if (delay === null) dropWill(store, queue, will);
     else if (delay === 0) publishWill(store, queue, will);
     else setWill(store, queue, { ...will, delay, due: dueTime(store.now, delay) });
-  }
+  } else if (given.kind === 'author' && will?.node === command.header.id && will.connection === given.connection)
+    setWill(store, queue, { ...will, author: given.author });
+  else if (given.kind === 'revoke' && will?.index === given.index && will.ordinal === given.ordinal)
+    dropWill(store, queue, will);
   return waitsFor(store, queue, given.name);
 }
 
@@ -160,7 +180,7 @@ export function keepWill(command: NodeCommand, at: number, bytes: number, extras
 function parse(json: string): SessionCommand | null {
   const value = parseObject(json);
   if (value === null) return null;
-  const { kind, consumer, numbers, queue, name, since, resumes, connection, delay } = value;
+  const { kind, consumer, numbers, queue, name, since, resumes, connection, delay, author, index, ordinal } = value;
   const ofConsumer = consumerKinds.find((known) => known === kind);
   if (ofConsumer !== undefined)
     return isCount(consumer) && Array.isArray(numbers) && numbers.every(isCount)
@@ -168,6 +188,9 @@ function parse(json: string): SessionCommand | null {
       : null;
   if (!isCount(queue) || typeof name !== 'string') return null;
   if (kind === 'succeed') return isCount(since) ? { kind, queue, name, since, resumes: resumes === true } : null;
+  if (kind === 'revoke') return isCount(index) && isCount(ordinal) ? { kind, queue, name, index, ordinal } : null;
+  if (kind === 'author' && typeof author === 'string' && isCount(connection))
+    return { kind, queue, name, connection, author };
   const isEnd = kind === 'end' && isCount(connection) && (delay === null || isCount(delay));
   return isEnd ? { kind, queue, name, connection, delay } : null;
 }

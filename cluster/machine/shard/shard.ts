@@ -66,6 +66,7 @@ import { QueueStore } from '../queue/store.ts';
 import type { QueueTotals } from '../queue/totals.ts';
 import { validateQueues } from '../queue/validate.ts';
 import { type WaitingPage, waitingPage } from '../queue/waiting-pages.ts';
+import type { Will } from '../queue/wills.ts';
 import { restoreAtOnce, restoreInSteps } from '../restoring.ts';
 import { rulesOf, shardVersions } from '../versions.ts';
 import { Watchers } from '../watchers.ts';
@@ -274,6 +275,10 @@ export class ShardMachine implements Machine {
   /** As `LastValues.page`. */
   lastValues(uid: number, pattern: string, from: string, bytesMax: number): LastValuePage {
     return this.#store.queues.get(uid)?.lastValues?.page(pattern, from, bytesMax) ?? { values: [], next: null };
+  }
+
+  wills(uid: number): readonly Will[] {
+    return this.#store.queues.get(uid)?.wills?.rows() ?? [];
   }
 
   /** All messages, for a backup. Only for a copy of a replica's machine: reading changes the state. */

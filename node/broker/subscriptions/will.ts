@@ -4,6 +4,7 @@
 
 import {
   type ConfirmTarget,
+  isInForce,
   noExtras,
   type QueueRecord,
   ResultCode,
@@ -16,6 +17,7 @@ import { repeatKeyOf } from '../publish/extras.ts';
 import { newMessage } from '../publish/publishing.ts';
 import { unavailable } from '../topology/topology.ts';
 import type { Will } from './api.ts';
+import { authorOf } from './will-permissions.ts';
 
 const pauseMillisecondsMax = 500;
 
@@ -103,6 +105,10 @@ export class KeptWill {
     };
     const message = { ...newMessage(request, cluster.metadata.machineVersion, 0), extras };
     cluster.pipe(this.#queue.shard).publish(session, [this.#queue.uid], message, target, 1);
+    const author = isInForce('willAuthors', cluster.metadata.machineVersion) ? authorOf(session) : null;
+    if (author === null) return;
+    const will = { queue: this.#queue.uid, name: this.#name, connection: session.id.connection };
+    cluster.pipe(this.#queue.shard).session(session, { kind: 'author', ...will, author }, () => {});
   }
 
   end(done: () => void): void {

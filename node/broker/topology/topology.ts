@@ -640,11 +640,17 @@ function bindKept(session: SessionContext, binding: Binding, reply: Reply<void>)
 }
 
 export function bindingRefusal(session: SessionContext, binding: Binding): BrokerError | null {
+  const { name, kind } = binding.destination;
+  return session.rights.refusal('bind and unbind', 'destination', name, kind) ?? sourceRefusal(session, binding);
+}
+
+/** Returns the error if the user may not read these messages of an exchange, else null. */
+export function sourceRefusal(
+  session: SessionContext,
+  { source, routingKey }: Pick<Binding, 'source' | 'routingKey'>,
+): BrokerError | null {
   const { rights } = session;
-  const { source, destination, routingKey } = binding;
-  const refused =
-    rights.refusal('bind and unbind', 'destination', destination.name, destination.kind) ??
-    rights.refusal('bind and unbind', 'source', source);
+  const refused = rights.refusal('bind and unbind', 'source', source);
   if (refused !== null || routingTypeIn(session, source) !== 'topic') return refused;
   return rights.topicRefusal('read', source, routingKey);
 }

@@ -73,7 +73,10 @@ export function namedSubscriptionQueue(clientId: string, headers: Headers): stri
   return queue;
 }
 
-export type ConsumerTerms = Pick<ConsumeRequest, 'prefetch' | 'exclusive' | 'arguments' | 'selector' | 'selects'>;
+export type ConsumerTerms = Pick<
+  ConsumeRequest,
+  'prefetch' | 'exclusive' | 'arguments' | 'selector' | 'selects' | 'subscribesTo'
+>;
 
 const prefetchMax = 0xffff;
 

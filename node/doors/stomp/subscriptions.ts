@@ -184,6 +184,7 @@ export class Subscriptions {
         client.ask((queue) => consume(queue, tries)),
       );
     const patience = named === null ? 0 : client.service.options.lingerMilliseconds;
+    const subscribesTo = all.map((one) => ({ source: one.exchange, routingKey: patternOf(one) }));
     let waited = 0;
     const consume = ({ name, consumers }: QueueState, tries: number): void => {
       // The client may be back before its dead node has been given up.
@@ -211,7 +212,7 @@ export class Subscriptions {
       this.#consume(
         subscription,
         name,
-        named === null ? terms : { ...terms, exclusive: true },
+        { ...terms, subscribesTo, exclusive: terms.exclusive || named !== null },
         bind,
         again(tries, declare),
       );

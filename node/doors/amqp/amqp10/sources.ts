@@ -23,7 +23,7 @@ const triesMax = 16;
 
 /** What a source adds to the request for a consumer. */
 export type Wanted = Pick<ConsumeRequest, 'queue' | 'isBrowser' | 'selects' | 'selector' | 'streamFeature'> &
-  Partial<Pick<ConsumeRequest, 'arguments'>>;
+  Partial<Pick<ConsumeRequest, 'arguments' | 'subscribesTo'>>;
 
 export interface SourceHost {
   readonly link: Link;
@@ -156,6 +156,12 @@ const withoutExpired =
     return (expiry === 0 || expiry > host.connection.wall()) && selects?.(message) !== false;
   };
 
+/** A subscription that has lost its binding has the exchange '', and gets no further messages. */
+const wantedOf = (queue: string, { exchange: source, pattern: routingKey }: Subscription): Wanted => ({
+  queue,
+  subscribesTo: source === '' ? [] : [{ source, routingKey }],
+});
+
 function attachSubscription(host: SourceHost, subscription: Subscription, { jms }: Address, answer: Answer): void {
   const { link } = host;
   const { isDurable } = subscription;
@@ -165,7 +171,7 @@ function attachSubscription(host: SourceHost, subscription: Subscription, { jms 
   };
   if (!isNamed(subscription))
     return subscribePlainly(link, subscription, jms === null ? {} : jmsArguments, (queue) =>
-      host.consume({ queue }, link.step(begin(queue))),
+      host.consume(wantedOf(queue, subscription), link.step(begin(queue))),
     );
   const attempt = (tries: number) => {
     const step =
@@ -178,7 +184,7 @@ function attachSubscription(host: SourceHost, subscription: Subscription, { jms 
     subscribeByName(
       link,
       subscription,
-      step((queue) => host.consume({ queue }, step(begin(queue)))),
+      step((queue) => host.consume(wantedOf(queue, subscription), step(begin(queue)))),
     );
   };
   attempt(1);
@@ -201,6 +207,6 @@ export function attachWithoutSource(host: SourceHost, attach: Fields): void {
       link.lastingQueue = queue;
       accept(host, consuming, { queue }, true, answer);
     };
-    host.consume({ queue }, link.step(next));
+    host.consume(wantedOf(queue, subscription), link.step(next));
   });
 }

@@ -129,6 +129,18 @@ it('an earlier connection neither publishes nor replaces the will of a later one
   expect([machine.letters(9), live()]).toEqual([[], 0]);
 });
 
+it('a will keeps its author in a snapshot, and `revoke` drops only the will that it names', () => {
+  const author = session({ kind: 'author', queue: 7, name, connection: 1, author: 'a user' });
+  expect([will(1, 10), author].map(begun(since.willAuthors - 1).codeOf)).toEqual([ok, refused]);
+  const { machine, codeOf, live } = begun(since.willAuthors);
+  expect([will(1, 10), author].map(codeOf)).toEqual([ok, ok]);
+  const [stored] = machine.wills(7);
+  expect(stored).toMatchObject({ name, author: 'a user' });
+  const revoke = (index: number) => session({ kind: 'revoke', queue: 7, name, index, ordinal: stored!.ordinal });
+  expect([codeOf(revoke(stored!.index - 1)), live()]).toEqual([ok, 1]);
+  expect([codeOf(revoke(stored!.index)), live(), machine.letters(9)]).toEqual([ok, 0, []]);
+});
+
 it('the version before refuses all of it, and malformed commands are refused', () => {
   const { codeOf } = begun(since.sessions - 1);
   expect([consume(1), once(1), will(1, 10), succeed(10)].map(codeOf)).toEqual([ok, refused, refused, refused]);

@@ -110,3 +110,23 @@ it('are dropped when their user loses the right to publish them', async () => {
   await world.run(20_000);
   expect(await listener.heard()).toEqual([]);
 });
+
+it.each(['user', 'topic permission', 'nothing'])(
+  'that wait for their delay follow the withdrawal of: %s',
+  async (what) => {
+    const { world, listener } = await start();
+    const user = { user: 'u', vhost: '/' };
+    const allowTopic = (write: string) =>
+      world.change({ kind: 'setTopicPermission', ...user, exchange: 'amq.topic', write, read: '' });
+    await world.change({ kind: 'setUser', name: 'u', tags: [] });
+    await world.change({ kind: 'setPermission', ...user, configure: '.*', write: '.*', read: '.*' });
+    await world.connect5(2, { ...delayed(50, 600), clientId: 'state', username: 'u', password: Buffer.from('u') });
+    world.kill(2);
+    await world.run(20_000);
+    const { uid } = world.cluster.node(1).cluster.metadata.access.user('u')!;
+    if (what === 'user') await world.change({ kind: 'deleteUser', uid });
+    else await allowTopic(what === 'nothing' ? '^{client_id}$' : '^other$');
+    await world.run(60_000);
+    expect(await listener.heard()).toEqual(what === 'nothing' ? ['state gone q1'] : []);
+  },
+);

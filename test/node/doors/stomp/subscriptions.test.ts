@@ -593,6 +593,20 @@ describe('rights', () => {
     expect(world.queues).toEqual(['secret']);
   });
 
+  it.each([{ ack: 'client' }, { durable: true }])(
+    'end a subscription with %j when its topic is withdrawn',
+    async (headers) => {
+      const { world, topics, connect } = await limited({ configure: '.*', write: '.*', read: '.*' });
+      const script = await (await connect()).do('SUBSCRIBE', { id: 1, destination: '/topic/own', ...headers });
+      await topics('^(own|other)');
+      await world.run();
+      expect(script.isClosed).toBe(false);
+      await topics('^other');
+      await world.until(() => script.isClosed);
+      expect(script.error!.body).toContain("read access to topic 'own'");
+    },
+  );
+
   it('need no configure for a queue that exists, or for a topic, and end a subscription when they are withdrawn', async () => {
     const { world, topics, connect } = await limited({ configure: '', write: '.*', read: '.*' });
     await world.other().declare('q');

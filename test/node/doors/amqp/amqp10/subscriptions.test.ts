@@ -66,6 +66,24 @@ describe('a durable subscription', () => {
     expect(bodies(await second.drain())).toEqual(['2']);
   });
 
+  it.each([true, false])(
+    'ends, as a plain one does, when its topic permission is withdrawn (durable: %s)',
+    async (durable) => {
+      const { world, send, connect } = await scene();
+      const user = { user: 'u', vhost: '/' };
+      await world.change({ kind: 'setUser', name: 'u', tags: [] });
+      await world.change({ kind: 'setPermission', ...user, configure: '.*', write: '.*', read: '.*' });
+      const link = (await subscribe(await connect(2, 'u'), { durable })).give(10);
+      await send(1);
+      await world.until(() => link.deliveries.length === 1);
+      await world.change({ kind: 'setTopicPermission', ...user, exchange: 'amq.topic', write: '', read: '^other$' });
+      await send(2);
+      await world.run();
+      expect(bodies(link.deliveries)).toEqual(['1']);
+      expect(link.error).toMatch(/^amqp:unauthorized-access: read access to topic 't'/);
+    },
+  );
+
   it('keeps its messages if an operator has bound its queue to more, or a new topic is forbidden', async () => {
     const { world, send, connect } = await scene();
     await world.change({ kind: 'setUser', name: 'u', tags: [] });
