@@ -256,7 +256,8 @@ export class LocalNode {
     // Tests have a bundle that starts faster (`test/bundle.ts`).
     const script = program.script === programPath() ? (process.env.TEST_BUNDLE ?? program.script) : program.script;
     const child = spawn(program.node, [...nodeFlags, ...flags, script, 'node'], {
-      env: { ...environmentOf({ ...usual, ...this.#settings }), ...environment },
+      // The secret is random, so a single node need not wait for peers of an earlier cluster.
+      env: { ...environmentOf({ ...usual, ...this.#settings }), _WARREN_SECRET_IS_NEW: '1', ...environment },
       stdio: ['ignore', output, output, 'ipc'],
     });
     closeSync(output);

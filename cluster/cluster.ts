@@ -291,6 +291,7 @@ function openDoor(options: ClusterOptions, host: Host, cluster: Cluster, clock: 
     original: nodes.map(({ node, name, uuid = '' }) => ({ node, name, uuid })),
     shards: limits.shards,
     replication: limits.replication,
+    protections: options.protections ?? [],
     metadata: host.metadata,
     clock,
     report: (level, event, details) => events.log(level, event, details),

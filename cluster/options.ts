@@ -62,6 +62,8 @@ export interface ClusterOptions {
   readonly selectors?: Selectors;
   /** Keys for messages on the disk. Default: none, and they are plain. */
   readonly encryption?: EncryptionKeys;
+  /** The names of the security settings that are on at this node. This node lets no other node join without them. Default: none. */
+  readonly protections?: readonly string[];
   /** Reads the keys of records. Without it, compacted streams keep all records. */
   readonly recordFormat?: RecordFormat;
   readonly limits: ClusterLimits;

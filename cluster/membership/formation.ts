@@ -8,6 +8,9 @@
 // had the format on its disk. If an empty node meets a formatted one, its data was lost, and it must not vote again under its old name. A node that
 // prepared and missed the commit learns of it from any formatted node. Until a node has committed, a later format may replace a prepared one.
 //
+// A node that forms a cluster alone has nobody to dial, but other nodes may have joined it before it lost its data. These nodes keep dialling its
+// address, so it listens for them before it forms a new cluster.
+//
 // State owned: the listener and the connections, until the format is known. Connections begin with `transport/handshake.ts`, with the formation's id
 // instead of the cluster's; `transport/conversation.ts` follows. A formatted node answers the handshake with its cluster id and closes.
 
@@ -17,6 +20,7 @@ import { listenTo, say } from '../transport/conversation.ts';
 import {
   createAcceptHandshake,
   createDialHandshake,
+  expectedByCluster,
   formationPrefix,
   type HandshakeParty,
   type Identity,
@@ -49,6 +53,8 @@ export interface FormationOptions {
   commit(format: Format): void;
   readonly handshakeMilliseconds: number;
   readonly redialMilliseconds: number;
+  /** How long a node that is alone listens for members of an earlier cluster. Longer than their redial interval; 0: there cannot be any. */
+  readonly listenMilliseconds: number;
   readonly report: ReportEvent;
 }
 
@@ -111,7 +117,9 @@ class Forming {
   }
 
   async run(): Promise<Format> {
-    if (this.#others.length === 0) return this.#formAlone();
+    const isAlone = this.#others.length === 0;
+    const { listenMilliseconds } = this.#options;
+    if (isAlone && (listenMilliseconds === 0 || this.#prepared !== null)) return this.#formAlone();
     const done = new Promise<Format>((resolve, reject) => {
       this.#finish = resolve;
       this.#fail = reject;
@@ -123,7 +131,13 @@ class Forming {
     else this.#listener = listener;
     for (const other of this.#others) this.#dial(other);
     try {
-      return await done;
+      if (!isAlone) return await done;
+      const listened = new Promise<void>((resolve) => {
+        if (!this.#ended) this.#timers.set(0, this.#ports.clock.after(listenMilliseconds, resolve));
+      });
+      await Promise.race([done, listened]);
+      this.end();
+      return this.#formAlone();
     } finally {
       await this.#listener?.close();
     }
@@ -209,6 +223,8 @@ class Forming {
     const negotiation = negotiate(connection, handshake, this.#ports.clock, handshakeMilliseconds, (outcome) => {
       this.#negotiations.delete(negotiation);
       if (outcome.kind === 'failed') {
+        if (outcome.reason === expectedByCluster && this.#others.length === 0)
+          return this.#refuseSecondCluster(connection.remoteAddress);
         if (outcome.reason !== null)
           report('warn', 'peer refused', { address: connection.remoteAddress, reason: outcome.reason });
         return done(null);
@@ -259,6 +275,14 @@ class Forming {
       `node ${nodeName}: its data folder ${what}, but node ${peer.name} belongs to a cluster that exists already (${clusterId}) and ` +
         `that ${nodeName} was part of. A node that lost its data must not come back under its old name: it could vote against what it has ` +
         'confirmed. Put the data folder back, or start a node with a new name in its place (warren cluster replace)',
+    );
+  }
+
+  #refuseSecondCluster(caller: string): void {
+    const { nodeName } = this.#options;
+    this.#refuse(
+      `node ${nodeName} has an empty data folder, but the node at ${caller} expects it as a member of an existing cluster. ` +
+        'Starting would form a second cluster. Put the data folder back, or start a node with a new name in its place (warren cluster replace)',
     );
   }
 

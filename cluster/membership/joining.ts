@@ -65,6 +65,8 @@ export interface JoinOptions {
   readonly address: Address;
   /** Name or number of the member to replace; null if none. */
   readonly replaces: string | null;
+  /** As `ClusterOptions.protections`. */
+  readonly protections?: readonly string[];
   /** Peer addresses of nodes of the cluster. Any one that answers is enough. */
   readonly contacts: readonly Address[];
   readonly secret: string;
@@ -91,6 +93,8 @@ interface Request {
   readonly replaces: string | null;
   readonly firstProcess: string | null;
   readonly machineVersion: number;
+  /** Null: the node runs a release that does not report them. */
+  readonly protections: readonly string[] | null;
 }
 
 type Answer =
@@ -171,7 +175,7 @@ class Asking {
   }
 
   #converse(connection: Connection, where: string, clusterId: string): void {
-    const { clusterName, address, replaces, firstProcess = null } = this.#options;
+    const { clusterName, address, replaces, firstProcess = null, protections = null } = this.#options;
     this.#connection = connection;
     const over = (reason: string) => {
       if (this.#connection !== connection) return;
@@ -197,7 +201,15 @@ class Asking {
       },
     );
     const machineVersion = latestVersion(this.#options.machineVersions ?? machineVersions);
-    say(connection, { kind: 'join', clusterName, address, replaces, firstProcess, machineVersion } satisfies Request);
+    say(connection, {
+      kind: 'join',
+      clusterName,
+      address,
+      replaces,
+      firstProcess,
+      machineVersion,
+      protections,
+    } satisfies Request);
   }
 
   /** Tries the next address; after the last one only after a pause. */
@@ -220,6 +232,8 @@ export interface DoorContext {
   readonly original: readonly OriginalNode[];
   readonly shards: number;
   readonly replication: number;
+  /** As `ClusterOptions.protections`. */
+  readonly protections: readonly string[];
   readonly metadata: MetadataView;
   readonly clock: Clock;
   readonly report: ReportEvent;
@@ -280,6 +294,8 @@ export class Door {
     if (request.clusterName !== clusterName)
       return refuse(`this is cluster "${clusterName}", not "${request.clusterName}"`, true);
     if (request.machineVersion < metadata.machineVersion) return refuse(refusalText(MemberRefusal.oldVersion), true);
+    const missing = this.#context.protections.filter((setting) => request.protections?.includes(setting) === false);
+    if (missing.length > 0) return refuse(missingProtectionsText(name, missing), true);
     if (!this.#context.isReady()) return refuse('the node that was asked is not ready itself', false);
     const { address, firstProcess } = request;
     // The process waits: the last node of a rolling upgrade may still run the earlier release.
@@ -326,6 +342,10 @@ export class Door {
   }
 }
 
+const missingProtectionsText = (name: string, settings: readonly string[]): string =>
+  `the cluster protects its data and users with ${settings.join(' and ')}, which node ${name} lacks. ` +
+  `Configure ${name} like the other nodes, and start it again ("warren cluster join" prints the flags)`;
+
 /** The sentence for a refused `joinNode`. More nodes than earlier releases allow need a version that all nodes know. */
 export function joinRefusalText(value: number, metadata: KnownNodes & Pick<MetadataView, 'machineVersion'>): string {
   if (value !== MemberRefusal.tooManyNodes || isInForce('groups', metadata.machineVersion)) return refusalText(value);
@@ -350,12 +370,28 @@ type Fields = Partial<Record<string, unknown>>;
 
 function parseRequest(value: unknown): Request | null {
   // Earlier releases know no further processes.
-  const { kind, clusterName, address, replaces, firstProcess = null, machineVersion } = Object(value) as Fields;
+  const {
+    kind,
+    clusterName,
+    address,
+    replaces,
+    firstProcess = null,
+    machineVersion,
+    protections,
+  } = Object(value) as Fields;
   const where = parseAddress(address);
   if (kind !== 'join' || typeof clusterName !== 'string' || where === null) return null;
   if ((replaces !== null && typeof replaces !== 'string') || !Number.isSafeInteger(machineVersion)) return null;
   if (firstProcess !== null && typeof firstProcess !== 'string') return null;
-  return { kind, clusterName, address: where, replaces, firstProcess, machineVersion: machineVersion as number };
+  return {
+    kind,
+    clusterName,
+    address: where,
+    replaces,
+    firstProcess,
+    machineVersion: machineVersion as number,
+    protections: Array.isArray(protections) ? protections.map(String) : null,
+  };
 }
 
 function parseAnswer(value: unknown): Answer | null {

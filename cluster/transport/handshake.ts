@@ -113,7 +113,7 @@ export function createDialHandshake(
         const reason = checkIntroduction(their, party.self) ?? checkDialled(their, lane, expected);
         if (reason !== null) return refuse(reason);
         if (isFormation(their.identity.clusterId) && !isFormation(party.self.clusterId))
-          return isPrepared(their.identity) ? tooEarly : refuse('has an empty data folder');
+          return isPrepared(their.identity) ? tooEarly : refuse(emptyFolder);
         // The identity is checked before the proof only to refuse early: no claim is stored.
         const unwanted = party.check(their.identity);
         if (unwanted !== null) return refuse(unwanted);
@@ -164,6 +164,10 @@ export function createAcceptHandshake(party: HandshakeParty): Handshake {
     },
   };
 }
+
+/** The rejection that a member of a cluster sends to a node which has the expected name and number, but no data. Earlier releases send the same text. */
+const emptyFolder = 'has an empty data folder';
+export const expectedByCluster = `refused by the other side: ${emptyFolder}`;
 
 /** True for a node that is being formed and has its UUID on disk. It will soon learn that the others have theirs. */
 export const isPrepared = ({ uuid }: Identity): boolean => uuid !== '';

@@ -33,3 +33,6 @@ export const rabbitVariables: Readonly<Record<string, Key>> = {
   RABBITMQ_DEFAULT_PASS: 'default.password',
   RABBITMQ_DEFAULT_VHOST: 'default.vhost',
 };
+
+/** Not a setting: `warren start` sets this variable when it has just generated `cluster.secret`, so that a single node need not wait for earlier peers. */
+export const newSecretVariable = '_WARREN_SECRET_IS_NEW';

@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodeText } from '../base/text.ts';
-import { environmentName } from '../config/variables.ts';
+import { environmentName, newSecretVariable } from '../config/variables.ts';
 import { clientsOf } from '../doors/addresses.ts';
 import type { DoorPort } from '../doors/door.ts';
 import { doorPorts } from '../doors/index.ts';
@@ -138,7 +138,9 @@ async function prepareAt(
     (one) =>
       `port ${one.port} is taken, so ${clientsOf(one)} cannot connect: ${environmentName(one.key)}=PORT chooses another for the first node`,
   );
-  return { ok: true, nodes: plan.nodes, environment: plan.environment, notes };
+  const isSecretNew = secret.isNew && plan.environment.WARREN_CLUSTER_SECRET === secret.value;
+  const marked = { ...plan.environment, ...(isSecretNew && { [newSecretVariable]: '1' }) };
+  return { ok: true, nodes: plan.nodes, environment: marked, notes };
 }
 
 /** Returns the command that started this cluster. */

@@ -95,6 +95,7 @@ export const Checkup = v.object({
   nodes: v.array(
     v.object({
       ...{ name: text, version: text, runtime: text, system: text, connected_to: texts },
+      settings: v.optional(about(v.record(text, text), 'settings that should be equal on all nodes')),
       clock: v.nullable(v.object({ ahead_milliseconds: number, accuracy_milliseconds: number })),
       disk: v.object({
         problem: v.nullable(text),
@@ -147,6 +148,9 @@ export const ClusterView = about(
       ...{ clusterName: text, clusterId: text, node: integer, name: text },
       alarm: about(v.nullable(text), 'why publishers are paused'),
       ...optional({ replication: about(integer, 'the value in force; earlier releases leave it out') }),
+      ...optional({
+        protections: about(v.record(text, text), 'security settings that a joining node needs, with example values'),
+      }),
       nodes: v.array(
         open(
           v.object({

@@ -42,6 +42,8 @@ import { answerReaderSums } from '../broker/reader-sums.ts';
 import { SharedClients } from '../broker/shared-clients.ts';
 import { answerTransactions } from '../broker/transactions/questions.ts';
 import { clusterLimits, type JoinConfig, type NodeConfig, type Settings } from '../config/config.ts';
+import { protectionsOf, sharedSettingsOf } from '../config/shared-settings.ts';
+import { newSecretVariable } from '../config/variables.ts';
 import { doorAddresses } from '../doors/addresses.ts';
 import { defaultAmqpOptions } from '../doors/amqp/options.ts';
 import type { RequestNode } from '../doors/door.ts';
@@ -165,6 +167,7 @@ class Parts implements NodeParts {
       commit: (format: Format) => folder.commit(format),
       handshakeMilliseconds: settings['peer.handshake.milliseconds'],
       redialMilliseconds: settings['peer.redial.milliseconds'],
+      listenMilliseconds: mayHaveHadPeers(settings) ? 2.5 * settings['peer.redial.milliseconds.max'] : 0,
       report: (level: 'debug' | 'info' | 'warn' | 'error', event: string, details: object) =>
         log[level](details, event),
     };
@@ -186,6 +189,7 @@ class Parts implements NodeParts {
         uuid: folder.joiningUuid(),
         address: config.address,
         replaces,
+        protections: Object.keys(protectionsOf(settings)),
         contacts,
         secret: settings['cluster.secret'],
         handshakeMilliseconds: settings['peer.handshake.milliseconds'],
@@ -243,6 +247,7 @@ class Parts implements NodeParts {
         otherSecrets: otherSecrets(settings),
         isRescue,
         encryption: encryptionKeys(settings),
+        protections: Object.keys(protectionsOf(settings)),
         readHeaders,
         withDeath,
         withoutDeaths,
@@ -382,7 +387,7 @@ class Parts implements NodeParts {
     answerReaderSums(broker);
     answerGroups(broker, settings['question.answer.bytes.max']);
     answerTransactions(cluster, settings['question.answer.bytes.max']);
-    answerCheckups(cluster, folder.path, readVersion());
+    answerCheckups(cluster, folder.path, readVersion(), sharedSettingsOf(settings));
     answerDrains(cluster, () => this.#doors.measures().connections, log);
   }
 
@@ -438,7 +443,8 @@ class Parts implements NodeParts {
   }
 
   async view() {
-    return { ...this.status(), ...(await this.#siblings!.status()) };
+    const protections = protectionsOf(this.#context.config.settings);
+    return { ...this.status(), ...(await this.#siblings!.status()), protections };
   }
 
   metricsOfOthers(path: string, query: string): Promise<readonly ProcessMetricsText[]> {
@@ -540,6 +546,10 @@ class Parts implements NodeParts {
     this.#process.stop();
   }
 }
+
+/** No node can have joined a cluster without a secret, or with a secret that was just generated. */
+const mayHaveHadPeers = (settings: Settings): boolean =>
+  settings['cluster.secret'] !== '' && process.env[newSecretVariable] === undefined;
 
 /** Null: this node keeps no audit log. */
 const openAudit = (settings: Settings, folder: string, node: string, log: NodeContext['log']): Audit | null =>

@@ -182,10 +182,17 @@ export function joinCommand(view: ClusterView, given: string, replaces: string |
   if (replaces !== null) settings.push(`--cluster.replaces ${replaces}`);
   // Zones count only while every node has one.
   if (hasZones(view)) settings.push(`--node.zone ${nodes.find(({ name }) => name === replaces)?.zone || 'ITS-ZONE'}`);
+  for (const [key, value] of Object.entries(view.protections ?? {})) settings.push(`--${key} ${value}`);
+  const highest = (addresses: readonly string[]) =>
+    Math.max(...addresses.map((text) => Number(/[0-9]*$/.exec(text)![0])));
+  // On the same machine the new node needs ports of its own.
+  const next = (addresses: readonly string[]) => highest(addresses) + (isOnOneMachine(view) ? 1 : 0);
+  // Kafka's port is open by default, and its advertised address may name a port outside of a container.
+  for (const protocol of [...(isOnOneMachine(view) ? ['kafka'] : []), 'mqtt', 'stomp', 'redis']) {
+    const addresses = nodes.flatMap(({ doors }) => doors?.[protocol] ?? []);
+    if (addresses.length > 0) settings.push(`--${protocol}.port ${next(addresses)}`);
+  }
   if (isOnOneMachine(view)) {
-    // The new node needs ports of its own.
-    const next = (addresses: readonly string[]) =>
-      Math.max(...addresses.map((text) => Number(/[0-9]*$/.exec(text)![0]))) + 1;
     settings.push(`--amqp.port ${next(nodes.map(({ amqp }) => amqp))}`);
     settings.push(`--http.port ${next(nodes.map(({ http }) => http))}`);
     const peers = present.flatMap(({ peer, processes = [] }) => [peer, ...processes.map((process) => process.peer)]);
@@ -206,6 +213,7 @@ export function joinText(view: ClusterView, given: string, replaces: string | nu
     `  WARREN_CLUSTER_SECRET=… ${joinCommand(view, given, replaces)}`,
     '',
     'Use the secret of the other nodes (cluster.secret). "warren start" keeps its secret in the file "secret" of its data folder.',
+    'Add the other settings of your nodes too, such as TLS and OAuth. "warren doctor" reports security settings that differ.',
     '"warren cluster status" shows the progress.',
   ].join('\n');
 }

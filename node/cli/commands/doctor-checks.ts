@@ -68,7 +68,13 @@ export function diagnose(facts: Facts): Check[] {
             'upgrade it, or ask another node',
           ),
         ]
-      : [checkLinks(checkup), checkVersions(checkup), checkClocks(checkup), checkSyncs(checkup)]),
+      : [
+          checkLinks(checkup),
+          checkVersions(checkup),
+          ...checkSettings(checkup),
+          checkClocks(checkup),
+          checkSyncs(checkup),
+        ]),
     checkDisks(facts),
     checkMemory(facts),
     checkFiles(facts),
@@ -152,6 +158,26 @@ function checkVersions({ nodes }: Checkup): Check {
     `${text(({ version }) => version, 'Warren')}, ${text(({ runtime }) => runtime, 'Node.js')}`,
     'finish the upgrade: what is new begins once every node runs the new version',
   );
+}
+
+/** Returns a warning for each setting that differs between nodes. Nodes of earlier releases report no settings, and are left out. */
+function checkSettings({ nodes }: Checkup): Check[] {
+  const reporting = nodes.flatMap(({ name, settings }) => (settings === undefined ? [] : [{ name, settings }]));
+  const warnings = [...new Set(reporting.flatMap(({ settings }) => Object.keys(settings)))].flatMap((setting) => {
+    const nodesByValue = new Map<string, string[]>();
+    for (const { name, settings } of reporting) {
+      const value = settings[setting];
+      if (value !== undefined) nodesByValue.set(value, [...(nodesByValue.get(value) ?? []), name]);
+    }
+    if (nodesByValue.size < 2) return [];
+    const values = Array.from(nodesByValue, ([value, names]) => `"${value}" on ${names.join(', ')}`);
+    const hint = 'give all nodes the same settings, because clients and replicas can be on any node';
+    return [result('settings', 'warning', `${setting} differs between nodes: ${values.join('; ')}`, hint)];
+  });
+  if (warnings.length > 0 || reporting.length === 0) return warnings;
+  return [
+    result('settings', 'ok', `no security setting or protocol differs on ${countOf(reporting.length, 'node')}`, ''),
+  ];
 }
 
 function checkClocks({ nodes }: Checkup): Check {

@@ -1,4 +1,4 @@
-// What a checkup of the cluster asks each node: its clock, its version, the nodes that it is connected to, and how long its disk takes for a durable write.
+// What a checkup of the cluster asks each node: its clock, its version and settings, the nodes that it is connected to, and how long its disk takes for a durable write.
 //
 // State owned: the running or latest measurement, which simultaneous requests share. It writes a few KiB to a file of its own in the data
 // folder.
@@ -17,6 +17,8 @@ export interface Checkup {
   readonly runtime: string;
   /** Version of the operating system. */
   readonly system: string;
+  /** The settings that should be equal on all nodes. Absent: the node runs release 0.3 or earlier. */
+  readonly settings?: Readonly<Record<string, string>>;
   /** Numbers of the other nodes with a connection to this one. */
   readonly connected: readonly number[];
   /** Times of durable writes, ascending. */
@@ -31,7 +33,12 @@ const measureMillisecondsMax = 1_000;
 const sharedMilliseconds = 5_000;
 
 /** Answers the questions of other nodes. `folder`: the data folder. */
-export function answerCheckups(cluster: Cluster, folder: string, version: string): void {
+export function answerCheckups(
+  cluster: Cluster,
+  folder: string,
+  version: string,
+  settings: Record<string, string>,
+): void {
   let last: { readonly at: number; readonly times: Promise<readonly number[] | string> } | null = null;
   const syncTimes = () => {
     const now = performance.now();
@@ -48,6 +55,7 @@ export function answerCheckups(cluster: Cluster, folder: string, version: string
     const { nodes, node: self } = cluster.status();
     return {
       version,
+      settings,
       runtime: process.version,
       system: `${process.platform} ${release()}`,
       connected: nodes.filter(({ node, up }) => up && node !== self).map(({ node }) => node),

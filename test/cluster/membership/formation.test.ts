@@ -47,7 +47,8 @@ class Founders {
     return this.rows[node - 1]!;
   }
 
-  start(node: number, settingsId = 'same'): void {
+  /** `count`: the number of nodes in the node's settings. */
+  start(node: number, settingsId = 'same', count = this.#count): void {
     const row = this.row(node);
     const ports = { clock: this.clock, random: this.random, net: this.network.endpoint(`n${node}`) };
     row.outcome = null;
@@ -57,7 +58,7 @@ class Founders {
         settingsId,
         node,
         nodeName: `n${node}`,
-        nodes: Array.from({ length: this.#count }, (_, i) => addressOf(i + 1)),
+        nodes: Array.from({ length: count }, (_, i) => addressOf(i + 1)),
         peerListen: addressOf(node).address,
         secret: 'a secret of the test',
         prepared: row.prepared,
@@ -71,6 +72,7 @@ class Founders {
         },
         handshakeMilliseconds: 1_000,
         redialMilliseconds: 50,
+        listenMilliseconds: 1_250,
         report: (_level, what, { reason }) => this.refusals.push(`n${node}: ${what}: ${String(reason)}`),
       },
       ports,
@@ -166,7 +168,20 @@ describe('a new cluster', () => {
     }
   });
 
-  it('of one node is formed at once', async () => {
+  it('is not formed again by its first node, which was alone at first and has lost its data', async () => {
+    const founders = new Founders(2);
+    for (const node of [1, 2]) founders.start(node);
+    expect(await founders.formed(1, 2)).toBe(true);
+    founders.crash(1);
+    await founders.clock.run(10_000);
+    Object.assign(founders.row(1), { prepared: null, committed: null });
+    founders.start(1, 'alone', 1);
+    await founders.clock.run(5_000);
+    expect(founders.row(1)).toMatchObject({ prepared: null, committed: null, outcome: expect.any(FormationError) });
+    expect(`${founders.row(1).outcome}`).toContain('would form a second cluster');
+  });
+
+  it('of one node is formed if no other node calls it', async () => {
     const founders = new Founders(1);
     founders.start(1);
     expect(await founders.formed(1)).toBe(true);

@@ -33,6 +33,7 @@ class Cluster {
   /** The result of a change; its reply may be lost. */
   onChange: (reply: CommandReply, run: () => void) => void = (_reply, run) => run();
   isReady = true;
+  protections: readonly string[] = [];
   /** Nodes that the others cannot reach. */
   readonly down = new Set<number>();
 
@@ -49,6 +50,7 @@ class Cluster {
       original: formedOf(3).nodes.map((known) => ({ ...known, uuid: `uuid-${known.node}` })),
       shards: 3,
       replication: 3,
+      protections: this.protections,
       metadata: machine,
       clock: this.clock,
       report: () => {},
@@ -144,6 +146,18 @@ class Cluster {
 }
 
 describe('A node that joins', () => {
+  it("is rejected without the cluster's protections, and does not become a member", async () => {
+    const cluster = new Cluster();
+    cluster.protections = ['encryption.key.file', 'audit.bytes.max'];
+    await cluster.open(1);
+    const reason = await cluster.refusal('n4', { protections: ['audit.bytes.max'] });
+    expect(reason).toContain('with encryption.key.file, which node n4 lacks');
+    expect([...cluster.bench.machine.members()]).toHaveLength(3);
+    const asked = cluster.ask('n4', { protections: [...cluster.protections, 'auth.backends'] });
+    await cluster.run(5_000, () => asked.outcome !== null);
+    expect(asked.outcome).toMatchObject({ node: 4 });
+  });
+
   it("gets its number, the cluster's first settings, and the addresses of the others", async () => {
     const cluster = new Cluster();
     await cluster.open(1);

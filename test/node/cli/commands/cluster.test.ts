@@ -50,6 +50,12 @@ describe('warren cluster', () => {
     expect([code, errors]).toEqual([2, expect.stringContaining(error)]);
   });
 
+  it("gives a new node the cluster's protections and protocols", () => {
+    const nodes = view.nodes.map((node) => ({ ...node, doors: { mqtt: `127.0.0.1:${1882 + node.node}` } }));
+    const secured = { ...view, nodes, protections: { 'encryption.key.file': 'ITS-KEY-FILE' } };
+    expect(joinText(secured, '', null)).toContain('--encryption.key.file ITS-KEY-FILE --mqtt.port 1886 ');
+  });
+
   it('shows zones, and gives a new node one', () => {
     const zoned = { ...view, nodes: view.nodes.map((node) => ({ ...node, zone: `rack-${node.node}` })) };
     expect(statusText(zoned)).toMatch(/http +zone\n1 +n1 .* rack-1\n/);

@@ -3,6 +3,8 @@
 import { describe, expect, it } from 'vitest';
 import { needed } from '../../../../node/broker/admin/drain.ts';
 import { diagnose, type Facts } from '../../../../node/cli/commands/doctor-checks.ts';
+import { defaultSettings, type Settings } from '../../../../node/config/config.ts';
+import { sharedSettingsOf } from '../../../../node/config/shared-settings.ts';
 import type { Checkup, ClusterNode } from '../../../../node/http-answers/index.ts';
 
 const numbers = [1, 2, 3];
@@ -167,4 +169,19 @@ describe('a node is needed by the shards', () => {
     expect(neededWith(1, [led('alone', [])])).toEqual(['alone']);
     expect(neededWith(2, [led('alone', [])])).toEqual([]);
   });
+});
+
+it('doctor names each setting that differs, and ignores nodes that report no settings', () => {
+  const plain = defaultSettings();
+  const secured = { ...plain, 'encryption.key': 'ab'.repeat(32), 'mqtt.port': 1883 };
+  const textsFor = (...all: readonly Settings[]) => {
+    const rows = checkup.nodes.map((node, at) => (all[at] ? { ...node, settings: sharedSettingsOf(all[at]) } : node));
+    const checks = diagnose(factsWith({ checkup: { ...checkup, nodes: rows } }));
+    return checks.filter(({ verdict }) => verdict !== 'ok').map(({ text }) => text);
+  };
+  expect(textsFor(secured, secured)).toEqual([]);
+  expect(textsFor(secured, secured, plain)).toEqual([
+    'encryption at rest differs between nodes: "on" on n1, n2; "off" on n3',
+    'the list of protocols differs between nodes: "amqp,http,kafka,mqtt" on n1, n2; "amqp,http,kafka" on n3',
+  ]);
 });
