@@ -270,7 +270,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   // -- publishing -----------------------------------------------------------------------------------------------------------------
 
   publish(request: PublishRequest, confirmTag: number): 'routed' | 'unroutable' | BrokerError {
-    const refused = this.session.spend(1, request.bodyBytes);
+    const refused = this.session.spend(1, request.bodyBytes, true);
     if (refused !== null) return refused;
     this.traffic.published(1, request.bodyBytes, confirmTag > 0);
     return this.#publish(request, confirmTag);
@@ -469,7 +469,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     this.#transacts = true;
     this.#endReserves();
     const bytes = publishes.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0);
-    const refused = publishes.length === 0 ? null : this.session.spend(publishes.length, bytes);
+    const refused = publishes.length === 0 ? null : this.session.spend(publishes.length, bytes, true);
     if (refused !== null) return reply({ ok: false, error: refused });
     const { tallies } = this.broker;
     for (const { bodyBytes } of publishes) this.traffic.published(1, bodyBytes, false);

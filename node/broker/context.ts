@@ -260,8 +260,11 @@ export interface SessionContext {
   readonly waitMilliseconds: number;
   /** How long a publisher waits before it asks again: `waitMilliseconds`, or less, because the limits may change. */
   readonly restMilliseconds: number;
-  /** Counts what the client publishes against the limits. Beyond them the session pauses; a request by HTTP gets the error. */
-  spend(messages: number, bytes: number): BrokerError | null;
+  /**
+   * Counts what the client publishes against the limits. Beyond them the session pauses; a request by HTTP gets the error.
+   * `passesGate`: the caller holds the publish while the gate is shut, so the publish can wait for a limit that other connections have used up.
+   */
+  spend(messages: number, bytes: number, passesGate?: boolean): BrokerError | null;
   /** The session has published something to `pipe`. */
   published(pipe: Pipe): void;
   /** True while a pipe that the session has published to is full. */

@@ -34,6 +34,7 @@ import { Gate, type Held } from './gate.ts';
 import type { BrokerLists, ListEvents } from './lists/api.ts';
 import { SessionLists } from './lists/session-lists.ts';
 import { ChannelKind } from './names.ts';
+import { RateWait } from './publish/rate-wait.ts';
 import type { RateShare } from './publish/rates.ts';
 import type { BrokerPubSub } from './pubsub/api.ts';
 import { type PubSubParts, SessionPubSub } from './pubsub/session-pubsub.ts';
@@ -52,6 +53,8 @@ import { alarmed } from './unavailable.ts';
 const expiryMillisecondsMax = 86_400_000;
 /** A session beyond its limits looks again after this time, because the limits may have changed. */
 const restMillisecondsMax = 1_000;
+/** While closed connections have left more than this waiting for a rate limit, further publishes under that limit are rejected. */
+const orphanedBytesMax = 16 * 1024 * 1024;
 /** More pending calls of `askAudience` pause the session's publishers. */
 const questionsMax = 1_024;
 
@@ -92,6 +95,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   #closed = false;
   /** What the client's publishes are taken from. Empty without limits, so that these cost nothing. */
   #shares: readonly RateShare[];
+  #rateWait: RateWait | null = null;
   /** Runs while the client is beyond its limits. */
   #rest: Timer | null = null;
   /** Ends the session with the token of its user. */
@@ -380,24 +384,43 @@ export class ClientSession implements BrokerSession, SessionContext {
     return Math.min(this.waitMilliseconds, restMillisecondsMax);
   }
 
-  spend(messages: number, bytes: number): BrokerError | null {
+  spend(messages: number, bytes: number, passesGate = false): BrokerError | null {
     if (this.#stopped !== null && !this.#countHeld(this.#stopped.group, bytes))
       return alarmed(this.#alarmOf() ?? 'low on disk space');
-    return this.#shares.length === 0 ? null : this.#spend(messages, bytes);
+    return this.#shares.length === 0 ? null : this.#spend(messages, bytes, passesGate);
   }
 
-  #spend(messages: number, bytes: number): BrokerError | null {
+  #spend(messages: number, bytes: number, passesGate: boolean): BrokerError | null {
     const now = this.broker.clock.now();
     const isRequest = this.#isOfRequests;
-    const reached = isRequest ? this.#shares.find((share) => share.waitAt(now) > 0) : undefined;
+    const reached = this.#shares.find(
+      (share) => (isRequest || (passesGate && share.orphanedBytes > orphanedBytesMax)) && share.waitAt(now) > 0,
+    );
     if (reached !== undefined) {
       const seconds = Math.ceil(reached.waitAt(now) / 1_000);
       const text = `${reached.owner} may publish ${reached.limit} ${reached.unit} a second: try again in ${seconds} s`;
       return new BrokerError('too-many-requests', text);
     }
+    if (passesGate && !isRequest) this.#waitBehindOthers();
+    this.#rateWait?.count(messages, bytes);
     for (const share of this.#shares) share.spend(share.unit === 'messages' ? messages : bytes, now);
     if (!isRequest && this.#rest === null && !this.#closed) this.#restIfNeeded();
     return null;
+  }
+
+  /** Shuts the gate if other connections have used up the limit. A connection that is resting has had its turn, and only finishes its chunk. */
+  #waitBehindOthers(): void {
+    if (this.#rest !== null || this.#rateWait !== null || this.gate.isOpening || this.waitMilliseconds === 0) return;
+    const { cluster, clock } = this.broker;
+    const over = () => {
+      this.#rateWait = null;
+      if (cluster.incarnation !== this.id.incarnation) this.gate.clear();
+      // Otherwise the next lease opens the gate.
+      else if (cluster.isFresh) this.freshAgain();
+      if (this.#closed) this.broker.sessionClosed(this, !this.gate.isEmpty);
+    };
+    this.gate.isShut = true;
+    this.#rateWait = new RateWait(clock, () => this.waitMilliseconds, over);
   }
 
   creditByRates(bytesEach: number): number {
@@ -473,6 +496,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   }
 
   freshAgain(): void {
+    if (this.#rateWait !== null) return;
     if (this.isStoppedByAlarm && this.#alarmOf() !== null) return;
     this.#setStopped(null);
     this.gate.open();
@@ -493,6 +517,7 @@ export class ClientSession implements BrokerSession, SessionContext {
     this.#expiry?.cancel();
     this.#rest?.cancel();
     this.gate.clear();
+    this.#rateWait?.end();
     this.#setStopped(null);
     for (const channel of this.#channels) {
       channel.abandon();
@@ -529,6 +554,8 @@ export class ClientSession implements BrokerSession, SessionContext {
       pending++;
       channel.close(oneIsDone);
     }
+    if (this.#rateWait !== null) pending++;
+    this.#rateWait?.outliveConnection(this.#shares, oneIsDone);
     // An alarm may last for days, in which any number of connections would leave their publishes here.
     if (this.isStoppedByAlarm) this.gate.clear();
     this.#setStopped(null);

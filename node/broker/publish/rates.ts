@@ -27,6 +27,8 @@ export class RateShare {
   #roundSince: number;
   /** Used a second in the last whole round. */
   lastUsed = 0;
+  /** Size of the publishes that wait for this share after their connections have closed. */
+  orphanedBytes = 0;
 
   constructor(owner: string, unit: 'messages' | 'bytes', limit: number, nodes: number, now: number) {
     this.owner = owner;

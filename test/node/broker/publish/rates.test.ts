@@ -106,3 +106,37 @@ test('the holder of a token has the limits of the user with its name', async () 
   const [count] = await publishFor(memory, 2_000, [client]);
   expect(count).toBeLessThan(10);
 });
+
+test.each([false, true])(
+  'new connections wait for the limit, and lose nothing (they close at once: %s)',
+  async (closes) => {
+    const { memory, brokers } = await start([limit('max-messages-per-second', 30)]);
+    const { cluster } = memory.node(1);
+    const { shard, uid } = cluster.metadata.queue('/', 'q')!;
+    let ready = 0;
+    const storedAfter = async (milliseconds: number) => {
+      await run(memory, milliseconds);
+      cluster.queueStatus(shard, uid, (status) => (ready = status!.ready));
+      return ready;
+    };
+    for (let connections = 0; connections < 30; connections++) {
+      const client = new BrokerClient(brokers[0]!, memory, clerk);
+      for (let count = 0; count < 10; count++) client.publish('q', 'x');
+      if (closes) client.close();
+    }
+    expect(await storedAfter(2_000)).toBeLessThan(110);
+    expect(await storedAfter(15_000)).toBe(300);
+  },
+);
+
+test('connections that close cannot fill the memory with publishes that wait for the limit', async () => {
+  const { memory, brokers } = await start([limit('max-messages-per-second', 1)]);
+  const answers = Array.from({ length: 24 }, () => {
+    const client = new BrokerClient(brokers[0]!, memory, clerk);
+    const { answer } = client.publish('q', Buffer.alloc(1024 * 1024));
+    client.close();
+    return answer;
+  });
+  expect(answers.slice(0, 16)).toEqual(Array(16).fill('routed'));
+  expect(answers.at(-1)).toMatchObject({ code: 'too-many-requests' });
+});
