@@ -3,6 +3,7 @@
 // State owned: whether the reader of the output has ended, as `head` does. The command continues then, because it may have to return messages.
 
 import type { Writable } from 'node:stream';
+import { printable } from '../base/text.ts';
 import { type Column, tableLines } from './table.ts';
 
 export interface PrinterTarget {
@@ -10,6 +11,9 @@ export interface PrinterTarget {
   readonly out: Writable & { readonly isTTY?: boolean; readonly columns?: number; readonly rows?: number };
   readonly errors: Writable & { readonly isTTY?: boolean };
 }
+
+/** Texts contain names that other users have chosen, and a terminal would execute their control characters. The escapes are also valid in JSON. */
+const printableLines = (text: string): string => text.split('\n').map(printable).join('\n');
 
 export class Printer {
   readonly #target: PrinterTarget;
@@ -40,7 +44,7 @@ export class Printer {
   }
 
   line(text = ''): void {
-    if (!this.#isReaderGone) this.#target.out.write(`${text}\n`);
+    if (!this.#isReaderGone) this.#target.out.write(`${printableLines(text)}\n`);
   }
 
   json(value: unknown): void {
@@ -55,7 +59,7 @@ export class Printer {
 
   /** Prints a line on stderr, apart from the result. */
   note(text: string): void {
-    this.#target.errors.write(`${text}\n`);
+    this.#target.errors.write(`${printableLines(text)}\n`);
   }
 
   get hasStatusLine(): boolean {
@@ -63,7 +67,7 @@ export class Printer {
   }
   /** Replaces the last line of the terminal at stderr. */
   status(text: string): void {
-    this.#target.errors.write(`\r\x1b[K${text}`);
+    this.#target.errors.write(`\r\x1b[K${printable(text)}`);
   }
 
   /** Resolves when the reader's pipe, file or terminal has taken everything; with false if it takes nothing any more. */

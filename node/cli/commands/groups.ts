@@ -1,5 +1,6 @@
 // `warren groups`: consumer groups of Kafka's clients, and named readers of AMQP.
 
+import { printable } from '../../base/text.ts';
 import type { Group, GroupMember, GroupPartition, ListedGroup, MovedOffset } from '../../http-answers/index.ts';
 import { pathOf } from '../api.ts';
 import type { Programs } from '../command.ts';
@@ -91,7 +92,7 @@ export const groups: Programs = {
       return 0;
     }
     const { state, members, partitions } = group;
-    printer.line(`group '${name}': ${state}, ${progressOf(group, partitions)}`);
+    printer.line(printable(`group '${name}': ${state}, ${progressOf(group, partitions)}`));
     printer.line();
     printer.table(partitionColumns, partitions, 'no offsets are stored');
     printer.line();

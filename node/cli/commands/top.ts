@@ -2,6 +2,7 @@
 //
 // State owned: while it runs, the terminal's second screen and its keys. Both are given back however it ends.
 
+import { printable } from '../../base/text.ts';
 import type { Connection, Overview, Queue } from '../../http-answers/index.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
@@ -78,7 +79,7 @@ async function watch<T>(call: Call, view: View<T>): Promise<number> {
           throw error;
         });
       const help = `by ${sort}, every ${seconds} s. s: sort by another column, q: end`;
-      if (!(await printer.write(`${clear}${[help, ...lines].join('\n')}`))) break;
+      if (!(await printer.write(`${clear}${[help, ...lines].map(printable).join('\n')}`))) break;
       if ((await keys.next(seconds * 1000)) !== 's') continue;
       const names = Object.keys(view.sorting);
       sort = names[(names.indexOf(sort) + 1) % names.length]!;
