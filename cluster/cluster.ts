@@ -374,7 +374,8 @@ class NodeCluster implements Cluster {
     return this.#host.origin.pipeUses;
   }
   changeMetadata(command: MetadataCommand, reply: CommandReply): void {
-    const change = (one: MetadataCommand, answer: CommandReply) => this.#host.origin.change(one, answer);
+    const change = (one: MetadataCommand, answer: CommandReply) =>
+      this.#host.origin.change(one, answer, one.kind === command.kind ? reply.late : undefined);
     this.#host.whenPlaceable(command, () => changeWithPolicies(this.#host.metadata, command, change, reply));
   }
   queueStatus(shard: number, uid: number, done: (status: QueueStatus | undefined) => void): void {

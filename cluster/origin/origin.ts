@@ -155,23 +155,27 @@ export class LocalOrigin {
   }
 
   /** Changes the metadata. Answers once no node routes by the state before the change. */
-  change(command: MetadataCommand, reply: CommandReply): void {
+  change(command: MetadataCommand, reply: CommandReply, late?: CommandReply['late']): void {
     const { metadata, lease, options } = this.#context;
     const json = JSON.stringify(command);
     // A frame beyond the limit would end the node. The other half is for what shares the frame.
     if (Buffer.byteLength(json) > options.limits.transport.frameBytesMax / 2)
       return reply({ code: ResultCode.refused, value: Refusal.tooLarge, extra: 0 });
-    this.pipe(metadataGroup).metadata(json, (result) => {
+    const applied: CommandReply = (result) => {
       if (result === null) return reply(null);
       // The queue is looked at while the entry is being applied: by the time the change is visible, other clients may have used the queue.
       const isNew = command.kind === 'declareQueue' && metadata.isJustMade(result.value);
       const complete = isNew ? { ...result, extra: justMade } : result;
-      const answer = (isVisible: boolean) => reply(isVisible ? complete : null);
+      const answer = (isVisible: boolean) => {
+        reply(isVisible ? complete : null);
+        if (!isVisible) late?.(complete);
+      };
       // On success the entry is being applied, or a snapshot that contains it was installed. A refusal may depend on changes of other nodes, so those
       // must be visible first.
       if (result.code === ResultCode.ok) lease.visibility.when(metadata.appliedIndex, answer);
       else lease.whenVisible(answer);
-    });
+    };
+    this.pipe(metadataGroup).metadata(json, late === undefined ? applied : Object.assign(applied, { late }));
   }
 
   metadataFresh(): void {

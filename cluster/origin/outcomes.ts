@@ -100,8 +100,12 @@ export function addToRuns(runs: Run[], target: ConfirmTarget, tag: number, ordin
 export function abandon(batch: Awaited, isGone = false): void {
   const { runs, replies } = batch;
   batch.runs = [];
-  batch.replies = [];
+  batch.replies = replies.flatMap(({ ordinal, reply: { late } }) => (late ? { ordinal, reply: onlyLate(late) } : []));
   for (const { target, first, count } of runs)
     target.confirmed(first, first + count - 1, isGone && target.acceptsEnd === true);
   for (const { reply } of replies) reply(null);
 }
+
+/** A reply that ignores further timeouts, and keeps waiting for the result. */
+const onlyLate = (late: NonNullable<CommandReply['late']>): CommandReply =>
+  Object.assign((result: Parameters<CommandReply>[0]) => void (result !== null && late(result)), { late });

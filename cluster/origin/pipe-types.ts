@@ -56,7 +56,11 @@ export interface ConfirmTarget {
 }
 
 /** Answer to a command: its result, or null when its fate is unknown (deadline, or this incarnation ended). */
-export type CommandReply = (result: Omit<Result, 'sequence' | 'ordinal'> | null) => void;
+export type CommandReply = ((result: CommandResult | null) => void) & {
+  /** Gets the result if the command is applied after the reply was null. Not called if this incarnation ends first. */
+  readonly late?: ((result: CommandResult) => void) | undefined;
+};
+type CommandResult = Omit<Result, 'sequence' | 'ordinal'>;
 
 export interface PipeHost {
   now(): number;

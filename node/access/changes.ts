@@ -61,10 +61,16 @@ export class Changes {
 
   /** `deleted`: the name of the deleted user or virtual host, which the command knows by its uid. */
   add(by: Author, command: TenantCommand, deleted?: string): void {
-    const { kind: event } = command;
-    const isShown = ([name]: [string, unknown]) =>
-      !hidden.has(name) && !(event === 'setParameter' && ['value', 'expects', 'isChecked'].includes(name));
-    this.record(by, event, { ...(deleted === undefined ? {} : { name: deleted }), ...pick(command, isShown) });
+    this.record(by, command.kind, detailsOf(command, deleted));
+  }
+
+  /** Records in the audit log that a change was proposed and not confirmed in time. */
+  addUnknown(by: Author, command: TenantCommand, deleted?: string): void {
+    this.recordUnknown(by, command.kind, detailsOf(command, deleted));
+  }
+
+  recordUnknown(by: Author, event: Change['event'], details: Change['details']): void {
+    this.note(by, { event, ...targetOf(details), result: 'outcome unknown', details });
   }
 
   /** Makes an entry in the audit log alone. */
@@ -81,14 +87,21 @@ export class Changes {
   record(by: Author, event: Change['event'], details: Change['details']): void {
     const change = { at: this.#wall(), user: by.principal.user, remoteAddress: by.remoteAddress, event, details };
     this.#kept.push(change);
-    const { vhost, user: name = details.name } = details;
-    const target = { ...(typeof vhost === 'string' && { vhost }), ...(typeof name === 'string' && { object: name }) };
-    this.note(by, { event, ...target, result: 'ok', details });
+    this.note(by, { event, ...targetOf(details), result: 'ok', details });
     if (this.#kept.length > keptMax) this.#kept = this.#kept.slice(-keptMax / 2);
     // Details in an object of their own: a permission has a user, too.
     this.#log.info({ event, user: change.user, remoteAddress: change.remoteAddress, details }, 'changed');
   }
 }
 
-const pick = (command: TenantCommand, isShown: (field: [string, unknown]) => boolean): Change['details'] =>
-  Object.fromEntries(Object.entries(command).filter(isShown));
+function detailsOf(command: TenantCommand, deleted: string | undefined): Change['details'] {
+  const isShown = ([name]: [string, unknown]) =>
+    !hidden.has(name) && !(command.kind === 'setParameter' && ['value', 'expects', 'isChecked'].includes(name));
+  const shown = Object.fromEntries(Object.entries(command).filter(isShown));
+  return { ...(deleted === undefined ? {} : { name: deleted }), ...shown };
+}
+
+function targetOf(details: Change['details']): { readonly vhost?: string; readonly object?: string } {
+  const { vhost, user: name = details.name } = details;
+  return { ...(typeof vhost === 'string' && { vhost }), ...(typeof name === 'string' && { object: name }) };
+}

@@ -6,6 +6,13 @@ import { BrokerError } from '../base/errors.ts';
 export const metadataUnavailable = () =>
   new BrokerError('unavailable', 'the cluster has no majority of its nodes at the moment');
 
+/** The error for a change that was proposed and not confirmed in time. */
+export const outcomeUnknown = () =>
+  new BrokerError(
+    'unavailable',
+    'outcome unknown: no majority of the nodes confirmed the change in time. It may still be applied, so check before you repeat it',
+  );
+
 export const shardUnavailable = (shard: number) =>
   new BrokerError('unavailable', `shard ${shard} has no majority of its replicas at the moment`);
 

@@ -33,12 +33,13 @@ import { takesWhole } from '../publish/whole-commits.ts';
 import { type ReaderSum, readerSums } from '../reader-sums.ts';
 import type { TopicPartition } from '../topics/api.ts';
 import { TransactionQuestions } from '../transactions/questions.ts';
-import { metadataUnavailable } from '../unavailable.ts';
+import { metadataUnavailable, outcomeUnknown } from '../unavailable.ts';
 import { type Drain, type DrainedNode, drain } from './drain.ts';
 import { moveReader, placeOfReader, type ReaderMove } from './reader-moves.ts';
 import { Restoring } from './restoring.ts';
 
 const firstUserMilliseconds = 10_000;
+const electionMilliseconds = 5_000;
 const lookMilliseconds = 50;
 
 export class Administration {
@@ -148,9 +149,12 @@ export class Administration {
   /** Resolves once the metadata has the value; the groups follow in the background. `isForced`: also if every message then has a single copy. */
   async setReplication(by: Author, replication: number, isForced: boolean): Promise<void> {
     const before = this.metadata.replication;
+    await this.#requireQuorum();
     const refusal = await this.#cluster.setReplication(replication, isForced);
-    if (refusal === undefined)
-      throw new BrokerError('unavailable', 'the metadata did not answer in time: the replication may have changed');
+    if (refusal === undefined) {
+      this.changes.recordUnknown(by, 'setReplication', { replication, before });
+      throw outcomeUnknown();
+    }
     if (refusal !== null) throw new BrokerError('precondition-failed', refusal);
     this.changes.record(by, 'setReplication', { replication, before });
   }
@@ -178,13 +182,34 @@ export class Administration {
       command.kind === 'setPolicy' && Object.keys(command.definition).some((key) => retryKeys.has(key));
     if (delaysRetries && !isInForce('workFeatures', metadata.machineVersion))
       throw new BrokerError('precondition-failed', notYetInForce('workFeatures', 'a delay of retries', metadata));
-    const result = await new Promise<Parameters<CommandReply>[0]>((resolve) =>
-      this.#cluster.changeMetadata(command, resolve),
-    );
-    if (result === null) throw new BrokerError('unavailable', 'the metadata has no majority at the moment');
+    await this.#requireQuorum();
+    const result = await new Promise<Parameters<CommandReply>[0]>((resolve) => {
+      const reply: CommandReply = (first) => {
+        // This entry is all that the audit log gets if the node stops before it learns the outcome.
+        if (first === null) this.changes.addUnknown(by, command, deleted);
+        resolve(first);
+      };
+      const late: CommandReply['late'] = ({ code }) => {
+        if (code !== ResultCode.notFound && code !== ResultCode.refused) this.changes.add(by, command, deleted);
+      };
+      this.#cluster.changeMetadata(command, Object.assign(reply, { late }));
+    });
+    if (result === null) throw outcomeUnknown();
     if (result.code === ResultCode.notFound) throw new BrokerError('not-found', 'it is no longer there');
     if (result.code === ResultCode.refused) throw new BrokerError('precondition-failed', refusalText(result.value));
     this.changes.add(by, command, deleted);
+  }
+
+  /** A proposed change cannot be withdrawn, so none is proposed while this node knows that there is no quorum. Waits for an election first. */
+  async #requireQuorum(): Promise<void> {
+    for (let waited = 0; !this.#cluster.isFresh; waited += lookMilliseconds) {
+      if (waited >= electionMilliseconds)
+        throw new BrokerError(
+          'unavailable',
+          'this node cannot reach a majority of the nodes, and changes need a quorum. Nothing was changed',
+        );
+      await new Promise((resolve) => setTimeout(resolve, lookMilliseconds));
+    }
   }
 
   /** Runs an operation as a client of the vhost. When it resolves, every node sees the result. */

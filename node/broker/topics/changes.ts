@@ -31,7 +31,7 @@ import { noted } from '../auditing.ts';
 import type { BrokerOptions, SessionContext } from '../context.ts';
 import { plain } from '../topology/arguments.ts';
 import { bind, differentQueue, invalidQueue } from '../topology/topology.ts';
-import { metadataUnavailable } from '../unavailable.ts';
+import { outcomeUnknown } from '../unavailable.ts';
 import type { NewTopic, ShownSetting, TopicChange, TopicChanged } from './api.ts';
 import { changeByParts, lacksParameter } from './by-parts.ts';
 import { editedList, isKnownSetting, settingProblem, settingsShown } from './settings.ts';
@@ -101,7 +101,7 @@ export function changeTopic(
       : succeed();
   if (command === null) return finish();
   send(session, command, topic, (result) => {
-    if (result === null) return fail(metadataUnavailable());
+    if (result === null) return fail(outcomeUnknown());
     if (result.code === ResultCode.ok) {
       const { tallies } = session.broker;
       for (let left = added; left > 0; left--) tallies.queueCreated(null);

@@ -35,7 +35,7 @@ import type { BrokerOptions, SessionContext } from '../context.ts';
 import { generatedPrefix, keepsGroups, subscriptionMark } from '../names.ts';
 import { checkReplyName, isReplyName } from '../replies.ts';
 import type { Resource } from '../rights.ts';
-import { metadataUnavailable } from '../unavailable.ts';
+import { metadataUnavailable, outcomeUnknown } from '../unavailable.ts';
 import { textOf, typeOf } from './argument-values.ts';
 import {
   differenceHere,
@@ -314,7 +314,7 @@ export function declareQueue(session: SessionContext, asked: Declaration, reply:
     },
     (result) => {
       const queue = cluster.metadata.queue(vhost, name);
-      if (result === null) return fail(reply, metadataUnavailable());
+      if (result === null) return fail(reply, outcomeUnknown());
       if (result.code === ResultCode.refused)
         return fail(reply, refusedDeclaration(`queue '${name}' in vhost '${vhost}'`, result.value));
       // The queue is new, so it is empty; or it was deleted since.
@@ -381,7 +381,7 @@ export function deleteQueue(
 function deleteRecord(session: SessionContext, queue: QueueRecord, messages: number, reply: Reply<Count>): void {
   const { cluster, tallies } = session.broker;
   cluster.changeMetadata({ kind: 'deleteQueue', uid: queue.uid }, (deleted) => {
-    if (deleted === null) return fail(reply, metadataUnavailable());
+    if (deleted === null) return fail(reply, outcomeUnknown());
     tallies.queueDeleted(queue.exclusive === null ? null : session);
     reply({ ok: true, value: { messages } });
   });
@@ -496,7 +496,7 @@ export function declareExchange(session: SessionContext, wanted: ExchangeDeclara
     { kind: 'declareExchange', vhost, name, type, durable, autoDelete, internal, arguments: plain(args) },
     (result) => {
       const exchange = cluster.metadata.exchange(vhost, name);
-      if (result === null) return fail(reply, metadataUnavailable());
+      if (result === null) return fail(reply, outcomeUnknown());
       if (result.code === ResultCode.refused)
         return fail(reply, refusedDeclaration(`exchange '${name}' in vhost '${vhost}'`, result.value));
       if (exchange === undefined) succeed(reply);
@@ -527,7 +527,7 @@ export function deleteExchange(session: SessionContext, name: string, ifUnused: 
   if (refused !== null) return fail(reply, refused);
   if (cluster.metadata.exchange(vhost, name) === undefined) return succeed(reply);
   cluster.changeMetadata({ kind: 'deleteExchange', vhost, name, ifUnused }, (result) => {
-    if (result === null) fail(reply, metadataUnavailable());
+    if (result === null) fail(reply, outcomeUnknown());
     else if (result.code === ResultCode.inUse)
       fail(reply, new BrokerError('precondition-failed', `exchange '${name}' in vhost '${vhost}' in use`));
     else succeed(reply);
@@ -621,7 +621,7 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
   const answered = weight === 0 ? null : selectiveBindings.reserve(vhost, weight);
   cluster.changeMetadata({ kind, ...wanted }, (result) => {
     answered?.();
-    if (result === null) fail(reply, metadataUnavailable());
+    if (result === null) fail(reply, outcomeUnknown());
     else if (result.code === ResultCode.notFound && kind === 'unbind') succeed(reply);
     else if (result.code === ResultCode.notFound)
       fail(reply, missingEnd(session, binding) ?? noExchange(vhost, source));
