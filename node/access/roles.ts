@@ -1,6 +1,6 @@
 // What the tags of users allow, as in RabbitMQ. `access/operations.ts` says which operation takes which tag. Pure.
 
-import type { AccessView } from '../../cluster/index.ts';
+import type { AccessView, MetadataView } from '../../cluster/index.ts';
 import { BrokerError } from '../base/errors.ts';
 import type { Access, Tag } from './operations.ts';
 import type { Principal } from './principal.ts';
@@ -48,6 +48,14 @@ function* inVhosts<T extends { readonly vhost: string }>(
 }
 
 export const seesAll = (principal: Principal): boolean => principal.uid === null || hasTag(principal, 'monitoring');
+
+/** True if no virtual host is hidden from the user, by a tag or by permissions in each one. */
+export function seesEveryVhost(metadata: Pick<MetadataView, 'access' | 'vhostRecords'>, principal: Principal): boolean {
+  if (seesAll(principal)) return true;
+  const isUsable = usableVhosts(metadata.access, principal);
+  for (const { name } of metadata.vhostRecords()) if (!isUsable(name)) return false;
+  return true;
+}
 
 /** Returns the virtual hosts that a user may see. */
 export const visibleVhosts = (access: AccessView, principal: Principal): ((vhost: string) => boolean) =>

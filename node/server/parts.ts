@@ -350,6 +350,7 @@ class Parts implements NodeParts {
       log,
       createProviderLogin(settings, tokens),
       audit?.note,
+      settings['websocket.local.users'],
     );
     this.#access = { authentication, changes };
     const statistics = createStatistics(cluster, clock, broker, this.#doors, settings, version, {

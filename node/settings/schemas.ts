@@ -31,6 +31,6 @@ export const schemaSettings = {
     256,
     /^.+$/,
     'names, separated by commas',
-    "virtual hosts whose readers may see the registry's schemas; default: all",
+    'virtual hosts whose readers may see all schemas of the registry; default: only users who see every virtual host may',
   ),
 } as const satisfies Table;

@@ -39,7 +39,7 @@ export const webSocketSettings = {
     64,
     /^[^\0]{1,255}$/,
     'names of users, separated by commas',
-    "users beside loopback.users that only programs, the node's own pages and those of websocket.origins may log in as",
+    "users beside loopback.users that only programs, the node's own pages and those of websocket.origins may log in as; by HTTP they cannot use a public host name",
   ),
   'websocket.message.bytes.max': bytes(
     32 * MiB,

@@ -70,8 +70,10 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     const other = await visitors().open(at('#/nodes', 2), { visitor: page.context() });
     await other.getByText('guest on n2').waitFor();
     await other.close();
+    await page.evaluate('globalThis.cachedByFirstUser = true');
     await page.getByRole('button', { name: 'sign out' }).click();
     await page.getByRole('heading', { name: 'Sign in to cluster' }).waitFor();
+    expect(await page.evaluate('globalThis.cachedByFirstUser')).toBeUndefined();
     await page.reload();
     await page.getByLabel('Password').waitFor();
   });

@@ -29,10 +29,17 @@ const hostOf = (origin: string): string | null => (URL.canParse(origin) ? new UR
  * The client came by an address, as localhost, or by the machine's name: not by a name that DNS gives. The owner of a domain can point it at 127.0.0.1,
  * and his pages would then pass as this node's own, on the machine of a visitor.
  */
-export function isLocalName({ host = '' }: Headers): boolean {
-  const name = host
+export function isLocalName(headers: Headers): boolean {
+  const name = hostNameOf(headers);
+  return isIP(name) !== 0 || name === 'localhost' || name.endsWith('.localhost') || name === hostname().toLowerCase();
+}
+
+/** As `isLocalName`, and also true for names that nobody can register in the public DNS, such as those of containers. */
+export const isPrivateName = (headers: Headers): boolean =>
+  isLocalName(headers) || /^[^.]*$|\.(internal|local)$/.test(hostNameOf(headers));
+
+const hostNameOf = ({ host = '' }: Headers): string =>
+  host
     .toLowerCase()
     .replace(/:\d+$/, '')
     .replace(/^\[(.*)\]$/, '$1');
-  return isIP(name) !== 0 || name === 'localhost' || name.endsWith('.localhost') || name === hostname().toLowerCase();
-}

@@ -15,7 +15,7 @@ import { BrokerError, refusedLogin } from '../../base/errors.ts';
 import type { Log } from '../../base/logger.ts';
 import type { AuditEntry, BrokerApi, Principal, Reply } from '../../broker/api.ts';
 import { clientAddress } from '../http-kit/client-address.ts';
-import { isLocalName, senderOf } from '../http-kit/origin.ts';
+import { isLocalName, isPrivateName, senderOf } from '../http-kit/origin.ts';
 import { cookieLengthMax, type Session, type Sessions } from './sessions.ts';
 
 /**
@@ -39,6 +39,7 @@ export class Authentication {
   readonly #note: (entry: AuditEntry) => void;
   readonly #broker: BrokerApi;
   readonly #loopbackUsers: LoopbackUsers;
+  readonly #localUsers: readonly string[];
   readonly #log: Pick<Log, 'warn'>;
 
   constructor(
@@ -48,7 +49,9 @@ export class Authentication {
     log: Pick<Log, 'warn'>,
     providerLogin: ProviderLogin | null = null,
     note: (entry: AuditEntry) => void = () => {},
+    localUsers: readonly string[] = [],
   ) {
+    this.#localUsers = localUsers;
     this.#note = note;
     this.providerLogin = providerLogin;
     this.#broker = broker;
@@ -145,8 +148,13 @@ export class Authentication {
     return `${this.sessions.cookie}${isSecure(request) ? '-tls' : ''}${part === 0 ? '' : `-${part}`}`;
   }
 
-  /** Throws if a user of `loopback.users` has not used the machine's address or name. */
+  /** Throws if a user of `loopback.users` has not used the machine's address or name, or a user of `websocket.local.users` has used a public name. */
   checkPlace({ user }: Pick<Principal, 'user'>, { headers }: Pick<IncomingMessage, 'headers'>): void {
+    if (this.#localUsers.includes(user) && !isPrivateName(headers))
+      throw new BrokerError(
+        'access-refused',
+        `user '${user}' may not sign in at a public host name (websocket.local.users): use localhost, an IP address or a container's name, or another user`,
+      );
     // Browsers always name the host.
     if (!this.#loopbackUsers.includes(user) || headers.host === undefined || isLocalName(headers)) return;
     const text = `user '${user}' may sign in only from the node's own machine, at localhost, an IP address or the machine's name`;

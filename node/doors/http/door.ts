@@ -1,4 +1,4 @@
-// The HTTP door: management API, web UI and messages. Further ports serve only the metrics.
+// The HTTP listeners: management API, web UI and messages. Further ports serve only the metrics.
 
 import { readPort } from '../../settings/ports.ts';
 import type { RequestDoor } from '../door.ts';

@@ -4,7 +4,7 @@
 import { once } from 'node:events';
 import { request } from 'node:http';
 import { connect } from 'node:net';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { isInForce, type TenantCommand } from '../../../cluster/index.ts';
 import { KeySealer } from '../../../node/access/access-keys.ts';
 import { Changes } from '../../../node/access/changes.ts';
@@ -28,12 +28,14 @@ import { defaultSettings } from '../../../node/config/config.ts';
 import { routes as managementRoutes } from '../../../node/doors/amqp/amqp10/resources.ts';
 import { amqpDoor } from '../../../node/doors/amqp/door.ts';
 import { Context } from '../../../node/doors/http/api/context.ts';
+import { SchemaRegistry } from '../../../node/doors/http/api/schema-registry.ts';
 import { Authentication } from '../../../node/doors/http/authentication.ts';
 import { Management } from '../../../node/doors/http/management.ts';
 import { plainRoutes } from '../../../node/doors/http/plain-routes.ts';
 import { Sessions } from '../../../node/doors/http/sessions.ts';
 import { operations as sqsOperations } from '../../../node/doors/sqs/service.ts';
 import { snsOperations } from '../../../node/doors/sqs/sns/service.ts';
+import type { Overview } from '../../../node/http-answers/index.ts';
 import { ProcessWatch } from '../../../node/observe/statistics/measures.ts';
 import { OpenDoors } from '../../../node/server/open-doors.ts';
 import { createStatistics } from '../../../node/server/statistics.ts';
@@ -63,6 +65,7 @@ interface Route {
 let cluster: MemoryCluster;
 let server: OpenDoors;
 let port: number;
+const registry = new SchemaRegistry(defaultSettings());
 let metricsPort: number;
 const watch = new ProcessWatch();
 const processMeasures = watch.read();
@@ -130,8 +133,14 @@ async function serve(): Promise<void> {
     access,
     signOuts,
   });
-  const authentication = new Authentication(broker, sessions, ['own-administrator'], quietLog, null, (entry) =>
-    audit.push(entry),
+  const authentication = new Authentication(
+    broker,
+    sessions,
+    ['own-administrator'],
+    quietLog,
+    null,
+    (entry) => audit.push(entry),
+    ['strange-administrator'],
   );
   const changes = new Changes(
     quietLog,
@@ -186,7 +195,7 @@ async function serve(): Promise<void> {
     refusal: () => null,
     wireRefusal: () => null,
   });
-  management = new Management(context, authentication, { clients, publishLimits: limits, sealer });
+  management = new Management(context, authentication, { clients, publishLimits: limits, sealer, registry });
   port = await freeHttpPort();
   metricsPort = await freeHttpPort();
   server = await openHttp(
@@ -334,6 +343,33 @@ it('metrics name the objects of tenants only for a monitoring user, or on the me
   expect(await namesTenant(port, as('strange-monitoring'))).toBe(true);
   expect(await namesTenant(metricsPort, {})).toBe(true);
   expect((await fetch(`http://127.0.0.1:${metricsPort}/metrics/per-object`)).status).toBe(200);
+});
+
+it.each([
+  ['rebound.example:15672', false],
+  ['rebound.example.', false],
+  ['node1:15672', true],
+  ['host.docker.internal', true],
+  ['[::1]:15672', true],
+])('a user of websocket.local.users at the host %s gets in: %s', async (host, isIn) => {
+  const route = { method: 'GET', path: '/api/users' };
+  expect(await ask(route, { ...as('strange-administrator'), host })).toMatchObject({ isIn });
+});
+
+it('a user of one virtual host gets neither the totals nor the schemas of the others', async () => {
+  const call = (user: string, path: string, method = 'GET') =>
+    fetch(`http://127.0.0.1:${port}/api/${path}`, { method, headers: as(user), body: method === 'GET' ? null : '{}' });
+  await call('own-management', 'queues/%2F/counted', 'PUT');
+  await call('strange-management', 'queues/elsewhere/only', 'PUT');
+  const totalsOf = async (user: string) => ((await (await call(user, 'overview')).json()) as Overview).object_totals;
+  const listed = (await (await call('strange-management', 'queues')).json()) as unknown[];
+  expect((await totalsOf('strange-management')).queues).toBe(listed.length);
+  expect((await totalsOf('strange-monitoring')).queues).toBeGreaterThan(listed.length);
+  vi.spyOn(registry, 'serves').mockReturnValue(true);
+  vi.spyOn(registry, 'fetchSchema').mockResolvedValue({ format: 'AVRO', texts: ['"int"'] });
+  onTestFinished(() => void vi.restoreAllMocks());
+  expect((await call('strange-management', 'queues/elsewhere/only/schemas/1')).status).toBe(403);
+  expect((await call('strange-monitoring', 'queues/elsewhere/only/schemas/1')).status).toBe(200);
 });
 
 async function signIn(user: string): Promise<{ readonly status: number; readonly cookie: string }> {

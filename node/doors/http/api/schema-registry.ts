@@ -45,6 +45,11 @@ export class SchemaRegistry {
     };
   }
 
+  /** True if the operator has named the virtual hosts that share the registry. */
+  get hasVhosts(): boolean {
+    return this.#vhosts.length > 0;
+  }
+
   serves(vhost: string): boolean {
     return this.#url !== '' && (this.#vhosts.length === 0 || this.#vhosts.includes(vhost));
   }

@@ -1,5 +1,6 @@
 // Routes that give the readers of a queue or topic the schemas of a registry. A request chooses nothing of the registry's path but a number.
 
+import { seesEveryVhost } from '../../../access/roles.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Principal } from '../../../broker/api.ts';
 import { Rights } from '../../../broker/rights.ts';
@@ -23,7 +24,14 @@ export function schemaRoutes({ admin }: Context, registry?: SchemaRegistry): Rou
     if (!metadata.queue(vhost, name) && !metadata.topics.find(vhost, name))
       throw new BrokerError('not-found', `no queue or topic '${name}' in vhost '${vhost}'`);
     if (!/^\d{1,10}$/.test(id)) throw badRequest('the id of a schema is a number of up to 10 digits');
-    return registry?.serves(vhost) ? ok(await registry.fetchSchema(Number(id))) : done;
+    if (!registry?.serves(vhost)) return done;
+    // A registry does not know virtual hosts, so any id may belong to another tenant.
+    if (!registry.hasVhosts && !seesEveryVhost(metadata, principal))
+      throw new BrokerError(
+        'access-refused',
+        `user '${principal.user}' may not read the schema registry, which can hold schemas of other virtual hosts: to allow it, add '${vhost}' to schema.registry.vhosts`,
+      );
+    return ok(await registry.fetchSchema(Number(id)));
   };
   return [
     route(

@@ -1,12 +1,13 @@
 // Routes for the cluster's statistics: the overview, the message balance, and the findings.
 
 import { isInForce, notYetInForce } from '../../../../cluster/index.ts';
-import { visibleVhosts } from '../../../access/roles.ts';
+import { seesEveryVhost, visibleVhosts } from '../../../access/roles.ts';
 import { shovelComponent } from '../../../base/bridge-components.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { hasUnboundSubscribers } from '../../../bridges/federation/bindings.ts';
 import { isFederating, membersOf } from '../../../bridges/federation/links.ts';
 import { fieldsOf, ownQueueIn } from '../../../bridges/sealed.ts';
+import type { Principal } from '../../../broker/api.ts';
 import { exchangeTypes, isBridgeQueue } from '../../../broker/names.ts';
 import { Findings, MessageBalance, Overview } from '../../../http-answers/index.ts';
 import { shownClusterName } from '../../../observe/cluster-name.ts';
@@ -17,6 +18,7 @@ import {
   findingOfNoUpstream,
   findingOfUnbound,
 } from '../../../observe/statistics/bridge-findings.ts';
+import type { Figures } from '../../../observe/statistics/cluster-statistics.ts';
 import { type Condition, Conditions } from '../../../observe/statistics/conditions.ts';
 import { findingOfLargeSession } from '../../../observe/statistics/expiry-findings.ts';
 import {
@@ -33,6 +35,7 @@ import { ok, type Route, route } from '../../http-kit/routes.ts';
 import type { Context } from './context.ts';
 import { clusterSums, queueTotals, type RangeQuery, rangeOf, rangeQuery } from './figures.ts';
 import { listenersOf, ratesMode } from './nodes.ts';
+import { type Totals, tenantTotals } from './tenant-totals.ts';
 
 export function statisticsRoutes(context: Context): Route[] {
   const ofFederation = new Conditions();
@@ -40,8 +43,12 @@ export function statisticsRoutes(context: Context): Route[] {
     route(
       'GET',
       'overview',
-      { about: 'versions, totals, rates and listeners of the cluster', query: rangeQuery, answers: { 200: Overview } },
-      async ({ query }) => ok(await overview(context, query)),
+      {
+        about: 'versions and listeners of the cluster; totals and rates of the virtual hosts that the user sees',
+        query: rangeQuery,
+        answers: { 200: Overview },
+      },
+      async ({ query, principal }) => ok(await overview(context, query, principal)),
     ),
     route(
       'GET',
@@ -74,21 +81,16 @@ export function statisticsRoutes(context: Context): Route[] {
   ];
 }
 
-async function overview(context: Context, query: RangeQuery): Promise<Overview> {
+async function overview(context: Context, query: RangeQuery, principal: Principal): Promise<Overview> {
   const { admin, statistics, options } = context;
   const { product, version } = options;
-  const rates = rangeOf(query, 'msg_rates');
-  const lengths = rangeOf(query, 'lengths');
   const figures = await statistics.figures();
+  const totals = seesEveryVhost(admin.metadata, principal)
+    ? await clusterTotals(context, figures, query)
+    : await tenantTotals(context, visibleVhosts(admin.metadata.access, principal));
   const status = admin.status();
   const { name, nodes } = statusByNode(status);
   const byNode = figuresByNode(status, figures);
-  const isComplete = figures.missing.length === 0;
-  const total = (count: 'connections' | 'channels' | 'consumers') => {
-    const sum = [...figures.nodes.values()].reduce((all, one) => all + one[count], 0);
-    return sum > 0 || isComplete ? { [count]: sum } : {};
-  };
-  const { queues, streams, exchanges } = await context.objectCounts();
   return {
     management_version: version,
     rabbitmq_version: version,
@@ -98,6 +100,23 @@ async function overview(context: Context, query: RangeQuery): Promise<Overview> 
     exchange_types: [...exchangeTypes].sort().map((type) => ({ name: type, enabled: true })),
     cluster_name: shownClusterName(admin.metadata, status),
     node: name,
+    ...totals,
+    listeners: nodes.flatMap((node) => listenersOf(node, byNode.get(node.node))),
+    missing_nodes: figures.missing,
+  };
+}
+
+async function clusterTotals(context: Context, figures: Figures, query: RangeQuery): Promise<Totals> {
+  const { admin, statistics } = context;
+  const rates = rangeOf(query, 'msg_rates');
+  const lengths = rangeOf(query, 'lengths');
+  const isComplete = figures.missing.length === 0;
+  const total = (count: 'connections' | 'channels' | 'consumers') => {
+    const sum = [...figures.nodes.values()].reduce((all, one) => all + one[count], 0);
+    return sum > 0 || isComplete ? { [count]: sum } : {};
+  };
+  const { queues, streams, exchanges } = await context.objectCounts();
+  return {
     ...clusterSums(figures, statistics, rates),
     queue_totals: queueTotals(figures, statistics, admin.metadata.firstShards, lengths),
     object_totals: {
@@ -108,8 +127,6 @@ async function overview(context: Context, query: RangeQuery): Promise<Overview> 
       exchanges,
     },
     stream_count: streams,
-    listeners: nodes.flatMap((node) => listenersOf(node, byNode.get(node.node))),
-    missing_nodes: figures.missing,
   };
 }
 

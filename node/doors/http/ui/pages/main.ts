@@ -11,6 +11,13 @@ import { useStore } from './store.ts';
 
 const retryMilliseconds = 2000;
 
+let wasSignedIn = false;
+// Many modules cache what the user has seen. A reload discards all of it before the next user signs in.
+session.subscribe(() => {
+  if (session.value?.user != null) wasSignedIn = true;
+  else if (wasSignedIn) location.reload();
+});
+
 function App() {
   const current = useStore(session);
   const [isLost, setLost] = useState(false);
@@ -21,7 +28,7 @@ function App() {
     const timer = setInterval(load, retryMilliseconds);
     return () => clearInterval(timer);
   }, [current === null]);
-  if (current === null)
+  if (current === null || (current.user === null && wasSignedIn))
     return html`<main id="main"><p role="status" class="muted">${isLost ? 'The node does not answer. Trying again…' : 'Loading…'}</p></main>`;
   if (current.user === null) return html`<${Login} session=${current} />`;
   return html`<${Frame} session=${current} /><${Dialogs} />`;
