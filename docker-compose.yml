@@ -35,7 +35,7 @@ x-environment: &environment
   # "guest", so may clients of Kafka, MQTT, STOMP and Redis without a login.
   WARREN_LOOPBACK_USERS: ""
   # For the Prometheus container. This port needs no login, so it is not published.
-  WARREN_PROMETHEUS_PORT: "15692"
+  WARREN_PROMETHEUS_PORT: ${WARREN_PROMETHEUS_PORT:-15692}
   WARREN_MQTT_PORT: "1883"
   WARREN_STOMP_PORT: "61613"
   WARREN_REDIS_PORT: "6379"

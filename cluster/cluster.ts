@@ -821,4 +821,6 @@ const oneCopyLeft = (name: string): string =>
 const oneReplica =
   'every message would have a single copy: the loss of one disk would lose messages, and each restart would stop queues. To accept that: warren cluster replication 1 --force';
 
-const unknownFate = 'the cluster did not answer in time: its status shows whether the change was made';
+/** The result of `leave` if no quorum confirmed the change in time. */
+export const unknownFate =
+  'outcome unknown: the cluster did not answer in time, and its status shows whether the change was made';

@@ -12,7 +12,7 @@ export {
 export { type CutNote, frameBytes, framesIn, messageOf, noteOf, type StreamOutline } from './backup/frames.ts';
 export { crc32, crc32c } from './checksums/sums.ts';
 export type { Cluster, JoinRequest } from './cluster.ts';
-export { openCluster } from './cluster.ts';
+export { openCluster, unknownFate } from './cluster.ts';
 export { EncryptionError } from './encryption/errors.ts';
 export { type EncryptionKeys, findNodeKey, nodeKeyPaths } from './encryption/node-key.ts';
 export { type Death, hiddenHeaders, lastDeathOf, type Note } from './leading/deaths.ts';

@@ -3,6 +3,7 @@
 // Stateless: reads the status for each request. Requests have no bodies. `access/operations.ts` says who may use a route.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { unknownFate } from '../../../cluster/index.ts';
 import type { Author, NodeEvent } from '../../access/changes.ts';
 import { type Access, accessOf } from '../../access/operations.ts';
 import { checkTag, mayDo, tagRefusal } from '../../access/roles.ts';
@@ -207,6 +208,7 @@ async function change(
     by = { principal, remoteAddress: clientAddress(request) };
     checkTag(principal, access);
     const problem = otherCluster(asked) ?? (await run());
+    if (problem === unknownFate) known.changes.recordUnknown(by, event, details);
     if (problem !== null) return reply(response, 409, { error: 'refused', reason: problem });
     known.changes.record(by, event, details);
     reply(response, 202, { ...details, status });

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { request } from 'node:http';
 import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { isInForce, type TenantCommand } from '../../../cluster/index.ts';
+import { isInForce, type TenantCommand, unknownFate } from '../../../cluster/index.ts';
 import { KeySealer } from '../../../node/access/access-keys.ts';
 import { Changes } from '../../../node/access/changes.ts';
 import type { Logins } from '../../../node/access/logins.ts';
@@ -212,7 +212,7 @@ async function serve(): Promise<void> {
       others: () => [],
       formingWith: () => null,
       rebuild: async () => null,
-      leave: async () => null,
+      leave: async (node) => (node === 9 ? unknownFate : null),
       failed: (path, error) => failures.push(`${path}: ${error}`),
     },
     { 'http.port': port, 'prometheus.port': metricsPort, 'http.live.streams.login.max': 99 },
@@ -402,6 +402,11 @@ it('a sign-out is stored in the metadata, where the management API can neither s
     400,
   );
   expect((await ask({ method: 'GET', path: '/api/users' }, { cookie })).status).toBe(401);
+});
+
+it('the removal of a node that no quorum confirms has a line in the audit log', async () => {
+  await ask({ method: 'POST', path: '/cluster/nodes/9/leave' }, as('own-administrator'));
+  expect(audit.at(-1)).toMatchObject({ event: 'removeNode', result: 'outcome unknown', details: { node: 9 } });
 });
 
 it('an export of definitions has a line in the audit log', async () => {
