@@ -21,6 +21,7 @@ import type {
 import { isOwnQueue } from '../machine/own-queues.ts';
 import { isInForce } from '../machine/versions.ts';
 import type { CommandReply } from '../origin/pipe-types.ts';
+import { queueKindOf } from './applicability.ts';
 import { createPattern, type Pattern } from './patterns.ts';
 
 /** How often a declaration matches the policies again if they change meanwhile. */
@@ -40,6 +41,7 @@ export function queueSubject(declared: Arguments): PolicySubject {
 interface Candidate {
   readonly record: PolicyRecord;
   readonly pattern: Pattern;
+  readonly subjects: ReadonlySet<PolicySubject>;
 }
 
 /** The policies of a virtual host at one version, the first that can apply first. */
@@ -64,10 +66,7 @@ export class PolicyFinder {
   ): { readonly policy?: PolicyRecord; readonly operatorPolicy?: PolicyRecord } {
     // No policy applies to the default exchange, or to the broker's own queues.
     if (name === '' || isOwnQueue(name)) return {};
-    const applies = ({ record: { applyTo }, pattern }: Candidate): boolean => {
-      const isMeant = applyTo === 'all' || applyTo === subject || (applyTo === 'queues' && subject !== 'exchanges');
-      return isMeant && pattern.matches(name);
-    };
+    const applies = ({ subjects, pattern }: Candidate): boolean => subjects.has(subject) && pattern.matches(name);
     const [policy, operatorPolicy] = [this.#ofUsers.find(applies)?.record, this.#ofOperators.find(applies)?.record];
     return { ...(policy && { policy }), ...(operatorPolicy && { operatorPolicy }) };
   }
@@ -80,11 +79,23 @@ export function isOther(found: ReturnType<PolicyFinder['find']>, applied: Applie
   return differs(found.policy, applied.policy) || differs(found.operatorPolicy, applied.operatorPolicy);
 }
 
+const allSubjects: readonly PolicySubject[] = ['classic_queues', 'quorum_queues', 'streams', 'exchanges'];
+
+function subjectsOf({ applyTo, definition }: PolicyRecord): Set<PolicySubject> {
+  const kind = queueKindOf(definition);
+  const applies = (subject: PolicySubject): boolean => {
+    if (subject === 'exchanges') return applyTo === 'all' || applyTo === subject;
+    const isSupported = kind === 'both' || (kind === 'streams') === (subject === 'streams');
+    return isSupported && (applyTo === 'all' || applyTo === 'queues' || applyTo === subject);
+  };
+  return new Set(allSubjects.filter(applies));
+}
+
 function candidatesOf(records: Iterable<PolicyRecord>): Candidate[] {
   const candidates: Candidate[] = [];
   for (const record of records) {
     const pattern = createPattern(record.pattern);
-    if (typeof pattern !== 'string') candidates.push({ record, pattern });
+    if (typeof pattern !== 'string') candidates.push({ record, pattern, subjects: subjectsOf(record) });
   }
   const order = (name: string, other: string) => (name < other ? -1 : 1);
   return candidates.sort(

@@ -24,7 +24,7 @@ describe('of the matching policies', () => {
     setPolicy('unreadable', { pattern: '(', priority: 9 }),
     setPolicy('elsewhere', { vhost: 'v', priority: 9 }),
     setPolicy('quorum', { pattern: '^typed', applyTo: 'quorum_queues' }),
-    setPolicy('streams', { pattern: '^typed', applyTo: 'streams' }),
+    setPolicy('streams', { pattern: '^typed', applyTo: 'streams', definition: { 'max-age': '1D' } }),
     setPolicy('classic', { pattern: '^typed', applyTo: 'classic_queues' }),
     setPolicy('exchanges', { pattern: '^orders', applyTo: 'exchanges' }),
     setPolicy('o', { pattern: 'eu', isOperator: true }),
@@ -50,6 +50,32 @@ describe('of the matching policies', () => {
   it('those for its type apply to a queue', () => {
     const subjects = [{}, { 'x-queue-type': 'classic' }, { 'x-queue-type': 'quorum' }, { 'x-queue-type': 'stream' }];
     expect(subjects.map(queueSubject)).toEqual(['classic_queues', 'classic_queues', 'quorum_queues', 'streams']);
+  });
+});
+
+describe('the keys of a policy', () => {
+  const size = { 'max-length-bytes': 1_000 };
+
+  it.each([
+    [{ ...size, overflow: 'reject-publish' }, 'tested', 'lower'],
+    [{ 'dead-letter-exchange': 'dead' }, 'tested', 'lower'],
+    [{ 'ha-mode': 'all' }, 'tested', 'lower'],
+    [{ 'delayed-retry-min': 5 }, 'tested', 'lower'],
+    [{ 'max-age': '1D', 'dead-letter-exchange': 'dead' }, 'tested', 'lower'],
+    [{ ...size, 'max-age': '1D' }, 'lower', 'tested'],
+    [size, 'tested', 'tested'],
+  ])('%j give a queue the policy %s, and a stream %s', (definition, ofQueue, ofStream) => {
+    const bench = tenantsBench();
+    for (const isOperator of [false, true])
+      bench.run(
+        setPolicy('lower', { definition: size, isOperator }),
+        setPolicy('tested', { definition, priority: 1, applyTo: 'queues', isOperator }),
+      );
+    const finder = new PolicyFinder(bench.machine.policies, '/');
+    const namesFor = (subject: PolicySubject) => Object.values(finder.find(subject, 'q')).map(({ name }) => name);
+    expect(namesFor('classic_queues')).toEqual([ofQueue, ofQueue]);
+    expect(namesFor('quorum_queues')).toEqual([ofQueue, ofQueue]);
+    expect(namesFor('streams')).toEqual([ofStream, ofStream]);
   });
 });
 

@@ -1,6 +1,12 @@
 // The keys and values of a policy's definition. Most are arguments of queues without their `x-` (`topology/queue-arguments.ts`). Pure.
 
-import { isInForce, type MetadataView, notYetInForce } from '../../../../cluster/index.ts';
+import {
+  isInForce,
+  type MetadataView,
+  notYetInForce,
+  type PolicyRecord,
+  queueOnlyKey,
+} from '../../../../cluster/index.ts';
 import { federationSettings } from '../../../bridges/federation/definition.ts';
 import { count, text, type ValueRule } from '../../../broker/topology/argument-values.ts';
 import { queueArgumentRows } from '../../../broker/topology/queue-arguments.ts';
@@ -66,6 +72,23 @@ export function definitionProblem(
     if (rule !== null && !allows(rule, value)) return `${name} must be ${rule.allowed}`;
   }
   return retryProblem(definition);
+}
+
+/** Throws if the policy has a key that could not take effect, because keys for queues and keys for streams exclude each other. */
+export function checkQueueKinds(
+  name: string,
+  { definition, applyTo }: Pick<PolicyRecord, 'definition' | 'applyTo'>,
+): void {
+  const queueKey = queueOnlyKey(definition);
+  const isForQueues = applyTo === 'classic_queues' || applyTo === 'quorum_queues';
+  if (queueKey !== undefined && (applyTo === 'streams' || 'max-age' in definition))
+    throw badRequest(
+      `policy '${name}' would not apply to streams, because only queues support '${queueKey}'. Use one policy for queues and another for streams`,
+    );
+  if (isForQueues && 'max-age' in definition)
+    throw badRequest(
+      `policy '${name}' would not apply to queues, because only streams support 'max-age'. Use 'message-ttl' for queues`,
+    );
 }
 
 /** Throws for a fault in the settings that name upstreams. These need not exist yet. `what`: names the definition in errors. */

@@ -22,7 +22,8 @@ import type { ApiRequest } from '../../http-kit/requests.ts';
 import { created, done, ok, type Route, route, whenDone, whenSet } from '../../http-kit/routes.ts';
 import { badRequest, type PatternLimits, patternText, shortText } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
-import { checkFederation, definitionProblem } from './policy-definitions.ts';
+import { checkFederation, checkQueueKinds, definitionProblem } from './policy-definitions.ts';
+import { checkRetention } from './policy-retention.ts';
 import { awaitStart } from './shovel-routes.ts';
 import { readChanges } from './topic-definitions.ts';
 import { changeTopic, settingsAsParameter, settingsAsParameters } from './topic-routes.ts';
@@ -127,7 +128,10 @@ function routesOf(
         const isNew = metadata.policies.policy(vhost, name, isOperator) === undefined;
         const wanted = readPolicy(await request.body(), isOperator, 'policy.', options);
         checkFederation(metadata, wanted.definition, 'policy.definition', options);
-        await context.admin.change(request, { kind: 'setPolicy', vhost, name, ...wanted });
+        checkQueueKinds(name, wanted);
+        const command = { kind: 'setPolicy', vhost, name, ...wanted } as const;
+        await checkRetention(metadata, command, turns);
+        await context.admin.change(request, command);
         return isNew ? created : done;
       },
     ),
@@ -137,7 +141,9 @@ function routesOf(
       { about: `deletes one of the ${what}`, answers: whenDone },
       async (request, names) => {
         const { vhost, name } = policy(names.vhost, names.policy);
-        await context.admin.change(request, { kind: 'clearPolicy', vhost, name, isOperator });
+        const command = { kind: 'clearPolicy', vhost, name, isOperator } as const;
+        await checkRetention(metadata, command, turns);
+        await context.admin.change(request, command);
         return done;
       },
     ),

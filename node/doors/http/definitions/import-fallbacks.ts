@@ -5,14 +5,12 @@
 import {
   followedSettings,
   type MetadataView,
-  PolicyFinder,
-  type PolicyRecord,
+  type PolicyFinder,
   partitionName,
-  retentionOf,
-  type TopicState,
   withChanges,
 } from '../../../../cluster/index.ts';
 import { flatMapInTurns, type Turns } from '../../../base/turns.ts';
+import { currentPolicyIn, fallbackProblem, finderAfter } from '../api/policy-retention.ts';
 import { keyOf } from './definitions.ts';
 import { changingRetention, type Planned } from './import-order.ts';
 import type { LeftOutSetting } from './import-topics.ts';
@@ -34,12 +32,14 @@ export async function fallbackProblems(
     ),
   );
   for (const vhost of vhosts) {
-    let finders: Finders | undefined;
+    const policyBefore = currentPolicyIn(metadata, vhost);
+    let finder: PolicyFinder | undefined;
     for (const topic of metadata.topics.all(vhost)) {
-      finders ??= [new PolicyFinder(metadata.policies, vhost), finderOf(plan, vhost, metadata.policies)];
+      finder ??= finderOf(plan, vhost, metadata.policies);
       const changes = settings.get(`${!topic.isPartitioned}\0${vhost}\0${topic.name}`) ?? {};
-      const problem = await fallbackOf({ ...topic, settings: withChanges(topic.settings, changes) }, finders, turns);
-      if (problem !== null) problems.push(`${problem}, which can delete records. ${adviceFor(metadata, topic)}`);
+      const changed = { ...topic, settings: withChanges(topic.settings, changes) };
+      const problem = await fallbackProblem(metadata, changed, policyBefore, finder, turns);
+      if (problem !== null) problems.push(problem);
     }
   }
   return problems;
@@ -82,42 +82,12 @@ async function leftOutProblems(
   return flatMapInTurns(incomplete, problemOf, turns);
 }
 
-/** The command for topics does not reach one that another of its name hides. */
-const adviceFor = ({ topics }: MetadataView, { vhost, name, id }: TopicState): string =>
-  topics.find(vhost, name)?.id === id
-    ? `Give topic '${name}' in vhost '${vhost}' the setting that you want first (warren topics change)`
-    : `Give it a policy of its own in vhost '${vhost}' first (warren policies set)`;
-
-type Finders = readonly [before: PolicyFinder, after: PolicyFinder];
-
 /** Finds among the policies of the file, and those of `present` that it does not replace. */
 export function finderOf(
   { changes }: Pick<Planned, 'changes'>,
   vhost: string,
   present?: MetadataView['policies'],
 ): PolicyFinder {
-  const policies = (isOperator: boolean) => {
-    const merged = new Map<string, PolicyRecord>(
-      Array.from(present?.policies(isOperator, vhost) ?? [], (one) => [one.name, one]),
-    );
-    for (const { command } of changes)
-      if (command.kind === 'setPolicy' && command.vhost === vhost && command.isOperator === isOperator)
-        merged.set(command.name, { ...command, version: 0 });
-    return merged.values();
-  };
-  return new PolicyFinder({ versionOf: () => 0, policies }, vhost);
-}
-
-/** `topic` has the settings that the import leaves it with. */
-async function fallbackOf(topic: TopicState, finders: Finders, turns: Turns): Promise<string | null> {
-  for (const { stream } of topic.partitions) {
-    if (turns.isOver) await turns.next();
-    const [before, after] = finders.map((finder) => finder.find('streams', stream.name).policy);
-    const kept = retentionOf(topic, stream.arguments, { ...before?.definition, ...after?.definition });
-    const { age, bytes } = retentionOf(topic, stream.arguments, after?.definition);
-    if (age >= kept.age && bytes >= kept.bytes) continue;
-    const limit = age < kept.age ? `retention.ms=${age}` : `retention.bytes=${bytes}`;
-    return `stream '${stream.name}' would fall back from policy '${before!.name}' to ${limit}`;
-  }
-  return null;
+  const policies = changes.flatMap(({ command }) => (command.kind === 'setPolicy' ? command : []));
+  return finderAfter(policies, vhost, present);
 }

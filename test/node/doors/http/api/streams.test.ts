@@ -157,3 +157,39 @@ test('definitions leave out the streams of consumer groups, which other clusters
     await restored.close();
   }
 });
+
+describe('a policy', () => {
+  const put = (name: string, definition: object, more: object = {}) =>
+    world.ask('PUT', `../../policies/%2F/${name}`, { pattern: '^kept$', definition, ...more });
+  const described = async () => (await world.ask('GET', 'kept')).body;
+  // The API changes policies only in a cluster that has a user.
+  beforeAll(() => world.addSqsUser('somebody', []));
+
+  test('never shortens the retention of a stream as a side effect', async () => {
+    await world.ask('PUT', 'kept', { durable: true, arguments: { 'x-queue-type': 'stream', 'x-max-age': '1h' } });
+    await put('month', { 'max-age': '30D' });
+    await expect.poll(async () => (await described()).policy).toBe('month');
+    const forQueues = await put('queues', { 'max-length-bytes': 1, overflow: 'reject-publish' }, { priority: 2 });
+    expect(forQueues.status).toBe(201);
+    const displacing = await put('size', { 'max-length-bytes': 1e9 }, { priority: 1 });
+    expect([displacing.status, displacing.body.reason]).toEqual([
+      400,
+      expect.stringContaining("stream 'kept' would fall back from policy 'month' to retention.ms=3600000"),
+    ]);
+    await put('size', { 'max-length-bytes': 1e9, 'max-age': '2D' }, { priority: 1 });
+    await expect
+      .poll(async () => (await described()).retention)
+      .toMatchObject({ milliseconds: 172_800_000, bytes: 1e9 });
+    for (const name of ['size', 'month', 'queues'])
+      expect((await world.ask('DELETE', `../../policies/%2F/${name}`)).status).toBe(204);
+  });
+
+  test.each([
+    [{ 'max-age': '1D', 'message-ttl': 5 }, 'all', "only queues support 'message-ttl'"],
+    [{ 'max-length': 5 }, 'streams', "only queues support 'max-length'"],
+    [{ 'max-age': '1D' }, 'quorum_queues', "only streams support 'max-age'"],
+  ])('%j is rejected for %s, because a key could not take effect', async (definition, target, reason) => {
+    const { status, body } = await put('mixed', definition, { 'apply-to': target });
+    expect([status, body.reason]).toEqual([400, expect.stringContaining(reason)]);
+  });
+});
