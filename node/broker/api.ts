@@ -81,6 +81,8 @@ export interface BrokerApi {
   otherNodes(scheme: string, called: string | null): readonly { readonly host: string; readonly port: number }[];
   /** True if the cluster has a user of this name. */
   hasUser(name: string): boolean;
+  /** True if the virtual host exists and, unless `user` is null, that user may enter it. */
+  hasVhost(name: string, user: Principal | null): boolean;
   /** What a client needs to prove that it knows the password of this user. Unknown users get an answer too, so that nobody can search for names. */
   scramChallenge(user: string, digest: ScramDigest): ScramChallenge;
   /** Logs in a client that has proven so. Replies with the signature that proves the node to the client, too. */

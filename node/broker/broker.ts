@@ -49,6 +49,7 @@ import { Tickets } from './publish/tickets.ts';
 import { Audiences } from './pubsub/audiences.ts';
 import { Census } from './pubsub/census.ts';
 import { Surveys } from './pubsub/surveys.ts';
+import { Rights } from './rights.ts';
 import { ClientSession, tokenExpired } from './session.ts';
 import { Broadcasts } from './subscriptions/broadcasts.ts';
 import { Claims } from './subscriptions/claims.ts';
@@ -242,6 +243,11 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
 
   hasUser(name: string): boolean {
     return this.cluster.metadata.access.user(name) !== undefined;
+  }
+  hasVhost(name: string, user: Principal | null): boolean {
+    const { metadata } = this.cluster;
+    if (metadata.vhost(name) === undefined) return false;
+    return user === null || new Rights(() => metadata.access, user, name).vhostRefusal() === null;
   }
   scramChallenge(user: string, digest: ScramDigest): ScramChallenge {
     return this.#logins.scramChallenge?.(user, digest) ?? { salt: '', rounds: 1 };

@@ -11,7 +11,7 @@ export const redisSettings = {
     '',
     /^[^\0]{0,255}$/,
     'a name of at most 255 characters',
-    'virtual host that is database 0, unless the user name has one; default: default.vhost',
+    'virtual host of the databases 0 to 15, unless the user name has one; default: default.vhost',
   ),
   'redis.anonymous': choice(
     'on',

@@ -140,8 +140,11 @@ function hello(words: Words, client: Client, done: Done): void {
 }
 
 function select([word]: Words, client: Client, done: Done): void {
-  const database = integerOf(word);
-  okAfter(client, done)(database < 0 ? 'ERR DB index is out of range' : client.login.select(database));
+  const selected = client.login.select(integerOf(word));
+  if (typeof selected === 'boolean') return okAfter(client, done)(selected ? null : 'ERR DB index is out of range');
+  // ioredis ignores the error, and would send the commands that follow to the previous database.
+  client.fail(selected);
+  done(null);
 }
 
 function time(_: Words, { service, writer }: Client): void {

@@ -1,6 +1,7 @@
 // The commands on keys. A key exists while its queue has a ready message, or it names a stream or a lock. PURE, without state.
 
 import { KeyType, type ListRequest, type NamesPage } from '../../broker/lists/api.ts';
+import { keyOfQueue, suffixOfQueue } from './databases.ts';
 import { errorText, Refusal, syntaxError } from './errors.ts';
 import type { Call, Client, Command, Done } from './service.ts';
 import { globOf, integerOf, keyOf, optionOf, readOptions, type Words } from './words.ts';
@@ -10,11 +11,11 @@ import type { Value } from './writer.ts';
 const pageKeys = 1_000;
 const typeNames = Object.keys(KeyType);
 
-export function requestsOf(kind: 'type' | 'delete' | 'watch', keys: Words, { service }: Client): ListRequest[] {
-  const { transactionCommandsMax: keysMax } = service.options;
+export function requestsOf(kind: 'type' | 'delete' | 'watch', keys: Words, client: Client): ListRequest[] {
+  const { transactionCommandsMax: keysMax } = client.service.options;
   if (keys.length > keysMax)
     throw new Refusal(`ERR a command may name ${keysMax} keys (redis.transaction.commands.max)`);
-  return keys.map((key) => ({ kind, keys: [keyOf(key)] }));
+  return keys.map((key) => ({ kind, keys: [keyOf(key, client)] }));
 }
 
 const counting = (kind: 'type' | 'delete'): Command => ({
@@ -22,7 +23,7 @@ const counting = (kind: 'type' | 'delete'): Command => ({
   call: (keys, client) => ({
     requests: requestsOf(kind, keys, client),
     isDivisible: true,
-    ...(kind === 'delete' && { empties: keys.map((key) => keyOf(key)) }),
+    ...(kind === 'delete' && { empties: keys.map((key) => keyOf(key, client)) }),
     reply: (writer, count) => writer.value(Math.min(count!, keys.length)),
   }),
 });
@@ -45,9 +46,11 @@ function searchPage(client: Client, { names, next }: NamesPage, terms: Search, d
   let problem: string | null = null;
   const callOf = (name: string): Call => ({
     requests: [{ kind: 'type', keys: [name] }],
-    reply: (_, type) => void (type && (terms.type ?? typeNames[type]) === typeNames[type] && found.push(name)),
+    reply: (_, type) =>
+      void (type && (terms.type ?? typeNames[type]) === typeNames[type] && found.push(keyOfQueue(name))),
     fail: (error) => void (problem = errorText(error)),
   });
+  const isWanted = (name: string) => suffixOfQueue(name) === client.login.keySuffix && terms.isWanted(keyOfQueue(name));
   // A page can take milliseconds, and a pipeline can ask for many: other clients need their turns between them.
   const goOn = () => {
     if (client.login.lists === null) return;
@@ -55,10 +58,7 @@ function searchPage(client: Client, { names, next }: NamesPage, terms: Search, d
     if (problem === null) client.writer.value(terms.reply(found, next));
     done(problem);
   };
-  client.ask([
-    ...names.filter(terms.isWanted).map(callOf),
-    { requests: [], reply: () => void client.host.after(0, goOn) },
-  ]);
+  client.ask([...names.filter(isWanted).map(callOf), { requests: [], reply: () => void client.host.after(0, goOn) }]);
 }
 
 function scan([from, ...options]: Words, client: Client, done: Done): void {

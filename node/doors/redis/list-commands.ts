@@ -1,6 +1,7 @@
 // The commands on lists. PURE, without state.
 
 import type { End, ListRequest } from '../../broker/lists/api.ts';
+import { keyOfQueue } from './databases.ts';
 import { Refusal, syntaxError, wrongArity } from './errors.ts';
 import type { Call, Client, Command } from './service.ts';
 import { endOf, integerOf, keyOf, optionOf, readOptions, timeoutOf, type Words } from './words.ts';
@@ -20,22 +21,25 @@ const callOf = (request: ListRequest, reply: Reply, waitMilliseconds?: number): 
 
 const push = (kind: 'push' | 'pushIfThere', end: End): Command => ({
   arity: -3,
-  call: (words) => callOf({ kind, keys: [keyOf(words[0])], end, values: words.slice(1) }, asNumber),
+  call: (words, client) => callOf({ kind, keys: [keyOf(words[0], client)], end, values: words.slice(1) }, asNumber),
 });
 
 const pop = (end: End): Command => ({
   arity: -2,
-  call([key, count, further]) {
+  call([key, count, further], client) {
     if (further !== undefined) throw wrongArity(end === 'left' ? 'lpop' : 'rpop');
     const wanted = count === undefined ? 1 : integerOf(count, 'value is out of range, must be positive', 0);
-    return callOf({ kind: 'pop', keys: [keyOf(key)], end, count: wanted }, count === undefined ? asOne : asArray);
+    return callOf(
+      { kind: 'pop', keys: [keyOf(key, client)], end, count: wanted },
+      count === undefined ? asOne : asArray,
+    );
   },
 });
 
-function keysOf(words: Words, { service }: Client): string[] {
-  const { keysMax } = service.options;
+function keysOf(words: Words, client: Client): string[] {
+  const { keysMax } = client.service.options;
   if (words.length > keysMax) throw new Refusal(`ERR a pop may name ${keysMax} keys (redis.keys.max)`);
-  return words.map((word) => keyOf(word));
+  return words.map((word) => keyOf(word, client));
 }
 
 /** The reply names the list. Without a count its element is in no array. */
@@ -43,7 +47,7 @@ function popFirst(keys: readonly string[], end: End, count: number | null, waitM
   const reply: Reply = (writer, popped, list) => {
     if (popped === null) return writer.array(null);
     writer.array(2);
-    writer.value(keys[list]!);
+    writer.value(keyOfQueue(keys[list]!));
     if (count !== null) writer.array(popped);
   };
   return callOf({ kind: 'pop', keys, end, count: count ?? 1 }, reply, waitMilliseconds);
@@ -71,21 +75,31 @@ function asMoved(this: Call, ...[writer, count]: Parameters<Reply>): void {
   else writer.array(null);
 }
 
-const move = ([source, target]: Words, end: End, to: End, timeout?: Buffer): Call =>
-  callOf({ kind: 'move', keys: [keyOf(source), keyOf(target)], end, to }, asMoved, timeout && timeoutOf(timeout));
+const move = ([source, target]: Words, client: Client, end: End, to: End, timeout?: Buffer): Call =>
+  callOf(
+    { kind: 'move', keys: [keyOf(source, client), keyOf(target, client)], end, to },
+    asMoved,
+    timeout && timeoutOf(timeout),
+  );
 
-const span = (kind: 'range' | 'trim', reply: Reply, [key, first, last = first]: Words): Call =>
-  callOf({ kind, keys: [keyOf(key)], first: integerOf(first), last: integerOf(last) }, reply);
+const span = (kind: 'range' | 'trim', reply: Reply, [key, first, last = first]: Words, client: Client): Call =>
+  callOf({ kind, keys: [keyOf(key, client)], first: integerOf(first), last: integerOf(last) }, reply);
 
-function remove([key, given, value]: Words): Call {
+function remove([key, given, value]: Words, client: Client): Call {
   const count = integerOf(given);
   return callOf(
-    { kind: 'remove', keys: [keyOf(key)], end: count < 0 ? 'right' : 'left', count: Math.abs(count), value: value! },
+    {
+      kind: 'remove',
+      keys: [keyOf(key, client)],
+      end: count < 0 ? 'right' : 'left',
+      count: Math.abs(count),
+      value: value!,
+    },
     asNumber,
   );
 }
 
-function find([key, value, ...options]: Words): Call {
+function find([key, value, ...options]: Words, client: Client): Call {
   let [rank, count, lengthMax] = [1, -1, 0];
   readOptions(options, {
     RANK(word) {
@@ -104,7 +118,7 @@ function find([key, value, ...options]: Words): Call {
     skip: Math.abs(rank) - 1,
     lengthMax,
   } as const;
-  return callOf({ kind: 'find', keys: [keyOf(key)], value: value!, ...search }, count < 0 ? asOne : asArray);
+  return callOf({ kind: 'find', keys: [keyOf(key, client)], value: value!, ...search }, count < 0 ? asOne : asArray);
 }
 
 export const listCommands: Readonly<Record<string, Command>> = {
@@ -118,14 +132,14 @@ export const listCommands: Readonly<Record<string, Command>> = {
   BRPOP: blockingPop('right'),
   LMPOP: { arity: -4, call: (words, client) => popMany(words, client) },
   BLMPOP: { arity: -5, call: (words, client) => popMany(words.slice(1), client, words[0]) },
-  LMOVE: { arity: 5, call: (words) => move(words, endOf(words[2]), endOf(words[3])) },
-  BLMOVE: { arity: 6, call: (words) => move(words, endOf(words[2]), endOf(words[3]), words[4]) },
-  RPOPLPUSH: { arity: 3, call: (words) => move(words, 'right', 'left') },
-  BRPOPLPUSH: { arity: 4, call: (words) => move(words, 'right', 'left', words[2]) },
-  LLEN: { arity: 2, call: ([key]) => callOf({ kind: 'length', keys: [keyOf(key)] }, asNumber) },
-  LRANGE: { arity: 4, call: (words) => span('range', asArray, words) },
-  LINDEX: { arity: 3, call: (words) => span('range', asOne, words) },
-  LTRIM: { arity: 4, call: (words) => span('trim', asOk, words) },
+  LMOVE: { arity: 5, call: (words, client) => move(words, client, endOf(words[2]), endOf(words[3])) },
+  BLMOVE: { arity: 6, call: (words, client) => move(words, client, endOf(words[2]), endOf(words[3]), words[4]) },
+  RPOPLPUSH: { arity: 3, call: (words, client) => move(words, client, 'right', 'left') },
+  BRPOPLPUSH: { arity: 4, call: (words, client) => move(words, client, 'right', 'left', words[2]) },
+  LLEN: { arity: 2, call: ([key], client) => callOf({ kind: 'length', keys: [keyOf(key, client)] }, asNumber) },
+  LRANGE: { arity: 4, call: (words, client) => span('range', asArray, words, client) },
+  LINDEX: { arity: 3, call: (words, client) => span('range', asOne, words, client) },
+  LTRIM: { arity: 4, call: (words, client) => span('trim', asOk, words, client) },
   LREM: { arity: 4, call: remove },
   LPOS: { arity: -3, call: find },
 };

@@ -53,7 +53,7 @@ function evaluate(sha: string, [count, ...words]: Words, client: Client): Call {
   if (keys > words.length) throw new Refusal("ERR Number of keys can't be greater than number of args");
   if (script === undefined) throw new Refusal(`NOSCRIPT No matching script. ${noLua}`);
   if (keys !== 1 || token === undefined) throw new Refusal('ERR this script takes one key, and then a token');
-  return { requests: [script(keyOf(key), tokenOf(token, client), others)], reply: asNumber };
+  return { requests: [script(keyOf(key, client), tokenOf(token, client), others)], reply: asNumber };
 }
 
 function set([key, token, ...options]: Words, client: Client): Call {
@@ -70,7 +70,7 @@ function set([key, token, ...options]: Words, client: Client): Call {
     throw new Refusal("ERR invalid expire time in 'set' command");
   if (!isNew) throw notLock();
   return {
-    requests: [{ kind: 'lock', keys: [keyOf(key)], token: tokenOf(token, client), milliseconds }],
+    requests: [{ kind: 'lock', keys: [keyOf(key, client)], token: tokenOf(token, client), milliseconds }],
     reply: (writer, answer) => (answer === null ? writer.value(null) : writer.status('OK')),
   };
 }
@@ -87,8 +87,8 @@ export const lockCommands: Readonly<Record<string, Command>> = {
   SET: { arity: -3, call: set },
   GET: {
     arity: 2,
-    call: ([key]) => ({
-      requests: [{ kind: 'token', keys: [keyOf(key)] }],
+    call: ([key], client) => ({
+      requests: [{ kind: 'token', keys: [keyOf(key, client)] }],
       reply: (writer, count) => void (count || writer.value(null)),
     }),
   },

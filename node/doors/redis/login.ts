@@ -1,10 +1,10 @@
-// The user of a connection, and its database. Each change of either opens another session of the broker. PURE.
+// The user of a connection, and its database. A change of the user or of the virtual host opens another session of the broker. PURE.
 //
-// Channels know no databases in Redis. So they are those of database 0, whose session stays open for them after a SELECT.
+// Channels know no databases in Redis. So they are those of database 0, whose session stays open for them after a SELECT of another virtual host.
 //
 // State owned: the user, the sessions, and a login that is being checked. Invariant: a client whose password was refused never goes on as guest.
 
-import { BrokerError, ConnectionLimitError } from '../../base/errors.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { BrokerSession, Outcome, Principal, SessionEvents } from '../../broker/api.ts';
 import type { BrokerEntries } from '../../broker/entries/api.ts';
 import type { BrokerLists, ListEvents } from '../../broker/lists/api.ts';
@@ -12,6 +12,7 @@ import type { BrokerPubSub } from '../../broker/pubsub/api.ts';
 import type { SubscriberEvents } from '../../broker/subscriptions/api.ts';
 import { type Credentials, namelessLogin, splitName } from '../listener/credentials.ts';
 import type { SocketHost } from '../listener/protocol.ts';
+import { databaseCount, suffixOfDatabase } from './databases.ts';
 import { errorText, Refusal, resultOf } from './errors.ts';
 import type { ClientLogin, Done, RedisOptions } from './service.ts';
 
@@ -35,6 +36,7 @@ export interface LoginOwner extends SessionEvents, SubscriberEvents {
 export class Login implements ClientLogin {
   user = '';
   database = 0;
+  keySuffix = '';
   vhost = '';
   identity: Identity | null = null;
   session: BrokerSession | null = null;
@@ -110,24 +112,44 @@ export class Login implements ClientLogin {
     return refused;
   }
 
-  select(database: number): string | null {
-    const error = database === this.database ? null : this.#open(this.identity!, database);
-    if (error?.code !== 'not-allowed' || database === 0 || error instanceof ConnectionLimitError)
-      return error && errorText(error);
-    return `ERR DB index is out of range: ${error.detail}. Database ${database} is the virtual host '${database}', which "warren vhosts add ${database}" makes`;
+  select(database: number): boolean | BrokerError {
+    if (database === this.database) return true;
+    const identity = this.identity!;
+    const { vhost, keySuffix } = this.#locate(identity, database);
+    if (database < 0 || (database >= databaseCount && keySuffix !== '')) return false;
+    if (vhost !== this.vhost) return this.#open(identity, database) ?? true;
+    [this.database, this.keySuffix] = [database, keySuffix];
+    return true;
+  }
+
+  /**
+   * A virtual host that is named after the database takes its place. It does so for every user of the default virtual host, so that a missing permission
+   * is an error instead of a second database of the same number. Users of other virtual hosts keep their own database unless they may enter that one.
+   */
+  #locate({ principal, home }: Identity, database: number): { vhost: string; keySuffix: string } {
+    const user = home === this.#options.vhost ? null : principal;
+    return database > 0 && this.#owner.host.broker.hasVhost(`${database}`, user)
+      ? { vhost: `${database}`, keySuffix: '' }
+      : { vhost: home, keySuffix: suffixOfDatabase(database) };
   }
 
   #open(identity: Identity, database: number): BrokerError | null {
     const { principal, home } = identity;
-    const vhost = database === 0 ? home : `${database}`;
+    const { vhost, keySuffix } = this.#locate(identity, database);
+    if (database >= databaseCount && keySuffix !== '')
+      return new BrokerError(
+        'not-allowed',
+        `user '${principal.user}' has no database ${database}: send SELECT 0 first`,
+      );
     const kept = identity === this.identity ? this.#home : null;
-    const isBack = kept !== null && database === 0;
+    const isBack = kept !== null && vhost === home;
     const opened = isBack ? ({ ok: true, value: kept } as const) : this.#openSession(principal, vhost);
     if (!opened.ok) return opened.error;
     if (this.session === kept) this.#homeLists = this.lists;
     for (const session of this.#sessions) if (session !== kept) session.close();
     if (kept === null) this.#home = this.#homeLists = this.pubSub = null;
     [this.identity, this.user, this.vhost, this.database] = [identity, principal.user, vhost, database];
+    this.keySuffix = keySuffix;
     this.session = opened.value;
     this.lists = (isBack ? this.#homeLists : null) ?? opened.value.openLists(this.#events);
     this.#owner.loginChanged(null);
@@ -149,14 +171,14 @@ export class Login implements ClientLogin {
   openPubSub(): BrokerPubSub {
     if (this.pubSub !== null) return this.pubSub;
     const { principal, home } = this.identity!;
-    this.#home ??= this.database === 0 ? this.session! : resultOf(this.#openSession(principal, home));
+    this.#home ??= this.vhost === home ? this.session! : resultOf(this.#openSession(principal, home));
     return (this.pubSub = resultOf(this.#home.openPubSub(this.#owner)));
   }
 
   /** As a new connection. */
   reset(): void {
     this.end();
-    [this.database, this.#needsName] = [0, false];
+    [this.database, this.keySuffix, this.#needsName] = [0, '', false];
   }
 
   /** Gives up a login that is being checked. */

@@ -124,6 +124,8 @@ export interface Client {
   setParked(isParked: boolean): void;
   reset(): void;
   quit(): void;
+  /** Replies with the error, and closes the connection. */
+  fail(error: BrokerError): void;
 }
 
 export interface ClientSubscriptions {
@@ -139,6 +141,8 @@ export type Done = (error: string | null) => void;
 export interface ClientLogin {
   readonly user: string;
   readonly database: number;
+  /** Follows each key in the names of the database's queues (`databases.ts`). */
+  readonly keySuffix: string;
   /** Null before the login. */
   readonly lists: BrokerLists | null;
   /** After the login. */
@@ -150,7 +154,8 @@ export interface ClientLogin {
   byPassword(name: string, password: string, done: Done): void;
   /** Logs in without a name, unless the client has logged in. */
   ensure(done: Done): void;
-  select(database: number): string | null;
+  /** Returns false if there is no such database, and an error if the user may not enter it. */
+  select(database: number): boolean | BrokerError;
 }
 
 /** `arity`: the number of words with the name, or if negative their minimum. A command throws a `Refusal` for bad arguments. */

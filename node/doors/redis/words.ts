@@ -2,6 +2,7 @@
 
 import type { End } from '../../broker/lists/api.ts';
 import { compileGlob } from '../../message/glob.ts';
+import { suffixOfQueue } from './databases.ts';
 import { Refusal, syntaxError, wrongArity } from './errors.ts';
 
 /** Without the name of the command. */
@@ -27,13 +28,25 @@ function textIn(word: Buffer): string | null {
   return !name.includes('\ufffd') || Buffer.from(name).equals(word) ? name : null;
 }
 
-export function keyOf(word: Buffer | undefined, Problem = Refusal): string {
+/** The part of a client that decides which queue a key names. */
+interface InDatabase {
+  readonly login: { readonly keySuffix: string };
+}
+
+/** Returns the name of the queue, stream or lock that a key names in the client's database. */
+export function keyOf(word: Buffer | undefined, { login: { keySuffix } }: InDatabase, Problem = Refusal): string {
   const key = textIn(word!) ?? '';
+  const bytesMax = nameBytesMax - keySuffix.length;
   // Other protocols, and imports, remove line breaks from names.
-  if (/^[^\r\n]+$/.test(key)) return key;
-  throw new Problem(
-    `ERR invalid key '${textOf(word)}': a key is the name of a queue, 1 to ${nameBytesMax} bytes of UTF-8 without line breaks`,
-  );
+  if (word!.length > bytesMax || !/^[^\r\n]+$/.test(key))
+    throw new Problem(
+      `ERR invalid key '${textOf(word)}': a key is the name of a queue, 1 to ${bytesMax} bytes of UTF-8 without line breaks`,
+    );
+  if (key.includes('@') && suffixOfQueue(key) !== '')
+    throw new Problem(
+      `ERR invalid key '${textOf(word)}': the ending '${suffixOfQueue(key)}' is reserved for the keys of that database. Use SELECT, and leave the ending out`,
+    );
+  return key + keySuffix;
 }
 
 export function channelOf(word: Buffer): string {

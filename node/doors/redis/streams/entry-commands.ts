@@ -66,7 +66,7 @@ const withValue =
     writer.value(value);
 
 function add(words: Words, client: Client): Call {
-  const key = keyOf(words[0], Unsupported);
+  const key = keyOf(words[0], client, Unsupported);
   const { trim, mustLocate, makesStream, end } = readTrimming(words, true);
   const fields = words.slice(end + 1);
   if (fields.length === 0 || fields.length % 2 === 1) throw wrongArity('xadd');
@@ -87,7 +87,7 @@ function add(words: Words, client: Client): Call {
 }
 
 function trim(words: Words, client: Client): Call {
-  const key = keyOf(words[0]);
+  const key = keyOf(words[0], client);
   const { trim: request, mustLocate } = readTrimming(words, false);
   const uses = { keys: [key], uses: ['trim'] as const };
   if (mustLocate)
@@ -99,7 +99,7 @@ function trim(words: Words, client: Client): Call {
 }
 
 function length([word]: Words, client: Client): Call {
-  const key = keyOf(word);
+  const key = keyOf(word, client);
   return promptCall(client, 'XLEN', { keys: [key], uses: ['see'] }, async (steps) => {
     const state = await client.login.entries.ask(key, 'see', { kind: 'state', bounds: [] }, steps);
     return withValue(state === null ? 0 : state.next - state.first);
@@ -109,7 +109,11 @@ function length([word]: Words, client: Client): Call {
 const range = (isBackwards: boolean): Command => ({
   arity: -4,
   call([word, one, other, ...options], client) {
-    const [key, start, stop] = [keyOf(word), startOf(isBackwards ? other : one), stopOf(isBackwards ? one : other)];
+    const [key, start, stop] = [
+      keyOf(word, client),
+      startOf(isBackwards ? other : one),
+      stopOf(isBackwards ? one : other),
+    ];
     let count = Number.POSITIVE_INFINITY;
     for (let at = 0; at < options.length; at += 2) {
       if (optionOf(options[at]) !== 'COUNT' || at + 1 === options.length) throw syntaxError();
@@ -195,10 +199,10 @@ const describeGroups: Description = async (stream) => {
     : tableOf(['name', 'consumers', 'pending', 'last-delivered-id', 'entries-read', 'lag'], rows);
 };
 
-const describeConsumers: Description = async (stream, [key, word]) => {
+const describeConsumers: Description = async (stream, [key, word], client) => {
   const group = nameOf(word, 'group');
   const consumers = await stream.ask({ kind: 'consumers', group });
-  if (consumers === null) throw noGroupFor(keyOf(key), group);
+  if (consumers === null) throw noGroupFor(keyOf(key, client), group);
   return tableOf(['name', 'pending', 'idle', 'inactive'], consumers);
 };
 
@@ -209,7 +213,7 @@ const descriptions: Subcommands<Description> = {
 };
 
 function describe(words: Words, client: Client): Call {
-  const [run, key] = [subcommandOf('XINFO', descriptions, words), keyOf(words[1])];
+  const [run, key] = [subcommandOf('XINFO', descriptions, words), keyOf(words[1], client)];
   return loneCall(client, { keys: [key], uses: ['read'] }, async (steps) => {
     const stream = await client.login.entries.open(key, 'read', false, steps);
     const write = stream && (await run(stream, words.slice(1), client));

@@ -2,6 +2,7 @@
 
 import type { EntryId } from '../../../../cluster/index.ts';
 import type { EntryRequest, EntryStream } from '../../../broker/entries/api.ts';
+import { keyOfQueue } from '../databases.ts';
 import { Refusal, syntaxError } from '../errors.ts';
 import type { Call, Client, Command } from '../service.ts';
 import { integerOf, keyOf, nameOf, optionOf, type Subcommands, subcommandOf, textOf, type Words } from '../words.ts';
@@ -9,9 +10,9 @@ import { gather, loneCall, promptCall, spansOf, type Write, written } from './ca
 import { boundOf, idAfter, idOf, idText, readId, startOf, stopOf } from './ids.ts';
 
 export const noGroupFor = (key: string, group: string): Refusal =>
-  new Refusal(`NOGROUP No such consumer group '${group}' for key name '${key}'`);
+  new Refusal(`NOGROUP No such consumer group '${group}' for key name '${keyOfQueue(key)}'`);
 export const noKeyOrGroup = (key: string, group: string, where = ''): Refusal =>
-  new Refusal(`NOGROUP No such key '${key}' or consumer group '${group}'${where}`);
+  new Refusal(`NOGROUP No such key '${keyOfQueue(key)}' or consumer group '${group}'${where}`);
 
 /** Ordered by the bytes of their names. */
 export const byName = <Row extends readonly [string, ...unknown[]]>(rows: readonly Row[]): Row[] =>
@@ -75,7 +76,11 @@ const changes: Subcommands<(group: string, words: Words, name: string) => Change
 };
 
 function change(words: Words, client: Client): Call {
-  const [read, key, group] = [subcommandOf('XGROUP', changes, words), keyOf(words[1]), nameOf(words[2], 'group')];
+  const [read, key, group] = [
+    subcommandOf('XGROUP', changes, words),
+    keyOf(words[1], client),
+    nameOf(words[2], 'group'),
+  ];
   const { makes = false, run } = read(group, words.slice(3), textOf(words[0]));
   return loneCall(client, { keys: [key], uses: ['read'] }, async (steps) => {
     const stream = await client.login.entries.open(key, 'read', makes, steps);
@@ -95,7 +100,7 @@ function change(words: Words, client: Client): Call {
 // -- pending entries --------------------------------------------------------------------------------------------------------------
 
 function acknowledge([word, name, ...words]: Words, client: Client): Call {
-  const [key, group, ids] = [keyOf(word), nameOf(name, 'group'), words.map((id) => idOf(id))];
+  const [key, group, ids] = [keyOf(word, client), nameOf(name, 'group'), words.map((id) => idOf(id))];
   return promptCall(client, 'XACK', { keys: [key], uses: ['read'] }, async (steps) => {
     const [asked, idsAtOnce] = [[] as Promise<number | null>[], client.service.options.pendingReplyMax];
     for (let at = 0; at < ids.length; at += idsAtOnce)
@@ -125,7 +130,7 @@ async function summarise(stream: EntryStream, group: string): Promise<Write | nu
 }
 
 function listPending([word, name, ...words]: Words, client: Client): Call {
-  const [key, group] = [keyOf(word), nameOf(name, 'group')];
+  const [key, group] = [keyOf(word, client), nameOf(name, 'group')];
   if (words.length === 0) return groupCall(client, key, group, (stream) => summarise(stream, group));
   if (words.length < 3 || words.length > 6) throw syntaxError();
   const hasIdle = optionOf(words[0]) === 'IDLE';
@@ -157,7 +162,7 @@ async function gatherClaimed(client: Client, stream: EntryStream, ids: readonly 
 }
 
 function claim([word, name, owner, idle, ...words]: Words, client: Client): Call {
-  const [key, group, consumer] = [keyOf(word), nameOf(name, 'group'), nameOf(owner, 'consumer')];
+  const [key, group, consumer] = [keyOf(word, client), nameOf(name, 'group'), nameOf(owner, 'consumer')];
   const idleMin = Math.max(0, integerOf(idle, 'Invalid min-idle-time argument for XCLAIM'));
   const ids: EntryId[] = [];
   while (ids.length < words.length && readId(words[ids.length]) !== null) ids.push(idOf(words[ids.length]));
@@ -206,7 +211,7 @@ async function existing(stream: EntryStream, ids: readonly EntryId[]): Promise<E
 }
 
 function claimFrom([word, name, owner, idle, start, ...options]: Words, client: Client): Call {
-  const [key, group, consumer] = [keyOf(word), nameOf(name, 'group'), nameOf(owner, 'consumer')];
+  const [key, group, consumer] = [keyOf(word, client), nameOf(name, 'group'), nameOf(owner, 'consumer')];
   const idleMin = Math.max(0, integerOf(idle, 'Invalid min-idle-time argument for XAUTOCLAIM'));
   const from = startOf(start);
   let [wanted, delivers] = [100, true];

@@ -2,6 +2,7 @@
 
 import type { EntryId } from '../../../../cluster/index.ts';
 import type { Awaited, EntryStream, Span, Steps } from '../../../broker/entries/api.ts';
+import { keyOfQueue } from '../databases.ts';
 import { Refusal, syntaxError } from '../errors.ts';
 import type { Call, Client, Command } from '../service.ts';
 import { integerOf, keyOf, nameOf, optionOf, type Words } from '../words.ts';
@@ -47,7 +48,7 @@ const reading = (isOfGroup: boolean): Command => ({
     if (streams > keysMax) throw new Refusal(`ERR a command may read ${keysMax} streams (redis.keys.max)`);
     const sources = words.slice(at, at + streams).map((word, place): Source => {
       return {
-        key: keyOf(word),
+        key: keyOf(word, client),
         after: afterOf(words[at + streams + place], isOfGroup),
         stream: null,
         next: 0,
@@ -202,7 +203,7 @@ async function write(client: Client, found: readonly Found[], isOfGroup: boolean
     if (!client.isWriting && entries.count === 0 && !isHistory) continue;
     if (!client.isWriting) client.beginWriting().pairs(found.length - at);
     if (writer.version === 2) writer.array(2);
-    writer.value(source.key);
+    writer.value(keyOfQueue(source.key));
     writer.array(trimmed.length + entries.count);
     for (const id of trimmed) {
       writer.array(2);

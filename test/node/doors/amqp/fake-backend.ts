@@ -66,6 +66,7 @@ export class FakeBackend implements BrokerApi {
   readonly changes = 0;
   readonly consumerGroups = {} as never;
   readonly hasUser = {} as never;
+  readonly hasVhost = {} as never;
   readonly otherNodes = {} as never;
   readonly scramChallenge = {} as never;
   readonly loginByProof = {} as never;

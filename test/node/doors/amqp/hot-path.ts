@@ -72,6 +72,7 @@ const backend: BrokerApi = {
   clusterId: 'fake',
   changes: 0,
   hasUser: {} as never,
+  hasVhost: {} as never,
   otherNodes: {} as never,
   scramChallenge: {} as never,
   loginByProof: {} as never,

@@ -62,9 +62,13 @@ describe('a login', () => {
 
   it('names a virtual host, as a database does', async () => {
     const { world, client, allow } = await limited('.*', '.*', '.*');
-    expect(await client.ask('SELECT 1')).toMatch('warren vhosts add 1');
     await world.change({ kind: 'setVhost', name: '1' });
-    expect(await client.ask('SELECT 1')).toMatch("refused for user 'u'");
+    const denied = world.connect();
+    expect(await denied.all('AUTH u u', 'SELECT 1', 'LPUSH own stray')).toEqual([
+      '+OK',
+      error("ERR .*refused for user 'u'"),
+    ]);
+    expect(denied.isClosed).toBe(true);
     await allow({ vhost: '1' });
     expect(await client.all('SELECT 1', 'LPUSH own a b c', 'SELECT 0', 'LLEN own', 'AUTH 1:u u', 'LLEN own')).toEqual([
       '+OK',
@@ -426,7 +430,8 @@ describe('under a limit of connections', () => {
     const { world, client } = await allow(1);
     await world.change({ kind: 'setVhostLimit', vhost: '/', name: 'max-connections', value: 2 });
     await world.change({ kind: 'setVhostLimit', vhost: '1', name: 'max-connections', value: 0 });
-    expect(await client.all('SELECT 1', 'AUTH guest guest')).toEqual([error('ERR .*is reached$'), '+OK']);
+    expect(await client.all('AUTH guest guest', 'AUTH u u')).toEqual(['+OK', '+OK']);
+    expect(await client.all('SELECT 1', 'PING')).toEqual([error('ERR .*is reached$')]);
   });
 
   it('a client that has left keeps its place until its pushes are stored', async () => {
