@@ -61,6 +61,7 @@ export {
   lockTokenBytesMax,
   ProlongFlag,
 } from './machine/lists/command.ts';
+export { hasListArguments } from './machine/lists/ends.ts';
 export type { NewLease, QueueStatus } from './machine/machine.ts';
 export { Memo } from './machine/memo.ts';
 export type { MessageView } from './machine/message-view.ts';

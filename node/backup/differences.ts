@@ -20,11 +20,13 @@ function byName<Of extends Row>(rows: readonly Of[] = []): Map<string, Of[]> {
   return found;
 }
 
-/** Without what a declaration adds, or what only says where a list lives. */
+/** Without what a declaration adds, or what only says where a list lives or that Redis created a stream. */
 const termsOf = ({ arguments: table = {} }: Row): object =>
   Object.fromEntries(
     Object.entries(table).filter(([name, value]) =>
-      name === 'x-queue-type' ? value === 'jms' : name !== 'x-redis-list' && name !== idleArgument,
+      name === 'x-queue-type'
+        ? value === 'jms'
+        : name !== 'x-redis-list' && name !== 'x-redis-stream' && name !== idleArgument,
     ),
   );
 

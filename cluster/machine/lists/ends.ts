@@ -10,22 +10,26 @@
 //
 // Invariants: `Queue.list` is null or has elements. Once a client has seen or used an end, the front stays until the queue is empty.
 
+import type { Arguments } from '../metadata/topology-types.ts';
 import { Delays } from '../queue/delays.ts';
 import { type Element, Elements } from '../queue/elements.ts';
 import { Fifo } from '../queue/fifo.ts';
 import type { Queue, UngroupedFront } from '../queue/queue.ts';
 import { standingOf } from '../queue/standing.ts';
+import { parseArguments, type QueueTerms } from '../queue/terms.ts';
 import { ListEnd } from './command.ts';
 import type { ListHost } from './host.ts';
 
+const hasListTerms = (terms: QueueTerms): boolean =>
+  !terms.hasGroups && !terms.singleActive && terms.priorityMax === 0 && terms.messageTtl !== 0;
+
 /** False for queues whose order or whose consumer a pop would not respect, or in which no element can wait. */
 export const isFit = ({ terms, isGrouped, exclusive }: Queue): boolean =>
-  !terms.hasGroups &&
-  !isGrouped &&
-  !terms.singleActive &&
-  terms.priorityMax === 0 &&
-  terms.messageTtl !== 0 &&
-  exclusive === null;
+  hasListTerms(terms) && !isGrouped && exclusive === null;
+
+/** The part of `isFit` that a node can tell from a queue's arguments. */
+export const hasListArguments = (table: Arguments): boolean =>
+  hasListTerms(parseArguments(JSON.stringify(table)).terms);
 
 /** Decides the front if that is open. */
 export const isFront = (queue: Queue, end: ListEnd): boolean =>

@@ -7,6 +7,7 @@ import type { Reply } from '../api.ts';
 import { noted } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
 import { reservedKey, wrongType } from '../lists/keys.ts';
+import { streamArgument } from '../topology/list-queues.ts';
 import { declareQueue } from '../topology/topology.ts';
 import type { EntryUse } from './api.ts';
 
@@ -35,7 +36,7 @@ export function findStream(session: SessionContext, key: string, use: EntryUse):
 }
 
 export function makeStream(session: SessionContext, name: string, reply: Reply<unknown>): void {
-  const table = { 'x-queue-type': 'stream' };
+  const table = { 'x-queue-type': 'stream', [streamArgument]: true };
   const declaration = { name, durable: true, exclusive: false, autoDelete: false, arguments: table };
   session.broker.tallies.queuesDeclared++;
   declareQueue(session, declaration, noted(session, 'declareQueue', name, reply));

@@ -87,7 +87,7 @@ export interface BrokerLists {
   refusal(request: ListRequest): BrokerError | null;
   /** True if the request is for a stream, by the metadata here. */
   isOfStream(request: ListRequest): boolean;
-  /** Up to `count` queues that the user may see and that are streams or can be lists, also empty ones. A search begins with the cursor 0, and ends when `next` is 0. */
+  /** Up to `count` queues that the user may see and that are Redis streams or can be lists, also empty ones. A search begins with the cursor 0, and ends when `next` is 0. */
   names(cursor: number, count: number, reply: Reply<NamesPage>): void;
   resume(): void;
   /** Call this at the end of each reply with popped elements, before further answers come. A client cannot use a part, so they return together. */

@@ -2,6 +2,7 @@
 
 import {
   emptyListCommand,
+  hasListArguments,
   idleArgument,
   isInForce,
   isLockKind,
@@ -17,7 +18,7 @@ import { BrokerError } from '../../base/errors.ts';
 import type { Reply } from '../api.ts';
 import { noted } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
-import { databaseShard, isPassing, listArgument } from '../topology/list-queues.ts';
+import { databaseShard, isPassing, listArgument, streamArgument } from '../topology/list-queues.ts';
 import { declareQueue, deleteQueue } from '../topology/topology.ts';
 import { alarmed } from '../unavailable.ts';
 import type { ListRequest, ListTransaction, NamesPage } from './api.ts';
@@ -47,12 +48,28 @@ export function namesStream({ broker: { cluster }, vhost }: SessionContext, key:
   return queue !== undefined && isStream(cluster.metadata, queue.shard);
 }
 
+/** A cleanup script deletes every key that it finds, so Redis clients list and delete only the streams that they created. */
+const isRedisStream = ({ broker }: SessionContext, { uid, arguments: declared }: QueueRecord): boolean =>
+  declared[streamArgument] === true && broker.cluster.metadata.topics.partitionOf(uid) === undefined;
+
+function foreignStreamError(session: SessionContext, name: string): BrokerError | null {
+  const { metadata } = session.broker.cluster;
+  const stream = metadata.queue(session.vhost, name)!;
+  if (isRedisStream(session, stream)) return null;
+  const topic = metadata.topics.partitionOf(stream.uid)?.topic;
+  const reason =
+    topic === undefined
+      ? `it lacks the argument ${streamArgument}, so another protocol may depend on it. Delete it with "warren streams delete ${name}"`
+      : `it is a partition of topic '${topic}'. Delete the topic with "warren topics delete ${topic}"`;
+  return new BrokerError('precondition-failed', `stream '${name}' was not deleted: ${reason}`);
+}
+
 export function refusalOf(session: SessionContext, { kind, keys }: ListRequest): BrokerError | null {
   const { rights } = session;
   const early = reservedKey(keys) ?? session.lateRefusal();
   if (early !== null) return early;
   if (kind === 'delete' && namesStream(session, keys[0]!))
-    return rights.refusal('declare and delete queues', 'queue', keys[0]!);
+    return rights.refusal('declare and delete queues', 'queue', keys[0]!) ?? foreignStreamError(session, keys[0]!);
   if (kind === 'push' || kind === 'pushIfThere') return rights.refusal('publish messages', 'exchange', '');
   if (kind === 'move')
     return (
@@ -203,8 +220,13 @@ export function namesOf(session: SessionContext, cursor: number, count: number):
   for (const queue of session.broker.cluster.metadata.queues())
     if (queue.uid > cursor && queue.vhost === session.vhost) later.push(queue);
   const page = later.sort((a, b) => a.uid - b.uid).slice(0, count);
+  const { metadata } = session.broker.cluster;
+  const isKey = (queue: QueueRecord) =>
+    isStream(metadata, queue.shard)
+      ? isRedisStream(session, queue)
+      : queue.home === null && hasListArguments(metadata.effectiveArguments(queue.uid) ?? {});
   const isShown = (queue: QueueRecord) =>
-    !queue.name.startsWith('amq.') && queue.home === null && session.rights.has('any', 'queue', queue.name);
+    !queue.name.startsWith('amq.') && isKey(queue) && session.rights.has('any', 'queue', queue.name);
   const shown = page.filter(isShown).sort((a, b) => a.shard - b.shard);
   return { names: shown.map(({ name }) => name), next: later.length > count ? page.at(-1)!.uid : 0 };
 }

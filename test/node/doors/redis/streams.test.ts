@@ -557,6 +557,27 @@ it('keys are streams or lists, and say so', async () => {
   ]);
 });
 
+it('neither lists nor deletes the streams and topics of other protocols, nor lists queues that are no lists', async () => {
+  const { world, client } = await begin();
+  const other = world.other();
+  await other.declare('events', { arguments: { 'x-queue-type': 'stream' } });
+  await other.declare('ranked', { arguments: { 'x-max-priority': 5 } });
+  other.publish('ranked', 'job');
+  const topic = { kind: 'create', name: 'orders', partitions: 1, settings: {}, isOfKafka: true } as const;
+  await other.ask((reply) => other.channel.changeTopic(topic, reply));
+  await client.all('XADD own * a 1', 'XADD events * a 1', 'XADD orders-0 * a 1');
+  expect(await client.all('KEYS *', 'SCAN 0', 'DBSIZE')).toEqual([['own'], ['0', ['own']], 1]);
+  const notDeleted = (command: string) => expect.stringMatching(`^-ERR stream .* was not deleted: .*warren ${command}`);
+  expect(await client.all('DEL events', 'UNLINK own orders-0', 'MULTI', 'DEL events', 'EXEC')).toEqual([
+    notDeleted('streams delete events'),
+    notDeleted('topics delete orders'),
+    '+OK',
+    notDeleted('streams delete events'),
+    expect.stringMatching(/^-EXECABORT/),
+  ]);
+  expect(await client.all('XLEN events', 'XLEN orders-0', 'TYPE events')).toEqual([1, 1, '+stream']);
+});
+
 it('a node that has stood still lists the keys that were made meanwhile', async () => {
   const { world, client } = await begin();
   const late = world.connect(3);
