@@ -5,10 +5,10 @@
 // Publishes never enter `Queue.list`, and returns only if they have a place there (`../queue/list-places.ts`), so other queues pay nothing for lists.
 // Before an operation, `gather` moves all ready messages there.
 //
-// Which end is the front: a push to an empty list goes to the back. If publishes have filled the list, a first pop takes from the front, and any other
-// first operation keeps the usual front.
+// Which end is the front: a push to an empty list goes to the back. If publishes have filled the list, a first pop takes from the front, and a first
+// push keeps the usual front. Other operations assume the usual front; before state-machine version 36 they also decided it.
 //
-// Invariants: `Queue.list` is null or has elements. Once a client has seen or used an end, the front stays until the queue is empty.
+// Invariants: `Queue.list` is null or has elements. Once the front is decided, it stays until the queue is empty.
 
 import type { Arguments } from '../metadata/topology-types.ts';
 import { Delays } from '../queue/delays.ts';
@@ -19,6 +19,9 @@ import { standingOf } from '../queue/standing.ts';
 import { parseArguments, type QueueTerms } from '../queue/terms.ts';
 import { ListEnd } from './command.ts';
 import type { ListHost } from './host.ts';
+
+/** A value of `Queue.frontEnd`: the queue is in use as a list, but has only been read so far. */
+const undecidedFront = 3;
 
 const hasListTerms = (terms: QueueTerms): boolean =>
   !terms.hasGroups && !terms.singleActive && terms.priorityMax === 0 && terms.messageTtl !== 0;
@@ -31,15 +34,34 @@ export const isFit = ({ terms, isGrouped, exclusive }: Queue): boolean =>
 export const hasListArguments = (table: Arguments): boolean =>
   hasListTerms(parseArguments(JSON.stringify(table)).terms);
 
+/** Returns the end that is the front, or 0 if no push or pop has decided that. */
+export const decidedFront = ({ frontEnd }: Queue): number => (frontEnd === undecidedFront ? 0 : frontEnd);
+
 /** Decides the front if that is open. */
-export const isFront = (queue: Queue, end: ListEnd): boolean =>
-  (queue.frontEnd ||= queue.usualFrontEnd || ListEnd.left) === end;
+const isFront = (queue: Queue, end: ListEnd): boolean =>
+  (queue.frontEnd = decidedFront(queue) || queue.usualFrontEnd || ListEnd.left) === end;
+
+/**
+ * Like `isFront`, for an operation that is neither a push nor a pop. An open front stays open, so a read cannot change which element a worker pops
+ * next. `assumed`: the front of a list that never had one.
+ */
+export function readsFromFront(
+  { bounds }: ListHost,
+  queue: Queue,
+  end: ListEnd,
+  assumed: ListEnd = ListEnd.left,
+): boolean {
+  if (!bounds.readsKeepFrontOpen) return isFront(queue, end);
+  queue.frontEnd ||= undecidedFront;
+  return (decidedFront(queue) || queue.usualFrontEnd || assumed) === end;
+}
 
 /** False also while the ends are open. */
-export const isBack = ({ frontEnd, usualFrontEnd }: Queue, end: ListEnd): boolean =>
-  (frontEnd || usualFrontEnd || end) !== end;
+export const isBack = (queue: Queue, end: ListEnd): boolean =>
+  (decidedFront(queue) || queue.usualFrontEnd || end) !== end;
 
-const decideFront = (queue: Queue, frontEnd: number): number => (queue.frontEnd ||= queue.usualFrontEnd = frontEnd);
+const decideFront = (queue: Queue, frontEnd: number): number =>
+  decidedFront(queue) || (queue.frontEnd = queue.usualFrontEnd = frontEnd);
 
 export const isGathered = ({ ready, list }: Queue): boolean => ready === (list?.length ?? 0);
 
@@ -128,7 +150,7 @@ export function take(queue: Queue, end: ListEnd): Element {
 /** The size of what `take` would return; 0 if there is nothing. */
 export function bytesAt(queue: Queue | undefined, end: number): number {
   let size = 0;
-  queue?.list?.each((queue.frontEnd || end) === end, 0, 1, ({ bytes }) => void (size = bytes));
+  queue?.list?.each((decidedFront(queue) || end) === end, 0, 1, ({ bytes }) => void (size = bytes));
   return size;
 }
 

@@ -4,7 +4,7 @@ import { Removal } from '../balance.ts';
 import type { Element, Fingerprint } from '../queue/elements.ts';
 import type { Queue } from '../queue/queue.ts';
 import { isOfLock, ListEnd, ListNote, type ListOperation } from './command.ts';
-import { bytesAt, change, forget, isFront, pushNew, put, take } from './ends.ts';
+import { bytesAt, change, forget, pushNew, put, readsFromFront, take } from './ends.ts';
 import type { ListHost, Run } from './host.ts';
 import type { Key } from './keys.ts';
 import { carryOutOnLock, isLocked, replaceLock } from './locking.ts';
@@ -36,9 +36,9 @@ export function carryOut(run: Run, operation: ListOperation): void {
       if (length === 0) return client.answers.note(ListNote.empty);
       return move(run, queue!, queues[operation[1][1]!]!, operation[2], operation[3]);
     case 'range':
-      return range(run, queue, spanOf(length, operation[2], operation[3]));
+      return range(run, queue, spanOf(length, operation[2], operation[3]), assumedFront(operation));
     case 'trim':
-      if (length > 0) trim(store, queue!, spanOf(length, operation[2], operation[3]));
+      if (length > 0) trim(store, queue!, spanOf(length, operation[2], operation[3]), assumedFront(operation));
       break;
     case 'remove':
       if (length > 0) return remove(run, queue!, operation);
@@ -81,6 +81,15 @@ type Span = readonly [skip: number, count: number];
 export function spanOf(length: number, first: number, last: number): Span {
   const skip = Math.min(length, first < 0 ? Math.max(0, length + first) : first);
   return [skip, Math.max(0, Math.min(length, (last < 0 ? length + last : last) + 1) - skip)];
+}
+
+/**
+ * The front to assume for a list that only other protocols have filled. A first RPOP takes the oldest element, so a worker that first reads the right
+ * end (`LINDEX key -1`, `LRANGE key -10 -1`), or cuts it off (`LTRIM key 0 -11`), must find the oldest elements there too.
+ */
+function assumedFront([kind, , first, last]: Extract<ListOperation, { 0: 'range' | 'trim' }>): ListEnd {
+  const isAtRight = kind === 'range' ? first < 0 && last < 0 : first === 0 && last < -1;
+  return isAtRight ? ListEnd.right : ListEnd.left;
 }
 
 export function isTooLong({ store, client, elementsMax }: Run, count: number): boolean {
@@ -158,17 +167,19 @@ function move(run: Run, source: Queue, target: Queue, from: ListEnd, to: ListEnd
   shorten(store, target, 1);
 }
 
-function range(run: Run, queue: Queue | undefined, [skip, count]: Span): void {
+function range(run: Run, queue: Queue | undefined, [skip, count]: Span, front: ListEnd): void {
   if (!reserve(run, count)) return;
   run.store.lists.spend(seekWork(skip));
   run.client.answers.note(ListNote.elements, count);
-  queue?.list?.each(isFront(queue, ListEnd.left), skip, count, (element) => copy(run, element));
+  queue?.list?.each(readsFromFront(run.store, queue, ListEnd.left, front), skip, count, (element) =>
+    copy(run, element),
+  );
 }
 
-function trim(store: ListHost, queue: Queue, [skip, count]: Span): void {
+function trim(store: ListHost, queue: Queue, [skip, count]: Span, front: ListEnd): void {
   change(store, queue);
   const list = queue.list!;
-  const isLeftFront = isFront(queue, ListEnd.left);
+  const isLeftFront = readsFromFront(store, queue, ListEnd.left, front);
   const parts = [list.cut(isLeftFront, skip), list.cut(!isLeftFront, list.length - count)];
   if (count === 0) queue.list = null;
   for (const part of parts) {
@@ -195,7 +206,7 @@ function search(store: ListHost, queue: Queue | undefined, operation: Search, co
   const value: Fingerprint = [bytes, hashLow, hashHigh];
   const wanted = Math.min(count || countMax, countMax);
   const found = (distance: number) => distances.push(distance) < wanted;
-  const seen = list.search(isFront(queue!, from), value, skip, lengthMax || list.length, found);
+  const seen = list.search(readsFromFront(store, queue!, from), value, skip, lengthMax || list.length, found);
   store.lists.spend(searchWork(operation, seen));
   return distances;
 }
@@ -208,7 +219,9 @@ function remove({ store, client }: Run, queue: Queue, operation: Search): void {
   change(store, queue);
   store.lists.spend(distances.length * elementWork + seekWork(list.length));
   store.ledger.remove(queue, Removal.removed_by_client, distances.length);
-  const positions = isFront(queue, operation[2]) ? distances : distances.map((far) => list.length - 1 - far).reverse();
+  const positions = readsFromFront(store, queue, operation[2])
+    ? distances
+    : distances.map((far) => list.length - 1 - far).reverse();
   list.remove(positions, (element) => {
     forget(store, queue, element);
     store.messages.release(element.index, element.ordinal);

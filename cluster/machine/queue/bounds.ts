@@ -76,6 +76,8 @@ export interface StoreBounds {
   readonly keepsListPlaces?: boolean;
   /** A list whose limit drops an expired message at its front is served again. Absent: its consumers can wait until its next change. */
   readonly servesShortened?: boolean;
+  /** Only a push or a pop decides which end of a list is its front. Absent: a read does so too. */
+  readonly readsKeepFrontOpen?: boolean;
   /** Shovels can pass on messages (`shard/forwards.ts`). Absent: `CommandKind.forward` is refused, and its flags have no effect. */
   readonly hasForwards?: boolean;
   /** `CommandKind.fanOut` works, and a queue without room for deduplication ids takes forwarded messages. Absent: both are refused. */
@@ -165,6 +167,7 @@ export const openStoreBounds: StoreBounds = {
   dropsPostponed: true,
   keepsLettersAlways: true,
   hasWillAuthors: true,
+  readsKeepFrontOpen: true,
 };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

@@ -3,6 +3,7 @@
 // The store must be a copy that applies no entries: the lists are read over many turns, and reading takes the store apart.
 
 import { poppedAt, poppedFrom } from '../lists/answers.ts';
+import { decidedFront } from '../lists/ends.ts';
 import { isKept, type Letter } from '../messages/letters.ts';
 import type { MessageStore } from '../messages/store.ts';
 import { arrivalMark } from '../queue/expiry.ts';
@@ -67,7 +68,7 @@ function* queuesOf({ queues, lists }: QueueStore): Generator<QueueContents> {
   for (const queue of queues.values()) {
     const { uid, frontEnd, usualFrontEnd, expirations } = queue;
     const [front, back] = [true, false].map((isFront) =>
-      (popped.get(uid) ?? []).filter(({ end }) => (frontEnd === 0 || end === frontEnd) === isFront),
+      (popped.get(uid) ?? []).filter(({ end }) => ((decidedFront(queue) || end) === end) === isFront),
     );
     const unready: Unready = new Map();
     yield {

@@ -71,15 +71,37 @@ describe('a shared list', () => {
     expect(await client.ask('LPOP k 3')).toEqual([...'cba']);
   });
 
-  it.each(['LRANGE k 0 0', 'LPOS k a', 'LTRIM k 0 -1'])('does not turn round after %s', async (read) => {
-    const { other, publish, client } = await begin();
+  it.each(['LLEN k', 'LRANGE k 0 -1', 'LINDEX k -1', 'LPOS k a', 'LTRIM k 0 -1', 'LREM k 0 none'])(
+    'gives a worker the same order after %s as without it',
+    async (read) => {
+      const { other, publish, client } = await begin({ nodes: 1 });
+      await other.declare('k');
+      for (const [commands, order] of [
+        [['RPOP k 2'], 'ab'],
+        [['LPOP k 2'], 'ab'],
+        [['LPUSH k x', 'RPOP k 3'], 'bax'],
+        [['RPOP k 2'], 'ab'],
+        [['RPUSH k x', 'RPOP k 3'], 'xab'],
+      ] as const) {
+        await publish('k', 'a', 'b');
+        expect(await client.ask(read, ...commands)).toEqual([...order]);
+      }
+    },
+  );
+
+  it.each([
+    ['LINDEX k -1', 'RPOP k'],
+    ['LINDEX k 0', 'LPOP k'],
+    ['LRANGE k -1 -1', 'LTRIM k 0 -2'],
+    ['LRANGE k 0 0', 'LTRIM k 1 -1'],
+  ])('shows by %s the element that %s then removes', async (read, removal) => {
+    const { world, other, publish, client } = await begin({ nodes: 1 });
     await other.declare('k');
-    await publish('k', 'a', 'b');
-    expect(await client.ask(read, 'LPUSH k x', 'RPOP k 3')).toEqual([...'bax']);
-    await publish('k', 'a', 'b');
-    expect(await client.ask('RPOP k 2')).toEqual([...'ab']);
-    await publish('k', 'a', 'b');
-    expect(await client.ask(read, 'RPUSH k x', 'RPOP k 3')).toEqual([...'xab']);
+    await publish('k', 'a', 'b', 'c');
+    expect([(await client.all(read, removal))[0]].flat()).toEqual(['a']);
+    await other.consume('k');
+    await world.run();
+    expect(other.bodies).toEqual(['b', 'c']);
   });
 
   it('keeps its ends while it has messages, and not a guess beyond that', async () => {
