@@ -79,6 +79,7 @@ export { replicationProgress } from './machine/metadata/copies.ts';
 export { effectiveArguments, mergeDefinitions, retryKeys } from './machine/metadata/effective.ts';
 export { letterVhostOf } from './machine/metadata/graph.ts';
 export { replications } from './machine/metadata/members.ts';
+export { kafkaBytesOf, keyHeader } from './machine/metadata/partitioner.ts';
 export { nodeOfProcess, nodesOf, processName } from './machine/metadata/processes.ts';
 export { Refusal, refusalText } from './machine/metadata/refusals.ts';
 export { heldArgument, holderOf, isRestoreRunning, runningRestoreParameter } from './machine/metadata/restore-hold.ts';

@@ -132,7 +132,7 @@ export class MetadataMachine implements Machine, MetadataView {
     const holdsStreams = (group: number) => members.groups.get(group)?.kind === streamsKind;
     this.#topics = new Topics({ topology: this.#topology, policies, parameters, holdsStreams });
     this.#rules = rulesOf(versions, this.#version, 'a new state');
-    this.#routes = new Routes(this.#topology, routeQueuesMax);
+    this.#routes = new Routes(this.#topology, this.#topics.table, routeQueuesMax);
     this.#rows = new GroupRows(shards, this.#tenants, this.#topics.table);
   }
 

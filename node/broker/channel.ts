@@ -430,9 +430,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const route = routeTo(metadata, vhost, publication, properties, hasMoreKeys ? traits.moreKeys : []);
     const tally = this.broker.tallies.newRoute(this.traffic, vhost, publication.exchange, route);
     if (hasMoreKeys) return tally;
-    publication.route = metadata.usesHeaders(vhost, publication.exchange)
-      ? null
-      : { topologyVersion, accessVersion, tally };
+    publication.route = route.dependsOnHeaders ? null : { topologyVersion, accessVersion, tally };
     return tally;
   }
 

@@ -1,4 +1,4 @@
-// Topics for the commands that publish and read: which partition takes a key, and a reader of all partitions.
+// Topics for the commands that publish and read: the partition that a flag names, and a reader of all partitions.
 
 import type { TopicPartitions } from '../http-answers/index.ts';
 import { type Api, pathOf } from './api.ts';
@@ -26,20 +26,6 @@ export function chosenPartition({ given, words }: Call, topic: TopicPartitions |
   if (chosen !== undefined) return chosen;
   const why = topic === null ? 'it is no topic' : `it has ${countOf(topic.partitions.length, 'partition')}, from 0 on`;
   throw new CommandError(`'${words[0]}' has no partition ${number}: ${why}`);
-}
-
-/** The partition that Kafka's client for Java chooses for a key, by the 32 bits of MurmurHash2 with its seed. */
-export function partitionOfKey(key: Buffer, count: number): number {
-  const factor = 0x5bd1_e995;
-  let hash = 0x9747_b28c ^ key.length;
-  const whole = key.length - (key.length % 4);
-  for (let at = 0; at < whole; at += 4) {
-    const word = Math.imul(key.readInt32LE(at), factor);
-    hash = Math.imul(hash, factor) ^ Math.imul(word ^ (word >>> 24), factor);
-  }
-  if (whole < key.length) hash = Math.imul(hash ^ key.readUIntLE(whole, key.length - whole), factor);
-  hash = Math.imul(hash ^ (hash >>> 13), factor);
-  return ((hash ^ (hash >>> 15)) & 0x7fff_ffff) % count;
 }
 
 /** Requests of one reader that wait at a node. Further partitions take turns. */

@@ -2,7 +2,7 @@
 
 import { createRequire } from 'node:module';
 import { expect, test } from 'vitest';
-import { partitionOfKey } from '../../node/cli/partitions.ts';
+import { partitionOfKey } from '../../cluster/machine/metadata/partitioner.ts';
 import { runLine } from '../support/command-line.ts';
 import { useCluster } from './support.ts';
 

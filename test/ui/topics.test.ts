@@ -9,6 +9,7 @@ import { type ConsumerRunConfig, Kafka, logLevel, Partitioners, type Producer } 
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
+import { partitionOfKey } from '../../cluster/machine/metadata/partitioner.ts';
 import { useCluster } from '../e2e/support.ts';
 import { hasNoBrowser, signIn, useBrowser } from './browser.ts';
 
@@ -130,15 +131,16 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
     await api('DELETE', 'topics/%2F/holed');
   });
 
-  it('publish a record with a key to the partition that they show', async () => {
+  it('publish a record to the partition of its key, not to the partition that they show', async () => {
     await api('PUT', 'topics/%2F/prices', { partitions: 2, settings: { 'retention.ms': 999_999_999 } });
-    const page = await visitors().enter(at('#/topics/%2F/prices?partition=1'));
+    const partition = partitionOfKey(Buffer.from('jobs'), 2);
+    const page = await visitors().enter(at(`#/topics/%2F/prices?partition=${1 - partition}`));
     await page.getByRole('definition').getByText('11 d 13 h').waitFor();
     await press(page, 'Publish…');
     await page.getByRole('dialog').getByLabel('Key').fill('jobs');
     await press(page, 'Publish message');
     const found = async () => (await api('GET', 'topics/%2F/prices/find?key=jobs')).body.matches;
-    await expect.poll(found).toMatchObject([{ partition: 1, offset: 0 }]);
+    await expect.poll(found).toMatchObject([{ partition, offset: 0 }]);
     await api('DELETE', 'topics/%2F/prices');
   });
 

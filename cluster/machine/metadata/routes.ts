@@ -4,7 +4,8 @@
 // size is counted in queues, because one route may have ten thousand of them.
 //
 // A publish visits each exchange once, and a route has each queue once, however many bindings lead there. A message that matches no binding of an
-// exchange goes to its alternate exchange, as in RabbitMQ. That holds for every exchange on the way.
+// exchange goes to its alternate exchange, as in RabbitMQ. That holds for every exchange on the way. In the exchange of a partitioned topic, a
+// message that names no partition goes to the partition of its key.
 //
 // PURE.
 
@@ -14,7 +15,10 @@ import { broadcastExchange } from '../own-queues.ts';
 import { argumentOf } from './arguments.ts';
 import { type Binding, type ExchangeNode, isLive, live, type QueueNode, type Vhost } from './graph.ts';
 import { textHash } from './hash.ts';
+import { choosePartition } from './partitioner.ts';
 import { hasSelectors, isSelective } from './selective.ts';
+import { isSuperStream, orderOf } from './topic-parts.ts';
+import type { TopicsView } from './topic-types.ts';
 import type { Topology } from './topology.ts';
 
 const nowhere: Route = { shards: [] };
@@ -32,6 +36,7 @@ interface ExchangeRoutes {
 
 export class Routes {
   readonly #topology: Topology;
+  readonly #topics: TopicsView;
   readonly #queuesMax: number;
   /** The topology's version that the cached values below are valid for. */
   #version = 0;
@@ -40,8 +45,9 @@ export class Routes {
   #usesHeaders = new Map<ExchangeNode, boolean>();
 
   /** `queuesMax`: the most queues in all cached routes. Each route counts as four more. */
-  constructor(topology: Topology, queuesMax: number) {
+  constructor(topology: Topology, topics: TopicsView, queuesMax: number) {
     this.#topology = topology;
+    this.#topics = topics;
     this.#queuesMax = queuesMax;
   }
 
@@ -59,14 +65,15 @@ export class Routes {
     const exchange = vhost?.exchanges.get(exchangeName);
     if (vhost === undefined || exchange === undefined) return undefined;
     // Routes of messages with several routing keys are not cached, because such messages are rare.
-    if (moreKeys.length > 0) return resolve(vhost, exchange, [routingKey, ...moreKeys], headers).route;
+    if (moreKeys.length > 0) return resolve(vhost, this.#topics, exchange, [routingKey, ...moreKeys], headers).route;
     if (this.#version !== this.#topology.version) this.#forget();
     const routes = this.#routes.get(exchange);
     const known = routes?.always ?? routes?.byKey.get(routingKey);
     if (known !== undefined) return known;
 
-    const { route, queues, dependsOn } = resolve(vhost, exchange, [routingKey], headers);
-    if (dependsOn !== 'headers') this.#keep(exchange, dependsOn === 'key' ? routingKey : null, route, queues);
+    const { route, queues, dependsOn } = resolve(vhost, this.#topics, exchange, [routingKey], headers);
+    if (dependsOn === 'headers') return { ...route, dependsOnHeaders: true };
+    this.#keep(exchange, dependsOn === 'key' ? routingKey : null, route, queues);
     return route;
   }
 
@@ -104,6 +111,7 @@ export class Routes {
  */
 function resolve(
   vhost: Vhost,
+  topics: TopicsView,
   start: ExchangeNode,
   routingKeys: readonly string[],
   headers: HeaderLookup,
@@ -139,6 +147,14 @@ function resolve(
       if (binding.queue === undefined) seen.add(binding.exchange!);
       else if (hasSelectors(exchange.type) && isSelective(binding.arguments)) selecting.add(binding);
       else queues.add(binding.queue);
+    }
+    const lacksPartition = isSuperStream(exchange) && !bindings.some((binding) => orderOf(binding) !== null);
+    const topic = lacksPartition ? topics.inPartitions(vhost.record.name, exchange.record.name) : undefined;
+    if (topic !== undefined) {
+      dependsOn = 'headers';
+      const partition = choosePartition(topic, routingKeys[0]!, headers, exchange === start);
+      if (partition !== undefined) queues.add(vhost.queues.get(partition.name)!);
+      isTaken ||= partition !== undefined;
     }
     if (isTaken || exchange.alternate === undefined) continue;
     const alternate = vhost.exchanges.get(exchange.alternate);

@@ -169,6 +169,8 @@ export interface Route {
   readonly broadcasts?: Route['shards'];
   /** The queues of `shards` that only selective bindings lead to, with the arguments of these (`selective.ts`). Absent: none. */
   readonly selective?: ReadonlyMap<number, readonly Arguments[]>;
+  /** Another message with the same routing key can have another route, so this route must not be cached. */
+  readonly dependsOnHeaders?: true;
   /** Selective bindings have been evaluated, so the route is that of one message. */
   readonly isNarrowed?: true;
 }

@@ -167,8 +167,7 @@ export class Destination {
       if (isStream(metadata, shard)) way.stream = metadata.queueByUid(queues[0]!)!;
       else way.limited = way.limited.concat(queues.flatMap((uid) => limitsOf(metadata, uid) ?? []));
     }
-    if (course === 'open' && !route.isNarrowed && !metadata.usesHeaders(onward.vhost, publication.exchange))
-      ways.set(publication, way);
+    if (course === 'open' && !route.isNarrowed && !route.dependsOnHeaders) ways.set(publication, way);
     return way;
   }
 

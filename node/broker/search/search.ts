@@ -1,8 +1,8 @@
 // Does one step of a search. Each step checks the rights again. Stateless.
 
-import { isStream, type QueueRecord, type TopicState } from '../../../cluster/index.ts';
+import { isStream, keyHeader, type QueueRecord, type TopicState } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
-import { keyHeader, timeHeader } from '../../message/kafka-batch/mapping.ts';
+import { timeHeader } from '../../message/kafka-batch/mapping.ts';
 import { note } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
 import { noTopic } from '../topics/changes.ts';

@@ -7,7 +7,7 @@ import type { Call, Input, Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';
 import { countOf } from '../format.ts';
 import { gathered } from '../gather.ts';
-import { chosenPartition, findTopic, keyHeader, partitionOfKey } from '../partitions.ts';
+import { chosenPartition, findTopic, keyHeader } from '../partitions.ts';
 import type { Printer } from '../printer.ts';
 import { HttpTransport, type Outcome, type OutgoingMessage, publishedMax } from '../transport.ts';
 import { readPairs } from '../values.ts';
@@ -78,18 +78,19 @@ async function targetOf(call: Call, properties: Record<string, unknown>): Promis
   const usual = partitions[Math.floor(Math.random() * partitions.length)];
   const address = (line: Buffer): OutgoingMessage => {
     const [key, body] = separator === undefined ? [given.text('key'), line] : splitKey(line, separator);
-    const byKey = key === undefined ? undefined : partitions[partitionOfKey(Buffer.from(key), partitions.length)];
-    const partition = isPartitioned ? (chosen ?? byKey ?? usual)! : null;
+    // The topic's exchange chooses the partition of a record that has a key and no routing key.
+    const partition = chosen ?? (key === undefined ? usual : undefined);
+    const partitionKey = partition === undefined ? '' : (partition.routing_key ?? `${partition.partition}`);
     const keyed =
       key === undefined ? properties : { ...properties, headers: { ...Object(properties.headers), [keyHeader]: key } };
     return {
-      routingKey: partition === null ? name : (partition.routing_key ?? partition.stream),
+      routingKey: isPartitioned ? partitionKey : name,
       properties: keyed,
       body,
     };
   };
   const nowhere = (routingKey: string) => {
-    if (isPartitioned) return `stream '${routingKey}' is not bound to the exchange of topic '${name}'`;
+    if (isPartitioned) return `partition ${routingKey} is not bound to the exchange of topic '${name}'`;
     return exchange === '' ? `there is no queue '${name}'` : `no queue of exchange '${exchange}' takes '${name}'`;
   };
   return { exchange: isPartitioned ? name : exchange, address, nowhere };

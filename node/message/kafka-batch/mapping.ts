@@ -7,7 +7,7 @@
 //
 // Headers that a reader's frames cannot hold are left out, the largest first, and `x-kafka-problem` names them.
 
-import type { Arguments, ArgumentValue } from '../../../cluster/index.ts';
+import { type Arguments, type ArgumentValue, kafkaBytesOf, keyHeader } from '../../../cluster/index.ts';
 import { encodeProperties, type MessageProperties, propertyKinds, readProperties } from '../fields.ts';
 import { asAmqp } from '../foreign.ts';
 import { bodyOf } from '../stored.ts';
@@ -15,7 +15,6 @@ import { cutText, encodeShortString, encodeTable } from '../table.ts';
 import type { StoredMessage } from '../types.ts';
 import type { KafkaRecord } from './batch.ts';
 
-export const keyHeader = 'x-kafka-key';
 const nullHeader = 'x-kafka-null';
 export const timeHeader = 'timestamp_in_ms';
 /** Tells a reader what it does not get of a record. */
@@ -113,11 +112,11 @@ export function recordOf(message: StoredMessage, storedAt: number): KafkaRecord 
     const text = others[name];
     if (text !== undefined) headers.push([header, Buffer.from(text)]);
   }
-  for (const [name, value] of Object.entries(further as Arguments)) headers.push([name, bytesOf(value)]);
+  for (const [name, value] of Object.entries(further as Arguments)) headers.push([name, kafkaBytesOf(value)]);
   const time = timestamp === undefined ? storedAt : millisecondsOf(timestamp);
   return {
     time: typeof exactTime === 'number' && Number.isSafeInteger(exactTime) ? exactTime : time,
-    key: key === undefined ? null : bytesOf(key),
+    key: key === undefined ? null : kafkaBytesOf(key),
     value: isNull === true ? null : bodyOf(message),
     headers,
   };
@@ -135,13 +134,4 @@ export function millisecondsOf(timestamp: number): number {
 function textOf(bytes: Buffer): ArgumentValue {
   const text = bytes.toString('utf8');
   return text.includes('\ufffd') && !Buffer.from(text).equals(bytes) ? { bytes: bytes.toString('base64') } : text;
-}
-
-function bytesOf(value: ArgumentValue): Buffer | null {
-  if (value === null) return null;
-  if (typeof value === 'string') return Buffer.from(value);
-  if (typeof value === 'object' && 'bytes' in value) return Buffer.from(value.bytes, 'base64');
-  if (typeof value === 'object' && 'int64' in value) return Buffer.from(value.int64);
-  if (typeof value === 'object' && 'double' in value) return Buffer.from(`${value.double}`);
-  return Buffer.from(typeof value === 'object' ? JSON.stringify(value) : `${value}`);
 }

@@ -7,28 +7,31 @@ import { apiPath, post } from './requests.ts';
 export function publishTo(vhost: string, exchange: string, key: string): void {
   const title = exchange === '' ? `Publish to queue ${key}` : `Publish to exchange ${exchange}`;
   const field = { name: 'key', label: 'Routing key', value: key, optional: exchange !== '' };
-  askMessage(vhost, exchange, title, field, (typed, properties) => ({ routing_key: typed, properties }));
+  askMessage(vhost, title, field, (typed, properties) => [exchange, typed, properties]);
 }
 
-/** Publishes to `stream`, which is this partition of the topic. */
-export function publishRecord(vhost: string, topic: string, partition: number, stream: string): void {
-  const help =
-    'The record goes to this partition, whatever its key. "warren publish --key" chooses the partition by the key.';
+/** Publishes a record to a topic. `stream` is the partition that the page shows: it gets a record without a key. */
+export function publishRecord(
+  vhost: string,
+  topic: { readonly name: string; readonly plain: boolean },
+  partition: number,
+  stream: string,
+): void {
+  const help = `The key chooses the partition, as in Kafka. A record without a key goes to partition ${partition}.`;
   const field = { name: 'key', label: 'Key', optional: true, help };
-  askMessage(vhost, '', `Publish to partition ${partition} of topic ${topic}`, field, (key, properties) => ({
-    routing_key: stream,
-    properties:
-      key === '' ? properties : { ...properties, headers: { ...Object(properties).headers, 'x-kafka-key': key } },
-  }));
+  askMessage(vhost, `Publish to topic ${topic.name}`, field, (key, properties) => {
+    if (key === '') return ['', stream, properties];
+    const keyed = { ...properties, headers: { ...Object(properties).headers, 'x-kafka-key': key } };
+    return topic.plain ? ['', stream, keyed] : [topic.name, '', keyed];
+  });
 }
 
-/** `address`: makes the routing key and the properties of the request from what the user has typed. */
+/** `address`: returns the exchange, routing key and properties for what the user has typed. */
 function askMessage(
   vhost: string,
-  exchange: string,
   title: string,
   keyField: Field,
-  address: (key: string, properties: ReturnType<typeof readTable>) => object,
+  address: (key: string, properties: ReturnType<typeof readTable>) => [string, string, unknown],
 ): void {
   ask({
     title,
@@ -46,8 +49,8 @@ function askMessage(
     ],
     button: 'Publish message',
     run: async (values) => {
-      const properties = readTable(values.properties ?? '', 'Properties');
-      const body = { ...address(values.key ?? '', properties), payload: values.payload, payload_encoding: 'string' };
+      const [exchange, key, properties] = address(values.key ?? '', readTable(values.properties ?? '', 'Properties'));
+      const body = { routing_key: key, properties, payload: values.payload, payload_encoding: 'string' };
       const { routed } = await post(apiPath('exchanges', vhost, exchange || 'amq.default', 'publish'), body);
       if (!routed) throw new Error('No queue took the message: no binding matches this routing key.');
       return 'The message is published, and stored on a majority of nodes.';

@@ -39,7 +39,7 @@ export function TopicPage({ route }: { route: Route }) {
   const stream = topic.streams.find((one) => one.partition === partition);
   return html`<section data-page="topic">
     <div>${back}<div class="head"><h1>${visibleName(name)}</h1><div class="tools">
-        ${stream && html`<button class="btn" onClick=${() => publishRecord(vhost, topic.name, partition, stream.name)}>Publish…</button>`}
+        ${stream && html`<button class="btn" onClick=${() => publishRecord(vhost, topic, partition, stream.name)}>Publish…</button>`}
         <button class="btn" onClick=${() => changeRetention(topic)}>Change retention…</button>
         ${!topic.plain && html`<button class="btn" onClick=${() => addPartitions(topic)}>Add partitions…</button>`}</div></div>
       <p class="muted">Virtual host ${vhost}, ${topic.plain ? 'a plain stream' : counted(topic.partitions, 'partition')}</p></div>
