@@ -148,8 +148,8 @@ export const CommitFlag = { moves: 1, carriesRoutes: 2 } as const;
 export const CancelFlag = { returnLeases: 1, outage: 2 } as const;
 /** `received`: messages that are leased for a time are dropped too. Since machine version 7; from 12 on also the deduplication ids. */
 export const PurgeFlag = { received: 1 } as const;
-/** `first`: where the reader begins, unless it has a place. Since machine version 12. `onward`: a higher place stays; since version 27. */
-export const PlaceFlag = { first: 1, onward: 2 } as const;
+/** `first`: where the reader begins, unless it has a place. Since machine version 12. `onward`: a higher place stays; since version 27. `remove`: deletes the reader; since version 36. */
+export const PlaceFlag = { first: 1, onward: 2, remove: 4 } as const;
 /** `ifIdle`: only a list that has had no push or pop, and would go by itself if its time were over. Since machine version 23. */
 export const RemoveFlag = { ifUnused: 1, ifEmpty: 2, ifIdle: 4 } as const;
 

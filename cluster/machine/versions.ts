@@ -272,6 +272,8 @@ export const since = {
   droppedPostponed: 36,
   /** The session commands `author` and `revoke`. */
   willAuthors: 36,
+  /** A stream never evicts the offset of a named reader, and ignores new readers beyond its limit instead; `PlaceFlag.remove`. */
+  keptReaders: 36,
 } as const;
 export type Novelty = keyof typeof since;
 

@@ -7,6 +7,12 @@ import { definitionsCommand } from './definitions-command.ts';
 import { endFlags, otherFlags } from './migrate/flags.ts';
 import { onlyVhost, vhost } from './vhost-flags.ts';
 
+const groupProtocol: Flag = {
+  value: 'PROTOCOL',
+  about: 'kafka or amqp, if a group and a named reader share the name',
+  choices: ['kafka', 'amqp'],
+};
+
 /** For actions whose `--user` is not who asks. */
 const login: Flag = {
   value: 'NAME',
@@ -253,15 +259,15 @@ export const commands: Readonly<Record<string, Command>> = {
             about: 'only this topic, also one that the group has not read; default: all it has read',
           },
           partition: { value: 'NUMBER', about: 'only this partition of the topic' },
-          protocol: {
-            value: 'PROTOCOL',
-            about: 'kafka or amqp, if a group and a named reader share the name',
-            choices: ['kafka', 'amqp'],
-          },
+          protocol: groupProtocol,
           'dry-run': { about: 'prints the old and the new offsets, and changes nothing' },
         },
       },
-      delete: { words: 'GROUP', about: 'deletes a group without members, and its offsets', flags: { vhost } },
+      delete: {
+        words: 'GROUP',
+        about: 'deletes a group without members, or a named reader that is not connected, and its offsets',
+        flags: { vhost, protocol: groupProtocol },
+      },
     },
     examples: [
       ['groups --sort lag', 'those that are furthest behind first'],

@@ -13,7 +13,6 @@ import {
   findingOfLeftover,
   findingOfLinks,
   findingOfNoUpstream,
-  findingOfPlaces,
   findingOfUnbound,
 } from '../../node/observe/statistics/bridge-findings.ts';
 import type { Figures } from '../../node/observe/statistics/cluster-statistics.ts';
@@ -29,6 +28,7 @@ import { findingOfLargeSession, findingsOfExpiring } from '../../node/observe/st
 import { findingOfQueue, findingOfStuck } from '../../node/observe/statistics/findings.ts';
 import { errorConditions, fileConditions } from '../../node/observe/statistics/own-conditions.ts';
 import { processConditions } from '../../node/observe/statistics/process-conditions.ts';
+import { findingOfReaders } from '../../node/observe/statistics/reader-findings.ts';
 import { releaseFindings } from '../../node/observe/statistics/releases.ts';
 import { restoreConditions } from '../../node/observe/statistics/restore-conditions.ts';
 import { Returning } from '../../node/observe/statistics/returning.ts';
@@ -115,6 +115,7 @@ function ofStreams(): (Condition | null)[] {
     ...findingsOfTransactions(['open', 'committing'].map(unfinished), 0, 0),
     findingOfFullStreams(status, events),
     findingOfProducers(events),
+    findingOfReaders(events, 1000),
     ...findingsOfGaps(status, () => events),
     ...ofTopics({ hasRecords: true, irregular: (count: number) => new Array(count).fill(withGap) }),
   ];
@@ -142,7 +143,6 @@ function ofBridges(): (Condition | null)[] {
   ].map((fields) => partly<BridgeStatus>({ component: 'push', name: 'resize', since: 0, ...fields }));
   return [
     ...new BridgeFindings({ pushMilliseconds: 0, errorMilliseconds: 1 }).findings(statuses, 0),
-    findingOfPlaces(events, 1000),
     findingOfNoUpstream({ vhost: '/', name: 'from-old' }),
     findingOfUnbound({ vhost: '/', name: 'amq.topic' }),
     findingOfLinks('warren', 1000),

@@ -10,7 +10,7 @@ export interface StreamBounds {
   readonly rangeMillisecondsMax: number;
   /** Records with a larger body are refused. Properties do not count: they are in one entry, whose size is limited. */
   readonly bodyBytesMax: number;
-  /** Named readers whose places a stream keeps. A further one replaces the one that stored its place longest ago. As many first places are kept apart. */
+  /** Named readers whose offsets a stream keeps (`named-readers.ts`). Before state-machine version 36, a further reader evicts the one that was silent longest. */
   readonly placesMax: number;
   /** Idempotent producers that each stream can remember. Before machine version 12 a further one replaces the one that was silent longest. */
   readonly producersMax: number;

@@ -14,6 +14,7 @@ import { isInForce } from '../versions.ts';
 import { ConsumerGroups, isOffset, type RestoredOffset } from './consumer-groups.ts';
 import type { EntryId } from './entries/command.ts';
 import { RedisGroup } from './entries/group.ts';
+import { evictionLimit } from './named-readers.ts';
 import type { BodyStart } from './parts.ts';
 import { batchHeadBytes, batchKeyBytes, offsetsOf } from './record-batch.ts';
 import type { RecordHead } from './record-sum.ts';
@@ -114,7 +115,8 @@ export function applyRestoreStep(
   if (stateOf(stream, series) === 'restoring') {
     if (step.kind === 'open') open(state, stream, step, now);
     else if (step.kind === 'places')
-      for (const [name, next] of step.rows) stream.storePlace(name, next, state.bounds.placesMax);
+      for (const [name, next] of step.rows)
+        stream.storePlace(name, next, evictionLimit(version, state.bounds.placesMax));
     else if ('group' in step) {
       state.entries.count(stream, -1);
       restoreGroup(stream, step, now, version);

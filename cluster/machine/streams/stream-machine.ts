@@ -19,7 +19,6 @@ import {
   commandBytes,
   hasParts,
   PartFlag,
-  PlaceFlag,
   PublishFlag,
   publishLayout,
   publishOffset,
@@ -64,6 +63,7 @@ import { applyCompaction, forgetCompacted, type Offer, parseCompaction } from '.
 import { ConsumerGroups, parseGroupCommand } from './consumer-groups.ts';
 import { parseEntryOperation } from './entries/command.ts';
 import { limitsOf } from './limits.ts';
+import { applyPlace } from './named-readers.ts';
 import type { ClosedRecords, LogRange, PlacedHead } from './open-range.ts';
 import type { BodyStart } from './parts.ts';
 import type { ClosedRange, RangePart, Ranges } from './ranges.ts';
@@ -606,10 +606,8 @@ export class StreamMachine implements Machine {
       }
       case CommandKind.place: {
         const { stream: uid, name, next, flags } = readPlace(payload, at);
-        const isFirst = (flags & PlaceFlag.first) !== 0 && isInForce('firstPlaces', this.#version);
-        const isOnward = (flags & PlaceFlag.onward) !== 0 && isInForce('pushes', this.#version);
-        if (isOnward && next < (streams.get(uid)?.places?.get(name) ?? 0)) return ResultCode.ok;
-        streams.get(uid)?.[isFirst ? 'storeFirstPlace' : 'storePlace'](name, next, this.#bounds.placesMax);
+        const stream = streams.get(uid);
+        if (stream !== undefined) applyPlace(stream, name, next, flags, this.#version, this.#bounds.placesMax);
         return ResultCode.ok;
       }
       case CommandKind.trim: {
@@ -787,13 +785,14 @@ interface NodeBatch {
   readonly view: DataView;
 }
 
-const asQueue = ({ uid, first, next, bytes }: Stream): QueueStatus => ({
+const asQueue = ({ uid, first, next, bytes, readerCount }: Stream): QueueStatus => ({
   uid,
   ready: next - first,
   unsettled: 0,
   returning: 0,
   consumers: 0,
   bytes,
+  ...(readerCount > 0 && { namedReaders: readerCount }),
 });
 
 const codeOf = ({ isRepeat }: Placed): ResultCode => (isRepeat ? ResultCode.repeated : ResultCode.placed);

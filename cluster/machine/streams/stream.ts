@@ -196,6 +196,19 @@ export class Stream {
     this.repeats.add(key, this.next - 1, 0, now);
   }
 
+  get readerCount(): number {
+    return (this.places?.size ?? 0) + (this.firstPlaces?.size ?? 0);
+  }
+
+  hasReader(name: string): boolean {
+    return this.places?.has(name) === true || this.firstPlaces?.has(name) === true;
+  }
+
+  removeReader(name: string): void {
+    this.places?.delete(name);
+    this.firstPlaces?.delete(name);
+  }
+
   storePlace(name: string, next: number, placesMax: number): void {
     this.firstPlaces?.delete(name);
     this.places = withPlace(this.places, name, Math.min(next, this.next), placesMax);
@@ -203,7 +216,7 @@ export class Stream {
 
   /** Has no effect if the reader has a place, or a first one. */
   storeFirstPlace(name: string, next: number, placesMax: number): void {
-    if (this.places?.has(name) || this.firstPlaces?.has(name)) return;
+    if (this.hasReader(name)) return;
     this.firstPlaces = withPlace(this.firstPlaces, name, Math.min(next, this.next), placesMax);
   }
 }

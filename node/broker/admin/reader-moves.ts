@@ -1,7 +1,7 @@
-// Moves a named reader of AMQP. The streams keep its places, so no coordinator of Kafka's groups knows them. Stateless.
+// Moves or deletes a named reader of AMQP. The streams keep its places, so no coordinator of Kafka's groups knows them. Stateless.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Cluster } from '../../../cluster/index.ts';
+import { type Cluster, isInForce, notYetInForce, PlaceFlag } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { readerSums } from '../reader-sums.ts';
 import type { TopicPartition } from '../topics/api.ts';
@@ -12,7 +12,8 @@ const triesMax = 4;
 
 export interface ReaderMove {
   readonly place: TopicPartition;
-  readonly offset: number;
+  /** Null deletes the reader's offset. */
+  readonly offset: number | null;
 }
 
 /** Returns the offset at which a reader continues in a partition; null: it has no place there. */
@@ -27,11 +28,15 @@ export function placeOfReader(cluster: Cluster, name: string, partition: TopicPa
 
 /** Resolves once the streams have the new places. Throws if the reader is connected, because it would replace them. */
 export async function moveReader(cluster: Cluster, name: string, moves: readonly ReaderMove[]): Promise<void> {
+  const { metadata } = cluster;
+  if (moves.some(({ offset }) => offset === null) && !isInForce('keptReaders', metadata.machineVersion))
+    throw new BrokerError('precondition-failed', notYetInForce('keptReaders', 'deleting a named reader', metadata));
   const streams = moves.map(({ place }) => place.uid);
   for (let tries = 0; tries < triesMax; tries++) {
     if ([...(await readerSums(cluster, streams)).values()].some(({ names }) => names.includes(name)))
       throw new BrokerError('precondition-failed', `reader '${name}' is connected: stop it first`);
-    for (const { place, offset } of moves) cluster.storeStreamPlace(place.group, place.uid, name, offset);
+    for (const { place, offset } of moves)
+      cluster.storeStreamPlace(place.group, place.uid, name, offset ?? 0, offset === null ? PlaceFlag.remove : 0);
     await sleep(settleMilliseconds);
     const stored = await Promise.all(moves.map(({ place }) => placeOfReader(cluster, name, place)));
     if (moves.every(({ offset }, at) => stored[at] === offset)) return;

@@ -69,8 +69,9 @@ export class StreamReaders {
     const selectorBytes = Buffer.byteLength(withoutPrefix(request.selector ?? ''));
     const excess = findExcess('selector', selectorBytes, this.#broker.options.selectorLimits.bytesMax);
     if (excess !== undefined) return fail(new BrokerError('precondition-failed', `stream '${queue.name}': ${excess}`));
-    const begin = (from: StreamStart | null) => {
+    const begin = (from: StreamStart | BrokerError | null) => {
       if (this.#isClosed) return;
+      if (from instanceof BrokerError) return fail(from);
       if (from === null)
         return fail(cluster.metadata.queueByUid(queue.uid) ? unavailable(queue) : noQueue(queue.vhost, queue.name));
       // The user may have lost the right since.

@@ -11,6 +11,7 @@ import {
   type StreamStatus,
   streamBounds,
 } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
 import type { SessionContext } from '../context.ts';
 
 /** Before machine version 12 a first place can replace that of a reader which has acknowledged records. So first places fill only a part of the table. */
@@ -22,15 +23,16 @@ interface Wish {
   readonly name: string | null;
 }
 
-/** `done` gets null if the stream was deleted, or does not answer in time. */
+/** `done` gets null if the stream was deleted, or does not answer in time, and an error if the stream cannot keep another named reader. */
 export function findStart(
   session: SessionContext,
-  { shard, uid }: QueueRecord,
+  stream: QueueRecord,
   { start, name }: Wish,
   isWanted: () => boolean,
-  done: (from: StreamStart | null) => void,
+  done: (from: StreamStart | BrokerError | null) => void,
 ): void {
   const { cluster } = session.broker;
+  const { shard, uid } = stream;
   const withStatus = (go: (status: StreamStatus) => void) =>
     cluster.streamStatus(shard, uid, (status) => (status === undefined ? done(null) : go(status)));
   if (name === null) return withStatus((status) => done(offsetOf(start, status)));
@@ -40,11 +42,16 @@ export function findStart(
   const unlessStored = (go: (status: StreamStatus) => void) =>
     withStatus((status) => (Object.hasOwn(status.places, name) ? done(status.places[name]!) : go(status)));
   const areApart = isInForce('firstPlaces', cluster.metadata.machineVersion);
+  const isLimited = isInForce('keptReaders', cluster.metadata.machineVersion);
+  const isFull = ({ places }: StreamStatus) =>
+    isLimited && !Object.hasOwn(places, name) && Object.keys(places).length >= streamBounds.placesMax;
   const store = (offset: number) => {
     cluster.pipe(shard).place(session, uid, Buffer.from(name), offset, areApart ? PlaceFlag.first : 0);
-    upToDate(() => done(offset));
+    // Readers on other nodes may have taken the last free slots meanwhile.
+    upToDate(() => withStatus((status) => done(isFull(status) ? tooManyReaders(stream, name) : offset)));
   };
   const begin = (status: StreamStatus) => {
+    if (isFull(status)) return done(tooManyReaders(stream, name));
     const from = offsetOf(start, status);
     if (!areApart && Object.keys(status.places).length >= olderFirstPlacesMax) return done(from);
     if (typeof from !== 'number') return findTime(from);
@@ -59,6 +66,12 @@ export function findStart(
   // A replica that is behind may lack the place, which the new one must not replace.
   unlessStored(() => upToDate(() => unlessStored(begin)));
 }
+
+const tooManyReaders = ({ name: stream }: QueueRecord, reader: string): BrokerError =>
+  new BrokerError(
+    'limit-reached',
+    `stream '${stream}' has reached its limit of ${streamBounds.placesMax} named readers. Delete unused ones with "warren groups delete NAME --protocol amqp", then start reader '${reader}' again`,
+  );
 
 function offsetOf(
   start: StreamStart,

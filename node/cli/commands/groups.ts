@@ -118,8 +118,9 @@ export const groups: Programs = {
     return 0;
   },
 
-  delete: async ({ api, words: [name = ''], vhost, isJson, printer }) => {
-    await (await api()).ask(pathOf('consumer-groups', vhost, name), { method: 'DELETE' });
+  delete: async ({ api, given, words: [name = ''], vhost, isJson, printer }) => {
+    const query = { protocol: given.text('protocol') };
+    await (await api()).ask(pathOf('consumer-groups', vhost, name), { method: 'DELETE', query });
     if (isJson) printer.json({ group: name, vhost, deleted: true });
     else printer.line(`group '${name}' is deleted`);
     return 0;

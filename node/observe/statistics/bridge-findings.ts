@@ -1,15 +1,8 @@
 // Findings about the pushes, shovels and links that one process runs, and about their queues and streams.
 //
-// State owned: the pushed streams that had nearly all their places in use at the last sample, and since when each condition has held.
+// State owned: since when each condition has held.
 
-import {
-  type Cluster,
-  isStream,
-  type PolicyRecord,
-  type QueueRecord,
-  type StreamStatus,
-  streamBounds,
-} from '../../../cluster/index.ts';
+import type { PolicyRecord, QueueRecord } from '../../../cluster/index.ts';
 import { pushComponent, shovelComponent } from '../../base/bridge-components.ts';
 import { linkComponent } from '../../bridges/federation/definition.ts';
 import { type Link, searchesMax } from '../../bridges/federation/links.ts';
@@ -17,7 +10,6 @@ import type { BridgeStatus } from '../../bridges/status.ts';
 import { type Condition, Conditions } from './conditions.ts';
 import type { Depth, Finding } from './counts.ts';
 import { count } from './findings.ts';
-import { pushesByQueue } from './pushed-queues.ts';
 
 export interface BridgeLimits {
   /** How long a bridge must be down or blocked to be a finding. */
@@ -29,32 +21,13 @@ export interface BridgeLimits {
 /** Of each kind. One outage can stop all pushes. */
 const findingsMax = 10;
 const failuresMin = 10;
-const placesMin = 0.9 * streamBounds.placesMax;
 
 export class BridgeFindings {
   readonly #limits: BridgeLimits;
   readonly #conditions = new Conditions();
-  #crowded: readonly Condition[] = [];
 
   constructor(limits: BridgeLimits) {
     this.#limits = limits;
-  }
-
-  /** Counts the places in the pushed streams that this process leads. */
-  async sample(cluster: Cluster, pause: () => Promise<void> | undefined): Promise<void> {
-    const { metadata } = cluster;
-    const crowded: Condition[] = [];
-    for (const uid of pushesByQueue(metadata).keys()) {
-      const queue = metadata.queueByUid(uid);
-      if (queue === undefined || !isStream(metadata, queue.shard) || cluster.ledTerm(queue.shard) === 0) continue;
-      await pause();
-      const status = await new Promise<StreamStatus | undefined>((done) =>
-        cluster.streamStatus(queue.shard, uid, done),
-      );
-      const places = Object.keys(status?.places ?? {}).length;
-      if (places >= placesMin && crowded.length < findingsMax) crowded.push(findingOfPlaces(queue, places));
-    }
-    this.#crowded = crowded;
   }
 
   /** `now`: milliseconds since 1970. */
@@ -76,7 +49,7 @@ export class BridgeFindings {
         state === 'running' && failedInRow >= failuresMin && isRecent(lastAnswer?.at),
     );
     const late = first(({ skippedAt }) => isRecent(skippedAt));
-    this.#conditions.update([...failing.map(findingOfFailures), ...late.map(findingOfSkipped), ...this.#crowded], now);
+    this.#conditions.update([...failing.map(findingOfFailures), ...late.map(findingOfSkipped)], now);
     return [...halted.map(findingOfObstacle), ...this.#conditions.all];
   }
 }
@@ -162,16 +135,6 @@ export const findingOfLinks = (clusterName: string, linksMax: number): Condition
   text: `Policies ask for more than ${count(linksMax, 'link')} of federation, and the further ones do not run`,
   cause: `each queue or exchange has a link to each of its upstreams, or a vhost uses more than ${searchesMax} sets and patterns of upstreams`,
   hint: 'narrow the patterns of the policies, or raise bridges.links.max on every node',
-});
-
-export const findingOfPlaces = ({ vhost, name }: QueueRecord, places: number): Condition => ({
-  severity: 'warning',
-  kind: 'push-place-at-risk',
-  object: { kind: 'queue', name, vhost },
-  text: `Stream ${name} keeps ${places} of at most ${streamBounds.placesMax} places of readers: a push can lose its place`,
-  cause:
-    'each further name replaces the reader that was silent longest, and a push without a place begins at its offset again',
-  hint: 'let named readers keep their names instead of taking new ones',
 });
 
 /** Returns the finding of a queue that only pushes or only shovels read; null: it does not grow. */

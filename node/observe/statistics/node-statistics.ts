@@ -51,6 +51,7 @@ import { Histories } from './histories.ts';
 import { errorConditions, fileConditions } from './own-conditions.ts';
 import { type OwnProcesses, processConditions } from './process-conditions.ts';
 import { isOnlyPushed } from './pushed-queues.ts';
+import { ReaderFindings } from './reader-findings.ts';
 import { ResourceWatch } from './resources.ts';
 import { restoreConditions } from './restore-conditions.ts';
 import { Returning } from './returning.ts';
@@ -124,6 +125,7 @@ export class NodeStatistics {
   readonly #conditions = new Conditions();
   readonly #ofStreams = new Conditions();
   readonly #ofTopics = new TopicFindings();
+  readonly #ofReaders = new ReaderFindings();
   readonly #ofBridges: BridgeFindings;
   readonly #returning: Returning;
   readonly groups: GroupWatch;
@@ -232,7 +234,10 @@ export class NodeStatistics {
     const isRefusing = refused !== null && refused.at > now - this.#options.queueMilliseconds;
     const crowded = isRefusing ? findingOfProducers(queueOf(refused.uid)) : null;
     const ofStreams = [...[full, crowded].filter((one) => one !== null), ...findingsOfGaps(status, queueOf)];
-    this.#ofStreams.update([...ofStreams, ...this.#ofTopics.look(cluster.metadata)], now);
+    this.#ofStreams.update(
+      [...ofStreams, ...this.#ofReaders.conditions, ...this.#ofTopics.look(cluster.metadata)],
+      now,
+    );
     const long = findingsOfTransactions(ownTransactions(cluster), now, this.#options.transactionMilliseconds);
     // The retries of a push are no fault of consumers.
     const returning = this.#returning.findings(now, (uid) =>
@@ -318,7 +323,7 @@ export class NodeStatistics {
     this.groups
       .sample(this.#topicHistories.sampleLags(time, this.#sources.groupLags()), clock.wall())
       .catch(this.#failed);
-    this.#ofBridges.sample(cluster, () => (this.#turns.isOver ? this.#turns.next() : undefined)).catch(this.#failed);
+    this.#ofReaders.sample(cluster, this.#turns).catch(this.#failed);
     this.findings();
     await this.depths.walk(tallies.samples, seconds);
     if (this.#samples.at(-1)?.time !== time) this.#samples.push(this.#sampleAt(time));

@@ -17,6 +17,7 @@ import { badRequest } from '../../http-kit/values.ts';
 import type { Context } from './context.ts';
 import { checkOffset, readPlace } from './places.ts';
 
+const protocol = f.optional(f.about(f.oneOf('kafka', 'amqp'), 'if a group and a reader share the name'));
 const moveBody = f.exactObject({
   to: f.about(
     f.unchecked({ anyOf: [{ type: 'string' }, { type: 'integer', format: 'int64' }] }).wrapped,
@@ -24,7 +25,7 @@ const moveBody = f.exactObject({
   ),
   topic: f.optional(f.about(f.text, 'only in this topic')),
   partition: f.optional(f.about(f.wholeNumber(), 'only in this partition of `topic`')),
-  protocol: f.optional(f.about(f.oneOf('kafka', 'amqp'), 'if a group and a reader share the name')),
+  protocol,
   dry_run: f.optional(f.about(f.boolean, 'changes nothing'), false),
 });
 type MoveRequest = ApiRequest<unknown, f.Output<typeof moveBody>>;
@@ -72,11 +73,19 @@ export function groupRoutes(context: Context): Route[] {
     route(
       'DELETE',
       'consumer-groups/:vhost/:group',
-      { about: 'deletes a group without members, and its offsets', answers: whenDone },
+      {
+        about: 'deletes a group without members, or a named reader, and its offsets',
+        query: { protocol },
+        answers: whenDone,
+      },
       (request, names) =>
         context.admin.as(request, names.vhost, async ({ topics }) => {
           const refused = topics.groupRefusal(names.group);
           if (refused !== null) throw refused;
+          if (await deleteReader(context, topics, names.vhost, names.group, request.query.protocol)) {
+            topics.noteGroup('deleteGroup', names.group);
+            return done;
+          }
           const outcome = await groups.remove(names.vhost, names.group);
           const other = outcome === 'gone' ? await ofRedis(context, names.vhost, names.group) : null;
           if (other !== null) throw other;
@@ -263,6 +272,27 @@ async function moveGroup(
     topics.noteGroup('resetGroup', name);
     return rows;
   });
+}
+
+/** Deletes a named reader in all its streams. Returns false if the name means a Kafka group, which it does by default if both exist. */
+async function deleteReader(
+  context: Context,
+  topics: BrokerTopics,
+  vhost: string,
+  name: string,
+  wanted: string | undefined,
+): Promise<boolean> {
+  const { groups } = context.admin;
+  if (wanted === 'kafka' || (wanted === undefined && (await groups.find(vhost, name)) !== undefined)) return false;
+  const partitions = (await topicsOfReader(context, groups, vhost, name)).flatMap((topic) => {
+    const known = topics.find(topic, 'read');
+    if (known instanceof BrokerError) throw known;
+    return known.partitions.map((place) => ({ topic, place }));
+  });
+  const moves = (await partsOfReader(context, name, partitions)).map(({ place }) => ({ place, offset: null }));
+  if (moves.length > 0) await context.admin.moveReader(name, moves);
+  else if (wanted === 'amqp') throw new BrokerError('not-found', `no named reader '${name}' in vhost '${vhost}'`);
+  return moves.length > 0;
 }
 
 async function topicsOfReader({ options }: Context, groups: GroupQuestions, vhost: string, name: string) {

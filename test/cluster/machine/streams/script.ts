@@ -10,7 +10,7 @@ import { drain } from '../../../../cluster/machine/snapshot-pieces.ts';
 import { type StreamBounds, streamBounds } from '../../../../cluster/machine/streams/bounds.ts';
 import { ordinalsOf, rowAt } from '../../../../cluster/machine/streams/rows.ts';
 import { StreamMachine } from '../../../../cluster/machine/streams/stream-machine.ts';
-import { since } from '../../../../cluster/machine/versions.ts';
+import { latestVersion, machineVersions } from '../../../../cluster/machine/versions.ts';
 import { create, Recorder } from '../shard/support.ts';
 
 export const small: StreamBounds = {
@@ -42,7 +42,7 @@ export class Script {
   }
 
   #newMachine(): StreamMachine {
-    const machine = new StreamMachine(30, since.balances, this.#bounds);
+    const machine = new StreamMachine(30, latestVersion(machineVersions), this.#bounds);
     machine.watch({ node: 1, incarnation: 1 }, this.sink);
     return machine;
   }

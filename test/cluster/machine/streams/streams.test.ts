@@ -176,6 +176,22 @@ describe('a stream', () => {
     ]);
   });
 
+  it('evicts no reader since version 36, and deletes one on request', () => {
+    const script = new Script();
+    script.machineVersion = 36;
+    script.change(stream(1));
+    const store = (names: string, flags: number) => {
+      for (const name of names) script.send(1, (builder) => void builder.addPlace(1, Buffer.from(name), 0, flags));
+      script.restart();
+      const { places, firstPlaces } = script.machine.stream(1)!;
+      return [...(places?.keys() ?? []), ...(firstPlaces?.keys() ?? [])].sort().join('');
+    };
+    expect(store('abcd', PlaceFlag.first)).toBe('abc');
+    expect(store('awxyz', 0)).toBe('abcwxy');
+    expect(store('abwx', PlaceFlag.remove)).toBe('cy');
+    expect(store('de', PlaceFlag.first)).toBe('cdy');
+  });
+
   it('reads limits as RabbitMQ writes them', () => {
     expect(['7D', '1h', '90s', '2Y', '0s', '5', 'D', '-1h', '1.5h', 7].map(parseMaxAge)).toEqual([
       604_800_000,

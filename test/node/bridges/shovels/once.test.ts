@@ -3,6 +3,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { PlaceFlag } from '../../../../cluster/index.ts';
 import { Cursor } from '../../../../node/bridges/shovels/cursor.ts';
+import { consumerOf } from '../../../../node/bridges/shovels/definition.ts';
 import { numbers } from '../../../support/push-world.ts';
 import { fromFirst, type ShovelWorld, startShovels, stream } from '../../../support/shovel-world.ts';
 
@@ -131,7 +132,7 @@ it("counts for the queue's length what a dead runner holds", async () => {
   expect(await world.bodies('far')).toEqual(numbers(200));
 });
 
-it('knows where it began when the stream has dropped its place', async () => {
+it('knows where it began when its offset was deleted', async () => {
   const world = await startShovels(stream);
   await world.shovel();
   await world.until(() => world.status()?.state === 'running');
@@ -139,7 +140,8 @@ it('knows where it began when the stream has dropped its place', async () => {
   await world.run(300);
   await world.publish(numbers(3));
   const { shard, uid } = world.queue('q')!;
-  for (const name of numbers(1_100)) world.cluster.pipe(shard).place(world, uid, Buffer.from(name), 0, PlaceFlag.first);
+  const reader = Buffer.from(consumerOf({ vhost: '/', name: world.status()!.name }, '/'));
+  world.cluster.pipe(shard).place(world, uid, reader, 0, PlaceFlag.remove);
   await world.shovel();
   expect(await world.bodies('far')).toEqual(numbers(3));
 });

@@ -1,6 +1,7 @@
 // Streams as AMQP clients see them, on a cluster in memory: what may be declared, where readers begin, what they get, and what is refused.
 
 import { afterEach, describe, expect, test } from 'vitest';
+import { PlaceFlag } from '../../../../cluster/index.ts';
 import { machineVersions, since } from '../../../../cluster/machine/versions.ts';
 import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import type { Arguments } from '../../../../node/broker/api.ts';
@@ -324,39 +325,34 @@ describe('a reader with a name', () => {
     expect(second.bodies()).toEqual(expected);
   });
 
-  test('that has acknowledged nothing misses nothing, however many names its stream has', async () => {
-    const speaker = await start();
-    const { cluster } = world.cluster.node(1);
-    await withRecords(speaker, ['old']);
-    const { shard, uid } = cluster.metadata.queue('/', 's')!;
-    for (let number = 0; number < 1_024; number++) cluster.storeStreamPlace(shard, uid, `reader ${number}`, 1);
-    await world.run(2_500);
-    const tracked = consume('s', { 'x-stream-automatic-offset-tracking': true });
-    const first = world.connect();
-    await first.send(qos(5), tracked);
-    await first.send({ kind: 'channel.close', replyCode: 200, replyText: '', classId: 0, methodId: 0 });
-    await speaker.publish('', 's', 'new');
-    const second = world.connect();
-    await second.send(qos(5), tracked);
-    await world.run(100);
-    expect(second.bodies()).toEqual(['new']);
-  });
-
-  test("that only begins takes no other reader's place away", async () => {
-    const speaker = await start();
+  test('is rejected by a stream that has reached its limit, so that no other reader loses its offset', async () => {
+    const speaker = await start(3);
     await withRecords(speaker, ['a', 'b']);
     const { cluster } = world.cluster.node(1);
     const { shard, uid } = cluster.metadata.queue('/', 's')!;
-    for (let number = 0; number < 1_000; number++) cluster.storeStreamPlace(shard, uid, `reader ${number}`, 1);
+    for (let number = 0; number < 1_020; number++) cluster.storeStreamPlace(shard, uid, `reader ${number}`, 1);
     await world.run(2_500);
-    const tracked = { 'x-stream-automatic-offset-tracking': true };
-    const named = (_: unknown, number: number) =>
-      consume('s', tracked, { consumerTag: `new ${number}` } as Partial<Method>);
-    await Promise.all(Array.from({ length: 40 }, named).map((method) => world.connect().send(qos(5), method)));
-    const oldest = world.connect();
-    await oldest.send(qos(5), consume('s', tracked, { consumerTag: 'reader 0' } as Partial<Method>));
+    const begin = async (consumerTag: string, node = 1) => {
+      const reader = world.connect(node);
+      const tracked = { 'x-stream-automatic-offset-tracking': true };
+      const answers = await reader.send(qos(5), consume('s', tracked, { consumerTag } as Partial<Method>));
+      return Object.assign(reader, { answers });
+    };
+    const newcomers = await Promise.all(Array.from({ length: 9 }, (_, at) => begin(`new ${at}`, 1 + (at % 3))));
+    await speaker.publish('', 's', 'c');
+    const oldest = await begin('reader 0');
     await world.run(100);
-    expect(oldest.bodies()).toEqual(['b']);
+    expect(oldest.bodies()).toEqual(['b', 'c']);
+    const rejected = newcomers.filter((reader) => reader.bodies().length === 0);
+    expect(rejected.map((reader) => refusal(reader.answers))).toEqual(
+      Array(5).fill(expect.stringContaining('warren groups delete')),
+    );
+    cluster.storeStreamPlace(shard, uid, 'reader 1', 0, PlaceFlag.remove);
+    await world.run(2_500);
+    const late = await begin('late');
+    await speaker.publish('', 's', 'd');
+    await world.run(100);
+    expect(late.bodies()).toEqual(['d']);
   });
 });
 

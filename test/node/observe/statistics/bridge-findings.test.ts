@@ -1,8 +1,11 @@
 // The findings about pushes that run in a cluster in memory.
 
 import { expect, it } from 'vitest';
+import { PlaceFlag } from '../../../../cluster/index.ts';
+import { Turns } from '../../../../node/base/turns.ts';
 import type { BridgeStatus } from '../../../../node/bridges/status.ts';
 import { BridgeFindings } from '../../../../node/observe/statistics/bridge-findings.ts';
+import { ReaderFindings } from '../../../../node/observe/statistics/reader-findings.ts';
 import { answer, numbers, PushWorld, refused } from '../../../support/push-world.ts';
 
 const limits = { pushMilliseconds: 5_000, errorMilliseconds: 60_000 };
@@ -44,19 +47,19 @@ it('a link of federation is a finding while it is down or blocked', () => {
   );
 });
 
-it('a stream with nearly all places in use is a finding only if it has a push', async () => {
+it('a stream near its limit of named readers is a finding', async () => {
   const world = await PushWorld.start({ 'x-queue-type': 'stream' });
   const { shard, uid } = world.cluster.metadata.queue('/', 'q')!;
-  const findings = new BridgeFindings(limits);
+  const findings = new ReaderFindings();
   const look = async () => {
     await world.run(2_000);
-    await Promise.all([findings.sample(world.cluster, () => undefined), world.run(100)]);
-    return findings.findings([], 0).map(({ kind }) => kind);
+    await findings.sample(world.cluster, new Turns(5));
+    return findings.conditions.map(({ kind }) => kind);
   };
   await world.define();
   expect(await look()).toEqual([]);
   for (const name of numbers(930)) world.cluster.storeStreamPlace(shard, uid, name, 0);
-  expect(await look()).toEqual(['push-place-at-risk']);
-  await world.define({ queue: 'dead' });
+  expect(await look()).toEqual(['named-readers-near-limit']);
+  for (const name of numbers(200)) world.cluster.storeStreamPlace(shard, uid, name, 0, PlaceFlag.remove);
   expect(await look()).toEqual([]);
 });

@@ -297,6 +297,14 @@ describe('a named reader of AMQP', () => {
     expect(await places('twin', { ...wanted, protocol: 'amqp' })).toEqual([[5, 2]]);
   });
 
+  test('is deleted by its name, and by its protocol if a consumer group has that name too', async () => {
+    await store('stale', 5);
+    const remove = async (path: string) => (await api('DELETE', `consumer-groups/%2F/${path}`)).status;
+    expect(await Promise.all([remove('stale'), remove('twin?protocol=amqp')])).toEqual([204, 204]);
+    expect([await placeOf('stale'), await placeOf('twin')]).toEqual([undefined, undefined]);
+    expect([await remove('twin?protocol=amqp'), await remove('twin')]).toEqual([404, 204]);
+  });
+
   test('is not behind by records that were removed', () => {
     const status = { uid: 1, first: 90, next: 100, bytes: 0, firstTime: 0, lastTime: 0, places: { late: 10 } };
     expect(describeReaders(status, [], new Map())).toMatchObject([{ name: 'late', next_offset: 10, behind: 10 }]);
