@@ -48,6 +48,7 @@ export {
 } from './machine/commands.ts';
 export { type Extras, noExtras, repeatKeyBytes } from './machine/extras.ts';
 export { isVolatileGroup, metadataGroup, nodeOfVolatileGroup } from './machine/groups.ts';
+export { isHeadersBinding } from './machine/headers-matcher.ts';
 export {
   answersToldMax,
   emptyListCommand,
@@ -133,7 +134,7 @@ export { perSecondMax as redrivePerSecondMax, type RedriveStatus } from './machi
 export { answeredBit, pinnedBit } from './machine/queue/standing.ts';
 export { idleArgument } from './machine/queue/terms.ts';
 export type { WaitingPage } from './machine/queue/waiting-pages.ts';
-export { createMatcher, isHeadersBinding, type Matcher, type RoutingEntry } from './machine/routing.ts';
+export { createMatcher, type Matcher, type RoutingEntry } from './machine/routing.ts';
 export type { FanOutCommand } from './machine/shard/fan-outs.ts';
 export { type ForwardCommand, forwardedMax } from './machine/shard/forwards.ts';
 export type { SessionCommand } from './machine/shard/sessions.ts';

@@ -3,7 +3,7 @@
 //   direct   routing key → bindings
 //   fanout, x-jms-topic   all
 //   topic    a trie of words; `*` is any one word, `#` any number of them, none included
-//   headers  a compiled rule per binding, tried one after the other
+//   headers  a trie of conditions (`headers-matcher.ts`)
 //   x-modulus-hash, x-consistent-hash   all: `routes.ts` picks one of them
 //
 // An entry is in the matcher at most once, and each match reports it at most once, in no particular order. The topic trie is walked with a set of
@@ -12,9 +12,9 @@
 //
 // PURE.
 
-import { argumentOf, sameValue } from './metadata/arguments.ts';
+import { HeadersMatcher } from './headers-matcher.ts';
 import { addTo, appendTo, type Bucket, removeFrom } from './metadata/bucket.ts';
-import type { Arguments, ArgumentValue, HeaderLookup, RoutingType } from './metadata-types.ts';
+import type { Arguments, HeaderLookup, RoutingType } from './metadata-types.ts';
 
 /** The fields that a matcher reads. Entries are compared as objects. */
 export interface RoutingEntry {
@@ -194,61 +194,5 @@ class TopicMatcher<T extends RoutingEntry> implements Matcher<T> {
     this.#next.push(place);
     // `#` also matches no word at all.
     if (place.hash !== undefined) this.#enter(place.hash);
-  }
-}
-
-/** How a headers binding matches: all of its fields or any; and whether fields that start with `x-` count. */
-const headerMatchKinds: { readonly [name: string]: { readonly all: boolean; readonly withX: boolean } } = {
-  all: { all: true, withX: false },
-  any: { all: false, withX: false },
-  'all-with-x': { all: true, withX: true },
-  'any-with-x': { all: false, withX: true },
-};
-
-interface HeadersRule {
-  readonly all: boolean;
-  readonly fields: readonly { readonly name: string; readonly value: ArgumentValue }[];
-}
-
-/** True if the `x-match` of a binding to a headers exchange is valid. Absent means `all`. */
-export function isHeadersBinding(table: Arguments): boolean {
-  const match = argumentOf(table, 'x-match');
-  return match === undefined || (typeof match === 'string' && Object.hasOwn(headerMatchKinds, match));
-}
-
-function compileHeaders(table: Arguments): HeadersRule {
-  const match = argumentOf(table, 'x-match') ?? 'all';
-  const kind = typeof match === 'string' ? headerMatchKinds[match] : undefined;
-  if (kind === undefined) throw new Error('a binding with a bad x-match reached the headers matcher');
-  const names = Object.keys(table).filter((name) => name !== 'x-match' && (kind.withX || !name.startsWith('x-')));
-  return { all: kind.all, fields: names.map((name) => ({ name, value: table[name]! })) };
-}
-
-function matchesHeaders(rule: HeadersRule, headers: Arguments): boolean {
-  for (const { name, value } of rule.fields) {
-    const found = argumentOf(headers, name);
-    // A field without a value only requires that the header exists.
-    const matches = found !== undefined && (value === null || sameValue(value, found));
-    if (matches !== rule.all) return matches;
-  }
-  return rule.all;
-}
-
-class HeadersMatcher<T extends RoutingEntry> implements Matcher<T> {
-  readonly #rules = new Map<T, HeadersRule>();
-
-  add(entry: T): void {
-    assert(!this.#rules.has(entry));
-    this.#rules.set(entry, compileHeaders(entry.arguments));
-  }
-
-  remove(entry: T): void {
-    assert(this.#rules.delete(entry));
-  }
-
-  match(_routingKey: string, headers: HeaderLookup, into: T[]): void {
-    if (this.#rules.size === 0) return;
-    const table = headers();
-    for (const [entry, rule] of this.#rules) if (matchesHeaders(rule, table)) into.push(entry);
   }
 }

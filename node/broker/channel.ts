@@ -278,8 +278,11 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
 
   #publish(request: PublishRequest, confirmTag: number): 'routed' | 'unroutable' | BrokerError {
     if (this.session.gate.isShut) return this.#hold(request, confirmTag);
-    const { cluster, tallies } = this.broker;
+    const { cluster, tallies, selectingTurns } = this.broker;
     const { publication, traits } = request;
+    // Yield before routing: a message that spent the turn's time on its own route would otherwise wait again in every turn.
+    const mustYield = selectingTurns.isSpent && cluster.metadata.usesHeaders(this.session.vhost, publication.exchange);
+    if (mustYield && this.session.waitsForTurn()) return this.#hold(request, confirmTag);
     const whole = this.wholeRoute(publication, request.properties, traits);
     if (whole instanceof BrokerError) return whole;
     if (whole.route.selective !== undefined && this.session.waitsForTurn()) return this.#hold(request, confirmTag);
@@ -427,7 +430,11 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       this.#hasPublished = true;
       if (!this.#closed) this.traffic.publishers++;
     }
-    const route = routeTo(metadata, vhost, publication, properties, hasMoreKeys ? traits.moreKeys : []);
+    const moreKeys = hasMoreKeys ? traits.moreKeys : [];
+    // Routes by headers are never cached, and one message can match very many bindings: their time counts towards the limit of a turn.
+    const route = metadata.usesHeaders(vhost, publication.exchange)
+      ? this.broker.selectingTurns.measure(() => routeTo(metadata, vhost, publication, properties, moreKeys))
+      : routeTo(metadata, vhost, publication, properties, moreKeys);
     const tally = this.broker.tallies.newRoute(this.traffic, vhost, publication.exchange, route);
     if (hasMoreKeys) return tally;
     publication.route = route.dependsOnHeaders ? null : { topologyVersion, accessVersion, tally };

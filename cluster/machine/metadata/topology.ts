@@ -20,6 +20,7 @@
 
 import { ResultCode } from '../commands.ts';
 import { volatileGroupOf } from '../groups.ts';
+import { isHeadersBinding } from '../headers-matcher.ts';
 import type { PipeId } from '../machine.ts';
 import type {
   Arguments,
@@ -30,7 +31,7 @@ import type {
   QueueRecord,
 } from '../metadata-types.ts';
 import { isOwnQueue } from '../own-queues.ts';
-import { createMatcher, isHeadersBinding } from '../routing.ts';
+import { createMatcher } from '../routing.ts';
 import { AppliedTable } from './applied.ts';
 import {
   argumentOf,

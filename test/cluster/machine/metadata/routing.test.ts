@@ -1,8 +1,10 @@
 // Matchers of single exchanges. The tree of words is compared with a slow one that tries every pattern.
 
 import { describe, expect, it } from 'vitest';
+import { isHeadersBinding } from '../../../../cluster/machine/headers-matcher.ts';
+import { sameValue } from '../../../../cluster/machine/metadata/arguments.ts';
 import type { Arguments } from '../../../../cluster/machine/metadata-types.ts';
-import { createMatcher, isHeadersBinding, type RoutingEntry } from '../../../../cluster/machine/routing.ts';
+import { createMatcher, type RoutingEntry } from '../../../../cluster/machine/routing.ts';
 import { testSeed } from '../../../support/seed.ts';
 import { randomFrom } from '../shard/random.ts';
 
@@ -205,6 +207,53 @@ describe('headers', () => {
     for (const match of ['all', 'any', 'all-with-x', 'any-with-x'])
       expect(isHeadersBinding({ 'x-match': match })).toBe(true);
     for (const match of ['some', '', 1, null, true]) expect(isHeadersBinding({ 'x-match': match })).toBe(false);
+  });
+
+  it('finds the same bindings as trying each one, while bindings come and go', () => {
+    const random = randomFrom(testSeed);
+    const values = [null, 1, { int64: '1' }, '1', 'x', true, [1]];
+    const someFields = (): Arguments =>
+      Object.fromEntries(
+        ['a', 'b', 'ab', 'x-c'].filter(() => random(2) === 0).map((name) => [name, values[random(values.length)]!]),
+      );
+    const matches = ({ 'x-match': kind, ...fields }: Arguments, headers: Arguments) =>
+      Object.entries(fields)
+        .filter(([name]) => `${kind}`.endsWith('-x') || !name.startsWith('x-'))
+        [`${kind}`.startsWith('all') ? 'every' : 'some'](
+          ([name, value]) => name in headers && (value === null || sameValue(value, headers[name]!)),
+        );
+    const entries: Entry[] = [];
+    const { matcher, match } = matcherOf('headers', []);
+    for (let step = 0; step < 2_000; step++) {
+      if (random(60) < entries.length) matcher.remove(entries.splice(random(entries.length), 1)[0]!);
+      else {
+        const kind = ['all', 'any', 'all-with-x', 'any-with-x'][random(4)]!;
+        entries.push(entry('', { ...someFields(), 'x-match': kind }, `${step}`));
+        matcher.add(entries.at(-1)!);
+      }
+      const headers = someFields();
+      expect(match('', headers)).toEqual(
+        entries.flatMap((one) => (matches(one.arguments, headers) ? one.name : [])).sort(),
+      );
+    }
+  });
+
+  it('reads the headers of a message once, however many bindings there are', () => {
+    const { match } = matcherOf(
+      'headers',
+      Array.from({ length: 5_000 }, (_, customer) => entry('', { kind: 'order', customer }, `${customer}`)),
+    );
+    let reads = 0;
+    const headers = new Proxy<Arguments>(
+      { kind: 'order', customer: 17 },
+      {
+        get: (table, name) => {
+          reads++;
+          return table[name as string];
+        },
+      },
+    );
+    expect([match('', headers), reads]).toEqual([['17'], 2]);
   });
 
   it('decodes no headers while there is no binding', () => {
