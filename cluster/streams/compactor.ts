@@ -36,6 +36,8 @@ export interface CompactorContext {
   readonly background: Background;
   readonly format: RecordFormat;
   readonly batches: Pick<LeaderBatches, 'append'>;
+  /** How long a closed range of the stream may wait for compaction, however little of the stream is new (`compaction-deadlines.ts`). */
+  deadlineMilliseconds(uid: number): number;
   /** True if all voters that answer have all records up to this entry, and a majority has. */
   areCopied(group: Replica, index: number): boolean;
   /** True while a segment of this size must wait for room that is being freed. */
@@ -49,6 +51,8 @@ export interface CompactorContext {
 const readBytes = 256 * 1024;
 /** A pass yields only while it has read this many offsets for each new one. So the next pass has half as much to do, however fast the stream grows. */
 const leadMin = 4;
+/** More than the dirty bytes of any stream. */
+const overdueWeight = 2 ** 52;
 const pollMilliseconds = 20;
 const roomPollMilliseconds = 250;
 /** Offsets from the first record of a range to its last one, which the machine counts in 32 bits. */
@@ -139,7 +143,7 @@ export class Compactor {
     return this.#context.batches.append(group, (batch) => void batch.addCompaction(JSON.stringify(command)));
   }
 
-  /** The stream of which the most can go. */
+  /** Chooses a stream that is overdue, or else the one with the most dirty bytes. */
   #choose(led: readonly StreamReplica[]): Pass | null {
     let best: Pass | null = null;
     let most = 0;
@@ -147,7 +151,7 @@ export class Compactor {
       if (replica.machine.offer !== null) continue;
       const now = replica.group.stamp();
       for (const stream of replica.machine.streams()) {
-        const dirty = this.#dirtyBytes(replica, stream, now);
+        const dirty = this.#urgency(replica, stream, now);
         if (dirty <= most || this.#setbacks.isPaused(`${stream.uid}`)) continue;
         most = dirty;
         best = {
@@ -163,20 +167,26 @@ export class Compactor {
     return best;
   }
 
-  /** 0: the stream is clean enough. */
-  #dirtyBytes(replica: StreamReplica, stream: Stream, now: number): number {
+  /** Returns the dirty bytes, or more for an overdue stream. 0: the stream is clean enough. */
+  #urgency(replica: StreamReplica, stream: Stream, now: number): number {
     const { limits, compacted } = stream;
     if (limits.compaction === null || stream.isRestoring) return 0;
     let [all, dirty] = [0, 0];
     let isWhole = true;
+    let dirtySince = Number.POSITIVE_INFINITY;
     for (const { range, part } of replica.machine.ranges.partsOf(stream)) {
       // A pass ends at records that are not here, which may be lost. It must not keep other streams from theirs.
       isWhole &&= this.#isHere(replica, range);
       if (!isWhole && endOf(part) <= compacted.end) return 0;
       all += part.bytes;
       const isDirty = isWhole && endOf(part) > compacted.end && endOf(part) <= stream.stable;
-      if (isDirty && part.lastTime + limits.compaction.after <= now) dirty += part.bytes;
+      if (!isDirty || part.lastTime + limits.compaction.after > now) continue;
+      dirty += part.bytes;
+      dirtySince = Math.min(dirtySince, part.lastTime);
     }
+    // An overdue stream comes before all others, so that busy streams cannot starve it; the longer overdue, the sooner.
+    const overdue = dirty > 0 ? now - dirtySince - this.#context.deadlineMilliseconds(stream.uid) : -1;
+    if (overdue >= 0) return overdueWeight + overdue;
     if (dirty > 0 && dirty >= this.#context.limits.dirtyShare * all) return dirty;
     return compacted.hasTombstones && tombstonesTo(stream, now) > 0 ? 1 : 0;
   }

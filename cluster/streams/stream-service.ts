@@ -36,6 +36,7 @@ import type {
   TimeQuestion,
 } from './api.ts';
 import { Asker, type AskerContext } from './asker.ts';
+import { compactionStepMilliseconds, isCloseDue } from './compaction-deadlines.ts';
 import { Compactor } from './compactor.ts';
 import { committedPart } from './isolation.ts';
 import { Keeper, type KeeperContext } from './keeper.ts';
@@ -111,6 +112,9 @@ export class StreamService implements Streams {
   readonly #salvage: Salvage;
   /** By group, stream and reader: places that changed since the last ones were sent. */
   readonly #places = new Map<string, Place>();
+  readonly #compactionStep = (uid: number) => compactionStepMilliseconds(this.#context.metadata, uid);
+  /** When the deadlines of compaction are checked next. */
+  #deadlinesAt = 0;
   #placesAt = 0;
   #trimAt = 0;
   readonly #wholeness: Wholeness;
@@ -173,6 +177,7 @@ export class StreamService implements Streams {
             format,
             batches,
             areCopied,
+            deadlineMilliseconds: this.#compactionStep,
             isPackingFirst: (bytes) => this.#keeper.isPackingFirst(bytes),
             report,
             failed,
@@ -411,6 +416,7 @@ export class StreamService implements Streams {
     this.#trimBuffers();
     const led = this.#replicas().filter(({ group }) => group.leads);
     for (const replica of led) this.#closeOld(replica);
+    this.#closeForCompaction(led);
     this.#loads.drive(led, this.#groupsToPlan());
     if (!this.#context.isRescue) this.#compactor?.drive(led);
     this.transactions.drive(led);
@@ -467,6 +473,15 @@ export class StreamService implements Streams {
     const { closeMilliseconds, closeRequestBytes } = this.#context.limits.streams;
     const isOld = open >= closeMilliseconds && open >= machine.shortestAge;
     if (isOld || machine.requestBytes >= closeRequestBytes) this.#close(group, openSince.number);
+  }
+
+  #closeForCompaction(led: readonly StreamReplica[]): void {
+    const { clock, limits } = this.#context;
+    if (clock.now() < this.#deadlinesAt) return;
+    this.#deadlinesAt = clock.now() + limits.streams.compaction.lookMilliseconds;
+    for (const { group, machine } of led)
+      if (isCloseDue(machine, group.stamp(), this.#compactionStep, limits.streams.closeMilliseconds))
+        this.#close(group, machine.openSince!.number);
   }
 
   #close(group: Replica, range: number): void {

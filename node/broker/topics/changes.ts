@@ -34,7 +34,7 @@ import { bind, differentQueue, invalidQueue } from '../topology/topology.ts';
 import { outcomeUnknown } from '../unavailable.ts';
 import type { NewTopic, ShownSetting, TopicChange, TopicChanged } from './api.ts';
 import { changeByParts, lacksParameter } from './by-parts.ts';
-import { editedList, isKnownSetting, settingProblem, settingsShown } from './settings.ts';
+import { editedList, isKnownSetting, settingProblem, settingsShown, unmetPromise } from './settings.ts';
 import { partitionsBeforeGap } from './table.ts';
 
 type ChangeOf<K extends TopicChange['kind']> = Extract<TopicChange, { readonly kind: K }>;
@@ -250,7 +250,7 @@ function planSettings(metadata: MetadataView, change: ChangeOf<'configure'>, top
     ...({ kind: 'configureTopic', id: topic.id, changes: Object.fromEntries(changes), replacesAll } as const),
     ...(isChecked ? { expects: Object.fromEntries(expects) } : {}),
   };
-  return invalidSettings(command.changes, replacesAll ? {} : topic.settings) ?? { command, topic };
+  return invalidSettings(metadata, command.changes, replacesAll ? {} : topic.settings) ?? { command, topic };
 }
 
 function rightsRefusal({ rights }: SessionContext, names: readonly string[]): BrokerError | null {
@@ -328,8 +328,8 @@ export function invalidTopic(
   const streams = keysOf(wanted).map((key) => partitionName(name, key));
   return (
     longName(streams) ??
-    invalidSettings(settings) ??
-    invalidSettings(wanted.defaults ?? {}) ??
+    invalidSettings(metadata, settings) ??
+    invalidSettings(metadata, wanted.defaults ?? {}) ??
     invalidQueue(vhost, streams[0]!, streamOf(streams[0]!, declaredOf(wanted)), limits, metadata)
   );
 }
@@ -342,11 +342,12 @@ function longName(streams: readonly string[]): BrokerError | null {
 
 /** `before`: the settings that stay unless `changes` names them. */
 export function invalidSettings(
+  metadata: MetadataView,
   changes: ChangeOf<'configure'>['changes'],
   before: TopicTerms['settings'] = {},
 ): BrokerError | null {
   for (const [name, value] of Object.entries(changes)) {
-    const problem = value === null ? null : settingProblem(name, value);
+    const problem = value === null ? null : (settingProblem(name, value) ?? unmetPromise(metadata, name, value));
     if (problem !== null) return new BrokerError('invalid-setting', problem);
   }
   const isLarge = settingsBytes(withChanges(before, changes)) > topicBounds.settingsBytes;

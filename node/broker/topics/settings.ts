@@ -1,7 +1,8 @@
 // Kafka's settings of topics: which ones there are, which values they take, and what a topic shows. PURE.
 //
-// Streams follow those of retention and compaction (`cluster/machine/metadata/topic-limits.ts`). Produce follows those of `batchRulesOf`. Most others are
-// stored and shown without effect, because tools send and compare them.
+// Streams follow those of retention and compaction (`cluster/machine/metadata/topic-limits.ts`). Produce follows those of `batchRulesOf`, and leaders follow
+// `max.compaction.lag.ms`. A value that promises what Warren does not do is rejected (`unmetPromise`). The other settings are tuning hints: they are stored
+// and shown without effect, because tools send and compare them.
 
 import {
   followedSettings,
@@ -125,6 +126,20 @@ export function settingProblem(name: string, value: string): string | null {
   return allows(value) ? null : `${name} must be ${wanted}, and not ${quoted(value)}`;
 }
 
+const majorityOf = (replicas: number): number => Math.floor(replicas / 2) + 1;
+
+/** Returns why Warren cannot do what a valid value promises about durability or retention, or null. */
+export function unmetPromise(metadata: Pick<MetadataView, 'replicas'>, name: string, value: string): string | null {
+  if (name === 'remote.storage.enable' && value.toLowerCase() === 'true')
+    return `${name} cannot be true: Warren has no tiered storage, so all records stay on the nodes' disks. Remove the setting, and choose a retention that fits the disks`;
+  if (name !== 'min.insync.replicas') return null;
+  // All groups have as many replicas as the first shard.
+  const replicas = metadata.replicas(1).length;
+  return Number(value) > majorityOf(replicas)
+    ? `${name} cannot be ${value}: Warren acknowledges a record once ${majorityOf(replicas)} of ${replicas} replicas have it on disk. Lower the setting, or raise the cluster's replication`
+    : null;
+}
+
 /** True for a setting of limits, and for an unknown name, which can be a misspelt one. */
 export const mayLimit = (name: string): boolean => followedSettings.includes(name) || !isKnownSetting(name);
 
@@ -158,14 +173,15 @@ const rulesBySettings = new WeakMap<TopicSettings, BatchRules>();
 export function batchRulesOf(settings: TopicSettings): BatchRules {
   const cached = rulesBySettings.get(settings);
   if (cached !== undefined) return cached;
-  const limit = (name: string) =>
-    settingProblem(name, settings[name] ?? '') === null ? Number(settings[name]) : Number.POSITIVE_INFINITY;
+  const limit = (name: string, otherwise = Number.POSITIVE_INFINITY) =>
+    settingProblem(name, settings[name] ?? '') === null ? Number(settings[name]) : otherwise;
+  const differenceMax = limit('message.timestamp.difference.max.ms');
   const rules = {
     bytesMax: Math.min(limit('max.message.bytes'), batchBytesMax),
     needsKeys: settings['cleanup.policy']?.includes('compact') === true,
     hasAppendTime: settings['message.timestamp.type'] === 'LogAppendTime',
-    beforeMax: limit('message.timestamp.before.max.ms'),
-    afterMax: limit('message.timestamp.after.max.ms'),
+    beforeMax: limit('message.timestamp.before.max.ms', differenceMax),
+    afterMax: limit('message.timestamp.after.max.ms', differenceMax),
   };
   rulesBySettings.set(settings, rules);
   return rules;
@@ -195,9 +211,10 @@ export function settingsShown(settings: TopicSettings, applied: Retention, repli
   const limits = settingsOf(applied);
   /** What the settings would give without policies and declared arguments. */
   const alone = settingsOf(retentionOf({ settings, defaults: null }, {}));
-  const majority = `${Math.floor(replicas / 2) + 1}`;
   const shownValue = (name: string, own: string | undefined, usual: string): string => {
-    if (name === 'min.insync.replicas') return own ?? majority;
+    // A stored value can promise more than applies, for example after the cluster has shrunk.
+    if (name === 'min.insync.replicas') return Number(own) <= majorityOf(replicas) ? own! : `${majorityOf(replicas)}`;
+    if (name === 'remote.storage.enable') return usual;
     if (name === 'max.message.bytes') return `${batchRulesOf(settings).bytesMax}`;
     if (name === 'cleanup.policy') {
       const compacts = own?.includes('compact') === (applied.compaction !== null);

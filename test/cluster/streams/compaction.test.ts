@@ -193,3 +193,23 @@ test('a compacted stream keeps the latest record of each key, whatever happens t
   }
   for (const node of [2, 3]) check(await readAll(node, place), stored);
 }, 120_000);
+
+test('max.compaction.lag.ms compacts a quiet stream, however little of it is new', async () => {
+  const place = await started(5, 1_000_000);
+  const valuesOfSecret = async () =>
+    (await readAll(2, place)).flatMap(([, key, value]) => (key === 'secret' ? [value] : []));
+  const others = Array.from({ length: 50 }, (_, at) => ({ key: `key ${at}`, value: 'value' }));
+  await publish(1, place, [{ key: 'secret', value: 'first' }, ...others]);
+  await publish(1, place, [{ key: 'secret', value: 'second' }]);
+  await cluster.clock.run(5_000);
+  expect(await valuesOfSecret()).toEqual(['first', 'second']);
+  const changes = { 'max.compaction.lag.ms': '4000' };
+  cluster
+    .node(1)
+    .cluster.changeMetadata({ kind: 'configureTopic', id: place.uid, changes, replacesAll: false }, () => {});
+  await cluster.clock.run(3_000);
+  expect(await valuesOfSecret()).toEqual(['second']);
+  await publish(1, place, [{ key: 'secret', value: 'third' }]);
+  await cluster.clock.run(7_000);
+  expect(await valuesOfSecret()).toEqual(['third']);
+});

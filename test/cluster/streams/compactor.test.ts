@@ -83,6 +83,7 @@ class World {
         },
       },
       areCopied: () => true,
+      deadlineMilliseconds: () => Number.POSITIVE_INFINITY,
       isPackingFirst: async () => false,
       report() {},
       failed: (...failure) => this.onFailed(...failure),

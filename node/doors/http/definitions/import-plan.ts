@@ -168,7 +168,8 @@ export class ImportPlan {
     for (const kind of Object.keys(TenantPlan.readers))
       readers[kind] = (item, what) => plan.#tenants.read(kind, item, what);
     readers.parameters = (item, what) => plan.#readParameter(item, what);
-    readers.topics = (item, what) => plan.#topics.read(plan.#tenants.vhostOf(item, what), item, what);
+    readers.topics = (item, what) =>
+      plan.#topics.read(plan.#tenants.vhostOf(item, what), item, what, (problem) => plan.leftOut.push(problem));
     readers.exchanges = (item, what) => plan.#readExchange(item, what);
     readers.queues = (item, what) => plan.#readQueue(item, what);
     readers.bindings = (item, what) => plan.#readBinding(item, what);

@@ -22,7 +22,7 @@ import {
   keysOf,
   queueInTheWay,
 } from '../../../broker/topics/changes.ts';
-import { mayLimit, validSettings } from '../../../broker/topics/settings.ts';
+import { mayLimit, unmetPromise, validSettings } from '../../../broker/topics/settings.ts';
 import {
   badRequest,
   isObject,
@@ -78,10 +78,12 @@ export class TopicPlan {
     this.#options = options;
   }
 
-  read(vhost: string, item: Given, what: string): void {
+  read(vhost: string, item: Given, what: string, leaveOut: (problem: string) => void): void {
     const name = shortText(item.name, `${what}.name`);
     if (name === '') throw badRequest(`${what}.name is empty`);
-    const settings = readSettings(item.settings, `${what}.settings`);
+    const settings = this.#withoutUnmet(readSettings(item.settings, `${what}.settings`), (problem) =>
+      leaveOut(`${what}: ${problem}`),
+    );
     if (Object.values(item.settings ?? {}).includes(null))
       throw badRequest(`${what}.settings cannot have null: an import removes no setting, and -1 means no limit`);
     try {
@@ -91,6 +93,16 @@ export class TopicPlan {
       this.#refused.add(keyOf(vhost, name));
       throw error;
     }
+  }
+
+  /** A backup must restore also if its topics have settings that this cluster would reject. Those settings have no effect, so they are left out. */
+  #withoutUnmet(settings: TopicSettings, leaveOut?: (problem: string) => void): TopicSettings {
+    const isMet = ([name, value]: [string, string]) => {
+      const problem = unmetPromise(this.#metadata, name, value);
+      if (problem !== null) leaveOut?.(problem);
+      return problem === null;
+    };
+    return Object.fromEntries(Object.entries(settings).filter(isMet));
   }
 
   get count(): number {
@@ -111,7 +123,7 @@ export class TopicPlan {
   /** Returns the names of the settings that no topic takes. */
   readParameter(vhost: string, item: Given, what: string): string[] {
     if (!isObject(item.value)) throw badRequest(`${what}.value must be an object`);
-    const settings = validSettings(settingsIn(item.value as never));
+    const settings = this.#withoutUnmet(validSettings(settingsIn(item.value as never)));
     const topic = shortText(item.name, `${what}.name`);
     this.#configure(vhost, what, topic, settings);
     const dropped = Object.keys(item.value).filter((name) => !Object.hasOwn(settings, name));
@@ -237,7 +249,7 @@ export class TopicPlan {
   #readAssembled(vhost: string, streams: unknown, what: string, name: string, settings: TopicSettings): void {
     if (!Array.isArray(streams) || streams.length === 0 || !streams.every(isObject))
       throw badRequest(`${what}.streams must be a list of objects with name and arguments`);
-    throwIfAny(invalidSettings(settings));
+    throwIfAny(invalidSettings(this.#metadata, settings));
     const isPlain = streams[0]!.name === name;
     const owner = isPlain ? this.#metadata.topics.partitionOf(this.#metadata.queue(vhost, name)?.uid ?? 0) : undefined;
     if (owner !== undefined) throw new Unsupported(`stream '${name}' is a partition of topic '${owner.topic}'`);

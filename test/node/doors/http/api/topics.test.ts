@@ -52,6 +52,23 @@ describe.each([
     await api('DELETE', 'topics/%2F/roomy');
   });
 
+  it.each([
+    ['remote.storage.enable', 'true', 'false', 'no tiered storage'],
+    ['min.insync.replicas', '2', '1', 'once 1 of 1 replicas'],
+  ])('rejects %s=%s, which it cannot honour, and leaves it out of an import', async (name, unmet, met, reason) => {
+    const put = async (value: string) =>
+      (await api('PUT', 'topics/%2F/promised', { settings: { [name]: value } })).body;
+    expect((await put(unmet)).reason).toContain(reason);
+    await put(met);
+    expect((await put(unmet)).reason).toContain(reason);
+    expect((await topic('promised')).settings).toEqual({ [name]: met });
+    await api('DELETE', 'topics/%2F/promised');
+    const topics = [{ vhost: '/', name: 'promised', partitions: 1, settings: { [name]: unmet, ...forEver } }];
+    expect((await api('POST', 'definitions', { topics })).body.skipped).toEqual([expect.stringContaining(reason)]);
+    expect((await topic('promised')).settings).toEqual(forEver);
+    await api('DELETE', 'topics/%2F/promised');
+  });
+
   it('an import of a hidden stream with settings ends', async () => {
     const topics = [
       { vhost: '/', name: 'twin', settings: forEver, streams: [{ name: 'twin', arguments: {} }] },

@@ -152,6 +152,15 @@ describe.each([
     expect(await send('first', 1_000)).toMatchObject({ errorCode: 0, logAppendTimeMs: -1 });
   });
 
+  test('message.timestamp.difference.max.ms bounds each direction that has no setting of its own', async () => {
+    await create('near', {
+      'message.timestamp.difference.max.ms': `${hour}`,
+      'message.timestamp.after.max.ms': `${3 * hour}`,
+    });
+    expect((await send('near', Date.now() - 2 * hour)).errorCode).toBe(32);
+    expect((await send('near', Date.now() + 2 * hour)).errorCode).toBe(0);
+  });
+
   test('a batch beyond max.message.bytes is refused', async () => {
     await create('small', { 'max.message.bytes': `${rawBatch(rawRecord({ value: 'v' }), 1).length}` });
     expect([(await send('small', 1, [0], 'v')).errorCode, (await send('small', 1, [0], 'vv')).errorCode]).toEqual([
