@@ -395,6 +395,7 @@ export class Host {
       this.#parts.leadership.balance();
       this.#parts.duties.drive();
       this.#parts.policySweep.drive();
+      this.#parts.deadLetterLists.drive();
       this.#parts.replicas.sync();
       this.#parts.members.drive();
       this.#parts.selfDescription.drive();

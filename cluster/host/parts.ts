@@ -3,6 +3,7 @@
 import type { Background } from '../background/background.ts';
 import type { Backups, Restores } from '../backup/api.ts';
 import type { Cuts } from '../backup/cuts.ts';
+import type { DeadLetterLists } from '../leading/dead-letter-lists.ts';
 import type { Duties } from '../leading/duties.ts';
 import type { LeaderBatches } from '../leading/leader-batches.ts';
 import type { Leadership } from '../leading/leadership.ts';
@@ -100,6 +101,7 @@ export interface Parts {
   readonly selection: SelectionDriver;
   /** Applies changed policies to the queues that they match. */
   readonly policySweep: PolicySweep;
+  readonly deadLetterLists: DeadLetterLists;
   readonly members: Members;
   readonly selfDescription: SelfDescription;
   readonly rebuilds: Rebuilds;

@@ -19,6 +19,7 @@ import { createReplicaEvents } from './replica-events.ts';
 import { Traffic } from './traffic.ts';
 import { createBackups, createCuts, createRestores } from './wiring/backup.ts';
 import {
+  createDeadLetterLists,
   createDuties,
   createLeadership,
   createMembers,
@@ -62,6 +63,7 @@ export function createParts(context: HostContext, host: PartsHost): Parts {
   parts.outbox.isHeld = options.isRescue === true;
   parts.selection = createSelection(wiring);
   parts.policySweep = createPolicySweep(wiring);
+  parts.deadLetterLists = createDeadLetterLists(wiring);
   parts.rebuilds = createRebuilds(wiring);
   parts.leadership = createLeadership(wiring);
   parts.members = createMembers(wiring);

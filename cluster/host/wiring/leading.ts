@@ -1,5 +1,6 @@
 // Makes the parts that work when this node leads a group, and those that decide which node leads.
 
+import { DeadLetterLists } from '../../leading/dead-letter-lists.ts';
 import { Duties } from '../../leading/duties.ts';
 import { Leadership } from '../../leading/leadership.ts';
 import type { RouterContext } from '../../leading/letter-router.ts';
@@ -76,6 +77,16 @@ export function createPolicySweep({ context, parts }: Wiring): PolicySweep {
       return leads ? raft.term : null;
     },
     change: (command, reply) => pipe.metadata(JSON.stringify(command), reply),
+  });
+}
+
+export function createDeadLetterLists({ parts }: Wiring): DeadLetterLists {
+  const { metadata, groups } = parts.replicas;
+  const pipe = parts.origin.pipe(metadataGroup);
+  return new DeadLetterLists({
+    metadata,
+    leadsMetadata: () => groups.get(metadataGroup)?.leads === true,
+    change: (command) => pipe.metadata(JSON.stringify(command), () => {}),
   });
 }
 

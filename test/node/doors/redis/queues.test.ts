@@ -552,6 +552,34 @@ describe('the queue of an empty list', () => {
     expect(names.sort()).toEqual(['bound', 'declared', 'full', 'imported']);
   });
 
+  it('stays if a declaration or a policy routes dead letters to it, whichever came first', async () => {
+    const { world, other, publish, client } = await begin({ settings });
+    const expiring = (target: string) => ({
+      arguments: { 'x-message-ttl': 1, 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': target },
+    });
+    await other.declare('a', expiring('later'));
+    const keys = ['earlier', 'later', 'by-policy', 'unused'];
+    await client.all(...keys.flatMap((key) => [`LPUSH ${key} x`, `RPOP ${key}`]));
+    await other.declare('b', expiring('earlier'));
+    await other.declare('c', { arguments: { 'x-message-ttl': 1 } });
+    const definition = { 'dead-letter-exchange': '', 'dead-letter-routing-key': 'by-policy' };
+    await world.change({
+      kind: 'setPolicy',
+      vhost: '/',
+      name: 'p',
+      isOperator: false,
+      pattern: '^c$',
+      applyTo: 'all',
+      priority: 0,
+      definition,
+    });
+    await world.run(5_000);
+    for (const source of 'abc') await publish(source, source);
+    await world.run(2_000);
+    expect(await client.all(...keys.map((key) => `RPOP ${key}`))).toEqual(['b', 'a', 'c', null]);
+    expect(await world.status('unused')).toBeUndefined();
+  });
+
   it('stays after a SEND of STOMP', async () => {
     const world = await StompWorld.start({ nodes: 1 });
     const lists = world.other().connection.openLists({ answered() {}, item() {}, canTake: true });
