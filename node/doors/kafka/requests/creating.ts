@@ -93,6 +93,11 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
         ErrorCode.invalidReplicationFactor,
         `${replicas} replicas need as many nodes; there are ${nodes}`,
       );
+    if (replicas > client.topics.replicas)
+      throw new TopicError(
+        ErrorCode.invalidReplicationFactor,
+        `topic '${name}' cannot have ${replicas} replicas: this cluster keeps ${client.topics.replicas} of every partition. Lower the replication factor, or raise the cluster's replication`,
+      );
     if (!mayAdd(partitions)) throw tooManyPartitions(client);
     await changeTopic(client, { ...change, isTrial: validateOnly });
     return change;

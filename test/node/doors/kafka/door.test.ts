@@ -374,6 +374,17 @@ describe('a topic', () => {
     expect(answer!.topics[0]).toMatchObject({ errorCode: ErrorCode.none, errorMessage: null });
   });
 
+  test('is rejected with more replicas than the cluster keeps, although it has enough nodes', async () => {
+    const replication = vi.spyOn(world.cluster.node(1).cluster.metadata, 'replication', 'get').mockReturnValue(1);
+    const answer = await make(world.connect(), 'durable', { replicationFactor: 3 }).finally(() =>
+      replication.mockRestore(),
+    );
+    expect(answer!.topics[0]).toMatchObject({
+      errorCode: ErrorCode.invalidReplicationFactor,
+      errorMessage: expect.stringContaining('keeps 1 of every partition'),
+    });
+  });
+
   test.each([
     [{}, ErrorCode.topicAlreadyExists, "topic 'known' exists"],
     [{ name: 'a b' }, ErrorCode.invalidTopic, "'a b' is no topic's name"],
