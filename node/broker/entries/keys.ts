@@ -1,6 +1,6 @@
 // What the key of a request on entries names: whether the user may use it, its stream, and how a new one is made. No state.
 
-import { isInForce, isStream, notYetInForce, type QueueRecord } from '../../../cluster/index.ts';
+import { isInForce, isStream, notYetInForce, partitionName, type QueueRecord } from '../../../cluster/index.ts';
 import type { QueueOperation } from '../../access/operations.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Reply } from '../api.ts';
@@ -36,6 +36,14 @@ export function findStream(session: SessionContext, key: string, use: EntryUse):
 }
 
 export function makeStream(session: SessionContext, name: string, reply: Reply<unknown>): void {
+  // The new stream would be hidden behind the topic, so Kafka clients would never see its entries.
+  if (session.broker.cluster.metadata.topics.inPartitions(session.vhost, name) !== undefined) {
+    const error = wrongType(
+      name,
+      `a partitioned topic: use the key of a partition, such as '${partitionName(name, '0')}'`,
+    );
+    return reply({ ok: false, error });
+  }
   const table = { 'x-queue-type': 'stream', [streamArgument]: true };
   const declaration = { name, durable: true, exclusive: false, autoDelete: false, arguments: table };
   session.broker.tallies.queuesDeclared++;

@@ -566,6 +566,8 @@ it('neither lists nor deletes the streams and topics of other protocols, nor lis
   const topic = { kind: 'create', name: 'orders', partitions: 1, settings: {}, isOfKafka: true } as const;
   await other.ask((reply) => other.channel.changeTopic(topic, reply));
   await client.all('XADD own * a 1', 'XADD events * a 1', 'XADD orders-0 * a 1');
+  const toTopic = expect.stringMatching(/^-WRONGTYPE .*'orders-0'/);
+  expect(await client.all('XADD orders * a 1', 'XGROUP CREATE orders g 0 MKSTREAM')).toEqual([toTopic, toTopic]);
   expect(await client.all('KEYS *', 'SCAN 0', 'DBSIZE')).toEqual([['own'], ['0', ['own']], 1]);
   const notDeleted = (command: string) => expect.stringMatching(`^-ERR stream .* was not deleted: .*warren ${command}`);
   expect(await client.all('DEL events', 'UNLINK own orders-0', 'MULTI', 'DEL events', 'EXEC')).toEqual([
