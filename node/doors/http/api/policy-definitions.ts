@@ -74,21 +74,18 @@ export function definitionProblem(
   return retryProblem(definition);
 }
 
-/** Throws if the policy has a key that could not take effect, because keys for queues and keys for streams exclude each other. */
-export function checkQueueKinds(
-  name: string,
-  { definition, applyTo }: Pick<PolicyRecord, 'definition' | 'applyTo'>,
-): void {
+/** Returns why a key of the policy cannot take effect, or null: keys for queues and keys for streams exclude each other. */
+export function queueKindProblem({
+  name,
+  definition,
+  applyTo,
+}: Pick<PolicyRecord, 'name' | 'definition' | 'applyTo'>): string | null {
   const queueKey = queueOnlyKey(definition);
-  const isForQueues = applyTo === 'classic_queues' || applyTo === 'quorum_queues';
   if (queueKey !== undefined && (applyTo === 'streams' || 'max-age' in definition))
-    throw badRequest(
-      `policy '${name}' would not apply to streams, because only queues support '${queueKey}'. Use one policy for queues and another for streams`,
-    );
-  if (isForQueues && 'max-age' in definition)
-    throw badRequest(
-      `policy '${name}' would not apply to queues, because only streams support 'max-age'. Use 'message-ttl' for queues`,
-    );
+    return `policy '${name}' cannot apply to streams, because only queues support '${queueKey}'. Use one policy for queues and another for streams`;
+  if ((applyTo === 'classic_queues' || applyTo === 'quorum_queues') && 'max-age' in definition)
+    return `policy '${name}' cannot apply to queues, because only streams support 'max-age'. Use 'message-ttl' for queues`;
+  return null;
 }
 
 /** Throws for a fault in the settings that name upstreams. These need not exist yet. `what`: names the definition in errors. */

@@ -54,6 +54,7 @@ import {
   readExchange,
   readQueue,
 } from '../api/declarations.ts';
+import { queueKindProblem } from '../api/policy-definitions.ts';
 import { queueTypes } from '../api/vhost-routes.ts';
 import type { Item } from './definitions.ts';
 import { BridgePlan } from './import-bridges.ts';
@@ -286,6 +287,11 @@ export class ImportPlan {
 
   async #checkRetention(): Promise<void> {
     const [metadata, { turns }] = [this.#metadata, this.#context];
+    // RabbitMQ and backups can have such policies, so an import stores them.
+    for (const { command } of this.#tenants.changes) {
+      const problem = command.kind === 'setPolicy' ? queueKindProblem(command) : null;
+      if (problem !== null) this.warnings.push(problem);
+    }
     for (const problem of [
       ...(await contradictions(metadata, this, turns)),
       ...displacedProblems(this),

@@ -188,8 +188,14 @@ describe('a policy', () => {
     [{ 'max-age': '1D', 'message-ttl': 5 }, 'all', "only queues support 'message-ttl'"],
     [{ 'max-length': 5 }, 'streams', "only queues support 'max-length'"],
     [{ 'max-age': '1D' }, 'quorum_queues', "only streams support 'max-age'"],
-  ])('%j is rejected for %s, because a key could not take effect', async (definition, target, reason) => {
-    const { status, body } = await put('mixed', definition, { 'apply-to': target });
-    expect([status, body.reason]).toEqual([400, expect.stringContaining(reason)]);
-  });
+  ])(
+    '%j for %s is rejected, and imported with a warning, because a key could not take effect',
+    async (definition, target, reason) => {
+      const policies = [{ vhost: '/', name: 'imported', pattern: '^none$', definition, 'apply-to': target }];
+      const imported = await world.ask('POST', '../../definitions', { policies });
+      expect(imported.body.warnings).toEqual([expect.stringContaining(reason)]);
+      const { status, body } = await put('mixed', definition, { 'apply-to': target });
+      expect([status, body.reason]).toEqual([400, expect.stringContaining(reason)]);
+    },
+  );
 });
