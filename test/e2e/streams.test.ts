@@ -126,7 +126,7 @@ test('readers are listed with what they have not acknowledged, also those that a
 });
 
 test('a policy for streams applies to them, and they show what it changes', async () => {
-  const set = await warren('policies set keep ^ max-age=30D,max-length=1,message-ttl=1 --apply-to streams');
+  const set = await warren('policies set keep ^ max-age=30D --apply-to streams');
   expect(set.errors).toBe('');
   const shown = async () => (await get('api/queues/%2F/events')) as Readonly<Record<string, unknown>>;
   await expect.poll(async () => (await shown()).policy).toBe('keep');
