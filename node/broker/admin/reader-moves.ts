@@ -1,4 +1,4 @@
-// Moves or deletes a named reader of AMQP. The streams keep its places, so no coordinator of Kafka's groups knows them. Stateless.
+// Moves or deletes a named AMQP reader. The streams store its offsets, so no Kafka group coordinator knows them. Stateless.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Cluster, isInForce, notYetInForce, PlaceFlag } from '../../../cluster/index.ts';

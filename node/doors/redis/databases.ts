@@ -1,4 +1,4 @@
-// Maps the keys of Redis's numbered databases to queue names. PURE, without state.
+// Maps Redis keys in numbered databases to queue names. PURE, without state.
 //
 // Databases 1 to 15 live in the same virtual host as database 0, so they share its permissions, policies, limits and backups. Their queues and locks
 // have a suffix: the key `jobs` of database 1 is the queue `jobs@redis-db1`. With a prefix, patterns such as `^jobs` would not match.
