@@ -23,11 +23,17 @@ const accountDigits = 12;
 const accountPattern = /^\d{1,12}$/;
 const vhostUidMax = 2 ** 32 - 1;
 
-/** The account is the virtual host: zeros for '/', else its uid. Null: the text is no account. */
+/**
+ * Returns the virtual host that an account number stands for: zeros are '/', and other numbers are uids. Returns null if no virtual host has the
+ * number, for example after a deletion.
+ */
 export function vhostOfAccount(metadata: MetadataView, account: string): string | null {
   if (!accountPattern.test(account)) return null;
-  // Tools with an account of their own mean the only one that there is.
-  return vhostWithUid(metadata, Number(account)) ?? firstVhost;
+  const uid = Number(account);
+  // A number that is too large for a uid is a real AWS account, which programs often have in their configuration.
+  if (uid === 0 || uid > vhostUidMax) return firstVhost;
+  for (const name of metadata.vhosts()) if (metadata.vhost(name)?.uid === uid) return name;
+  return null;
 }
 
 export function accountOf(metadata: MetadataView, vhost: string): string {
@@ -57,12 +63,6 @@ export function changedNotes(
   return fieldOf(value, 'uid') === uid ? (value as object) : null;
 }
 
-function vhostWithUid(metadata: MetadataView, uid: number): string | undefined {
-  if (uid === 0) return firstVhost;
-  for (const name of metadata.vhosts()) if (metadata.vhost(name)?.uid === uid) return name;
-  return undefined;
-}
-
 /** Null: the text is no ARN of a queue. */
 export function readArn(arn: string): { readonly account: string; readonly name: string } | null {
   const [, , service, , account = '', ...name] = arn.split(':');
@@ -71,15 +71,12 @@ export function readArn(arn: string): { readonly account: string; readonly name:
     : null;
 }
 
-/** Null: the text is no ARN of a queue. */
+/** Returns null if the text is not a queue ARN, or if no virtual host has its account. */
 export function queueInArn(metadata: MetadataView, arn: string): QueueName | null {
   const read = readArn(arn);
-  return read === null ? null : { vhost: vhostOfAccount(metadata, read.account)!, name: read.name };
+  const vhost = read === null ? null : vhostOfAccount(metadata, read.account);
+  return vhost === null ? null : { vhost, name: read!.name };
 }
-
-/** As `queueInArn`, and null after the deletion of the virtual host: nobody has checked the rights in '/'. */
-export const deadLetterQueueIn = (metadata: MetadataView, arn: string): QueueName | null =>
-  metadata.isVhostDeleted(Number(readArn(arn)?.account)) ? null : queueInArn(metadata, arn);
 
 /**
  * Returns the error if a virtual host that is made later could get the ARN's account, else null: nobody has checked the user's rights there.
@@ -87,9 +84,7 @@ export const deadLetterQueueIn = (metadata: MetadataView, arn: string): QueueNam
  */
 export function unknownAccountRefusal(metadata: MetadataView, principal: Principal, arn: string): BrokerError | null {
   const account = readArn(arn)?.account ?? '0';
-  const uid = Number(account);
-  if (uid > vhostUidMax || vhostWithUid(metadata, uid) !== undefined || principal.tags.includes('administrator'))
-    return null;
+  if (vhostOfAccount(metadata, account) !== null || principal.tags.includes('administrator')) return null;
   return new BrokerError(
     'access-refused',
     `no virtual host has the account ${account} of the dead-letter queue: use that queue's attribute QueueArn`,
@@ -106,10 +101,10 @@ export function redriveRefusal(
   const arn = deadLetterArnIn(notes);
   if (arn === null) return null;
   const target = queueInArn(metadata, arn);
-  if (target === null) return null;
+  if (target === null) return unknownAccountRefusal(metadata, principal, arn);
   const may = (right: 'read' | 'write', { vhost, name }: QueueName) =>
     new Rights(() => metadata.access, principal, vhost).has(right, 'queue', name);
-  if (may('read', source) && may('write', target)) return unknownAccountRefusal(metadata, principal, arn);
+  if (may('read', source) && may('write', target)) return null;
   const needs = `read access to that queue, and write access to its dead-letter queue '${target.name}'`;
   return new BrokerError(
     'access-refused',

@@ -10,7 +10,7 @@ import { BrokerError } from '../../base/errors.ts';
 import type { DeadLetterRule } from '../../bridges/ports.ts';
 import type { LeasedMessage } from '../../broker/api.ts';
 import type { RequestClient } from '../../broker/client.ts';
-import { deadLetterQueueIn } from '../../broker/topology/redrive-policy.ts';
+import { queueInArn } from '../../broker/topology/redrive-policy.ts';
 import { sourceHeader } from '../../message/deaths.ts';
 import { delayHeader, repeatHeader, servedHeader } from '../../message/extras.ts';
 import { readStored } from '../../message/stored.ts';
@@ -81,7 +81,7 @@ export function findDead(
   const tries = instead?.tries ?? policy?.maxReceiveCount;
   const dead = tries === undefined ? [] : received.filter(({ receives }) => receives > tries);
   if (dead.length === 0) return null;
-  const named = instead ?? deadLetterQueueIn(context.admin.metadata, policy!.deadLetterTargetArn);
+  const named = instead ?? queueInArn(context.admin.metadata, policy!.deadLetterTargetArn);
   const record = named === null ? undefined : context.admin.metadata.queue(named.vhost, named.name);
   return record === undefined ? null : { queue, target: context.queues.describe(record), dead };
 }

@@ -2,9 +2,9 @@
 
 import { isPassing } from '../../broker/topology/list-queues.ts';
 import {
-  deadLetterQueueIn,
   notesArgument,
   type QueueName,
+  queueInArn,
   unknownAccountRefusal,
 } from '../../broker/topology/redrive-policy.ts';
 import { asText, isObject } from '../http-kit/values.ts';
@@ -223,7 +223,7 @@ export const queueOperations: { readonly [name: string]: Operation } = {
 export function isSourceOf(context: SqsContext, queue: SqsQueue, target: SqsQueue): boolean {
   const policy = redrivePolicyOf(queue.notes.attributes);
   if (policy === null) return false;
-  const named = deadLetterQueueIn(context.admin.metadata, policy.deadLetterTargetArn);
+  const named = queueInArn(context.admin.metadata, policy.deadLetterTargetArn);
   return named?.vhost === target.record.vhost && named.name === target.record.name;
 }
 
@@ -277,14 +277,16 @@ function withPolicies(
   const policy = readRedrivePolicy(text);
   const refuse = (reason: string) =>
     invalid(`Value ${text} for parameter RedrivePolicy is invalid. Reason: ${reason}.`);
-  const named = context.queues.nameInArn(policy.deadLetterTargetArn);
+  const named = queueInArn(context.admin.metadata, policy.deadLetterTargetArn);
   context.rights.check(principal, 'read', source);
+  if (named === null)
+    throw (
+      unknownAccountRefusal(context.admin.metadata, principal, policy.deadLetterTargetArn) ??
+      refuse('Dead letter target does not exist')
+    );
   context.rights.check(principal, 'write', named);
-  const refused = unknownAccountRefusal(context.admin.metadata, principal, policy.deadLetterTargetArn);
-  if (refused !== null) throw refused;
   const record = context.admin.metadata.queue(named.vhost, named.name);
-  if (record === undefined || deadLetterQueueIn(context.admin.metadata, policy.deadLetterTargetArn) === null)
-    throw refuse('Dead letter target does not exist');
+  if (record === undefined) throw refuse('Dead letter target does not exist');
   const target = context.queues.describe(record);
   if (target.isFifo !== source.name.endsWith('.fifo'))
     throw refuse('Dead-letter queue must be same type of queue as the source');

@@ -92,7 +92,7 @@ export class Queues {
     return accountOf(this.#admin.metadata, vhost);
   }
 
-  /** Throws if the text is no account. */
+  /** Throws if no virtual host has the account. */
   vhostOf(account: string): string {
     const vhost = vhostOfAccount(this.#admin.metadata, account);
     if (vhost === null) throw noQueue();

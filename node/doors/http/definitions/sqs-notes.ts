@@ -51,8 +51,8 @@ export function withoutBinaryNotes<T extends { readonly arguments: Arguments }>(
 export function exportedAccounts(metadata: MetadataView, vhost: string, notes: unknown): WithAccounts {
   const own = accountOf(metadata, vhost);
   const other = deadLetterAccount(notes) ?? own;
-  if (other === own || metadata.isVhostDeleted(Number(other))) return { accounts: { [own]: null } };
   const named = vhostOfAccount(metadata, other);
+  if (other === own || named === null) return { accounts: { [own]: null } };
   return { accounts: { [own]: null, [other]: named === vhost ? null : named } };
 }
 

@@ -20,7 +20,7 @@ import { publishOperations } from './publishing.ts';
 import { confirm, subscriptionOperations } from './subscription-operations.ts';
 import { Subscriptions } from './subscriptions.ts';
 import { topicOperations } from './topic-operations.ts';
-import { type TopicName, Topics } from './topics.ts';
+import { noTopic, type TopicName, Topics } from './topics.ts';
 
 export const snsOperations = { ...topicOperations, ...subscriptionOperations, ...publishOperations };
 
@@ -70,10 +70,10 @@ export class SnsService {
   async confirm(request: RawRequest, remoteAddress: string, requestId: string): Promise<Answer> {
     const { admin, clients, topics } = this.#context;
     const { input } = readSnsCall(request, this.#valueBytesMax);
-    const [topic, token] = [topics.nameInArn('TopicArn', textIn(input, 'TopicArn')), textIn(input, 'Token')];
     await clients.whenFresh();
-    const opened = findByToken(this.#context, topic, token)?.opened ?? null;
-    if (opened === null) {
+    const [topic, token] = [topics.nameInArn('TopicArn', textIn(input, 'TopicArn')), textIn(input, 'Token')];
+    const opened = topic === null ? null : (findByToken(this.#context, topic, token)?.opened ?? null);
+    if (topic === null || opened === null) {
       await this.#entrance.failed('', remoteAddress, 'Amazon SNS: no subscription has this token');
       throw invalidParameter('Token');
     }
@@ -88,7 +88,9 @@ export class SnsService {
     if (operation === 'CreateTopic') return topics.named(vhost, textIn(input, 'Name'), region);
     if (input.PhoneNumber !== undefined) throw invalidParameter('PhoneNumber: SMS is not available');
     const field = fieldOf(operation, input);
-    return topics.nameInArn(field, textIn(input, field));
+    const topic = topics.nameInArn(field, textIn(input, field));
+    if (topic === null) throw noTopic();
+    return topic;
   }
 
   /** Throws also if there is no such topic: the error tells nothing about the topics of others. */

@@ -7,7 +7,7 @@ import type { ExchangeRecord } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import { type Attributes, attributesIn } from '../../../broker/notifications/subscription-terms.ts';
-import { parseJson } from '../../../broker/topology/redrive-policy.ts';
+import { parseJson, vhostOfAccount } from '../../../broker/topology/redrive-policy.ts';
 import { isTopic, snsArgument } from '../../../broker/topology/sns-topics.ts';
 import type { Queues } from '../queues.ts';
 import { invalidParameter } from './protocol.ts';
@@ -33,6 +33,8 @@ export interface Topic extends TopicName {
 
 export const accountIn = ({ arn }: TopicName): string => arn.split(':')[4]!;
 
+export const noTopic = (): BrokerError => new BrokerError('not-found', 'Topic does not exist');
+
 export class Topics {
   readonly #admin: Pick<Administration, 'metadata'>;
   readonly #queues: Queues;
@@ -47,14 +49,15 @@ export class Topics {
     return { vhost, name, arn: `arn:aws:sns:${region}:${this.#queues.accountOf(vhost)}:${name}` };
   }
 
-  /** Reads the ARN of a topic, or of a subscription if that is the `field`. */
-  nameInArn(field: string, text: string): TopicName {
+  /** Reads the ARN of a topic, or of a subscription if that is the `field`. Returns null if no virtual host has the ARN's account. */
+  nameInArn(field: string, text: string): TopicName | null {
     const [, arn, account, name, id] =
       /^(arn:[\w-]{1,20}:sns:[\w-]{0,40}:(\d{1,12}):([\w.-]{1,256}))(:[\w-]+)?$/.exec(text) ?? [];
     const needsId = field === 'SubscriptionArn';
     if (arn === undefined || (id !== undefined) !== needsId)
       throw invalidParameter(`${field} Reason: it must be arn:aws:sns:REGION:ACCOUNT:TOPIC${needsId ? ':ID' : ''}`);
-    return { vhost: this.#queues.vhostOf(account!), name: name!, arn };
+    const vhost = vhostOfAccount(this.#admin.metadata, account!);
+    return vhost === null ? null : { vhost, name: name!, arn };
   }
 
   find(named: TopicName): Topic | null {
@@ -67,7 +70,7 @@ export class Topics {
   /** Throws if there is no such topic. */
   get(named: TopicName): Topic {
     const topic = this.find(named);
-    if (topic === null) throw new BrokerError('not-found', 'Topic does not exist');
+    if (topic === null) throw noTopic();
     return topic;
   }
 
