@@ -82,8 +82,8 @@ export function findDead(
   const dead = tries === undefined ? [] : received.filter(({ receives }) => receives > tries);
   if (dead.length === 0) return null;
   const named = instead ?? queueInArn(context.admin.metadata, policy!.deadLetterTargetArn);
-  const record = named === null ? undefined : context.admin.metadata.queue(named.vhost, named.name);
-  return record === undefined ? null : { queue, target: context.queues.describe(record), dead };
+  const target = named === null ? null : context.queues.lookUp(named);
+  return target === null ? null : { queue, target, dead };
 }
 
 /** Resolves when the messages are moved, or cannot be. `leave` takes a message out of its queue, once its dead letter is stored. */

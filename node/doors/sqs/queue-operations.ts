@@ -46,6 +46,8 @@ export const queueOperations: { readonly [name: string]: Operation } = {
     const attributes = withPolicies(context, caller, named, readAttributes(given, isFifo));
     const existing = context.admin.metadata.queue(vhost, name);
     if (existing !== undefined) {
+      const kind = context.queues.unmanagedKind(existing);
+      if (kind !== null) throw new SqsError('QueueNameExists', `'${name}' is ${kind}. Choose another queue name.`);
       const queue = context.queues.describe(existing);
       const differing = Object.keys(attributes).find(
         (each) => attributes[each] !== (attributeOf(queue.notes.attributes, each) ?? ''),
@@ -111,7 +113,7 @@ export const queueOperations: { readonly [name: string]: Operation } = {
   },
 
   async DeleteQueue(context, caller, _input, named) {
-    const { vhost, name } = context.queues.find(named).record;
+    const { vhost, name } = context.queues.findManaged(named).record;
     await context.admin.as(caller, vhost, (client) =>
       client.ask((channel, reply) => channel.deleteQueue(name, false, false, reply)),
     );
@@ -119,7 +121,7 @@ export const queueOperations: { readonly [name: string]: Operation } = {
   },
 
   async PurgeQueue(context, caller, _input, named) {
-    const { vhost, name } = context.queues.find(named).record;
+    const { vhost, name } = context.queues.findManaged(named).record;
     await context.admin.as(caller, vhost, (client) =>
       client.ask((channel, reply) => channel.purgeQueue(name, reply, true)),
     );
@@ -146,7 +148,7 @@ export const queueOperations: { readonly [name: string]: Operation } = {
   },
 
   async SetQueueAttributes(context, caller, input, named) {
-    const queue = context.queues.find(named);
+    const queue = context.queues.findManaged(named);
     const given = readAttributes(objectIn(input, 'Attributes'), queue.isFifo, queue.notes.attributes);
     if (given.FifoQueue !== undefined && !queue.isFifo)
       throw new SqsError('InvalidAttributeName', 'A standard queue cannot become a FIFO queue.');
@@ -285,9 +287,8 @@ function withPolicies(
       refuse('Dead letter target does not exist')
     );
   context.rights.check(principal, 'write', named);
-  const record = context.admin.metadata.queue(named.vhost, named.name);
-  if (record === undefined) throw refuse('Dead letter target does not exist');
-  const target = context.queues.describe(record);
+  const target = context.queues.lookUp(named);
+  if (target === null) throw refuse('Dead letter target does not exist');
   if (target.isFifo !== source.name.endsWith('.fifo'))
     throw refuse('Dead-letter queue must be same type of queue as the source');
   const account = context.queues.accountOf(source.vhost);

@@ -1,11 +1,13 @@
-// Queues as Amazon SQS names them: by URL or ARN, with attributes and tags. They are ordinary queues, and SQS clients can use all other queues, too.
+// Queues as Amazon SQS names them: by URL or ARN, with attributes and tags. They are ordinary queues, and SQS clients can use the queues of other
+// protocols too. SQS does not list, change or delete streams and other protocols' subscriptions, and never sees the broker's internal queues.
 //
 // The argument `x-sqs` of a queue has the attributes and tags that only SQS uses. Later changes are stored in a parameter of the component `sqs`.
 
-import type { QueueRecord } from '../../../cluster/index.ts';
+import { isStream, type QueueRecord } from '../../../cluster/index.ts';
 import type { Administration } from '../../broker/admin/administration.ts';
 import { isHidden } from '../../broker/hidden-queues.ts';
-import { isBridgeQueue } from '../../broker/names.ts';
+import { clientIdOf, isShareQueue } from '../../broker/mqtt-names.ts';
+import { isBridgeQueue, subscriptionMark } from '../../broker/names.ts';
 import {
   accountOf,
   changedNotes,
@@ -63,11 +65,41 @@ export class Queues {
     return named;
   }
 
-  /** Throws if there is no such queue. */
-  find({ vhost, name }: QueueName): SqsQueue {
+  /** Returns null if the queue does not exist, or is internal to the broker. */
+  lookUp({ vhost, name }: QueueName): SqsQueue | null {
     const record = this.#admin.metadata.queue(vhost, name);
-    if (record === undefined) throw noQueue();
-    return this.describe(record);
+    return record === undefined || isHidden(record) ? null : this.describe(record);
+  }
+
+  /** Throws if there is no such queue. */
+  find(named: QueueName): SqsQueue {
+    const queue = this.lookUp(named);
+    if (queue === null) throw noQueue();
+    return queue;
+  }
+
+  /** Like `find`, for operations that can destroy messages. Also throws if SQS does not manage the queue. */
+  findManaged(named: QueueName): SqsQueue {
+    const queue = this.find(named);
+    const kind = this.unmanagedKind(queue.record);
+    if (kind === null) return queue;
+    throw new SqsError(
+      'UnsupportedOperation',
+      `'${named.name}' is ${kind}, which SQS cannot change, purge or delete. Use its own protocol or the management API.`,
+    );
+  }
+
+  /** Describes a record that SQS must not list, change or delete, for an error message. Returns null for an ordinary queue. */
+  unmanagedKind(record: QueueRecord): string | null {
+    const { metadata } = this.#admin;
+    const { vhost, name } = record;
+    if (isHidden(record) || isBridgeQueue(name)) return 'an internal queue';
+    if (isStream(metadata, record.shard)) return 'a stream or a partition of a Kafka topic';
+    if (record.exclusive !== null) return "another connection's exclusive queue";
+    if (clientIdOf(name) !== null || isShareQueue(name)) return 'an MQTT session or shared subscription';
+    for (const binding of metadata.bindingsTo(vhost, 'queue', name))
+      if (subscriptionMark in binding.arguments) return 'a JMS subscription';
+    return null;
   }
 
   describe(record: QueueRecord): SqsQueue {
@@ -76,7 +108,7 @@ export class Queues {
 
   *list(vhost: string, prefix: string): Generator<SqsQueue> {
     for (const record of this.#admin.metadata.queues())
-      if (record.vhost === vhost && record.exclusive === null && record.name.startsWith(prefix) && isListed(record))
+      if (record.vhost === vhost && record.name.startsWith(prefix) && this.unmanagedKind(record) === null)
         yield this.describe(record);
   }
 
@@ -112,9 +144,7 @@ export class Queues {
   }
 }
 
-const isListed = (record: QueueRecord): boolean => !isHidden(record) && !isBridgeQueue(record.name);
-
-export const isFifoQueue = ({ name, arguments: declared }: Pick<QueueRecord, 'name' | 'arguments'>): boolean =>
+const isFifoQueue = ({ name, arguments: declared }: Pick<QueueRecord, 'name' | 'arguments'>): boolean =>
   name.endsWith('.fifo') && declared['x-message-groups'] === true;
 
 function decode(part: string): string {

@@ -83,12 +83,12 @@ async function copiesOf(
     const text = textFor(message, subscription.protocol);
     if (!filtered.has(text)) filtered.set(text, new Filtered(text, message.attributes));
     if (context.subscriptions.filterOf(subscription)?.matches(filtered.get(text)!) === false) continue;
-    const find = () => admin.metadata.queue(topic.vhost, subscription.queue);
+    const find = () => queues.lookUp({ vhost: topic.vhost, name: subscription.queue });
     const isCurrent = () => context.subscriptions.of(topic).subscriptions.has(subscription.id);
-    if (subscription.protocol !== 'sqs' && find() === undefined && isCurrent())
+    if (subscription.protocol !== 'sqs' && find() === null && isCurrent())
       await declareOwnQueue(context, caller, subscription);
     const queue = find();
-    if (queue !== undefined) copies.add(subscription, queues.describe(queue));
+    if (queue !== null) copies.add(subscription, queue);
   }
   if (hasOthers) {
     const served = new Set(

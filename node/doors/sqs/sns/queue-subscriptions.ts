@@ -8,7 +8,6 @@ import { type Attributes, isRaw } from '../../../broker/notifications/subscripti
 import { queueInArn } from '../../../broker/topology/redrive-policy.ts';
 import { notesIn, snsArgument } from '../../../broker/topology/sns-topics.ts';
 import type { Caller } from '../context.ts';
-import { isFifoQueue } from '../queues.ts';
 import type { SnsContext } from './context.ts';
 import { invalidParameter } from './protocol.ts';
 import { type QueueSubscription, subscriptionId } from './subscriptions.ts';
@@ -16,7 +15,7 @@ import type { Topic, TopicName } from './topics.ts';
 
 /** Returns the name of the queue. Throws unless the caller may have the topic's messages put there. `field`: names the ARN in errors. */
 export function queueFor(
-  { admin, rights }: SnsContext,
+  { admin, queues, rights }: SnsContext,
   { principal }: Caller,
   topic: Topic,
   arn: string,
@@ -27,11 +26,11 @@ export function queueFor(
   if (named.vhost !== topic.vhost)
     throw invalidParameter(`${field}: the queue is in another account than the topic. A shovel connects virtual hosts`);
   rights.check(principal, 'write', named);
-  const queue = admin.metadata.queue(named.vhost, named.name);
-  if (queue === undefined) throw invalidParameter(`${field}: there is no queue '${named.name}'. Create it first`);
-  if (isFifoQueue(queue) && !topic.isFifo)
+  const queue = queues.lookUp(named);
+  if (queue === null) throw invalidParameter(`${field}: there is no queue '${named.name}'. Create it first`);
+  if (queue.isFifo && !topic.isFifo)
     throw invalidParameter(`${field}: FIFO SQS Queues can not be subscribed to standard SNS topics`);
-  return queue.name;
+  return named.name;
 }
 
 type Wanted = Pick<QueueSubscription, 'queue' | 'endpoint' | 'attributes' | 'revision'>;
