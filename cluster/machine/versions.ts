@@ -274,6 +274,8 @@ export const since = {
   willAuthors: 36,
   /** A stream never evicts the offset of a named reader, and ignores new readers beyond its limit instead; `PlaceFlag.remove`. */
   keptReaders: 36,
+  /** SQS applies the retention period as the queue's message TTL. An earlier release would not update that TTL when the period changes. */
+  queueRetention: 36,
 } as const;
 export type Novelty = keyof typeof since;
 

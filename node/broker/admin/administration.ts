@@ -11,6 +11,7 @@ import {
   type Cluster,
   type ClusterStatus,
   type CommandReply,
+  heldArgument,
   isInForce,
   type MetadataView,
   notYetInForce,
@@ -210,6 +211,17 @@ export class Administration {
         );
       await new Promise((resolve) => setTimeout(resolve, lookMilliseconds));
     }
+  }
+
+  /** Replaces the message TTL that a queue applies, without changing its declared arguments. `milliseconds` null removes the TTL. */
+  async setMessageTtl({ uid }: QueueRecord, milliseconds: number | null): Promise<void> {
+    // The state machine keeps the marker of a running restore by itself. Sending it could mark the queue again after the restore has ended.
+    const { 'x-message-ttl': _ttl, [heldArgument]: _held, ...others } = this.metadata.ownArguments(uid) ?? {};
+    const table = milliseconds === null ? others : { ...others, 'x-message-ttl': milliseconds };
+    const result = await new Promise<Parameters<CommandReply>[0]>((resolve) =>
+      this.#cluster.changeMetadata({ kind: 'configureQueue', uid, arguments: table }, resolve),
+    );
+    if (result === null) throw metadataUnavailable();
   }
 
   /** Runs an operation as a client of the vhost. When it resolves, every node sees the result. */

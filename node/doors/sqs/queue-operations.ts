@@ -24,6 +24,7 @@ import {
   withAttributes,
 } from './queue-attributes.ts';
 import type { SqsQueue } from './queues.ts';
+import { applyRetention } from './retention.ts';
 import type { QueueNotes } from './stored-notes.ts';
 import { numberIn, objectIn, textIn, textOrNone, textsIn } from './values.ts';
 
@@ -81,6 +82,7 @@ export const queueOperations: { readonly [name: string]: Operation } = {
     await context.admin.as(caller, vhost, (client) =>
       client.ask((channel, reply) => channel.declareQueue(declaration, reply)),
     );
+    await applyRetention(context, named);
     return { QueueUrl: caller.origin + context.queues.pathOf(context.queues.find(named)) };
   },
 
@@ -154,6 +156,7 @@ export const queueOperations: { readonly [name: string]: Operation } = {
       throw new SqsError('InvalidAttributeName', 'A standard queue cannot become a FIFO queue.');
     const changes = withPolicies(context, caller, named, given);
     await change(context, caller, queue, { attributes: withAttributes(queue.notes.attributes, changes) });
+    await applyRetention(context, named);
     return {};
   },
 

@@ -20,6 +20,7 @@ import {
 import { encodeName } from '../http-kit/values.ts';
 import { SqsError } from './errors.ts';
 import type { Input } from './protocol.ts';
+import { expirationFor } from './retention.ts';
 import { type QueueNotes, readNotes } from './stored-notes.ts';
 import { textIn, textOrNone } from './values.ts';
 
@@ -30,6 +31,8 @@ export interface SqsQueue {
   readonly record: QueueRecord;
   readonly isFifo: boolean;
   readonly notes: QueueNotes;
+  /** The `expiration` property for new messages. Usually undefined: see `retention.ts`. */
+  readonly expiration: string | undefined;
 }
 
 export class Queues {
@@ -103,7 +106,9 @@ export class Queues {
   }
 
   describe(record: QueueRecord): SqsQueue {
-    return { record, isFifo: isFifoQueue(record), notes: this.#notesOf(record) };
+    const notes = this.#notesOf(record);
+    const expiration = expirationFor(this.#admin.metadata, { record, notes });
+    return { record, isFifo: isFifoQueue(record), notes, expiration };
   }
 
   *list(vhost: string, prefix: string): Generator<SqsQueue> {

@@ -142,10 +142,9 @@ const traceAttribute = (StringValue: string): MessageAttributes => ({
   AWSTraceHeader: { DataType: 'String', StringValue },
 });
 
-/** Encodes the properties of a message that stays in the queue as long as the queue's retention period says. */
-export function encodeStored({ notes }: SqsQueue, properties: MessageProperties): Buffer {
-  const expiration = `${secondsOf(notes.attributes, 'MessageRetentionPeriod') * 1000}`;
-  return encodeProperties({ ...properties, deliveryMode: 2, expiration });
+/** Encodes the properties of a persistent message. The queue's retention period replaces any earlier expiration. */
+export function encodeStored({ expiration }: SqsQueue, { expiration: _, ...properties }: MessageProperties): Buffer {
+  return encodeProperties({ ...properties, deliveryMode: 2, ...(expiration !== undefined && { expiration }) });
 }
 
 /** Stores a message. `properties`: encoded by `encodeStored`. */

@@ -35,6 +35,7 @@ import {
 } from './protocol.ts';
 import { queueOperations } from './queue-operations.ts';
 import { Queues } from './queues.ts';
+import { applyRetention } from './retention.ts';
 import { needs, QueueRights } from './rights.ts';
 import { Senders } from './senders.ts';
 import type { SnsOptions } from './sns/context.ts';
@@ -154,6 +155,8 @@ export class SqsService {
       queue = this.#queueOf(operation, caller, input);
       const need = needs[operation]?.[1];
       if (need !== undefined) this.#work.rights.check(caller.principal, need, queue);
+      // A failure must not stop consumers, and the next request tries again.
+      await applyRetention(this.#work, queue).catch(ignoreBrokerError);
       return await act(this.#work, caller, input, queue);
     } catch (error) {
       const target = { vhost: queue?.vhost, object: queue?.name || undefined };
@@ -176,6 +179,10 @@ export class SqsService {
     const [only, another] = access.permissions({ user });
     return only !== undefined && another === undefined ? only.vhost : usualVhost;
   }
+}
+
+function ignoreBrokerError(error: unknown): void {
+  if (!(error instanceof BrokerError)) throw error;
 }
 
 async function* inTurns(pieces: Iterable<string>, turns: Turns): AsyncGenerator<string> {

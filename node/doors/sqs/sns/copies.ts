@@ -87,11 +87,8 @@ export class Copies {
   }
 
   #forQueue(queue: SqsQueue, raw: boolean): Buffer {
-    const { attributes } = queue.notes;
-    const delay = secondsOf(attributes, 'DelaySeconds');
-    return this.#once(`${raw} ${delay} ${secondsOf(attributes, 'MessageRetentionPeriod')}`, () =>
-      encodeStored(queue, this.#properties(raw, delay)),
-    );
+    const delay = secondsOf(queue.notes.attributes, 'DelaySeconds');
+    return this.#once(`${raw} ${delay} ${queue.expiration}`, () => encodeStored(queue, this.#properties(raw, delay)));
   }
 
   #forAddress(subscription: Subscription, raw: boolean): Buffer {

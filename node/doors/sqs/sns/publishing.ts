@@ -9,6 +9,7 @@ import type { Caller } from '../context.ts';
 import { SqsError } from '../errors.ts';
 import { toHeaders } from '../message-attributes.ts';
 import type { Output } from '../protocol.ts';
+import { applyRetention } from '../retention.ts';
 import type { SnsContext, SnsOperations } from './context.ts';
 import { Copies } from './copies.ts';
 import { declareOwnQueue } from './http-subscriptions.ts';
@@ -87,7 +88,11 @@ async function copiesOf(
     const isCurrent = () => context.subscriptions.of(topic).subscriptions.has(subscription.id);
     if (subscription.protocol !== 'sqs' && find() === null && isCurrent())
       await declareOwnQueue(context, caller, subscription);
-    const queue = find();
+    let queue = find();
+    if (queue?.expiration !== undefined) {
+      await applyRetention(context, queue.record);
+      queue = find();
+    }
     if (queue !== null) copies.add(subscription, queue);
   }
   if (hasOthers) {

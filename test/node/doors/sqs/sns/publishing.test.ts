@@ -48,8 +48,7 @@ it('gives each queue the envelope or the raw message, if its filter passes', asy
 it('gives the largest message to queues of all shards, though no entry holds its copies', async () => {
   const TopicArn = await topic('large');
   const names = Array.from({ length: 10 }, (_, i) => `large-${i}`);
-  for (const [i, name] of names.entries())
-    await subscribe(TopicArn, name, i < 6 ? {} : raw, { MessageRetentionPeriod: `${9_000 + i}` });
+  for (const [i, name] of names.entries()) await subscribe(TopicArn, name, i < 6 ? {} : raw);
   expect(new Set(names.map((name) => metadata().queue('/', name)!.shard)).size).toBeGreaterThan(1);
   const message = '"ä\n'.repeat(65_536);
   expect((await publish(TopicArn, `${message}!`)).one('Message')).toContain('sns.message.bytes.max');
@@ -62,6 +61,9 @@ it('gives the largest message to queues of all shards, though no entry holds its
       true,
     ]);
 
+  // Raw copies share their attributes only if their queues have the same delay.
+  for (const [i, QueueUrl] of names.slice(6).entries())
+    await world.sqs('SetQueueAttributes', { QueueUrl, Attributes: { DelaySeconds: `${i}` } });
   const refused = await publish(TopicArn, 'm', { MessageAttributes: { a: text('a'.repeat(250_000)) } });
   expect(refused.one('Message')).toContain('nothing was published');
   for (const name of names) expect(await bodies(name)).toEqual([]);
