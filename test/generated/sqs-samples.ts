@@ -13,7 +13,7 @@ const urlOf = (name: string) => `http://127.0.0.1/000000000000/${name}`;
 export const arnOf = (name: string) => `arn:aws:sqs:eu-west-1:000000000000:${name}`;
 
 const attributes = {
-  ...{ VisibilityTimeout: '30', MessageRetentionPeriod: '600', SqsManagedSseEnabled: 'true', KmsMasterKeyId: 'key' },
+  ...{ VisibilityTimeout: '30', MessageRetentionPeriod: '600', SqsManagedSseEnabled: 'true', KmsMasterKeyId: '' },
   Policy: new Embedded({ Statement: [{ Sid: 'first' }] }),
   RedrivePolicy: new Embedded({ deadLetterTargetArn: arnOf('sqs-dead'), maxReceiveCount: 1 }),
   RedriveAllowPolicy: new Embedded({ redrivePermission: 'byQueue', sourceQueueArns: [arnOf('sqs-work')] }),

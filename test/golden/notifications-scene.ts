@@ -103,7 +103,13 @@ function clientOf(world: DoorWorld, place: Place) {
   const { uid, tags } = cluster.metadata.access.user('ann')!;
   const caller = {
     ...{ principal: { user: 'ann', uid, tags }, remoteAddress: '', region: 'eu-west-1', origin: 'http://node.test' },
-    ...{ vhost: '/', signal: new AbortController().signal, isXml: true },
+    ...{
+      vhost: '/',
+      signal: new AbortController().signal,
+      isXml: true,
+      isSecure: false,
+      reauthenticate: async () => {},
+    },
   };
   const call = async (Action: string, input: object) => {
     const body = Buffer.from(`${new URLSearchParams(snsFields({ Action, TopicArn: arnOf('sns', place), ...input }))}`);

@@ -21,6 +21,10 @@ export interface Caller {
   /** The virtual host for requests that name no queue. */
   readonly vhost: string;
   readonly signal: AbortSignal;
+  /** The request came by TLS. */
+  readonly isSecure: boolean;
+  /** Rejects if the sender's credentials have been revoked since the request began. */
+  reauthenticate(): Promise<void>;
   /** The answer is XML, which has no control characters. */
   readonly isXml: boolean;
   /** For SNS: the request's `X-Amzn-Trace-Id`. */
@@ -38,6 +42,7 @@ export interface SqsContext {
   readonly turns: Turns;
   /** Milliseconds since 1970. */
   wall(): number;
+  isDiskEncrypted(): boolean;
   /** Stores what SQS knows of a queue. */
   note(caller: Caller, queue: QueueName, value: unknown): Promise<void>;
 }

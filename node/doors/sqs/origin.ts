@@ -1,6 +1,7 @@
-// The address at which a client has reached this node, perhaps by a proxy: queue URLs begin with it. PURE.
+// The address at which a client has reached this node, perhaps by a proxy: queue URLs begin with it. Stateless.
 
 import type { IncomingMessage } from 'node:http';
+import { clientAddress } from '../http-kit/client-address.ts';
 
 type Request = Pick<IncomingMessage, 'headers'> & { readonly socket: object };
 
@@ -17,3 +18,8 @@ export function originOf({ headers, socket }: Request): string {
   const isSecure = scheme === 'https' || (scheme !== 'http' && 'encrypted' in socket);
   return `${isSecure ? 'https' : 'http'}://${hostPattern.test(host) ? host : (headers.host ?? 'localhost')}`;
 }
+
+/** True if the client used TLS. A proxy's header counts only if `proxies.http` lists the proxy, because any client can send that header. */
+export const isSecure = (request: IncomingMessage): boolean =>
+  ('encrypted' in request.socket || clientAddress(request) !== request.socket.remoteAddress) &&
+  originOf(request).startsWith('https:');

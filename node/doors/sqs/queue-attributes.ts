@@ -3,6 +3,7 @@
 import { tableDepthMax } from '../../message/table.ts';
 import { exceededBound } from '../http-kit/json-bounds.ts';
 import { asNumber, asText } from '../http-kit/values.ts';
+import { policyProblem } from './access-policy.ts';
 import { SqsError } from './errors.ts';
 import type { Input } from './protocol.ts';
 
@@ -43,14 +44,18 @@ const json = (value: string): string | null => {
   }
 };
 
+export const kmsProblem =
+  'Warren does not use KMS keys. Leave the attribute out, and set encryption.key on the nodes to encrypt all stored messages';
+
 const rules: { readonly [name: string]: Rule } = {
   VisibilityTimeout: { usual: '30', problem: whole(0, 43_200) },
   DelaySeconds: { usual: '0', problem: whole(0, 900) },
   ReceiveMessageWaitTimeSeconds: { usual: '0', problem: whole(0, 20) },
   MessageRetentionPeriod: { usual: '345600', problem: whole(60, 1_209_600) },
   MaximumMessageSize: { usual: '1048576', problem: whole(1024, 1_048_576) },
-  SqsManagedSseEnabled: { usual: 'true', ...truth },
-  KmsMasterKeyId: { isRemovable: true, problem: () => null },
+  // Terraform sends this flag by default. Either value is accepted, and `GetQueueAttributes` reports whether the disk is encrypted.
+  SqsManagedSseEnabled: truth,
+  KmsMasterKeyId: { isRemovable: true, problem: () => kmsProblem },
   KmsDataKeyReusePeriodSeconds: { problem: whole(60, 86_400) },
   Policy: { isRemovable: true, problem: json },
   RedrivePolicy: { isRemovable: true, problem: json },
@@ -82,7 +87,9 @@ export function readAttributes(given: Input, isFifo: boolean, before: QueueAttri
     if (rule === undefined || (rule.isFifoOnly === true && !isFifo))
       throw new SqsError('InvalidAttributeName', `Unknown Attribute ${name}.`);
     const text = rule.isTruth === true ? asText(value).toLowerCase() : asText(value);
-    const problem = text === '' && rule.isRemovable === true ? null : rule.problem(text);
+    if (name === 'SqsManagedSseEnabled' && rule.problem(text) === null) continue;
+    const isRemoved = text === '' && rule.isRemovable === true;
+    const problem = isRemoved ? null : (rule.problem(text) ?? (name === 'Policy' ? policyProblem(text) : null));
     if (problem !== null)
       throw new SqsError('InvalidAttributeValue', `Invalid value for the parameter ${name}. Reason: ${problem}.`);
     read[name] = text;

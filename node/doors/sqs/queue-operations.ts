@@ -145,8 +145,9 @@ export const queueOperations: { readonly [name: string]: Operation } = {
       all.ApproximateNumberOfMessagesNotVisible = `${status?.unsettled ?? 0}`;
       all.ApproximateNumberOfMessagesDelayed = `${status?.delayed ?? 0}`;
     }
+    if (wanted.has('SqsManagedSseEnabled')) all.SqsManagedSseEnabled = `${context.isDiskEncrypted()}`;
     const own = Object.fromEntries(Object.entries(all).filter(([name]) => wanted.has(name)));
-    return { Attributes: { ...own, ...describeAttributes(notes.attributes, isFifo, wanted) } };
+    return { Attributes: { ...describeAttributes(notes.attributes, isFifo, wanted), ...own } };
   },
 
   async SetQueueAttributes(context, caller, input, named) {

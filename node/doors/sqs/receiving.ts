@@ -78,15 +78,36 @@ async function receiveNew(
   request: ReceiveRequest,
 ): Promise<readonly LeasedMessage[]> {
   const tried = new Set<string>();
+  const { version } = context.admin.metadata.access;
   for (let until = context.wall() + request.waitMilliseconds; ; ) {
     const left = Math.max(0, until - context.wall());
     const received = await client.receive({ ...request, waitMilliseconds: left }, caller.signal);
+    if (context.admin.metadata.access.version !== version) await checkAccess(context, caller, queue, client, received);
     const kept = await withoutDead(context, caller, queue, client, received);
     if (kept.length > 0) return kept;
     // A message that the dead-letter queue refuses comes again when its lease ends.
     const { size } = tried;
     for (const { place } of received) tried.add(sequenceOf(place));
     if (received.length === 0 || (tried.size === size && left === 0)) return [];
+  }
+}
+
+/** Checks the caller's key and permission again after a long poll. If either is gone, returns the messages as if they had never been received. */
+async function checkAccess(
+  { rights }: SqsContext,
+  caller: Caller,
+  { record }: SqsQueue,
+  client: RequestClient,
+  received: readonly LeasedMessage[],
+): Promise<void> {
+  try {
+    await caller.reauthenticate();
+    rights.check(caller.principal, 'read', record);
+  } catch (error) {
+    await Promise.allSettled(
+      received.map(({ handle }) => client.settleLease({ queue: record.name, handle }, 'release')),
+    );
+    throw error;
   }
 }
 

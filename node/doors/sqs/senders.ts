@@ -67,20 +67,29 @@ export class Senders {
   }
 
   /** Rejects unless the request was signed as its headers claim, and comes from where its user may. */
-  async prove({ principal, remoteAddress, signed }: Claim, raw: RawRequest): Promise<void> {
+  async prove(claim: Claim, raw: RawRequest): Promise<void> {
+    const { principal, remoteAddress, signed } = claim;
     if (signed === null) return;
     const { signature, key } = signed;
-    const { admin, clients } = this.#node;
     // The body may have taken minutes.
-    if (!admin.isFresh) await clients.whenFresh();
-    if (admin.metadata.access.userByAccessKey(signature.keyId)?.uid !== principal.uid)
-      throw await this.#refused(signature.keyId, remoteAddress, unknownSender(signature));
+    await this.confirm(claim);
     const problem = signatureProblem(raw, signature, key, this.#wall());
     if (problem !== null)
       throw await this.#refused(signature.keyId, remoteAddress, new SqsError('InvalidSignatureException', problem));
     const refusal = this.#entrance.welcome(principal, remoteAddress);
     if (refusal === null) return;
     throw await this.#refused(signature.keyId, remoteAddress, new SqsError('AccessDeniedException', refusal.detail));
+  }
+
+  /** Rejects if the claim's access key has been deleted, or if a local program can no longer log in as the guest. */
+  async confirm({ principal, remoteAddress, signed }: Claim): Promise<void> {
+    const { admin, clients } = this.#node;
+    if (signed !== null && !admin.isFresh) await clients.whenFresh();
+    const signature = signed?.signature ?? null;
+    const user =
+      signature === null ? await this.#guest(remoteAddress) : admin.metadata.access.userByAccessKey(signature.keyId);
+    if (user?.uid !== principal.uid)
+      throw await this.#refused(signature?.keyId ?? '', remoteAddress, unknownSender(signature));
   }
 
   /** Returns the error once the client may be told. */

@@ -16,13 +16,14 @@ import type { ManagedNode } from '../door.ts';
 import { BodyMemory, receive } from '../http-kit/body.ts';
 import { clientAddress } from '../http-kit/client-address.ts';
 import { writePieces } from '../http-kit/writing.ts';
+import { checkTransport } from './access-policy.ts';
 import { Attempts } from './attempts.ts';
 import type { Caller, SqsContext } from './context.ts';
 import { SqsError, toSqsError } from './errors.ts';
 import { FirstReceives } from './first-receives.ts';
 import { messageOperations } from './message-operations.ts';
 import { moveOperations } from './move-operations.ts';
-import { originOf } from './origin.ts';
+import { isSecure, originOf } from './origin.ts';
 import {
   type Answer,
   type Call,
@@ -66,6 +67,8 @@ export class SqsService {
     this.#senders = new Senders(node);
     this.#memory = new BodyMemory(options.bodiesBytesMax);
     this.#limits = options;
+    // Building the cluster's status is expensive, and encryption changes only with a restart.
+    let isEncrypted: boolean | undefined;
     this.#work = {
       admin,
       clients,
@@ -75,6 +78,7 @@ export class SqsService {
       firstReceives: new FirstReceives(admin, wall),
       turns,
       wall,
+      isDiskEncrypted: () => (isEncrypted ??= admin.status().encryption.isOn),
       note: (caller, { vhost, name }, value) =>
         admin.change(caller, { kind: 'setParameter', vhost, component: notesComponent, name, value: value as never }),
     };
@@ -133,6 +137,8 @@ export class SqsService {
         origin: originOf(request),
         vhost: this.#vhostOf(principal),
         signal: hangUp.signal,
+        isSecure: isSecure(request),
+        reauthenticate: () => this.#senders.confirm(claim),
         isXml: call?.isXml ?? true,
       };
       if (call === null) return await this.#sns.answer(raw, caller, requestId);
@@ -155,6 +161,8 @@ export class SqsService {
       queue = this.#queueOf(operation, caller, input);
       const need = needs[operation]?.[1];
       if (need !== undefined) this.#work.rights.check(caller.principal, need, queue);
+      const attributes = this.#work.queues.lookUp(queue)?.notes.attributes;
+      if (attributes !== undefined) checkTransport(caller, 'sqs', operation, queue.name, attributes);
       // A failure must not stop consumers, and the next request tries again.
       await applyRetention(this.#work, queue).catch(ignoreBrokerError);
       return await act(this.#work, caller, input, queue);

@@ -6,9 +6,11 @@ import { type Attributes, objectIn } from '../../../broker/notifications/subscri
 import { fieldOf } from '../../../broker/topology/redrive-policy.ts';
 import { isTopicName, snsArgument } from '../../../broker/topology/sns-topics.ts';
 import { exceededBound } from '../../http-kit/json-bounds.ts';
+import { policyProblem } from '../access-policy.ts';
 import type { Caller } from '../context.ts';
 import { SqsError } from '../errors.ts';
 import type { Input, Output } from '../protocol.ts';
+import { kmsProblem } from '../queue-attributes.ts';
 import { textIn, textsIn } from '../values.ts';
 import { givenAttribute, givenAttributes, hasAll, isFound, pageOf, untilDone, withChanges } from './changes.ts';
 import type { SnsContext, SnsOperations } from './context.ts';
@@ -18,9 +20,9 @@ import { accountIn, type Topic, type TopicName, type TopicNotes, topicComponent 
 
 const tagsMax = 50;
 const policyBounds = { depthMax: 32, valuesMax: 10_000 };
-/** Attributes that are only stored. */
+/** Attributes that accept any text. */
 const inert =
-  /^(DisplayName|Policy|DeliveryPolicy|KmsMasterKeyId|SignatureVersion|TracingConfig|(HTTP|SQS|Lambda|Firehose|Application)((Success|Failure)FeedbackRoleArn|SuccessFeedbackSampleRate))$/;
+  /^(DisplayName|Policy|DeliveryPolicy|SignatureVersion|TracingConfig|(HTTP|SQS|Lambda|Firehose|Application)((Success|Failure)FeedbackRoleArn|SuccessFeedbackSampleRate))$/;
 /** The values of the attributes of FIFO topics. Other topics may have only the first. */
 const choices = new Map([
   ['FifoTopic', ['false', 'true']],
@@ -37,7 +39,7 @@ export const topicOperations: SnsOperations = {
     if (input.DataProtectionPolicy) throw invalidParameter('DataProtectionPolicy is not available: leave it out');
     const attributes = withChanges({}, givenAttributes(input));
     const tags = withTags({}, input);
-    checkAttributes(name, { ...context.topics.find(named)?.notes.attributes, ...attributes });
+    checkAttributes(name, { ...context.topics.find(named)?.notes.attributes, ...attributes }, attributes);
     if (context.admin.metadata.exchange(vhost, name) === undefined) {
       // Another door may have deleted an earlier topic of this name.
       await clearChanges(context, caller, named);
@@ -100,8 +102,9 @@ export const topicOperations: SnsOperations = {
 
   SetTopicAttributes: (context, caller, input, named) =>
     change(context, caller, named, ({ notes }) => {
-      const attributes = withChanges(notes.attributes, givenAttribute(input));
-      checkAttributes(named.name, attributes);
+      const given = givenAttribute(input);
+      const attributes = withChanges(notes.attributes, given);
+      checkAttributes(named.name, attributes, given);
       return { attributes };
     }),
 
@@ -169,7 +172,9 @@ function resource({ topics }: SnsContext, named: TopicName): Topic {
   return topic;
 }
 
-function checkAttributes(topic: string, attributes: Attributes): void {
+/** `given`: the attributes of the request. A stored policy that Warren cannot enforce must not block other changes. */
+function checkAttributes(topic: string, attributes: Attributes, given: Attributes): void {
+  if (attributes.KmsMasterKeyId !== undefined) throw invalidParameter(`KmsMasterKeyId: ${kmsProblem}`);
   const isFifo = topic.endsWith('.fifo');
   if (isFifo !== (attributes.FifoTopic === 'true'))
     throw invalidParameter(
@@ -182,6 +187,8 @@ function checkAttributes(topic: string, attributes: Attributes): void {
       throw invalidParameter(`${name}: for this topic it must be ${allowed.join(' or ')}`);
     if (name.endsWith('Policy')) policyIn(attributes, name);
   }
+  const problem = policyProblem(given.Policy);
+  if (problem !== null) throw invalidParameter(`Policy: ${problem}`);
 }
 
 function policyIn(attributes: Attributes, name: string): object {

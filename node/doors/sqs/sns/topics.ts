@@ -86,7 +86,9 @@ export class Topics {
     const source = changed ?? declared;
     if (!this.#notes.has(source)) {
       const { attributes, tags } = Object(changed?.value ?? parseJson(declared[snsArgument]));
-      this.#notes.set(source, { attributes: attributesIn(attributes), tags: attributesIn(tags) });
+      // Earlier releases stored a KMS key without using it. Reporting that key would claim an encryption that does not exist.
+      const { KmsMasterKeyId: _, ...effective } = attributesIn(attributes);
+      this.#notes.set(source, { attributes: effective, tags: attributesIn(tags) });
     }
     return this.#notes.get(source)!;
   }
