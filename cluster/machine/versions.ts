@@ -276,6 +276,8 @@ export const since = {
   keptReaders: 36,
   /** SQS applies the retention period as the queue's message TTL. An earlier release would not update that TTL when the period changes. */
   queueRetention: 36,
+  /** Parameters of the component `sns-subscription`. An earlier release would leave them behind when it ends a subscription. */
+  subscriptionRecords: 36,
 } as const;
 export type Novelty = keyof typeof since;
 

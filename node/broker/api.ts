@@ -361,7 +361,7 @@ export interface Binding {
   readonly destination: { readonly kind: 'queue' | 'exchange'; readonly name: string };
   readonly routingKey: string;
   readonly arguments: Arguments;
-  /** The door of SNS has checked it as a subscription. */
+  /** The SNS adapter sends this request: it has checked the subscription, and maintains the subscription's record. */
   readonly isSubscription?: boolean;
 }
 export interface ConsumeRequest {

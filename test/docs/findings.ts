@@ -12,6 +12,7 @@ import {
   findingOfBridged,
   findingOfLeftover,
   findingOfLinks,
+  findingOfMissingSubscriber,
   findingOfNoUpstream,
   findingOfUnbound,
 } from '../../node/observe/statistics/bridge-findings.ts';
@@ -143,6 +144,7 @@ function ofBridges(): (Condition | null)[] {
   ].map((fields) => partly<BridgeStatus>({ component: 'push', name: 'resize', since: 0, ...fields }));
   return [
     ...new BridgeFindings({ pushMilliseconds: 0, errorMilliseconds: 1 }).findings(statuses, 0),
+    findingOfMissingSubscriber('/', 'uploads', 'audit'),
     findingOfNoUpstream({ vhost: '/', name: 'from-old' }),
     findingOfUnbound({ vhost: '/', name: 'amq.topic' }),
     findingOfLinks('warren', 1000),

@@ -1,12 +1,28 @@
 // Which exchanges are topics of Amazon SNS, and the queue in which the messages for an HTTP address wait. PURE.
 
-import type { BindingRecord, ExchangeRecord } from '../../../cluster/index.ts';
+import { createHash } from 'node:crypto';
+import type { BindingRecord, ExchangeRecord, ParameterRecord } from '../../../cluster/index.ts';
 import type { QueueDeclaration } from '../api.ts';
 
 /** The argument of a topic's exchange, and of a subscription's binding, with what only SNS uses, as JSON. */
 export const snsArgument = 'x-sns';
 /** The header with the HTTP headers for a subscriber, as JSON. No attribute of a message becomes a header of this name. */
 export const requestHeader = 'x-sqs-request';
+
+/** The component of the parameters that keep a queue's subscription when the queue is deleted. */
+export const subscriptionComponent = 'sns-subscription';
+
+/** A hash, because a topic name and a queue name together can be too long for a parameter name. */
+export const subscriptionRecordName = (topic: string, queue: string): string =>
+  createHash('sha256').update(`${topic} ${queue}`).digest('hex').slice(0, 32);
+
+/** Returns null unless the parameter is a well-formed subscription record. An import can store any value. */
+export function readSubscriptionRecord({ component, name, value }: ParameterRecord) {
+  if (component !== subscriptionComponent) return null;
+  const { topic, queue }: Record<string, unknown> = Object(value);
+  const hasNames = typeof topic === 'string' && typeof queue === 'string';
+  return hasNames && name === subscriptionRecordName(topic, queue) ? { topic, queue } : null;
+}
 
 export const isTopicName = (name: string): boolean => name.length <= 255 && /^[\w-]+(\.fifo)?$/.test(name);
 

@@ -56,7 +56,7 @@ import {
   withTypeOf,
 } from './list-queues.ts';
 import { notesArgument, parseJson, redriveRefusal } from './redrive-policy.ts';
-import { isTopic, notesIn, snsArgument } from './sns-topics.ts';
+import { isTopic, notesIn, snsArgument, subscriptionComponent, subscriptionRecordName } from './sns-topics.ts';
 import { whenDeletable } from './stream-deletion.ts';
 import { streamRefusal } from './stream-refusals.ts';
 
@@ -628,6 +628,18 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
     else if (result.code === ResultCode.refused) {
       const text = `binding of '${destination.name}' to exchange '${source}'`;
       fail(reply, invalidMatch(args) ?? refusedDeclaration(text, result.value));
+    } else if (kind === 'unbind' && binding.isSubscription !== true && notesIn(wanted) !== null) {
+      // Removing the binding of an SNS subscription ends the subscription, so its record must not remain.
+      const record = {
+        vhost,
+        component: subscriptionComponent,
+        name: subscriptionRecordName(source, destination.name),
+      };
+      if (cluster.metadata.parameters.parameter(vhost, record.component, record.name) === undefined) succeed(reply);
+      else
+        cluster.changeMetadata({ kind: 'clearParameter', ...record }, (cleared) =>
+          cleared === null ? fail(reply, metadataUnavailable()) : succeed(reply),
+        );
     } else succeed(reply);
   });
 }

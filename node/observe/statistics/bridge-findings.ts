@@ -128,6 +128,16 @@ export const findingOfUnbound = ({ vhost, name }: Pick<Link, 'vhost' | 'name'>):
   hint: 'bind amq.topic with the wanted keys to an exchange that has no queues',
 });
 
+export const findingOfMissingSubscriber = (vhost: string, topic: string, queue: string): Condition => ({
+  severity: 'warning',
+  kind: 'sns-queue-missing',
+  object: { kind: 'queue', name: queue, vhost },
+  text: `Queue ${queue} is subscribed to the SNS topic ${topic}, but does not exist`,
+  cause:
+    "the queue was deleted. Its messages go to the subscription's dead-letter queue, or are dropped if there is none",
+  hint: 'create the queue again, or unsubscribe it',
+});
+
 export const findingOfLinks = (clusterName: string, linksMax: number): Condition => ({
   severity: 'warning',
   kind: 'federation-links-too-many',

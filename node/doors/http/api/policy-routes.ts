@@ -13,6 +13,7 @@ import { isBridgeComponent, shovelComponent, upstreamComponent } from '../../../
 import { BrokerError } from '../../../base/errors.ts';
 import { upstreamSetComponent } from '../../../bridges/federation/definition.ts';
 import { fieldOf, notesComponent, redriveRefusal } from '../../../broker/topology/redrive-policy.ts';
+import { subscriptionComponent } from '../../../broker/topology/sns-topics.ts';
 import { GlobalParameter, Parameter, Policy } from '../../../http-answers/index.ts';
 import { arrayOf } from '../../../http-answers/parts.ts';
 import { clusterNameParameter, shownClusterName } from '../../../observe/cluster-name.ts';
@@ -243,6 +244,8 @@ function parameterRoutes(context: Context): Route[] {
         const vhost = context.admin.vhost(of);
         const problem = parameterProblem(component);
         if (problem !== null) throw badRequest(problem);
+        if (component === subscriptionComponent)
+          throw badRequest(`${component} parameters cannot be set directly: use the Subscribe operation of SNS`);
         const isNew = find(vhost, component, name) === undefined;
         const given = await readValue(request);
         const value = component === upstreamSetComponent ? readUpstreamSet(metadata, name, given, 'value') : given;

@@ -10,11 +10,13 @@ import { fieldsOf, ownQueueIn } from '../../../bridges/sealed.ts';
 import type { Principal } from '../../../broker/api.ts';
 import { exchangeTypes, isBridgeQueue } from '../../../broker/names.ts';
 import { Findings, MessageBalance, Overview } from '../../../http-answers/index.ts';
+import { isTopic, readSubscriptionRecord } from '../../../broker/topology/sns-topics.ts';
 import { shownClusterName } from '../../../observe/cluster-name.ts';
 import {
   findingOfBridged,
   findingOfLeftover,
   findingOfLinks,
+  findingOfMissingSubscriber,
   findingOfNoUpstream,
   findingOfUnbound,
 } from '../../../observe/statistics/bridge-findings.ts';
@@ -167,6 +169,18 @@ async function federationConditions({ admin, bridges, turns }: Context): Promise
   return found;
 }
 
+/** Reports the first few SNS subscriptions whose queue was deleted. */
+function missingSubscribers({ admin: { metadata } }: Context): Condition[] {
+  const found: Condition[] = [];
+  for (const parameter of metadata.parameters.parameters()) {
+    const [record, vhost] = [readSubscriptionRecord(parameter), parameter.vhost!];
+    if (record === null || metadata.queue(vhost, record.queue) !== undefined) continue;
+    if (!isTopic(metadata.exchange(vhost, record.topic))) continue;
+    if (found.push(findingOfMissingSubscriber(vhost, record.topic, record.queue)) === 10) break;
+  }
+  return found;
+}
+
 async function findingsOf(context: Context, ofFederation: Conditions) {
   const { admin, statistics, options } = context;
   const figures = await statistics.objects();
@@ -192,7 +206,7 @@ async function findingsOf(context: Context, ofFederation: Conditions) {
         : findingOfQueue(queue, depth, statistics.queue(depth.uid));
     if (finding !== null) found.push(finding);
   }
-  ofFederation.update(await federationConditions(context), now);
+  ofFederation.update([...(await federationConditions(context)), ...missingSubscribers(context)], now);
   found.push(...ofFederation.all, ...releaseFindings(admin.status().clusterName, figures, now));
   return { findings: mergeFindings(found), missing };
 }

@@ -18,6 +18,8 @@ export interface SnsContext extends Pick<SqsContext, 'admin' | 'clients' | 'queu
   readonly topics: Topics;
   readonly subscriptions: Subscriptions;
   readonly pushes: PushStore;
+  /** The running writes of missing subscription records, by topic and virtual host. */
+  readonly recording: Map<string, Promise<unknown>>;
   /** Returns 20 digits that rise in this process, and follow its clock. */
   nextSequence(): string;
 }

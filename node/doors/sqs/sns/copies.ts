@@ -72,7 +72,8 @@ export class Copies {
     const raw = isRaw(attributes);
     const properties = protocol === 'sqs' ? this.#forQueue(queue, raw) : this.#forAddress(subscription, raw);
     const shared = this.#rawQueues.get(properties);
-    if (shared !== undefined) return void shared.push(queue.record.uid);
+    // Subscriptions can share a dead-letter queue, and a copy must not name a queue twice.
+    if (shared !== undefined && !shared.includes(queue.record.uid)) return void shared.push(queue.record.uid);
     const queues = [queue.record.uid];
     if (raw) this.#rawQueues.set(properties, queues);
     const link = `${this.#caller.origin}/?Action=Unsubscribe&SubscriptionArn=${arnOf(this.#topic, subscription)}`;

@@ -4,18 +4,21 @@ import { BrokerError } from '../../../base/errors.ts';
 import { Filtered } from '../../../broker/notifications/filter-policy.ts';
 import type { Copy } from '../../../broker/publish/api.ts';
 import { limitsOf, roomIn } from '../../../broker/publish/room.ts';
+import { fieldOf, parseJson, readArn } from '../../../broker/topology/redrive-policy.ts';
 import { eachOf, readBatch } from '../batches.ts';
 import type { Caller } from '../context.ts';
 import { SqsError } from '../errors.ts';
 import { toHeaders } from '../message-attributes.ts';
 import type { Output } from '../protocol.ts';
+import type { SqsQueue } from '../queues.ts';
 import { applyRetention } from '../retention.ts';
 import type { SnsContext, SnsOperations } from './context.ts';
 import { Copies } from './copies.ts';
 import { declareOwnQueue } from './http-subscriptions.ts';
 import { type Notification, readNotification, textFor } from './notification.ts';
 import { invalidParameter, toSnsError } from './protocol.ts';
-import type { Audience } from './subscriptions.ts';
+import { updateRecord } from './subscription-records.ts';
+import type { Audience, Subscription } from './subscriptions.ts';
 import type { Topic } from './topics.ts';
 
 export const publishOperations: SnsOperations = {
@@ -51,6 +54,7 @@ async function prepare(
   topic: Topic,
   messages: readonly Notification[],
 ): Promise<readonly (() => Promise<Output>)[]> {
+  if (context.subscriptions.of(topic).unrecorded.length > 0) await recordSubscriptions(context, caller, topic);
   const audience = context.subscriptions.of(topic);
   const copies: Copies[] = [];
   for (const message of messages) copies.push(await copiesOf(context, caller, topic, audience, message));
@@ -66,6 +70,21 @@ async function prepare(
     await context.clients.fanOut(caller.principal, topic.vhost, request, context.options.windowBytes);
     return receipt;
   });
+}
+
+/** Writes the missing records of a topic's subscriptions. Concurrent publishes share the work. */
+function recordSubscriptions(context: SnsContext, caller: Caller, topic: Topic): Promise<unknown> {
+  const { recording, subscriptions } = context;
+  const key = `${topic.name} ${topic.vhost}`;
+  if (!recording.has(key)) {
+    const updates = subscriptions.of(topic).unrecorded.map((id) => updateRecord(context, caller, topic, id));
+    // The bindings are enough to deliver this publish, and the next publish repeats a failed write.
+    recording.set(
+      key,
+      Promise.allSettled(updates).then(() => recording.delete(key)),
+    );
+  }
+  return recording.get(key)!;
 }
 
 async function copiesOf(
@@ -94,6 +113,10 @@ async function copiesOf(
       queue = find();
     }
     if (queue !== null) copies.add(subscription, queue);
+    else if (subscription.protocol === 'sqs') {
+      const deadLetters = deadLetterQueueOf(context, topic, subscription);
+      if (deadLetters !== null) copies.add(subscription, deadLetters);
+    }
   }
   if (hasOthers) {
     const served = new Set(
@@ -103,6 +126,13 @@ async function copiesOf(
     copies.addPlain((route?.shards ?? []).flatMap(({ queues }) => queues).filter((uid) => !served.has(uid)));
   }
   return copies;
+}
+
+/** Returns the queue that gets a subscription's messages while its own queue is missing, or null. */
+function deadLetterQueueOf({ queues }: SnsContext, { vhost }: Topic, { attributes }: Subscription): SqsQueue | null {
+  const arn = fieldOf(parseJson(attributes.RedrivePolicy), 'deadLetterTargetArn');
+  const name = typeof arn === 'string' ? readArn(arn)?.name : undefined;
+  return name === undefined ? null : queues.lookUp({ vhost, name });
 }
 
 /** Rejects if a queue that refuses publishes at its limit has no room for a copy. Returns such queues that are exclusive, since no operator could unbind them. */

@@ -10,6 +10,7 @@ import { notesIn, snsArgument } from '../../../broker/topology/sns-topics.ts';
 import type { Caller } from '../context.ts';
 import type { SnsContext } from './context.ts';
 import { invalidParameter } from './protocol.ts';
+import { clearRecord, writeRecord } from './subscription-records.ts';
 import { type QueueSubscription, subscriptionId } from './subscriptions.ts';
 import type { Topic, TopicName } from './topics.ts';
 
@@ -64,7 +65,7 @@ export async function subscribeQueue(
   wanted: Omit<Wanted, 'revision'>,
 ): Promise<boolean> {
   const own = await bindQueue(context, caller, topic, { ...wanted, revision: 0 });
-  const isOwn = (binding: BindingRecord) => notesIn(binding) === notesIn(own);
+  const isOwn = (binding: BindingRecord | null) => binding !== null && notesIn(binding) === notesIn(own);
   const all = [...context.subscriptions.of(topic).subscriptions.values()];
   const ofQueues = all.filter((one) => one.protocol === 'sqs');
   const at = ofQueues.findIndex(({ queue }) => queue === wanted.queue);
@@ -83,15 +84,32 @@ export async function rebindQueue(
   earlier: QueueSubscription,
   attributes: Attributes,
 ): Promise<boolean> {
+  if (earlier.binding === null) {
+    // Without a binding, no call to the broker checks this permission.
+    context.rights.check(caller.principal, 'write', { vhost: topic.vhost, name: earlier.queue });
+    return writeRecord(context, caller, topic, { ...earlier, attributes });
+  }
   const own = await bindQueue(context, caller, topic, { ...earlier, attributes, revision: earlier.revision + 1 });
   const latest = context.subscriptions.of(topic).subscriptions.get(earlier.id);
-  const isOwn = (binding: BindingRecord) => notesIn(binding) === notesIn(own);
+  const isOwn = (binding: BindingRecord | null) => binding !== null && notesIn(binding) === notesIn(own);
   const counts = context.admin.metadata.isBound(earlier.binding) && latest?.protocol === 'sqs' && isOwn(latest.binding);
   await unbindQueue(context, caller, topic, earlier, (binding) => isOwn(binding) !== counts);
   return counts;
 }
 
-export async function unbindQueue(
+/** Ends the subscription of a queue, whether or not the queue exists. */
+export async function unsubscribeQueue(
+  context: SnsContext,
+  caller: Caller,
+  topic: TopicName,
+  subscription: QueueSubscription,
+): Promise<void> {
+  context.rights.check(caller.principal, 'write', { vhost: topic.vhost, name: subscription.queue });
+  await unbindQueue(context, caller, topic, subscription);
+  await clearRecord(context, caller, topic, subscription.queue);
+}
+
+async function unbindQueue(
   { admin }: SnsContext,
   caller: Caller,
   { vhost, name }: TopicName,
@@ -102,6 +120,7 @@ export async function unbindQueue(
     (binding) => binding.source === name && notesIn(binding) !== null && isMeant(binding),
   );
   await admin.as(caller, vhost, async (client) => {
-    for (const binding of bindings) await client.ask<void>((channel, reply) => channel.unbind(binding, reply));
+    for (const binding of bindings)
+      await client.ask<void>((channel, reply) => channel.unbind({ ...binding, isSubscription: true }, reply));
   });
 }

@@ -38,7 +38,7 @@ export class SnsService {
       return `${(this.#sequence = now > this.#sequence ? now : this.#sequence + 1n)}`;
     };
     const [topics, subscriptions] = [new Topics(admin, queues), new Subscriptions(admin, pushes)];
-    this.#context = { ...sqs, options, pushes, topics, subscriptions, nextSequence };
+    this.#context = { ...sqs, options, pushes, topics, subscriptions, nextSequence, recording: new Map() };
     this.#entrance = entrance;
     this.#valueBytesMax = valueBytesMax;
   }

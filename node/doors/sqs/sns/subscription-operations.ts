@@ -23,7 +23,8 @@ import {
   withAllRights,
 } from './http-subscriptions.ts';
 import { invalidParameter } from './protocol.ts';
-import { queueFor, rebindQueue, subscribeQueue, unbindQueue } from './queue-subscriptions.ts';
+import { queueFor, rebindQueue, subscribeQueue, unsubscribeQueue } from './queue-subscriptions.ts';
+import { updateRecord } from './subscription-records.ts';
 import { arnOf, type Subscription, subscriptionId } from './subscriptions.ts';
 import { retryPolicyOf, visibleTopics } from './topic-operations.ts';
 import { accountIn, type Topic, type TopicName } from './topics.ts';
@@ -58,7 +59,11 @@ export const subscriptionOperations: SnsOperations = {
     context.topics.get(named);
     if (!hasAll({ ...usual, ...one.attributes }, attributes))
       throw invalidParameter('Attributes Reason: Subscription already exists with different attributes');
-    if (one.protocol !== 'sqs') {
+    if (one.protocol === 'sqs') {
+      // A queue that was created again needs a new binding, for messages that other protocols publish to the exchange.
+      if (one.binding === null) await subscribeQueue(context, caller, topic, one);
+      await updateRecord(context, caller, topic, id);
+    } else {
       checkOwner(caller, one);
       const { url, headers } = one.opened?.definition ?? {};
       const password = address?.headers?.authorization;
@@ -82,10 +87,10 @@ export const subscriptionOperations: SnsOperations = {
       const ownsTopic = context.rights.of(caller.principal, named.vhost).has('configure', 'exchange', named.name);
       if (!ownsTopic) checkOwner(caller, one);
       const by = ownsTopic ? withAllRights(caller) : caller;
-      await (one.protocol === 'sqs' ? unbindQueue(context, by, named, one) : deletePush(context, caller, one));
+      await (one.protocol === 'sqs' ? unsubscribeQueue(context, by, named, one) : deletePush(context, caller, one));
       // A change may have bound the queue again. A new subscription of it stays.
       const left = context.subscriptions.of(named).subscriptions.get(one.id);
-      return left?.protocol !== 'sqs' || left.revision === 0;
+      return left?.protocol !== 'sqs' || (left.binding !== null && left.revision === 0);
     });
     return {};
   },
@@ -100,6 +105,7 @@ export const subscriptionOperations: SnsOperations = {
         ? rebindQueue(context, caller, named, one, attributes)
         : changePush(context, caller, one, { attributes: JSON.stringify(attributes) });
     });
+    await updateRecord(context, caller, named, idIn(input));
     return {};
   },
 

@@ -1,11 +1,13 @@
-// Finds the subscriptions of a topic in the metadata. Each is one record, so it is whole whenever it exists.
+// Finds the subscriptions of a topic in the metadata.
 //
-//   a queue           a binding whose argument `x-sns` has the attributes. During a change there are two, and the higher revision counts
+//   a queue           a binding whose argument `x-sns` has the attributes. During a change there are two, and the higher revision counts.
+//                     After the queue's deletion, the record of `subscription-records.ts`
 //   an HTTP address   a push with a `topic`
 //
 // State owned: what was read, until the metadata changes.
 
-import type { BindingRecord, ParameterRecord } from '../../../../cluster/index.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { type BindingRecord, isInForce, type ParameterRecord } from '../../../../cluster/index.ts';
 import { pushComponent } from '../../../base/bridge-components.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { PushDefinition } from '../../../bridges/pushes/definition.ts';
@@ -14,7 +16,7 @@ import type { Administration } from '../../../broker/admin/administration.ts';
 import type { Filter } from '../../../broker/notifications/filter-policy.ts';
 import { type Attributes, attributesIn, filterOf } from '../../../broker/notifications/subscription-terms.ts';
 import { accountOf, parseJson, vhostOfAccount, withAccounts } from '../../../broker/topology/redrive-policy.ts';
-import { notesIn } from '../../../broker/topology/sns-topics.ts';
+import { notesIn, readSubscriptionRecord } from '../../../broker/topology/sns-topics.ts';
 import type { PushStore } from '../../door.ts';
 import { sha256 } from '../sending.ts';
 import type { TopicName } from './topics.ts';
@@ -28,7 +30,8 @@ interface Common {
 }
 export interface QueueSubscription extends Common {
   readonly protocol: 'sqs';
-  readonly binding: BindingRecord;
+  /** Null: the binding was deleted with its queue. */
+  readonly binding: BindingRecord | null;
   readonly revision: number;
   /** The ARN as the subscriber has given it. */
   readonly endpoint: string;
@@ -46,6 +49,8 @@ export interface Audience {
   readonly subscriptions: ReadonlyMap<string, Subscription>;
   /** Other doors have bound something by the empty key. */
   readonly hasOthers: boolean;
+  /** The ids of the queue subscriptions whose record is missing or outdated. */
+  readonly unrecorded: readonly string[];
 }
 
 /** Follows from the names, so that requests which subscribe at the same time make one subscription. */
@@ -61,8 +66,8 @@ export class Subscriptions {
   readonly #filters = new WeakMap<Subscription, Filter | null>();
   #appliedIndex = -1;
   readonly #audiences = new Map<string, Audience>();
-  /** By virtual host and topic. */
-  readonly #pushes = new Map<string, Map<unknown, ParameterRecord[]>>();
+  /** Pushes and subscription records, by virtual host and topic. */
+  readonly #parameters = new Map<string, Map<unknown, ParameterRecord[]>>();
 
   constructor(admin: Pick<Administration, 'metadata'>, store: PushStore) {
     this.#admin = admin;
@@ -74,7 +79,7 @@ export class Subscriptions {
     if (appliedIndex !== this.#appliedIndex) {
       this.#appliedIndex = appliedIndex;
       this.#audiences.clear();
-      this.#pushes.clear();
+      this.#parameters.clear();
     }
     const key = `${name} ${vhost}`;
     const audience = this.#audiences.get(key) ?? this.#find(vhost, name);
@@ -105,12 +110,23 @@ export class Subscriptions {
         if (one.revision > (ofQueues.get(one.id)?.revision ?? -1)) ofQueues.set(one.id, one);
       }
     }
-    const subscriptions = new Map<string, Subscription>(ofQueues);
-    for (const parameter of this.#pushesIn(vhost).get(topic) ?? []) {
-      const one = this.#once(vhost, parameter, () => this.#readPush(topic, parameter));
-      subscriptions.set(one.id, one);
+    // Subscriptions without a binding come first, because `subscribeQueue` takes the order of the others for their age.
+    const subscriptions = new Map<string, Subscription>();
+    const pushes: Subscription[] = [];
+    const unrecorded = new Set(ofQueues.keys());
+    for (const parameter of this.#parametersIn(vhost).get(topic) ?? []) {
+      if (parameter.component === pushComponent) {
+        pushes.push(this.#once(vhost, parameter, () => this.#readPush(topic, parameter)));
+        continue;
+      }
+      const recorded = this.#once(vhost, parameter, () => readRecord(topic, parameter));
+      const bound = ofQueues.get(recorded.id);
+      if (bound === undefined) subscriptions.set(recorded.id, recorded);
+      else if (isDeepStrictEqual(bound.attributes, recorded.attributes)) unrecorded.delete(bound.id);
     }
-    return { subscriptions, hasOthers };
+    for (const one of [...ofQueues.values(), ...pushes]) subscriptions.set(one.id, one);
+    const hasRecords = isInForce('subscriptionRecords', this.#admin.metadata.machineVersion);
+    return { subscriptions, hasOthers, unrecorded: hasRecords ? [...unrecorded] : [] };
   }
 
   #once<S extends Subscription>(vhost: string, source: object, read: () => S): S {
@@ -133,15 +149,16 @@ export class Subscriptions {
     return { ...one, attributes, ...(one.protocol === 'sqs' && { endpoint: here(one.endpoint) }) };
   }
 
-  #pushesIn(vhost: string): ReadonlyMap<unknown, readonly ParameterRecord[]> {
-    const known = this.#pushes.get(vhost);
+  #parametersIn(vhost: string): ReadonlyMap<unknown, readonly ParameterRecord[]> {
+    const known = this.#parameters.get(vhost);
     if (known !== undefined) return known;
     const byTopic = new Map<unknown, ParameterRecord[]>();
     for (const parameter of this.#admin.metadata.parameters.parameters(vhost)) {
-      const topic = parameter.component === pushComponent ? fieldsOf(parameter)?.topic : undefined;
+      const topic =
+        parameter.component === pushComponent ? fieldsOf(parameter)?.topic : readSubscriptionRecord(parameter)?.topic;
       if (topic !== undefined) (byTopic.get(topic) ?? byTopic.set(topic, []).get(topic)!).push(parameter);
     }
-    this.#pushes.set(vhost, byTopic);
+    this.#parameters.set(vhost, byTopic);
     return byTopic;
   }
 
@@ -159,6 +176,20 @@ export class Subscriptions {
       opened,
     };
   }
+}
+
+function readRecord(topic: string, { value }: ParameterRecord): QueueSubscription {
+  const { queue, endpoint, attributes } = Object(value);
+  return {
+    id: subscriptionId(topic, 'queue', queue),
+    protocol: 'sqs',
+    queue,
+    binding: null,
+    isPending: false,
+    attributes: attributesIn(attributes),
+    revision: 0,
+    endpoint: typeof endpoint === 'string' ? endpoint : queue,
+  };
 }
 
 function readBinding(binding: BindingRecord): QueueSubscription {

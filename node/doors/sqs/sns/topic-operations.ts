@@ -16,6 +16,7 @@ import { givenAttribute, givenAttributes, hasAll, isFound, pageOf, untilDone, wi
 import type { SnsContext, SnsOperations } from './context.ts';
 import { deletePush } from './http-subscriptions.ts';
 import { invalidParameter } from './protocol.ts';
+import { clearRecord } from './subscription-records.ts';
 import { accountIn, type Topic, type TopicName, type TopicNotes, topicComponent } from './topics.ts';
 
 const tagsMax = 50;
@@ -243,8 +244,16 @@ async function change(
   return {};
 }
 
-async function clearChanges({ admin }: SnsContext, caller: Caller, { vhost, name }: TopicName): Promise<void> {
+/** Removes the parameters of a deleted topic: its changed attributes, and the records of its queue subscriptions. */
+async function clearChanges(context: SnsContext, caller: Caller, topic: TopicName): Promise<void> {
+  const [{ admin }, { vhost, name }] = [context, topic];
+  const subscriptions = [...context.subscriptions.of(topic).subscriptions.values()];
   const expects = admin.metadata.parameters.parameter(vhost, topicComponent, name)?.value;
-  if (expects !== undefined)
-    await isFound(admin.change(caller, { kind: 'clearParameter', vhost, component: topicComponent, name, expects }));
+  await Promise.all([
+    expects !== undefined &&
+      isFound(admin.change(caller, { kind: 'clearParameter', vhost, component: topicComponent, name, expects })),
+    ...subscriptions.map(
+      (one) => one.protocol === 'sqs' && one.binding === null && clearRecord(context, caller, topic, one.queue),
+    ),
+  ]);
 }

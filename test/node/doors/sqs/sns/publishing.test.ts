@@ -143,13 +143,8 @@ it('shares the empty key with other protocols', async () => {
   expect(await bodies('wants-envelope')).toHaveLength(1);
 });
 
-it('ends a subscription with its queue, and refuses one without a queue', async () => {
+it('refuses a subscription without a queue', async () => {
   const TopicArn = await topic('ending');
-  const SubscriptionArn = await subscribe(TopicArn, 'deleted');
-  await world.sqs('DeleteQueue', { QueueUrl: 'deleted' });
-  expect((await publish(TopicArn, 'm')).code).toBeNull();
-  expect((await world.sns('GetSubscriptionAttributes', { SubscriptionArn })).code).toBe('NotFound');
-  expect((await world.sns('Unsubscribe', { SubscriptionArn })).code).toBeNull();
   const refused = await world.sns('Subscribe', { TopicArn, Protocol: 'sqs', Endpoint: queueArn('deleted') });
   expect(refused.one('Message')).toContain("there is no queue 'deleted'");
 });
