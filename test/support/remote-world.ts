@@ -21,22 +21,22 @@ export async function startRemote(...given: Parameters<typeof startShovels>) {
   const net = new OtherBroker(world);
   await net.listen();
   world.dial = (place, events) => net.dial(place, events);
-  const upstream = (more: Partial<UpstreamDefinition>, name = 'up') => {
+  const upstream = (more: Partial<UpstreamDefinition>, name = 'up', vhost = '/') => {
     const userUid = world.cluster.metadata.access.user('ann')!.uid;
     const definition = { uri: other, user: 'ann', ...more };
     return world.change(
       seal(
         world.sealer,
-        { vhost: '/', component: 'federation-upstream', name },
+        { vhost, component: 'federation-upstream', name },
         { definition, userUid },
         sealedUpstreamFields,
       ),
     );
   };
-  const policy = async (name: string, definition: JsonObject = { 'federation-upstream': 'up' }) => {
+  const policy = async (name: string, definition: JsonObject = { 'federation-upstream': 'up' }, vhost = '/') => {
     await world.change({
       kind: 'setPolicy',
-      vhost: '/',
+      vhost,
       name,
       pattern: `^${name}$`,
       applyTo: 'all',

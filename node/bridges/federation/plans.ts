@@ -6,7 +6,7 @@ import type { ParameterRecord } from '../../../cluster/index.ts';
 import type { BridgeNode } from '../ports.ts';
 import { ownName } from '../remote/topology.ts';
 import { type Inherited, ownerOf, unseal } from '../sealed.ts';
-import { shovelTerms } from '../shovels/definition.ts';
+import { type ShovelTerms, type StoredShovel, shovelTerms } from '../shovels/definition.ts';
 import { planPull } from '../shovels/plan.ts';
 import type { Plan } from '../work.ts';
 import { LocalBindings } from './bindings.ts';
@@ -61,17 +61,21 @@ function planLink({ sealer, broker }: BridgeNode, link: Link, bindings: LocalBin
     'src-uri': definition.uri,
     'dest-uri': `amqp:///${encodeURIComponent(vhost)}`,
   };
+  const termsOf = (fields: Partial<StoredShovel>): ShovelTerms => {
+    const terms = shovelTerms({ ...common, ...fields });
+    // As in RabbitMQ, and unlike for a shovel, a URI without a path means the virtual host of the federated queue or exchange.
+    return { ...terms, from: terms.from && { ...terms.from, defaultVhost: vhost } };
+  };
   if (type === 'queue') {
     // The upstream's own consumers come first.
-    const terms = shovelTerms({
-      ...common,
+    const terms = termsOf({
       'src-consumer-args': { 'x-priority': -1 },
       'dest-queue': local,
       'dest-predeclared': true,
     });
     return { parameter, plan: planPull(parameter, terms, userUid, (run) => new QueueFeed(run, link, definition)) };
   }
-  const terms = shovelTerms({ ...common, 'dest-exchange': local, 'dest-unroutable': 'drop' });
+  const terms = termsOf({ 'dest-exchange': local, 'dest-unroutable': 'drop' });
   const owner = ownerOf(definition, broker.clusterId);
   const remoteQueue = ownName(`federation: ${remote}`, [owner, vhost, local, upstream.name, remote]);
   const plan = planPull(

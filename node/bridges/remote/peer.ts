@@ -64,8 +64,8 @@ export class Peer {
   }
 
   #connect(): void {
-    const { uris } = this.#remote;
-    const address = readAddress(uris[this.#turn++ % uris.length]!);
+    const { uris, defaultVhost } = this.#remote;
+    const address = readAddress(uris[this.#turn++ % uris.length]!, defaultVhost);
     const began = this.#run.node.clock.now();
     if (typeof address === 'string')
       return this.#closed(

@@ -12,6 +12,8 @@ export interface Remote {
   /** An import can store a placeholder in place of a URI. */
   readonly uris: readonly string[];
   readonly reconnectMillisecondsMax: number;
+  /** The virtual host for a URI without a path. Absent: '/'. */
+  readonly defaultVhost?: string;
 }
 
 export interface Address extends WirePlace {
@@ -38,7 +40,7 @@ export function readLocalUri(uri: string): { readonly vhost: string; readonly us
 }
 
 /** Reads a URI with a host. A text tells what is wrong with it, and repeats nothing of it. */
-export function readAddress(uri: string): Address | string {
+export function readAddress(uri: string, defaultVhost = '/'): Address | string {
   const parts =
     /^amqp(s?):\/\/(?:([^:@/?#]*)(?::([^@/?#]*))?@)?([\w.-]+|\[[\da-f:.]+\])(?::(\d*))?(?:\/([^@/?#]*))?(?:\?([^@#]*))?$/i.exec(
       uri,
@@ -52,7 +54,7 @@ export function readAddress(uri: string): Address | string {
   const problem = queryProblem(query);
   if (problem !== null) return problem;
   try {
-    const vhost = decodeURIComponent(path || '/');
+    const vhost = path ? decodeURIComponent(path) : defaultVhost;
     if (Buffer.byteLength(vhost) > 255) return 'has a vhost of more than 255 bytes';
     return {
       // Only the parser of HTTP's addresses turns `0x7f.1` into the form that the guard knows.

@@ -3,7 +3,25 @@
 import { describe, expect, it, vi } from 'vitest';
 import { linksIn } from '../../../node/bridges/federation/links.ts';
 import { numbers } from '../../support/push-world.ts';
-import { startRemote } from '../../support/remote-world.ts';
+import { other, startRemote } from '../../support/remote-world.ts';
+
+it.each([
+  [other, 'from shop'],
+  [`${other}/%2F`, 'from the default'],
+])('reads the right virtual host of the upstream %s', async (uri, body) => {
+  const world = await startRemote();
+  await world.change({ kind: 'setVhost', name: 'shop' });
+  await world.permit({ vhost: 'shop' });
+  const client = world.client('shop');
+  for (const name of ['q', 'federated']) await client.declare(name);
+  client.publish('q', 'from shop');
+  await world.publish(['from the default']);
+  await world.upstream({ uri, queue: 'q' }, 'up', 'shop');
+  await world.policy('federated', { 'federation-upstream': 'up' }, 'shop');
+  await client.consume('federated', { noAck: true });
+  await world.run(3_000);
+  expect(client.bodies).toEqual([body]);
+});
 
 describe('a federated queue', () => {
   async function start() {
