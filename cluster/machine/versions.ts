@@ -278,6 +278,8 @@ export const since = {
   queueRetention: 36,
   /** Parameters of the component `sns-subscription`. An earlier release would leave them behind when it ends a subscription. */
   subscriptionRecords: 36,
+  /** `ConsumeFlag.pushes`. */
+  pushLeases: 36,
 } as const;
 export type Novelty = keyof typeof since;
 

@@ -98,6 +98,8 @@ export interface StoreBounds {
   readonly dropsPostponed?: boolean;
   /** The strategy at-least-once applies with every overflow behaviour. Absent: only with `reject-publish`. */
   readonly keepsLettersAlways?: boolean;
+  /** A lease of a receiver with `ConsumeFlag.pushes` that runs out is not a failed delivery (`receivers.ts`). Absent: the flag has no effect. */
+  readonly hasPushLeases?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -168,6 +170,7 @@ export const openStoreBounds: StoreBounds = {
   keepsLettersAlways: true,
   hasWillAuthors: true,
   readsKeepFrontOpen: true,
+  hasPushLeases: true,
 };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

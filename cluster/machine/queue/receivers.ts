@@ -13,14 +13,16 @@
 //     extend it.
 //   - One receive of a message is named by the number of times that the message was received: that never repeats, because each end but `release`
 //     counts (up to 4 million).
+//   - A push settles or extends every lease in time, and reports a failure by extending. So a lease that runs out untouched means that the push's
+//     node has died, and is not a failed delivery. `reservedBit` marks such a lease while it is in `TimedLeases`, and nowhere else.
 
 import type { ByteReader, ByteWriter } from '../bytes.ts';
-import { ResultCode, SettleOperation } from '../commands.ts';
+import { ConsumeFlag, ResultCode, SettleOperation } from '../commands.ts';
 import { hasLists, type StoreBounds } from './bounds.ts';
 import { DueQueues } from './due.ts';
 import { Leases } from './leases.ts';
 import type { Consumer, Owner, Queue } from './queue.ts';
-import { acquiredCountOf } from './standing.ts';
+import { acquiredCountOf, reservedBit } from './standing.ts';
 import { type LeasedRow, TimedLeases } from './timed-leases.ts';
 
 /** A rule of machine version 7. */
@@ -68,6 +70,8 @@ export class Receivers {
   readonly #served = new Set<Consumer>();
   /** Leases that are being removed. Empty between calls. */
   readonly #ended = new Leases();
+  /** As `#ended`, for the leases of pushes that have run out. */
+  readonly #abandoned = new Leases();
 
   constructor(host: ReceiversHost) {
     this.#host = host;
@@ -95,7 +99,9 @@ export class Receivers {
     this.#served.add(receiver);
     // The next receive gets none of the groups that this one has.
     if (taken % receiver.unsettledMax === 0) queue.groups?.close(receiver);
-    this.#add(queue, row, receiver.leaseMilliseconds, receiver.receiver, taken);
+    const isOfPush = (receiver.flags & ConsumeFlag.pushes) !== 0 && this.#host.bounds.hasPushLeases === true;
+    const leased = isOfPush ? { ...row, history: row.history | reservedBit } : row;
+    this.#add(queue, leased, receiver.leaseMilliseconds, receiver.receiver, taken);
     return taken;
   }
 
@@ -145,6 +151,8 @@ export class Receivers {
       this.#updateDue(queue, timed);
       if (this.#ended.unsettled > 0)
         this.#host.settlements.settleLeases(queue, this.#ended, SettleOperation.requeue, true);
+      if (this.#abandoned.unsettled > 0)
+        this.#host.settlements.settleLeases(queue, this.#abandoned, SettleOperation.requeue, false);
       if (!hasRoom) return;
     }
   }
@@ -153,7 +161,8 @@ export class Receivers {
     timed.findFirst();
     const graceEnd = this.termBegan + graceMilliseconds;
     if (timed.term !== this.term && graceEnd > this.#host.now) return timed.prolong(graceEnd, this.term);
-    this.#end(timed.found);
+    const row = timed.found;
+    this.#end(withoutMark(row), (row.history & reservedBit) === 0 ? this.#ended : this.#abandoned);
     timed.remove();
   }
 
@@ -200,7 +209,7 @@ export class Receivers {
     const { timed } = queue;
     this.#host.touch(queue);
     if (timed?.find(index, ordinal)) {
-      const row = timed.found;
+      const row = withoutMark(timed.found);
       if (!isAny && acquiredCountOf(row.history, row.standing) + 1 !== receives) return ResultCode.lost;
       timed.remove();
       this.#updateDue(queue, timed);
@@ -222,8 +231,8 @@ export class Receivers {
     return { index, ordinal, bytes, history, standing };
   }
 
-  #end({ index, ordinal, bytes, history, standing }: LeasedRow): void {
-    this.#ended.push(index, ordinal, bytes, history, standing);
+  #end({ index, ordinal, bytes, history, standing }: LeasedRow, leases = this.#ended): void {
+    leases.push(index, ordinal, bytes, history, standing);
   }
 
   #updateDue(queue: Queue, timed: TimedLeases): void {
@@ -231,3 +240,6 @@ export class Receivers {
     else this.#queues.set(timed, timed.firstEnd);
   }
 }
+
+const withoutMark = (row: LeasedRow): LeasedRow =>
+  (row.history & reservedBit) === 0 ? row : { ...row, history: row.history & ~reservedBit };

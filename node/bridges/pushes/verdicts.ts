@@ -31,6 +31,7 @@ type Answered = Extract<Answer, { kind: 'answered' }>;
 const none: ReadonlySet<number> = new Set();
 const hints = {
   forbidden: 'change the address, or the setting bridges.allow on every node',
+  lambda: "check the function's state and configuration in AWS Lambda, which has not run it",
   unreached: 'start the target, or correct its address',
   unanswered: "see the target's log; raise the timeout if it needs more time, or lower the concurrency to its workers",
 };
@@ -44,10 +45,11 @@ export function judge(answer: Answer, { post, ids }: Composed, now: number): Ver
   }
   const { status, headers } = answer;
   const text = `status ${status}`;
-  const hint = outageHint(status);
+  const isLambdaOutage = post.needsBody && isRefusedByLambda(answer);
+  const hint = outageHint(status) ?? (isLambdaOutage ? hints.lambda : null);
   if (hint !== null) {
     const wait = headers['retry-after'];
-    const isDoubtful = status !== 429 && wait === undefined;
+    const isDoubtful = status !== 429 && wait === undefined && !isLambdaOutage;
     return {
       kind: 'outage',
       text,
@@ -62,6 +64,16 @@ export function judge(answer: Answer, { post, ids }: Composed, now: number): Ver
   if (typeof failed === 'string')
     return { kind: 'judged', text: `${text}, but ${failed}`, failed: new Set(ids.keys()) };
   return { kind: 'judged', text: failed.size === 0 ? text : `${text}, ${failed.size} of ${ids.length} failed`, failed };
+}
+
+/** The values of `x-amzn-ErrorType` that a message can cause. The last one is API Gateway's answer when the function has failed. */
+const messageErrors =
+  /^(RequestTooLarge|InvalidRequestContent|UnsupportedMediaType|RecursiveInvocation|BadRequest|InternalServerError)Exception\b/;
+
+/** True if Lambda did not run the function for a reason of its own, such as a pending function (409) or a service failure (500). */
+function isRefusedByLambda({ status, headers }: Answered): boolean {
+  const type = headers['x-amzn-errortype'];
+  return status >= 400 && type !== undefined && !messageErrors.test(type);
 }
 
 /** Null: the status is about the messages. */

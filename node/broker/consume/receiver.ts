@@ -10,14 +10,7 @@
 // State owned: the waiting requests, and those whose messages are being read. Invariants: each request is answered once, unless it gives up; each
 // message is given to one request, or released.
 
-import {
-  ConsumeFlag,
-  type NewLease,
-  type QueueRecord,
-  ResultCode,
-  SettleOperation,
-  type Timer,
-} from '../../../cluster/index.ts';
+import { type NewLease, type QueueRecord, ResultCode, SettleOperation, type Timer } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { bodyBytesOf, storedBytesOf } from '../../message/stored.ts';
 import type { LeasedMessage, ReceiveRequest, Reply } from '../api.ts';
@@ -80,6 +73,7 @@ export class Receiver {
   readonly #broker: BrokerContext;
   readonly #perReceive: number;
   readonly #leaseMilliseconds: number;
+  readonly #flags: number;
   /** Called when the shard does not know the receiver any more. */
   readonly #ended: () => void;
   /** Ordinals up to here were granted. */
@@ -105,6 +99,7 @@ export class Receiver {
     queue: QueueRecord,
     perReceive: number,
     leaseMilliseconds: number,
+    flags: number,
     ended: () => void,
   ) {
     this.number = broker.newConsumerNumber();
@@ -112,6 +107,7 @@ export class Receiver {
     this.#broker = broker;
     this.#perReceive = perReceive;
     this.#leaseMilliseconds = leaseMilliseconds;
+    this.#flags = flags;
     this.#ended = ended;
   }
 
@@ -221,7 +217,7 @@ export class Receiver {
     this.#grantedTo = this.#perReceive;
     const terms = { unsettledMax: this.#perReceive, grantedTo: this.#grantedTo, priority: 0, tag: '' };
     const leaseMilliseconds = this.#leaseMilliseconds;
-    const command = { consumer, queue: queue.uid, ...terms, flags: ConsumeFlag.receives, leaseMilliseconds };
+    const command = { consumer, queue: queue.uid, ...terms, flags: this.#flags, leaseMilliseconds };
     this.#pipe.consume(this, command, (result) => {
       if (result?.code === ResultCode.ok) {
         this.#isAttached = true;

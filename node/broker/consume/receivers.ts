@@ -2,7 +2,7 @@
 //
 // State owned: the receivers, by their consumer numbers. The shards' events about them come through here.
 
-import type { NewLease, QueueRecord } from '../../../cluster/index.ts';
+import { ConsumeFlag, isInForce, type NewLease, type QueueRecord } from '../../../cluster/index.ts';
 import type { LeasedMessage, ReceiveRequest, Reply } from '../api.ts';
 import type { BrokerContext, LeaseReceivers } from '../context.ts';
 import { newReceive, Receiver } from './receiver.ts';
@@ -21,10 +21,13 @@ export class Receivers implements LeaseReceivers {
 
   receive(queue: QueueRecord, request: ReceiveRequest, reply: Reply<readonly LeasedMessage[]>): () => void {
     const { count, leaseMilliseconds, bytesMax, waitMilliseconds } = request;
-    const key = `${queue.uid} ${count} ${leaseMilliseconds} ${request.client === undefined}`;
+    const isOfPush = request.client !== undefined;
+    const hasPushLeases = isOfPush && isInForce('pushLeases', this.#broker.cluster.metadata.machineVersion);
+    const flags = ConsumeFlag.receives | (hasPushLeases ? ConsumeFlag.pushes : 0);
+    const key = `${queue.uid} ${count} ${leaseMilliseconds} ${isOfPush} ${flags}`;
     let receiver = this.#byTerms.get(key);
     if (receiver === undefined || receiver.isEnding) {
-      const made: Receiver = new Receiver(this.#broker, queue, count, leaseMilliseconds, () => {
+      const made: Receiver = new Receiver(this.#broker, queue, count, leaseMilliseconds, flags, () => {
         this.#receivers.delete(made.number);
         if (this.#byTerms.get(key) === made) this.#byTerms.delete(key);
       });

@@ -76,10 +76,11 @@ export function findDead(
   queue: SqsQueue,
   received: readonly LeasedMessage[],
   instead?: DeadLetterRule,
+  triesOf = ({ receives }: LeasedMessage) => receives,
 ): Dead | null {
   const policy = redrivePolicyOf(queue.notes.attributes);
   const tries = instead?.tries ?? policy?.maxReceiveCount;
-  const dead = tries === undefined ? [] : received.filter(({ receives }) => receives > tries);
+  const dead = tries === undefined ? [] : received.filter((message) => triesOf(message) > tries);
   if (dead.length === 0) return null;
   const named = instead ?? queueInArn(context.admin.metadata, policy!.deadLetterTargetArn);
   const target = named === null ? null : context.queues.lookUp(named);

@@ -48,7 +48,8 @@ export function sqsDialect(
     },
     signForLambda: (url, headers, body, key) => signPost(url, headers, body, { ...key, service: 'lambda' }, wall()),
     redrive(record, principal, messages, accept, instead) {
-      const found = findDead(context, queues.describe(record), messages, instead);
+      // A receive that ended with its node's death is not a try.
+      const found = findDead(context, queues.describe(record), messages, instead, ({ failures }) => failures + 1);
       if (found === null) return null;
       const leave = ({ handle }: LeasedMessage) => accept({ queue: record.name, handle });
       return { dead: found.dead, moved: moveDead(context, { principal, region: usualRegion }, found, [], leave) };

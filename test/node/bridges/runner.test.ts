@@ -24,6 +24,27 @@ it('leaves a function its whole time when the runner dies, and goes on elsewhere
   expect(world.seen[2]!.at - world.seen[0]!.at).toBeGreaterThan(15_000);
 });
 
+it.each([
+  { 'x-delivery-limit': 0 },
+  {
+    'x-sqs': JSON.stringify({
+      attributes: {
+        RedrivePolicy: JSON.stringify({ deadLetterTargetArn: 'arn:aws:sqs:r:0:dead', maxReceiveCount: 1 }),
+      },
+    }),
+  },
+])("does not count its node's death as a failed delivery: %j", async (table) => {
+  const world = await PushWorld.start(table, { nodes: 3 });
+  await world.client().declare('dead');
+  world.milliseconds = () => 1_000;
+  await world.define({ timeout: 2 });
+  await world.publish(['good']);
+  await world.until(() => world.seen.length === 1);
+  world.memory.crash(world.seen[0]!.node);
+  await world.run(30_000);
+  expect(world.texts).toEqual(['good', 'good']);
+});
+
 it('runs a queue that is not durable', async () => {
   const world = await PushWorld.start({}, { nodes: 3 });
   await world.client().declare('v', { durable: false });

@@ -44,3 +44,15 @@ it.each([
 ])('reads Retry-After: %s', (text, waitMilliseconds) => {
   expect(verdictOf(answer(503, '', { 'retry-after': text }))).toMatchObject({ waitMilliseconds, isDoubtful: false });
 });
+
+it.each<[number, string, string]>([
+  [409, 'ResourceConflictException', 'outage'],
+  [500, 'ServiceException:http://internal.amazon.com/coral/', 'outage'],
+  [502, 'ResourceNotReadyException', 'outage'],
+  [400, 'InvalidParameterValueException', 'outage'],
+  [413, 'RequestTooLargeException', 'judged'],
+  [400, 'InvalidRequestContentException', 'judged'],
+])("treats Lambda's status %i with the error type %s as %s", (status, type, kind) => {
+  const verdict = verdictOf(answer(status, '', { 'x-amzn-errortype': type }));
+  expect(verdict).toMatchObject(kind === 'outage' ? { kind, isDoubtful: false } : { kind, failed: new Set([0, 1]) });
+});

@@ -28,6 +28,13 @@ const rows: readonly Omit<Mutant, 'simulation' | 'seedsMax' | 'pitfall'>[] = [
     replace: 'this.#retry(others)',
   },
   {
+    name: 'node-death-counts-as-a-failure',
+    mistake: 'the messages that a dead node was pushing count a failed delivery',
+    file: 'cluster/machine/queue/receivers.ts',
+    find: 'this.#abandoned, SettleOperation.requeue, false',
+    replace: 'this.#abandoned, SettleOperation.requeue, true',
+  },
+  {
     name: 'place-is-stored-ahead-of-the-target',
     mistake: "a stream's push moves its place when it has read a record",
     file: streamPush,

@@ -190,6 +190,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'push-settles-before-the-answer': 44,
   'partial-failure-settles-all': 44,
   'outage-counts-as-failures': 44,
+  'node-death-counts-as-a-failure': 62,
   'place-is-stored-ahead-of-the-target': 62,
   'returned-dead-letter-is-settled': 62,
   'no-runner-after-an-election': 62,

@@ -1,6 +1,6 @@
-// What became of the messages of one push, and the rules for that. Times are those of clients. Pure.
+// What became of the messages of one push, and the rules for that. Pure.
 //
-// A message may fail once for each failure that its handler reported, and for each lease that can have run out while nodes had faults. An outage may
+// A message may fail once for each failure that its handler reported. The death of a node never counts. An outage may
 // count only when the message has met four doubtful ones, between which the target took other messages.
 
 export interface Source {
@@ -9,7 +9,6 @@ export interface Source {
   readonly groups: number;
   /** So many failures make a dead letter; null: none do. */
   readonly tries: number | null;
-  readonly leaseMilliseconds: number;
 }
 
 /** One message in a request. */
@@ -22,7 +21,6 @@ export interface Try {
 
 interface Fate {
   readonly sequence: number;
-  readonly sentAt: number;
   /** By format. */
   readonly ids: Record<string, string>;
   /** The numbers of messages that the target had taken at each doubtful outage. */
@@ -40,23 +38,19 @@ const doubtsMin = 4;
 export class PushLedger {
   /** The first broken rule. */
   problem: string | null = null;
-  /** From this time on nodes have no faults. */
-  calmAt = Number.POSITIVE_INFINITY;
   readonly #source: Source;
-  readonly #now: () => number;
   readonly #fates: Fate[] = [];
   readonly #owners = new Map<string, number>();
   #taken = 0;
 
-  constructor(source: Source, now: () => number) {
+  constructor(source: Source) {
     this.#source = source;
-    this.#now = now;
   }
 
   /** Returns the sequence number of a new message, from 1 on. */
   sent(): number {
     const sequence = this.#fates.length + 1;
-    return this.#fates.push({ sequence, sentAt: this.#now(), ids: {}, doubts: new Set(), failures: 0 });
+    return this.#fates.push({ sequence, ids: {}, doubts: new Set(), failures: 0 });
   }
 
   confirmed(sequence: number): void {
@@ -119,10 +113,7 @@ export class PushLedger {
     return this.problem;
   }
 
-  #checkFailures({ sequence, sentAt, failures }: Fate, counted: number, event: string): void {
-    const { isStream, leaseMilliseconds } = this.#source;
-    const faultyMilliseconds = isStream ? 0 : Math.max(0, Math.min(this.#now(), this.calmAt) - sentAt);
-    const allowed = failures + Math.ceil(faultyMilliseconds / leaseMilliseconds);
+  #checkFailures({ sequence, failures: allowed }: Fate, counted: number, event: string): void {
     if (counted > allowed)
       this.problem ??= `message ${sequence} ${event} after ${counted} failures, and at most ${allowed} may count`;
   }

@@ -66,8 +66,8 @@ class Push implements PushTarget {
     this.name = name;
     this.#context = context;
     this.#dead = `${name}-dead`;
-    this.#source = { isStream, groups, tries, leaseMilliseconds };
-    this.ledger = new PushLedger(this.#source, () => world.clock.now());
+    this.#source = { isStream, groups, tries };
+    this.ledger = new PushLedger(this.#source);
     this.handler = new Handler(context, this.ledger, tries !== null);
     const deadLetters = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': this.#dead };
     const table = {
@@ -109,7 +109,6 @@ class Push implements PushTarget {
   pause(): void {
     const { clock } = this.#context.world;
     this.#life = 'last outage';
-    this.ledger.calmAt = clock.now();
     this.handler.isFlaky = false;
     this.handler.goDown(lastOutageMilliseconds);
     clock.after(lastOutageMilliseconds / 2, () => {
