@@ -222,7 +222,7 @@ export interface ChannelEvents {
   readonly canDeliver: boolean;
   /** Deliveries that the channel-wide limit still allows; infinite without a limit. After it was 0, the channel calls `deliveriesResumed`. */
   readonly room: number;
-  /** Deliveries from queues keep the properties of other protocols than AMQP 0-9-1 (`message/foreign.ts`). Absent: they are converted. */
+  /** Deliveries keep the properties of other protocols than AMQP 0-9-1 (`message/foreign.ts`). Absent: they are converted. */
   readonly takesForeign?: boolean | undefined;
   /** The largest properties that the client can take. Messages that are converted from another format keep to it. Absent: no limit. */
   readonly propertiesBytesMax?: number | undefined;

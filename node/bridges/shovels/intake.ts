@@ -54,6 +54,8 @@ export class LocalIntake implements Intake {
     const hasRoom = () => this.#hasRoom;
     this.#channel = session.openChannel({
       ...{ ...noEvents, propertiesBytesMax },
+      // Another broker is reached by AMQP 0-9-1, and needs converted properties.
+      takesForeign: terms.to === null,
       get canDeliver() {
         return hasRoom();
       },

@@ -7,6 +7,7 @@ import { ByteReader } from '../../message/bytes.ts';
 import { withoutRetention } from '../../message/deaths.ts';
 import { repeatHeader, servedHeader } from '../../message/extras.ts';
 import { withProperties } from '../../message/fields.ts';
+import { asAmqp } from '../../message/foreign.ts';
 import { readLasting } from '../../message/moved.ts';
 import { publicationOf } from '../../message/outgoing.ts';
 import { longField, PropertyScan, withHeaders, withMoreHeaders, withoutUserId } from '../../message/properties.ts';
@@ -18,6 +19,7 @@ import type { BareRun } from '../work.ts';
 import type { ShovelTerms } from './definition.ts';
 import { blocked } from './destination.ts';
 import type { Hindrance } from './ends.ts';
+import { inOriginalFormat } from './formats.ts';
 import { encodeHeaders, withHistory } from './headers.ts';
 
 const historyHeader = 'x-shovelled';
@@ -51,8 +53,11 @@ export class Rewriter {
     const view = payload.subarray(propertiesStart, bodyEnd);
     // A view would keep the message's whole entry of the log in memory.
     const own = received === undefined ? Buffer.from(view) : view;
-    const changed = this.#change(received ?? own.subarray(0, bodyStart - propertiesStart));
-    const { properties, traits } = readLasting(changed, null)!;
+    const stored = received ?? own.subarray(0, bodyStart - propertiesStart);
+    const converted = asAmqp(stored);
+    const lasting = readLasting(this.#change(converted), null)!;
+    const { properties, traits } =
+      converted === stored ? lasting : inOriginalFormat(stored, converted, lasting, this.#terms.properties);
     const body = [...before, own.subarray(bodyStart - propertiesStart)];
     return { publication: this.#publicationOf(message), properties, body, bodyBytes: bodyBytesOf(message), traits };
   }

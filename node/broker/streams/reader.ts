@@ -17,6 +17,7 @@ import type {
   StreamStart,
 } from '../../../cluster/index.ts';
 import type { BrokerError } from '../../base/errors.ts';
+import { isForeign } from '../../message/foreign.ts';
 import { storedBytesOf } from '../../message/stored.ts';
 import { withStreamOffset } from '../../message/stream-offset.ts';
 import type { ChannelEvents, ConsumeRequest } from '../api.ts';
@@ -162,7 +163,7 @@ export class StreamReader {
       count++;
       this.#next = offset + 1;
       if (filter !== null && !passes(filter, message)) continue;
-      const shown = shownMessage(message, this.#terms.isCredited);
+      const shown = shownMessage(message, this.#terms.isCredited || this.#events.takesForeign);
       if (selects !== undefined) selectedBytes += shown.bodyStart - shown.keyStart;
       if (selects === undefined || selects(shown)) this.#deliver(offset, shown);
     }
@@ -199,7 +200,9 @@ export class StreamReader {
     tally.delivered++;
     if (!tally.isListed) this.#broker.tallies.listConsumer(tally);
     // Doors count from 1.
-    this.#events.deliver(this.number, offset + 1, isCredited ? shown : withStreamOffset(shown, offset), false, 0);
+    // The offset is an AMQP 0-9-1 header, which properties in another format cannot carry.
+    const message = isCredited || isForeign(shown) ? shown : withStreamOffset(shown, offset);
+    this.#events.deliver(this.number, offset + 1, message, false, 0);
   }
 
   /** The client is done with deliveries [first, first + count), whatever it thinks of them. */
