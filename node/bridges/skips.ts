@@ -2,7 +2,7 @@
 //
 // State owned: the offset that comes next, and the gaps of this turn of the event loop.
 
-import type { Run } from './work.ts';
+import type { BareRun, Run } from './work.ts';
 
 /** Up to where the gaps of a stream are in a bridge's count, which outlives its works. */
 const counted = new WeakMap<Run['progress'], { readonly uid: number; to: number }>();
@@ -33,7 +33,7 @@ export class Skips {
 
   /** Filters, compaction and transactions leave gaps too, but these lie after the stream's first offset. */
   #count(): void {
-    const { node, queue, parameter, progress } = this.#run;
+    const { node, queue, progress } = this.#run;
     const gaps = this.#gaps;
     this.#gaps = [];
     node.cluster.streamStatus(queue.shard, queue.uid, (status) => {
@@ -45,12 +45,16 @@ export class Skips {
         skipped += Math.max(0, end - Math.max(from, known.to));
         known.to = Math.max(known.to, end);
       }
-      if (skipped === 0) return;
-      progress.skipped += skipped;
-      progress.skippedAt = node.clock.wall();
-      const { vhost, component, name } = parameter;
-      const text = `retention has removed records before their ${component}`;
-      node.log.warn({ vhost, [component]: name, from: gaps[0]![0], skipped }, text);
+      if (skipped > 0) countSkipped(this.#run, skipped, gaps[0]![0]);
     });
   }
+}
+
+/** Adds missed records to the bridge's status, which raises a finding. `from`: the first missed offset. */
+export function countSkipped({ node, parameter, progress }: BareRun, skipped: number, from: number): void {
+  progress.skipped += skipped;
+  progress.skippedAt = node.clock.wall();
+  const { vhost, component, name } = parameter;
+  const text = `retention has removed records before their ${component}`;
+  node.log.warn({ vhost, [component]: name, from, skipped }, text);
 }

@@ -112,6 +112,20 @@ describe.skipIf(!existsSync(server) && isRabbitMissing())('with RabbitMQ', () =>
       await expect.poll(source.status).toMatchObject({ messageCount: 0, consumerCount: 0 });
     });
 
+    test('recognises a stream without x-stream-offset, and misses nothing in a pause', async () => {
+      const { name, source, target } = await openEnds('unannounced', { 'x-queue-type': 'stream' });
+      const messages = await target.consume();
+      const expectStatus = (status: string) =>
+        expect.poll(() => list(warren, 'shovels')).toContainEqual(expect.objectContaining({ name, status }));
+      await defineShovel(name, from);
+      await expectStatus('running');
+      await defineShovel(name, from, { paused: true });
+      await expectStatus('paused');
+      await source.publish(numbers(3));
+      await defineShovel(name, from);
+      await expectTexts(messages, numbers(3));
+    });
+
     test('resumes a stream after its last record', async () => {
       const { name, source, target } = await openEnds('stream', { 'x-queue-type': 'stream' });
       const fields = { 'src-consumer-args': { 'x-stream-offset': 'first' }, 'src-prefetch-count': 50 };

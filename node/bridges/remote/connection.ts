@@ -45,8 +45,8 @@ export class Connection {
   /** Why the broker takes no publishes at the moment. */
   alarm: string | null = null;
   clusterName = '';
-  /** The broker has ended the connection, and said why. */
-  wasRefused = false;
+  /** The reply text with which the broker has ended the connection, or null. */
+  refusal: string | null = null;
   readonly #run: BareRun;
   readonly #events: ConnectionEvents;
   readonly #wire: Wire;
@@ -213,7 +213,7 @@ export class Connection {
     }
     if (kind === 'channel.close') this.send({ kind: 'connection.close', ...closing });
     this.#flush();
-    this.wasRefused = true;
+    this.refusal = replyText;
     const isOfUser = replyCode === ReplyCode.accessRefused || replyCode === ReplyCode.notAllowed;
     const hint = isOfUser ? "check the URI's user, password and vhost, and the permissions there" : again;
     this.fail(`has answered ${replyCode} ${printable(replyText)}`, hint);

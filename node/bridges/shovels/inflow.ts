@@ -17,7 +17,7 @@ import { Spool } from './spool.ts';
 
 export interface InflowHost {
   /** Null: the source is a queue. */
-  readonly place: RemotePlace | null;
+  place(): RemotePlace | null;
   intake(): Deliveries;
   take(message: Received, position: number): void;
   /** The obstacle has changed. */
@@ -102,7 +102,7 @@ export class Inflow {
   divert(head: Received): ((piece: Buffer) => void) | undefined {
     if (!this.#isDiverted) return undefined;
     const keptBytes = this.#keptOf(head.bodyBytes);
-    const { place } = this.#host;
+    const place = this.#host.place();
     this.#isDiverted = place === null || !place.isBehind(head);
     if (this.#isDiverted) (this.#backlog ??= new Backlog(this.#openSpool())).begin(head, keptBytes);
     else if (!this.hasBacklog) this.stopWaiting();
@@ -152,7 +152,7 @@ export class Inflow {
 
   /** The connection has ended. A stream's records stay, because its retention may have removed them. */
   lost(reason: string): void {
-    const records = this.#host.place === null ? null : (this.#backlog?.tear() ?? 0);
+    const records = this.#host.place() === null ? null : (this.#backlog?.tear() ?? 0);
     this.#host.intake().lose(records);
     this.#isDiverted = false;
     if (records === null || records === 0) this.#giveUp(reason);

@@ -14,6 +14,8 @@ import type { Obstacle } from '../status.ts';
 import { readHeader } from './headers.ts';
 
 const checksums = 4_096;
+/** Between two deliveries, smaller gaps are normal: RabbitMQ's stored offsets and Kafka's transaction markers take offsets too. */
+const lostGapMin = 100;
 const scan = new PropertyScan();
 
 const offsetIn = (position: number): number => Math.floor(position / checksums) - 1;
@@ -32,6 +34,25 @@ export class RemotePlace {
   #expected = 0;
   /** The position in a stream that is gone. */
   #outdated = -1;
+  /** The offset after the last record that is known to have arrived; -1: unknown. */
+  #nextOffset = -1;
+  #isFirstRecord = false;
+  #isFiltered = false;
+  /** What replaces the offset `next` until the first record, so that a reconnection misses nothing. */
+  #start: Arguments = {};
+  #isFirstConsumer = false;
+  readonly #skipped: (count: number, from: number) => void;
+
+  /** `skipped` is called when the stream's retention has removed records before their delivery. */
+  constructor(skipped: (count: number, from: number) => void = () => {}) {
+    this.#skipped = skipped;
+  }
+
+  /** For a shovel that begins at `next`. `milliseconds`: when it first ran, since 1970. `isNow`: this is that first run. */
+  started(milliseconds: number, isNow: boolean): void {
+    this.#start = { [offsetArgument]: { timestamp: Math.floor(milliseconds / 1_000) } };
+    this.#isFirstConsumer = isNow;
+  }
 
   /** For a consumer that has had time for its first record. */
   get obstacle(): Obstacle | null {
@@ -45,7 +66,16 @@ export class RemotePlace {
   resume(given: Arguments, position: number): Arguments {
     this.#sum = null;
     this.#expected = position === this.#outdated ? 0 : position;
-    return position === 0 ? given : { ...given, [offsetArgument]: this.#expected === 0 ? 'first' : offsetIn(position) };
+    const start = this.#isFirstConsumer ? { [offsetArgument]: 'next' } : this.#start;
+    const wanted = position === 0 ? given[offsetArgument] : undefined;
+    this.#nextOffset =
+      this.#expected > 0 ? offsetIn(position) + 1 : typeof wanted === 'number' && wanted > 0 ? wanted : -1;
+    this.#isFirstConsumer = false;
+    this.#isFirstRecord = true;
+    this.#isFiltered = 'x-stream-filter' in given;
+    return position === 0
+      ? { ...given, ...start }
+      : { ...given, [offsetArgument]: this.#expected === 0 ? 'first' : offsetIn(position) };
   }
 
   /** Whether `read` will return no position for this record. */
@@ -68,10 +98,20 @@ export class RemotePlace {
     const expected = this.#expected;
     this.#expected = 0;
     this.#sum = null;
+    this.#noteGap(offset);
     if (offset > offsetIn(expected)) return (this.latest = position);
     // Earlier versions have stored the checksum of the body alone.
     if (position === expected || base + (ofBody % checksums) === expected) return 'known';
     this.#outdated = expected;
     return 'foreign';
+  }
+
+  /** A consumer begins at a record that existed, so any gap before its first record is a loss. */
+  #noteGap(offset: number): void {
+    const gap = offset - this.#nextOffset;
+    const isLoss = this.#isFirstRecord ? gap > 0 : gap >= lostGapMin && !this.#isFiltered;
+    if (isLoss && this.#nextOffset >= 0) this.#skipped(gap, this.#nextOffset);
+    this.#nextOffset = offset + 1;
+    this.#isFirstRecord = false;
   }
 }

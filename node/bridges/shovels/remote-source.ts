@@ -17,6 +17,7 @@ import type { Connection } from '../remote/connection.ts';
 import { Peer } from '../remote/peer.ts';
 import { countReady, deleteQueue } from '../remote/topology.ts';
 import { shownUri } from '../remote/uris.ts';
+import { countSkipped } from '../skips.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
 import { Caution } from './caution.ts';
@@ -35,19 +36,33 @@ const noProperties = Buffer.alloc(2);
 
 type Wait = 'demand' | 'refresh' | 'rest' | 'place' | 'touch' | 'memory';
 
+/**
+ * AMQP does not tell a stream from a queue. This argument is the default of every queue, and streams reject it, so a consumer that has it either reads
+ * a queue or learns that the source is a stream.
+ */
+const queueOnlyArgument = { 'x-priority': 0 };
+const streamRefusal = "invalid arg 'x-priority'";
+
+const countsStream: Obstacle = {
+  state: 'blocked',
+  reason: 'its source is a stream of another broker, which does not work with src-delete-after',
+  hint: 'define the shovel without src-delete-after',
+};
+
+/** True if the definition says that the source is a stream. Otherwise the source finds that out when it connects. */
 export const readsStream = ({ definition }: ShovelTerms): boolean =>
   offsetArgument in (definition['src-consumer-args'] ?? {});
 
 /** For the name of its cursor. */
-export const sourceOf = ({ component }: ParameterRecord, terms: ShovelTerms, { queue }: Feed): unknown => [
-  component,
-  shownUri(terms.from!.uris),
-  queue,
-  readsStream(terms),
-];
+export const sourceOf = (
+  { component }: ParameterRecord,
+  terms: ShovelTerms,
+  { queue }: Feed,
+  isStream: boolean,
+): unknown => [component, shownUri(terms.from!.uris), queue, isStream];
 
 export class RemoteSource implements Source {
-  readonly cursor: Cursor;
+  cursor: Cursor;
   intake: Deliveries | null = null;
   readonly #run: BareRun;
   readonly #terms: ShovelTerms;
@@ -60,7 +75,11 @@ export class RemoteSource implements Source {
   #consumer: 'none' | 'changing' | 'active' = 'none';
   #consumers = 0;
   readonly #caution: Caution;
-  readonly #place: RemotePlace | null;
+  /** Null: the source is a queue, as far as is known. */
+  #place: RemotePlace | null;
+  /** The position in a stream is being read, so no consumer may start. */
+  #isLoading = false;
+  #unusable: Obstacle | null = null;
   #lacking: Obstacle | null = null;
   #resting: Obstacle | null = null;
   /** The consumer's prefetch, and `Connection.signs` before the connection's first consumer. */
@@ -83,18 +102,18 @@ export class RemoteSource implements Source {
       isOfStream || limit !== 'never' || target === null
         ? undefined
         : run.node.cluster.metadata.queue(target.vhost, target.name);
-    this.cursor = new Cursor(run, sourceOf(run.parameter, terms, feed), isOfStream, beside?.shard);
+    this.cursor = new Cursor(run, sourceOf(run.parameter, terms, feed, isOfStream), isOfStream, beside?.shard);
     this.#run = run;
     this.#terms = terms;
     this.#feed = feed;
     this.#course = course;
-    this.#place = isOfStream ? new RemotePlace() : null;
+    this.#place = isOfStream ? this.#newPlace() : null;
     // The prefetch does not shrink towards the end: RabbitMQ keeps the order only if all returned messages are taken again.
     const prefetch = typeof limit === 'number' ? Math.min(limit, terms.prefetch) : terms.prefetch;
     this.#caution = new Caution(prefetch, feed.deliveryLimit);
     this.#inflow = new Inflow(run, {
       intake: () => this.intake!,
-      place: this.#place,
+      place: () => this.#place,
       take: (message, position) => this.#take(message, position),
       tell: () => course.tell(),
       retry: () => this.#steer(),
@@ -116,7 +135,7 @@ export class RemoteSource implements Source {
   }
 
   get obstacle(): Obstacle | null | undefined {
-    const own = this.#inflow.obstacle ?? this.#resting ?? this.#lacking ?? this.#peer.obstacle;
+    const own = this.#unusable ?? this.#inflow.obstacle ?? this.#resting ?? this.#lacking ?? this.#peer.obstacle;
     return own === null ? (this.#feed.obstacle ?? null) : own;
   }
 
@@ -125,15 +144,7 @@ export class RemoteSource implements Source {
   }
 
   start(): void {
-    this.cursor.read((stored) => {
-      if (this.#isOver) return;
-      this.intake = new Deliveries(stored, (count) => {
-        this.#caution.settled(count);
-        this.#inflow.settled();
-        this.#askDemand();
-      });
-      this.#peer.start();
-    });
+    this.#load(() => this.#peer.start());
   }
 
   review(): void {
@@ -193,6 +204,43 @@ export class RemoteSource implements Source {
   /** The connection stays until the definition is gone, because only then may it remove an own queue. */
   finish(): void {
     this.cursor.end = 0;
+  }
+
+  #newPlace(): RemotePlace {
+    return new RemotePlace((count, from) => countSkipped(this.#run, count, from));
+  }
+
+  /** Reads the cursor, and for a stream without a stored position also the time at which the shovel first ran. */
+  #load(done: () => void): void {
+    const begin = (stored: number) => {
+      if (this.#isOver) return;
+      this.#isLoading = false;
+      this.intake = new Deliveries(stored, (count) => {
+        this.#caution.settled(count);
+        this.#inflow.settled();
+        this.#askDemand();
+      });
+      done();
+    };
+    this.#isLoading = true;
+    this.cursor.read((stored) => {
+      if (this.#place === null || stored > 0 || this.#terms.offset !== 'next') return begin(stored);
+      const now = Math.floor(this.#run.node.clock.wall());
+      this.cursor.setOnce('started', now, (startedAt) => {
+        this.#place!.started(startedAt, startedAt === now);
+        begin(stored);
+      });
+    });
+  }
+
+  /** The source has turned out to be a stream: continues with the stream's cursor. */
+  #switchToStream(): void {
+    if (this.#terms.limit !== 'never') this.#unusable = countsStream;
+    // A stream has replaced the queue. The queue's last messages must arrive first, and the next connection tries again.
+    if (this.#unusable !== null || this.intake!.pending.length > 0) return;
+    this.cursor = new Cursor(this.#run, sourceOf(this.#run.parameter, this.#terms, this.#feed, true), true, undefined);
+    this.#place = this.#newPlace();
+    this.#load(() => this.#steer());
   }
 
   #end(): void {
@@ -266,6 +314,7 @@ export class RemoteSource implements Source {
   #steer(): void {
     const [connection, intake] = [this.#connection, this.intake!];
     if (connection === null || this.#consumer === 'changing' || this.#resting !== null || this.#isOver) return;
+    if (this.#isLoading) return;
     if (this.#consumer === 'none' && this.#isWanted && !this.#awaitsDestination && intake.taken < this.cursor.end)
       this.#consume(connection);
     else if (this.#consumer === 'active' && (!this.#isWanted || this.#prefetch < this.#caution.prefetch))
@@ -294,7 +343,10 @@ export class RemoteSource implements Source {
       return this.#later('memory', budgetLookMilliseconds, () => this.#steer());
     }
     const given = this.#terms.definition['src-consumer-args'] ?? {};
-    const table = this.#place?.resume(given, this.#inflow.hasBacklog ? this.#place.latest : intake.taken) ?? given;
+    const table = this.#place?.resume(given, this.#inflow.hasBacklog ? this.#place.latest : intake.taken) ?? {
+      ...queueOnlyArgument,
+      ...given,
+    };
     if (this.#place !== null)
       this.#later('place', this.#run.node.options.remoteMilliseconds, () => this.#lack(this.#place!.obstacle));
     this.#prefetch = this.#caution.prefetch;
@@ -308,6 +360,7 @@ export class RemoteSource implements Source {
       { kind: 'basic.consume', ticket: 0, queue: this.#feed.queue, consumerTag: this.#tag, ...flags, arguments: table },
       () => {
         this.#consumer = 'active';
+        this.#unusable = null;
         this.#recovered();
         this.#steer();
       },
@@ -349,7 +402,7 @@ export class RemoteSource implements Source {
     const { connection } = this.intake!;
     const hadConsumer =
       connection !== null &&
-      !(connection.wasRefused && this.#consumer === 'changing' && connection.signs === this.#signs);
+      !(connection.refusal !== null && this.#consumer === 'changing' && connection.signs === this.#signs);
     // A stream counts no deliveries.
     const rest =
       hadConsumer && !this.cursor.isOfStream
@@ -360,6 +413,8 @@ export class RemoteSource implements Source {
     this.#consumer = 'none';
     this.#hasSurplus = false;
     this.#inflow.lost(obstacle.reason);
+    const hasOwnPriority = 'x-priority' in (this.#terms.definition['src-consumer-args'] ?? {});
+    if (this.#place === null && !hasOwnPriority && connection?.refusal?.includes(streamRefusal)) this.#switchToStream();
     this.#course.changed();
   }
 

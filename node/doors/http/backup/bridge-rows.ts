@@ -43,11 +43,12 @@ export function shovelStarts(context: Context): BackupCatalog['shovel_starts'] {
   });
 }
 
-/** Null: the bridge reads no stream of another broker. */
+/** Null: the bridge is not a shovel from another broker. `isCertain` false: the source may be a queue, and then the cursor stays 0. */
 function cursorOf({ admin, bridges }: Context, parameter: Parameter, clusterId: string) {
   const terms = bridges.shovelTerms(parameter);
-  if (!terms?.from || !readsStream(terms)) return null;
-  return locateCursor(admin.metadata, parameter, sourceOf(parameter, terms, shovelFeed(parameter, terms, clusterId)));
+  if (!terms?.from) return null;
+  const source = sourceOf(parameter, terms, shovelFeed(parameter, terms, clusterId), true);
+  return { ...locateCursor(admin.metadata, parameter, source), isCertain: readsStream(terms) };
 }
 
 export function readPulls(context: Context): Promise<Pull[]> {
@@ -59,7 +60,9 @@ export function readPulls(context: Context): Promise<Pull[]> {
     const cursor = cursorOf(context, parameter, clusterId);
     const isLost = cursor !== null && admin.backups.rescuedLogs?.has(cursor.shard) === false;
     const position = isLost ? null : cursor === null ? 0 : await admin.restoring.moveCursor(cursor, 0, 0);
-    return { vhost: vhost!, component, name, owner, group: cursor?.shard ?? null, position };
+    const isOfStream = cursor !== null && (cursor.isCertain || Boolean(position));
+    const place = isOfStream ? { group: cursor.shard, position } : { group: null, position: 0 };
+    return { vhost: vhost!, component, name, owner, ...place };
   };
   const isPull = (one: Parameter) =>
     one.component === upstreamComponent ? bridges.open(one) !== null : Boolean(bridges.shovelTerms(one)?.from);
@@ -80,7 +83,7 @@ export async function continuePull(
   if (ownerOf(definition, clusterId) !== owner) await bridges.amend(by, bridge, { 'queue-owner': owner });
   const parameter = bridges.find(bridge);
   const cursor = parameter && cursorOf(context, parameter, clusterId);
-  if (!cursor) return;
+  if (!cursor || !(cursor.isCertain || position)) return;
   admin.changes.note(by, { event: 'restore', vhost: bridge.vhost, object: bridge.name, result: 'ok' });
   const present = await admin.restoring.moveCursor(cursor, 0, position ?? 0);
   if (present > 0 && replaces) await admin.restoring.moveCursor(cursor, present, position ?? 0);

@@ -269,6 +269,54 @@ it('reads a stream that was declared again from its beginning', async () => {
   expect(world.status()!.state).toBe('running');
 });
 
+describe('a stream that the definition does not announce', () => {
+  async function whilePaused(world: Awaited<ReturnType<typeof startRemote>>, bodies: readonly string[]) {
+    await world.store({ ...world.stored()!, paused: true });
+    await world.run(1_000);
+    await world.publish(bodies);
+    await world.store({ ...world.stored()!, paused: false });
+  }
+
+  it.each([{}, { 'src-consumer-args': { 'x-stream-offset': 'next' } }])(
+    'loses no record in a pause: %j',
+    async (more) => {
+      const world = await startRemote(stream);
+      await world.publish(['earlier']);
+      await world.run(2_000);
+      await world.shovel({ ...directions.from, ...more });
+      await world.run(2_000);
+      await whilePaused(world, ['before the first record']);
+      expect(await world.bodies('far')).toEqual(['before the first record']);
+      await whilePaused(world, numbers(3));
+      expect(await world.bodies('far')).toEqual(numbers(3));
+      expect(world.status()).toMatchObject({ state: 'running', skipped: 0 });
+    },
+  );
+
+  it('blocks a shovel with src-delete-after', async () => {
+    const world = await startRemote(stream);
+    await world.shovel({ ...directions.from, 'src-delete-after': 5 });
+    await world.run(2_000);
+    expect(world.status()).toMatchObject({ state: 'blocked', reason: expect.stringContaining('src-delete-after') });
+  });
+});
+
+it("counts the records that the source's retention has removed", () => {
+  const gaps: number[][] = [];
+  const place = new RemotePlace((...gap) => gaps.push(gap));
+  const read = (offset: number) => {
+    const payload = encodeProperties({ headers: { 'x-stream-offset': offset } });
+    return place.read({ payload, propertiesStart: 0, bodyStart: payload.length } as Received);
+  };
+  place.resume({ 'x-stream-offset': 'first' }, 0);
+  for (const offset of [7, 8, 10, 511]) read(offset);
+  place.resume({}, place.latest);
+  expect([read(511), gaps]).toEqual(['known', [[500, 11]]]);
+  place.resume({}, place.latest);
+  read(514);
+  expect(gaps.at(-1)).toEqual([2, 512]);
+});
+
 it('tells records with equal bodies apart by their properties, and knows a stored place without those', () => {
   const read = (place: RemotePlace, messageId: string) => {
     const properties = encodeProperties({ headers: { 'x-stream-offset': 4 }, messageId });
