@@ -9,6 +9,7 @@ import { pushComponent, shovelComponent } from '../base/bridge-components.ts';
 import { Budget } from './budget.ts';
 import { LinkPlans } from './federation/plans.ts';
 import { HandOvers } from './hand-overs.ts';
+import { IdleSources } from './idle-sources.ts';
 import { Leftovers } from './leftovers.ts';
 import { addTo } from './lists.ts';
 import type { BridgeNode } from './ports.ts';
@@ -38,6 +39,7 @@ export class Bridges {
   readonly #node: BridgeNode;
   readonly #shared: Shared;
   readonly #leftovers: Leftovers;
+  readonly #idleSources: IdleSources;
   readonly #links: LinkPlans;
   readonly #runners = new Map<string, Runner>();
   /** Null: an earlier release has stored the parameter, for which it meant nothing. */
@@ -55,6 +57,7 @@ export class Bridges {
   constructor(node: BridgeNode) {
     this.#node = node;
     this.#leftovers = new Leftovers(node);
+    this.#idleSources = new IdleSources(node);
     this.#links = new LinkPlans(node);
     this.#onwards = new Onwards(node.cluster);
     const handOvers = new HandOvers(node, () =>
@@ -98,6 +101,8 @@ export class Bridges {
     try {
       this.#readDefinitions();
       this.#leftovers.review();
+      for (const { idleSource } of this.#runners.values())
+        if (idleSource !== undefined) this.#idleSources.keep(idleSource);
       const led = [...this.#defined.keys()].filter((group) => cluster.ledTerm(group) > 0);
       if (led.join() === this.#ledGroups) return;
       this.#ledGroups = led.join();

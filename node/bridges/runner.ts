@@ -77,6 +77,14 @@ export class Runner {
     return this.#running !== null;
   }
 
+  /** The queue that the bridge would read if it were not paused or blocked. */
+  get idleSource(): QueueRecord | undefined {
+    const plan = this.#wanted;
+    if (plan === null || plan === 'unreadable' || plan.readsQueue !== true) return undefined;
+    const isIdle = this.#running === null || this.#standing.state !== 'running';
+    return isIdle ? this.#node.cluster.metadata.queue(plan.vhost, plan.queue) : undefined;
+  }
+
   get isOver(): boolean {
     return this.#wanted === null && this.#running === null;
   }

@@ -16,6 +16,8 @@ export interface Plan {
   /** The virtual host and the name of the local queue or stream. An empty name: the bridge has none. */
   readonly vhost: string;
   readonly queue: string;
+  /** True if the bridge takes its messages from `queue`. Otherwise `queue` is its destination. */
+  readonly readsQueue?: boolean;
   /** If this changes, requests in flight end at once. */
   readonly target: string;
   readonly user: string;

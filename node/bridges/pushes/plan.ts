@@ -17,6 +17,7 @@ export function planPush(parameter: ParameterRecord, { definition, userUid }: Un
   const vhost = parameter.vhost!;
   const plan: Plan = {
     ...{ parameter, vhost, queue, target, user, userUid, isPaused },
+    readsQueue: true,
     lack: (metadata, principal) =>
       new Rights(() => metadata.access, principal, vhost).has('read', 'queue', queue)
         ? null

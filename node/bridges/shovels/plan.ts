@@ -29,6 +29,7 @@ export function planShovel(
     ...{ parameter, vhost: source.vhost, queue: source.name, target: '', user, userUid, isPaused, mayOverlap: true },
     ...(!isPaused && limit === 'never' && to === null && { onward }),
     ...(source.arguments !== null && { withoutQueue: (run) => declareSource(run, terms) }),
+    readsQueue: true,
     ownQueue: definition['own-queue'],
     lack: (metadata, principal) =>
       findLack(metadata, terms, principal, parameter.vhost!) ??

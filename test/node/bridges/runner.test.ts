@@ -162,3 +162,14 @@ it.each([{ autoDelete: true }, { arguments: { 'x-expires': 20_000 } }])(
     expect(world.texts).toEqual(['a', 'a']);
   },
 );
+
+it.each([false, true])('keeps the source of a paused push from expiring (auto-delete: %s)', async (autoDelete) => {
+  const world = await PushWorld.start();
+  await world.client().declare('v', { autoDelete, arguments: { 'x-expires': 5_000 } });
+  await world.publish(['a'], {}, 'v');
+  await world.define({ queue: 'v', paused: true });
+  await world.run(20_000);
+  await world.define({ queue: 'v' });
+  await world.run(1_000);
+  expect(world.texts).toEqual(['a']);
+});

@@ -38,6 +38,16 @@ it('sets properties, and notes each shovel without its password', async () => {
   });
 });
 
+it('keeps the source of a paused shovel from expiring, until the shovel is deleted', async () => {
+  const world = await startShovels({ 'x-expires': 5_000 });
+  await world.publish(['a']);
+  await world.shovel({ paused: true });
+  await world.run(20_000);
+  expect(world.state('q').ready).toBe(1);
+  await world.remove();
+  await world.until(() => world.queue('q') === undefined, 10_000);
+});
+
 it('routes each message by its own headers', async () => {
   const world = await startShovels();
   for (const to of ['near', 'far']) await world.bind('amq.headers', to, '', { to });
