@@ -55,9 +55,9 @@ export class Rewriter {
     const own = received === undefined ? Buffer.from(view) : view;
     const stored = received ?? own.subarray(0, bodyStart - propertiesStart);
     const converted = asAmqp(stored);
-    const lasting = readLasting(this.#change(converted), null)!;
+    const changed = readLasting(this.#change(converted), null)!;
     const { properties, traits } =
-      converted === stored ? lasting : inOriginalFormat(stored, converted, lasting, this.#terms.properties);
+      converted === stored ? changed : inOriginalFormat(stored, converted, changed, this.#terms.properties);
     const body = [...before, own.subarray(bodyStart - propertiesStart)];
     return { publication: this.#publicationOf(message), properties, body, bodyBytes: bodyBytesOf(message), traits };
   }

@@ -5,10 +5,10 @@
 
 import { hasTag } from '../../access/roles.ts';
 import { BrokerError } from '../../base/errors.ts';
+import type { Principal } from '../../broker/api.ts';
 import { fieldOf, parseJson } from '../../broker/topology/redrive-policy.ts';
 import { compileGlob, type Glob } from '../../message/glob.ts';
 import { isObject } from '../http-kit/values.ts';
-import type { Caller } from './context.ts';
 
 /** A statement that requires TLS for some actions on some queues or topics. */
 interface TlsRule {
@@ -29,7 +29,7 @@ export function policyProblem(policy: string | undefined): string | null {
 
 /** Throws if the request came without TLS, and the policy of the queue or topic `name` denies the operation in that case. */
 export function checkTransport(
-  { isSecure, principal }: Pick<Caller, 'isSecure' | 'principal'>,
+  { isSecure, principal }: { readonly isSecure: boolean; readonly principal: Principal },
   service: 'sqs' | 'sns',
   operation: string,
   name: string,

@@ -8,6 +8,7 @@ import {
   unknownAccountRefusal,
 } from '../../broker/topology/redrive-policy.ts';
 import { asText, isObject } from '../http-kit/values.ts';
+import { applyRetention } from './apply-retention.ts';
 import type { Caller, Operation, SqsContext } from './context.ts';
 import { invalid, missing, SqsError } from './errors.ts';
 import type { Input } from './protocol.ts';
@@ -24,7 +25,6 @@ import {
   withAttributes,
 } from './queue-attributes.ts';
 import type { SqsQueue } from './queues.ts';
-import { applyRetention } from './retention.ts';
 import type { QueueNotes } from './stored-notes.ts';
 import { numberIn, objectIn, textIn, textOrNone, textsIn } from './values.ts';
 

@@ -1,15 +1,17 @@
-// Applies `MessageRetentionPeriod` as the queue's message TTL, so that a change also affects waiting messages. Stateless.
+// `MessageRetentionPeriod` is the queue's message TTL, so that a change also affects waiting messages. PURE.
 //
 // The attribute is the source of truth. An import, a restore or an interrupted request can leave the TTL behind, so every SQS request compares the two.
 // The TTL is not a declared argument, because AMQP clients that declare the same queue would then have to repeat it.
 
-import { type ArgumentValue, isInForce, type MetadataView } from '../../../cluster/index.ts';
-import { notesArgument, type QueueName } from '../../broker/topology/redrive-policy.ts';
-import type { SqsContext } from './context.ts';
+import type { ArgumentValue, MetadataView, QueueRecord } from '../../../cluster/index.ts';
+import { notesArgument } from '../../broker/topology/redrive-policy.ts';
 import { secondsOf } from './queue-attributes.ts';
-import type { SqsQueue } from './queues.ts';
+import type { QueueNotes } from './stored-notes.ts';
 
-type Retained = Pick<SqsQueue, 'record' | 'notes'>;
+interface Retained {
+  readonly record: QueueRecord;
+  readonly notes: QueueNotes;
+}
 
 const ttlArgument = 'x-message-ttl';
 const never = Number.POSITIVE_INFINITY;
@@ -23,32 +25,17 @@ export function expirationFor(metadata: MetadataView, queue: Retained): string |
   return retention === never || hasWantedTtl(metadata, queue) ? undefined : `${retention}`;
 }
 
-/** Updates the queue's TTL if it does not match the retention period. Does nothing if the queue does not exist. */
-export async function applyRetention(
-  { admin, queues }: Pick<SqsContext, 'admin' | 'queues'>,
-  named: QueueName,
-): Promise<void> {
-  const queue = queues.lookUp(named);
-  if (queue === null || hasWantedTtl(admin.metadata, queue)) return;
-  if (!isInForce('queueRetention', admin.metadata.machineVersion) || queues.unmanagedKind(queue.record) !== null)
-    return;
-  const ttl = wantedTtl(queue);
-  await admin.setMessageTtl(queue.record, ttl === never ? null : ttl);
-  // A concurrent request may have changed the retention period, and its TTL may have been committed first.
-  const latest = queues.lookUp(named);
-  if (latest !== null && wantedTtl(latest) !== ttl) await applyRetention({ admin, queues }, named);
-}
-
 /** In milliseconds. SQS's default does not apply to a queue that another protocol has created, because its owner expects messages to stay. */
 function retentionOf({ record, notes: { attributes } }: Retained): number {
   const hasRetention = notesArgument in record.arguments || attributes.MessageRetentionPeriod !== undefined;
   return hasRetention ? secondsOf(attributes, 'MessageRetentionPeriod') * 1000 : never;
 }
 
-const wantedTtl = (queue: Retained): number =>
+/** In milliseconds; Infinity: no TTL. */
+export const wantedTtl = (queue: Retained): number =>
   Math.min(retentionOf(queue), millisecondsIn(queue.record.arguments[ttlArgument]));
 
-const hasWantedTtl = (metadata: MetadataView, queue: Retained): boolean =>
+export const hasWantedTtl = (metadata: MetadataView, queue: Retained): boolean =>
   millisecondsIn(metadata.ownArguments(queue.record.uid)?.[ttlArgument]) === wantedTtl(queue);
 
 function millisecondsIn(value: ArgumentValue | undefined): number {

@@ -17,6 +17,7 @@ import { BodyMemory, receive } from '../http-kit/body.ts';
 import { clientAddress } from '../http-kit/client-address.ts';
 import { writePieces } from '../http-kit/writing.ts';
 import { checkTransport } from './access-policy.ts';
+import { applyRetention } from './apply-retention.ts';
 import { Attempts } from './attempts.ts';
 import type { Caller, SqsContext } from './context.ts';
 import { SqsError, toSqsError } from './errors.ts';
@@ -36,7 +37,6 @@ import {
 } from './protocol.ts';
 import { queueOperations } from './queue-operations.ts';
 import { Queues } from './queues.ts';
-import { applyRetention } from './retention.ts';
 import { needs, QueueRights } from './rights.ts';
 import { Senders } from './senders.ts';
 import type { SnsOptions } from './sns/context.ts';
