@@ -271,9 +271,10 @@ describe.each(['replay', 'move', 'redrive'])('after a %s', (way) => {
 
   it('by SQS does not expire by the retention of its dead-letter queue', async () => {
     const [work, letters] = [`sqs-work-${way}`, `sqs-letters-${way}`];
-    const { QueueUrl: ofLetters } = await world.sqs('CreateQueue', { QueueName: letters });
-    const { Attributes } = await world.sqs('GetQueueAttributes', { QueueUrl: ofLetters, AttributeNames: ['QueueArn'] });
-    const RedrivePolicy = JSON.stringify({ deadLetterTargetArn: Attributes.QueueArn, maxReceiveCount: 1 });
+    // No SQS request names this queue, so it has no TTL yet, and each dead letter carries the retention period.
+    await world.ask('PUT', letters, { durable: true, arguments: { 'x-sqs': '{}' } });
+    const deadLetterTargetArn = `arn:aws:sqs:eu-west-1:000000000000:${letters}`;
+    const RedrivePolicy = JSON.stringify({ deadLetterTargetArn, maxReceiveCount: 1 });
     const { QueueUrl } = await world.sqs('CreateQueue', { QueueName: work, Attributes: { RedrivePolicy } });
     await world.sqs('SendMessage', { QueueUrl, MessageBody: 'fails' });
     const receive = () => world.sqs('ReceiveMessage', { QueueUrl, VisibilityTimeout: 0 });
