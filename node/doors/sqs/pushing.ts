@@ -37,7 +37,14 @@ export function sqsDialect(
         receiptHandle: leased.handle,
         body,
         ...(!isText && { isBase64Encoded: true }),
-        attributes: systemAttributes(queue, leased, firstReceive, headers, ['All'], properties),
+        attributes: systemAttributes(
+          queue,
+          { ...leased, receives: triesOf(leased) },
+          firstReceive,
+          headers,
+          ['All'],
+          properties,
+        ),
         messageAttributes: Object.fromEntries(entries.map(([name, one]) => [name, eventAttribute(one)])),
         ...(entries.length > 0 && { md5OfMessageAttributes: attributesMd5(attributes) }),
         md5OfBody: md5(isText ? bytes : body),
@@ -48,14 +55,16 @@ export function sqsDialect(
     },
     signForLambda: (url, headers, body, key) => signPost(url, headers, body, { ...key, service: 'lambda' }, wall()),
     redrive(record, principal, messages, accept, instead) {
-      // A receive that ended with its node's death is not a try.
-      const found = findDead(context, queues.describe(record), messages, instead, ({ failures }) => failures + 1);
+      const found = findDead(context, queues.describe(record), messages, instead, triesOf);
       if (found === null) return null;
       const leave = ({ handle }: LeasedMessage) => accept({ queue: record.name, handle });
       return { dead: found.dead, moved: moveDead(context, { principal, region: usualRegion }, found, [], leave) };
     },
   };
 }
+
+/** The receive count of a push, including this try. A receive that ended with the death of its node does not count. */
+const triesOf = ({ failures }: LeasedMessage): number => failures + 1;
 
 const eventAttribute = ({ DataType, StringValue, BinaryValue }: MessageAttribute) => ({
   stringValue: StringValue,
