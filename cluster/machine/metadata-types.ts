@@ -39,6 +39,7 @@ export interface MetadataView extends TenantsView {
   readonly topologyVersion: number;
   readonly topics: TopicsView;
   vhostExists(vhost: string): boolean;
+  isVhostDeleted(uid: number): boolean;
   vhosts(): Iterable<string>;
   queue(vhost: string, name: string): QueueRecord | undefined;
   queueByUid(uid: number): QueueRecord | undefined;

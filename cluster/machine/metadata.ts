@@ -627,6 +627,10 @@ export class MetadataMachine implements Machine, MetadataView {
     return known;
   }
 
+  isVhostDeleted(uid: number): boolean {
+    return uid > 0 && uid <= this.#topology.vhosts.lastUid && this.#topology.vhosts.withUid(uid) === undefined;
+  }
+
   vhostExists(vhost: string): boolean {
     return this.#topology.vhost(vhost) !== undefined;
   }
