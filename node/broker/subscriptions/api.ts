@@ -83,10 +83,11 @@ export interface BrokerSubscriber {
   release(consumer: number, numbers: readonly number[], reply: Reply<unknown>): void;
   /** As `release`, and forgets nothing. */
   whenArrived(consumer: number, numbers: readonly number[], reply: Reply<unknown>): void;
-  /** Stores numbers above 65,535 with the session of a lasting consumer, until `release`. Does nothing before the upgrade to this release is finished. */
-  mark(consumer: number, numbers: readonly number[], reply: Reply<unknown>): void;
-  /** Whether one of these numbers is stored. */
-  hasMark(consumer: number, numbers: readonly number[], reply: Reply<boolean>): void;
+  /** Stores marks with the session of a lasting consumer, until `unmark`. Does nothing before the upgrade to this release is finished. */
+  mark(consumer: number, names: readonly string[], reply: Reply<unknown>): void;
+  unmark(consumer: number, names: readonly string[], reply: Reply<unknown>): void;
+  /** Whether one of these marks is stored. Only checksums are stored, so two names can be confused. */
+  hasMark(consumer: number, names: readonly string[], reply: Reply<boolean>): void;
   /** Marks leases of a lasting consumer as sent with a promise that its subscriptions will no longer show. Replies as `answer`. */
   pin(consumer: number, leaseOrdinals: readonly number[], reply: Reply<unknown>): void;
   /** Marks leases of a lasting consumer whose messages the client has. Replies when every successor will see that. */

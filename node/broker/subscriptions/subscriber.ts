@@ -4,6 +4,7 @@
 
 import {
   broadcastExchange,
+  crc32,
   createMatcher,
   isInForce,
   type Matcher,
@@ -165,12 +166,16 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     this.#change('await', consumer, numbers, reply);
   }
 
-  mark(consumer: number, numbers: readonly number[], reply: Reply<unknown>): void {
-    this.#changeMarks('mark', consumer, numbers, reply);
+  mark(consumer: number, names: readonly string[], reply: Reply<unknown>): void {
+    this.#changeMarks('mark', consumer, names.map(markOf), reply);
   }
 
-  hasMark(consumer: number, numbers: readonly number[], reply: Reply<boolean>): void {
-    this.#changeMarks('hasMark', consumer, numbers, reply);
+  unmark(consumer: number, names: readonly string[], reply: Reply<unknown>): void {
+    this.release(consumer, names.map(markOf), reply);
+  }
+
+  hasMark(consumer: number, names: readonly string[], reply: Reply<boolean>): void {
+    this.#changeMarks('hasMark', consumer, names.map(markOf), reply);
   }
 
   #changeMarks(kind: 'mark' | 'hasMark', consumer: number, numbers: readonly number[], reply: Reply<boolean>): void {
@@ -306,3 +311,6 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     if (this.#claim !== null) this.#shared.claims.release(this.#claim);
   }
 }
+
+/** Marks share a table with the session's packet identifiers, which are lower. */
+const markOf = (name: string): number => (crc32(name) | 0x8000_0000) >>> 0;

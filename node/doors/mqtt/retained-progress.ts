@@ -5,18 +5,14 @@
 //
 // PURE. State owned: the marks that this connection knows, and the packet identifiers of retained messages in flight.
 
-import { crc32 } from '../../../cluster/index.ts';
 import type { Reply } from '../../broker/api.ts';
 import type { Client } from './service.ts';
-
-/** Marks share a table with the session's packet identifiers, which are lower. Two patterns with the same mark at worst cause a duplicate. */
-const markOf = (pattern: string): number => (crc32(pattern) | 0x8000_0000) >>> 0;
 
 export class RetainedProgress {
   readonly packetIds = new Set<number>();
   readonly #client: Client;
   readonly #consumer: number;
-  readonly #marks = new Set<number>();
+  readonly #marks = new Set<string>();
 
   /** `consumer`: the consumer of the session's queue. */
   constructor(client: Client, consumer: number) {
@@ -30,7 +26,7 @@ export class RetainedProgress {
     const decide = (isAnyMarked: boolean) => {
       if (!isAnyMarked) return done([]);
       if (patterns.length === 1) {
-        this.#marks.add(markOf(patterns[0]!));
+        this.#marks.add(patterns[0]!);
         return done(patterns);
       }
       const half = patterns.length >> 1;
@@ -38,12 +34,12 @@ export class RetainedProgress {
         this.findMarked(patterns.slice(half), (second) => done([...first, ...second])),
       );
     };
-    this.#client.subscriber.hasMark(this.#consumer, patterns.map(markOf), this.#then(decide));
+    this.#client.subscriber.hasMark(this.#consumer, patterns, this.#then(decide));
   }
 
   /** Calls `done` when the marks are on a majority's disks. */
   mark(patterns: readonly string[], done: () => void): void {
-    const marks = patterns.map(markOf).filter((mark) => !this.#marks.has(mark));
+    const marks = patterns.filter((mark) => !this.#marks.has(mark));
     if (marks.length === 0) return done();
     for (const mark of marks) this.#marks.add(mark);
     this.#client.subscriber.mark(this.#consumer, marks, this.#then(done));
@@ -52,7 +48,7 @@ export class RetainedProgress {
   /** All retained messages have been sent. Removes the marks if the client has also acknowledged them. */
   finish(): void {
     if (this.#marks.size === 0 || this.packetIds.size > 0) return;
-    this.#client.subscriber.release(
+    this.#client.subscriber.unmark(
       this.#consumer,
       [...this.#marks],
       this.#then(() => {}),
