@@ -77,6 +77,7 @@ import { delayRefusal, isPostponed, newMessage, routeTo, type Targets, targetsOf
 import { select } from './publish/selection.ts';
 import { commit } from './publish/transactions.ts';
 import { declareReplyQueue, deleteReplyQueue } from './replies.ts';
+import { replyUnless, replyWith } from './reply-helpers.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
 import { readChosen } from './search/queues.ts';
 import { search } from './search/search.ts';
@@ -889,14 +890,4 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     this.#consumers.delete(consumer);
     this.broker.consumers.delete(consumer.number);
   }
-}
-
-const replyUnless = (error: BrokerError | null, reply: Reply<void>): void =>
-  reply(error === null ? { ok: true, value: undefined } : { ok: false, error });
-
-function replyWith<T>(result: Promise<T>, reply: Reply<T>): void {
-  result.then(
-    (value) => reply({ ok: true, value }),
-    (error: BrokerError) => reply({ ok: false, error }),
-  );
 }
