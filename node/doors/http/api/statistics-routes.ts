@@ -9,8 +9,8 @@ import { isFederating, membersOf } from '../../../bridges/federation/links.ts';
 import { fieldsOf, ownQueueIn } from '../../../bridges/sealed.ts';
 import type { Principal } from '../../../broker/api.ts';
 import { exchangeTypes, isBridgeQueue } from '../../../broker/names.ts';
-import { Findings, MessageBalance, Overview } from '../../../http-answers/index.ts';
 import { isTopic, readSubscriptionRecord } from '../../../broker/topology/sns-topics.ts';
+import { Findings, MessageBalance, Overview } from '../../../http-answers/index.ts';
 import { shownClusterName } from '../../../observe/cluster-name.ts';
 import {
   findingOfBridged,
