@@ -58,9 +58,14 @@ export class Peer {
   get address(): PeerAddress {
     return this.#address;
   }
-  /** The peer has a new address. Open lanes stay; the new address is used when they break. */
+  /** Open lanes stay until they break. A dial of the old address could hang until its timeout, so it starts again with the new one. */
   set address(address: PeerAddress) {
+    const [before, now] = [this.#address.address, address.address];
     this.#address = address;
+    const isDialling = lanes.some((lane) => this.#attempts[lane] !== null);
+    if (!isDialling || (before.host === now.host && before.port === now.port)) return;
+    for (const lane of lanes) this.#endAttempt(lane);
+    this.dial();
   }
   get isUp(): boolean {
     return this.#isUp;

@@ -666,6 +666,18 @@ describe('transport: identity', () => {
     expect(a.news).toEqual(['up 2.1', 'down 2', 'up 2.1']);
   });
 
+  it('abandons a pending dial when the peer moves', async () => {
+    const { start, clock, network } = simulate([1, 2]);
+    const at = (port: number) => [{ node: 2, name: 'n2', address: { host: '127.0.0.1', port } }];
+    await network.endpoint('silent').listen({ host: '127.0.0.1', port: 9_999 }, () => {});
+    await start(2);
+    const a = await start(1, { peers: at(9_999) });
+    clock.advance(100);
+    a.transport.setPeers(at(7002));
+    clock.advance(100);
+    expect(a.news).toEqual(['up 2.1']);
+  });
+
   it('gives up on a peer that accepts and sends nothing', async () => {
     const { start, clock, network } = simulate([1, 2]);
     const listener = await network.endpoint('node2').listen({ host: '127.0.0.1', port: 7002 }, () => {});
