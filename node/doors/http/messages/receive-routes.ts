@@ -152,9 +152,9 @@ async function receive(
     const answer = rawAnswer(first);
     const { length } = answer.headers[propertiesHeader];
     if (length <= propertiesBytesMax) return answer;
-    await client.settleLease({ queue: wanted.queue, handle: first.handle }, 'release');
+    // The message keeps its lease. Released, it would be first again, and stop every raw receiver of the queue.
     throw badRequest(
-      `the properties of the next message have ${length} bytes as a header, more than ${propertiesBytesMax} (http.raw.properties.bytes.max). It stays in the queue: receive it with the encoding auto or base64`,
+      `the properties of the next message have ${length} bytes as a header, more than ${propertiesBytesMax} (http.raw.properties.bytes.max). It returns when its lease ends: receive it with the encoding auto or base64, or settle it with the handle '${first.handle}'`,
     );
   });
 }

@@ -57,22 +57,23 @@ it('gives one message as it is, with the rest in headers', async () => {
   expect((await receive({ encoding: 'raw' })).status).toBe(204);
 });
 
-it('refuses to give a message raw whose properties are too long for a header, and the message stays as it was', async () => {
+it('rejects a raw receive of a message whose properties are too long for a header, and serves the messages behind it', async () => {
   const headers = { tenant: 'acme', note: 'x'.repeat(9000) };
   await publish('first', { 'warren-properties': JSON.stringify({ headers }) });
   await publish('second');
-  expect(await receive({ encoding: 'raw' })).toMatchObject({
+  const rejected = await receive({ encoding: 'raw' });
+  expect(rejected).toMatchObject({
     status: 400,
     body: {
       reason: expect.stringMatching(/more than 8192 \(http.raw.properties.bytes.max\).* encoding auto or base64/),
     },
   });
+  const second = await receive({ encoding: 'raw' });
+  expect(second.status).toBe(200);
+  await settle('nack', [/handle '(.*)'/.exec(rejected.body.reason)![1]]);
   const { messages } = (await receive({ count: 2 })).body;
-  expect(messages).toMatchObject([
-    { payload: 'first', properties: { headers }, redelivered: false, failures: 0, receives: 1 },
-    { payload: 'second' },
-  ]);
-  await settle('ack', [messages[0].handle, messages[1].handle]);
+  expect(messages).toMatchObject([{ payload: 'first', properties: { headers } }]);
+  await settle('ack', [messages[0].handle, second.headers.get('warren-handle')]);
 });
 
 it('waits for a message', async () => {
