@@ -1,6 +1,6 @@
 // What a message remembers of a move, a replay or a redrive, which make a queue's name its routing key. PURE.
 //
-// A dead-letter exchange may not route that name. So a hidden header has the key that the message had in each queue, and the dead-letter queue that it
+// A dead-letter exchange may not route that name. So a hidden header has the key that the message had in each queue, and the queue that it
 // was taken from. The header stays until a queue gives its dead letters a key of its own.
 //
 //   header = list of lists of texts: [target, source], keys of BCC, then [queue, exchange, routing key] for each queue
@@ -11,7 +11,7 @@
 import { PublishFlag } from '../machine/commands.ts';
 import { exchangeOf, type MessageView, routingKeyOf } from '../machine/message-view.ts';
 import type { Arguments } from '../machine/metadata-types.ts';
-import { earlierKeysHeader, hiddenKeys, lastDeathOf, listOf, type Note, tablesOf, textsOf } from './deaths.ts';
+import { earlierKeysHeader, hiddenKeys, listOf, type Note, tablesOf, textsOf } from './deaths.ts';
 
 /** How a message reached a queue. */
 export interface Arrival {
@@ -29,7 +29,7 @@ export class KeyHistory {
   readonly present: Arrival;
   /** The keys of BCC. */
   readonly hiddenKeys: readonly string[];
-  /** The queue from which the message was taken as a dead letter; empty: none. */
+  /** The queue from which the message was last moved; empty: none. */
   readonly source: string;
   /** The queue to which the message was moved last; undefined: it remembers no move. */
   readonly #target: string | undefined;
@@ -70,7 +70,6 @@ export class KeyHistory {
 
   /** The header for a move between these queues. It replaces BCC. */
   afterMove(from: string, target: string): Note {
-    const source = this.source === '' && lastDeathOf(this.#headers) === null ? '' : from;
     const known = [...(this.#isAsMoved ? [] : this.#withPresentKey(from)), ...this.#arrivals];
     const byQueue = new Map<string | undefined, Row>();
     for (const row of known) {
@@ -78,8 +77,7 @@ export class KeyHistory {
       if (key !== queue && !byQueue.has(queue) && (byQueue.size < queuesMax || queue === target))
         byQueue.set(queue, row);
     }
-    const isNeeded = source !== '' || this.hiddenKeys.length > 0 || byQueue.size > 0;
-    return isNeeded ? headerOf([[target, source], this.hiddenKeys, ...byQueue.values()]) : noEarlierKeys;
+    return headerOf([[target, from], this.hiddenKeys, ...byQueue.values()]);
   }
 
   /** The arrivals with the present key: at `queue`, which holds the message, and at those where it died. */

@@ -150,6 +150,14 @@ describe.each(['replay', 'move', 'redrive'])('after a %s', (way) => {
     await arrivesIn(failed);
   });
 
+  it('returns to an error queue that an application has filled, if no binding takes its dead letter', async () => {
+    const { work, failed } = await scene();
+    await publish('amq.default', failed);
+    await sendBack(failed, work);
+    await take(work);
+    await arrivesIn(failed);
+  });
+
   it('is in its dead-letter queue once, though a copy in another queue dies without a binding', async () => {
     const { work, wait, failed, other, events } = await scene();
     await route(work, { 'order.*': wait, '#': other });
