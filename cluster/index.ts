@@ -43,6 +43,8 @@ export {
   ResultCode,
   restOrdinals,
   SettleOperation,
+  settleDeferred,
+  settleDiverted,
   settleFailed,
   settleRest,
 } from './machine/commands.ts';
@@ -133,6 +135,7 @@ export type { QueueLoss } from './machine/queue/ledger.ts';
 export { perSecondMax as redrivePerSecondMax, type RedriveStatus } from './machine/queue/redrive.ts';
 export { answeredBit, pinnedBit } from './machine/queue/standing.ts';
 export { idleArgument } from './machine/queue/terms.ts';
+export { defaultDeadLetterSuffix } from './machine/queue/undeliverable.ts';
 export type { WaitingPage } from './machine/queue/waiting-pages.ts';
 export { createMatcher, type Matcher, type RoutingEntry } from './machine/routing.ts';
 export type { FanOutCommand } from './machine/shard/fan-outs.ts';

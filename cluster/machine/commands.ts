@@ -92,10 +92,18 @@ export const SettleOperation = {
   discard: 3,
   /** The message returns to its place as if it was never delivered: no count, no redelivered flag. */
   release: 4,
+  /** Not stored in a log: a `requeue` with `settleDeferred` (`queue/undeliverable.ts`). */
+  defer: 5,
+  /** Not stored in a log: a `requeue` with `settleDiverted`. */
+  divert: 6,
 } as const;
 export type SettleOperation = (typeof SettleOperation)[keyof typeof SettleOperation];
 /** Settle flag: the consumer failed (basic.reject, or it died), and did not just return the message. */
 export const settleFailed = 1;
+/** With `requeue`: the message returns after a delay. Since machine version 36. */
+export const settleDeferred = 4;
+/** With `requeue`: the message goes to its queue's default dead-letter queue instead. Since machine version 36. */
+export const settleDiverted = 8;
 /**
  * With `release`: returns all of the consumer's leases from the first one on, also those that its node has not heard of yet, and ends its reserve.
  * The next lease gets the ordinal `restOrdinals` after the first one, so the node can tell it from those that have returned.

@@ -280,6 +280,8 @@ export const since = {
   subscriptionRecords: 36,
   /** `ConsumeFlag.pushes`. */
   pushLeases: 36,
+  /** `settleDeferred` and `settleDiverted`. */
+  undeliverable: 36,
 } as const;
 export type Novelty = keyof typeof since;
 

@@ -300,7 +300,7 @@ export interface LeaseName {
   readonly isAnyReceive?: boolean;
 }
 /** `release`: as if never delivered, for a message of which the client has got nothing. */
-export type LeaseSettlement = Settlement | 'release';
+export type LeaseSettlement = Exclude<Settlement, 'decline' | 'abandon'> | 'release';
 /**
  * `lost`: the lease has ended, and somebody else has the message or may get it. `gone`: the queue does not have the message any more, because it was
  * settled before, perhaps by this very request.
@@ -438,7 +438,8 @@ export interface ConsumerFigures {
   /** For a reader of a stream: it has acknowledged all records before this offset. Null: the stream has not told yet where it begins. */
   readonly acknowledgedTo?: number | null;
 }
-export type Settlement = 'accept' | 'requeue' | 'reject' | 'discard';
+/** `decline` and `abandon`: the message is undeliverable to this consumer (`consume/undeliverable.ts`). `abandon` also counts as a failure. */
+export type Settlement = 'accept' | 'requeue' | 'reject' | 'discard' | 'decline' | 'abandon';
 
 export interface BrokerChannel {
   /** The user has the tag `impersonator` now, so its messages may carry any user id. */

@@ -67,6 +67,7 @@ import { Getters } from './consume/getters.ts';
 import { move } from './consume/moves.ts';
 import { peek } from './consume/peek.ts';
 import { cancelRedrive, redriveQueue } from './consume/redrive.ts';
+import { settleUndeliverable } from './consume/undeliverable.ts';
 import { Windows } from './consume/windows.ts';
 import type { BrokerContext, ChannelContext, Consumer, SessionContext } from './context.ts';
 import { whenFresh } from './fresh.ts';
@@ -479,7 +480,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     if (refused !== null) return reply({ ok: false, error: refused });
     const { tallies } = this.broker;
     for (const { bodyBytes } of publishes) this.traffic.published(1, bodyBytes, false);
-    for (const { settlement, count } of settlements) tallies.settled[settlement] += count;
+    for (const { settlement, count } of settlements) tallies.countSettled(settlement, count);
     // Streams lease nothing, so their settlements need no entry. They count once the commit has succeeded.
     const read = this.#readers?.takeOwn(settlements);
     const leased = read?.others ?? settlements;
@@ -674,11 +675,11 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   }
 
   settleNow(settlement: Settlement, number: number, first: number, count: number): void {
-    this.broker.tallies.settled[settlement] += count;
+    this.broker.tallies.countSettled(settlement, count);
     const consumer = this.broker.consumers.get(number);
     // The consumer reads a stream, or its queue was deleted.
     if (consumer === undefined) return this.#readers?.settle(number, first, count);
-    const returns = settlement === 'requeue' || settlement === 'reject';
+    const returns = settlement !== 'accept' && settlement !== 'discard';
     // The message comes back before those that its worker has not seen.
     if (returns && !consumer.isLasting) this.broker.reserves.release(consumer);
     this.settleHeld(settlement, number, first, count);
@@ -725,7 +726,10 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
         pipe.settle(SettleOperation.requeue, settleFailed, number, first, count);
         break;
       case 'discard':
-        pipe.settle(SettleOperation.discard, settleFailed, number, first, count);
+      case 'decline':
+      case 'abandon':
+        if (settlement === 'discard') pipe.settle(SettleOperation.discard, settleFailed, number, first, count);
+        else settleUndeliverable(this.session, consumer, settlement === 'abandon', first, count);
         this.deadLetters ??= new DeadLetters(this.session);
         this.deadLetters.rejected(consumer);
         break;

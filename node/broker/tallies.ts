@@ -7,7 +7,7 @@
 // All other work happens in `collect` and `sample`, in proportion to the changes. Invariant: sums never go down.
 
 import type { Route } from '../../cluster/index.ts';
-import type { LeaseSettlement } from './api.ts';
+import type { LeaseSettlement, Settlement } from './api.ts';
 import { Sweep } from './sweep.ts';
 import { queueCounts, sumOfTraffic, Traffic } from './traffic.ts';
 
@@ -183,6 +183,10 @@ export class Tallies {
       all: counts[deliver]! + counts[deliverNoAck]! + counts[get]! + counts[getNoAck]!,
       again: counts[redeliver]!,
     };
+  }
+
+  countSettled(settlement: Settlement, count: number): void {
+    this.settled[settlement === 'decline' ? 'requeue' : settlement === 'abandon' ? 'reject' : settlement] += count;
   }
 
   /** Counts a message that was received with a handle, and settled by it. */

@@ -100,6 +100,8 @@ export interface StoreBounds {
   readonly keepsLettersAlways?: boolean;
   /** A lease of a receiver with `ConsumeFlag.pushes` that runs out is not a failed delivery (`receivers.ts`). Absent: the flag has no effect. */
   readonly hasPushLeases?: boolean;
+  /** `settleDeferred` and `settleDiverted` apply. Absent: these flags have no effect. */
+  readonly keepsUndeliverable?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -171,6 +173,7 @@ export const openStoreBounds: StoreBounds = {
   hasWillAuthors: true,
   readsKeepFrontOpen: true,
   hasPushLeases: true,
+  keepsUndeliverable: true,
 };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

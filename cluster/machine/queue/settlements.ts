@@ -13,6 +13,7 @@ import { takePlace } from './list-places.ts';
 import type { Consumer, Queue } from './queue.ts';
 import { retryDelay } from './retries.ts';
 import { deliveryCountMax, reservedBit, returnedHistory, returnedStanding, sessionBits } from './standing.ts';
+import { defaultDeadLetterPolicy, deferredRetry } from './undeliverable.ts';
 
 export class Settlements {
   readonly #host: QueueHost;
@@ -74,6 +75,7 @@ export class Settlements {
     accepted: Removal = Removal.acknowledged,
   ): number {
     const returns = isReturn(operation);
+    const diverted = operation === SettleOperation.divert ? defaultDeadLetterPolicy(queue) : null;
     const before = leases.unsettled;
     let bytes = 0;
     for (let more = leases.seek(first, first + count); more; more = leases.advance()) {
@@ -82,6 +84,8 @@ export class Settlements {
         const { index, ordinal } = leases;
         if (operation === SettleOperation.discard)
           this.#drops.dropMessage(queue, index, ordinal, 'rejected', leases.bytes);
+        else if (diverted !== null)
+          this.#host.messages.letters.keep(diverted, index, ordinal, 'rejected', leases.bytes);
         else this.#host.messages.release(index, ordinal);
         this.#drops.forget(queue, index, ordinal);
         bytes += leases.bytes;
@@ -90,7 +94,8 @@ export class Settlements {
     }
     const settled = before - leases.unsettled;
     if (settled === 0) return 0;
-    if (!returns && operation !== SettleOperation.discard) this.#host.ledger.remove(queue, accepted, settled);
+    if (!returns && operation !== SettleOperation.discard)
+      this.#host.ledger.remove(queue, diverted === null ? accepted : Removal.dead_lettered, settled);
     queue.unsettled -= settled;
     queue.bytes -= bytes;
     this.#drops.tidyExpirations(queue);
@@ -155,7 +160,7 @@ export class Settlements {
     const standing = isRelease ? leases.standing : this.#standingAfter(leases);
     if (failed && this.#exceedsDeliveryLimit(queue, next)) return this.#dropFailed(queue, leases);
     if (isRelease) this.#giveBack(queue, leases, next, standing);
-    else this.#retry(queue, leases, next, standing, failed);
+    else this.#retry(queue, leases, next, standing, failed, operation === SettleOperation.defer);
     return 0;
   }
 
@@ -179,8 +184,8 @@ export class Settlements {
   }
 
   /** A returned message is ready again, at once or after the delay that its queue demands. */
-  #retry(queue: Queue, leases: Leases, history: number, standing: number, failed: boolean): void {
-    const { retry } = queue.terms;
+  #retry(queue: Queue, leases: Leases, history: number, standing: number, failed: boolean, isDeferred: boolean): void {
+    const retry = isDeferred ? deferredRetry : queue.terms.retry;
     const delay =
       retry === null || !this.#host.bounds.hasWorkFeatures ? 0 : retryDelay(retry, failed, history, standing);
     if (delay === 0) return this.#giveBack(queue, leases, history, standing);
@@ -212,4 +217,4 @@ export class Settlements {
 }
 
 export const isReturn = (operation: SettleOperation): boolean =>
-  operation === SettleOperation.requeue || operation === SettleOperation.release;
+  operation === SettleOperation.requeue || operation === SettleOperation.release || operation === SettleOperation.defer;

@@ -35,6 +35,7 @@ import type { PipeTable } from '../pipes.ts';
 import { repeatsMaxOf } from '../queue/features.ts';
 import type { Consumer, Queue } from '../queue/queue.ts';
 import type { QueueStore } from '../queue/store.ts';
+import { operationOf } from '../queue/undeliverable.ts';
 import type { NodeCommand } from './command-types.ts';
 import { isGone } from './leader-commands.ts';
 import { enqueueKept } from './publishes.ts';
@@ -89,7 +90,7 @@ export function applyCommit(command: NodeCommand, commit: CommitCommand): Commit
     // An earlier settlement may have been the last one of a cancelled consumer.
     if (consumer.gone) continue;
     const isFailed = (payload[at + 1]! & settleFailed) !== 0;
-    const operation = payload[at] as SettleOperation;
+    const operation = operationOf(payload[at] as SettleOperation, payload[at + 1]!, store.bounds);
     const [first, count] = [readU64(payload, at + 8), payload.readUInt32LE(at + 16)];
     store.consumers.settle(consumer, operation, isFailed, first, count, isMove ? Removal.moved : Removal.acknowledged);
   }

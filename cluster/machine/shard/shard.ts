@@ -64,6 +64,7 @@ import type { Selections } from '../queue/selections.ts';
 import { restoreStore, StoreSnapshot } from '../queue/snapshot.ts';
 import { QueueStore } from '../queue/store.ts';
 import type { QueueTotals } from '../queue/totals.ts';
+import { operationOf } from '../queue/undeliverable.ts';
 import { validateQueues } from '../queue/validate.ts';
 import { type WaitingPage, waitingPage } from '../queue/waiting-pages.ts';
 import type { Will } from '../queue/wills.ts';
@@ -572,8 +573,8 @@ export class ShardMachine implements Machine {
     for (let at = header.settleOffset; at < end; at += settleRecordBytes) {
       const number = view.getUint32(at + 4, true);
       if (consumer === undefined || consumer.number !== number || consumer.gone) consumer = owner.consumers.get(number);
-      const operation = view.getUint8(at) as SettleOperation;
       const flags = view.getUint8(at + 1);
+      const operation = operationOf(view.getUint8(at) as SettleOperation, flags, this.#store.bounds);
       const first = view.getUint32(at + 8, true) + view.getUint32(at + 12, true) * 0x1_0000_0000;
       if (consumer === undefined) {
         const client = this.#store.lists.clients.find(header.id, number);

@@ -112,6 +112,7 @@ function settlementOf(state: Fields | null): Settlement | null {
   if (state.kind === 'released') return 'requeue';
   if (state.kind === 'rejected') return 'discard';
   if (state.kind !== 'modified') throw invalidField(`the state of disposition is ${state.kind}, which is no outcome`);
-  if (state.flag(1, 'undeliverable-here')) return 'discard';
-  return state.flag(0, 'delivery-failed') ? 'reject' : 'requeue';
+  const isFailed = state.flag(0, 'delivery-failed');
+  if (state.flag(1, 'undeliverable-here')) return isFailed ? 'abandon' : 'decline';
+  return isFailed ? 'reject' : 'requeue';
 }

@@ -236,6 +236,32 @@ describe('a queue of JMS', () => {
     expect((await (await client.receiver('queue://q')).drain()).map((one) => one.delivery_count)).toEqual(counts);
   });
 
+  it('moves a message that a client gives up to a default dead-letter queue, and keeps it there', async () => {
+    const { world, client } = await filled([numbered(0), numbered(1)]);
+    const giveUpFirst = async (address: string) => {
+      const link = await client.receiver(address);
+      const deliveries = await link.drain();
+      client.settle(deliveries[0]!.id, composite('modified', true, true));
+      await link.detach();
+      await world.run(2_000);
+      return bodies(deliveries);
+    };
+    const [first, second] = await giveUpFirst('queue://q');
+    expect(bodies(await (await client.receiver('queue://q')).drain())).toEqual([second]);
+    expect(await giveUpFirst('queue://q.DLQ')).toEqual([first]);
+    expect(bodies(await (await client.receiver('queue://q.DLQ')).drain())).toEqual([first]);
+  });
+
+  it('gives a message that is undeliverable on one link to another link, after a delay', async () => {
+    const { world, client } = await filled([numbered(0)]);
+    const [older, newer] = [await client.receiver('queue://q'), await client.receiver('queue://q')];
+    const declined = await older.drain();
+    client.settle(declined[0]!.id, composite('modified', false, true));
+    expect(await newer.drain()).toEqual([]);
+    await world.run(1_500);
+    expect(bodies(await newer.drain())).toEqual(bodies(declined));
+  });
+
   it('gives a group to one consumer at a time', async () => {
     const { world, client } = await filled(['a', 'a', 'b'].map((group_id, n) => numbered(n, { group_id })));
     expect(bodies(await (await client.receiver('queue://q')).drain(1))).toEqual(['0']);
