@@ -86,7 +86,9 @@ interface Overview {
   readonly queue_totals?: { readonly messages?: number; readonly messages_delayed?: number };
 }
 
-/** Returns a line for each exchange that may hold delayed messages. Only Warren counts those, and only for the whole cluster. */
+type ExchangeRow = QueueRow & { readonly messages_delayed?: number };
+
+/** Returns a line for each exchange that may hold delayed messages. Warren counts those for the whole cluster, RabbitMQ's plugin for each exchange. */
 export async function surveyExchanges(
   there: Api,
   vhost: string | undefined,
@@ -94,15 +96,19 @@ export async function surveyExchanges(
 ): Promise<readonly string[]> {
   const { queue_totals: totals = {} } = await there.read<Overview>('/api/overview');
   const isUncounted = isRescue && totals.messages === undefined;
-  if (!isUncounted && !totals.messages_delayed) return [];
+  if (!isUncounted && totals.messages_delayed === 0) return [];
   // Warren's definitions lack the exchanges that are not durable.
   const path = vhost === undefined ? pathOf('exchanges') : pathOf('exchanges', vhost);
-  const exchanges = await there.read<readonly QueueRow[]>(path, { columns: 'vhost,name,type' });
-  const delaying = exchanges.filter(({ type }) => type === 'x-delayed-message');
-  const why = isUncounted
-    ? 'a shard does not answer, so nothing is counted'
-    : `the cluster has ${totals.messages_delayed}`;
-  return delaying.map((one) => `exchange ${labelOf(one)}: may hold delayed messages: ${why}`);
+  const exchanges = await there.read<readonly ExchangeRow[]>(path, { columns: 'vhost,name,type,messages_delayed' });
+  const reasonFor = ({ messages_delayed: own }: ExchangeRow): string | null => {
+    if (isUncounted) return 'a shard does not answer, so nothing is counted';
+    if (totals.messages_delayed !== undefined) return `the cluster has ${totals.messages_delayed}`;
+    return own ? `it reports ${own}` : null;
+  };
+  return exchanges.flatMap((one) => {
+    const reason = one.type === 'x-delayed-message' ? reasonFor(one) : null;
+    return reason === null ? [] : `exchange ${labelOf(one)}: may hold delayed messages: ${reason}`;
+  });
 }
 
 export const uncounted = 'the management API has no count for it: check that the queue is running';

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import type { Api } from '../../../../node/cli/api.ts';
 import type { QueueMoves } from '../../../../node/cli/migrate/queue-moves.ts';
-import { surveyQueues } from '../../../../node/cli/migrate/queue-survey.ts';
+import { surveyExchanges, surveyQueues } from '../../../../node/cli/migrate/queue-survey.ts';
 import type { QueueRow } from '../../../../node/migration/queue-rules.ts';
 
 it('a survey without statistics finds the policy of a queue, and names a stream as not counted', async () => {
@@ -24,6 +24,21 @@ it('a survey without statistics finds the policy of a queue, and names a stream 
   const { waiting, pending, streams } = await surveyQueues(there as Api, moves as unknown as QueueMoves, undefined, 0);
   expect([...waiting.keys()]).toMatchObject([{ name: 'jobs', effective_policy_definition: { 'max-length': 5 } }]);
   expect([pending, streams]).toEqual([[], ["stream 'log' in '/': the management API does not count its records"]]);
+});
+
+it("a survey names the exchanges in which RabbitMQ's plugin counts delayed messages", async () => {
+  const exchanges = [2, 0].map((n) => ({
+    vhost: '/',
+    name: `later${n}`,
+    type: 'x-delayed-message',
+    messages_delayed: n,
+  }));
+  const there = {
+    read: async (path: string) => (path === '/api/overview' ? { queue_totals: { messages: 0 } } : exchanges),
+  };
+  expect(await surveyExchanges(there as Api, undefined, false)).toEqual([
+    "exchange 'later2' in '/': may hold delayed messages: it reports 2",
+  ]);
 });
 
 it('a queue waits if its consumer took a message and was cancelled between the list and the count', async () => {
