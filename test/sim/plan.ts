@@ -14,6 +14,7 @@ import type { Workload } from './workload.ts';
 import { workloads } from './workloads/all.ts';
 import { backingUp } from './workloads/backing-up.ts';
 import { bridging } from './workloads/bridging.ts';
+import { broadcasting } from './workloads/broadcasting.ts';
 import { compacting } from './workloads/compacting.ts';
 import { crediting } from './workloads/crediting.ts';
 import { declaring } from './workloads/declaring.ts';
@@ -106,6 +107,8 @@ const streamingSeeds = 4;
 const topicsSeeds = 8;
 /** One seed in this many has clients of MQTT, unless it begins before an upgrade. */
 const subscribingSeeds = 8;
+/** The same for clean MQTT sessions alone. */
+const broadcastingSeeds = 16;
 /** The same for clients of Redis. */
 const listsSeeds = 8;
 /** The same for Redis's streams and locks. */
@@ -172,6 +175,8 @@ export function planOf(options: SeedOptions): Plan {
   if (hasTopics) chosen.push(topics);
   else if (createMemoryRandom(Math.imul(options.seed, 0x97d6_4303)).integer(subscribingSeeds) === 0)
     chosen.push(subscribing);
+  if (!hasTopics && createMemoryRandom(Math.imul(options.seed, 0x5f35_6495)).integer(broadcastingSeeds) === 0)
+    chosen.push(broadcasting);
   if (!hasTopics && createMemoryRandom(Math.imul(options.seed, 0xa550_3f89)).integer(listsSeeds) === 0)
     chosen.push(lists);
   const forEntries = createMemoryRandom(Math.imul(options.seed, 0x73d0_7355));

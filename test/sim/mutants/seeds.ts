@@ -146,6 +146,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'successor-takes-no-leases': 45,
   'resumed-session-lacks-dup': 41,
   'puback-before-the-commit': 45,
+  'broadcast-is-confirmed-when-sent': 93,
   'session-forgets-its-receipts': 41,
   'answered-lease-is-sent-again': 41,
   'successor-drops-the-will': 120,

@@ -27,6 +27,14 @@ const rows: readonly Row[] = [
     replace: "if (result === 'routed') return this.confirmed(tag, tag, true);",
   },
   {
+    name: 'broadcast-is-confirmed-when-sent',
+    mistake: 'a copy for the clean sessions of another node is confirmed before it arrives',
+    file: 'cluster/origin/pipe.ts',
+    find: 'this.publish(source, queues, copy, target, tag);',
+    replace: 'this.publish(source, queues, copy, null, 0); target?.confirmed(tag, tag, true);',
+    workloads: ['broadcasting'],
+  },
+  {
     name: 'retained-message-is-read-from-a-late-replica',
     mistake: 'a new subscription reads the replica of its node, however far that is behind',
     file: 'node/broker/subscriptions/retained.ts',
@@ -64,10 +72,10 @@ const rows: readonly Row[] = [
 ];
 
 export const subscriptionMutants: readonly Mutant[] = rows.map((row) => ({
+  workloads: ['subscribing'],
   ...row,
   pitfall: 'subscriptions',
   simulation: 'cluster',
   nodes: 3,
-  workloads: ['subscribing'],
   seedsMax: 200,
 }));
