@@ -186,9 +186,13 @@ describe('when the node of all clients is killed', () => {
   const printed = (lines: readonly string[], word: string) =>
     lines.filter((line) => line.startsWith(`${word} `)).map((line) => line.slice(word.length + 1));
 
-  async function temporaryQueues(): Promise<string[]> {
-    const queues = (await (await ask('queues')).json()) as { name: string; exclusive: boolean; auto_delete: boolean }[];
-    return queues.filter((queue) => queue.exclusive || queue.auto_delete).map(({ name }) => name);
+  async function temporaryQueues() {
+    const queues = (await (await ask('queues')).json()) as {
+      durable: boolean;
+      exclusive: boolean;
+      auto_delete: boolean;
+    }[];
+    return queues.filter((queue) => queue.exclusive || queue.auto_delete);
   }
 
   /** Starts a client, checks its round, and waits until it counts. */
@@ -250,7 +254,10 @@ describe('when the node of all clients is killed', () => {
         .toBe('');
       expect(printed(lines, 'error'), name).toEqual([]);
     }
-    await expect.poll(temporaryQueues).toEqual([]);
+    // Each visitor has one durable auto-delete queue, which outlasts the death of its consumer's node for five minutes.
+    await expect
+      .poll(temporaryQueues)
+      .toMatchObject(Array(hasNoSpring ? 0 : 10).fill({ durable: true, exclusive: false }));
     // The system connection was idle for most of the time: heart-beats kept it, and only the kill ended it.
     if (!hasNoSpring) expect(printed(running[0]!.lines, 'available')).toEqual(['true', 'false', 'true']);
   });
