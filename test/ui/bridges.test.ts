@@ -61,13 +61,13 @@ it('a queue that grows behind its push is not said to lack consumers', async () 
 it('a shovel begins where its stream ended at its definition, however late it first runs', async () => {
   await ask('PUT', 'queues/%2F/new-log', { durable: true, arguments: { 'x-queue-type': 'stream' } });
   await ask('POST', 'queues/%2F/new-log/messages', {});
-  const ends = { paused: true, 'src-queue': 'new-log', 'dest-queue': 'new-copy' };
+  const ends = { paused: true, 'src-queue': 'new-log', 'dest-queue': 'new-target' };
   await ask('PUT', 'parameters/shovel/%2F/new', { value: { 'src-uri': 'amqp://', 'dest-uri': 'amqp://', ...ends } });
   await ask('POST', 'queues/%2F/new-log/messages', {});
   await ask('POST', 'shovels/vhost/%2F/new/resume');
-  await ask('GET', 'queues/%2F/new-copy');
+  await ask('GET', 'queues/%2F/new-target');
   await expect.poll(() => ask('GET', 'shovels/vhost/%2F/new')).toMatchObject({ forwarded: 1 });
-  for (const path of ['parameters/shovel/%2F/new', 'queues/%2F/new-log', 'queues/%2F/new-copy'])
+  for (const path of ['parameters/shovel/%2F/new', 'queues/%2F/new-log', 'queues/%2F/new-target'])
     await ask('DELETE', path);
 });
 
