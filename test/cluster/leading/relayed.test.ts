@@ -31,5 +31,11 @@ test('a redriven message keeps its priority and its group', () => {
   };
   const letter = redrivenMessage({ view: viewMessage(payload, 0), ordinal: 0, policy, reason: 'rejected' }, format);
   expect(letter.routingKeys).toEqual(['orders']);
-  expect(letter.message).toMatchObject({ flags, priority: 5, expiration: 0xffff_ffff, extras });
+  // The hidden header names the queue that the message came from.
+  expect(letter.message).toMatchObject({
+    flags: flags | PublishFlag.hiddenKeys,
+    priority: 5,
+    expiration: 0xffff_ffff,
+    extras,
+  });
 });
