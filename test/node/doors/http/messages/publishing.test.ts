@@ -112,9 +112,11 @@ describe('a message', () => {
   it('that is too large is refused, and so are many that are too large together', async () => {
     const tooLarge = await world.ask('POST', 'orders/messages', Buffer.alloc(1024 * 1024 + 1));
     expect(tooLarge).toMatchObject({ status: 413, body: { reason: expect.stringContaining('http.body.bytes.max') } });
-    const many = await Promise.all(
-      Array.from({ length: 4 }, () => world.ask('POST', 'orders/messages', Buffer.alloc(1000_000))),
-    );
+    const publishMany = () =>
+      Promise.all(Array.from({ length: 4 }, () => world.ask('POST', 'orders/messages', Buffer.alloc(1000_000))));
+    let many = await publishMany();
+    // The bodies do not always overlap in time.
+    for (let tries = 1; tries < 10 && many.every(({ status }) => status === 200); tries++) many = await publishMany();
     const statuses = many.map(({ status }) => status).sort();
     expect([statuses[0], statuses[3]]).toEqual([200, 429]);
     expect(many.find(({ status }) => status === 429)!.headers.get('retry-after')).toBe('1');
