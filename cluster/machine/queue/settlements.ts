@@ -75,8 +75,8 @@ export class Settlements {
     accepted: Removal = Removal.acknowledged,
   ): number {
     const returns = isReturn(operation);
-    const diverted = operation === SettleOperation.divert ? defaultDeadLetterPolicy(queue) : null;
     const before = leases.unsettled;
+    const diverted = operation === SettleOperation.divert ? defaultDeadLetterPolicy(queue) : null;
     let bytes = 0;
     for (let more = leases.seek(first, first + count); more; more = leases.advance()) {
       if (returns) bytes += this.#return(queue, leases, operation, failed);
