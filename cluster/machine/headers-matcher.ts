@@ -6,6 +6,7 @@
 //
 // Invariant: the trie has no node without bindings and without children, except for the root.
 
+import { addToCount } from './counts.ts';
 import { argumentOf, canonicalValue } from './metadata/arguments.ts';
 import { addTo, appendTo, type Bucket, removeFrom } from './metadata/bucket.ts';
 import type { Arguments, ArgumentValue, HeaderLookup } from './metadata-types.ts';
@@ -113,10 +114,6 @@ export class HeadersMatcher<T extends { readonly arguments: Arguments }> {
 
   #count(names: readonly string[], paths: number, change: 1 | -1): void {
     if (paths > 1) this.#repeated += change;
-    for (const name of names) {
-      const count = (this.#names.get(name) ?? 0) + change;
-      if (count === 0) this.#names.delete(name);
-      else this.#names.set(name, count);
-    }
+    for (const name of names) addToCount(this.#names, name, change);
   }
 }

@@ -8,6 +8,7 @@
 // gives the exchange and the routing key when a dead letter is sent.
 
 import type { ByteReader, Steps } from '../bytes.ts';
+import { addToCount } from '../counts.ts';
 import type { Sections } from '../images.ts';
 import type { HeldLetter } from './held-letters.ts';
 import { RowFifo } from './rows.ts';
@@ -130,10 +131,7 @@ export class Letters {
 
   #countUnrouted(mark: number, by: number): void {
     if (!this.isAtMostOnce(mark)) return;
-    const { uid } = this.terms(mark);
-    const left = this.unroutedFrom(uid) + by;
-    if (left === 0) this.#unrouted.delete(uid);
-    else this.#unrouted.set(uid, left);
+    addToCount(this.#unrouted, this.terms(mark).uid, by);
     this.unrouted += by;
   }
 
@@ -149,10 +147,7 @@ export class Letters {
 
   /** Adds `by`, which may be negative, to the number of messages with this mark that are on their way. */
   depart(mark: number, by: number): void {
-    const { uid } = this.policy(mark).terms;
-    const left = this.departingFrom(uid) + by;
-    if (left === 0) this.#departing.delete(uid);
-    else this.#departing.set(uid, left);
+    addToCount(this.#departing, this.policy(mark).terms.uid, by);
     this.departing += by;
   }
 

@@ -9,6 +9,7 @@
 // State owned: the messages by their due times, and their number in each virtual host. Each counts as a reference to its message.
 
 import type { ByteReader, Steps } from '../bytes.ts';
+import { addToCount } from '../counts.ts';
 import type { Sections } from '../images.ts';
 import { Schedule, type ScheduledRow } from '../queue/schedule.ts';
 
@@ -40,7 +41,7 @@ export class Postponed {
 
   push(due: number, index: number, ordinal: number, bytes: number, vhost: number): void {
     this.#schedule.push(due, index, ordinal, bytes, vhost);
-    this.#count(vhost, 1);
+    addToCount(this.#counts, vhost, 1);
   }
 
   /** Removes the messages of a virtual host among the `droppedRowsMax` rows from position `from` on, and returns them. */
@@ -48,14 +49,8 @@ export class Postponed {
     const dropped = [...this.#schedule.rows(from, from + droppedRowsMax)].filter(({ history }) => history === vhost);
     // Removing from the end moves the fewest rows.
     for (const { time, index, ordinal } of dropped.reverse()) this.#schedule.remove(time, index, ordinal);
-    this.#count(vhost, -dropped.length);
+    addToCount(this.#counts, vhost, -dropped.length);
     return dropped;
-  }
-
-  #count(vhost: number, by: number): void {
-    const count = (this.#counts.get(vhost) ?? 0) + by;
-    if (count === 0) this.#counts.delete(vhost);
-    else this.#counts.set(vhost, count);
   }
 
   /** Removes the messages that are due, at most as many as one entry may move, and calls `route` for each, in order. */
@@ -63,7 +58,7 @@ export class Postponed {
     for (let left = perEntryMax; left > 0 && this.#schedule.time <= now; left--) {
       const { first } = this.#schedule;
       this.#schedule.shift();
-      this.#count(first.history, -1);
+      addToCount(this.#counts, first.history, -1);
       route(first);
     }
   }
@@ -85,7 +80,7 @@ export class Postponed {
   /** Restores into an empty object, and calls `visit` for each message. */
   restore(reader: ByteReader, visit: (message: ScheduledRow) => void): Steps {
     return this.#schedule.restore(reader, (row) => {
-      this.#count(row.history, 1);
+      addToCount(this.#counts, row.history, 1);
       visit(row);
     });
   }
