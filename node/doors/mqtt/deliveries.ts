@@ -210,7 +210,7 @@ export class Deliveries {
   acknowledged(type: number, packetId: number, reason: number): void {
     if (type === PacketType.PUBREC && reason < Reason.unspecifiedError) return this.#flight.received(packetId);
     this.#inFlight?.complete(packetId);
-    this.#progress?.packetIds.delete(packetId);
+    this.#progress?.acknowledged(packetId);
     if (this.#blocked?.packetId !== packetId) return;
     const { send } = this.#blocked;
     this.#blocked = null;
@@ -301,7 +301,7 @@ export class Deliveries {
     if (!this.#isHeld) this.#retained = this.#send(this.#retained, this.#progress?.packetIds);
     this.#read();
     if (this.#isHeld || this.#unread !== null || this.#retained !== null) return;
-    this.#progress?.finish();
+    this.#progress?.allSent();
     this.#broadcasts = this.#send(this.#broadcasts);
     if (this.#client.hasChannel && this.canDeliver) this.#client.channel.deliveriesResumed();
   }

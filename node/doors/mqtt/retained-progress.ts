@@ -13,6 +13,7 @@ export class RetainedProgress {
   readonly #client: Client;
   readonly #consumer: number;
   readonly #marks = new Set<string>();
+  #isAllSent = false;
 
   /** `consumer`: the consumer of the session's queue. */
   constructor(client: Client, consumer: number) {
@@ -39,15 +40,25 @@ export class RetainedProgress {
 
   /** Calls `done` when the marks are on a majority's disks. */
   mark(patterns: readonly string[], done: () => void): void {
+    this.#isAllSent = false;
     const marks = patterns.filter((mark) => !this.#marks.has(mark));
     if (marks.length === 0) return done();
     for (const mark of marks) this.#marks.add(mark);
     this.#client.subscriber.mark(this.#consumer, marks, this.#then(done));
   }
 
-  /** All retained messages have been sent. Removes the marks if the client has also acknowledged them. */
-  finish(): void {
-    if (this.#marks.size === 0 || this.packetIds.size > 0) return;
+  allSent(): void {
+    this.#isAllSent = true;
+    this.#unmarkIfDone();
+  }
+
+  /** Removes the marks at once after the last PUBACK, because the next packet may close the connection. */
+  acknowledged(packetId: number): void {
+    if (this.packetIds.delete(packetId)) this.#unmarkIfDone();
+  }
+
+  #unmarkIfDone(): void {
+    if (!this.#isAllSent || this.#marks.size === 0 || this.packetIds.size > 0) return;
     this.#client.subscriber.unmark(
       this.#consumer,
       [...this.#marks],

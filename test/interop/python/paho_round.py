@@ -10,10 +10,15 @@ events = queue.Queue()
 
 
 def connect(port, name, clean=True, will=None):
-    client = Client(CallbackAPIVersion.VERSION2, name, clean, reconnect_on_failure=False)
+    def on_message(client, _userdata, message):
+        # Paho would acknowledge after this callback, when the main thread may already have disconnected.
+        client.ack(message.mid, message.qos)
+        events.put(f"{name}: {message.topic} {message.payload.decode()}, retain {message.retain}")
+
+    client = Client(CallbackAPIVersion.VERSION2, name, clean, reconnect_on_failure=False, manual_ack=True)
     client.on_connect = lambda _c, _u, flags, code, _p: events.put(f"{name}: {code}, present {flags.session_present}")
     client.on_subscribe = lambda _c, _u, _id, codes, _p: events.put(f"{name}: {codes[0]}")
-    client.on_message = lambda _c, _u, m: events.put(f"{name}: {m.topic} {m.payload.decode()}, retain {m.retain}")
+    client.on_message = on_message
     client.on_disconnect = lambda _c, _u, _f, _code, _p: events.put(f"{name}: gone")
     if will is not None:
         client.will_set(will, "offline", qos=1)

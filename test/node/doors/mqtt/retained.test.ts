@@ -1,5 +1,6 @@
 // Retained messages: every node knows them, and a subscriber misses none.
 
+import { generate } from 'mqtt-packet';
 import { describe, expect, it, vi } from 'vitest';
 import { broadcastPrefix, defaultLimits, retainedQueue } from '../../../../cluster/index.ts';
 import { MqttWorld } from '../../../support/mqtt-world.ts';
@@ -65,6 +66,24 @@ describe('retained messages', () => {
     await world.run();
     second.close();
     expect(await (await world.connect(3, session)).heard()).toEqual([]);
+  });
+
+  it.each([
+    ['both are acknowledged', 2, {}, []],
+    ['both are acknowledged, and the session expiry changes', 2, { properties: { sessionExpiryInterval: 30 } }, []],
+    ['only one is acknowledged', 1, {}, ['t/a m q1 retain', 't/b m q1 retain']],
+  ])('count as acknowledged when DISCONNECT is in the same chunk: %s', async (_name, count, goodbye, resent) => {
+    const world = await MqttWorld.start();
+    const sender = await world.connect(2);
+    for (const topic of ['t/a', 't/b']) await sender.retain(topic, 'm');
+    const session = { clientId: 'd', clean: false, properties: { sessionExpiryInterval: 60 } };
+    const first = await world.connect5(1, session);
+    first.acknowledges = false;
+    await first.subscribe('t/+');
+    await world.run();
+    const acks = first.messages.slice(0, count).map(({ messageId = 0 }) => generate({ cmd: 'puback', messageId }));
+    first.send(Buffer.concat([...acks, generate({ cmd: 'disconnect', ...goodbye }, { protocolVersion: 5 })]));
+    expect(await (await world.connect5(2, session)).heard()).toEqual(resent);
   });
 
   it('survive a power loss of all nodes, large ones too', async () => {
