@@ -76,6 +76,7 @@ export {
   canonicalArguments,
   comparedQueueArguments,
   exchangeDifference,
+  numberOf,
   queueDifference,
 } from './machine/metadata/arguments.ts';
 export { replicationProgress } from './machine/metadata/copies.ts';

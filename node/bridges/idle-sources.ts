@@ -3,7 +3,7 @@
 //
 // State owned: when each queue is to be marked as used again.
 
-import { ConsumeFlag, type QueueRecord } from '../../cluster/index.ts';
+import { ConsumeFlag, numberOf, type QueueRecord } from '../../cluster/index.ts';
 import type { BridgeNode } from './ports.ts';
 
 /** The broker numbers its consumers from 1. */
@@ -24,10 +24,9 @@ export class IdleSources {
     const { cluster, clock } = this.#node;
     // A rescued node lets no queue expire, and must stay as it is.
     if (cluster.backups.rescuedLogs !== null) return;
-    const expires = cluster.metadata.effectiveArguments(queue.uid)?.['x-expires'];
-    if (expires == null || clock.now() < (this.#dueAt.get(queue) ?? Number.NEGATIVE_INFINITY)) return;
-    const milliseconds = Number(typeof expires === 'object' && 'int64' in expires ? expires.int64 : expires);
-    this.#dueAt.set(queue, clock.now() + milliseconds / usesPerPeriod);
+    const expires = numberOf(cluster.metadata.effectiveArguments(queue.uid)?.['x-expires']);
+    if (expires === null || clock.now() < (this.#dueAt.get(queue) ?? Number.NEGATIVE_INFINITY)) return;
+    this.#dueAt.set(queue, clock.now() + expires / usesPerPeriod);
     // A consumer without credit counts as a use. With this flag, cancelling it does not delete an auto-delete queue.
     const command = { consumer, queue: queue.uid, unsettledMax: 1, grantedTo: 0, priority: 0, tag: '' };
     const pipe = cluster.pipe(queue.shard);

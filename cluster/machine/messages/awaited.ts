@@ -3,6 +3,7 @@
 // State owned: for each such message its name, and how many of its letters and copies are left; how many messages each name has.
 
 import type { ByteReader, Steps } from '../bytes.ts';
+import { addToCount } from '../counts.ts';
 import { ListImage, type Sections } from '../images.ts';
 
 interface Row {
@@ -35,14 +36,12 @@ export class Awaited {
     const { name, left } = row;
     if (left + by > 0) return void this.#rows.set(key, { name, left: left + by });
     this.#rows.delete(key);
-    const others = this.#names.get(name)! - 1;
-    if (others === 0) this.#names.delete(name);
-    else this.#names.set(name, others);
+    addToCount(this.#names, name, -1);
   }
 
   #put(key: string, row: Row): void {
     this.#rows.set(key, row);
-    this.#names.set(row.name, (this.#names.get(row.name) ?? 0) + 1);
+    addToCount(this.#names, row.name, 1);
   }
 
   capture(sections: Sections): void {

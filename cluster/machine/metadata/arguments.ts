@@ -44,6 +44,12 @@ export function canonicalArguments(table: Arguments): string {
   return names.map((name) => `${JSON.stringify(name)}=${canonicalValue(table[name]!)}`).join();
 }
 
+/** Returns the value of a numeric argument, which may have 64 bits. Null if the argument is missing or has another type. */
+export function numberOf(value: ArgumentValue | undefined): number | null {
+  if (typeof value === 'number') return value;
+  return typeof value === 'object' && value !== null && 'int64' in value ? Number(value.int64) : null;
+}
+
 export function sameValue(left: ArgumentValue, right: ArgumentValue): boolean {
   if (left === right) return true;
   // Two different primitives are never equal. But a number may equal an int64, which is an object.

@@ -8,7 +8,7 @@
 // PURE.
 
 import { parseMaxAge } from '../streams/limits.ts';
-import { argumentOf } from './arguments.ts';
+import { argumentOf, numberOf } from './arguments.ts';
 import type { JsonObject, JsonValue } from './tenant-types.ts';
 import type { Arguments, ArgumentValue } from './topology-types.ts';
 
@@ -87,7 +87,7 @@ function resolve(
 ): ArgumentValue | undefined {
   if (limits.has(name) || retryLimits.has(name) || name === 'delivery-limit') {
     if (typeof value !== 'number') return undefined;
-    const number = own === undefined ? null : numberOf(own);
+    const number = numberOf(own);
     return own === undefined || number === null ? value : stricter(name, number, value, own);
   }
   if (retryKeys.has(name)) return typeof value === 'string' || typeof value === 'number' ? value : undefined;
@@ -113,8 +113,3 @@ function stricter<T>(name: string, first: number, second: number, own: T): T | n
   const counts = isUnlimited ? Math.max(first, second) : Math.min(first, second);
   return counts === first ? own : second;
 }
-
-const numberOf = (value: ArgumentValue): number | null => {
-  if (typeof value === 'number') return value;
-  return typeof value === 'object' && value !== null && 'int64' in value ? Number(value.int64) : null;
-};

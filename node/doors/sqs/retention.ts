@@ -3,7 +3,7 @@
 // The attribute is the source of truth. An import, a restore or an interrupted request can leave the TTL behind, so every SQS request compares the two.
 // The TTL is not a declared argument, because AMQP clients that declare the same queue would then have to repeat it.
 
-import type { ArgumentValue, MetadataView, QueueRecord } from '../../../cluster/index.ts';
+import { type MetadataView, numberOf, type QueueRecord } from '../../../cluster/index.ts';
 import { notesArgument } from '../../broker/topology/redrive-policy.ts';
 import { secondsOf } from './queue-attributes.ts';
 import type { QueueNotes } from './stored-notes.ts';
@@ -33,12 +33,7 @@ function retentionOf({ record, notes: { attributes } }: Retained): number {
 
 /** In milliseconds; Infinity: no TTL. */
 export const wantedTtl = (queue: Retained): number =>
-  Math.min(retentionOf(queue), millisecondsIn(queue.record.arguments[ttlArgument]));
+  Math.min(retentionOf(queue), numberOf(queue.record.arguments[ttlArgument]) ?? never);
 
 export const hasWantedTtl = (metadata: MetadataView, queue: Retained): boolean =>
-  millisecondsIn(metadata.ownArguments(queue.record.uid)?.[ttlArgument]) === wantedTtl(queue);
-
-function millisecondsIn(value: ArgumentValue | undefined): number {
-  if (typeof value === 'number') return value;
-  return typeof value === 'object' && value !== null && 'int64' in value ? Number(value.int64) : never;
-}
+  (numberOf(metadata.ownArguments(queue.record.uid)?.[ttlArgument]) ?? never) === wantedTtl(queue);
