@@ -130,14 +130,14 @@ function openPage(cluster: LocalCluster, kafka: string) {
   writeFileSync(join(cwd, 'password.txt'), 'PASSWORD');
   writeFileSync(join(cwd, 'mirror.properties'), block('2. Start the copy', 'properties'));
   writeFileSync(join(cwd, 'warren.kcat'), block('4. Move consumers', 'properties'));
-  // Kafka's jars come without its scripts.
+  // Kafka's jars come without its scripts. Without -E, kcat exits if the killed node refuses it before librdkafka has added the other addresses.
   const bash = (script: string) => [
     '-ec',
     `connect-mirror-maker.sh() {
        exec java -Xmx400m -XX:+UseSerialGC -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp '${classPathOf('kafka-mirror')}' ${mirrorMaker} "$@"
      }
      npx() { '${process.execPath}' '${root}node/'"$1.js" "\${@:2}"; }
-     kcat() { timeout 60 kcat "$@"; }
+     kcat() { timeout 60 kcat -E "$@"; }
      ${script}`,
   ];
   const shell = async (script: string) => {
