@@ -12,7 +12,7 @@ import { createInterface } from 'node:readline';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { root } from '../support/root.ts';
 
-const cache = process.env.WARREN_TEST_CACHE ?? path.join(homedir(), '.cache', 'warren-interop');
+const cache = process.env.TEST_CACHE ?? path.join(homedir(), '.cache', 'warren-interop');
 const jars = path.join(cache, 'artemis');
 
 export interface Artemis {

@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import kafkajs from 'kafkajs';
 import { freePorts } from '../../chaos/free-ports.ts';
 
-const cache = process.env.WARREN_TEST_CACHE ?? path.join(homedir(), '.cache', 'warren-interop');
+const cache = process.env.TEST_CACHE ?? path.join(homedir(), '.cache', 'warren-interop');
 const jars = path.join(cache, 'kafka-brokers');
 export const classPath = ['-cp', path.join(jars, '*')];
 const clusterId = 'MkU3OEVBNTcwNTJENDM2Qk';

@@ -1,9 +1,9 @@
-// Brokers for the tests with real clients: a new Warren cluster, or the one in WARREN_TEST_URLS (AMQP URLs, comma separated, one per node). Every
+// Brokers for the tests with real clients: a new Warren cluster, or the one in TEST_URLS (AMQP URLs, comma separated, one per node). Every
 // expectation also holds for RabbitMQ, which is the purpose of the second way.
 
 import { useCluster } from '../e2e/support.ts';
 
-const given = process.env.WARREN_TEST_URLS?.split(',') ?? [];
+const given = process.env.TEST_URLS?.split(',') ?? [];
 let names = 0;
 
 /** The brokers were given by the user: tests of features that only Warren has are skipped. */

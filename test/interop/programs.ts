@@ -26,7 +26,7 @@ const stepMillisecondsMax = 90_000;
 const managementPortDistance = 10_000;
 
 /** The folder into which `.ci/toolchains` installs, outside the repository. */
-export const cacheFolder = process.env.WARREN_TEST_CACHE ?? join(homedir(), '.cache', 'warren-interop');
+export const cacheFolder = process.env.TEST_CACHE ?? join(homedir(), '.cache', 'warren-interop');
 
 /** Returns the file or folder of that name beside the tests with other clients. */
 export const source = (name: string): string => join(root, 'test/interop', name);
@@ -166,7 +166,7 @@ function useOwnNodes(options: LocalClusterOptions): Nodes {
 }
 
 function useForeignNodes(): Nodes {
-  const targets = (process.env.WARREN_TEST_URLS ?? '').split(',').map((url) => new URL(url));
+  const targets = (process.env.TEST_URLS ?? '').split(',').map((url) => new URL(url));
   const ports = targets.map(() => 0);
   const open: { server: Server; sockets: Set<Socket> }[] = [];
   const listen = async (index: number) => {

@@ -1,5 +1,5 @@
 // Teams that share a cluster, each with a user and a virtual host of its own, made by the calls of the management API: programs of several languages
-// work there as they do alone. What the programs print also holds for RabbitMQ (WARREN_TEST_URLS).
+// work there as they do alone. What the programs print also holds for RabbitMQ (TEST_URLS).
 
 import { join } from 'node:path';
 import process from 'node:process';
