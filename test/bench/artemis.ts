@@ -5,15 +5,14 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
-import { homedir, tmpdir } from 'node:os';
+import { tmpdir } from 'node:os';
 import path from 'node:path';
-import process from 'node:process';
 import { createInterface } from 'node:readline';
 import { freePorts } from '../../chaos/free-ports.ts';
+import { cacheFolder } from '../support/cache.ts';
 import { root } from '../support/root.ts';
 
-const cache = process.env.TEST_CACHE ?? path.join(homedir(), '.cache', 'warren-interop');
-const jars = path.join(cache, 'artemis');
+const jars = path.join(cacheFolder, 'artemis');
 
 export interface Artemis {
   /** With its version and the type of its journal: ASYNCIO where the system has libaio, else NIO. */

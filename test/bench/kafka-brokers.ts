@@ -4,15 +4,15 @@
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { homedir, tmpdir } from 'node:os';
+import { tmpdir } from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import kafkajs from 'kafkajs';
 import { freePorts } from '../../chaos/free-ports.ts';
+import { cacheFolder } from '../support/cache.ts';
 
-const cache = process.env.TEST_CACHE ?? path.join(homedir(), '.cache', 'warren-interop');
-const jars = path.join(cache, 'kafka-brokers');
+const jars = path.join(cacheFolder, 'kafka-brokers');
 export const classPath = ['-cp', path.join(jars, '*')];
 const clusterId = 'MkU3OEVBNTcwNTJENDM2Qk';
 const startMillisecondsMax = 180_000;

@@ -11,12 +11,12 @@ import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_pr
 import { once } from 'node:events';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterEach, expect } from 'vitest';
 import type { LocalCluster, LocalClusterOptions } from '../../chaos/local-cluster.ts';
 import { useCluster } from '../e2e/support.ts';
+import { cacheFolder } from '../support/cache.ts';
 import { root } from '../support/root.ts';
 import { isForeign, uniqueName, until } from './brokers.ts';
 
@@ -25,8 +25,7 @@ const stepMillisecondsMax = 90_000;
 /** By default RabbitMQ's management API has port 15672, and AMQP 5672. */
 const managementPortDistance = 10_000;
 
-/** The folder into which `.ci/toolchains` installs, outside the repository. */
-export const cacheFolder = process.env.TEST_CACHE ?? join(homedir(), '.cache', 'warren-interop');
+export { cacheFolder };
 
 /** Returns the file or folder of that name beside the tests with other clients. */
 export const source = (name: string): string => join(root, 'test/interop', name);
