@@ -142,6 +142,7 @@ export { createMatcher, type Matcher, type RoutingEntry } from './machine/routin
 export type { FanOutCommand } from './machine/shard/fan-outs.ts';
 export { type ForwardCommand, forwardedMax } from './machine/shard/forwards.ts';
 export type { SessionCommand } from './machine/shard/sessions.ts';
+export type { PrepareCommand, SettleRow } from './machine/shard/two-phase.ts';
 export { streamBounds } from './machine/streams/bounds.ts';
 export {
   type ConsumerGroups,
@@ -194,7 +195,7 @@ export { defaultLimits, LeftClusterError } from './options.ts';
 export { Broadcast } from './origin/broadcast.ts';
 export { justMade } from './origin/origin.ts';
 export { type Pipe, relayedTo } from './origin/pipe.ts';
-export type { CommandReply, ConfirmTarget } from './origin/pipe-types.ts';
+export type { CommandReply, ConfirmTarget, RoutedMessage } from './origin/pipe-types.ts';
 export {
   certifiedName,
   createDisk,

@@ -18,7 +18,7 @@ const simulated = [
   'test/cluster/machine/shard/{hand-overs,lists,locks,model,picks,snapshot}.test.ts',
   'test/golden/{features,golden}.test.ts',
   'test/node/bridges/{remote/damage,shovels/caution,shovels/inflow,shovels/remote}.test.ts',
-  'test/node/broker/publish/{relayed-routes,transactions,wide-relays}.test.ts',
+  'test/node/broker/publish/{relayed-routes,transactions,two-phase-commits,wide-relays}.test.ts',
   'test/node/broker/{consume/moving,streams/disk-alarm,streams/streams}.test.ts',
   'test/node/doors/amqp/amqp10/{jms,selecting,subscriptions}.test.ts',
   'test/node/doors/mqtt/{connection,faults}.test.ts',

@@ -376,6 +376,7 @@ export class Host {
       group.tick();
       this.#parts.batches.tick(group);
       this.#parts.outbox.tick(group);
+      this.#parts.transactions.drive(group);
     }
     this.#parts.duties.tick();
     this.#parts.selection.tick();

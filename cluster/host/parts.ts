@@ -11,6 +11,7 @@ import type { Members } from '../leading/members.ts';
 import type { OutboxDriver } from '../leading/outbox-driver.ts';
 import type { PolicySweep } from '../leading/policy-sweep.ts';
 import type { SelectionDriver } from '../leading/selection/selection-driver.ts';
+import type { TransactionDriver } from '../leading/transaction-driver.ts';
 import type { RecoveredGroup } from '../log/types.ts';
 import type { MetadataLease } from '../metadata-lease/metadata-lease.ts';
 import type { NodeLog } from '../node-log.ts';
@@ -97,6 +98,8 @@ export interface Parts {
   /** The duties of this node as a leader, to its groups and to other nodes. */
   readonly duties: Duties;
   readonly outbox: OutboxDriver;
+  /** Finishes two-phase commits. */
+  readonly transactions: TransactionDriver;
   /** Finds the messages of selecting consumers. */
   readonly selection: SelectionDriver;
   /** Applies changed policies to the queues that they match. */

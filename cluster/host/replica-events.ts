@@ -88,6 +88,7 @@ export function createReplicaEvents(
       parts.batches.applied(group);
       parts.duties.applied(group);
       parts.outbox.applied(group);
+      parts.transactions.drive(group);
       parts.selection.applied(group);
       parts.streams.applied(group);
     },

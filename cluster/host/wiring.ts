@@ -27,6 +27,7 @@ import {
   createPolicySweep,
   createRebuilds,
   createSelection,
+  createTransactions,
 } from './wiring/leading.ts';
 import { createLeaders, createMail, createNeighbours, createQuestions } from './wiring/peers.ts';
 import { createFeeds, createLease, createOrigin, createSelfDescription } from './wiring/sessions.ts';
@@ -61,6 +62,7 @@ export function createParts(context: HostContext, host: PartsHost): Parts {
   parts.duties = createDuties(wiring);
   parts.outbox = createOutbox(wiring);
   parts.outbox.isHeld = options.isRescue === true;
+  parts.transactions = createTransactions(wiring);
   parts.selection = createSelection(wiring);
   parts.policySweep = createPolicySweep(wiring);
   parts.deadLetterLists = createDeadLetterLists(wiring);

@@ -333,7 +333,9 @@ export class OutboxDriver {
       number: row.row,
       queues: row.uids,
       isKept: isKept(mark),
-      isForwarded: policy.kind === 'forwarded',
+      // A transaction has checked its queues before the commit, and all of its messages must arrive together.
+      isForwarded:
+        policy.kind === 'forwarded' || (policy.kind === 'relayed' && isInForce('twoPhaseCommits', shard.version)),
       flags,
       priority,
       expiration,

@@ -382,6 +382,10 @@ export class BatchBuilder {
   addFanOut(json: string): number {
     return this.#json(CommandKind.fanOut, 8, json);
   }
+  /** `json`: a `TwoPhaseCommand`. */
+  addTwoPhase(json: string): number {
+    return this.#json(CommandKind.twoPhase, 8, json);
+  }
   /** `json`: a `ListCommand`. */
   addList(json: string): number {
     return this.#json(CommandKind.list, 8, json);

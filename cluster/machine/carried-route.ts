@@ -20,9 +20,13 @@ export const carriesRoute = (view: DataView, at: number): boolean =>
   view.getUint16(at + publishLayout.queueCount, true) > 1 && view.getUint32(at + publishLayout.queues, true) === 0;
 
 /** The route of the publish at `at`, which carries one. Null if it is malformed. */
-export function readRoute(view: DataView, at: number): Destination[] | null {
-  const length = view.getUint16(at + publishLayout.queueCount, true);
-  const numberAt = (i: number) => view.getUint32(at + publishLayout.queues + 4 * i, true);
+export const readRoute = (view: DataView, at: number): Destination[] | null =>
+  decodeRoute(view.getUint16(at + publishLayout.queueCount, true), (i) =>
+    view.getUint32(at + publishLayout.queues + 4 * i, true),
+  );
+
+/** Decodes the `length` numbers of `encodeRoute`. Null if they are malformed. */
+export function decodeRoute(length: number, numberAt: (index: number) => number): Destination[] | null {
   const route: Destination[] = [];
   for (let i = 1; i < length; ) {
     if (i + 2 >= length) return null;

@@ -80,6 +80,8 @@ export const CommandKind = {
    * reaches these messages, because they belong to no queue. Since machine version 36.
    */
   dropPostponed: 36,
+  /** A step of a two-phase commit (`TwoPhaseCommand` as JSON). Since machine version 36. */
+  twoPhase: 37,
 } as const;
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 
@@ -150,8 +152,9 @@ export const TransferFlag = { kept: 1, forwarded: 2 } as const;
 /**
  * `moves`: the transaction moves messages out of the queue of its first settlement. A message without a queue to go to stays there, or returns. Since
  * machine version 8. `carriesRoutes`: relayed publishes stand among the others, and name their queues (`carried-route.ts`). Not for moves; since 17.
+ * `prepared`: the commit also decides the prepared transaction with its ticket (`shard/two-phase.ts`); since 36.
  */
-export const CommitFlag = { moves: 1, carriesRoutes: 2 } as const;
+export const CommitFlag = { moves: 1, carriesRoutes: 2, prepared: 4 } as const;
 /** `outage`: the node ends the consumer because it stops or has lost its quorum, so the client will come back. Since machine version 36. */
 export const CancelFlag = { returnLeases: 1, outage: 2 } as const;
 /** `received`: messages that are leased for a time are dropped too. Since machine version 7; from 12 on also the deduplication ids. */
@@ -312,6 +315,7 @@ const fixedBytes: Record<CommandKind, number> = {
   34: restoredBytes,
   35: 12,
   36: 16,
+  37: 8,
 };
 /** Bytes of a receiver's lease time, which follows its tag. */
 const leaseBytes = 4;
@@ -360,6 +364,7 @@ export function commandBytes(view: DataView, offset: number, end: number): numbe
     case CommandKind.select:
     case CommandKind.session:
     case CommandKind.transaction:
+    case CommandKind.twoPhase:
       return fixed + view.getUint32(offset + 4, true);
     default:
       return fixed;

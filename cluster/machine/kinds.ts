@@ -29,5 +29,6 @@ export const groupKinds: GroupKinds = {
 function holdsNothing(shard: ShardMachine): boolean {
   const { queues, departing, delayed } = shard.totals();
   const owes = shard.letters(1).length > 0 || shard.outbox.targets().length > 0 || shard.heldLetters > 0;
-  return queues === 0 && departing === 0 && delayed === 0 && shard.debt === 0 && !owes;
+  const isCommitting = [...shard.prepared.all()].some(({ state }) => state === 'committed');
+  return queues === 0 && departing === 0 && delayed === 0 && shard.debt === 0 && !owes && !isCommitting;
 }

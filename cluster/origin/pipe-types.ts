@@ -1,5 +1,6 @@
 // What a pipe needs from its node, and what it answers. Types only.
 
+import type { NewMessage } from '../machine/batch-builder.ts';
 import type { Result, ResultCode } from '../machine/commands.ts';
 import type { MessageView } from '../machine/message-view.ts';
 
@@ -34,6 +35,12 @@ export interface PipeOptions {
   readonly partRestMillisecondsMax: number;
   /** The lane of large bodies sends this many batches in a row before its first pause: a message of a few parts is sent without one. */
   readonly partsAtOnceMax: number;
+}
+
+/** `queues`: as for `Pipe.publish`. */
+export interface RoutedMessage {
+  readonly queues: readonly number[];
+  readonly message: NewMessage;
 }
 
 /** Receives the outcomes of publishes. */

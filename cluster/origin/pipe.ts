@@ -53,6 +53,7 @@ import type { Fingerprint } from '../machine/queue/elements.ts';
 import type { FanOutCommand } from '../machine/shard/fan-outs.ts';
 import type { ForwardCommand } from '../machine/shard/forwards.ts';
 import type { SessionCommand } from '../machine/shard/sessions.ts';
+import type { TwoPhaseCommand } from '../machine/shard/two-phase.ts';
 import type { GroupCommand } from '../machine/streams/consumer-groups.ts';
 import type { EntryOperation } from '../machine/streams/entries/command.ts';
 import type { RestoreStep } from '../machine/streams/restoration.ts';
@@ -60,7 +61,7 @@ import type { TransactionAnswer, TransactionCommand } from '../machine/streams/t
 import type { BatchReply } from '../peers/wire.ts';
 import { isOfLargeMessages, Lane, type OpenBatch, openBatch, splitBody } from './lanes.ts';
 import { abandon, addToRuns, plainOk } from './outcomes.ts';
-import type { CommandReply, ConfirmTarget, PipeHost, PipeOptions, Source } from './pipe-types.ts';
+import type { CommandReply, ConfirmTarget, PipeHost, PipeOptions, RoutedMessage, Source } from './pipe-types.ts';
 import { SentBatches } from './sent-batches.ts';
 
 /** Stands for the queues of a relayed message, which its group does not have. */
@@ -242,10 +243,7 @@ export class Pipe {
     publish: () => void,
     done: CommandReply,
   ): void {
-    const settles: SettleRecord[] = [];
-    this.#transaction = settles;
-    settle();
-    this.#transaction = null;
+    const settles = this.gather(settle);
     const add = () => {
       this.#command(this.#laneOf(source), source, (builder) => builder.addCommit({ ...commit, settles }), done);
       this.#isCommitting = true;
@@ -258,14 +256,49 @@ export class Pipe {
     this.atomically(source, add, () => {});
   }
 
+  /** Returns the settlements that `settle` makes, instead of sending them. */
+  gather(settle: () => void): SettleRecord[] {
+    const settles: SettleRecord[] = [];
+    this.#transaction = settles;
+    settle();
+    this.#transaction = null;
+    return settles;
+  }
+
+  /**
+   * Sends a step of a two-phase commit. `staged`: the messages that follow a `prepare`, with the limits of `forward`. They begin a batch, because a shard
+   * tracks the messages of a transaction by their entries.
+   */
+  twoPhase(
+    source: Source,
+    command: TwoPhaseCommand,
+    reply: CommandReply | null,
+    staged: readonly RoutedMessage[] = [],
+  ): void {
+    const lane = this.#laneOf(source);
+    if (staged.length > 0 && !lane.endsEmpty) this.#openNextBatch(lane);
+    this.#commandWithMessages(source, (builder) => builder.addTwoPhase(JSON.stringify(command)), staged, reply);
+  }
+
   /** The messages enter the batch of the command, so they must not be much larger than one. Only the first body may exceed `partBytesMax`. */
   forward(source: Source, command: ForwardCommand, messages: readonly NewMessage[], reply: CommandReply): void {
-    const [first, ...others] = messages;
+    const routed = messages.map((message) => ({ queues: relayedTo, message }));
+    this.#commandWithMessages(source, (builder) => builder.addForward(JSON.stringify(command)), routed, reply);
+  }
+
+  #commandWithMessages(
+    source: Source,
+    addCommand: (builder: BatchBuilder) => number,
+    messages: readonly RoutedMessage[],
+    reply: CommandReply | null,
+  ): void {
+    const first = messages[0]?.message;
     const isLarge = first !== undefined && first.bodyBytes > partBytesMax;
-    const whole = isLarge ? [this.#sendFirstParts(first, splitBody(first.body, first.bodyBytes)), ...others] : messages;
+    const lastPart = isLarge ? this.#sendFirstParts(first, splitBody(first.body, first.bodyBytes)) : null;
     const add = (builder: BatchBuilder) => {
-      const ordinal = builder.addForward(JSON.stringify(command));
-      for (const message of whole) builder.addPublish(relayedTo, message);
+      const ordinal = addCommand(builder);
+      for (const [i, { queues, message }] of messages.entries())
+        builder.addPublish(queues, i === 0 && lastPart !== null ? lastPart : message);
       return ordinal;
     };
     this.#command(this.#laneOf(source, isLarge), source, add, reply);

@@ -130,6 +130,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   /** A publish that had waited for the metadata failed. */
   #heldFailed = false;
   #hasPublished = false;
+  #sentSinceCommit = false;
 
   constructor(broker: BrokerContext, session: SessionContext, events: ChannelEvents) {
     this.broker = broker;
@@ -275,6 +276,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const refused = this.session.spend(1, request.bodyBytes, true);
     if (refused !== null) return refused;
     this.traffic.published(1, request.bodyBytes, confirmTag > 0);
+    this.#sentSinceCommit = true;
     return this.#publish(request, confirmTag);
   }
 
@@ -489,7 +491,8 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       reply(outcome);
     };
     const passesAlarm = this.session.info.hasLinks === true && publishes.length === 0;
-    const transaction = { publishes, settlements: leased, selected: new Map() };
+    const transaction = { publishes, settlements: leased, followsPublishes: this.#sentSinceCommit, routes: new Map() };
+    this.#sentSinceCommit = false;
     const attempt = () =>
       this.#whenFresh(reply, () => commit(this, this.#events, transaction, committed, attempt), passesAlarm);
     attempt();

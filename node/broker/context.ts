@@ -365,6 +365,7 @@ export interface CommitContext extends ChannelContext {
   route(publication: Publication, properties: Buffer, traits: Traits | null): RouteTally | BrokerError;
   /** As `route`, before any selector. */
   wholeRoute(publication: Publication, properties: Buffer, traits: Traits | null): RouteTally | BrokerError;
+  checkPublication(publication: Publication, moreKeys?: readonly string[]): BrokerError | null;
   countUnroutable(publication: Publication): void;
   returnUnroutable(publication: Publication, properties: Buffer, body: readonly Buffer[]): void;
   /** Returns the shard of a consumer's queue. Undefined: the queue was deleted. */

@@ -7,13 +7,14 @@ import type { Received, Session } from './session.ts';
 import type { WorkloadContext } from './workload.ts';
 
 export interface WorkerOptions {
-  readonly queue: string;
+  /** The worker takes messages from the further queues once transactions across shards are atomic. */
+  readonly queues: readonly string[];
   /** Queues for results that are never full, and so keep the order of a transaction. */
   readonly ordered: readonly string[];
   /** Called on each new channel, before it consumes. */
   prepare(session: Session, start: () => void): void;
-  /** Publishes the results of one message. */
-  process(session: Session, received: Received): void;
+  /** Publishes the results of one message. `mayBeLarge`: a transaction of any size is atomic. */
+  process(session: Session, mayBeLarge: boolean): void;
 }
 
 const prefetch = 6;
@@ -67,7 +68,8 @@ export class Worker {
     this.#options.prepare(session, () => {
       if (this.#session !== session || !session.isOpen) return;
       session.prefetch(prefetch);
-      session.consume(this.#options.queue);
+      const isAtomic = this.#context.world.hasNewFeatures(this.#actor.node, since.twoPhaseCommits);
+      for (const queue of this.#options.queues.slice(0, isAtomic ? undefined : 1)) session.consume(queue);
     });
   }
 
@@ -96,7 +98,7 @@ export class Worker {
     const count = context.between(1, Math.min(3, this.#taken.length));
     const publish = () => {
       for (const received of this.#taken.slice(0, count)) {
-        this.#options.process(session, received);
+        this.#options.process(session, context.world.hasNewFeatures(this.#actor.node, since.twoPhaseCommits));
         session.settle(received.deliveryTag, 'ack');
       }
     };
@@ -105,9 +107,9 @@ export class Worker {
       session.rollback();
       publish();
     }
-    // It ends before the commit, or while that is on its way.
-    const drops = context.oneIn(20);
-    if (drops && context.oneIn(2)) return this.#drop(session);
+    // The worker ends before the commit, or while that is on its way; most often if the commit may span shards.
+    const drops = context.oneIn(count > 1 ? 3 : 20);
+    if (drops && context.oneIn(4)) return this.#drop(session);
     this.#isCommitting = true;
     this.#taken.splice(0, count);
     const keepsOrder = context.world.hasNewFeatures(this.#actor.node, since.carriedRoutes);

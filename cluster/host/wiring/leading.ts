@@ -9,6 +9,7 @@ import { OutboxDriver } from '../../leading/outbox-driver.ts';
 import { PolicySweep } from '../../leading/policy-sweep.ts';
 import { answerProgress } from '../../leading/selection/progress.ts';
 import { SelectionDriver } from '../../leading/selection/selection-driver.ts';
+import { TransactionDriver } from '../../leading/transaction-driver.ts';
 import { metadataGroup } from '../../machine/groups.ts';
 import { planGroups } from '../../machine/metadata/group-plan.ts';
 import { Rebuilds } from '../../replica/rebuild.ts';
@@ -47,6 +48,11 @@ export function createOutbox(wiring: Wiring): OutboxDriver {
     read: (group, entry, ordinals, isWanted, done) => parts.feeds.read(group, entry, ordinals, isWanted, done),
     schedule: host.schedule,
   });
+}
+
+export function createTransactions({ parts }: Wiring): TransactionDriver {
+  const { metadata, shards } = parts.replicas;
+  return new TransactionDriver({ metadata, shards, batches: parts.batches, pipe: (group) => parts.origin.pipe(group) });
 }
 
 export function createSelection({ context, host, parts }: Wiring): SelectionDriver {

@@ -102,6 +102,8 @@ export interface StoreBounds {
   readonly hasPushLeases?: boolean;
   /** `settleDeferred` and `settleDiverted` apply. Absent: these flags have no effect. */
   readonly keepsUndeliverable?: boolean;
+  /** `CommandKind.twoPhase` and `CommitFlag.prepared` work. Absent: the command is refused, and the flag has no effect. */
+  readonly hasTwoPhaseCommits?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -174,6 +176,7 @@ export const openStoreBounds: StoreBounds = {
   readsKeepFrontOpen: true,
   hasPushLeases: true,
   keepsUndeliverable: true,
+  hasTwoPhaseCommits: true,
 };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

@@ -21,6 +21,8 @@ import { Suspicions } from './suspicions.ts';
 
 /** Owns the leases of lasting consumers that were removed. No node has this number. */
 const absentNode = 0xffff_ffff;
+/** Owns the consumers that were removed while a prepared transaction held some of their leases. No node has this number. */
+const orphansNode = 0xffff_fffe;
 
 export class Consumers {
   /** Owners by node, because a node has at most one open incarnation. */
@@ -212,10 +214,27 @@ export class Consumers {
     this.#host.touch(consumer.queue);
     if (this.#host.bounds.hidesReserves && reserved > 0) leases.markLast(leases.unsettled - unsettledMax, reservedBit);
     if (this.forwards(consumer)) leases.markLast(leases.unsettled, reservedBit);
+    if (this.#host.prepared.holds(consumer)) return this.#orphan(consumer, isOutage);
     if (this.#settlements.countReturns(leases.unsettled))
       this.settle(consumer, SettleOperation.requeue, true, 0, leases.next);
     else this.#settlements.returnInSteps(consumer);
     this.#remove(consumer, isOutage);
+  }
+
+  /** Takes the consumer from its node. Its leases must not return yet, because the transaction that settles them may commit. */
+  #orphan(consumer: Consumer, isOutage: boolean): void {
+    this.drain(consumer, isOutage);
+    if (consumer.gone || consumer.owner.node === orphansNode) return;
+    const owner = this.owner(orphansNode, 0, null);
+    consumer.owner.consumers.delete(consumer.number);
+    consumer.owner = owner;
+    while (owner.consumers.has(consumer.number)) consumer.number = (consumer.number + 1) >>> 0;
+    owner.consumers.set(consumer.number, consumer);
+  }
+
+  /** A prepared transaction no longer holds leases of this consumer. */
+  withdrawIfOrphaned(consumer: Consumer): void {
+    if (consumer.owner.node === orphansNode && !consumer.gone) this.withdraw(consumer);
   }
 
   /** Keeps the leases of a lasting consumer for its successor. False if there are none to keep. */

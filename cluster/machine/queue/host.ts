@@ -5,7 +5,7 @@ import type { StoreBounds } from './bounds.ts';
 import type { Disuse } from './disuse.ts';
 import type { Expiry } from './expiry.ts';
 import type { Ledger } from './ledger.ts';
-import type { Queue } from './queue.ts';
+import type { Consumer, Queue } from './queue.ts';
 import type { Receivers } from './receivers.ts';
 import type { Selections } from './selections.ts';
 
@@ -22,6 +22,7 @@ export interface QueueHost {
   readonly disuse: Disuse;
   readonly receivers: Receivers;
   readonly selections: Selections;
+  readonly prepared: { holds(consumer: Consumer): boolean };
   readonly lists: {
     isAwaited(queue: Queue): boolean;
     serve(queue: Queue): boolean;

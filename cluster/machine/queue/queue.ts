@@ -67,9 +67,10 @@ export interface ConsumerOptions {
 }
 
 export class Consumer {
-  readonly owner: Owner;
+  /** The owner and the number change only if the consumer outlives its client, for a prepared transaction. */
+  owner: Owner;
   readonly queue: Queue;
-  readonly number: number;
+  number: number;
   readonly priority: number;
   readonly flags: number;
   readonly tag: string;

@@ -36,6 +36,7 @@ export class StoreReferences implements References, QueueCapture {
     store.debt.captureReferences(sections);
     store.messages.captureReferences(sections);
     store.lists.clients.captureReferences(sections);
+    store.prepared.captureReferences(sections);
     sections.close();
     this.#current = sections;
   }

@@ -10,7 +10,7 @@
 //   pending removals, ascending | queues with work left | debt | letters, outbox, inbox, parts | time | held letters (from machine version 5 on)
 //     | from machine version 7 on: tickets, the term, the last receiver | from machine version 8 on: postponed messages
 //     | from machine version 22 on: awaited messages | from machine version 23 on: the clients of lists | from machine version 24 on: locks
-//     | from machine version 28 on: cursors | from machine version 36 on: the ledger and the downtime
+//     | from machine version 28 on: cursors | from machine version 36 on: the ledger, the downtime and prepared transactions
 //
 // From machine version 36 on, the times of a queue are followed by its counters and the end of its grace period.
 //
@@ -163,6 +163,7 @@ export class StoreSnapshot implements SnapshotPieces {
     if (store.bounds.hasForwards) store.messages.cursors.capture(sections);
     if (store.bounds.countsMessages) store.ledger.serialise(sections.bytes);
     if (store.bounds.survivesOutages) sections.bytes.u64(store.disuse.downtime);
+    if (store.bounds.hasTwoPhaseCommits) store.prepared.capture(sections);
     sections.close();
     return sections;
   }
@@ -201,6 +202,7 @@ export function* restoreStore(reader: ByteReader, store: QueueStore): Steps {
   if (bounds.hasForwards) yield* messages.cursors.restore(reader);
   if (bounds.countsMessages) yield* store.ledger.restore(reader);
   if (bounds.survivesOutages) store.disuse.downtime = reader.u64();
+  if (bounds.hasTwoPhaseCommits) yield* store.prepared.restore(reader);
 }
 
 function* restoreNumbers(reader: ByteReader): Steps<number[]> {

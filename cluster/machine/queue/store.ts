@@ -26,6 +26,7 @@ import { Expiry, type ExpiryHost } from './expiry.ts';
 import { ChunkPool } from './fifo.ts';
 import type { QueueHost } from './host.ts';
 import { Ledger } from './ledger.ts';
+import { PreparedTransactions } from './prepared.ts';
 import { purge } from './purge.ts';
 import { ConsumerMode, Queue, type QueueIdentity, type QueueImage } from './queue.ts';
 import { Receivers, type ReceiversHost } from './receivers.ts';
@@ -58,6 +59,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
   readonly settlements = new Settlements(this, this.drops);
   readonly consumers = new Consumers(this, this.assignment, this.settlements);
   readonly lists: Lists = new Lists(this);
+  readonly prepared: PreparedTransactions = new PreparedTransactions(this);
   readonly debt: Debt;
   /** Queues that were sealed but not deleted by the metadata: the leader must request their deletion. */
   readonly pendingRemovals = new Set<number>();
@@ -228,14 +230,14 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
 
   /** True if later entries must continue unfinished work. */
   get hasWork(): boolean {
-    const { debt, messages, settlements, assignment } = this;
-    return debt.length > 0 || messages.outbox.debt > 0 || settlements.hasWork || assignment.hasWork;
+    const { debt, messages, settlements, assignment, prepared } = this;
+    return debt.length > 0 || messages.outbox.debt > 0 || settlements.hasWork || assignment.hasWork || prepared.hasWork;
   }
 
   /** Messages that the last entry returned, assigned and dropped in steps. */
   get work(): number {
-    const { settlements, assignment, drops, expiry } = this;
-    return settlements.work + assignment.work + drops.work + this.#workedOff + expiry.work + this.lists.work;
+    const { settlements, assignment, drops, expiry, lists, prepared } = this;
+    return settlements.work + assignment.work + drops.work + this.#workedOff + expiry.work + lists.work + prepared.work;
   }
 
   /** An entry begins: resets the limits per entry, and does the work that is due by its stamp. */
@@ -301,6 +303,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     for (const queue of keepers.sort((a, b) => a.uid - b.uid)) orphanWills(this, queue, node);
     this.messages.parts.drop(node);
     this.messages.tickets.end(node);
+    this.prepared.endPipe(node);
     for (const client of this.lists.clients.of(node)) this.lists.end(client);
     this.consumers.endOwner(node);
     this.endIncarnations(node, incarnation);

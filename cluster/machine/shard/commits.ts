@@ -6,6 +6,7 @@
 // If a consumer is gone, or a queue here refuses a message, nothing happens. Otherwise everything does, in this one entry: messages for other groups
 // are *relayed*. They are kept here like dead letters of the strategy at-least-once, until all their queues have them (`messages/kept-letters.ts`).
 // A relayed message carries its route, so its queues here get it in its turn. Without routes the relayed ones come first, and the leader routes them.
+// A transaction that needs more than one entry prepares first, and this command decides its outcome (`two-phase.ts`).
 //
 // A transaction can also *move* messages out of a queue. Its publishes are then the same messages, so none may be lost with a queue that was deleted
 // in the same moment: if a queue here is gone, nothing happens, and a relayed message without a queue returns to where it was. Nothing happens either if
@@ -55,6 +56,8 @@ export interface Committed {
   readonly routes: Routes;
   /** Ordinal of the last command to relay without a route. */
   readonly lastRelayed: number;
+  /** The queues of relayed messages were checked before the commit, so their limits no longer apply. */
+  readonly isPrepared: boolean;
   /** The transaction's commands have no effect. */
   readonly isSkipped: boolean;
 }
@@ -64,7 +67,15 @@ export function applyCommit(command: NodeCommand, commit: CommitCommand): Commit
   const { ticket, relayed, following } = commit;
   const vhost = letterVhostOf(commit.vhost);
   const last = ordinal + following;
-  const nothing = { vhost, moved: null, routes: noRoutes, last, lastRelayed: ordinal, isSkipped: true };
+  const nothing = {
+    vhost,
+    moved: null,
+    routes: noRoutes,
+    isPrepared: false,
+    last,
+    lastRelayed: ordinal,
+    isSkipped: true,
+  };
   const refuse = (code: ResultCode): Committed => ({ code, ...nothing });
   const hasRoutes = (commit.flags & CommitFlag.carriesRoutes) !== 0 && store.bounds.carriesRoutes === true;
   // Publishes with routes are skipped, because on their own the numbers of groups would count as queues.
@@ -74,6 +85,10 @@ export function applyCommit(command: NodeCommand, commit: CommitCommand): Commit
   const relays = { routes, last, lastRelayed: hasRoutes ? ordinal : ordinal + relayed };
   const consumers = store.consumers.owners.get(header.id)?.consumers;
   const isMove = (commit.flags & CommitFlag.moves) !== 0 && store.bounds.movesMessages === true;
+  const { id: node, incarnation } = header;
+  const isPrepared = (commit.flags & CommitFlag.prepared) !== 0 && store.bounds.hasTwoPhaseCommits === true;
+  const prepared = isPrepared ? store.prepared.get({ node, incarnation, ticket }) : undefined;
+  if (isPrepared && (prepared?.state !== 'prepared' || prepared.home !== 0)) return refuse(ResultCode.refused);
   const settlements: { readonly consumer: Consumer; readonly at: number }[] = [];
   for (let at = commit.settlesAt; at < commit.end; at += settleRecordBytes) {
     const consumer = consumers?.get(payload.readUInt32LE(at + 4));
@@ -94,13 +109,16 @@ export function applyCommit(command: NodeCommand, commit: CommitCommand): Commit
     const [first, count] = [readU64(payload, at + 8), payload.readUInt32LE(at + 16)];
     store.consumers.settle(consumer, operation, isFailed, first, count, isMove ? Removal.moved : Removal.acknowledged);
   }
-  if (relayed > 0) {
-    const { id: node, incarnation } = header;
+  if (prepared !== undefined) {
+    prepared.committedAt = index;
+    store.prepared.resolve(prepared, true);
+  }
+  if (relayed > 0 || isPrepared) {
     store.consumers.owner(node, incarnation, sink);
-    store.messages.tickets.add(index, { node, incarnation, number: ticket, left: relayed });
+    store.messages.tickets.add(index, { node, incarnation, number: ticket, left: relayed + Number(isPrepared) });
   }
   const moved = source === null || relayed === 0 ? null : movedFrom(source);
-  return { code: ResultCode.ok, vhost, moved, ...relays, isSkipped: false };
+  return { code: ResultCode.ok, vhost, moved, ...relays, isPrepared, isSkipped: false };
 }
 
 /** Null if the routes are malformed, or are not those that the commit announces. */

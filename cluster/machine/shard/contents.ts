@@ -52,8 +52,10 @@ const pageRows = 1_024;
 /** Messages that are sorted at a time. */
 const runRows = 4_096;
 
-export function contentsOf(store: QueueStore): ShardContents {
-  const { now, messages } = store;
+export function contentsOf(store: QueueStore, isGone: (group: number) => boolean): ShardContents {
+  const { now, messages, prepared } = store;
+  // The staged messages of committed transactions are listed as rows of the outbox.
+  while (prepared.hasWork) prepared.workOff(isGone);
   return { now, queues: queuesOf(store), travelling: travellingOf(messages), postponed: messages.postponed.rows() };
 }
 

@@ -11,8 +11,9 @@ import { CommandKind, hasParts, partBytesMax, ResultCode, readJson } from '../co
 import type { Destination } from '../messages/outbox.ts';
 import { isListOf, isNode, parseObject } from '../metadata/checks.ts';
 import type { PipeTable } from '../pipes.ts';
+import { isNumbered, pairsOf } from '../shapes.ts';
 import type { NodeCommand } from './command-types.ts';
-import { addTicket, isNumbered, isRoute, pairsOf, passOn } from './forwards.ts';
+import { addTicket, isRoute, passOn } from './forwards.ts';
 import { isGone } from './leader-commands.ts';
 
 export interface FanOutCommand {

@@ -16,6 +16,7 @@ import type { Destination } from '../messages/outbox.ts';
 import { forwardTicket } from '../messages/tickets.ts';
 import { isCount, isListOf, isName, isNode, parseObject } from '../metadata/checks.ts';
 import type { PipeTable } from '../pipes.ts';
+import { isNumbered, pairsOf } from '../shapes.ts';
 import type { NodeCommand } from './command-types.ts';
 import { isGone } from './leader-commands.ts';
 import { enqueueKept, publish } from './publishes.ts';
@@ -137,12 +138,6 @@ export function addTicket({ store, header, index, ordinal, sink }: NodeCommand, 
 
 const countPublishes = ({ runs }: ForwardCommand): number => runs.reduce((sum, [publishes]) => sum + publishes, 0);
 
-type Check = (value: unknown) => boolean;
-export const pairsOf =
-  (isFirst: Check, isSecond: Check): Check =>
-  (value) =>
-    isListOf(value, (pair) => Array.isArray(pair) && isFirst(pair[0]) && isSecond(pair[1]));
-export const isNumbered: Check = (value) => isNode(value) && value > 0;
 const areLeases = pairsOf(isCount, isNumbered);
 export const isRoute = pairsOf(isNumbered, (uids) => isListOf(uids, isNumbered) && uids.length > 0);
 const areRuns = pairsOf(isNumbered, isRoute);

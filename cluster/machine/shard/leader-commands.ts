@@ -5,7 +5,7 @@
 //
 // State owned: the applied version of the metadata, and the number of skipped commands.
 
-import { CommandKind, readJson, readRow, readSuspect, SuspectFlag } from '../commands.ts';
+import { CommandKind, ResultCode, readJson, readRow, readSuspect, SuspectFlag } from '../commands.ts';
 import { isEndedVolatileGroup, isVolatileGroup, nodeOfVolatileGroup } from '../groups.ts';
 import type { Destination } from '../messages/outbox.ts';
 import type { LetterRoutes } from '../messages/store.ts';
@@ -15,6 +15,7 @@ import type { PipeTable } from '../pipes.ts';
 import { handOver, parseHandOver } from '../queue/hand-overs.ts';
 import type { QueueStore } from '../queue/store.ts';
 import { eachChange, keptArguments } from './changes.ts';
+import { applyOutcome, parseTwoPhase } from './two-phase.ts';
 
 export class LeaderCommands {
   metadataVersion = 0;
@@ -61,6 +62,10 @@ export class LeaderCommands {
         const given = store.bounds.hasSelectors ? parseHandOver(readJson(payload, at)) : null;
         if (given !== null) handOver(store, given);
         return given !== null;
+      }
+      case CommandKind.twoPhase: {
+        const given = store.bounds.hasTwoPhaseCommits ? parseTwoPhase(readJson(payload, at)) : null;
+        return given !== null && given.kind !== 'prepare' && applyOutcome(store, pipes, given) === ResultCode.ok;
       }
       default:
         return false;

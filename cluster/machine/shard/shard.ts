@@ -57,6 +57,7 @@ import type { WaitingMessage } from '../queue/fifo.ts';
 import type { Found } from '../queue/hand-overs.ts';
 import type { LastValuePage } from '../queue/last-values.ts';
 import type { QueueLoss } from '../queue/ledger.ts';
+import type { PreparedTransactions } from '../queue/prepared.ts';
 import type { Consumer, Place, Queue } from '../queue/queue.ts';
 import type { Redrive, RedriveStatus } from '../queue/redrive.ts';
 import { StoreReferences } from '../queue/references.ts';
@@ -75,9 +76,10 @@ import { applyCommit, type Committed, relay, relayByRoute } from './commits.ts';
 import { contentsOf, type ShardContents } from './contents.ts';
 import { applyFanOut } from './fan-outs.ts';
 import { applyForward } from './forwards.ts';
-import { LeaderCommands } from './leader-commands.ts';
+import { isGone, LeaderCommands } from './leader-commands.ts';
 import { applyNodeCommand } from './node-commands.ts';
 import { enqueueMessage } from './publishes.ts';
+import { applyTwoPhase } from './two-phase.ts';
 
 const snapshotMagic = 0x52534857;
 const snapshotVersion = 2;
@@ -157,6 +159,7 @@ export class ShardMachine implements Machine {
     this.#store.begin(entry);
     if (checkBatch(payload) === null) this.#applyBatch(index, payload);
     else this.#malformed++;
+    this.#store.prepared.workOff(this.isGone);
     this.#store.workOff();
     this.#hash = foldHash(foldHash(this.#hash, index), this.#store.takeFold());
   }
@@ -284,7 +287,7 @@ export class ShardMachine implements Machine {
 
   /** All messages, for a backup. Only for a copy of a replica's machine: reading changes the state. */
   contents(): ShardContents {
-    return contentsOf(this.#store);
+    return contentsOf(this.#store, this.isGone);
   }
 
   /** The earlier parts of a message, in order; empty for a message without parts. */
@@ -331,6 +334,14 @@ export class ShardMachine implements Machine {
   get postponed(): Pick<Postponed, 'length' | 'vhosts'> {
     return this.#store.messages.postponed;
   }
+
+  /** The transactions of two-phase commits. The leader must finish them. */
+  get prepared(): Pick<PreparedTransactions, 'size' | 'all'> {
+    return this.#store.prepared;
+  }
+
+  /** True for a volatile group whose incarnation has ended. */
+  readonly isGone = (group: number): boolean => isGone(this.#pipes, group);
 
   /** The queues with selecting consumers. The leader must find their messages. It only reads the queues. */
   get selections(): Selections {
@@ -529,7 +540,7 @@ export class ShardMachine implements Machine {
       const at = view.getUint32(header.tableOffset + 4 * ordinal, true);
       if (committed !== null) {
         const hasRoute = committed.routes.has(ordinal);
-        store.arrivals.takesAll = ordinal <= committed.last && !hasRoute;
+        store.arrivals.takesAll = ordinal <= committed.last && (!hasRoute || committed.isPrepared);
         if (hasRoute || ordinal <= committed.lastRelayed) {
           const command = { store, header, index, payload, view, ordinal, at, sink, value: 0, extra: 0 };
           if (hasRoute) relayByRoute(command, committed, this.shard, this.#pipes);
@@ -547,11 +558,8 @@ export class ShardMachine implements Machine {
         if (committed.code !== ResultCode.ok) this.#result(header, ordinal, committed.code, 0, 0, sink);
         else store.assignment.assign();
         if (committed.isSkipped) ordinal = committed.last;
-      } else if (
-        (payload[at] === CommandKind.forward && store.bounds.hasForwards) ||
-        (payload[at] === CommandKind.fanOut && store.bounds.hasFanOuts)
-      ) {
-        const apply = payload[at] === CommandKind.forward ? applyForward : applyFanOut;
+      } else if (compoundCommand(payload[at], store.bounds) !== null) {
+        const apply = compoundCommand(payload[at], store.bounds)!;
         const command = { store, header, index, payload, view, ordinal, at, sink, value: 0, extra: 0 };
         const { code, last } = apply(command, this.shard, this.#pipes);
         if (code !== ResultCode.ok) this.#result(header, ordinal, code, command.value, 0, sink);
@@ -627,6 +635,13 @@ const isPlainPublish = (view: DataView, at: number): boolean =>
   view.getUint8(at) === CommandKind.publish &&
   (view.getUint8(at + publishLayout.flags) & PublishFlag.parts) === 0 &&
   view.getUint8(at + publishLayout.extras) === 0;
+
+/** The function for a command that owns the publishes after it; null for any other command. */
+function compoundCommand(kind: number | undefined, bounds: StoreBounds): typeof applyForward | null {
+  if (kind === CommandKind.forward && bounds.hasForwards) return applyForward;
+  if (kind === CommandKind.fanOut && bounds.hasFanOuts) return applyFanOut;
+  return kind === CommandKind.twoPhase && bounds.hasTwoPhaseCommits ? applyTwoPhase : null;
+}
 
 const pipesOf = (store: QueueStore): PipeTable =>
   new PipeTable((origin) => store.endPipe(origin.id, origin.incarnation));

@@ -8,8 +8,8 @@
 
 import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
 import { ResultCode } from '../commands.ts';
+import { shaped } from '../shapes.ts';
 import { isInForce } from '../versions.ts';
-import { shaped } from './shapes.ts';
 import { isProducerEpoch, type ProducerEpoch } from './transactions/command.ts';
 import { PendingOffsets } from './transactions/pending-offsets.ts';
 

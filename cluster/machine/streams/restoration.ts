@@ -10,6 +10,7 @@
 import type { ByteReader, ByteWriter } from '../bytes.ts';
 import { type RestoredHead, ResultCode } from '../commands.ts';
 import { isCount, isListOf, isName } from '../metadata/checks.ts';
+import { parseByKind, shaped, type Test } from '../shapes.ts';
 import { isInForce } from '../versions.ts';
 import { ConsumerGroups, isOffset, type RestoredOffset } from './consumer-groups.ts';
 import type { EntryId } from './entries/command.ts';
@@ -18,7 +19,6 @@ import { evictionLimit } from './named-readers.ts';
 import type { BodyStart } from './parts.ts';
 import { batchHeadBytes, batchKeyBytes, offsetsOf } from './record-batch.ts';
 import type { RecordHead } from './record-sum.ts';
-import { parseByKind, shaped, type Test } from './shapes.ts';
 import type { State } from './state.ts';
 import type { Restored, Stream } from './stream.ts';
 import { Participant } from './transactions/participant.ts';

@@ -30,7 +30,7 @@ import { BrokerError } from '../../base/errors.ts';
 import type { BrokerApi, PublishRequest } from '../api.ts';
 import { RequestClient } from '../client.ts';
 import { GroupQuestions } from '../consumer-groups/questions.ts';
-import { takesWhole } from '../publish/whole-commits.ts';
+import { takesWhole } from '../publish/home-commit.ts';
 import { type ReaderSum, readerSums } from '../reader-sums.ts';
 import type { TopicPartition } from '../topics/api.ts';
 import { TransactionQuestions } from '../transactions/questions.ts';

@@ -4,7 +4,7 @@ import { CommitFlag, isInForce, ResultCode, SettleOperation } from '../../../clu
 import { BrokerError } from '../../base/errors.ts';
 import type { ChannelEvents, Move, MoveOutcome, Reply } from '../api.ts';
 import type { BrokerContext, CommitContext } from '../context.ts';
-import { commitWhole, homeOf, type RoutedPublish } from '../publish/whole-commits.ts';
+import { commitInHome, homeOf, type RoutedPublish } from '../publish/home-commit.ts';
 import type { RouteTally } from '../tallies.ts';
 import { alarmed, notStored, shardUnavailable } from '../unavailable.ts';
 import { dropLimits, fits, readLoad } from './room.ts';
@@ -75,7 +75,7 @@ function commit(
     for (const { consumer, leaseOrdinal } of moves)
       cluster.pipe(home).settle(SettleOperation.accept, 0, consumer, leaseOrdinal, 1);
   };
-  commitWhole(channel, events, { home, flags: CommitFlag.moves, publishes, routes: null, settle }, (code) => {
+  commitInHome(channel, events, { home, flags: CommitFlag.moves, publishes, routes: null, settle }, (code) => {
     const outcome = code === undefined ? undefined : outcomes.get(code);
     if (outcome === undefined) return reply({ ok: false, error: notStored() });
     if (outcome === 'moved') for (const { consumer } of moves) countAccepted(broker, consumer);

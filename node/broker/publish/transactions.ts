@@ -1,47 +1,37 @@
-// Commits a transaction: in one entry if possible (`whole-commits.ts`). Otherwise its messages are stored before it settles any, so that a failure in
-// between can repeat a job, and loses none.
+// Routes the messages of a transaction, and chooses how to commit it: in one entry (`home-commit.ts`), in two phases (`two-phase-commit.ts`), or
+// without a commit command where none is needed (`direct-commit.ts`). No state.
 //
-// Nothing is sent before every message is routed, and a shard without a majority refuses the whole transaction first. The answer waits for all
-// shards: then everything is on a majority's disks. If a part was refused (a full queue) or its result is unknown, the client gets an error.
+// Nothing is sent before every message is routed, and a shard without a majority fails the transaction first. The answer waits until all queues have
+// their messages.
 
-import {
-  Broadcast,
-  type Cluster,
-  type ConfirmTarget,
-  PublishFlag,
-  ResultCode,
-  relayedTo,
-} from '../../../cluster/index.ts';
+import { Broadcast, isInForce, isStream, ResultCode, streamBounds } from '../../../cluster/index.ts';
 import { BrokerError, InDoubtError } from '../../base/errors.ts';
 import type { ChannelEvents, HeldSettlement, PublishRequest, Reply } from '../api.ts';
 import type { CommitContext } from '../context.ts';
-import { shownMessage } from '../hidden-headers.ts';
 import { generatedPrefix } from '../names.ts';
 import type { RouteTally } from '../tallies.ts';
 import { noQueue } from '../topology/topology.ts';
 import { shardUnavailable } from '../unavailable.ts';
+import { commitDirectly, needsNoCommit, type Share } from './direct-commit.ts';
+import { carriedRoutes, commitInHome, homeOf, type RoutedPublish } from './home-commit.ts';
 import { isPostponed, newMessage, type Targets, targetsOf } from './publishing.ts';
 import { select } from './selection.ts';
-import { carriedRoutes, commitWhole, fitsEntry, homeOf, type RoutedPublish } from './whole-commits.ts';
-
-/** The part of a transaction that concerns one shard. */
-interface Share {
-  readonly publishes: { readonly held: PublishRequest; readonly queues: readonly number[] }[];
-  readonly settlements: HeldSettlement[];
-}
+import { commitAtomically, settleAll } from './two-phase-commit.ts';
 
 interface Transaction {
   readonly publishes: readonly PublishRequest[];
   readonly settlements: readonly HeldSettlement[];
-  /** What selectors have decided in earlier attempts. It stays, since subscriptions may come and go faster than all messages are evaluated. */
-  readonly selected: Map<PublishRequest, RouteTally>;
+  /** The channel has published outside of a transaction since its last commit. The transaction's messages must not overtake those. */
+  readonly followsPublishes: boolean;
+  /** The routes that selectors and headers exchanges have found in earlier attempts. These routes stay, so that each attempt makes progress. */
+  readonly routes: Map<PublishRequest, RouteTally>;
 }
 
 /** `hold`: the session's gate is shut, and nothing was sent. */
 export function commit(
   channel: CommitContext,
   events: ChannelEvents,
-  { publishes, settlements, selected }: Transaction,
+  { publishes, settlements, followsPublishes, routes }: Transaction,
   done: Reply<void>,
   hold: () => void,
 ): void {
@@ -64,14 +54,9 @@ export function commit(
   const routed: RoutedPublish[] = [];
   const bytes = publishes.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0);
   for (const held of publishes) {
-    // Each attempt checks the rights.
-    const present = channel.wholeRoute(held.publication, held.properties, held.traits);
-    if (present instanceof BrokerError) return reply({ ok: false, error: present });
-    const whole = selected.get(held) ?? present;
-    if (whole.route.selective !== undefined && channel.session.waitsForTurn()) return hold();
-    const tally = select(channel.session, whole, held.properties);
+    const tally = routeOf(channel, held, routes);
+    if (tally === 'held') return hold();
     if (tally instanceof BrokerError) return reply({ ok: false, error: tally });
-    if (tally !== whole) selected.set(held, tally);
     const stop = channel.session.stopByAlarm(tally.route.shards, bytes);
     if (stop !== null) return stop === 'held' ? hold() : reply({ ok: false, error: stop });
     tallies.push(tally);
@@ -87,12 +72,16 @@ export function commit(
     exchange === '' && !routingKey.startsWith(generatedPrefix);
   const missed = channel.session.info.hasLinks && unroutable.find(isMissed);
   if (missed) return reply({ ok: false, error: noQueue(channel.session.vhost, missed.publication.routingKey) });
-  const settled = new Set<number>();
+  // The channel can close while the commit is held. Its messages have then returned to their queues.
+  if (channel.isClosed && settlements.length > 0)
+    return reply({ ok: false, error: notCommitted('the channel has closed') });
+  const settled = new Map<number, HeldSettlement[]>();
   for (const settlement of settlements) {
     const shard = channel.shardOf(settlement.consumer);
     if (shard === undefined) continue;
-    shareOf(shares, shard).settlements.push(settlement);
-    settled.add(shard);
+    const share = shareOf(shares, shard);
+    share.settlements.push(settlement);
+    settled.set(shard, share.settlements);
   }
   for (const shard of shares.keys())
     if (cluster.pipe(shard).isStalled) return reply({ ok: false, error: shardUnavailable(shard) });
@@ -101,23 +90,52 @@ export function commit(
     channel.countUnroutable(publication);
     if (publication.mandatory) channel.returnUnroutable(publication, properties, body);
   }
-  const home = homeOf(channel, routed, settlements, settled);
-  if (home === null) sendDivided(channel, events, shares, reply);
+  const ended = (code: ResultCode | undefined) => {
+    if (code === ResultCode.ok) return reply({ ok: true, value: undefined });
+    if (code !== undefined) keepLeases(channel, settlements);
+    reply({ ok: false, error: problemOf(code, publishes) });
+  };
+  if (needsNoCommit(cluster, shares)) return commitDirectly(channel, events, shares, reply);
+  if (isInForce('twoPhaseCommits', cluster.metadata.machineVersion))
+    commitAtomically(channel, events, { publishes: routed, settled, followsPublishes }, ended);
   else {
-    const settle = () => {
-      for (const { settlement, consumer, first, count } of settlements)
-        channel.settleHeld(settlement, consumer, first, count);
-    };
-    const routes = carriedRoutes(cluster, home, routed, channel.broker.options.routesBytesMax);
-    commitWhole(channel, events, { home, flags: 0, publishes: routed, routes, settle }, (code) => {
-      if (code === ResultCode.ok) return reply({ ok: true, value: undefined });
-      if (code !== undefined) keepLeases(channel, settlements);
-      reply({ ok: false, error: problemOf(code, publishes) });
-    });
-    // The end of a consumer is sent after the commit. Before, it would return the messages that the commit settles.
-    for (const { consumer } of settlements) channel.endSettled(consumer);
+    const home = homeOf(channel, routed, settlements, new Set(settled.keys()));
+    if (home === null) return commitDirectly(channel, events, shares, reply);
+    const carried = carriedRoutes(cluster, home, routed, channel.broker.options.routesBytesMax);
+    const settle = () => settleAll(channel, settlements);
+    commitInHome(channel, events, { home, flags: 0, publishes: routed, routes: carried, settle }, ended);
   }
+  // The end of a consumer is sent after its settlements. Before them, it would return the messages that they settle.
+  for (const { consumer } of settlements) channel.endSettled(consumer);
 }
+
+/** `held`: this turn has no time left for a route that is expensive to find. */
+function routeOf(
+  channel: CommitContext,
+  held: PublishRequest,
+  known: Transaction['routes'],
+): RouteTally | BrokerError | 'held' {
+  const { session, broker } = channel;
+  const { publication, properties, traits } = held;
+  // Each attempt checks the permissions.
+  if (known.has(held)) return channel.checkPublication(publication, traits?.moreKeys) ?? known.get(held)!;
+  const usesHeaders = broker.cluster.metadata.usesHeaders(session.vhost, publication.exchange);
+  if (usesHeaders && session.waitsForTurn()) return 'held';
+  const unselected = channel.wholeRoute(publication, properties, traits);
+  if (unselected instanceof BrokerError) return unselected;
+  if (!usesHeaders && unselected.route.selective !== undefined && session.waitsForTurn()) return 'held';
+  const tally = select(session, unselected, properties);
+  if (tally instanceof BrokerError) return tally;
+  const isTooLarge =
+    held.bodyBytes > streamBounds.bodyBytesMax &&
+    tally.route.shards.some(({ shard }) => isStream(broker.cluster.metadata, shard));
+  if (isTooLarge) return notCommitted(`a stream accepts messages of at most ${streamBounds.bodyBytesMax} bytes`);
+  if (usesHeaders || tally !== unselected) known.set(held, tally);
+  return tally;
+}
+
+const notCommitted = (reason: string): BrokerError =>
+  new BrokerError('precondition-failed', `nothing was committed: ${reason}`);
 
 /** The messages of a refused commit stay with their consumers. */
 function keepLeases({ broker }: CommitContext, settlements: readonly HeldSettlement[]): void {
@@ -133,97 +151,9 @@ function problemOf(code: ResultCode | undefined, publishes: readonly PublishRequ
   const otherCause = publishes.some(({ traits }) => typeof traits?.wishes?.repeatId === 'string')
     ? ', or has no room for more deduplication ids: try later, or shorten its x-deduplication-window'
     : '';
-  const reason =
-    code === ResultCode.rejected
-      ? `a queue is full and refuses a message${otherCause}`
-      : 'a queue with messages to acknowledge was deleted';
-  return new BrokerError('precondition-failed', `nothing was committed: ${reason}`);
-}
-
-function sendDivided(
-  channel: CommitContext,
-  events: ChannelEvents,
-  shares: ReadonlyMap<number, Share>,
-  reply: Reply<void>,
-): void {
-  const [only] = shares;
-  if (shares.size === 1 && isOneStep(channel.broker.cluster, ...only!)) return send(channel, events, shares, reply);
-  const [first, second] = [new Map<number, Share>(), new Map<number, Share>()];
-  for (const [shard, { publishes, settlements }] of shares) {
-    if (publishes.length > 0) first.set(shard, { publishes, settlements: [] });
-    if (settlements.length > 0) second.set(shard, { publishes: [], settlements });
-  }
-  send(channel, events, first, (outcome) => {
-    if (!outcome.ok || second.size === 0) reply(outcome);
-    // The end of the channel has returned its messages.
-    else if (channel.isClosed) reply({ ok: false, error: new InDoubtError() });
-    else send(channel, events, second, reply);
-  });
-}
-
-/** Whether no settlement of the share can happen without its messages: one entry holds all, and no queue refuses any. */
-function isOneStep(cluster: Cluster, shard: number, { publishes, settlements }: Share): boolean {
-  if (settlements.length === 0) return true;
-  const furtherQueues = publishes.reduce((sum, { queues }) => sum + queues.length - 1, 0);
-  const takesAll = (uid: number) =>
-    (cluster.metadata.effectiveArguments(uid)?.['x-overflow'] ?? 'drop-head') === 'drop-head';
-  return (
-    fitsEntry(
-      cluster,
-      shard,
-      publishes.map(({ held }) => held),
-      settlements,
-      furtherQueues,
-    ) &&
-    publishes.every(({ held, queues }) => typeof held.traits?.wishes?.repeatId !== 'string' && queues.every(takesAll))
-  );
-}
-
-/** Gives each shard its share, in one batch as far as that holds it. */
-function send(
-  channel: CommitContext,
-  events: ChannelEvents,
-  shares: ReadonlyMap<number, Share>,
-  reply: Reply<void>,
-): void {
-  const { machineVersion } = channel.broker.cluster.metadata;
-  let isWhole = true;
-  // Number of missing answers: one for each shard, one for each publish in each shard, and one for this function itself.
-  let waiting = 1;
-  const answered = (count: number, ok: boolean) => {
-    isWhole &&= ok;
-    waiting -= count;
-    if (waiting > 0) return;
-    reply(isWhole ? { ok: true, value: undefined } : { ok: false, error: new InDoubtError() });
-  };
-  const acceptsEnd = events.acceptsEnd === true;
-  const target: ConfirmTarget = {
-    acceptsEnd,
-    confirmed: (first, last, ok) => answered(last - first + 1, ok),
-    unroutable: (_tag, message) => {
-      if ((message.flags & PublishFlag.mandatory) !== 0) events.returned(shownMessage(message), 0, true);
-    },
-  };
-  let tag = 0;
-  for (const [shard, { publishes, settlements }] of shares) {
-    const pipe = channel.broker.cluster.pipe(shard);
-    waiting += 1 + publishes.length;
-    pipe.atomically(
-      channel.session,
-      () => {
-        for (const { settlement, consumer, first, count } of settlements)
-          channel.settleNow(settlement, consumer, first, count);
-        for (const { held, queues } of publishes) {
-          const keptIn = queues === relayedTo ? channel.session.vhostUid : 0;
-          pipe.publish(channel.session, queues, newMessage(held, machineVersion, keptIn), target, ++tag);
-        }
-      },
-      // Publishes have their own results.
-      (result) => answered(1, result !== null || (acceptsEnd && settlements.length === 0)),
-    );
-    if (publishes.length > 0) channel.session.published(pipe);
-  }
-  answered(1, true);
+  if (code === ResultCode.rejected) return notCommitted(`a queue is full and refuses a message${otherCause}`);
+  if (code === ResultCode.lost) return notCommitted('a queue with messages to acknowledge was deleted');
+  return notCommitted('a shard of the transaction has not answered: try again');
 }
 
 function shareOf(shares: Map<number, Share>, shard: number): Share {

@@ -456,6 +456,38 @@ const workFeatures: readonly Row[] = [
     workloads: ['transactions'],
   },
   {
+    name: 'prepared-leases-return',
+    pitfall: 'duplicate',
+    mistake:
+      'a consumer that ends between the phases of a commit returns the messages that the transaction acknowledges',
+    file: 'cluster/machine/queue/consumers.ts',
+    find: 'if (this.#host.prepared.holds(consumer)) return',
+    replace: 'if (isOutage && !isOutage) return',
+    seedsMax: 100,
+    workloads: ['transactions'],
+  },
+  {
+    name: 'participant-presumes-an-abort',
+    pitfall: 'duplicate',
+    mistake: 'a participant of a two-phase commit aborts when it is told to commit, if the consumer has ended',
+    file: 'cluster/machine/shard/two-phase.ts',
+    find: "store.prepared.resolve(transaction, kind === 'commit');",
+    replace:
+      "store.prepared.resolve(transaction, kind === 'commit' && [...transaction.settlements.keys()].every(({ owner }) => owner.node === command.node));",
+    seedsMax: 100,
+    workloads: ['transactions'],
+  },
+  {
+    name: 'aborted-transaction-publishes',
+    pitfall: 'uncommitted',
+    mistake: 'the staged messages of an aborted transaction reach their queues',
+    file: 'cluster/machine/queue/prepared.ts',
+    find: "if (state === 'committed') this.#sendNext(",
+    replace: 'if (max > 0) this.#sendNext(',
+    seedsMax: 100,
+    workloads: ['transactions'],
+  },
+  {
     name: 'repeat-enters-an-empty-queue',
     pitfall: 'duplicate',
     mistake: 'a deduplication id counts only while its queue has messages',

@@ -1,5 +1,6 @@
 // Clients that take a message, publish its results to several queues, and ack it, all in one transaction. Some roll back first, some end their channel
-// or their connection in the middle. One queue for results may be full, so that transactions are refused.
+// or their connection in the middle. One queue for results may be full, so that transactions are refused. Jobs of several queues and large
+// results make transactions commit in two phases.
 
 import { messageId } from '../bodies.ts';
 import { Consumer } from '../consumer.ts';
@@ -7,11 +8,12 @@ import { Publisher, toQueue } from '../publisher.ts';
 import type { Session } from '../session.ts';
 import { Worker } from '../worker.ts';
 import { type RunningWorkload, running, type Workload, type WorkloadContext } from '../workload.ts';
+import { lastingProblem } from './shoveling.ts';
 
 export const transactions: Workload = {
   name: 'transactions',
   start(context): RunningWorkload {
-    const input = `${context.name}-in`;
+    const inputs = Array.from({ length: context.between(1, 3) }, (_, i) => `${context.name}-in${i + 1}`);
     const results = Array.from({ length: context.between(2, 4) }, (_, i) => `${context.name}-out${i + 1}`);
     const full = context.oneIn(3) ? results[0] : null;
     const declareResult = (session: Session, queue: string, done: () => void) => {
@@ -19,19 +21,19 @@ export const transactions: Workload = {
       session.declare(queue, {}, limit, (answer) => answer === 'ok' && done());
     };
     const prepare = (session: Session, start: () => void) => {
-      let missing = results.length + 1;
+      let missing = results.length + inputs.length;
       const declared = () => --missing === 0 && start();
       session.declareExchange(context.name, 'fanout');
       for (const { queue, binding } of targetsOf(context, results))
         declareResult(session, queue, () =>
           session.bind(binding, queue, context.name, '', (answer) => answer === 'ok' && declared()),
         );
-      session.declare(input, {}, {}, (answer) => answer === 'ok' && declared());
+      for (const input of inputs) session.declare(input, {}, {}, (answer) => answer === 'ok' && declared());
     };
     const publisher = new Publisher(context, {
       prepare,
-      next: () => toQueue(input),
-      everyMilliseconds: 900,
+      next: () => toQueue(context.pick(inputs)),
+      everyMilliseconds: 600,
       burstMax: 6,
       retries: false,
     });
@@ -40,9 +42,9 @@ export const transactions: Workload = {
       () =>
         new Worker(context, {
           prepare,
-          queue: input,
+          queues: inputs,
           ordered: results.filter((queue) => queue !== full),
-          process: (session) => publishResults(context, session, results),
+          process: (session, mayBeLarge) => publishResults(context, session, results, mayBeLarge),
         }),
     );
     const consumers = results.map(
@@ -54,7 +56,12 @@ export const transactions: Workload = {
           prepare: (session, start) => declareResult(session, queue, start),
         }),
     );
-    return running(context, [publisher, ...workers], consumers, () => [input, ...results]);
+    const unfinished = () =>
+      context.world.invariants.shards().some(({ prepared }) => prepared.size > 0)
+        ? 'a transaction stays prepared'
+        : null;
+    const all = running(context, [publisher, ...workers], consumers, () => [...inputs, ...results]);
+    return { ...all, verify: (until) => lastingProblem(until, unfinished) };
   },
 };
 
@@ -62,8 +69,15 @@ const targetsOf = ({ name }: WorkloadContext, queues: readonly string[]) =>
   queues.map((queue) => ({ queue, binding: `${name}/${queue}` }));
 
 /** Publishes one message to each of two queues or more, and sometimes one to all of them before. */
-function publishResults(context: WorkloadContext, session: Session, queues: readonly string[]): void {
-  const newId = () => messageId(session.name, session.published, context.between(40, 1_000));
+function publishResults(
+  context: WorkloadContext,
+  session: Session,
+  queues: readonly string[],
+  mayBeLarge: boolean,
+): void {
+  const bytes = () =>
+    mayBeLarge && context.oneIn(25) ? context.between(260_000, 300_000) : context.between(40, 1_000);
+  const newId = () => messageId(session.name, session.published, bytes());
   if (context.oneIn(3)) session.publish(newId(), context.name, '', targetsOf(context, queues));
   const skipped = queues.length > 2 && context.oneIn(2) ? context.pick(queues) : null;
   for (const queue of queues) {

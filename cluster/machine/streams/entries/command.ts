@@ -7,7 +7,7 @@
 // reads them.
 
 import { isCount, isListOf } from '../../metadata/checks.ts';
-import { isFlag, optional, parseByKind, shaped, type Test } from '../shapes.ts';
+import { isFlag, optional, parseByKind, shaped, type Test } from '../../shapes.ts';
 
 export type EntryId = readonly [time: number, offset: number];
 

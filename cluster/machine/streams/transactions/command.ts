@@ -10,7 +10,7 @@
 // transaction, and a participant opens nothing up to a marked step. So both may come twice, late and in any order, whatever the clocks of the groups say.
 
 import { isCount, isListOf } from '../../metadata/checks.ts';
-import { isFlag, optional, parseByKind, shaped, type Test } from '../shapes.ts';
+import { isFlag, optional, parseByKind, shaped, type Test } from '../../shapes.ts';
 
 /** One life of a producer. */
 export interface ProducerEpoch {

@@ -106,9 +106,11 @@ export type FurtherCommand =
       readonly isKept?: boolean;
       readonly isForwarded?: boolean;
     }
-  | { readonly kind: 'forward' | 'fanOut' | 'select' | 'handOver'; readonly json: string }
+  | { readonly kind: 'forward' | 'fanOut' | 'twoPhase' | 'select' | 'handOver'; readonly json: string }
   /** A transaction of the next publish, which carries its route. */
   | { readonly kind: 'commit'; readonly ticket: number }
+  /** The commit of a prepared transaction, without publishes. */
+  | { readonly kind: 'decide'; readonly ticket: number }
   | { readonly kind: 'refused'; readonly target: number; readonly row: number }
   | {
       readonly kind: 'value';
@@ -198,6 +200,8 @@ function addFurther(builder: BatchBuilder, command: FurtherCommand): void {
     case 'forward':
       builder.addForward(command.json);
       return;
+    case 'twoPhase':
+      return void builder.addTwoPhase(command.json);
     case 'select':
       return void builder.addSelect(command.json);
     case 'handOver':
@@ -208,6 +212,11 @@ function addFurther(builder: BatchBuilder, command: FurtherCommand): void {
     case 'commit': {
       const { ticket } = command;
       builder.addCommit({ flags: CommitFlag.carriesRoutes, ticket, vhost: 1, settles: [], following: 1, relayed: 1 });
+      return;
+    }
+    case 'decide': {
+      const { ticket } = command;
+      builder.addCommit({ flags: CommitFlag.prepared, ticket, vhost: 1, settles: [], following: 0, relayed: 0 });
       return;
     }
     case 'list':

@@ -1,9 +1,12 @@
-// A transaction that no entry takes as a whole acknowledges a job only after its results are stored.
+// Until version 36 is in force, a transaction that one entry cannot hold acknowledges a job only after its results are stored.
 
 import { describe, expect, test } from 'vitest';
+import { machineVersions } from '../../../../cluster/machine/versions.ts';
 import { AmqpWorld, declareQueue, get } from '../../../support/amqp-world.ts';
 import { statusOf } from '../../../support/memory-cluster.ts';
 import { consume, publishFrames } from '../../doors/amqp/harness.ts';
+
+const version35 = { shard: machineVersions.shard.slice(0, 35), metadata: machineVersions.metadata.slice(0, 35) };
 
 describe.each([
   ['a body in parts', 1, 1, 2_000_000],
@@ -12,7 +15,7 @@ describe.each([
 ])('a transaction with %s', (_, jobs, results, bytes) => {
   /** A worker of node 3 has just sent its commit. */
   async function committing(terms = {}) {
-    const world = await AmqpWorld.start(3, 53);
+    const world = await AmqpWorld.start(3, 53, version35);
     const inputs = ['a', 'b'].slice(0, jobs);
     const worker = world.connect(3);
     await worker.send(declareQueue('out', terms), { kind: 'tx.select' });
@@ -63,7 +66,7 @@ describe.each([
 describe('a transaction with a job of an exclusive queue', () => {
   const exclusive = { exclusive: true, durable: false };
   async function prepared(terms = {}, more = {}) {
-    const world = await AmqpWorld.start(3, 54);
+    const world = await AmqpWorld.start(3, 54, version35);
     const worker = world.connect(1);
     await worker.send(declareQueue('in', {}, exclusive), declareQueue('out', terms, more));
     await worker.publish('', 'in', 'job');

@@ -3,7 +3,7 @@
 import { expect, it, vi } from 'vitest';
 import { RedisWorld } from '../../../support/redis-world.ts';
 
-it('routes one slow message per turn, and keeps the order of the messages', async () => {
+it.each(['publishes', 'a transaction'])('routes one slow message of %s per turn, and keeps the order', async (kind) => {
   const world = await RedisWorld.start({ nodes: 1 });
   const client = world.other();
   await client.declare('q');
@@ -26,11 +26,10 @@ it('routes one slow message per turn, and keeps the order of the messages', asyn
   const exchange = 'amq.headers';
   const key = Buffer.from([exchange.length, ...Buffer.from(exchange), 0]);
   const publication = { exchange, routingKey: '', key, mandatory: false, route: null };
-  for (const body of 'abc')
-    client.channel.publish(
-      { publication, properties: Buffer.alloc(2), body: [Buffer.from(body)], bodyBytes: 1, traits: null },
-      0,
-    );
+  const message = { publication, properties: Buffer.alloc(2), bodyBytes: 1, traits: null };
+  const requests = [...'abc'].map((body) => ({ ...message, body: [Buffer.from(body)] }));
+  if (kind === 'publishes') for (const request of requests) client.channel.publish(request, 0);
+  else client.channel.commit(requests, [], () => {});
   expect(routed).toBe(1);
   await world.run();
   expect([routed, client.bodies]).toEqual([3, [...'abc']]);

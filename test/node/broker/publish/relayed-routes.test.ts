@@ -3,12 +3,14 @@
 import { describe, expect, test, vi } from 'vitest';
 import { machineVersions } from '../../../../cluster/machine/versions.ts';
 import type { Method } from '../../../../node/amqp-wire/methods.ts';
-import { carriedRoutes } from '../../../../node/broker/publish/whole-commits.ts';
+import { carriedRoutes } from '../../../../node/broker/publish/home-commit.ts';
 import { AmqpWorld, declareQueue, get, headers } from '../../../support/amqp-world.ts';
 import { consume, publishFrames } from '../../doors/amqp/harness.ts';
 
 const commit: Method = { kind: 'tx.commit' };
 const committed = [{ kind: 'tx.commit-ok' }];
+/** Until version 36 is in force, a relayed message waits for space in a full queue. */
+const version35 = { shard: machineVersions.shard.slice(0, 35), metadata: machineVersions.metadata.slice(0, 35) };
 const full = (length: number) => ({ 'x-max-length': length, 'x-overflow': 'reject-publish' });
 const binding = (queue: string, exchange = 'amq.fanout', table = {}) => ({
   ...{ ticket: 0, queue, exchange, routingKey: '' },
@@ -71,16 +73,36 @@ describe('a transaction with relayed messages', () => {
     expect(await read('far')).toEqual(['delayed']);
   });
 
-  test('keeps the copies that a full queue of its own shard refuses', async () => {
-    const { client, other, read } = await begun({ near: full(2) });
+  test.each(['near', 'far'])('is rejected if the %s queue is full', async (queue) => {
+    const { client, other, read } = await begun({ [queue]: full(1) });
+    await other.publish('', queue, 'first');
+    await client.publish('amq.fanout', '', 'rejected');
+    const replyText = expect.stringContaining('nothing was committed: a queue is full');
+    expect(await client.send(commit)).toMatchObject([{ replyCode: 406, replyText }]);
+    expect([...(await read('near')), ...(await read('far'))]).toEqual(['job', 'first']);
+  });
+
+  test.each(['near', 'far'])(
+    'gives all its messages at once to the %s queue, which has space for one',
+    async (queue) => {
+      const { client, other, read } = await begun({ [queue]: full(1) });
+      for (const body of '12345') await client.publish('amq.fanout', '', body);
+      expect(await client.send(commit)).toEqual(committed);
+      expect(await other.send(declareQueue(queue, full(1)))).toMatchObject([{ messageCount: 5 }]);
+      expect([await read('far'), await read('near')]).toEqual([[...'12345'], [...'12345']]);
+    },
+  );
+
+  test('in version 35 keeps the copies that a full queue of its own shard refuses', async () => {
+    const { client, other, read } = await begun({ near: full(2), versions: version35 });
     for (const body of '12345') await client.publish('amq.fanout', '', body);
     expect(await client.send(commit)).toEqual(committed);
     expect(await other.send(declareQueue('near', full(2)))).toMatchObject([{ messageCount: 2 }]);
     expect([await read('far'), await read('near')]).toEqual([[...'12345'], [...'12345']]);
   });
 
-  test('is answered at once if all its messages wait behind earlier ones', async () => {
-    const { client, read } = await begun({ near: full(1), far: full(1) });
+  test('in version 35 is answered at once if all its messages wait behind earlier ones', async () => {
+    const { client, read } = await begun({ near: full(1), far: full(1), versions: version35 });
     for (const body of '123') {
       await client.publish('amq.fanout', '', body);
       expect(await client.send(commit)).toEqual(committed);
@@ -98,9 +120,12 @@ describe('a transaction with relayed messages', () => {
   });
 
   test.each(['near', 'far'])(
-    'holds nothing up for ever by a message that is larger than the %s queue',
+    'in version 35 holds nothing up for ever by a message that is larger than the %s queue',
     async (queue) => {
-      const { client, read } = await begun({ [queue]: { 'x-max-length-bytes': 5, 'x-overflow': 'reject-publish' } });
+      const { client, read } = await begun({
+        [queue]: { 'x-max-length-bytes': 5, 'x-overflow': 'reject-publish' },
+        versions: version35,
+      });
       for (const body of ['1', 'too large', '3']) {
         await client.publish('amq.fanout', '', body);
         expect(await client.send(commit)).toEqual(committed);
@@ -109,8 +134,8 @@ describe('a transaction with relayed messages', () => {
     },
   );
 
-  test('routes a waiting message by the delay that it was published with', async () => {
-    const { client, other, read } = await begun({ far: full(1) });
+  test('in version 35 routes a waiting message by the delay that it was published with', async () => {
+    const { client, other, read } = await begun({ far: full(1), versions: version35 });
     await other.send(bind('far', 'amq.headers', { 'x-match': 'all-with-x', 'x-delay': 10 }));
     await other.send(bind('near', 'amq.headers', { 'x-match': 'all-with-x', 'x-delay': -10 }));
     await other.publish('', 'far', 'first');
@@ -128,7 +153,7 @@ describe('a transaction with relayed messages', () => {
     expect(await read('near')).toEqual(bodies);
   });
 
-  test('leaves routes to the leader that are too long for an entry', async () => {
+  test('carries only the routes that fit into its entry', async () => {
     const { world, home } = await begun();
     const carries = (messages: number, queues: number) => {
       const shards = [{ shard: home + 1, queues: Array(queues).fill(7) }];

@@ -14,12 +14,13 @@ const ack = (deliveryTag: number, multiple = false): Method => ({ kind: 'basic.a
 let world: AmqpWorld;
 let client: Speaker;
 let other: Speaker;
-beforeEach(async () => {
-  world = await AmqpWorld.start(3, 51);
+async function start(versions = machineVersions) {
+  world = await AmqpWorld.start(3, 51, versions);
   client = world.connect(1);
   other = world.connect(2);
   await client.send(select, declareQueue('a'), declareQueue('b'), declareQueue('c'));
-});
+}
+beforeEach(() => start());
 
 /** Returns the queues' ready messages as another node sees them, within a tick. */
 const ready = async () => {
@@ -205,10 +206,11 @@ describe('a transaction that is larger in the log than for its consumers', () =>
   });
 });
 
-describe('a transaction with a message for queues of several shards', () => {
+describe('until version 36, a transaction with a message for queues of several shards', () => {
   const binding = (queue: string) => ({ ticket: 0, queue, exchange: 'amq.fanout', routingKey: '', arguments: {} });
   const bind = (queue: string): Method => ({ kind: 'queue.bind', ...binding(queue), nowait: false });
   beforeEach(async () => {
+    await start({ shard: machineVersions.shard.slice(0, 35), metadata: machineVersions.metadata.slice(0, 35) });
     await other.send(declareQueue('d', { 'x-max-length': 2, 'x-overflow': 'reject-publish' }));
     for (const queue of ['a', 'd']) await other.send(bind(queue));
   });

@@ -1,10 +1,17 @@
 // Checks the JSON of commands against their shapes. PURE, without state.
 
-import { parseObject } from '../metadata/checks.ts';
+import { isListOf, isNode, parseObject } from './metadata/checks.ts';
 
 export type Test = (value: unknown) => boolean;
 
 export const isFlag: Test = (value) => typeof value === 'boolean';
+
+export const isNumbered: Test = (value) => isNode(value) && value > 0;
+
+export const pairsOf =
+  (isFirst: Test, isSecond: Test): Test =>
+  (value) =>
+    isListOf(value, (pair) => Array.isArray(pair) && isFirst(pair[0]) && isSecond(pair[1]));
 
 export const optional =
   (test: Test): Test =>

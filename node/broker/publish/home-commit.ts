@@ -1,10 +1,11 @@
-// Transactions that happen as a whole or not at all: their settlements are of queues in one shard, and that shard also takes all their publishes.
-// It keeps those for queues of other shards, and relays them.
+// Sends the entry that commits a transaction to its *home* shard. The entry has the settlements of that shard, and all publishes. The home shard keeps
+// the messages for queues of other groups, and relays them. `two-phase-commit.ts` prepares what this entry cannot hold.
 //
 // State owned: nothing. The broker knows the open *tickets*: a transaction has one until its relayed messages have arrived.
 
 import {
   type Cluster,
+  type CommandReply,
   CommitFlag,
   type ConfirmTarget,
   encodeRoute,
@@ -22,9 +23,9 @@ import { shownMessage } from '../hidden-headers.ts';
 import { isPostponed, newMessage, type Targets } from './publishing.ts';
 
 /** Usual bytes of a publish to one queue beside its key, properties and body. */
-const publishBytes = 64;
+export const publishBytes = 64;
 /** Bytes of each further queue of a publish. */
-const queueBytes = 4;
+export const queueBytes = 4;
 /** Bytes of a settlement. */
 const settlementBytes = 24;
 /** Maximum of settlements in one entry. */
@@ -49,10 +50,27 @@ export function homeOf(
     shards[0] !== undefined && !isStream(cluster.metadata, shards[0].shard);
   const [home = publishes.find(mayKeep)?.shards[0]?.shard] = settlementShards;
   if (home === undefined) return null;
+  return fitsHome(cluster, home, publishes, settlements) ? home : null;
+}
+
+/** Whether one entry of the shard `home` can hold these operations, apart from the routes of relayed messages. */
+export function fitsHome(
+  cluster: Cluster,
+  home: number,
+  publishes: readonly RoutedPublish[],
+  settlements: readonly HeldSettlement[],
+): boolean {
   const held = publishes.map(({ held }) => held);
   let furtherQueues = 0;
   for (const publish of publishes) if (isLocal(publish, home)) furtherQueues += publish.shards[0]!.queues.length - 1;
-  return takesWhole(cluster, home, held, settlements, furtherQueues) ? home : null;
+  return takesWhole(cluster, home, held, settlements, furtherQueues);
+}
+
+/** True if the queue has a length limit, at which it rejects new messages instead of dropping old ones. */
+export function rejectsWhenFull({ metadata }: Cluster, uid: number): boolean {
+  const options = metadata.effectiveArguments(uid) ?? {};
+  const isLimited = (options['x-max-length'] ?? options['x-max-length-bytes']) !== undefined;
+  return isLimited && (options['x-overflow'] ?? 'drop-head') !== 'drop-head';
 }
 
 /** Encoded routes. Publishes with the same key share their targets. */
@@ -80,7 +98,7 @@ export function carriedRoutes(
 }
 
 /** Whether the shard `home` takes the publish without relaying it. Any shard can keep a message for its exchange. */
-const isLocal = ({ shards }: RoutedPublish, home: number): boolean =>
+export const isLocal = ({ shards }: RoutedPublish, home: number): boolean =>
   isPostponed(shards) || (shards.length === 1 && shards[0]!.shard === home);
 
 const relayedOf = (publishes: readonly RoutedPublish[], home: number): RoutedPublish[] =>
@@ -116,27 +134,29 @@ export function fitsEntry(
 }
 
 /** What to commit in the shard `home`. `flags`: `CommitFlag`. `settle`: makes the settlements. */
-export interface WholeCommit {
+export interface HomeCommit {
   readonly home: number;
   readonly flags: number;
   readonly publishes: readonly RoutedPublish[];
   readonly routes: CarriedRoutes | null;
   readonly settle: () => void;
+  /** Set if the transaction was prepared: its ticket, and what must happen if the home shard rejects the commit. */
+  readonly prepared?: { readonly ticket: number; abort(): void };
 }
 
 /** `done`: all messages have arrived, or nothing has happened for this reason; undefined: the outcome is unknown. */
-export function commitWhole(
+export function commitInHome(
   { session, broker }: CommitContext,
   events: ChannelEvents,
-  { home, flags: given, publishes, routes, settle }: WholeCommit,
+  { home, flags: given, publishes, routes, settle, prepared }: HomeCommit,
   done: (code: ResultCode | undefined) => void,
 ): void {
   const { machineVersion } = broker.cluster.metadata;
   const pipe = broker.cluster.pipe(home);
   const relayed = relayedOf(publishes, home);
-  const flags = given | (routes === null ? 0 : CommitFlag.carriesRoutes);
+  const flags = given | (routes === null ? 0 : CommitFlag.carriesRoutes) | (prepared ? CommitFlag.prepared : 0);
   const inOrder = routes !== null ? publishes : [...relayed, ...publishes.filter((publish) => isLocal(publish, home))];
-  const ticket = relayed.length === 0 ? 0 : broker.newConsumerNumber();
+  const ticket = prepared?.ticket ?? (relayed.length === 0 ? 0 : broker.newConsumerNumber());
   // The result of the commit tells the outcome of all its publishes.
   const target: ConfirmTarget = {
     confirmed: () => {},
@@ -146,6 +166,18 @@ export function commitWhole(
   };
   const arrived = () => done(ResultCode.ok);
   if (ticket > 0) broker.tickets.open(ticket, home, arrived);
+  const late: CommandReply['late'] = ({ code }) => void (code !== ResultCode.ok && prepared?.abort());
+  const reply: CommandReply = (result) => {
+    if (result?.code === ResultCode.ok) {
+      // A transaction waits for its messages however long they take, because the channel's next messages must not overtake them.
+      if (ticket > 0) broker.tickets.committed(ticket, (flags & CommitFlag.moves) === 0);
+      else arrived();
+      return;
+    }
+    broker.tickets.drop(ticket);
+    if (result !== null) prepared?.abort();
+    done(result?.code);
+  };
   pipe.commit(
     session,
     { flags, ticket, vhost: session.vhostUid, following: publishes.length, relayed: relayed.length },
@@ -158,15 +190,7 @@ export function commitWhole(
         pipe.publish(session, queues, newMessage(held, machineVersion, keptIn), target, i + 1);
       }
     },
-    (result) => {
-      if (result?.code === ResultCode.ok) {
-        if (ticket > 0) broker.tickets.committed(ticket);
-        else arrived();
-        return;
-      }
-      broker.tickets.drop(ticket);
-      done(result?.code);
-    },
+    prepared ? Object.assign(reply, { late }) : reply,
   );
   if (publishes.length > 0) session.published(pipe);
 }
