@@ -133,9 +133,10 @@ export type { ExpiringQueue } from './machine/queue/disuse.ts';
 export type { Fingerprint } from './machine/queue/elements.ts';
 export type { LastValue, LastValuePage, LastValueSearch } from './machine/queue/last-values.ts';
 export type { QueueLoss } from './machine/queue/ledger.ts';
+export type { TransactionId } from './machine/queue/prepared.ts';
 export { perSecondMax as redrivePerSecondMax, type RedriveStatus } from './machine/queue/redrive.ts';
 export { answeredBit, pinnedBit } from './machine/queue/standing.ts';
-export { idleArgument } from './machine/queue/terms.ts';
+export { idleArgument, redisStreamArgument } from './machine/queue/terms.ts';
 export { defaultDeadLetterSuffix } from './machine/queue/undeliverable.ts';
 export type { WaitingPage } from './machine/queue/waiting-pages.ts';
 export { createMatcher, type Matcher, type RoutingEntry } from './machine/routing.ts';
@@ -161,6 +162,7 @@ export type {
   KnownTimes,
   Obstacle,
 } from './machine/streams/entries/command.ts';
+export type { StreamLockCommand } from './machine/streams/entries/locks.ts';
 export { parseMaxAge } from './machine/streams/limits.ts';
 export type { KnownProducer } from './machine/streams/producers.ts';
 export {
@@ -196,6 +198,14 @@ export { Broadcast } from './origin/broadcast.ts';
 export { justMade } from './origin/origin.ts';
 export { type Pipe, relayedTo } from './origin/pipe.ts';
 export type { CommandReply, ConfirmTarget, RoutedMessage } from './origin/pipe-types.ts';
+export {
+  appendedEntry,
+  bytesOfStep,
+  chunksOf,
+  encodeChunks,
+  operationStep,
+  type StreamStep,
+} from './origin/stream-steps.ts';
 export {
   certifiedName,
   createDisk,

@@ -22,7 +22,7 @@ const simulated = [
   'test/node/broker/{consume/moving,streams/disk-alarm,streams/streams}.test.ts',
   'test/node/doors/amqp/amqp10/{jms,selecting,subscriptions}.test.ts',
   'test/node/doors/mqtt/{connection,faults}.test.ts',
-  'test/node/doors/redis/{channels,lists,queues,streams}.test.ts',
+  'test/node/doors/redis/{channels,lists,queues,stream-transactions,streams}.test.ts',
 ];
 
 /** Single slow files, with what they repeat. Each has quick neighbours that test the same rules with fewer cases. */

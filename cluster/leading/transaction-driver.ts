@@ -1,30 +1,37 @@
-// Finishes the two-phase commits (`../machine/shard/two-phase.ts`) of the shards led here, so that no outcome depends on the node that began one.
+// Finishes the two-phase commits (`../machine/shard/two-phase.ts`, `../machine/streams/entries/locks.ts`) of the groups led here, so that no outcome
+// depends on the node that began one.
 //
-// A home shard's leader informs the participants of a commit. A participant's leader aborts a transaction that its node has left behind, once the
-// home shard confirms that it will never commit. Both duties are read from replicated state, and another leader may repeat them.
+// The leader of a home informs the participants of a commit. The leader of a participant aborts a transaction that its node has left behind, once the
+// home confirms that it will never commit. The leader of a stream group runs the steps that a node has left behind. All three duties are read from
+// replicated state, and another leader may repeat them.
 //
 // State owned: the transactions with requests in flight, and the term in which these were sent.
 
 import { ResultCode } from '../machine/commands.ts';
+import { isVolatileGroup } from '../machine/groups.ts';
 import type { MetadataView } from '../machine/metadata-types.ts';
 import type { PreparedTransaction } from '../machine/queue/prepared.ts';
-import type { ShardMachine } from '../machine/shard/shard.ts';
+import { ShardMachine } from '../machine/shard/shard.ts';
 import type { OutcomeCommand } from '../machine/shard/two-phase.ts';
+import type { LockingTransaction } from '../machine/streams/entries/locks.ts';
+import { StreamMachine } from '../machine/streams/stream-machine.ts';
 import type { Pipe } from '../origin/pipe.ts';
+import { decodeChunks } from '../origin/stream-steps.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { LeaderBatches } from './leader-batches.ts';
 
 export interface TransactionDriverContext {
   readonly metadata: MetadataView;
-  /** The shards that have a replica here. */
-  readonly shards: ReadonlyMap<number, ShardMachine>;
   readonly batches: LeaderBatches;
   pipe(group: number): Pipe;
 }
 
+type Transaction = PreparedTransaction | LockingTransaction;
+
 export class TransactionDriver {
   readonly #context: TransactionDriverContext;
-  readonly #sentIn = new WeakMap<PreparedTransaction, number>();
+  readonly #sentIn = new WeakMap<Transaction, number>();
+  readonly #ranIn = new WeakMap<LockingTransaction, number>();
 
   constructor(context: TransactionDriverContext) {
     this.#context = context;
@@ -32,31 +39,49 @@ export class TransactionDriver {
 
   /** Call this when entries of the group were applied, and every tick to retry what failed. */
   drive(group: Replica): void {
-    const shard = this.#context.shards.get(group.id);
-    if (shard === undefined || shard.prepared.size === 0 || !group.leads) return;
+    if (!group.leads) return;
+    const { machine } = group;
+    if (!(machine instanceof ShardMachine || machine instanceof StreamMachine) || machine.prepared.size === 0) return;
     const { metadata } = this.#context;
-    // Older metadata may not know the other shards yet.
-    if (metadata.appliedIndex < shard.lettersRoutedBy) return;
-    for (const transaction of shard.prepared.all()) {
+    const exists = (other: number) =>
+      !metadata.isDropped(other) && !(machine instanceof ShardMachine && machine.isGone(other));
+    for (const transaction of machine.prepared.all()) {
       if (this.#sentIn.get(transaction) === group.raft.term) continue;
       const { id, home, state, participants } = transaction;
-      const exists = (other: number) => !metadata.isDropped(other) && !shard.isGone(other);
       if (state === 'committed' && participants.length > 0)
         this.#request(group, transaction, participants.filter(exists), 'commit', 'informed');
-      // A shard is not dropped before its participants know its commits.
-      else if (state === 'prepared' && home !== 0 && (shard.isFenced(id) || !exists(home)))
+      // A group is not dropped before its participants know its commits.
+      else if (state === 'prepared' && home !== 0 && (machine.isFenced(id) || !exists(home)))
         this.#request(group, transaction, [home].filter(exists), 'isAborted', 'abort');
+    }
+    if (machine instanceof StreamMachine)
+      for (const transaction of machine.prepared.all())
+        if (transaction.state === 'committed' && machine.isFenced(transaction.id)) this.#runRest(group, transaction);
+  }
+
+  #runRest(group: Replica, transaction: LockingTransaction): void {
+    const { id, position: first, chunks: count, pieces } = transaction;
+    const pipe = this.#context.pipe(group.id);
+    if (first === count || this.#ranIn.get(transaction) === group.raft.term || pipe.isStalled) return;
+    this.#ranIn.set(transaction, group.raft.term);
+    for (const [position, steps] of decodeChunks(pieces).entries()) {
+      if (position < first) continue;
+      const run = { kind: 'run', ...id, position, following: steps.length } as const;
+      pipe.runSteps(this, [run], steps, [position === count - 1 ? () => this.#ranIn.delete(transaction) : null]);
     }
   }
 
-  /** Sends `request` to the other shards. If all of them answer ok, appends `conclusion` to the group's own log. */
+  /** Sends `request` to the other groups. If all of them answer ok, appends `conclusion` to the group's own log. */
   #request(
     group: Replica,
-    transaction: PreparedTransaction,
+    transaction: Transaction,
     others: readonly number[],
     request: OutcomeCommand['kind'],
     conclusion: OutcomeCommand['kind'],
   ): void {
+    // The metadata here may not know a new group yet.
+    if (others.some((other) => !isVolatileGroup(other) && this.#context.metadata.placement(other) === undefined))
+      return;
     const pipes = others.map((other) => this.#context.pipe(other));
     const json = JSON.stringify({ kind: conclusion, ...transaction.id } satisfies OutcomeCommand);
     this.#sentIn.set(transaction, group.raft.term);

@@ -80,7 +80,7 @@ export const CommandKind = {
    * reaches these messages, because they belong to no queue. Since machine version 36.
    */
   dropPostponed: 36,
-  /** A step of a two-phase commit (`TwoPhaseCommand` as JSON). Since machine version 36. */
+  /** A step of a two-phase commit (`TwoPhaseCommand` as JSON; in stream groups `StreamLockCommand`). Since machine version 36. */
   twoPhase: 37,
 } as const;
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];

@@ -22,13 +22,16 @@ export const groupKinds: GroupKinds = {
   },
   streams: {
     create: (group, { shard, streams }) => new StreamMachine(group, shard.length, streams),
-    isSpent: (machine) => machine instanceof StreamMachine && machine.totals().queues === 0,
+    isSpent: (machine) => machine instanceof StreamMachine && machine.totals().queues === 0 && !isCommitting(machine),
   },
 };
 
 function holdsNothing(shard: ShardMachine): boolean {
   const { queues, departing, delayed } = shard.totals();
   const owes = shard.letters(1).length > 0 || shard.outbox.targets().length > 0 || shard.heldLetters > 0;
-  const isCommitting = [...shard.prepared.all()].some(({ state }) => state === 'committed');
-  return queues === 0 && departing === 0 && delayed === 0 && shard.debt === 0 && !owes && !isCommitting;
+  return queues === 0 && departing === 0 && delayed === 0 && shard.debt === 0 && !owes && !isCommitting(shard);
 }
+
+/** Other groups may still need to learn of a commit from this one. */
+const isCommitting = ({ prepared }: ShardMachine | StreamMachine): boolean =>
+  [...prepared.all()].some(({ state }) => state === 'committed');

@@ -186,6 +186,7 @@ export class MetadataMachine implements Machine, MetadataView {
     this.#members.groups.allowsTwoReplicas = this.#rules.allowsTwoReplicas === true;
     this.#topology.configuresBases = this.#rules.configuresBases === true;
     this.#topology.heedsShards = this.#rules.heedsShards === true;
+    this.#topology.groupsRedisStreams = this.#rules.groupsRedisStreams === true;
     this.#members.membersMax = this.#rules.membersMax ?? membersMax;
     this.#members.hasProcesses = this.#rules.hasProcesses === true;
   }

@@ -63,6 +63,8 @@ export interface MetadataRules {
   readonly configuresBases?: boolean;
   /** A declaration can name the shard of its queue. */
   readonly heedsShards?: boolean;
+  /** The streams of Redis clients in one virtual host share a group, so that a transaction on them takes one entry. Absent: they are spread. */
+  readonly groupsRedisStreams?: boolean;
   /** `setReplication` changes the number of replicas. Absent: it stays as the cluster was formed. */
   readonly changesReplication?: boolean;
 }
@@ -130,7 +132,7 @@ const twentySecondMetadataRules: MetadataRules = { ...eighteenthMetadataRules, c
 const twentyThirdMetadataRules: MetadataRules = { ...twentySecondMetadataRules, heedsShards: true };
 const thirtyFourthMetadataRules: MetadataRules = { ...twentyThirdMetadataRules, changesReplication: true };
 /** Version 36, which is not released yet. New rules go here. */
-const openMetadataRules: MetadataRules = { ...thirtyFourthMetadataRules };
+const openMetadataRules: MetadataRules = { ...thirtyFourthMetadataRules, groupsRedisStreams: true };
 export const metadataVersions: readonly MetadataRules[] = [
   metadataRules,
   metadataRules,

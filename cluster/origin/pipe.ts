@@ -56,6 +56,7 @@ import type { SessionCommand } from '../machine/shard/sessions.ts';
 import type { TwoPhaseCommand } from '../machine/shard/two-phase.ts';
 import type { GroupCommand } from '../machine/streams/consumer-groups.ts';
 import type { EntryOperation } from '../machine/streams/entries/command.ts';
+import type { StreamLockCommand } from '../machine/streams/entries/locks.ts';
 import type { RestoreStep } from '../machine/streams/restoration.ts';
 import type { TransactionAnswer, TransactionCommand } from '../machine/streams/transactions/command.ts';
 import type { BatchReply } from '../peers/wire.ts';
@@ -63,6 +64,7 @@ import { isOfLargeMessages, Lane, type OpenBatch, openBatch, splitBody } from '.
 import { abandon, addToRuns, plainOk } from './outcomes.ts';
 import type { CommandReply, ConfirmTarget, PipeHost, PipeOptions, RoutedMessage, Source } from './pipe-types.ts';
 import { SentBatches } from './sent-batches.ts';
+import { appendedEntry, isCostly, type StreamStep } from './stream-steps.ts';
 
 /** Stands for the queues of a relayed message, which its group does not have. */
 export const relayedTo: readonly number[] = [0];
@@ -271,13 +273,40 @@ export class Pipe {
    */
   twoPhase(
     source: Source,
-    command: TwoPhaseCommand,
+    command: TwoPhaseCommand | StreamLockCommand,
     reply: CommandReply | null,
     staged: readonly RoutedMessage[] = [],
   ): void {
     const lane = this.#laneOf(source);
     if (staged.length > 0 && !lane.endsEmpty) this.#openNextBatch(lane);
     this.#commandWithMessages(source, (builder) => builder.addTwoPhase(JSON.stringify(command)), staged, reply);
+  }
+
+  /** Sends the commands, and a chunk of steps behind them, in one batch. `replies`: for each command, and then for each step. */
+  runSteps(
+    source: Source,
+    commands: readonly StreamLockCommand[],
+    steps: readonly StreamStep[],
+    replies: readonly (CommandReply | null)[],
+  ): void {
+    const messages = steps.map((step) => ('json' in step ? null : appendedEntry(step.key, step.properties, step.body)));
+    const [first = null] = messages;
+    const isLarge = first !== null && first.bodyBytes > partBytesMax;
+    if (isLarge) messages[0] = this.#sendFirstParts(first, splitBody(first.body, first.bodyBytes));
+    const lane = this.#laneOf(source, isLarge);
+    // An entry limits the work of operations, so these must not come behind those of other clients.
+    if (steps.some(isCostly) && !lane.endsEmpty) this.#openNextBatch(lane);
+    const add = (builder: BatchBuilder) => {
+      const ordinal = builder.commandCount;
+      for (const command of commands) builder.addTwoPhase(JSON.stringify(command));
+      for (const [i, step] of steps.entries())
+        if ('json' in step) builder.addEntries(step.stream, step.json);
+        else builder.addPublish([step.stream], messages[i]!);
+      for (const [i, reply] of replies.entries())
+        if (reply !== null) lane.last.replies.push({ ordinal: ordinal + i, reply });
+      return ordinal;
+    };
+    this.#command(lane, source, add, null);
   }
 
   /** The messages enter the batch of the command, so they must not be much larger than one. Only the first body may exceed `partBytesMax`. */

@@ -38,6 +38,7 @@ import { Receivers } from './consume/receivers.ts';
 import { Reserves } from './consume/reserves.ts';
 import { ClusterGroupStore } from './consumer-groups/store.ts';
 import type { BrokerContext, BrokerOptions, ChannelContext, Consumer, Reading } from './context.ts';
+import { StreamCommits } from './entries/commits.ts';
 import { Lines } from './entries/lines.ts';
 import { Reads } from './entries/reads.ts';
 import { Retries } from './entries/retries.ts';
@@ -101,6 +102,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly lines = new Lines(this);
   readonly reads = new Reads(this);
   readonly retries = new Retries(this);
+  readonly streamCommits: StreamCommits = new StreamCommits(this);
   readonly claims = new Claims(this);
   readonly selectiveBindings = new SelectiveBindings(this);
   readonly clientIds = new ClientIds(this);

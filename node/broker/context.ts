@@ -30,6 +30,7 @@ import type { ConnectionCounts } from './connection-counts.ts';
 import type { BrowsingLine } from './consume/browsing-line.ts';
 import type { Deliveries } from './consume/deliveries.ts';
 import type { GroupStore } from './consumer-groups/api.ts';
+import type { StreamCommits } from './entries/commits.ts';
 import type { Lines } from './entries/lines.ts';
 import type { Reads } from './entries/reads.ts';
 import type { Retries } from './entries/retries.ts';
@@ -215,6 +216,7 @@ export interface BrokerContext {
   readonly lines: Lines;
   readonly reads: Reads;
   readonly retries: Retries;
+  readonly streamCommits: StreamCommits;
   readonly tallies: Tallies;
   readonly counts: ConnectionCounts;
   readonly rates: PublishRates;

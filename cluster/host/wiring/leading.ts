@@ -51,8 +51,8 @@ export function createOutbox(wiring: Wiring): OutboxDriver {
 }
 
 export function createTransactions({ parts }: Wiring): TransactionDriver {
-  const { metadata, shards } = parts.replicas;
-  return new TransactionDriver({ metadata, shards, batches: parts.batches, pipe: (group) => parts.origin.pipe(group) });
+  const { metadata } = parts.replicas;
+  return new TransactionDriver({ metadata, batches: parts.batches, pipe: (group) => parts.origin.pipe(group) });
 }
 
 export function createSelection({ context, host, parts }: Wiring): SelectionDriver {

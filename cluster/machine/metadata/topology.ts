@@ -31,6 +31,7 @@ import type {
   QueueRecord,
 } from '../metadata-types.ts';
 import { isOwnQueue } from '../own-queues.ts';
+import { redisStreamArgument } from '../queue/terms.ts';
 import { createMatcher } from '../routing.ts';
 import { AppliedTable } from './applied.ts';
 import {
@@ -125,6 +126,7 @@ export class Topology {
   /** As in `MetadataRules`. */
   configuresBases = false;
   heedsShards = false;
+  groupsRedisStreams = false;
   /** Homes that have queues, by the number of their volatile group. */
   readonly #homes = new Map<number, Home>();
   /** Volatile groups in `#homes` that have ended, ascending. */
@@ -277,7 +279,9 @@ export class Topology {
     const isStream = home === null && isStreamRecord(command);
     const open = isStream && this.#openStreams !== null ? this.#openStreams : this.#openShards;
     if (open.length === 0) return { code: ResultCode.refused, uid: Refusal.noStreamGroup, created: null };
-    const named = this.heedsShards ? open.find((shard) => shard === command.shard) : undefined;
+    const isOfRedis = isStream && this.groupsRedisStreams && command.arguments[redisStreamArgument] === true;
+    const wanted = isOfRedis ? open[vhost.record.uid % open.length] : command.shard;
+    const named = this.heedsShards ? open.find((shard) => shard === wanted) : undefined;
     const uid = ++this.#lastUid;
     const created = this.#putQueue(vhost, {
       uid,

@@ -54,6 +54,8 @@ export type Overflow = 'drop-head' | 'reject-publish' | 'reject-publish-dlx';
 
 /** The argument of `QueueTerms.idle`. */
 export const idleArgument = 'x-redis-idle';
+/** `true`: the stream belongs to Redis clients, so their commands list and delete it. */
+export const redisStreamArgument = 'x-redis-stream';
 
 /** Five minutes, as in Amazon SQS. */
 export const repeatWindowUsual = 300_000;

@@ -142,7 +142,9 @@ const isSettleRow: Test = (row) =>
   (row[0] as number) <= SettleOperation.release &&
   isNode(row[1]) &&
   isNumbered(row[4]);
-const outcome = shaped({ node: isNode, incarnation: isCount, ticket: isNode });
+export const idFields = { node: isNode, incarnation: isCount, ticket: isNode };
+const outcome = shaped(idFields);
+export const outcomeShapes = { commit: outcome, abort: outcome, informed: outcome, isAborted: outcome };
 const shapes: { readonly [Kind in TwoPhaseCommand['kind']]: Test } = {
   prepare: shaped({
     ...{ ticket: isNumbered, home: isNumbered, vhost: isNode, following: isNode },
@@ -150,10 +152,7 @@ const shapes: { readonly [Kind in TwoPhaseCommand['kind']]: Test } = {
     settles: (value) => isListOf(value, isSettleRow),
     checks: pairsOf(isNumbered, isCount),
   }),
-  commit: outcome,
-  abort: outcome,
-  informed: outcome,
-  isAborted: outcome,
+  ...outcomeShapes,
 };
 
 /** Null if the text is no command that this state machine knows. */

@@ -16,6 +16,7 @@ import { PipeTable } from '../pipes.ts';
 import type { StreamBounds } from './bounds.ts';
 import { Rewriting } from './compaction.ts';
 import { Entries } from './entries/entries.ts';
+import { StreamLocks } from './entries/locks.ts';
 import { StreamLedger } from './ledger.ts';
 import { OpenRange } from './open-range.ts';
 import { RecordParts } from './parts.ts';
@@ -33,6 +34,7 @@ export class State {
   readonly rewriting = new Rewriting();
   readonly inbox = new Inbox();
   readonly transactions = new Transactions(this.retention);
+  readonly locks = new StreamLocks(this.streams);
   readonly bounds: StreamBounds;
   readonly entries: Entries;
   readonly parts: RecordParts;
@@ -46,7 +48,10 @@ export class State {
     this.parts = new RecordParts(bounds.bodyBytesMax);
     this.entries = new Entries(bounds);
     this.producerPlaces = new ProducerPlaces(bounds);
-    this.pipes = new PipeTable((origin) => this.parts.drop(origin.id));
+    this.pipes = new PipeTable(({ id }) => {
+      this.parts.drop(id);
+      this.locks.endPipe(id);
+    });
   }
 
   /** Machine version 36 takes effect. Earlier counts depend on which snapshots this replica has restored, so they are discarded. */

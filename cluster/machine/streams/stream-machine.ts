@@ -12,7 +12,7 @@
 // metadata. Not part of it: closed ranges to be copied, and from where on the log must keep entries.
 
 import { type Balance, openingBalance, Removal } from '../balance.ts';
-import { type BatchHeader, checkBatch, commandOffset, OriginKind, readBatchHeader } from '../batch.ts';
+import { type BatchHeader, checkBatch, commandCountOf, commandOffset, OriginKind, readBatchHeader } from '../batch.ts';
 import { ByteReader, ByteWriter, dataViewOf, foldHash, type Steps } from '../bytes.ts';
 import {
   CommandKind,
@@ -61,7 +61,8 @@ import { type Placed, placeBatch } from './batches.ts';
 import { type StreamBounds, streamBounds } from './bounds.ts';
 import { applyCompaction, forgetCompacted, type Offer, parseCompaction } from './compaction.ts';
 import { ConsumerGroups, parseGroupCommand } from './consumer-groups.ts';
-import { parseEntryOperation } from './entries/command.ts';
+import { type Obstacle, parseEntryOperation } from './entries/command.ts';
+import { parseStreamLock, type StreamLocks } from './entries/locks.ts';
 import { limitsOf } from './limits.ts';
 import { applyPlace } from './named-readers.ts';
 import type { ClosedRecords, LogRange, PlacedHead } from './open-range.ts';
@@ -205,6 +206,11 @@ export class StreamMachine implements Machine {
   }
   get transactions(): Pick<Transactions, 'open' | 'ending' | 'streams'> {
     return this.#state.transactions;
+  }
+
+  /** The transactions of Redis clients that hold locks. The leader must finish them if their node does not. */
+  get prepared(): Pick<StreamLocks, 'size' | 'all'> {
+    return this.#state.locks;
   }
 
   /** Where the record with this offset is, or the first one after it. Undefined: the stream has none from there on. */
@@ -411,6 +417,7 @@ export class StreamMachine implements Machine {
     retention.serialise(writer);
     rewriting.serialise(writer, this.#hasBalances);
     if (this.#hasBalances) this.#state.serialiseDeleted(writer);
+    if (isInForce('twoPhaseCommits', this.#version)) this.#state.locks.serialise(writer);
     return snapshotOf(writer, streams, range, ranges, this.#version);
   }
 
@@ -443,6 +450,7 @@ export class StreamMachine implements Machine {
     state.retention.restore(reader);
     state.rewriting.restore(reader, isInForce('balances', version));
     if (isInForce('balances', version)) state.restoreDeleted(reader);
+    if (isInForce('twoPhaseCommits', version)) yield* state.locks.restore(reader);
     yield* restoreTables(reader, state, version);
     state.producerPlaces.restored(state.streams.values());
     for (const stream of state.streams.values()) state.entries.count(stream, 1);
@@ -514,6 +522,7 @@ export class StreamMachine implements Machine {
       this.#fold(index);
       return;
     }
+    if (payload[at] === CommandKind.twoPhase) this.#applyLock(null, index, payload, at);
     if (payload[at] !== CommandKind.changes) return;
     const version = eachChange(payload, at, this.#metadataVersion, (change) => this.#change(change));
     if (version === null) this.#malformed++;
@@ -550,7 +559,7 @@ export class StreamMachine implements Machine {
   #applyNodeBatch(header: BatchHeader, index: number, payload: Buffer): void {
     const sink = this.#watchers.sinkOf(header.id, header.incarnation);
     const view = dataViewOf(payload);
-    const batch: NodeBatch = { node: header.id, index, payload, view };
+    const batch: NodeBatch = { node: header.id, incarnation: header.incarnation, index, payload, view, runEnd: -1 };
     for (let ordinal = 0; ordinal < header.commandCount; ordinal++) {
       const at = view.getUint32(header.tableOffset + 4 * ordinal, true);
       const result = this.#applyNodeCommand(batch, ordinal, at);
@@ -565,12 +574,33 @@ export class StreamMachine implements Machine {
         sink?.result(header.sequence, ordinal, code, value, time);
         this.#fold(code);
       }
+      if (result === ResultCode.lost && ordinal < batch.runEnd) ordinal = this.#skipRun(batch, ordinal);
       if (view.getUint8(at) !== CommandKind.commit) continue;
       // The next publishes belong to the transaction, which streams refuse as a whole.
       ordinal += readCommit(payload, at).following;
       this.#state.range.refusals++;
     }
     sink?.batchApplied(header.sequence);
+  }
+
+  /** Skips the steps behind the `run` command with this ordinal, and returns the ordinal of the last one. */
+  #skipRun({ node, payload, runEnd }: NodeBatch, ordinal: number): number {
+    const first = ordinal + 1 < commandCountOf(payload) ? commandOffset(payload, ordinal + 1) : -1;
+    if (payload[first] === CommandKind.publish && hasParts(payload, first)) this.#state.parts.drop(node);
+    this.#state.range.refusals++;
+    return runEnd;
+  }
+
+  /** `batch`: null for a command of the leader. */
+  #applyLock(batch: NodeBatch | null, index: number, payload: Buffer, at: number, ordinal = 0): ResultCode {
+    const { locks, pipes, range } = this.#state;
+    const command = isInForce('twoPhaseCommits', this.#version) ? parseStreamLock(readJson(payload, at)) : null;
+    if (command === null) return ResultCode.refused;
+    if (range.from > 0) this.#operationBytes += commandBytes(dataViewOf(payload), at, payload.length);
+    if (command.kind === 'run' && batch !== null) batch.runEnd = ordinal + command.following;
+    const code = locks.apply(command, batch, index, pipes.isFenced(command));
+    this.#fold(locks.size);
+    return code;
   }
 
   /** A text is the JSON of an answer. */
@@ -637,6 +667,8 @@ export class StreamMachine implements Machine {
         if (this.#state.range.from > 0) this.#operationBytes += commandBytes(view, at, payload.length);
         if (stream === undefined) return ResultCode.noQueue;
         if (stream.isRestoring) return ResultCode.restoring;
+        if (ordinal > batch.runEnd && this.#state.locks.blocks(stream.uid, operation))
+          return JSON.stringify({ obstacle: 'locked', at: index } satisfies Obstacle);
         const { trimmed } = stream;
         const answer = this.#state.entries.apply(stream, ranges, operation, this.#now);
         if (trimmed === null && stream.trimmed !== null) this.#state.retention.begin();
@@ -652,6 +684,8 @@ export class StreamMachine implements Machine {
         if (stream === undefined) return ResultCode.noQueue;
         return JSON.stringify(transactions.apply(stream, command, this.#term, this.#now));
       }
+      case CommandKind.twoPhase:
+        return this.#applyLock(batch, index, payload, at, ordinal);
       case CommandKind.cancel:
         // A node writes this entry to learn that it is up to date (`Pipe.whenUpToDate`).
         return ResultCode.ok;
@@ -778,11 +812,12 @@ export class StreamMachine implements Machine {
   }
 }
 
-interface NodeBatch {
-  readonly node: number;
+interface NodeBatch extends PipeId {
   readonly index: number;
   readonly payload: Buffer;
   readonly view: DataView;
+  /** Ordinal of the last step of the latest `run` command. */
+  runEnd: number;
 }
 
 const asQueue = ({ uid, first, next, bytes, readerCount }: Stream): QueueStatus => ({

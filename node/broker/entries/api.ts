@@ -5,22 +5,40 @@
 //
 // Promises are rejected with a `BrokerError`; `unavailable` leaves the effect unknown. They are never settled once the session has ended.
 
-import type { EntryAnswers, EntryId, EntryKind, EntryOperation } from '../../../cluster/index.ts';
+import type { EntryAnswers, EntryId, EntryKind, EntryOperation, KnownTimes } from '../../../cluster/index.ts';
 import type { BrokerError } from '../../base/errors.ts';
 import type { StoredMessage } from '../../message/types.ts';
 
 /** Which right a request takes. `see`: any. */
 export type EntryUse = 'add' | 'trim' | 'read' | 'see';
 
-/** A transaction. Its requests for one stream that are sent together share a log entry, as far as that has room. */
+/** What a command of a transaction passes with its requests. */
 export interface Steps {
   /** Set when an entry was not added, or the effect of a request is unknown. Further requests then get this error, and are not sent. */
   error: BrokerError | null;
+  /** Set by `BrokerEntries.commit`. The command's planned requests then get these results, and are not sent again. */
+  planned?: Planned;
 }
 
-/** `session-entries.ts` adds the limits, and the times that the machine asks for. */
+export interface Planned {
+  /** Some results are not taken yet. */
+  readonly hasResults: boolean;
+}
+
+/** A request that a command of a transaction will make: it adds an entry, or is an operation. `makes`: a missing stream is created. */
+export type PlannedRequest = { readonly key: string; readonly use: EntryUse; readonly makes?: boolean } & (
+  | { readonly entry: NewEntry; readonly request?: undefined }
+  | { readonly entry?: undefined; readonly request: EntryRequest }
+);
+
+export interface PlannedCommand {
+  readonly steps: Steps;
+  readonly requests: readonly PlannedRequest[];
+}
+
+/** `session-entries.ts` adds the limits, and further times if the machine asks for them. */
 export type EntryRequest<Kind extends EntryKind = EntryKind> = {
-  [K in Kind]: { readonly kind: K } & Omit<EntryOperation<K>, 'limits' | 'times'>;
+  [K in Kind]: { readonly kind: K } & Omit<EntryOperation<K>, 'limits'>;
 }[Kind];
 
 export interface NewEntry {
@@ -66,6 +84,8 @@ export interface EntryStream {
   end(): Promise<number | null>;
   /** Reads entries that an answer has named, and leaves out those that were trimmed since. Backwards it takes one span. */
   read(spans: readonly Span[], isBackwards?: boolean): AsyncIterableIterator<EntryPiece>;
+  /** Reads the times of `count` entries from an offset on, which must exist. With these, a delivery needs no second attempt. */
+  times(from: number, count: number): Promise<KnownTimes>;
   /** Counts entries that the client gets. */
   delivered(count: number): void;
 }
@@ -79,6 +99,10 @@ export interface Awaited {
 }
 
 export interface BrokerEntries {
+  /** False until state-machine version 36 is in force: the commands of a transaction then run one by one. */
+  readonly commitsAtomically: boolean;
+  /** Carries out the requests of all commands atomically. An error for an entry to add, or `unavailable`, fails all of them. */
+  commit(commands: readonly PlannedCommand[]): Promise<void>;
   refusal(key: string, use: EntryUse): BrokerError | null;
   /** Null: there is no stream. */
   add(key: string, entry: NewEntry, steps: Steps | null): Promise<EntryId | null>;

@@ -1,13 +1,19 @@
 // What the key of a request on entries names: whether the user may use it, its stream, and how a new one is made. No state.
 
-import { isInForce, isStream, notYetInForce, partitionName, type QueueRecord } from '../../../cluster/index.ts';
+import {
+  isInForce,
+  isStream,
+  notYetInForce,
+  partitionName,
+  type QueueRecord,
+  redisStreamArgument,
+} from '../../../cluster/index.ts';
 import type { QueueOperation } from '../../access/operations.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Reply } from '../api.ts';
 import { noted } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
 import { reservedKey, wrongType } from '../lists/keys.ts';
-import { streamArgument } from '../topology/list-queues.ts';
 import { declareQueue } from '../topology/topology.ts';
 import type { EntryUse } from './api.ts';
 
@@ -44,7 +50,7 @@ export function makeStream(session: SessionContext, name: string, reply: Reply<u
     );
     return reply({ ok: false, error });
   }
-  const table = { 'x-queue-type': 'stream', [streamArgument]: true };
+  const table = { 'x-queue-type': 'stream', [redisStreamArgument]: true };
   const declaration = { name, durable: true, exclusive: false, autoDelete: false, arguments: table };
   session.broker.tallies.queuesDeclared++;
   declareQueue(session, declaration, noted(session, 'declareQueue', name, reply));

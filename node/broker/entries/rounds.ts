@@ -3,10 +3,10 @@
 // State owned: the requests that are not sent yet. Invariant: a round ends before the next one begins, so a request that must be sent again keeps its place.
 
 import {
+  appendedEntry,
   type CommandReply,
   type ConfirmTarget,
   type EntryOperation,
-  noExtras,
   type Pipe,
   type QueueRecord,
   ResultCode,
@@ -49,7 +49,6 @@ const jobBytes = 1024;
 const madeAtOnceMax = 64;
 /** About the time of a commit. */
 const retryMilliseconds = 5;
-const extras = { ...noExtras, tellsPlace: true };
 
 export class Rounds {
   readonly #session: SessionContext;
@@ -81,6 +80,18 @@ export class Rounds {
     });
   }
 
+  /** Returns the stream of each job, after the waits and creations of a round. No other request of the session may be open. */
+  async find(jobs: readonly Job[]): Promise<(QueueRecord | BrokerError | null)[]> {
+    const errors = await this.#prepare(jobs);
+    if (!this.#session.isOpen) return new Promise(() => {});
+    return jobs.map((job) => (errors instanceof BrokerError ? errors : this.#streamOf(job, errors)));
+  }
+
+  /** `result` null: it is unknown whether the entry was added. */
+  countAdded({ name }: QueueRecord, { body }: NewEntry, result: Parameters<CommandReply>[0]): void {
+    this.#counts.stored(name, 1, body.length, result === null ? -1 : 1);
+  }
+
   async #drain(): Promise<void> {
     const session = this.#session;
     const { clock, options } = session.broker;
@@ -104,8 +115,12 @@ export class Rounds {
     let [count, bytes] = [0, 0];
     /** Keys whose entries must not find a stream that a later job makes. */
     const unmade = new Set<string>();
-    for (const { key, entry, makes } of this.#waiting) {
-      if (bytes >= roundBytesMax || (makes && unmade.has(key))) break;
+    /** Keys with a read, which a lock can stop. A later write must not overtake its next attempt. */
+    const read = new Set<string>();
+    for (const { key, entry, makes, operation, steps } of this.#waiting) {
+      const isRead = operation?.kind === 'state';
+      if (bytes >= roundBytesMax || (makes && unmade.has(key)) || (!isRead && read.has(key))) break;
+      if (isRead && steps === null) read.add(key);
       if (entry !== undefined && !makes && !namesStream(this.#session, key)) unmade.add(key);
       bytes += jobBytes + (entry?.body.length ?? 0);
       count++;
@@ -173,6 +188,7 @@ export class Rounds {
         else if (job.operation !== undefined) pipe.entries(session, stream.uid, job.operation, reply);
         else end({ stream, result: null });
       };
+      // Until version 36 is in force, a transaction sends its requests here, and those for one stream share an entry.
       for (let from = 0, to = 1; from < jobs.length; from = to++) {
         const { key, steps } = jobs[from]!;
         while (steps !== null && jobs[to]?.steps === steps && jobs[to]!.key === key) to++;
@@ -205,26 +221,17 @@ export class Rounds {
     return (entry ?? operation) !== undefined && cluster.pipe(stream.shard).isStalled ? unavailable(stream) : stream;
   }
 
-  #publish(pipe: Pipe, { name, uid }: QueueRecord, { properties, body, trim }: NewEntry, reply: CommandReply): void {
+  #publish(pipe: Pipe, stream: QueueRecord, entry: NewEntry, reply: CommandReply): void {
     const session = this.#session;
+    const [{ name, uid }, { properties, body, trim }] = [stream, entry];
     if (this.#publication.routingKey !== name) this.#publication = publicationOf('', name, false);
-    const { key } = this.#publication;
-    const message = {
-      flags: 0,
-      priority: 0,
-      expiration: 0xffff_ffff,
-      key,
-      properties,
-      body: [body],
-      bodyBytes: body.length,
-      extras,
-    };
+    const message = appendedEntry(this.#publication.key, properties, body);
     let result: Parameters<CommandReply>[0] = null;
     const target: ConfirmTarget = {
       placed: (_, value, extra) => void (result = { code: ResultCode.placed, value, extra }),
       unroutable: () => void (result = { code: ResultCode.noQueue, value: 0, extra: 0 }),
       confirmed: () => {
-        if (result?.code !== ResultCode.noQueue) this.#counts.stored(name, 1, body.length, result === null ? -1 : 1);
+        if (result?.code !== ResultCode.noQueue) this.countAdded(stream, entry, result);
         if (trim === null) reply(result);
       },
     };
@@ -234,8 +241,7 @@ export class Rounds {
   }
 
   #fail(job: Waiting, error: BrokerError): void {
-    const stops = error.code === 'unavailable' || job.entry !== undefined;
-    if (job.steps !== null && stops) job.steps.error ??= error;
+    if (job.steps !== null && stopsTransaction(job, error)) job.steps.error ??= error;
     if (this.#session.isOpen) job.reject(error);
   }
 
@@ -243,6 +249,10 @@ export class Rounds {
     return new Promise((resolve) => this.#session.broker.clock.after(milliseconds, resolve));
   }
 }
+
+/** Nothing may be acknowledged without its copy, so a failed XADD fails the other commands too. */
+export const stopsTransaction = ({ entry }: Job, { code }: BrokerError): boolean =>
+  code === 'unavailable' || entry !== undefined;
 
 const beingDeleted = (key: string): BrokerError =>
   new BrokerError('unavailable', `the stream '${key}' is being deleted; nothing was done, try again`);

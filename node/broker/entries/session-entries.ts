@@ -9,6 +9,7 @@ import {
   type EntryKind,
   type EntryOperation,
   type GroupLimits,
+  isInForce,
   type KnownTimes,
   type Obstacle,
   type QueueRecord,
@@ -24,15 +25,19 @@ import type {
   EntryStream,
   EntryUse,
   NewEntry,
+  PlannedCommand,
   Steps,
   StreamState,
 } from './api.ts';
 import { refusalOf } from './keys.ts';
 import { Records } from './records.ts';
-import { type Job, Rounds } from './rounds.ts';
+import { type Done, type Job, Rounds } from './rounds.ts';
+import { commitTransaction, takePlanned } from './transactions.ts';
 import { Waiting } from './waiting.ts';
 
 const readsAtOnceMax = 2;
+/** The wait between attempts at a stream that stays locked. */
+const lockedMilliseconds = 5;
 const limited = new Set<EntryKind>(['create', 'join', 'deliver', 'repeat', 'claim', 'claimFrom']);
 
 export class SessionEntries implements BrokerEntries {
@@ -47,12 +52,36 @@ export class SessionEntries implements BrokerEntries {
     this.#rounds = new Rounds(session);
   }
 
+  get commitsAtomically(): boolean {
+    return isInForce('twoPhaseCommits', this.#session.broker.cluster.metadata.machineVersion);
+  }
+
+  commit(commands: readonly PlannedCommand[]): Promise<void> {
+    const jobsOf = ({ steps, requests }: PlannedCommand) => ({
+      steps,
+      jobs: requests.map(({ key, use, makes, entry, request }) => {
+        return { key, use, steps, makes, entry, operation: request && this.#operationOf(request) };
+      }),
+    });
+    return commitTransaction(this.#session, this.#rounds, commands.map(jobsOf));
+  }
+
+  #operationOf(request: EntryRequest): EntryOperation {
+    const { groupLimits: limits } = this.#session.broker.options.lists;
+    return (limited.has(request.kind) ? { ...request, limits } : request) as EntryOperation;
+  }
+
+  #run(job: Job): Promise<Done> | Done {
+    const planned = takePlanned(job);
+    return planned === undefined ? this.#rounds.run(job) : planned;
+  }
+
   refusal(key: string, use: EntryUse): BrokerError | null {
     return refusalOf(this.#session, key, use);
   }
 
   async add(key: string, entry: NewEntry, steps: Steps | null): Promise<EntryId | null> {
-    const done = await this.#rounds.run({ key, use: 'add', steps, entry, makes: entry.makesStream });
+    const done = await this.#run({ key, use: 'add', steps, entry, makes: entry.makesStream });
     return done && [done.result!.extra, done.result!.value];
   }
 
@@ -61,7 +90,7 @@ export class SessionEntries implements BrokerEntries {
   }
 
   async open(key: string, use: EntryUse, makes: boolean, steps: Steps | null): Promise<EntryStream | null> {
-    const done = await this.#rounds.run({ key, use, steps, makes });
+    const done = await this.#run({ key, use, steps, makes });
     if (done === null) return null;
     const { stream } = done;
     const { cluster, tallies } = this.#session.broker;
@@ -82,6 +111,7 @@ export class SessionEntries implements BrokerEntries {
           ),
         ),
       read: (spans, isBackwards) => (isBackwards ? records.backwards(spans[0]!) : records.forwards(spans)),
+      times: (from, count) => records.times(from, count, 0),
       delivered: (count) => tallies.read(this.#session.traffic, stream.uid, count),
     };
   }
@@ -100,11 +130,11 @@ export class SessionEntries implements BrokerEntries {
   async #ask<Kind extends EntryKind>(job: Job, request: EntryRequest<Kind>): Promise<EntryAnswers[Kind] | null> {
     const { clock, options, retries } = this.#session.broker;
     const { groupLimits: limits, deadlineMilliseconds } = options.lists;
-    let operation = (limited.has(request.kind) ? { ...request, limits } : request) as EntryOperation;
+    let operation = this.#operationOf(request as EntryRequest);
     let until = clock.now() + deadlineMilliseconds;
     let ticket: number | undefined;
     for (let attempt = 0; clock.now() < until; ) {
-      const done = await this.#rounds.run({ ...job, operation });
+      const done = await this.#run({ ...job, operation });
       if (done === null) return null;
       const answer: EntryAnswer<Kind> = JSON.parse(done.result!.text!);
       if ('value' in answer) return answer.value;
@@ -114,6 +144,10 @@ export class SessionEntries implements BrokerEntries {
         const times = await this.#recordsOf(done.stream, job).times(answer.from, operation.count, attempt++);
         if (answer.from !== earlier?.from) until = clock.now() + deadlineMilliseconds;
         operation = { ...operation, times };
+      } else if (answer.obstacle === 'locked') {
+        if (operation.blockedAt !== undefined)
+          await new Promise<void>((resolve) => clock.after(lockedMilliseconds, resolve));
+        operation = { blockedAt: answer.at, ...operation };
       } else if (answer.obstacle === 'again') {
         ticket = await retries.wait(ticket);
         operation = { ...operation, isRetried: true };

@@ -12,13 +12,14 @@ import {
   type QueueRecord,
   RemoveFlag,
   ResultCode,
+  redisStreamArgument,
 } from '../../../cluster/index.ts';
 import type { QueueOperation } from '../../access/operations.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Reply } from '../api.ts';
 import { noted } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
-import { databaseShard, isPassing, listArgument, streamArgument } from '../topology/list-queues.ts';
+import { databaseShard, isPassing, listArgument } from '../topology/list-queues.ts';
 import { declareQueue, deleteQueue } from '../topology/topology.ts';
 import { alarmed } from '../unavailable.ts';
 import type { ListRequest, ListTransaction, NamesPage } from './api.ts';
@@ -50,7 +51,7 @@ export function namesStream({ broker: { cluster }, vhost }: SessionContext, key:
 
 /** A cleanup script deletes every key that it finds, so Redis clients list and delete only the streams that they created. */
 const isRedisStream = ({ broker }: SessionContext, { uid, arguments: declared }: QueueRecord): boolean =>
-  declared[streamArgument] === true && broker.cluster.metadata.topics.partitionOf(uid) === undefined;
+  declared[redisStreamArgument] === true && broker.cluster.metadata.topics.partitionOf(uid) === undefined;
 
 function foreignStreamError(session: SessionContext, name: string): BrokerError | null {
   const { metadata } = session.broker.cluster;
@@ -59,7 +60,7 @@ function foreignStreamError(session: SessionContext, name: string): BrokerError 
   const topic = metadata.topics.partitionOf(stream.uid)?.topic;
   const reason =
     topic === undefined
-      ? `it lacks the argument ${streamArgument}, so another protocol may depend on it. Delete it with "warren streams delete ${name}"`
+      ? `it lacks the argument ${redisStreamArgument}, so another protocol may depend on it. Delete it with "warren streams delete ${name}"`
       : `it is a partition of topic '${topic}'. Delete the topic with "warren topics delete ${topic}"`;
   return new BrokerError('precondition-failed', `stream '${name}' was not deleted: ${reason}`);
 }

@@ -18,9 +18,6 @@ import type { SessionContext } from '../context.ts';
 /** `true`: the queue is made beside the lists of its virtual host. */
 export const listArgument = 'x-redis-list';
 
-/** `true`: the stream belongs to Redis clients, so their commands list and delete it. */
-export const streamArgument = 'x-redis-stream';
-
 /** `listShard`: a push makes the queue, in this shard. */
 export type Declaration = QueueDeclaration & { readonly listShard?: number };
 

@@ -2,7 +2,6 @@
 //
 // State owned: the open transaction, and whether the client watches keys.
 
-import type { Steps } from '../../broker/entries/api.ts';
 import type { ListRequest, ListTransaction } from '../../broker/lists/api.ts';
 import { channelCommands } from './channel-commands.ts';
 import { connectionCommands } from './connection-commands.ts';
@@ -14,6 +13,7 @@ import type { Call, Client, Command, Done } from './service.ts';
 import { entryCommands } from './streams/entry-commands.ts';
 import { groupCommands } from './streams/group-commands.ts';
 import { readCommands } from './streams/read-commands.ts';
+import { transactionCalls } from './streams/transactions.ts';
 import { optionOf, subcommandOf, textOf, type Words } from './words.ts';
 
 const table = new Map<string, Command>(
@@ -156,7 +156,7 @@ export class Commands {
     if (this.#watches === 'lost') return this.#end({ requests: [], reply: (writer) => writer.array(null) });
     const lists = this.#client.login.lists!;
     if (calls.some((call) => call.isOfStreams || call.requests.some((request) => lists.isOfStream(request))))
-      return this.#executeInSteps(calls);
+      return this.#executeOnStreams(calls);
     const covers = calls.length;
     const check: Call = {
       requests: [{ kind: 'check', keys: [] }],
@@ -168,17 +168,16 @@ export class Commands {
     this.reset();
   }
 
-  #executeInSteps(calls: readonly Call[]): void {
+  #executeOnStreams(calls: readonly Call[]): void {
     const problem = this.#watches === 'none' ? problemOfSteps(calls) : 'WATCH cannot guard commands on streams';
     if (problem !== null) return this.#end(refused(asAbort(`ERR ${problem}; see Warren's manual, Redis`)));
-    const steps: Steps = { error: null };
     this.#client.add({ requests: [], reply: (writer) => writer.array(calls.length) });
-    for (const call of calls) this.#client.add({ ...call, steps });
+    for (const call of transactionCalls(this.#client, calls)) this.#client.add(call);
     this.reset();
   }
 }
 
-/** Why a transaction with streams cannot be carried out one command at a time, or null. */
+/** Why a transaction with streams cannot be carried out, or null. */
 function problemOfSteps(calls: readonly Call[]): string | null {
   const read = new Set<string>();
   for (const { requests, reads = [], empties = [] } of calls) {

@@ -5,6 +5,7 @@
 //   a claimer   takes over idle entries, and looks at the pending ones
 //   a reader    follows both streams by XREAD
 //   lockers     take turns at one lock
+//   tellers     add to streams of several groups in transactions, and an auditor reads these (`transfers.ts`)
 //
 // The cluster's time can leap, so idle times are judged by the times in ids.
 
@@ -12,6 +13,7 @@ import type { Reply } from '../../support/resp.ts';
 import { stretch } from '../pace.ts';
 import { RedisClient, type Turn } from '../redis-client.ts';
 import type { RunningWorkload, Workload, WorkloadContext } from '../workload.ts';
+import { Transfers } from './transfers.ts';
 
 /** A pending entry that was trimmed has no fields. */
 type Entry = [id: string, fields: string[] | null];
@@ -37,6 +39,7 @@ export const entries: Workload = {
     const problems: string[] = [];
     const check: Check = (isRight, problem) => void (isRight || problems.push(problem));
     const [work, lock] = [new Work(context, check), new Lock(context, check)];
+    const transfers = new Transfers(context, check);
     const client = (role: string, begin: (role: string) => Turn) =>
       new RedisClient(context, role, problems, () => begin(role));
     let clients = [
@@ -46,6 +49,8 @@ export const entries: Workload = {
       client('claimer', () => work.claim()),
       client('reader', () => work.follow()),
       ...['locker1', 'locker2', 'locker3'].map((role) => client(role, () => lock.take(role))),
+      ...['teller1', 'teller2'].map((role) => client(role, () => transfers.transfer())),
+      client('auditor', () => transfers.audit()),
     ];
     const pause = () => {
       for (const one of clients) one.isPaused = true;
@@ -71,6 +76,7 @@ export const entries: Workload = {
         if (!(await until(isIdle, 10_000))) return 'commands on streams get no answer';
         const last: RedisClient = client('last', function* () {
           yield* work.verify();
+          yield* transfers.verify();
           last.isPaused = true;
         });
         check(await until(() => last.isPaused, 30_000), 'the streams cannot be read');

@@ -91,9 +91,9 @@ export interface EntryOperations {
 }
 
 export type EntryKind = keyof EntryOperations;
-/** `isRetried`: an earlier entry had no room for it. */
+/** `isRetried`: an earlier entry had no room for it. `blockedAt`: the entry in which a lock first stopped it. */
 export type EntryOperation<Kind extends EntryKind = EntryKind> = {
-  [K in Kind]: { readonly kind: K; readonly isRetried?: boolean } & EntryOperations[K];
+  [K in Kind]: { readonly kind: K; readonly isRetried?: boolean; readonly blockedAt?: number } & EntryOperations[K];
 }[Kind];
 
 /** The first entry that is not before an id is at `offset`; or, if that is not exact, there or later. */
@@ -153,6 +153,8 @@ export type Obstacle =
   | { readonly obstacle: 'noGroup' | 'compacted' | 'transactional' | 'again' | 'tooLong' }
   /** `all`: the streams of the Raft group have too much together. */
   | { readonly obstacle: 'full'; readonly of: keyof GroupLimits | 'all' }
+  /** A transaction has locked the stream (`locks.ts`). `at`: the index of this entry. */
+  | { readonly obstacle: 'locked'; readonly at: number }
   /** The machine does not know the times of the records from this offset on. */
   | { readonly obstacle: 'untimed'; readonly from: number };
 

@@ -2,7 +2,7 @@
 
 import type { EntryId } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
-import type { EntryPiece, EntryStream, EntryUse, Span, Steps } from '../../../broker/entries/api.ts';
+import type { EntryPiece, EntryRequest, EntryStream, EntryUse, Span, Steps } from '../../../broker/entries/api.ts';
 import { errorText, Refusal } from '../errors.ts';
 import type { Call, Client, Company } from '../service.ts';
 import type { ReplyWriter } from '../writer.ts';
@@ -10,19 +10,27 @@ import { encodeEntries } from './fields.ts';
 
 export type Write = (writer: ReplyWriter) => void;
 
-/** The keys of a command, and the rights that it takes on each. */
+/** The keys of a command, the permissions that it needs on each, and its requests in a transaction. */
 export interface Uses {
   readonly keys: readonly string[];
   readonly uses: readonly EntryUse[];
+  readonly plan: NonNullable<Call['plan']>;
 }
 
 /** `run` resolves with what writes its reply, or the end of it. */
-function callOf(client: Client, { keys, uses }: Uses, company: Company, run: (call: Call) => Promise<Write>): Call {
+function callOf(
+  client: Client,
+  { keys, uses, plan }: Uses,
+  company: Company,
+  run: (call: Call) => Promise<Write>,
+): Call {
   let write: Write;
   return {
     requests: [],
     isOfStreams: true,
     company,
+    streams: keys,
+    plan,
     refusal() {
       let refused: BrokerError | null = null;
       for (const key of keys) for (const use of uses) refused ??= client.login.entries.refusal(key, use);
@@ -39,7 +47,7 @@ function callOf(client: Client, { keys, uses }: Uses, company: Company, run: (ca
         if (client.isWriting) client.breakOff(text);
         else end((writer) => writer.error(text));
       };
-      run(this).then(
+      (this.commit?.().then(() => run(this)) ?? run(this)).then(
         (given) => client.host.attempt(() => end(given)),
         (error) => client.host.attempt(() => fail(error)),
       );
@@ -63,10 +71,17 @@ export const promptCall = (
 export const loneCall = (client: Client, uses: Uses, run: (steps: Steps | null, call: Call) => Promise<Write>): Call =>
   callOf(client, uses, { name: null, key: null }, async (call) => {
     await whenWritable(client);
-    if (call.takesEntries && client.hasHungUp)
+    if (call.takesEntries && client.hasHungUp && !call.steps?.planned?.hasResults)
       throw new Refusal('ERR no entries were read, because the client has hung up: wait for the replies first');
     return call.onlyReads && client.hasLeft ? written : run(call.steps ?? null, call);
   });
+
+/** For a command with a single operation, which is known in advance. */
+export const usesOf = (key: string, use: EntryUse, request: EntryRequest): Uses => ({
+  keys: [key],
+  uses: [use],
+  plan: () => [{ key, use, request }],
+});
 
 export const whenWritable = (client: Client): Promise<void> => new Promise((resolve) => client.whenWritable(resolve));
 

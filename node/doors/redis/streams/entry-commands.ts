@@ -1,11 +1,11 @@
 // The commands that add to streams, trim and describe them, and read their ranges. No state.
 
-import type { EntryRequest, EntryStream, Span, Steps } from '../../../broker/entries/api.ts';
+import type { EntryRequest, EntryStream, PlannedRequest, Span, Steps } from '../../../broker/entries/api.ts';
 import { Refusal, syntaxError, Unsupported, wrongArity } from '../errors.ts';
 import type { Call, Client, Command } from '../service.ts';
 import { integerOf, keyOf, nameOf, optionOf, type Subcommands, subcommandOf, type Words } from '../words.ts';
 import type { Value } from '../writer.ts';
-import { gather, loneCall, promptCall, type Write, written } from './calls.ts';
+import { gather, loneCall, promptCall, usesOf, type Write, written } from './calls.ts';
 import { encodeEntries, messageOf } from './fields.ts';
 import { byName, noGroupFor } from './group-commands.ts';
 import { firstId, idAfter, idOf, idText, startOf, stopOf } from './ids.ts';
@@ -60,6 +60,13 @@ async function trimExactly({ login }: Client, key: string, trim: EntryRequest<'t
   return (rough?.removed ?? 0) + (rest?.removed ?? 0);
 }
 
+/** The requests of `trimExactly`. */
+async function planExactTrim({ login }: Client, key: string, trim: EntryRequest<'trim'>): Promise<PlannedRequest[]> {
+  const stream = await login.entries.open(key, 'trim', false, null);
+  const offset = (await stream?.locate([trim.id!]))?.offsets[0] ?? 0;
+  return [trim, { kind: 'trim', offset, limit: 0 } as const].map((request) => ({ key, use: 'trim', request }));
+}
+
 const withValue =
   (value: Value): Write =>
   (writer) =>
@@ -77,31 +84,42 @@ function add(words: Words, client: Client): Call {
   const { properties, body } = messageOf(fields);
   const { entryBytesMax } = client.service.options;
   if (body.length > entryBytesMax) throw new Unsupported(`ERR an entry has ${entryBytesMax} bytes at most`);
+  const entry = { properties, body, makesStream, trim };
   const run = async (steps: Steps | null) => {
-    const id = await client.login.entries.add(key, { properties, body, makesStream, trim }, steps);
+    const id = await client.login.entries.add(key, entry, steps);
     if (mustLocate && id !== null) await trimExactly(client, key, trim!, steps);
     return withValue(id && idText(id));
   };
-  const uses = { keys: [key], uses: trim === null ? (['add'] as const) : (['add', 'trim'] as const) };
+  const plan = () => {
+    const adding: PlannedRequest = { key, use: 'add', makes: makesStream, entry };
+    return mustLocate ? planExactTrim(client, key, trim!).then((trims) => [adding, ...trims]) : [adding];
+  };
+  const uses = { keys: [key], uses: trim === null ? (['add'] as const) : (['add', 'trim'] as const), plan };
   return mustLocate ? loneCall(client, uses, run) : promptCall(client, 'XADD', uses, run);
 }
 
 function trim(words: Words, client: Client): Call {
   const key = keyOf(words[0], client);
   const { trim: request, mustLocate } = readTrimming(words, false);
-  const uses = { keys: [key], uses: ['trim'] as const };
-  if (mustLocate)
-    return loneCall(client, uses, async (steps) => withValue(await trimExactly(client, key, request!, steps)));
+  const uses = usesOf(key, 'trim', request!);
+  if (mustLocate) {
+    const plan = () => planExactTrim(client, key, request!);
+    return loneCall(client, { ...uses, plan }, async (steps) =>
+      withValue(await trimExactly(client, key, request!, steps)),
+    );
+  }
   const call = promptCall(client, 'XTRIM', uses, async (steps) =>
     withValue((await client.login.entries.ask(key, 'trim', request!, steps))?.removed ?? 0),
   );
   return request!.keep === 0 ? { ...call, empties: [key] } : call;
 }
 
+const plainState = { kind: 'state', bounds: [] } as const;
+
 function length([word]: Words, client: Client): Call {
   const key = keyOf(word, client);
-  return promptCall(client, 'XLEN', { keys: [key], uses: ['see'] }, async (steps) => {
-    const state = await client.login.entries.ask(key, 'see', { kind: 'state', bounds: [] }, steps);
+  return promptCall(client, 'XLEN', usesOf(key, 'see', plainState), async (steps) => {
+    const state = await client.login.entries.ask(key, 'see', plainState, steps);
     return withValue(state === null ? 0 : state.next - state.first);
   });
 }
@@ -119,9 +137,10 @@ const range = (isBackwards: boolean): Command => ({
       if (optionOf(options[at]) !== 'COUNT' || at + 1 === options.length) throw syntaxError();
       count = Math.max(0, integerOf(options[at + 1]));
     }
-    const call = loneCall(client, { keys: [key], uses: ['read'] }, async (steps) => {
+    const bounds = [start, idAfter(stop)];
+    const call = loneCall(client, usesOf(key, 'read', { kind: 'state', bounds }), async (steps) => {
       const stream = await client.login.entries.open(key, 'read', false, steps);
-      const [first, next] = (await stream?.locate([start, idAfter(stop)]))?.offsets ?? [];
+      const [first, next] = (await stream?.locate(bounds))?.offsets ?? [];
       if (first === undefined) return withValue([]);
       if (count === 0) return (writer) => writer.array(null);
       const wanted = Math.max(0, Math.min(count, next! - first));
@@ -206,15 +225,16 @@ const describeConsumers: Description = async (stream, [key, word], client) => {
   return tableOf(['name', 'pending', 'idle', 'inactive'], consumers);
 };
 
-const descriptions: Subcommands<Description> = {
-  STREAM: [1, Number.POSITIVE_INFINITY, describeStream],
-  GROUPS: [1, 1, describeGroups],
-  CONSUMERS: [2, 2, describeConsumers],
+/** Each with the request that it makes, given the name of a group. */
+const descriptions: Subcommands<readonly [Description, (group: Buffer | undefined) => EntryRequest]> = {
+  STREAM: [1, Number.POSITIVE_INFINITY, [describeStream, () => plainState]],
+  GROUPS: [1, 1, [describeGroups, () => ({ kind: 'groups' })]],
+  CONSUMERS: [2, 2, [describeConsumers, (group) => ({ kind: 'consumers', group: nameOf(group, 'group') })]],
 };
 
 function describe(words: Words, client: Client): Call {
-  const [run, key] = [subcommandOf('XINFO', descriptions, words), keyOf(words[1], client)];
-  return loneCall(client, { keys: [key], uses: ['read'] }, async (steps) => {
+  const [[run, requestOf], key] = [subcommandOf('XINFO', descriptions, words), keyOf(words[1], client)];
+  return loneCall(client, usesOf(key, 'read', requestOf(words[2])), async (steps) => {
     const stream = await client.login.entries.open(key, 'read', false, steps);
     const write = stream && (await run(stream, words.slice(1), client));
     if (write === null) throw new Refusal('ERR no such key');

@@ -1,12 +1,12 @@
 // The commands of the consumer groups of streams, except XREADGROUP. No state.
 
-import type { EntryId } from '../../../../cluster/index.ts';
-import type { EntryRequest, EntryStream } from '../../../broker/entries/api.ts';
+import type { EntryAnswers, EntryId, EntryKind } from '../../../../cluster/index.ts';
+import type { EntryRequest, EntryStream, PlannedRequest } from '../../../broker/entries/api.ts';
 import { keyOfQueue } from '../databases.ts';
 import { Refusal, syntaxError } from '../errors.ts';
 import type { Call, Client, Command } from '../service.ts';
 import { integerOf, keyOf, nameOf, optionOf, type Subcommands, subcommandOf, textOf, type Words } from '../words.ts';
-import { gather, loneCall, promptCall, spansOf, type Write, written } from './calls.ts';
+import { gather, loneCall, promptCall, spansOf, type Uses, type Write, written } from './calls.ts';
 import { boundOf, idAfter, idOf, idText, readId, startOf, stopOf } from './ids.ts';
 
 export const noGroupFor = (key: string, group: string): Refusal =>
@@ -21,13 +21,34 @@ export const byName = <Row extends readonly [string, ...unknown[]]>(rows: readon
     .sort((a, b) => Buffer.compare(a.name, b.name))
     .map(({ row }) => row);
 
-/** `run` resolves with null if there is no such group. */
-const groupCall = (client: Client, key: string, group: string, run: (stream: EntryStream) => Promise<Write | null>) =>
-  loneCall(client, { keys: [key], uses: ['read'] }, async (steps) => {
+/** The operation of a command, or a function that finds it by reading the stream; null: there is no stream yet. */
+type Operation<Kind extends EntryKind> =
+  | EntryRequest<Kind>
+  | ((stream: EntryStream | null) => Promise<EntryRequest<Kind>>);
+
+const requestOf = async <Kind extends EntryKind>(operation: Operation<Kind>, stream: EntryStream | null) =>
+  typeof operation === 'function' ? operation(stream) : operation;
+
+function groupUses({ login }: Client, key: string, operation: Operation<EntryKind>, makes = false): Uses {
+  const planned = (request: EntryRequest): PlannedRequest[] => [{ key, use: 'read', makes, request }];
+  const plan = () =>
+    typeof operation === 'function'
+      ? login.entries.open(key, 'read', false, null).then(operation).then(planned)
+      : planned(operation);
+  return { keys: [key], uses: ['read'], plan };
+}
+
+const groupCall = <Kind extends EntryKind>(
+  client: Client,
+  [key, group]: readonly [string, string],
+  operation: Operation<Kind>,
+  reply: (answer: EntryAnswers[Kind], stream: EntryStream) => Promise<Write> | Write,
+) =>
+  loneCall(client, groupUses(client, key, operation as Operation<EntryKind>), async (steps) => {
     const stream = await client.login.entries.open(key, 'read', false, steps);
-    const write = stream && (await run(stream));
-    if (write === null) throw noKeyOrGroup(key, group);
-    return write;
+    const answer = stream && (await stream.ask(await requestOf(operation, stream)));
+    if (answer === null) throw noKeyOrGroup(key, group);
+    return reply(answer, stream!);
   });
 
 // -- XGROUP -----------------------------------------------------------------------------------------------------------------------
@@ -37,8 +58,7 @@ const remakesMax = 8;
 
 interface Change {
   readonly makes?: boolean;
-  /** Resolves with `OK`, or a number; null: there is no such group. */
-  run(stream: EntryStream): Promise<'OK' | number | boolean | null>;
+  readonly operation: Operation<'create' | 'move' | 'destroy' | 'join' | 'leave'>;
 }
 
 function placing(kind: 'create' | 'move', group: string, [word, ...options]: Words, name: string): Change {
@@ -51,26 +71,25 @@ function placing(kind: 'create' | 'move', group: string, [word, ...options]: Wor
     else if (integerOf(options[++at]) < -1) throw new Refusal('ERR value for ENTRIESREAD must be positive or -1');
   }
   const last = optionOf(word) === '$' ? null : kind === 'create' ? idOf(word) : boundOf(word);
-  const run: Change['run'] = async (stream) => {
-    const next = last === null ? 0 : (await stream.locate([idAfter(last)]))?.offsets[0];
-    const isDone = next === undefined ? null : await stream.ask({ kind, group, start: last && { last, next } });
-    if (isDone === false) throw new Refusal('BUSYGROUP Consumer Group name already exists');
-    return isDone && 'OK';
+  if (last === null) return { makes, operation: { kind, group, start: null } };
+  const operation = async (stream: EntryStream | null) => {
+    const next = (await stream?.locate([idAfter(last)]))?.offsets[0] ?? 0;
+    return { kind, group, start: { last, next } };
   };
-  return { makes, run };
+  return { makes, operation };
 }
 
 const ofConsumer =
   (kind: 'join' | 'leave') =>
   (group: string, [word]: Words): Change => {
     const consumer = nameOf(word, 'consumer');
-    return { run: (stream) => stream.ask({ kind, group, consumer }) };
+    return { operation: { kind, group, consumer } };
   };
 
 const changes: Subcommands<(group: string, words: Words, name: string) => Change> = {
   CREATE: [3, Number.POSITIVE_INFINITY, (...given) => placing('create', ...given)],
   SETID: [3, Number.POSITIVE_INFINITY, (...given) => placing('move', ...given)],
-  DESTROY: [2, 2, (group) => ({ run: (stream) => stream.ask({ kind: 'destroy', group }) })],
+  DESTROY: [2, 2, (group) => ({ operation: { kind: 'destroy', group } })],
   CREATECONSUMER: [3, 3, ofConsumer('join')],
   DELCONSUMER: [3, 3, ofConsumer('leave')],
 };
@@ -81,8 +100,15 @@ function change(words: Words, client: Client): Call {
     keyOf(words[1], client),
     nameOf(words[2], 'group'),
   ];
-  const { makes = false, run } = read(group, words.slice(3), textOf(words[0]));
-  return loneCall(client, { keys: [key], uses: ['read'] }, async (steps) => {
+  const { makes = false, operation } = read(group, words.slice(3), textOf(words[0]));
+  const run = async (stream: EntryStream) => {
+    const request = await requestOf(operation, stream);
+    const answer = await stream.ask(request);
+    if (request.kind !== 'create' && request.kind !== 'move') return answer;
+    if (answer === false) throw new Refusal('BUSYGROUP Consumer Group name already exists');
+    return answer && 'OK';
+  };
+  return loneCall(client, groupUses(client, key, operation, makes), async (steps) => {
     const stream = await client.login.entries.open(key, 'read', makes, steps);
     if (stream === null)
       throw new Refusal(
@@ -101,26 +127,19 @@ function change(words: Words, client: Client): Call {
 
 function acknowledge([word, name, ...words]: Words, client: Client): Call {
   const [key, group, ids] = [keyOf(word, client), nameOf(name, 'group'), words.map((id) => idOf(id))];
-  return promptCall(client, 'XACK', { keys: [key], uses: ['read'] }, async (steps) => {
-    const [asked, idsAtOnce] = [[] as Promise<number | null>[], client.service.options.pendingReplyMax];
-    for (let at = 0; at < ids.length; at += idsAtOnce)
-      asked.push(
-        client.login.entries.ask(
-          key,
-          'read',
-          { kind: 'acknowledge', group, ids: ids.slice(at, at + idsAtOnce) },
-          steps,
-        ),
-      );
+  const idsAtOnce = client.service.options.pendingReplyMax;
+  const requests: EntryRequest<'acknowledge'>[] = [];
+  for (let at = 0; at < ids.length; at += idsAtOnce)
+    requests.push({ kind: 'acknowledge', group, ids: ids.slice(at, at + idsAtOnce) });
+  const plan = () => requests.map((request): PlannedRequest => ({ key, use: 'read', request }));
+  return promptCall(client, 'XACK', { keys: [key], uses: ['read'], plan }, async (steps) => {
+    const asked = requests.map((request) => client.login.entries.ask(key, 'read', request, steps));
     const count = (await Promise.all(asked)).reduce((sum: number, some) => sum + (some ?? 0), 0);
     return (writer) => writer.value(count);
   });
 }
 
-async function summarise(stream: EntryStream, group: string): Promise<Write | null> {
-  const summary = await stream.ask({ kind: 'summary', group });
-  if (summary === null) return null;
-  const { count, ends, consumers } = summary;
+function summarise({ count, ends, consumers }: EntryAnswers['summary']): Write {
   return (writer) => {
     writer.array(4);
     for (const value of [count, ...(count === 0 ? [null, null] : ends.map(idText))]) writer.value(value);
@@ -131,7 +150,7 @@ async function summarise(stream: EntryStream, group: string): Promise<Write | nu
 
 function listPending([word, name, ...words]: Words, client: Client): Call {
   const [key, group] = [keyOf(word, client), nameOf(name, 'group')];
-  if (words.length === 0) return groupCall(client, key, group, (stream) => summarise(stream, group));
+  if (words.length === 0) return groupCall<'summary'>(client, [key, group], { kind: 'summary', group }, summarise);
   if (words.length < 3 || words.length > 6) throw syntaxError();
   const hasIdle = optionOf(words[0]) === 'IDLE';
   const idleMin = hasIdle ? Math.max(0, integerOf(words[1])) : 0;
@@ -141,10 +160,9 @@ function listPending([word, name, ...words]: Words, client: Client): Call {
   const count = Math.max(0, Math.min(integerOf(most), pendingReplyMax + 1));
   const search = { group, from: startOf(start), to: stopOf(stop), count, idleMin };
   const request = { kind: 'pending', ...search, ...(owner && { consumer: nameOf(owner, 'consumer') }) } as const;
-  return groupCall(client, key, group, async (stream) => {
-    const rows = await stream.ask(request);
-    if (rows !== null && rows.length > pendingReplyMax) throw tooMany(pendingReplyMax);
-    return rows && ((writer) => writer.value(rows.map(([id, ...others]) => [idText(id), ...others])));
+  return groupCall<'pending'>(client, [key, group], request, (rows) => {
+    if (rows.length > pendingReplyMax) throw tooMany(pendingReplyMax);
+    return (writer) => writer.value(rows.map(([id, ...others]) => [idText(id), ...others]));
   });
 }
 
@@ -183,20 +201,12 @@ function claim([word, name, owner, idle, ...words]: Words, client: Client): Call
       else if (value >= 0) others = { ...others, deliveries: value };
     }
   }
-  return groupCall(client, key, group, async (stream) => {
-    const forced = forces ? await existing(stream, ids) : [];
-    const claimed = await stream.ask({
-      kind: 'claim',
-      group,
-      consumer,
-      idleMin,
-      delivers,
-      ids,
-      forced,
-      ...when,
-      ...others,
-    });
-    if (claimed === null) return null;
+  const request = { kind: 'claim', group, consumer, idleMin, delivers, ids, forced: [], ...when, ...others } as const;
+  const forcing = async (stream: EntryStream | null) => ({
+    ...request,
+    forced: stream === null ? [] : await existing(stream, ids),
+  });
+  return groupCall<'claim'>(client, [key, group], forces ? forcing : request, async (claimed, stream) => {
     await (await gatherClaimed(client, stream, claimed, delivers))();
     return written;
   });
@@ -222,9 +232,8 @@ function claimFrom([word, name, owner, idle, start, ...options]: Words, client: 
     else throw syntaxError();
   }
   const count = Math.min(wanted, client.service.options.pendingReplyMax);
-  return groupCall(client, key, group, async (stream) => {
-    const claimed = await stream.ask({ kind: 'claimFrom', group, consumer, idleMin, delivers, from, count });
-    if (claimed === null) return null;
+  const request = { kind: 'claimFrom', group, consumer, idleMin, delivers, from, count } as const;
+  return groupCall<'claimFrom'>(client, [key, group], request, async (claimed, stream) => {
     const write = await gatherClaimed(client, stream, claimed.ids, delivers);
     client.beginWriting().array(3);
     client.writer.value(idText(claimed.next));

@@ -1,12 +1,12 @@
 // XREAD and XREADGROUP, which read several streams and can wait. No state.
 
 import type { EntryId } from '../../../../cluster/index.ts';
-import type { Awaited, EntryStream, Span, Steps } from '../../../broker/entries/api.ts';
+import type { Awaited, EntryStream, PlannedRequest, Span, Steps } from '../../../broker/entries/api.ts';
 import { keyOfQueue } from '../databases.ts';
 import { Refusal, syntaxError } from '../errors.ts';
 import type { Call, Client, Command } from '../service.ts';
 import { integerOf, keyOf, nameOf, optionOf, type Words } from '../words.ts';
-import { gather, loneCall, spansOf, type Write, whenWritable, written } from './calls.ts';
+import { gather, loneCall, spansOf, type Uses, type Write, whenWritable, written } from './calls.ts';
 import { noKeyOrGroup } from './group-commands.ts';
 import { firstId, idAfter, idOf, idText } from './ids.ts';
 
@@ -60,7 +60,9 @@ const reading = (isOfGroup: boolean): Command => ({
       throw new Refusal('ERR the command names the same streams too often');
     const run = (steps: Steps | null, call: Call) =>
       read({ client, ...terms }, sources, steps, call.waitMilliseconds ?? 0);
-    const call = loneCall(client, { keys, uses: ['read'] }, run);
+    const plan: Uses['plan'] = (earlier) =>
+      isOfGroup ? planForGroup({ client, ...terms }, sources, earlier) : sources.map(plannedSearch);
+    const call = loneCall(client, { keys, uses: ['read'], plan }, run);
     const takesEntries = isOfGroup && sources.some(({ after }) => after === null);
     return { ...call, waitMilliseconds, reads: keys, onlyReads: !isOfGroup, takesEntries };
   },
@@ -140,12 +142,53 @@ async function open({ login }: Client, source: Source, steps: Steps | null): Pro
   if (stream?.uid !== source.stream?.uid) Object.assign(source, { stream, isPlaced: false });
 }
 
+const boundsOf = ({ after }: Source): EntryId[] => (after === null ? [] : [idAfter(after)]);
+
+const plannedSearch = (source: Source): PlannedRequest => ({
+  key: source.key,
+  use: 'read',
+  request: { kind: 'state', bounds: boundsOf(source) },
+});
+
+/** The request that gives the consumer its entries of one stream, out of `streams`. */
+function requestFor({ client, count: wanted, member }: Terms, { after }: Source, streams: number) {
+  const { group, consumer, isPending } = member!;
+  const count = Math.min(wanted, Math.ceil(client.service.options.pendingReplyMax / streams));
+  return after === null
+    ? ({ kind: 'deliver', group, consumer, count, isPending } as const)
+    : ({ kind: 'repeat', group, consumer, from: idAfter(after), count } as const);
+}
+
+/** The requests of `findForGroup`. As there, nothing is delivered unless all streams have the group. */
+async function planForGroup(terms: Terms, sources: readonly Source[], earlier: readonly PlannedRequest[]) {
+  const { client } = terms;
+  const { group } = terms.member!;
+  if (client.hasHungUp && sources.some(({ after }) => after === null)) return [];
+  const planOne = async (source: Source): Promise<PlannedRequest | null> => {
+    const { key } = source;
+    const stream = await client.login.entries.open(key, 'read', false, null);
+    const [, , , , next, lag] = (await stream?.ask({ kind: 'groups' }))?.find(([name]) => name === group) ?? [];
+    const change = earlier.findLast(
+      ({ key: other, request }) =>
+        other === key && (request?.kind === 'create' || request?.kind === 'destroy') && request.group === group,
+    )?.request;
+    const hasGroup = change === undefined ? next !== undefined : change.kind === 'create';
+    if (!hasGroup && sources.length > 1) return null;
+    const request = requestFor(terms, source, sources.length);
+    const times = request.kind === 'deliver' && lag ? { times: await stream!.times(next!, request.count) } : {};
+    return { key, use: 'read', request: { ...request, ...times } };
+  };
+  const planned = await Promise.all(sources.map(planOne));
+  const checks = sources.map(({ key }): PlannedRequest => ({ key, use: 'read', request: { kind: 'check', group } }));
+  return planned.includes(null) ? checks : [...(sources.length > 1 ? checks : []), ...(planned as PlannedRequest[])];
+}
+
 async function findAfter({ count }: Terms, sources: readonly Source[]): Promise<Found[]> {
   const find = async (source: Source): Promise<Found[]> => {
     const { stream } = source;
     let end = source.isPlaced ? await stream!.end() : null;
     if (end === null) {
-      const state = (await stream?.locate(source.after === null ? [] : [idAfter(source.after)])) ?? null;
+      const state = (await stream?.locate(boundsOf(source))) ?? null;
       source.after ??= state?.last ?? firstId;
       if (state === null) return [];
       // Further entries can have ids before one of the future.
@@ -160,9 +203,8 @@ async function findAfter({ count }: Terms, sources: readonly Source[]): Promise<
   return (await Promise.all(sources.map(find))).flat();
 }
 
-async function findForGroup({ client, count: wanted, member }: Terms, sources: readonly Source[], isFirst: boolean) {
-  const { group, consumer, isPending } = member!;
-  const count = Math.min(wanted, Math.ceil(client.service.options.pendingReplyMax / sources.length));
+async function findForGroup(terms: Terms, sources: readonly Source[], isFirst: boolean) {
+  const { group } = terms.member!;
   const known = <T>({ key }: Source, answer: T | null | undefined): T => {
     if (answer === null || answer === undefined) throw noKeyOrGroup(key, group, ' in XREADGROUP with GROUP option');
     return answer;
@@ -172,16 +214,13 @@ async function findForGroup({ client, count: wanted, member }: Terms, sources: r
     for (const [at, source] of sources.entries()) known(source, checks[at]);
   }
   const find = async (source: Source): Promise<Found[]> => {
-    if (source.after !== null) {
-      const from = idAfter(source.after);
-      const { ids, first } = known(source, await source.stream?.ask({ kind: 'repeat', group, consumer, from, count }));
+    const request = requestFor(terms, source, sources.length);
+    if (request.kind === 'repeat') {
+      const { ids, first } = known(source, await source.stream?.ask(request));
       const trimmed = ids.filter(([, offset]) => offset < first);
       return [{ source, spans: spansOf(ids.slice(trimmed.length)), trimmed }];
     }
-    const { first, next } = known(
-      source,
-      await source.stream?.ask({ kind: 'deliver', group, consumer, count, isPending }),
-    );
+    const { first, next } = known(source, await source.stream?.ask(request));
     source.next = next;
     return next > first ? [{ source, spans: [[first, next]], trimmed: [] }] : [];
   };

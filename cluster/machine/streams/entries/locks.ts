@@ -1,0 +1,203 @@
+// Makes the transactions of Redis clients atomic, whatever their size and whichever groups hold their streams. Since state-machine version 36. PURE.
+//
+//   1. node → each group, in ascending order: `lock`, and `store` for the rest of a long text. The text holds the group's steps, divided into chunks.
+//   2. node → the last group, which is the home: `run` with the first chunk. This entry decides the outcome.
+//   3. node → each group: `run` with each further chunk. The last one releases the group's locks.
+//
+// The steps of a chunk are ordinary commands that follow their `run`, because a record must be in the entry that appends it. A transaction with one
+// chunk stores no text, and its `lock` and `run` share an entry. If the node's pipe ends, the outcome is found as for queues
+// (`../../shard/two-phase.ts`), and the group's leader runs the remaining chunks from the text.
+//
+// A lock excludes other transactions, and makes operations that read wait. Plain appends, acknowledgements and trims pass it.
+//
+// State owned: the transactions, and the streams that they have locked.
+
+import type { ByteReader, ByteWriter, Steps } from '../../bytes.ts';
+import { ResultCode } from '../../commands.ts';
+import type { PipeId } from '../../machine.ts';
+import { isCount, isListOf, isNode } from '../../metadata/checks.ts';
+import type { TransactionId } from '../../queue/prepared.ts';
+import { isNumbered, parseByKind, shaped, type Test } from '../../shapes.ts';
+import { idFields, type OutcomeCommand, outcomeShapes } from '../../shard/two-phase.ts';
+import type { Stream } from '../stream.ts';
+import type { EntryOperation } from './command.ts';
+
+/** The result is `inUse` if another transaction has locked one of the streams, `noQueue` if one is missing, and `restoring` as for an operation. */
+interface LockCommand extends TransactionId {
+  readonly kind: 'lock';
+  /** The group that decides the outcome; 0: this one. */
+  readonly home: number;
+  /** For the home: the other groups. */
+  readonly participants: readonly number[];
+  readonly streams: readonly number[];
+  readonly chunks: number;
+  readonly text: string;
+}
+
+interface StoreCommand extends TransactionId {
+  readonly kind: 'store';
+  readonly text: string;
+}
+
+/** The `following` commands are skipped, with the result `lost`, unless `position` is the number of chunks that have run. */
+interface RunCommand extends TransactionId {
+  readonly kind: 'run';
+  readonly position: number;
+  readonly following: number;
+}
+
+export type StreamLockCommand = LockCommand | StoreCommand | RunCommand | OutcomeCommand;
+
+export interface LockingTransaction {
+  readonly id: TransactionId;
+  readonly home: number;
+  /** In the home group: the other groups, until all of them know of the commit. */
+  participants: readonly number[];
+  state: 'prepared' | 'committed';
+  /** Index of the entry with the `lock`. */
+  readonly lockedAt: number;
+  readonly streams: readonly number[];
+  readonly chunks: number;
+  /** The number of chunks that have run. */
+  position: number;
+  /** The pieces of the text, until the last chunk has run. */
+  readonly pieces: string[];
+}
+
+const keyOf = ({ node, incarnation, ticket }: TransactionId): string => `${node} ${incarnation} ${ticket}`;
+
+export class StreamLocks {
+  readonly #streams: ReadonlyMap<number, Stream>;
+  readonly #transactions = new Map<string, LockingTransaction>();
+  /** By the uid of a stream. */
+  readonly #holders = new Map<number, LockingTransaction>();
+
+  constructor(streams: ReadonlyMap<number, Stream>) {
+    this.#streams = streams;
+  }
+
+  get size(): number {
+    return this.#transactions.size;
+  }
+  all(): Iterable<LockingTransaction> {
+    return this.#transactions.values();
+  }
+
+  /**
+   * True if the operation must wait, because another group may already show a transaction that has not run here. A transaction that locked the stream
+   * after the operation's first attempt cannot have been seen by its client, so a series of transactions does not starve a reader.
+   */
+  blocks(stream: number, { kind, blockedAt = Number.POSITIVE_INFINITY }: EntryOperation): boolean {
+    const holder = this.#holders.get(stream);
+    if (holder === undefined || kind === 'trim' || kind === 'acknowledge') return false;
+    return holder.position > 0 || holder.lockedAt <= blockedAt;
+  }
+
+  /** `sender`: null for the group's leader. `isFenced`: whether the pipe of the transaction has ended. */
+  apply(command: StreamLockCommand, sender: PipeId | null, index: number, isFenced: boolean): ResultCode {
+    const transaction = this.#transactions.get(keyOf(command));
+    switch (command.kind) {
+      case 'lock': {
+        const isOwn = sender?.node === command.node && sender.incarnation === command.incarnation;
+        return isOwn && transaction === undefined ? this.#lock(command, index) : ResultCode.refused;
+      }
+      case 'store':
+        if (transaction?.state !== 'prepared') return ResultCode.lost;
+        transaction.pieces.push(command.text);
+        return ResultCode.ok;
+      case 'run':
+        if (transaction?.position !== command.position || command.position === transaction.chunks)
+          return ResultCode.lost;
+        transaction.state = 'committed';
+        if (++transaction.position === transaction.chunks) this.#unlock(transaction);
+        break;
+      case 'isAborted':
+        return isFenced && transaction?.state !== 'committed' ? ResultCode.ok : ResultCode.inUse;
+      case 'commit':
+        if (transaction !== undefined) transaction.state = 'committed';
+        break;
+      case 'abort':
+        if (transaction?.state === 'prepared') this.#abort(transaction);
+        return ResultCode.ok;
+      case 'informed':
+        if (transaction?.state === 'committed') transaction.participants = [];
+    }
+    const isDone = transaction?.participants.length === 0 && transaction.position === transaction.chunks;
+    if (isDone) this.#transactions.delete(keyOf(command));
+    return ResultCode.ok;
+  }
+
+  /** The node's pipe has ended, so it can decide nothing here any more. */
+  endPipe(node: number): void {
+    for (const transaction of this.#transactions.values())
+      if (transaction.id.node === node && transaction.home === 0 && transaction.state === 'prepared')
+        this.#abort(transaction);
+  }
+
+  #lock(command: LockCommand, lockedAt: number): ResultCode {
+    const { node, incarnation, ticket, home, participants, streams, chunks, text } = command;
+    if (streams.some((uid) => !this.#streams.has(uid))) return ResultCode.noQueue;
+    if (streams.some((uid) => this.#streams.get(uid)!.isRestoring)) return ResultCode.restoring;
+    if (streams.some((uid) => this.#holders.has(uid))) return ResultCode.inUse;
+    const id = { node, incarnation, ticket };
+    this.#add({ id, home, participants, state: 'prepared', lockedAt, streams, chunks, position: 0, pieces: [text] });
+    return ResultCode.ok;
+  }
+
+  #add(transaction: LockingTransaction): void {
+    this.#transactions.set(keyOf(transaction.id), transaction);
+    if (transaction.position < transaction.chunks)
+      for (const uid of transaction.streams) this.#holders.set(uid, transaction);
+  }
+
+  #unlock({ streams, pieces }: LockingTransaction): void {
+    for (const uid of streams) this.#holders.delete(uid);
+    pieces.length = 0;
+  }
+
+  #abort(transaction: LockingTransaction): void {
+    this.#unlock(transaction);
+    this.#transactions.delete(keyOf(transaction.id));
+  }
+
+  serialise(writer: ByteWriter): void {
+    writer.u32(this.#transactions.size);
+    for (const { pieces, ...fields } of this.#transactions.values()) {
+      writer.text(JSON.stringify(fields));
+      writer.u32(pieces.length);
+      for (const piece of pieces) writer.text(piece);
+    }
+  }
+
+  /** Restores into an empty object. */
+  *restore(reader: ByteReader): Steps {
+    for (let count = reader.u32(); count > 0; count--) {
+      const fields: Omit<LockingTransaction, 'pieces'> = JSON.parse(yield* reader.longText());
+      const pieces: string[] = [];
+      for (let left = reader.u32(); left > 0; left--) {
+        pieces.push(yield* reader.longText());
+        yield;
+      }
+      this.#add({ ...fields, pieces });
+    }
+  }
+}
+
+const isText: Test = (value) => typeof value === 'string';
+const areNumbered: Test = (value) => isListOf(value, isNumbered);
+const shapes: { readonly [Kind in StreamLockCommand['kind']]: Test } = {
+  lock: shaped({
+    ...idFields,
+    home: isNode,
+    participants: areNumbered,
+    streams: areNumbered,
+    chunks: isNumbered,
+    text: isText,
+  }),
+  store: shaped({ ...idFields, text: isText }),
+  run: shaped({ ...idFields, position: isCount, following: isNode }),
+  ...outcomeShapes,
+};
+
+/** Null if the text is no command that this state machine knows. */
+export const parseStreamLock = (json: string): StreamLockCommand | null => parseByKind(json, shapes);

@@ -1,0 +1,112 @@
+// Commits the requests of a Redis transaction before its commands run. Each command then finds the results of its requests in its `Steps`, so a
+// command has the same code inside and outside of a transaction. No state.
+
+import { type EntryOperation, operationStep, type QueueRecord, ResultCode } from '../../../cluster/index.ts';
+import { BrokerError } from '../../base/errors.ts';
+import { publicationOf } from '../../message/outgoing.ts';
+import type { SessionContext } from '../context.ts';
+import { unavailable } from '../topology/topology.ts';
+import type { Planned, Steps } from './api.ts';
+import type { PlacedStep } from './commits.ts';
+import { type Done, type Job, type Rounds, stopsTransaction } from './rounds.ts';
+
+/** The requests of one command. Each job has the command's `steps`. */
+export type CommandJobs = { readonly steps: Steps; readonly jobs: readonly Job[] };
+
+/** The results of one command's requests, until the command takes them. */
+class PlannedResults implements Planned {
+  /** The keys that had no stream at the command's position in the transaction. */
+  readonly absent = new Set<string>();
+  readonly results: { readonly job: Job; readonly done: Done }[] = [];
+
+  get hasResults(): boolean {
+    return this.results.length > 0;
+  }
+
+  /** Undefined: the request was not planned, and must be sent now. */
+  take({ key, entry, operation }: Job): Done | undefined {
+    if (this.absent.has(key)) return null;
+    if (entry === undefined && operation === undefined) return undefined;
+    const at = this.results.findIndex(({ job }) => job.key === key && job.operation?.kind === operation?.kind);
+    return at < 0 ? undefined : this.results.splice(at, 1)[0]!.done;
+  }
+}
+
+export const takePlanned = (job: Job): Done | undefined =>
+  job.steps?.planned instanceof PlannedResults ? job.steps.planned.take(job) : undefined;
+
+/** Throws if nothing was done, or if the outcome is unknown. */
+export async function commitTransaction(
+  session: SessionContext,
+  rounds: Rounds,
+  commands: readonly CommandJobs[],
+): Promise<void> {
+  const { clock, options, streamCommits } = session.broker;
+  const jobs = commands.flatMap((command) => command.jobs);
+  const deadline = clock.now() + options.lists.deadlineMilliseconds;
+  for (;;) {
+    const streams = await findStreams(rounds, jobs);
+    if (!session.isOpen) return;
+    const placed = new Map<Job, PlacedStep[]>();
+    for (const [job, stream] of streams) if (stream !== null) placed.set(job, stepsOf(job, stream));
+    const outcome = placed.size === 0 ? new Map() : await streamCommits.commit([...placed.values()].flat());
+    if (outcome === 'deleted' && clock.now() < deadline) {
+      await new Promise<void>((resolve) => clock.after(5, resolve));
+      continue;
+    }
+    if (typeof outcome === 'string')
+      throw new BrokerError(
+        'unavailable',
+        'a stream of the transaction is busy or unreachable; nothing was done, try again',
+      );
+    for (const { steps, jobs: own } of commands) {
+      const planned = (steps.planned = new PlannedResults());
+      for (const job of own) {
+        const stream = streams.get(job);
+        if (stream === null) planned.absent.add(job.key);
+        if (stream === null || stream === undefined) continue;
+        const result = outcome.get(placed.get(job)![0]!.step) ?? null;
+        if (job.entry !== undefined && result?.code !== ResultCode.noQueue)
+          rounds.countAdded(stream, job.entry, result);
+        if (result === null || result.code === ResultCode.restoring) throw unavailable(stream);
+        // The stream was deleted during the commit. The command then tries again, as if it came after the deletion.
+        if (result.code !== ResultCode.noQueue) planned.results.push({ job, done: { stream, result } });
+      }
+    }
+    return;
+  }
+}
+
+/**
+ * Creates the missing streams, and returns the stream of each job; null if it has none at its position. A job with an error of its own is left out: its
+ * command gets that error when it runs.
+ */
+async function findStreams(rounds: Rounds, jobs: readonly Job[]): Promise<Map<Job, QueueRecord | null>> {
+  const throwIfStopped = (found: readonly (QueueRecord | BrokerError | null)[]) => {
+    for (const [i, one] of found.entries())
+      if (one instanceof BrokerError && stopsTransaction(jobs[i]!, one)) throw one;
+    return found;
+  };
+  const before = throwIfStopped(await rounds.find(jobs.map((job) => (job.makes ? { ...job, makes: false } : job))));
+  const creates = jobs.some(({ makes }, i) => makes && before[i] === null);
+  const after = creates ? throwIfStopped(await rounds.find(jobs)) : before;
+  const created = new Set<string>();
+  const streams = new Map<Job, QueueRecord | null>();
+  for (const [i, job] of jobs.entries()) {
+    const stream = after[i]!;
+    // Another client has deleted the new stream.
+    if (job.makes && stream === null) return findStreams(rounds, jobs);
+    if (job.makes) created.add(job.key);
+    if (!(stream instanceof BrokerError)) streams.set(job, before[i] === null && !created.has(job.key) ? null : stream);
+  }
+  return streams;
+}
+
+/** The first step has the job's result. */
+function stepsOf({ entry, operation }: Job, { shard: group, uid: stream, name }: QueueRecord): PlacedStep[] {
+  const ofOperation = (given: EntryOperation) => ({ group, step: operationStep(stream, given) });
+  if (entry === undefined) return [ofOperation(operation!)];
+  const { properties, body, trim } = entry;
+  const step = { stream, key: publicationOf('', name, false).key, properties, body };
+  return trim === null ? [{ group, step }] : [{ group, step }, ofOperation(trim)];
+}

@@ -1,0 +1,131 @@
+// MULTI and EXEC on streams are atomic, whatever their size and whichever groups hold the streams.
+
+import { describe, expect, it } from 'vitest';
+import { streamBounds } from '../../../../cluster/machine/streams/bounds.ts';
+import { machineVersions, shardVersions } from '../../../../cluster/machine/versions.ts';
+import { RedisWorld } from '../../../support/redis-world.ts';
+
+/** The streams `a` and `b` have one entry each. `isApart`: another protocol has declared them, in different groups. */
+async function begin(isApart: boolean, versions = machineVersions) {
+  const world = await RedisWorld.start({ nodes: 3, versions });
+  await world.until(() =>
+    world.cluster.nodes.every(({ cluster }) => cluster.metadata.machineVersion === versions.shard.length),
+  );
+  const client = world.connect(1);
+  for (const key of ['a', 'b']) {
+    if (isApart) await world.other().declare(key, { arguments: { 'x-queue-type': 'stream' } });
+    await client.ask(`XADD ${key} * n 0`);
+  }
+  await world.run(3_000);
+  const groupOf = (key: string) => world.cluster.node(1).cluster.metadata.queue('/', key)!.shard;
+  expect(groupOf('a') !== groupOf('b')).toBe(isApart);
+  return { world, client, groupOf };
+}
+const large = ['XADD', 'a', '*', 'n', 'x'.repeat(600_000)];
+
+describe.each([
+  ['in one group', false, []],
+  ['in two groups', true, []],
+  ['in one group, larger than an entry', false, [large, large]],
+  ['in two groups, larger than an entry', true, [large, large]],
+])('a transaction on streams %s', (_, isApart, padding) => {
+  const transfer = ['MULTI', 'XADD a * n 1', 'XLEN b', 'XRANGE b - + COUNT 1', ...padding, 'XADD b * n 1', 'EXEC'];
+  /** The number of transfers that each stream shows. */
+  const transfersIn = ([a, b]: unknown[]) => [((a as number) - 1) / (1 + padding.length), (b as number) - 1];
+
+  it('is never seen in half, and its reads see one state', async () => {
+    const { world } = await begin(isApart);
+    const rounds = padding.length > 0 ? 2 : 15;
+    const writers = [1, 2, 3, 3].map((node) => world.connect(node).send(...Array(rounds).fill(transfer).flat()));
+    const reader = world.connect(2);
+    let [last, looks] = [0, 0];
+    for (; last < rounds * writers.length && looks < 1_000; looks++) {
+      const [a, b] = transfersIn([await reader.ask('XLEN a'), await reader.ask('XLEN b')]);
+      const [inA, inB] = transfersIn((await reader.ask('MULTI', 'XLEN a', 'XLEN b', 'EXEC')) as unknown[]);
+      expect([Number.isInteger(a), last <= a!, a! <= b!, b! <= inA!, inA === inB]).not.toContain(false);
+      last = inA!;
+    }
+    await world.run(1_000);
+    const lengths = writers.flatMap(({ replies }) => replies.filter(Array.isArray).map((reply) => reply[1] as number));
+    expect(lengths.sort((x, y) => x - y)).toEqual(Array.from({ length: rounds * writers.length }, (_, i) => i + 1));
+  });
+
+  it('is atomic whenever its node dies', async () => {
+    const seen = new Set<string>();
+    for (let waited = 0, isAnswered = false; !isAnswered; waited += 1 + padding.length) {
+      const { world, client } = await begin(isApart);
+      const writer = world.connect(3);
+      await writer.ask('PING', 'XLEN a');
+      writer.send(...transfer);
+      await world.cluster.clock.run(waited);
+      isAnswered = writer.replies.some(Array.isArray);
+      world.cluster.kill(3);
+      await world.cluster.clock.run(20_000);
+      seen.add(`${transfersIn(await client.all('XLEN a', 'XLEN b'))}`);
+    }
+    expect([...seen]).toEqual(['0,0', '1,1']);
+  });
+});
+
+describe('a transaction on streams', () => {
+  it('adds nothing if one of its entries cannot be added', async () => {
+    const { world, client } = await begin(true);
+    await world.other().declare('queue');
+    const replies = await client.ask('MULTI', 'XADD a * n 1', 'XADD new * n 1', 'XADD queue * n 1', 'EXEC');
+    expect(replies).toEqual(Array(3).fill(expect.stringMatching(/^-WRONGTYPE .*'queue'/)));
+    expect(await client.all('XLEN a', 'EXISTS new')).toEqual([1, 0]);
+  });
+
+  it('does not show a stream to the commands before the one that creates it', async () => {
+    const { client } = await begin(false);
+    const commands = [
+      'XADD new NOMKSTREAM * n 1',
+      'XINFO GROUPS new',
+      'XLEN a',
+      'EXISTS new',
+      'XADD new * n 1',
+      'XLEN new',
+    ];
+    const id = expect.stringMatching(/-0$/);
+    expect(await client.ask('MULTI', ...commands, 'EXEC')).toEqual([null, '-ERR no such key', 1, 0, id, 1]);
+  });
+
+  it('delivers old entries before it trims them', async () => {
+    const { world, client } = await begin(false, {
+      ...machineVersions,
+      streams: { ...streamBounds, rangeBytesMax: 2_048 },
+    });
+    const ids = [];
+    for (let i = 0; i < 60; i++) ids.push(await client.ask(`XADD old * n ${'x'.repeat(100)}`));
+    await world.run(1_000);
+    await client.ask('XGROUP CREATE old g 0');
+    const commands = ['XREADGROUP GROUP g c COUNT 5 STREAMS old >', `XTRIM old MINID ${ids[5]}`, 'XLEN old'];
+    const entries = ids.slice(0, 5).map((id) => [id, expect.anything()]);
+    expect(await client.ask('MULTI', ...commands, 'EXEC')).toEqual([[['old', entries]], 5, 55]);
+  });
+
+  it('waits for a new leader of a group, and leaves no lock', async () => {
+    const { world, groupOf } = await begin(true);
+    const { node } = world.cluster.leaderOf(Math.max(groupOf('a'), groupOf('b')))!.cluster;
+    const client = world.connect((node % 3) + 1);
+    await client.ask('XLEN a');
+    world.cluster.pause(node);
+    expect(await client.ask('MULTI', 'XADD a * n 1', 'XADD b * n 1', 'XLEN a', 'XLEN b', 'EXEC')).toMatchObject({
+      2: 2,
+      3: 2,
+    });
+    expect(await client.all('XLEN a', 'XLEN b')).toEqual([2, 2]);
+  });
+
+  it('runs its commands in order while version 35 is in force', async () => {
+    const { client } = await begin(true, {
+      shard: shardVersions.slice(0, 35),
+      metadata: machineVersions.metadata.slice(0, 35),
+    });
+    expect(await client.ask('MULTI', 'XLEN a', 'XADD a * n 1', 'XLEN b', 'XLEN a', 'EXEC')).toMatchObject({
+      0: 1,
+      2: 1,
+      3: 2,
+    });
+  });
+});
