@@ -65,7 +65,7 @@ export interface BrokerOptions extends SettingsUserOptions {
   readonly parkedMilliseconds: number;
   /** After rejections, an empty result waits up to this time for dead letters in flight. */
   readonly lettersMilliseconds: number;
-  /** Longest wait of a commit or a move for its messages to reach other shards. */
+  /** Longest wait of a move or a fan-out for its messages to reach other shards. */
   readonly relayMilliseconds: number;
   /** Room for routes in the entry of a transaction, beside that for its messages. */
   readonly routesBytesMax: number;

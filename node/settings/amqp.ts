@@ -228,13 +228,13 @@ export const amqpSettings = {
     768 * KiB,
     0,
     4 * MiB,
-    'routes of the messages of a transaction for other shards; beyond it they lose their order. At most peer.frame.bytes.max minus four times publish.batch.bytes.max applies',
+    'routes for other shards in the log entry of a commit; a transaction with longer routes takes several entries. At most peer.frame.bytes.max minus four times publish.batch.bytes.max applies',
   ),
   'commit.relay.milliseconds': integer(
     30_000,
     0,
     86_400_000,
-    'a committed transaction or a move waits up to this time for its messages to reach other shards; they arrive later too, but can then be overtaken',
+    'a move or an SNS publish waits up to this time for its messages to reach other shards; they arrive later too, but can then be overtaken',
   ),
   'declare.removal.milliseconds': integer(
     10_000,

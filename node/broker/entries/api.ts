@@ -31,6 +31,11 @@ export type PlannedRequest = { readonly key: string; readonly use: EntryUse; rea
   | { readonly entry?: undefined; readonly request: EntryRequest }
 );
 
+/** Returns the requests of a command. `earlier`: those of the commands before it. */
+export type Plan = (
+  earlier: readonly PlannedRequest[],
+) => readonly PlannedRequest[] | Promise<readonly PlannedRequest[]>;
+
 export interface PlannedCommand {
   readonly steps: Steps;
   readonly requests: readonly PlannedRequest[];

@@ -1,7 +1,7 @@
 // What all Redis connections of a process share, and what commands are made of. Types only.
 
 import type { BrokerError } from '../../base/errors.ts';
-import type { BrokerEntries, PlannedRequest, Steps } from '../../broker/entries/api.ts';
+import type { BrokerEntries, Plan, Steps } from '../../broker/entries/api.ts';
 import type { BrokerLists, ListTransaction } from '../../broker/lists/api.ts';
 import type { ChannelKind } from '../../broker/names.ts';
 import type { BrokerPubSub } from '../../broker/pubsub/api.ts';
@@ -80,14 +80,12 @@ export interface Call extends ListTransaction {
   readonly isOfStreams?: true;
   /** The keys of its streams. */
   readonly streams?: readonly string[];
-  /** The requests that the call will make in a transaction, behind the `earlier` ones. */
-  readonly plan?: (
-    earlier: readonly PlannedRequest[],
-  ) => readonly PlannedRequest[] | Promise<readonly PlannedRequest[]>;
+  /** The requests that the call will make in a transaction. */
+  readonly plan?: Plan;
   /** Set in a transaction with streams. */
   readonly steps?: Steps;
   /** Set in such a transaction: commits the planned requests of its calls, unless that has begun. */
-  readonly commit?: () => Promise<void>;
+  readonly commit?: () => ReturnType<BrokerEntries['commit']>;
   /** The streams whose entries it reads, and those whose entries it removes altogether. */
   readonly reads?: readonly string[];
   readonly empties?: readonly string[];

@@ -2,7 +2,15 @@
 
 import type { EntryId } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
-import type { EntryPiece, EntryRequest, EntryStream, EntryUse, Span, Steps } from '../../../broker/entries/api.ts';
+import type {
+  EntryPiece,
+  EntryRequest,
+  EntryStream,
+  EntryUse,
+  Plan,
+  Span,
+  Steps,
+} from '../../../broker/entries/api.ts';
 import { errorText, Refusal } from '../errors.ts';
 import type { Call, Client, Company } from '../service.ts';
 import type { ReplyWriter } from '../writer.ts';
@@ -14,7 +22,7 @@ export type Write = (writer: ReplyWriter) => void;
 export interface Uses {
   readonly keys: readonly string[];
   readonly uses: readonly EntryUse[];
-  readonly plan: NonNullable<Call['plan']>;
+  readonly plan: Plan;
 }
 
 /** `run` resolves with what writes its reply, or the end of it. */

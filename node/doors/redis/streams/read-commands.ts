@@ -1,12 +1,12 @@
 // XREAD and XREADGROUP, which read several streams and can wait. No state.
 
 import type { EntryId } from '../../../../cluster/index.ts';
-import type { Awaited, EntryStream, PlannedRequest, Span, Steps } from '../../../broker/entries/api.ts';
+import type { Awaited, EntryStream, Plan, PlannedRequest, Span, Steps } from '../../../broker/entries/api.ts';
 import { keyOfQueue } from '../databases.ts';
 import { Refusal, syntaxError } from '../errors.ts';
 import type { Call, Client, Command } from '../service.ts';
 import { integerOf, keyOf, nameOf, optionOf, type Words } from '../words.ts';
-import { gather, loneCall, spansOf, type Uses, type Write, whenWritable, written } from './calls.ts';
+import { gather, loneCall, spansOf, type Write, whenWritable, written } from './calls.ts';
 import { noKeyOrGroup } from './group-commands.ts';
 import { firstId, idAfter, idOf, idText } from './ids.ts';
 
@@ -60,7 +60,7 @@ const reading = (isOfGroup: boolean): Command => ({
       throw new Refusal('ERR the command names the same streams too often');
     const run = (steps: Steps | null, call: Call) =>
       read({ client, ...terms }, sources, steps, call.waitMilliseconds ?? 0);
-    const plan: Uses['plan'] = (earlier) =>
+    const plan: Plan = (earlier) =>
       isOfGroup ? planForGroup({ client, ...terms }, sources, earlier) : sources.map(plannedSearch);
     const call = loneCall(client, { keys, uses: ['read'], plan }, run);
     const takesEntries = isOfGroup && sources.some(({ after }) => after === null);
