@@ -72,13 +72,6 @@ const rows: readonly Row[] = [
     replace: 'lock !== undefined',
   },
   {
-    name: 'read-passes-a-transaction',
-    mistake: 'a read of a stream does not wait for a transaction that another group already shows',
-    file: 'cluster/machine/streams/entries/locks.ts',
-    find: 'return holder.position > 0 || holder.lockedAt <= blockedAt;',
-    replace: 'return blockedAt < 0;',
-  },
-  {
     name: 'transactions-share-a-lock',
     mistake: 'two transactions hold the locks of a stream together',
     file: 'cluster/machine/streams/entries/locks.ts',

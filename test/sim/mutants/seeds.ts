@@ -167,6 +167,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'unsent-element-does-not-return': 36,
   'ended-node-keeps-its-elements': 130,
   'sent-element-returns': 36,
+  'transactions-share-a-lock': 53,
   'group-repeats-its-last-entry': 3170,
   'snapshot-forgets-the-place-of-a-group': 3170,
   'snapshot-shares-pending-entries': 3170,

@@ -1,6 +1,6 @@
 // MULTI and EXEC on streams are atomic, whatever their size and whichever groups hold the streams.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { streamBounds } from '../../../../cluster/machine/streams/bounds.ts';
 import { machineVersions, shardVersions } from '../../../../cluster/machine/versions.ts';
 import { RedisWorld } from '../../../support/redis-world.ts';
@@ -102,6 +102,24 @@ describe('a transaction on streams', () => {
     const commands = ['XREADGROUP GROUP g c COUNT 5 STREAMS old >', `XTRIM old MINID ${ids[5]}`, 'XLEN old'];
     const entries = ids.slice(0, 5).map((id) => [id, expect.anything()]);
     expect(await client.ask('MULTI', ...commands, 'EXEC')).toEqual([[['old', entries]], 5, 55]);
+  });
+
+  it('makes a read wait for it once another group shows it, and lets a later XADD of the pipeline wait too', async () => {
+    const { world, client, groupOf } = await begin(true);
+    const [participant, home] = ['a', 'b'].sort((x, y) => groupOf(x) - groupOf(y));
+    const pipe = world.cluster.node(1).cluster.pipe(groupOf(participant!));
+    const held = vi.spyOn(pipe, 'runSteps').mockImplementation(() => {});
+    client.send('MULTI', 'XADD a * n 1', 'XADD b * n 1', 'EXEC');
+    await world.run(100);
+    const reader = world.connect(2);
+    expect(await reader.ask(`XLEN ${home}`)).toBe(2);
+    reader.send(`XLEN ${participant}`, `XADD ${participant} * n 2`);
+    await world.run(100);
+    expect(reader.replies).toEqual([]);
+    const [call] = held.mock.calls;
+    held.mockRestore();
+    pipe.runSteps(...call!);
+    expect(await reader.take(2)).toEqual([2, expect.stringMatching(/-2$/)]);
   });
 
   it('waits for a new leader of a group, and leaves no lock', async () => {
