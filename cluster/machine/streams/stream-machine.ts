@@ -61,7 +61,7 @@ import { type Placed, placeBatch } from './batches.ts';
 import { type StreamBounds, streamBounds } from './bounds.ts';
 import { applyCompaction, forgetCompacted, type Offer, parseCompaction } from './compaction.ts';
 import { ConsumerGroups, parseGroupCommand } from './consumer-groups.ts';
-import { type Obstacle, parseEntryOperation } from './entries/command.ts';
+import { parseEntryOperation } from './entries/command.ts';
 import { parseStreamLock, type StreamLocks } from './entries/locks.ts';
 import { limitsOf } from './limits.ts';
 import { applyPlace } from './named-readers.ts';
@@ -568,7 +568,9 @@ export class StreamMachine implements Machine {
         sink?.result(header.sequence, ordinal, ResultCode.answered, 0, 0, result);
         this.#fold(result.length);
       } else if (result !== ResultCode.ok) {
-        const [code, value] = typeof result === 'number' ? [result, 0] : [codeOf(result), result.offset];
+        const [code, offset] = typeof result === 'number' ? [result, 0] : [codeOf(result), result.offset];
+        // An operation that a lock has stopped names this entry in its next attempts.
+        const value = code === ResultCode.inUse && view.getUint8(at) === CommandKind.entries ? index : offset;
         const time = code === ResultCode.placed && isInForce('entries', this.#version) ? this.#now : 0;
         this.#state.pipes.keep(header, ordinal, code, value, time);
         sink?.result(header.sequence, ordinal, code, value, time);
@@ -667,8 +669,7 @@ export class StreamMachine implements Machine {
         if (this.#state.range.from > 0) this.#operationBytes += commandBytes(view, at, payload.length);
         if (stream === undefined) return ResultCode.noQueue;
         if (stream.isRestoring) return ResultCode.restoring;
-        if (ordinal > batch.runEnd && this.#state.locks.blocks(stream.uid, operation))
-          return JSON.stringify({ obstacle: 'locked', at: index } satisfies Obstacle);
+        if (ordinal > batch.runEnd && this.#state.locks.blocks(stream.uid, operation)) return ResultCode.inUse;
         const { trimmed } = stream;
         const answer = this.#state.entries.apply(stream, ranges, operation, this.#now);
         if (trimmed === null && stream.trimmed !== null) this.#state.retention.begin();

@@ -38,6 +38,7 @@ export interface Job {
 export type Done = { readonly stream: QueueRecord; readonly result: Parameters<CommandReply>[0] } | null;
 
 interface Waiting extends Job {
+  operation: EntryOperation | undefined;
   resolve(done: Done): void;
   reject(error: BrokerError): void;
 }
@@ -104,7 +105,7 @@ export class Rounds {
         again.length === 0
           ? Number.POSITIVE_INFINITY
           : Math.min(retriesEnd, clock.now() + options.lists.deadlineMilliseconds);
-      if (clock.now() >= retriesEnd) for (const job of again.splice(0)) this.#fail(job, beingDeleted(job.key));
+      if (clock.now() >= retriesEnd) for (const job of again.splice(0)) this.#fail(job, busy(job.key));
       if (again.length > 0) await this.#rest(retryMilliseconds);
       this.#waiting = [...again, ...this.#waiting];
     }
@@ -174,7 +175,11 @@ export class Rounds {
         const stream = errors instanceof BrokerError ? errors : this.#streamOf(job, errors);
         const end = (done: Done | BrokerError) => {
           if (done instanceof BrokerError) this.#fail(job, done);
-          else if (done !== null && done.result?.code !== ResultCode.noQueue) session.isOpen && job.resolve(done);
+          else if (done?.result?.code === ResultCode.inUse) {
+            // A transaction has locked the stream. The result's value is the index of the entry.
+            job.operation = { blockedAt: done.result.value, ...job.operation! };
+            again.add(job);
+          } else if (done !== null && done.result?.code !== ResultCode.noQueue) session.isOpen && job.resolve(done);
           // Another client has deleted the stream.
           else if (job.makes) again.add(job);
           else session.isOpen && job.resolve(null);
@@ -254,5 +259,8 @@ export class Rounds {
 export const stopsTransaction = ({ entry }: Job, { code }: BrokerError): boolean =>
   code === 'unavailable' || entry !== undefined;
 
-const beingDeleted = (key: string): BrokerError =>
-  new BrokerError('unavailable', `the stream '${key}' is being deleted; nothing was done, try again`);
+const busy = (key: string): BrokerError =>
+  new BrokerError(
+    'unavailable',
+    `the stream '${key}' is being deleted, or a transaction has locked it; nothing was done, try again`,
+  );

@@ -36,8 +36,6 @@ import { commitTransaction, takePlanned } from './transactions.ts';
 import { Waiting } from './waiting.ts';
 
 const readsAtOnceMax = 2;
-/** The wait between attempts at a stream that stays locked. */
-const lockedMilliseconds = 5;
 const limited = new Set<EntryKind>(['create', 'join', 'deliver', 'repeat', 'claim', 'claimFrom']);
 
 export class SessionEntries implements BrokerEntries {
@@ -144,10 +142,6 @@ export class SessionEntries implements BrokerEntries {
         const times = await this.#recordsOf(done.stream, job).times(answer.from, operation.count, attempt++);
         if (answer.from !== earlier?.from) until = clock.now() + deadlineMilliseconds;
         operation = { ...operation, times };
-      } else if (answer.obstacle === 'locked') {
-        if (operation.blockedAt !== undefined)
-          await new Promise<void>((resolve) => clock.after(lockedMilliseconds, resolve));
-        operation = { blockedAt: answer.at, ...operation };
       } else if (answer.obstacle === 'again') {
         ticket = await retries.wait(ticket);
         operation = { ...operation, isRetried: true };

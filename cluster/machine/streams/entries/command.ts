@@ -1,7 +1,7 @@
 // What a node asks of a stream for Redis's clients, and what it is told. Since machine version 24. PURE, without state.
 //
 //   node → group   an `entries` command: one operation on one stream. An entry is added by a plain publish that asks for its place
-//   group → node   `ResultCode.answered`, with the JSON of an answer or of an obstacle
+//   group → node   `ResultCode.answered`, with the JSON of an answer or of an obstacle; or `inUse` if a transaction has locked the stream (`locks.ts`)
 //
 // An entry is a record, and its id is its time and its offset. Both ascend, so ids have the order of the records. Answers name entries, and the node
 // reads them.
@@ -153,8 +153,6 @@ export type Obstacle =
   | { readonly obstacle: 'noGroup' | 'compacted' | 'transactional' | 'again' | 'tooLong' }
   /** `all`: the streams of the Raft group have too much together. */
   | { readonly obstacle: 'full'; readonly of: keyof GroupLimits | 'all' }
-  /** A transaction has locked the stream (`locks.ts`). `at`: the index of this entry. */
-  | { readonly obstacle: 'locked'; readonly at: number }
   /** The machine does not know the times of the records from this offset on. */
   | { readonly obstacle: 'untimed'; readonly from: number };
 

@@ -36,7 +36,7 @@ function begun(version: number = since.twoPhaseCommits) {
   };
   const isBlocked = (fields = {}, uid = 7) => {
     const json = JSON.stringify({ kind: 'state', bounds: [], ...fields });
-    return script.send(1, (builder) => void builder.addEntries(uid, json))[0]!.includes('locked');
+    return script.send(1, (builder) => void builder.addEntries(uid, json))[0]!.includes(`: ${inUse} `);
   };
   const bodies = () =>
     Array.from({ length: script.machine.stream(7)!.next }, (_, offset) => script.read(7, offset)?.body);
