@@ -322,7 +322,7 @@ export interface Move {
   readonly leaseOrdinal: number;
 }
 /**
- * `divided`: no single commit can do it, because of its size, of a queue that is not durable, or of a node that runs an older release. For other
+ * `divided`: no single commit can move these messages together; a single message gets this only while a node runs an older release. For other
  * outcomes than `moved` nothing has happened. `gone`: the messages have left their queue.
  */
 export type MoveOutcome = 'moved' | 'no queue' | 'full' | 'gone' | 'divided';

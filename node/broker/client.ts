@@ -310,7 +310,7 @@ export class RequestClient {
 
   /**
    * Moves at most `count` messages, each to the queue that `targetOf` names; null: it stays. Each message is in one queue, whatever happens
-   * meanwhile. Only those that no single commit can move (`MoveOutcome`) may be in both after a failure. Rejects at the first one whose target does
+   * meanwhile. Only during an upgrade may one be in both after a failure (`MoveOutcome`). Rejects at the first one whose target does
    * not exist or is full.
    */
   async move(queue: string, count: number, targetOf: (message: StoredMessage) => string | null): Promise<number> {

@@ -30,6 +30,7 @@ export interface TransactionId extends PipeId {
 export interface PreparedSettlement {
   readonly operation: SettleOperation;
   readonly isFailed: boolean;
+  readonly isMove: boolean;
   first: number;
   count: number;
 }
@@ -163,9 +164,16 @@ export class PreparedTransactions {
   /** The order of settlements does not matter, because a returned message goes back to its position. */
   #settleNext(consumer: Consumer, list: PreparedSettlement[], max: number): void {
     const settlement = list.at(-1)!;
-    const { operation, isFailed, first } = settlement;
+    const { operation, isFailed, isMove, first } = settlement;
     const count = Math.min(settlement.count, max);
-    this.#store.consumers.settle(consumer, operation, isFailed, first, count, Removal.acknowledged);
+    this.#store.consumers.settle(
+      consumer,
+      operation,
+      isFailed,
+      first,
+      count,
+      isMove ? Removal.moved : Removal.acknowledged,
+    );
     settlement.first += count;
     settlement.count -= count;
     this.work += count;
@@ -207,9 +215,8 @@ export class PreparedTransactions {
       bytes.u32(rows.length);
       for (const [{ owner, number }, list] of rows) {
         for (const value of [owner.node, number, list.length]) bytes.u32(value);
-        for (const { operation, isFailed, first, count } of list) {
-          bytes.u8(operation);
-          bytes.u8(Number(isFailed));
+        for (const { operation, isFailed, isMove, first, count } of list) {
+          for (const value of [operation, Number(isFailed), Number(isMove)]) bytes.u8(value);
           bytes.u64(first);
           bytes.u32(count);
         }
@@ -234,8 +241,8 @@ export class PreparedTransactions {
         const list: PreparedSettlement[] = [];
         for (let left = reader.u32(); left > 0; left--) {
           if (reader.isTired) yield;
-          const [operation, isFailed] = [reader.u8() as SettleOperation, reader.u8() === 1];
-          list.push({ operation, isFailed, first: reader.u64(), count: reader.u32() });
+          const [operation, isFailed, isMove] = [reader.u8() as SettleOperation, reader.u8() === 1, reader.u8() === 1];
+          list.push({ operation, isFailed, isMove, first: reader.u64(), count: reader.u32() });
         }
         transaction.settlements.set(consumer, list);
       }

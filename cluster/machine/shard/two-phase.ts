@@ -27,7 +27,7 @@ import type { PipeTable } from '../pipes.ts';
 import type { PreparedTransaction, TransactionId } from '../queue/prepared.ts';
 import type { QueueStore } from '../queue/store.ts';
 import { operationOf } from '../queue/undeliverable.ts';
-import { isNumbered, pairsOf, parseByKind, shaped, type Test } from '../shapes.ts';
+import { isFlag, isNumbered, optional, pairsOf, parseByKind, shaped, type Test } from '../shapes.ts';
 import type { NodeCommand } from './command-types.ts';
 import { publish } from './publishes.ts';
 
@@ -45,6 +45,8 @@ export interface PrepareCommand {
   readonly settles: readonly SettleRow[];
   /** Queues that must have space for a message of this size. */
   readonly checks: readonly (readonly [uid: number, bytes: number])[];
+  /** The transaction moves its settled messages. The result is then also `lost` if one has returned, and `noQueue` if a queue to check is missing. */
+  readonly moves?: boolean;
   /** The number of publishes after the command, which are staged. They carry their routes, and only the first may have parts. */
   readonly following: number;
 }
@@ -88,9 +90,12 @@ export function applyOutcome(store: QueueStore, pipes: PipeTable, command: Outco
 
 function prepare(command: NodeCommand, given: PrepareCommand, shard: number): ResultCode {
   const { store, header, payload, ordinal } = command;
-  const { ticket, home, participants, vhost, settles, checks, following } = given;
+  const { ticket, home, participants, vhost, settles, checks, following, moves: isMove = false } = given;
   const consumers = store.consumers.owners.get(header.id)?.consumers;
-  if (settles.some(([, , consumer]) => !consumers?.has(consumer))) return ResultCode.lost;
+  const isHeld = ([, , consumer, first, count]: SettleRow) =>
+    isMove ? consumers?.get(consumer)?.leases.holds(first, count) : consumers?.has(consumer);
+  if (!settles.every(isHeld)) return ResultCode.lost;
+  if (isMove && checks.some(([uid]) => store.openQueue(uid) === undefined)) return ResultCode.noQueue;
   if (checks.some(([uid, bytes]) => store.openQueue(uid)?.refuses(bytes))) return ResultCode.rejected;
   if (home !== shard && settles.length === 0) return ResultCode.ok;
   const { prepared, messages } = store;
@@ -102,6 +107,7 @@ function prepare(command: NodeCommand, given: PrepareCommand, shard: number): Re
     prepared.addSettlement(transaction, consumers!.get(consumer)!, {
       operation: operationOf(operation as SettleOperation, flags, store.bounds),
       isFailed: (flags & settleFailed) !== 0,
+      isMove,
       first,
       count,
     });
@@ -150,6 +156,7 @@ const shapes: { readonly [Kind in TwoPhaseCommand['kind']]: Test } = {
     ...{ ticket: isNumbered, home: isNumbered, vhost: isNode, following: isNode },
     participants: (value) => isListOf(value, isNumbered) && value.length <= 0xffff,
     settles: (value) => isListOf(value, isSettleRow),
+    moves: optional(isFlag),
     checks: pairsOf(isNumbered, isCount),
   }),
   ...outcomeShapes,

@@ -2,9 +2,10 @@
 
 import { CommitFlag, isInForce, ResultCode, SettleOperation } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
-import type { ChannelEvents, Move, MoveOutcome, Reply } from '../api.ts';
+import type { ChannelEvents, HeldSettlement, Move, MoveOutcome, Reply } from '../api.ts';
 import type { BrokerContext, CommitContext } from '../context.ts';
-import { commitInHome, homeOf, type RoutedPublish } from '../publish/home-commit.ts';
+import { commitInHome, homeOf, isTooLargeForStream, type RoutedPublish } from '../publish/home-commit.ts';
+import { commitAtomically } from '../publish/two-phase-commit.ts';
 import type { RouteTally } from '../tallies.ts';
 import { alarmed, notStored, shardUnavailable } from '../unavailable.ts';
 import { dropLimits, fits, readLoad } from './room.ts';
@@ -58,6 +59,7 @@ function commit(
     if (tally instanceof BrokerError) return reply({ ok: false, error: tally });
     const { shards } = tally.route;
     if (shards.length === 0) return answer('no queue');
+    if (isTooLargeForStream(cluster, held, shards)) return answer('full');
     const alarm = cluster.streamsAlarm(shards[0]!.shard);
     if (alarm !== null) return reply({ ok: false, error: alarmed(alarm) });
     const source = channel.shardOf(consumer);
@@ -66,21 +68,27 @@ function commit(
     routes.push(tally);
     sources.add(source);
   }
-  const home = homeOf(channel, publishes, settlementsOf(moves), sources);
-  if (home === null) return answer('divided');
-  for (const shard of [home, ...publishes.map(({ shards }) => shards[0]!.shard)])
+  const settlements = settlementsOf(moves);
+  const home = homeOf(channel, publishes, settlements, sources);
+  const mayPrepare = moves.length === 1 && isInForce('twoPhaseCommits', cluster.metadata.machineVersion);
+  if (home === null && !mayPrepare) return answer('divided');
+  for (const shard of [...sources, ...publishes.map(({ shards }) => shards[0]!.shard)])
     if (cluster.pipe(shard).isStalled) return reply({ ok: false, error: shardUnavailable(shard) });
   for (const tally of routes) if (tally.publishes++ === 0) tallies.listRoute(tally);
-  const settle = () => {
-    for (const { consumer, leaseOrdinal } of moves)
-      cluster.pipe(home).settle(SettleOperation.accept, 0, consumer, leaseOrdinal, 1);
+  const [source] = sources;
+  const settle = (all: readonly HeldSettlement[] = settlements) => {
+    for (const { consumer, first } of all) cluster.pipe(source!).settle(SettleOperation.accept, 0, consumer, first, 1);
   };
-  commitInHome(channel, events, { home, flags: CommitFlag.moves, publishes, routes: null, settle }, (code) => {
+  const ended = (code: ResultCode | undefined) => {
     const outcome = code === undefined ? undefined : outcomes.get(code);
     if (outcome === undefined) return reply({ ok: false, error: notStored() });
     if (outcome === 'moved') for (const { consumer } of moves) countAccepted(broker, consumer);
     answer(outcome);
-  });
+  };
+  if (home !== null)
+    return commitInHome(channel, events, { home, flags: CommitFlag.moves, publishes, routes: null, settle }, ended);
+  const settled = new Map([[source!, settlements]]);
+  commitAtomically(channel, events, { publishes, settled, followsPublishes: false, settle, moves: true }, ended);
 }
 
 const settlementsOf = (moves: readonly Move[]) =>

@@ -16,6 +16,7 @@ import {
   partBytesMax,
   ResultCode,
   relayedTo,
+  streamBounds,
 } from '../../../cluster/index.ts';
 import type { ChannelEvents, HeldSettlement, PublishRequest } from '../api.ts';
 import type { CommitContext } from '../context.ts';
@@ -65,6 +66,10 @@ export function fitsHome(
   for (const publish of publishes) if (isLocal(publish, home)) furtherQueues += publish.shards[0]!.queues.length - 1;
   return takesWhole(cluster, home, held, settlements, furtherQueues);
 }
+
+/** A stream would reject this message for ever, so it must not be committed. */
+export const isTooLargeForStream = ({ metadata }: Cluster, { bodyBytes }: PublishRequest, targets: Targets): boolean =>
+  bodyBytes > streamBounds.bodyBytesMax && targets.some(({ shard }) => isStream(metadata, shard));
 
 /** True if the queue has a length limit, at which it rejects new messages instead of dropping old ones. */
 export function rejectsWhenFull({ metadata }: Cluster, uid: number): boolean {

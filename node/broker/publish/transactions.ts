@@ -4,7 +4,7 @@
 // Nothing is sent before every message is routed, and a shard without a majority fails the transaction first. The answer waits until all queues have
 // their messages.
 
-import { Broadcast, isInForce, isStream, ResultCode, streamBounds } from '../../../cluster/index.ts';
+import { Broadcast, isInForce, ResultCode, streamBounds } from '../../../cluster/index.ts';
 import { BrokerError, InDoubtError } from '../../base/errors.ts';
 import type { ChannelEvents, HeldSettlement, PublishRequest, Reply } from '../api.ts';
 import type { CommitContext } from '../context.ts';
@@ -13,10 +13,10 @@ import type { RouteTally } from '../tallies.ts';
 import { noQueue } from '../topology/topology.ts';
 import { shardUnavailable } from '../unavailable.ts';
 import { commitDirectly, needsNoCommit, type Share } from './direct-commit.ts';
-import { carriedRoutes, commitInHome, homeOf, type RoutedPublish } from './home-commit.ts';
+import { carriedRoutes, commitInHome, homeOf, isTooLargeForStream, type RoutedPublish } from './home-commit.ts';
 import { isPostponed, newMessage, type Targets, targetsOf } from './publishing.ts';
 import { select } from './selection.ts';
-import { commitAtomically, settleAll } from './two-phase-commit.ts';
+import { commitAtomically } from './two-phase-commit.ts';
 
 interface Transaction {
   readonly publishes: readonly PublishRequest[];
@@ -95,15 +95,22 @@ export function commit(
     if (code !== undefined) keepLeases(channel, settlements);
     reply({ ok: false, error: problemOf(code, publishes) });
   };
+  const settle = (all: readonly HeldSettlement[]) => {
+    for (const { settlement, consumer, first, count } of all) channel.settleHeld(settlement, consumer, first, count);
+  };
   if (needsNoCommit(cluster, shares)) return commitDirectly(channel, events, shares, reply);
   if (isInForce('twoPhaseCommits', cluster.metadata.machineVersion))
-    commitAtomically(channel, events, { publishes: routed, settled, followsPublishes }, ended);
+    commitAtomically(channel, events, { publishes: routed, settled, followsPublishes, settle }, ended);
   else {
     const home = homeOf(channel, routed, settlements, new Set(settled.keys()));
     if (home === null) return commitDirectly(channel, events, shares, reply);
     const carried = carriedRoutes(cluster, home, routed, channel.broker.options.routesBytesMax);
-    const settle = () => settleAll(channel, settlements);
-    commitInHome(channel, events, { home, flags: 0, publishes: routed, routes: carried, settle }, ended);
+    commitInHome(
+      channel,
+      events,
+      { home, flags: 0, publishes: routed, routes: carried, settle: () => settle(settlements) },
+      ended,
+    );
   }
   // The end of a consumer is sent after its settlements. Before them, it would return the messages that they settle.
   for (const { consumer } of settlements) channel.endSettled(consumer);
@@ -126,10 +133,8 @@ function routeOf(
   if (!usesHeaders && unselected.route.selective !== undefined && session.waitsForTurn()) return 'held';
   const tally = select(session, unselected, properties);
   if (tally instanceof BrokerError) return tally;
-  const isTooLarge =
-    held.bodyBytes > streamBounds.bodyBytesMax &&
-    tally.route.shards.some(({ shard }) => isStream(broker.cluster.metadata, shard));
-  if (isTooLarge) return notCommitted(`a stream accepts messages of at most ${streamBounds.bodyBytesMax} bytes`);
+  if (isTooLargeForStream(broker.cluster, held, tally.route.shards))
+    return notCommitted(`a stream accepts messages of at most ${streamBounds.bodyBytesMax} bytes`);
   if (usesHeaders || tally !== unselected) known.set(held, tally);
   return tally;
 }

@@ -35,6 +35,10 @@ export interface RoutedTransaction {
   readonly settled: ReadonlyMap<number, readonly HeldSettlement[]>;
   /** Earlier messages of the channel may still be on their way. */
   readonly followsPublishes: boolean;
+  /** Makes these settlements. */
+  readonly settle: (settlements: readonly HeldSettlement[]) => void;
+  /** As in `PrepareCommand`. */
+  readonly moves?: boolean;
 }
 
 type Checks = PrepareCommand['checks'];
@@ -53,23 +57,18 @@ export function commitAtomically(
 ): void {
   const { broker, session } = channel;
   const { cluster } = broker;
-  const { publishes, settled, followsPublishes } = transaction;
+  const { publishes, settled, followsPublishes, settle, moves = false } = transaction;
   const home = chooseHome(channel, transaction);
   const relayed = publishes.filter((publish) => !isLocal(publish, home));
   const routes = carriedRoutes(cluster, home, publishes, broker.options.routesBytesMax);
   const isStaged = (relayed.length > 0 && routes === null) || !fitsHome(cluster, home, publishes, []);
-  const checks = checksOf(channel, isStaged ? publishes : relayed);
+  const checks = checksOf(channel, isStaged || moves ? publishes : relayed, moves);
   const overtaken = new Set(followsPublishes ? relayed.flatMap(({ shards }) => shards.map(({ shard }) => shard)) : []);
   const participants = [...settled.keys()].filter((shard) => shard !== home);
   const own = settled.get(home) ?? [];
-  const needsPreparation = isStaged || participants.length + checks.size + overtaken.size > 0;
+  const needsPreparation = isStaged || moves || participants.length + checks.size + overtaken.size > 0;
   if (!needsPreparation && fitsHome(cluster, home, publishes, own))
-    return commitInHome(
-      channel,
-      events,
-      { home, flags: 0, publishes, routes, settle: () => settleAll(channel, own) },
-      done,
-    );
+    return commitInHome(channel, events, { home, flags: 0, publishes, routes, settle: () => settle(own) }, done);
 
   const id = { node: cluster.node, incarnation: cluster.incarnation, ticket: broker.newConsumerNumber() };
   const abort = () => {
@@ -91,11 +90,11 @@ export function commitAtomically(
     };
   };
   const allSent = expect(true);
-  const head = { kind: 'prepare', ticket: id.ticket, home, participants, vhost: session.vhostUid } as const;
+  const head = { kind: 'prepare', ticket: id.ticket, home, participants, vhost: session.vhostUid, moves } as const;
   for (const shard of new Set([home, ...participants, ...checks.keys()])) {
     const pipe = cluster.pipe(shard);
     const settles = pipe
-      .gather(() => settleAll(channel, settled.get(shard) ?? []))
+      .gather(() => settle(settled.get(shard) ?? []))
       .map(({ operation, flags, consumer, first, count }): SettleRow => [operation, flags, consumer, first, count]);
     const queues = checks.get(shard) ?? [];
     const chunks = shard === home && isStaged ? stagedChunks(channel, publishes) : [];
@@ -112,11 +111,6 @@ export function commitAtomically(
   allSent(null);
 }
 
-export function settleAll(channel: CommitContext, settlements: readonly HeldSettlement[]): void {
-  for (const { settlement, consumer, first, count } of settlements)
-    channel.settleHeld(settlement, consumer, first, count);
-}
-
 /** Only a shard of durable queues can keep messages for other groups. A shard that the transaction uses anyway saves a write. */
 function chooseHome({ broker, session }: CommitContext, { publishes, settled }: RoutedTransaction): number {
   const { metadata } = broker.cluster;
@@ -126,15 +120,19 @@ function chooseHome({ broker, session }: CommitContext, { publishes, settled }: 
   return steadyShard(metadata, session.vhost, publishes[0]?.held.publication.routingKey ?? '');
 }
 
-/** For each shard: the queues that could reject one of these messages, each with its largest message. */
-function checksOf({ broker: { cluster } }: CommitContext, publishes: readonly RoutedPublish[]): Map<number, Checks> {
+/** For each shard: the queues that could reject one of these messages, or all their queues, each with its largest message. */
+function checksOf(
+  { broker: { cluster } }: CommitContext,
+  publishes: readonly RoutedPublish[],
+  wantsAll: boolean,
+): Map<number, Checks> {
   const largest = new Map<Targets, number>();
   for (const { held, shards } of publishes) largest.set(shards, Math.max(largest.get(shards) ?? 0, held.bodyBytes));
   const byShard = new Map<number, Map<number, number>>();
   for (const [targets, bytes] of largest)
     for (const { shard, queues } of targets)
       for (const uid of queues) {
-        if (!rejectsWhenFull(cluster, uid) || isStream(cluster.metadata, shard)) continue;
+        if (!(wantsAll || rejectsWhenFull(cluster, uid)) || isStream(cluster.metadata, shard)) continue;
         const sizes = byShard.get(shard) ?? new Map<number, number>();
         byShard.set(shard, sizes.set(uid, Math.max(sizes.get(uid) ?? 0, bytes)));
       }

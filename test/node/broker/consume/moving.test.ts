@@ -84,19 +84,23 @@ describe('a move', () => {
     expect(await bodiesIn('from')).toEqual(numbers.filter((body) => !isOdd(body) || Number(body) > 70));
   });
 
-  test.each(['near', 'far'])('leaves a message in one queue whenever its node dies: to a %s queue', async (place) => {
+  test.each([
+    ['near', 1],
+    ['far', 1],
+    ['far', 300_000],
+  ])('leaves a message in one queue whenever its node dies: to a %s queue, %i bytes', async (place, bytes) => {
     await declareQueues();
     const to = place === 'near' ? near : far;
-    for (let cut = 0; cut < 12; cut++) {
+    for (let cut = 0; cut < (bytes > 1 ? 20 : 12); cut++) {
       const broker = createBroker(cluster.node(1), cluster);
       const mover = new RequestClient(broker, info);
-      other.publish('from', `${cut}`);
+      other.publish('from', `${cut}`.padEnd(bytes));
       await cluster.clock.run(100);
       mover.move('from', 1, () => to).catch(() => {});
       await cluster.clock.run(cut);
       cluster.kill(1);
       await cluster.clock.run(3_000);
-      expect([...(await bodiesIn('from')), ...(await bodiesIn(to))], `after ${cut} ms`).toEqual([`${cut}`]);
+      expect([...(await bodiesIn('from')), ...(await bodiesIn(to))].map(Number), `after ${cut} ms`).toEqual([cut]);
       await cluster.restart(1);
       await cluster.clock.run(500);
     }
