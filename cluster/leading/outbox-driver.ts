@@ -333,9 +333,8 @@ export class OutboxDriver {
       number: row.row,
       queues: row.uids,
       isKept: isKept(mark),
-      // A transaction has checked its queues before the commit, and all of its messages must arrive together.
-      isForwarded:
-        policy.kind === 'forwarded' || (policy.kind === 'relayed' && isInForce('twoPhaseCommits', shard.version)),
+      isForwarded: policy.kind === 'forwarded',
+      isCommitted: policy.kind === 'relayed' && isInForce('twoPhaseCommits', shard.version),
       flags,
       priority,
       expiration,

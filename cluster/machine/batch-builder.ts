@@ -45,6 +45,7 @@ export interface TransferRow extends Omit<NewMessage, 'bodyBytes'> {
   /** The source keeps the message if the target refuses it. */
   readonly isKept: boolean;
   readonly isForwarded?: boolean;
+  readonly isCommitted?: boolean;
   readonly queues: readonly number[];
 }
 
@@ -161,7 +162,11 @@ export class BatchBuilder {
     const extraFlags = extras === null ? 0 : extraFlagsOf(extras);
     const variable = 4 * queues.length + key.length + properties.length + bodyBytes + extraBytes(extraFlags);
     const at = this.#begin(CommandKind.transfer, transferBytes + publishLayout.queues + variable);
-    if (isKept) this.#bytes[at + 1] = TransferFlag.kept | (row.isForwarded ? TransferFlag.forwarded : 0);
+    if (isKept)
+      this.#bytes[at + 1] =
+        TransferFlag.kept |
+        (row.isForwarded ? TransferFlag.forwarded : 0) |
+        (row.isCommitted ? TransferFlag.committed : 0);
     this.#bytes.writeUInt32LE(source, at + 4);
     writeU64(this.#bytes, after, at + 8);
     writeU64(this.#bytes, number, at + 16);

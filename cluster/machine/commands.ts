@@ -147,8 +147,11 @@ export const ConsumeFlag = { noAck: 1, exclusive: 2, receives: 4, lasting: 8, fo
 export const GetFlag = { noAck: 1 } as const;
 /** `failed`: as `settleFailed`. `any`: an earlier receive of the message counts too. `extends`: the lease ends later, and is not settled. */
 export const ReceivedFlag = { failed: 1, any: 2, extends: 4 } as const;
-/** `kept`: the source keeps the message if it is refused, so the target must remember the refusal. `forwarded`: no limit refuses it; since 28. */
-export const TransferFlag = { kept: 1, forwarded: 2 } as const;
+/**
+ * `kept`: the source keeps the message if it is refused, so the target must remember the refusal. `forwarded`: no limit refuses it; since 28.
+ * `committed`: no length limit refuses it; since 36.
+ */
+export const TransferFlag = { kept: 1, forwarded: 2, committed: 4 } as const;
 /**
  * `moves`: the transaction moves messages out of the queue of its first settlement. A message without a queue to go to stays there, or returns. Since
  * machine version 8. `carriesRoutes`: relayed publishes stand among the others, and name their queues (`carried-route.ts`). Not for moves; since 17.

@@ -284,7 +284,7 @@ export const since = {
   pushLeases: 36,
   /** `settleDeferred` and `settleDiverted`. */
   undeliverable: 36,
-  /** `CommandKind.twoPhase` and `CommitFlag.prepared`; no length limit rejects a relayed message of a transaction. */
+  /** `CommandKind.twoPhase`, `CommitFlag.prepared` and `TransferFlag.committed`. */
   twoPhaseCommits: 36,
 } as const;
 export type Novelty = keyof typeof since;

@@ -30,6 +30,8 @@ const dropsPerPublishMax = 16;
 export class Arrivals {
   /** Queues refuse nothing: the present message belongs to a transaction that they could have refused as a whole, or is forwarded. */
   takesAll = false;
+  /** No length limit refuses the present message: its transaction has checked the queue before the commit. It still waits for space for its deduplication id. */
+  isCommitted = false;
   /** The present message stays with its source if it is refused, and comes again. So a refusal makes no dead letter. */
   isKept = false;
   /** The present message comes from another group, which has released it. So a refusal destroys the message, and no publisher learns of that. */
@@ -60,7 +62,13 @@ export class Arrivals {
   ): boolean {
     if (queue.lastIndex === index && queue.lastOrdinal === ordinal) return true;
     const { keepsLimits } = this.#host.bounds;
-    if (keepsLimits && !this.takesAll && queue.refuses(bytes) && !this.#takesOversized(queue, bytes)) {
+    if (
+      keepsLimits &&
+      !this.takesAll &&
+      !this.isCommitted &&
+      queue.refuses(bytes) &&
+      !this.#takesOversized(queue, bytes)
+    ) {
       this.#refuse(queue, index, ordinal, bytes);
       return false;
     }

@@ -233,7 +233,7 @@ export function relay({ store, index, view, ordinal, at }: NodeCommand, { vhost,
 /** Gives a message with a route to its queues in `shard`, and keeps it for those that refuse it, and for those of other groups. */
 export function relayByRoute(
   command: NodeCommand,
-  { vhost, routes }: Committed,
+  { vhost, routes, isPrepared }: Committed,
   shard: number,
   pipes: PipeTable,
 ): void {
@@ -242,10 +242,12 @@ export function relayByRoute(
   const bytes = view.getUint32(at + publishLayout.bodyBytes, true);
   const route = routes.get(ordinal)!.filter(([group]) => !isGone(pipes, group));
   letters.routedBy = Math.max(letters.routedBy, header.metadataVersion);
+  store.arrivals.isCommitted = isPrepared;
   kept.relay({ index, ordinal, mark: letters.relayedMark(vhost), bytes }, route, ({ group, uid }) => {
     if (group !== shard) return 'send';
     return enqueueKept(command, at, 0, uid) ? 'taken' : 'hold';
   });
+  store.arrivals.isCommitted = false;
   store.fold(bytes);
   store.assignment.assign();
 }

@@ -540,7 +540,7 @@ export class ShardMachine implements Machine {
       const at = view.getUint32(header.tableOffset + 4 * ordinal, true);
       if (committed !== null) {
         const hasRoute = committed.routes.has(ordinal);
-        store.arrivals.takesAll = ordinal <= committed.last && (!hasRoute || committed.isPrepared);
+        store.arrivals.takesAll = ordinal <= committed.last && !hasRoute;
         if (hasRoute || ordinal <= committed.lastRelayed) {
           const command = { store, header, index, payload, view, ordinal, at, sink, value: 0, extra: 0 };
           if (hasRoute) relayByRoute(command, committed, this.shard, this.#pipes);

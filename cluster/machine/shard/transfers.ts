@@ -12,8 +12,10 @@ import { enqueueKept, publish } from './publishes.ts';
 export function transfer(command: NodeCommand): ResultCode {
   const { store, payload, at } = command;
   store.arrivals.takesAll = (payload[at + 1]! & TransferFlag.forwarded) !== 0 && store.bounds.hasForwards === true;
+  store.arrivals.isCommitted =
+    (payload[at + 1]! & TransferFlag.committed) !== 0 && store.bounds.hasTwoPhaseCommits === true;
   const code = takeRows(command);
-  store.arrivals.takesAll = false;
+  store.arrivals.takesAll = store.arrivals.isCommitted = false;
   return code;
 }
 

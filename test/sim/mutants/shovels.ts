@@ -80,8 +80,9 @@ const rows: readonly Omit<Mutant, 'simulation' | 'seedsMax' | 'pitfall'>[] = [
     name: 'ticket-outlives-its-forward',
     mistake: 'a shard keeps the ticket of a forward that has arrived',
     file: 'cluster/machine/messages/tickets.ts',
-    find: 'this.#tickets.delete(index); return ticket;',
-    replace: 'if (index < forwardTicket(0, 0)) this.#tickets.delete(index); return ticket;',
+    find: 'this.#delete(index); return this.has(ticket.node, ticket.number) ? null : ticket;',
+    replace:
+      'if (index >= forwardTicket(0, 0)) return ticket; this.#delete(index); return this.has(ticket.node, ticket.number) ? null : ticket;',
   },
 ];
 

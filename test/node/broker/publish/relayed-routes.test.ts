@@ -110,6 +110,19 @@ describe('a transaction with relayed messages', () => {
     expect([await read('far'), await read('near')]).toEqual([[...'123'], [...'123']]);
   });
 
+  test('keeps the deduplication id of a message whose queue has no space for it yet', async () => {
+    const shard = machineVersions.shard.map((bounds) => ({ ...bounds, repeatsMax: 1 }));
+    const far = { 'x-deduplication-window': 3_000 };
+    const { world, client, read } = await begun({ far, versions: { ...machineVersions, shard } });
+    for (const id of '122') {
+      await client.publish('', 'near', 'makes its shard the home');
+      await client.publish('', 'far', id, headers({ 'x-deduplication-id': id }));
+      expect(await client.send(commit)).toEqual(committed);
+    }
+    await world.run(10_000);
+    expect(await read('far')).toEqual(['1', '2']);
+  });
+
   test('is refused if a relayed message takes the room for the deduplication id of a later one', async () => {
     const shard = machineVersions.shard.map((bounds) => ({ ...bounds, repeatsMax: 1 }));
     const { client, read } = await begun({ versions: { ...machineVersions, shard } });
