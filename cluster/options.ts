@@ -45,6 +45,8 @@ export interface ClusterOptions {
   readonly contacts?: readonly PeerAddress[];
   /** The address that this node reports to the others. Default: its address in `nodes`. */
   readonly address?: Address;
+  /** For a further process: the address of its node's first process. It comes from the settings, so it takes precedence over the metadata. */
+  readonly firstProcessAddress?: Address | undefined;
   /** The address on which this node listens for the others. */
   readonly peerListen: Address;
   readonly secret: string;

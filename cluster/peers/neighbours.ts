@@ -1,12 +1,15 @@
 // The nodes that this one connects to: all nodes of the cluster, as the metadata here knows them, and at first those in its settings. An unknown node
 // that calls has joined while this node was away. It is connected to as well, because perhaps none of the known nodes is left.
 //
-// An address in this node's settings takes precedence over the one that a node reports. State owned: which rows `peers` has, and which of them will
-// be removed. The nodes that the transport dials follow from these.
+// A node's address comes from this node's settings if they have it, else from the node's own report when it connects, else from the metadata. The report
+// precedes the metadata because a node that has moved may need this node's answers before it can record its new address.
+//
+// State owned: which rows `peers` has, and which of them will be removed. The nodes that the transport dials follow from these.
 //
 // Invariant: the connection to a node that has left the cluster is closed, but its row stays as long as it may hold a lease: until then no version
 // counts as visible everywhere.
 
+import { nodeOfProcess } from '../machine/metadata/processes.ts';
 import type { MemberRecord, MetadataView } from '../machine/metadata-types.ts';
 import { clockRateMargin } from '../metadata-lease/holder.ts';
 import type { ClusterOptions } from '../options.ts';
@@ -18,7 +21,10 @@ import type { Peers } from './peers.ts';
 const metMax = 256;
 
 export interface NeighboursContext {
-  readonly options: Pick<ClusterOptions, 'node' | 'nodes' | 'contacts' | 'address'> & {
+  readonly options: Pick<
+    ClusterOptions,
+    'node' | 'nodeName' | 'nodes' | 'contacts' | 'address' | 'firstProcessAddress'
+  > & {
     readonly limits: { readonly lease: { readonly milliseconds: number } };
   };
   readonly clock: Pick<Clock, 'now'>;
@@ -41,6 +47,8 @@ export class Neighbours {
   readonly #parting = new Map<number, number>();
   /** Nodes that called before the metadata here knew them. Port 0: their address is not known yet. */
   readonly #met = new Map<number, PeerAddress>();
+  /** Addresses that members have reported, and that the metadata here does not have yet. */
+  readonly #moved = new Map<number, Address>();
   #version = -1;
   #connected = '';
 
@@ -59,7 +67,9 @@ export class Neighbours {
       return false;
     }
     const isFirst = this.#connected === '';
-    const isChanged = this.#connect();
+    let isChanged = this.#connect();
+    for (const [node, address] of this.#moved)
+      if (isSame(metadata.member(node)?.address, address)) isChanged = this.#moved.delete(node);
     const leaseMilliseconds = options.limits.lease.milliseconds * (1 + clockRateMargin);
     for (const { node } of [...peers.all()]) {
       if (metadata.member(node)?.state === 'gone' && !this.#parting.has(node))
@@ -75,12 +85,15 @@ export class Neighbours {
     this.#connect();
   }
 
-  /** A peer reports its address. It is used only if the metadata does not know the node. */
+  /** A peer reports its address. */
   found(node: number, address: Address): void {
     const known = this.#met.get(node);
-    if (known === undefined) return;
-    this.#met.set(node, { ...known, address });
-    this.#connect();
+    if (known !== undefined) this.#met.set(node, { ...known, address });
+    const recorded = this.#context.metadata.member(node)?.address;
+    const hasMoved = recorded !== undefined && recorded.port !== 0 && !isSame(recorded, address);
+    const hadMoved = this.#moved.delete(node);
+    if (hasMoved) this.#moved.set(node, address);
+    if (known !== undefined || hasMoved || hadMoved) this.#connect();
   }
 
   /** False if the peers have not changed. */
@@ -140,9 +153,14 @@ export class Neighbours {
   }
 
   #addressOf({ node, name, address }: MemberRecord, contact: PeerAddress | undefined): PeerAddress {
-    const own = this.#context.options.nodes.find((original) => original.node === node);
+    const { nodes, nodeName, firstProcessAddress } = this.#context.options;
+    const own = nodes.find((original) => original.node === node);
     if (own !== undefined && own.address.port !== 0) return { node, name, address: own.address };
+    const newer = (name === nodeOfProcess(nodeName) ? firstProcessAddress : undefined) ?? this.#moved.get(node);
+    if (newer !== undefined) return { node, name, address: newer };
     // Without a reported address, the one at which the node called is used, if it is known.
     return { node, name, address: address.port === 0 && contact !== undefined ? contact.address : address };
   }
 }
+
+const isSame = (a: Address | undefined, b: Address): boolean => a?.host === b.host && a.port === b.port;

@@ -53,6 +53,8 @@ export interface NodeConfig {
   readonly join: JoinConfig | null;
   /** The address at which other nodes reach this one. */
   readonly address: Address;
+  /** For a further process: the `address` of the node's first process. */
+  readonly firstProcessAddress?: Address;
   readonly peerListen: Address;
   /** All ports on which the node may listen: for clients and for other nodes. */
   readonly ports: readonly ListenPort[];

@@ -42,6 +42,7 @@ export function configOfProcess(config: NodeConfig, process: number, processes: 
     nodes: [],
     join: { contacts: [first], replaces: null },
     address: { host: address.host, port: address.port + peerPort - peerListen.port },
+    firstProcessAddress: address,
     peerListen: { host: peerListen.host, port: peerPort },
     dataFolder: folderOfProcess(dataFolder, process),
   };

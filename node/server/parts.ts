@@ -243,6 +243,7 @@ class Parts implements NodeParts {
         nextIncarnation: async () => folder.nextIncarnation(),
         peerListen: config.peerListen,
         address: config.address,
+        firstProcessAddress: config.firstProcessAddress,
         secret: settings['cluster.secret'],
         otherSecrets: otherSecrets(settings),
         isRescue,

@@ -94,6 +94,15 @@ describe('the processes of a node', () => {
     }
   });
 
+  test.each([[[3]], [[2, 2, 2]]])('find each other after all peer ports have changed (%j)', async (processes) => {
+    const { cluster } = await started(735, processes);
+    for (const { node } of cluster.nodes) cluster.kill(node);
+    cluster.peerPort = 26_672;
+    for (const { node } of cluster.nodes) await cluster.restart(node);
+    const isConnected = ({ cluster: own }: MemoryNode) => own.isReady && own.status().nodes.every(({ up }) => up);
+    expect(await cluster.until(() => cluster.nodes.every(isConnected), 20_000)).toBe(true);
+  });
+
   test('leave one by one, or with their node', async () => {
     const { cluster, members } = await started(740, [2, 2, 2, 1]);
     const surplus = members[0]![1]!;

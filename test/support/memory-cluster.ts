@@ -9,6 +9,7 @@ import {
   defaultLimits,
   type Feed,
   type JoinRequest,
+  nodeOfProcess,
   openCluster,
   processName,
 } from '../../cluster/index.ts';
@@ -117,6 +118,8 @@ export class MemoryCluster {
   doorsOf: (node: number) => Readonly<Record<string, string>> = () => ({});
   /** The encryption keys of a node, read each time the node starts. */
   encryptionOf: (node: number) => EncryptionKeys = () => ({ key: null, oldKey: null });
+  /** The peer port of each node that starts from now on. */
+  peerPort = 25_672;
   /** The versions that all nodes know at first; undefined: all. */
   machineVersions: MachineVersions | undefined;
   /** The kinds of groups that all nodes know; undefined: all of the product. */
@@ -165,7 +168,7 @@ export class MemoryCluster {
   ): Promise<number | string> {
     const node = this.nodes.length + 1;
     let answer: number | string | undefined;
-    const request = { name, uuid: `uuid-${node}`, address: addressOf(node), ...rest };
+    const request = { name, uuid: `uuid-${node}`, address: this.#addressOf(node), ...rest };
     void this.node(through)
       .cluster.join(request)
       .then((result) => {
@@ -333,7 +336,12 @@ export class MemoryCluster {
   }
 
   #options(row: MemoryNode): ClusterOptions {
-    const peer = (node: number) => ({ node, name: this.nodes[node - 1]?.name ?? `n${node}`, address: addressOf(node) });
+    const peer = (node: number) => ({
+      node,
+      name: this.nodes[node - 1]?.name ?? `n${node}`,
+      address: this.#addressOf(node),
+    });
+    const first = this.nodes.find(({ name }) => name === nodeOfProcess(row.name))!;
     let incarnation = row.incarnation + 1;
     return {
       clusterName: 'memory',
@@ -349,7 +357,9 @@ export class MemoryCluster {
       },
       nodes: Array.from({ length: this.#count }, (_, i) => peer(i + 1)),
       contacts: row.node > this.#count ? this.nodes.map(({ node }) => peer(node)) : [],
-      peerListen: addressOf(row.node),
+      address: this.#addressOf(row.node),
+      ...(first === row ? {} : { firstProcessAddress: this.#addressOf(first.node) }),
+      peerListen: this.#addressOf(row.node),
       secret: 'a secret of the test',
       ...this.properties,
       doors: this.doorsOf(row.node),
@@ -361,6 +371,8 @@ export class MemoryCluster {
       ...(row.answersNoQuestions === true ? { answersQuestions: false } : {}),
     };
   }
-}
 
-const addressOf = (node: number) => ({ host: `n${node}`, port: 25_672 });
+  #addressOf(node: number) {
+    return { host: `n${node}`, port: this.peerPort };
+  }
+}

@@ -32,6 +32,7 @@ it('gives further processes a name, a folder and ports of their own, and joins t
     dataFolder: '/data/b/processes/3',
     join: { contacts: [{ host: '127.0.0.1', port: 25_672 }], replaces: null },
     address: { host: 'host2', port: 25_674 },
+    firstProcessAddress: { host: 'host2', port: 25_672 },
     peerListen: { host: '0.0.0.0', port: 25_674 },
     settings: { 'amqp.port': 5672, 'kafka.port': 9094, 'kafka.address': 'outside:19094', 'cluster.nodes': [] },
   });
