@@ -17,7 +17,7 @@ import { isVolatileGroup, metadataGroup, nodeOfVolatileGroup } from './machine/g
 import type { PipeId, QueueStatus } from './machine/machine.ts';
 import { blockedLeaves } from './machine/metadata/blocked-leaves.ts';
 import { replicasWanted, wouldLeaveOneCopy } from './machine/metadata/copies.ts';
-import { leavesWith, nodeNamesOf, nodesOf } from './machine/metadata/processes.ts';
+import { leavesWith, nodeNamesOf, nodeOfProcess, nodesOf } from './machine/metadata/processes.ts';
 import { MemberRefusal, refusalText } from './machine/metadata/refusals.ts';
 import { lossesOf } from './machine/metadata/zones.ts';
 import type { MetadataCommand, MetadataView, NodeAddress } from './machine/metadata-types.ts';
@@ -34,7 +34,7 @@ import type { Transaction } from './machine/streams/transactions/slot.ts';
 import { isInForce, notYetInForce } from './machine/versions.ts';
 import { Door, joinRefusalText } from './membership/joining.ts';
 import { openNodeLog } from './node-log.ts';
-import { type ClusterOptions, checkLimits, type HostEvents } from './options.ts';
+import { type ClusterOptions, checkLimits, type HostEvents, SecondClusterError } from './options.ts';
 import type { Pipe } from './origin/pipe.ts';
 import type { CommandReply, Source } from './origin/pipe-types.ts';
 import { changeWithPolicies } from './policies/policies.ts';
@@ -257,7 +257,12 @@ export async function openCluster(given: ClusterOptions, ports: Ports, events: H
   };
   let cluster: NodeCluster | null = null;
   const joining: TransportEvents['joining'] = (connection, guest) => cluster?.door.accept(connection, guest);
-  const host = new Host({
+  const expectedByOtherCluster: TransportEvents['expectedByOtherCluster'] = ({ name }) => {
+    // A cluster with other nodes was set up on purpose, so the caller is a leftover of an earlier one.
+    if ([...host.metadata.members()].every((member) => nodeOfProcess(member.name) === options.nodeName))
+      events.fatal(new SecondClusterError(`node ${name} expects ${options.nodeName} as a member of another cluster`));
+  };
+  const host: Host = new Host({
     options,
     ports,
     log,
@@ -268,7 +273,8 @@ export async function openCluster(given: ClusterOptions, ports: Ports, events: H
     rescuedLogs: options.isRescue === true ? await noteRescuedLogs(ports.disk, [...groups, ...streamGroups]) : null,
     incarnation,
     events,
-    createTransport: (transportEvents) => createTransport(ports, transportOptions, { ...transportEvents, joining }),
+    createTransport: (transportEvents) =>
+      createTransport(ports, transportOptions, { ...transportEvents, joining, expectedByOtherCluster }),
   });
   events.opened?.(host.groups, log);
   const filesLeft = () => {

@@ -193,7 +193,7 @@ export { isInForce, type Novelty, notYetInForce } from './machine/versions.ts';
 export { type Format, type Formation, FormationError, formCluster, parseFormat } from './membership/formation.ts';
 export { type Joining, joinCluster, type Membership, parseMembership } from './membership/joining.ts';
 export type { ClusterLimits, ClusterOptions, HostEvents, Selectors } from './options.ts';
-export { defaultLimits, LeftClusterError } from './options.ts';
+export { defaultLimits, LeftClusterError, SecondClusterError } from './options.ts';
 export { Broadcast } from './origin/broadcast.ts';
 export { justMade } from './origin/origin.ts';
 export { type Pipe, relayedTo } from './origin/pipe.ts';

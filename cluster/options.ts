@@ -97,6 +97,9 @@ export class LeftClusterError extends Error {
   readonly code = 'left';
 }
 
+/** This node has lost its data and formed a new cluster alone, while its earlier cluster still exists. Passed to `fatal`. */
+export class SecondClusterError extends Error {}
+
 export interface HostEvents {
   /** Reports an event to the operator. */
   log: ReportEvent;

@@ -9,7 +9,8 @@
 // prepared and missed the commit learns of it from any formatted node. Until a node has committed, a later format may replace a prepared one.
 //
 // A node that forms a cluster alone has nobody to dial, but other nodes may have joined it before it lost its data. These nodes keep dialling its
-// address, so it listens for them before it forms a new cluster.
+// address, so it listens for them before it forms a new cluster. It cannot know of nodes that are down or cut off; if one calls later, the node stops
+// (`SecondClusterError`).
 //
 // State owned: the listener and the connections, until the format is known. Connections begin with `transport/handshake.ts`, with the formation's id
 // instead of the cluster's; `transport/conversation.ts` follows. A formatted node answers the handshake with its cluster id and closes.

@@ -10,6 +10,9 @@
 // A node that has left the cluster is told so instead of the acceptor's proof: by an HMAC with a role of its own, and a text. Because this ends that
 // node's process, it counts only from a sender that knows the secret.
 //
+// A dialler of another cluster that expects the acceptor's number and name is refused only after its proof. The proof shows the acceptor that it may be a
+// member which lost its data and formed a second cluster.
+//
 // The proofs cover every byte of both introductions. So versions, lane, names and random bytes cannot be changed on the way, and no proof is valid
 // for a second connection or for the other role. The dialler proves itself first, so that an unknown caller gets no proof to attack.
 // Invariants: claims are acted upon only after the proof; no more than `messageBytesMax` bytes are ever stored.
@@ -48,6 +51,8 @@ export interface HandshakeParty {
   readonly check: (peer: Identity) => string | null;
   /** True if the node has left the cluster for good. */
   readonly isGone?: (peer: Identity) => boolean;
+  /** A node of another cluster has proved that it knows the secret, and expects a member with this node's number and name here. */
+  readonly expectedByOtherCluster?: (peer: Identity) => void;
 }
 
 export type HandshakeStep =
@@ -115,7 +120,7 @@ export function createDialHandshake(
         if (isFormation(their.identity.clusterId) && !isFormation(party.self.clusterId))
           return isPrepared(their.identity) ? tooEarly : refuse(emptyFolder);
         // The identity is checked before the proof only to refuse early: no claim is stored.
-        const unwanted = party.check(their.identity);
+        const unwanted = isForeign(their.identity, party.self) ? null : party.check(their.identity);
         if (unwanted !== null) return refuse(unwanted);
         introduced = { theirs: message.body, peer: their.identity };
         return {
@@ -123,6 +128,7 @@ export function createDialHandshake(
           bytes: encodeMessage(MessageKind.proof, prove(party.secret, 'dialler', ours, message.body)),
         };
       }
+      if (isForeign(introduced.peer, party.self)) return refuse(otherCluster);
       if (message.type === MessageKind.gone) return checkGone(party, message.body, ours, introduced.theirs);
       const proof = prove(party.secret, 'acceptor', ours, introduced.theirs);
       if (message.type !== MessageKind.proof || !isEqual(message.body, proof)) return refuse('wrong cluster secret');
@@ -155,7 +161,12 @@ export function createAcceptHandshake(party: HandshakeParty): Handshake {
       const secret = [party.secret, ...(party.otherSecrets ?? [])].find((one) =>
         isEqual(message.body, prove(one, 'dialler', theirs, ours)),
       );
-      if (message.type !== MessageKind.proof || secret === undefined) return refuse('wrong cluster secret');
+      const isProved = message.type === MessageKind.proof && secret !== undefined;
+      if (isForeign(their.identity, party.self)) {
+        if (isProved && secret !== '') party.expectedByOtherCluster?.(their.identity);
+        return refuse(otherCluster);
+      }
+      if (!isProved) return refuse('wrong cluster secret');
       if (party.isGone?.(their.identity)) return refuseLeftNode(secret, their.identity, theirs, ours);
       const unwanted = party.check(their.identity);
       if (unwanted !== null) return refuse(unwanted);
@@ -200,20 +211,20 @@ function checkIntroduction(their: Introduction, self: Identity): string | null {
   if (their.versionMin > max || their.versionMax < min)
     return `no common version: ${their.versionMin} to ${their.versionMax} offered, ${min} to ${max} known`;
   if (isJoining(their.identity.clusterId) || isJoining(self.clusterId)) return checkJoining(their.identity, self);
-  const reason = checkCluster(their.identity.clusterId, self.clusterId);
-  if (reason !== null) return reason;
+  if (isForeign(their.identity, self)) return their.target === self.node ? null : otherCluster;
+  const ids = [their.identity.clusterId, self.clusterId];
+  if (ids[0] !== ids[1] && ids.every(isFormation))
+    return 'has other settings for the cluster: its name, or the list of nodes';
   if (their.target !== self.node) return `node ${their.target} is not here, this is node ${self.node}`;
   if (their.identity.node === self.node) return `claims to be node ${self.node} as well`;
   return null;
 }
 
-/** A node without a cluster may learn that others have one. The asking side decides what follows from that. */
-function checkCluster(their: string, own: string): string | null {
-  if (their === own) return null;
-  if (isFormation(their) && isFormation(own))
-    return 'has other settings for the cluster: its name, or the list of nodes';
-  return isFormation(their) || isFormation(own) ? null : 'belongs to another cluster';
-}
+const otherCluster = 'belongs to another cluster';
+
+/** True if the nodes are members of different clusters. A node without a cluster may learn that others have one, and decides what follows from that. */
+const isForeign = ({ clusterId: their }: Identity, { clusterId: own }: Identity): boolean =>
+  their !== own && ![their, own].some((id) => isFormation(id) || isJoining(id));
 
 /** One side asks to join. Whether it may is decided after the handshake (`joining.ts`). */
 function checkJoining(their: Identity, self: Identity): string | null {

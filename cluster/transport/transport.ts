@@ -186,6 +186,7 @@ class PeerTransport implements Transport {
       nonce: this.#ports.random.bytes(nonceBytes),
       check: (peer) => (isFormation(peer.clusterId) || isJoining(peer.clusterId) ? null : this.#check(peer)),
       isGone: (peer) => peer.clusterId === this.#self.clusterId && this.#events.isGone(peer.node),
+      expectedByOtherCluster: (peer) => this.#events.expectedByOtherCluster?.(peer),
     };
   }
 

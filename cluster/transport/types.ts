@@ -70,6 +70,8 @@ export interface TransportEvents {
   met?(node: number, name: string): void;
   /** Another node reports that this one has left the cluster for good. */
   gone(reason: string): void;
+  /** A node of another cluster with the same secret expects a member with this node's number and name here. It is refused. */
+  expectedByOtherCluster?(caller: { readonly name: string }): void;
   /** A node that knows the secret asks to join. The callee now owns the connection. Absent: the connection is closed. */
   joining?(connection: Connection, peer: { readonly name: string; readonly uuid: string }): void;
 }

@@ -15,6 +15,9 @@ import type { NodeConfig } from './config.ts';
 /** The folder of a node's further processes, within that of the node. */
 export const processesFolder = 'processes';
 
+/** The file that marks the data folder of a second cluster (`server/data-folder.ts`). It stops all processes of the node. */
+export const secondClusterFile = 'second-cluster';
+
 export const folderOfProcess = (dataFolder: string, process: number): string =>
   process === 1 ? dataFolder : join(dataFolder, processesFolder, `${process}`);
 

@@ -4,6 +4,7 @@
 //                    (cluster/membership/joining.ts); whole or not at all
 //   joining          the UUID with which this node asks to join a cluster; removed once it has joined
 //   incarnation-<n>  one start of the node. Created exclusively, so a number is never given twice; only the newest stays. Names its process.
+//   second-cluster   present if the node has lost its data and formed a second cluster; the folder is then only opened for a rescue
 //   pid              the process id, for people and scripts; removed at a clean stop
 //
 // Invariants: a damaged folder, a folder in use, and one of another node or cluster are not changed at all. An incarnation number is durable before
@@ -37,7 +38,7 @@ import {
 } from '../../cluster/index.ts';
 import { accessProblem } from '../base/folder-access.ts';
 import type { NodeConfig } from '../config/config.ts';
-import { processesFolder } from '../config/process-config.ts';
+import { processesFolder, secondClusterFile } from '../config/process-config.ts';
 import { livenessOf, type ProcessName, processName } from './liveness.ts';
 
 export interface Identity {
@@ -76,6 +77,8 @@ export interface DataFolder {
   begin(): void;
   /** From now on the folder is refused without `cluster.rescue`. */
   rescue(): void;
+  /** Durably marks the folder as that of a second cluster. Returns the error that later starts get. */
+  markSecondCluster(): string;
   /** The first call returns the number of this start, each later one a new number. All are durable and were never used before. */
   nextIncarnation(): number;
   /** Called at a clean stop, after the last write to the folder. */
@@ -177,6 +180,10 @@ function openedFolder(config: NodeConfig, found: Identity | null, first: number,
     rescue() {
       if (identity === null) throw new Error('a folder without an identity has nothing to rescue');
       if (identity.isRescued !== true) identity = writeIdentity(path, { ...identity, isRescued: true });
+    },
+    markSecondCluster() {
+      replaceFile(path, secondClusterFile, '');
+      return secondClusterText(config);
     },
     nextIncarnation() {
       if (given) {
@@ -315,11 +322,17 @@ function refusal(config: NodeConfig, found: Found): string | null {
     const refused =
       identity.membership === null ? refusalOfFounder(config, identity) : refusalOfJoined(config, identity);
     if (refused !== null) return `${at} ${refused}`;
+    if (!isRescue && existsSync(join(config.dataFolder, secondClusterFile))) return secondClusterText(config);
     if (identity.isRescued === true && !isRescue)
       return `${at} its node went on alone, so it can never be part of its cluster again. To get more messages out of it, start it with --cluster.rescue accept-loss. For a new node choose an empty folder`;
   }
   return owner === null ? null : `${at} in use by process ${owner.pid}`;
 }
+
+const secondClusterText = ({ dataFolder, name }: NodeConfig): string =>
+  `data folder ${dataFolder}: node ${name} formed a second cluster on an empty folder, while its earlier cluster still expects it. ` +
+  'Replace the node in that cluster (warren cluster replace). To save the messages in this folder, start the node with ' +
+  `--cluster.rescue accept-loss and back it up. If the earlier cluster is obsolete, stop its nodes and delete ${join(dataFolder, secondClusterFile)}`;
 
 function refusalOfFounder({ node, name, nodes, join, settings }: NodeConfig, identity: Identity): string | null {
   if (join !== null)

@@ -5,7 +5,7 @@
 // A node started by a launcher has an IPC channel. It stops cleanly when the launcher ends, and ignores SIGINT, because Ctrl-C at a terminal reaches
 // the whole process group. Only the launcher may tell it to cut itself off from the other nodes (`orders.ts`).
 
-import { EncryptionError, FormationError, LeftClusterError } from '../../cluster/index.ts';
+import { EncryptionError, FormationError, LeftClusterError, SecondClusterError } from '../../cluster/index.ts';
 import { tokenFilesProblem } from '../access/tokens/create.ts';
 import { isMissingAddress } from '../base/errors.ts';
 import { ExitCode, RefusedStart } from '../base/exit-codes.ts';
@@ -123,6 +123,10 @@ export async function runProcess(
     if (error instanceof LeftClusterError) {
       log.fatal({ reason: error.message }, 'the node ends');
       process.exit(ExitCode.left);
+    }
+    if (error instanceof SecondClusterError) {
+      log.fatal({ reason: error.message }, 'the node ends');
+      refuse(opened.folder.markSecondCluster());
     }
     log.fatal({ err: error }, 'the node ends because of an error');
     process.exit(ExitCode.failed);

@@ -18,7 +18,7 @@ import { processName } from '../../cluster/index.ts';
 import { ExitCode } from '../base/exit-codes.ts';
 import type { Log } from '../base/logger.ts';
 import type { NodeConfig } from '../config/config.ts';
-import { configOfProcess, folderOfProcess, processesFolder } from '../config/process-config.ts';
+import { configOfProcess, folderOfProcess, processesFolder, secondClusterFile } from '../config/process-config.ts';
 import type { KnownProcess, ProcessState } from '../observe/node-health.ts';
 import { ClientPorts, type Taker } from './client-ports.ts';
 import type { ToParent, ToProcess } from './messages.ts';
@@ -214,7 +214,8 @@ class Parent {
       // The node may need the process again: its setting was lower only for a while.
       return this.#stateChanged();
     }
-    if (code === ExitCode.refused && one.number === 1 && !one.hasServed) {
+    const isSecondCluster = existsSync(join(this.#config.dataFolder, secondClusterFile));
+    if (code === ExitCode.refused && one.number === 1 && (!one.hasServed || isSecondCluster)) {
       // The user has to fix this; a restart would not help.
       this.#failed(ExitCode.refused);
       return this.stop();

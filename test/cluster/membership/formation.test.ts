@@ -2,9 +2,11 @@
 
 import { describe, expect, it } from 'vitest';
 import { type Format, type Formation, FormationError, formCluster } from '../../../cluster/membership/formation.ts';
+import { SecondClusterError } from '../../../cluster/options.ts';
 import { createTransport } from '../../../cluster/transport/transport.ts';
 import type { Transport } from '../../../cluster/transport/types.ts';
 import { createMemoryClock } from '../../support/memory-clock.ts';
+import { MemoryCluster } from '../../support/memory-cluster.ts';
 import { createMemoryNetwork } from '../../support/memory-net.ts';
 import { createMemoryRandom } from '../../support/memory-random.ts';
 import { testSeeds } from '../../support/seed.ts';
@@ -253,5 +255,45 @@ describe('a node without its data', () => {
     );
     expect(row.prepared).toBeNull();
     expect(founders.refusals).toContain('n3: node n1 has an empty data folder');
+  });
+});
+
+describe('a node that a member of another cluster calls', () => {
+  /** Starts a cluster, then a node of another cluster that expects node 1 as its member. Returns the fatal error of node 1. */
+  async function called(nodes: number, processes: number, secret?: string): Promise<Error | null> {
+    const cluster = new MemoryCluster(nodes, 5);
+    await cluster.start();
+    await cluster.clock.run(2_000);
+    for (let position = 2; position <= processes; position++) await cluster.addProcess(1, position);
+    const { clock, random, network } = cluster;
+    const refusals: string[] = [];
+    const caller = createTransport(
+      { clock, random, net: network.endpoint('n9') },
+      {
+        ...{ clusterId: 'earlier', node: 9, nodeName: 'n9', nodeUuid: 'u9', incarnation: 1 },
+        listen: addressOf(9).address,
+        peers: [{ node: 1, name: 'n1', address: { host: 'n1', port: cluster.peerPort } }],
+        secret: secret ?? 'a secret of the test',
+        ...{ frameBytesMax: 1024, handshakeMilliseconds: 1_000, redialMilliseconds: 50, redialMillisecondsMax: 500 },
+      },
+      {
+        ...{ frame() {}, up() {}, down() {}, drained() {}, gone() {}, isGone: () => false },
+        refused: (_address, reason) => refusals.push(reason),
+        checkPeer: () => 'known with another UUID',
+      },
+    );
+    await caller.start();
+    await clock.run(100);
+    expect([caller.isUp(1), refusals]).toEqual([false, ['refused by the other side: belongs to another cluster']]);
+    return cluster.node(1).fatal;
+  }
+
+  it.each([1, 2])('stops if it has formed its cluster alone (processes: %i)', async (processes) => {
+    expect(await called(1, processes)).toBeInstanceOf(SecondClusterError);
+  });
+
+  it('continues if its cluster has other nodes, or the caller does not know the secret', async () => {
+    expect(await called(3, 1)).toBeNull();
+    expect(await called(1, 1, 'another secret')).toBeNull();
   });
 });

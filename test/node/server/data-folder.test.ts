@@ -330,3 +330,17 @@ describe('a second process', () => {
     expect(refusedUntouched(of)).toContain('in use by process');
   });
 });
+
+it('opens the folder of a second cluster only for a rescue, until its mark is deleted', () => {
+  const folder = formed();
+  mkdirSync(join(folder.path, 'store'));
+  writeFileSync(join(folder.path, 'store', 'manifest'), '');
+  folder.begin();
+  const error = folder.markSecondCluster();
+  folder.release();
+  expect(error).toContain('formed a second cluster');
+  expect(checkDataFolder(config())).toBe(error);
+  expect(checkDataFolder(config('--cluster.rescue', 'accept-loss'))).toBeNull();
+  unlinkSync(error.split(' delete ')[1]!);
+  expect(checkDataFolder(config())).toBeNull();
+});
