@@ -7,6 +7,7 @@ import { createServer, createConnection as dial, type Server, type Socket } from
 import { createServer as createTlsServer, TLSSocket, type Server as TlsServer } from 'node:tls';
 import type { Address, CertifiedName, Connection, ListenAddress, Net, PeerProof } from '../ports.ts';
 import { namesOf } from './certificate.ts';
+import { CertifiedSockets } from './certified-sockets.ts';
 import { paceWrites } from './paced-writes.ts';
 
 export interface NetOptions {
@@ -66,7 +67,7 @@ export interface OsNet extends Net {
    * identity.
    */
   serve(address: ListenAddress, server: Server): Promise<number>;
-  /** Replaces the identity for new handshakes of all TLS listeners. */
+  /** Replaces the identity for new handshakes of all TLS listeners, and closes the connections of clients whose certificates it revokes. */
   identify(tls: TlsIdentity): void;
 }
 
@@ -74,12 +75,14 @@ export function createNet(options: Partial<NetOptions> = {}): OsNet {
   const settings: NetOptions = { ...netDefaults, ...options };
   let { tls } = settings;
   const secureServers = new Set<TlsServer>();
+  const certified = new CertifiedSockets();
   const serve = async (address: ListenAddress, server: Server, first = server): Promise<number> => {
     const port = await settings.listen(first, address);
     // No client has been accepted yet: that takes another turn of the event loop.
     if (tls !== null) {
       const secure = server as TlsServer;
       secure.setSecureContext(secureOptions(tls));
+      secure.prependListener('secureConnection', (socket) => certified.watch(socket, true));
       secureServers.add(secure);
       secure.once('close', () => secureServers.delete(secure));
     }
@@ -105,6 +108,7 @@ export function createNet(options: Partial<NetOptions> = {}): OsNet {
     identify(identity) {
       tls = identity;
       for (const server of secureServers) server.setSecureContext(secureOptions(identity));
+      certified.closeRevoked(identity.revoked);
     },
   };
 }

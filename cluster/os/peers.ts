@@ -11,6 +11,7 @@ import {
   type TLSSocket,
 } from 'node:tls';
 import type { Address, Connection, Net, PeerProof } from '../ports.ts';
+import { CertifiedSockets } from './certified-sockets.ts';
 import { dialSocket, type NetOptions, netDefaults, OsConnection, startListening } from './net.ts';
 
 /** A node's identity for other nodes, in PEM. */
@@ -27,7 +28,7 @@ export interface PeerTls {
 }
 
 export interface PeerNet extends Net {
-  /** Replaces the identity for new connections. */
+  /** Replaces the identity for new connections, and closes the connections to nodes whose certificates it revokes. */
   identify(tls: PeerTls): void;
 }
 
@@ -51,10 +52,16 @@ export function createPeerNet(identity: PeerTls, options: Partial<NetOptions> = 
       // Refused in the handshake of nodes, so that both sides are told the reason.
       rejectUnauthorized: false,
     }) as const;
+  const certified = new CertifiedSockets();
+  const connectionOf = (socket: TLSSocket): Connection => {
+    // An overlooked renewal must not stop a running cluster, so connections between nodes outlast their certificates.
+    certified.watch(socket, false);
+    return new OsConnection(socket, settings, proofOf(socket));
+  };
   return {
     async listen(address, onConnection) {
       const secure = createTlsServer({ ...secureOptions(), handshakeTimeout: tls.handshakeMilliseconds });
-      secure.on('secureConnection', (socket) => onConnection(new OsConnection(socket, settings, proofOf(socket))));
+      secure.on('secureConnection', (socket) => onConnection(connectionOf(socket)));
       secure.on('tlsClientError', (_, socket) => socket.destroy());
       const silent = new Set<Socket>();
       const server = createServer(tcp, (socket) => {
@@ -92,7 +99,7 @@ export function createPeerNet(identity: PeerTls, options: Partial<NetOptions> = 
       const context = createSecureContext(secureOptions());
       dialSocket(address, settings, (error, socket) => {
         if (socket === null) return done(error, null);
-        secureSocket(socket, context, tls.handshakeMilliseconds, settings, (problem, connection) => {
+        secureSocket(socket, context, tls.handshakeMilliseconds, connectionOf, (problem, connection) => {
           if (tls.takesPlain && isFromPlainNode(problem, socket)) connectPlainly(address, settings, done);
           else done(problem, connection);
         });
@@ -100,6 +107,7 @@ export function createPeerNet(identity: PeerTls, options: Partial<NetOptions> = 
     },
     identify(next) {
       tls = next;
+      certified.closeRevoked(next.revoked);
     },
   };
 }
@@ -119,7 +127,7 @@ function secureSocket(
   socket: Socket,
   secureContext: ReturnType<typeof createSecureContext>,
   milliseconds: number,
-  settings: NetOptions,
+  connectionOf: (socket: TLSSocket) => Connection,
   done: Done,
 ): void {
   const secure = connectSecurely({
@@ -140,7 +148,7 @@ function secureSocket(
   secure.once('secureConnect', () => {
     clearTimeout(timer);
     secure.off('error', failed);
-    done(null, new OsConnection(secure, settings, proofOf(secure)));
+    done(null, connectionOf(secure));
   });
 }
 
