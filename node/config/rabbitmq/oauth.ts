@@ -1,7 +1,6 @@
 // Keys of rabbitmq.conf: who may log in, and tokens of an OAuth 2 provider.
 
 import { readSize } from '../../base/quantities.ts';
-import type { Key } from '../../settings/index.ts';
 import { oauthSettings } from '../../settings/oauth.ts';
 import { type Rule, type Rules, same, to, unused, usually } from './rule.ts';
 
@@ -45,21 +44,14 @@ const firstFrame: Rule = (value) => {
 };
 
 const oneOnly =
-  'Warren takes tokens of one provider, for one resource server: name them with auth_oauth2.issuer (or auth_oauth2.jwks_uri) and auth_oauth2.resource_server_id';
+  'Warren accepts tokens of one provider, for one resource server. Remove this key, and name them with auth_oauth2.issuer (or auth_oauth2.jwks_uri) and auth_oauth2.resource_server_id';
 
-/** Providers and resource servers by name. A node that takes tokens cannot start if the file has only these. */
+/** Named providers and resource servers decide which tokens are valid, so a node that accepts tokens must not ignore them. */
 const named: Rule = (_, others) => {
   const takesTokens =
     others.given('auth.backends')?.includes('oauth2') ??
     others.family('auth_backends.').some((name) => backends[name] === 'oauth2');
-  const has = (key: Key, ...names: readonly string[]) =>
-    others.given(key) !== undefined || names.some((name) => others.family(`auth_oauth2.${name}`).length > 0);
-  const hasKeys =
-    has('oauth.issuer', 'issuer') ||
-    has('oauth.jwks.uri', 'jwks_uri', 'jwks_url') ||
-    has('oauth.signing.keys', 'signing_keys.');
-  const isComplete = hasKeys && has('oauth.resource.server.id', 'resource_server_id');
-  return takesTokens && !isComplete ? { error: oneOnly } : { unused: oneOnly };
+  return takesTokens ? { error: oneOnly } : { unused: oneOnly };
 };
 
 const alwaysChecked = "the provider's certificate is always checked";

@@ -374,7 +374,7 @@ management.oauth_authorization_endpoint_params.resource = rabbitmq
     expect(errorOf(plain)).toMatch(/with https:/);
   });
 
-  it('says that its providers and resource servers by name are the cause if it has no others', () => {
+  it('rejects named providers and resource servers if the node accepts tokens', () => {
     const named = `
 auth_oauth2.resource_servers.1.id = shop
 auth_oauth2.oauth_providers.a.issuer = https://a.example
@@ -383,13 +383,11 @@ auth_oauth2.default_oauth_provider = a
 `;
     const file = `${named}auth_backends.1 = oauth2\n`;
     const [id, issuer] = ['auth_oauth2.resource_server_id = shop\n', 'auth_oauth2.issuer = https://a.example\n'];
-    for (const lacking of [file, file + id, file + issuer])
-      expect(errorOf(lacking)).toMatch(
+    for (const text of [file, file + id, file + issuer, file + id + issuer])
+      expect(errorOf(text)).toMatch(
         /^auth_oauth2.resource_servers.1.id, .*line 2\): .*one provider.* auth_oauth2.issuer .*auth_oauth2.resource_server_id$/,
       );
     expect(() => settingsOf(named, { WARREN_AUTH_BACKENDS: 'internal,oauth2' })).toThrow('one provider');
-    expect(unusedOf(file + id + issuer)).toContain('one provider');
-    expect(settingsOf(file + id, { WARREN_OAUTH_JWKS_URI: 'https://a.example' })['auth.backends']).toEqual(['oauth2']);
     expect(settingsOf(file, { WARREN_AUTH_BACKENDS: 'internal' })['auth.backends']).toEqual(['internal']);
   });
 
