@@ -105,8 +105,8 @@ export class Sessions {
     const now = this.#context.wall();
     if (principal.grant !== undefined && principal.grant.expiresAt <= now) return null;
     const isOver = now - usedAt > this.#context.idleMilliseconds || now - openedAt > sessionMillisecondsMax;
-    if (isOver || usedAt > now + clockMilliseconds || this.#context.signOuts.has({ id, openedAt })) return null;
-    return { id, principal, openedAt, usedAt };
+    const session = { id, principal, openedAt, usedAt };
+    return isOver || usedAt > now + clockMilliseconds || this.#context.signOuts.has(session) ? null : session;
   }
 
   /** Returns a token that lasts longer; null: the present one is new enough. */
