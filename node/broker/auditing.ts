@@ -4,6 +4,7 @@
 import type { Deed } from '../access/audit-entry.ts';
 import type { Reply } from './api.ts';
 import type { SessionContext } from './context.ts';
+import { OutcomeUnknown } from './unavailable.ts';
 
 type Author = Pick<SessionContext, 'broker' | 'info'>;
 
@@ -21,13 +22,12 @@ export function noted<T>(
   details?: { readonly [name: string]: unknown },
 ): Reply<T> {
   if (session.broker.options.note === undefined) return reply;
+  const add = (name: string, result: string) =>
+    note(session, { event, object: name, result, ...(details === undefined ? {} : { details }) });
   return (outcome) => {
-    note(session, {
-      event,
-      object: object === '' && outcome.ok ? nameIn(outcome.value) : object,
-      result: outcome.ok ? 'ok' : outcome.error.detail,
-      ...(details === undefined ? {} : { details }),
-    });
+    if (outcome.ok) add(object === '' ? nameIn(outcome.value) : object, 'ok');
+    else add(object, outcome.error.detail);
+    if (!outcome.ok && outcome.error instanceof OutcomeUnknown) outcome.error.onApplied = () => add(object, 'ok');
     reply(outcome);
   };
 }

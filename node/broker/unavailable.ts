@@ -1,17 +1,38 @@
 // Errors for clients while the metadata, or a queue, has no majority.
 
-import type { QueueRecord } from '../../cluster/index.ts';
+import { type CommandReply, type QueueRecord, ResultCode } from '../../cluster/index.ts';
 import { BrokerError } from '../base/errors.ts';
+import type { Reply } from '../base/outcome.ts';
 
 export const metadataUnavailable = () =>
   new BrokerError('unavailable', 'the cluster has no majority of its nodes at the moment');
 
 /** The error for a change that was proposed and not confirmed in time. */
-export const outcomeUnknown = () =>
-  new BrokerError(
-    'unavailable',
-    'outcome unknown: no majority of the nodes confirmed the change in time. It may still be applied, so check before you repeat it',
-  );
+export class OutcomeUnknown extends BrokerError {
+  /** Called if this node learns later that the change was applied. */
+  onApplied = (): void => {};
+
+  constructor() {
+    super(
+      'unavailable',
+      'outcome unknown: no majority of the nodes confirmed the change in time. It may still be applied, so check before you repeat it',
+    );
+  }
+}
+
+/** Returns the callback for a proposed change. It passes the result to `known`, or fails `reply` with `OutcomeUnknown`. */
+export function onResult(reply: Reply<never>, known: NonNullable<CommandReply['late']>): CommandReply {
+  let error: OutcomeUnknown | undefined;
+  const answer: CommandReply = (result) => {
+    if (result !== null) return known(result);
+    error = new OutcomeUnknown();
+    reply({ ok: false, error });
+  };
+  const late: CommandReply['late'] = ({ code }) => {
+    if (code === ResultCode.ok) error?.onApplied();
+  };
+  return Object.assign(answer, { late });
+}
 
 export const shardUnavailable = (shard: number) =>
   new BrokerError('unavailable', `shard ${shard} has no majority of its replicas at the moment`);

@@ -34,7 +34,7 @@ import { takesWhole } from '../publish/home-commit.ts';
 import { type ReaderSum, readerSums } from '../reader-sums.ts';
 import type { TopicPartition } from '../topics/api.ts';
 import { TransactionQuestions } from '../transactions/questions.ts';
-import { metadataUnavailable, outcomeUnknown } from '../unavailable.ts';
+import { metadataUnavailable, OutcomeUnknown } from '../unavailable.ts';
 import { type Drain, type DrainedNode, drain } from './drain.ts';
 import { moveReader, placeOfReader, type ReaderMove } from './reader-moves.ts';
 import { Restoring } from './restoring.ts';
@@ -154,7 +154,7 @@ export class Administration {
     const refusal = await this.#cluster.setReplication(replication, isForced);
     if (refusal === undefined) {
       this.changes.recordUnknown(by, 'setReplication', { replication, before });
-      throw outcomeUnknown();
+      throw new OutcomeUnknown();
     }
     if (refusal !== null) throw new BrokerError('precondition-failed', refusal);
     this.changes.record(by, 'setReplication', { replication, before });
@@ -195,7 +195,7 @@ export class Administration {
       };
       this.#cluster.changeMetadata(command, Object.assign(reply, { late }));
     });
-    if (result === null) throw outcomeUnknown();
+    if (result === null) throw new OutcomeUnknown();
     if (result.code === ResultCode.notFound) throw new BrokerError('not-found', 'it is no longer there');
     if (result.code === ResultCode.refused) throw new BrokerError('precondition-failed', refusalText(result.value));
     this.changes.add(by, command, deleted);

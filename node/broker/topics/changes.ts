@@ -31,7 +31,7 @@ import { noted } from '../auditing.ts';
 import type { BrokerOptions, SessionContext } from '../context.ts';
 import { plain } from '../topology/arguments.ts';
 import { bind, differentQueue, invalidQueue } from '../topology/topology.ts';
-import { outcomeUnknown } from '../unavailable.ts';
+import { onResult } from '../unavailable.ts';
 import type { NewTopic, ShownSetting, TopicChange, TopicChanged } from './api.ts';
 import { changeByParts, lacksParameter } from './by-parts.ts';
 import { editedList, isKnownSetting, settingProblem, settingsShown, unmetPromise } from './settings.ts';
@@ -100,19 +100,23 @@ export function changeTopic(
       ? bindAgain(session, topic, succeed, fail)
       : succeed();
   if (command === null) return finish();
-  send(session, command, topic, (result) => {
-    if (result === null) return fail(outcomeUnknown());
-    if (result.code === ResultCode.ok) {
-      const { tallies } = session.broker;
-      for (let left = added; left > 0; left--) tallies.queueCreated(null);
-      if (command.kind === 'deleteTopic') for (const _ of topic!.partitions) tallies.queueDeleted(null);
-      return finish();
-    }
-    if (result.code === ResultCode.notFound) return fail(noTopic(session.vhost, change.name));
-    if (result.code === ResultCode.inequivalent) return refuse(0, leftPart);
-    if (attempts > 1 && outdated.includes(result.value)) return changeTopic(session, change, reply, attempts - 1);
-    refuse(result.value);
-  });
+  send(
+    session,
+    command,
+    topic,
+    onResult(reply, (result) => {
+      if (result.code === ResultCode.ok) {
+        const { tallies } = session.broker;
+        for (let left = added; left > 0; left--) tallies.queueCreated(null);
+        if (command.kind === 'deleteTopic') for (const _ of topic!.partitions) tallies.queueDeleted(null);
+        return finish();
+      }
+      if (result.code === ResultCode.notFound) return fail(noTopic(session.vhost, change.name));
+      if (result.code === ResultCode.inequivalent) return refuse(0, leftPart);
+      if (attempts > 1 && outdated.includes(result.value)) return changeTopic(session, change, reply, attempts - 1);
+      refuse(result.value);
+    }),
+  );
 }
 
 /** Only changes by parts (`by-parts.ts`) meet this. */

@@ -35,7 +35,7 @@ import type { BrokerOptions, SessionContext } from '../context.ts';
 import { generatedPrefix, keepsGroups, subscriptionMark } from '../names.ts';
 import { checkReplyName, isReplyName } from '../replies.ts';
 import type { Resource } from '../rights.ts';
-import { metadataUnavailable, outcomeUnknown } from '../unavailable.ts';
+import { metadataUnavailable, onResult } from '../unavailable.ts';
 import { textOf, typeOf } from './argument-values.ts';
 import {
   differenceHere,
@@ -312,9 +312,8 @@ export function declareQueue(session: SessionContext, asked: Declaration, reply:
       home,
       near: cluster.ledShards(),
     },
-    (result) => {
+    onResult(reply, (result) => {
       const queue = cluster.metadata.queue(vhost, name);
-      if (result === null) return fail(reply, outcomeUnknown());
       if (result.code === ResultCode.refused)
         return fail(reply, refusedDeclaration(`queue '${name}' in vhost '${vhost}'`, result.value));
       // The queue is new, so it is empty; or it was deleted since.
@@ -323,7 +322,7 @@ export function declareQueue(session: SessionContext, asked: Declaration, reply:
         return reply({ ok: true, value: { name, messages: 0, consumers: 0 } });
       }
       answerDeclared(session, queue, wanted, reply);
-    },
+    }),
   );
 }
 
@@ -368,23 +367,29 @@ export function deleteQueue(
     });
   const flags = (ifUnused ? RemoveFlag.ifUnused : 0) | (ifEmpty ? RemoveFlag.ifEmpty : 0);
   // The shard seals the queue. From then on the deletion is certain, whichever node completes it.
-  cluster.pipe(queue.shard).remove(session, queue.uid, flags, (result) => {
-    if (result === null) return fail(reply, unavailable(queue));
-    if (result.code === ResultCode.inUse)
-      return fail(reply, new BrokerError('precondition-failed', `queue '${name}' in vhost '${vhost}' in use`));
-    if (result.code === ResultCode.notEmpty)
-      return fail(reply, new BrokerError('precondition-failed', `queue '${name}' in vhost '${vhost}' not empty`));
-    deleteRecord(session, queue, result.value, reply);
-  });
+  cluster.pipe(queue.shard).remove(
+    session,
+    queue.uid,
+    flags,
+    onResult(reply, (result) => {
+      if (result.code === ResultCode.inUse)
+        return fail(reply, new BrokerError('precondition-failed', `queue '${name}' in vhost '${vhost}' in use`));
+      if (result.code === ResultCode.notEmpty)
+        return fail(reply, new BrokerError('precondition-failed', `queue '${name}' in vhost '${vhost}' not empty`));
+      deleteRecord(session, queue, result.value, reply);
+    }),
+  );
 }
 
 function deleteRecord(session: SessionContext, queue: QueueRecord, messages: number, reply: Reply<Count>): void {
   const { cluster, tallies } = session.broker;
-  cluster.changeMetadata({ kind: 'deleteQueue', uid: queue.uid }, (deleted) => {
-    if (deleted === null) return fail(reply, outcomeUnknown());
-    tallies.queueDeleted(queue.exclusive === null ? null : session);
-    reply({ ok: true, value: { messages } });
-  });
+  cluster.changeMetadata(
+    { kind: 'deleteQueue', uid: queue.uid },
+    onResult(reply, () => {
+      tallies.queueDeleted(queue.exclusive === null ? null : session);
+      reply({ ok: true, value: { messages } });
+    }),
+  );
 }
 
 /** `retry` is called if the purge must wait for messages that may come back. */
@@ -401,12 +406,16 @@ export function purgeQueue(
   const unsuited = streamRefusal(cluster.metadata, queue, 'queue.purge');
   if (unsuited !== null) return fail(reply, unsuited);
   const flags = takesReceived && isInForce('workFeatures', cluster.metadata.machineVersion) ? PurgeFlag.received : 0;
-  cluster.pipe(queue.shard).purge(session, queue.uid, flags, (result) => {
-    if (result === null) fail(reply, unavailable(queue));
-    else if (result.code === ResultCode.noQueue) fail(reply, noQueue(queue.vhost, name));
-    else if (result.code === ResultCode.returning) retry(queue);
-    else reply({ ok: true, value: { messages: result.value } });
-  });
+  cluster.pipe(queue.shard).purge(
+    session,
+    queue.uid,
+    flags,
+    onResult(reply, (result) => {
+      if (result.code === ResultCode.noQueue) fail(reply, noQueue(queue.vhost, name));
+      else if (result.code === ResultCode.returning) retry(queue);
+      else reply({ ok: true, value: { messages: result.value } });
+    }),
+  );
 }
 
 // -- exchanges --------------------------------------------------------------------------------------------------------------------
@@ -494,14 +503,13 @@ export function declareExchange(session: SessionContext, wanted: ExchangeDeclara
     );
   cluster.changeMetadata(
     { kind: 'declareExchange', vhost, name, type, durable, autoDelete, internal, arguments: plain(args) },
-    (result) => {
+    onResult(reply, (result) => {
       const exchange = cluster.metadata.exchange(vhost, name);
-      if (result === null) return fail(reply, outcomeUnknown());
       if (result.code === ResultCode.refused)
         return fail(reply, refusedDeclaration(`exchange '${name}' in vhost '${vhost}'`, result.value));
       if (exchange === undefined) succeed(reply);
       else answerExchange(exchange, wanted, reply);
-    },
+    }),
   );
 }
 
@@ -526,12 +534,14 @@ export function deleteExchange(session: SessionContext, name: string, ifUnused: 
   const refused = session.rights.refusal('declare and delete exchanges', 'exchange', name);
   if (refused !== null) return fail(reply, refused);
   if (cluster.metadata.exchange(vhost, name) === undefined) return succeed(reply);
-  cluster.changeMetadata({ kind: 'deleteExchange', vhost, name, ifUnused }, (result) => {
-    if (result === null) fail(reply, outcomeUnknown());
-    else if (result.code === ResultCode.inUse)
-      fail(reply, new BrokerError('precondition-failed', `exchange '${name}' in vhost '${vhost}' in use`));
-    else succeed(reply);
-  });
+  cluster.changeMetadata(
+    { kind: 'deleteExchange', vhost, name, ifUnused },
+    onResult(reply, (result) => {
+      if (result.code === ResultCode.inUse)
+        fail(reply, new BrokerError('precondition-failed', `exchange '${name}' in vhost '${vhost}' in use`));
+      else succeed(reply);
+    }),
+  );
 }
 
 // -- bindings ---------------------------------------------------------------------------------------------------------------------
@@ -619,29 +629,35 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
   const weight = kind === 'bind' ? selectiveBindings.weigh(vhost, binding) : 0;
   if (weight instanceof BrokerError) return fail(reply, weight);
   const answered = weight === 0 ? null : selectiveBindings.reserve(vhost, weight);
-  cluster.changeMetadata({ kind, ...wanted }, (result) => {
+  const unknown: Reply<never> = (outcome) => {
     answered?.();
-    if (result === null) fail(reply, outcomeUnknown());
-    else if (result.code === ResultCode.notFound && kind === 'unbind') succeed(reply);
-    else if (result.code === ResultCode.notFound)
-      fail(reply, missingEnd(session, binding) ?? noExchange(vhost, source));
-    else if (result.code === ResultCode.refused) {
-      const text = `binding of '${destination.name}' to exchange '${source}'`;
-      fail(reply, invalidMatch(args) ?? refusedDeclaration(text, result.value));
-    } else if (kind === 'unbind' && binding.isSubscription !== true && notesIn(wanted) !== null) {
-      // Removing the binding of an SNS subscription ends the subscription, so its record must not remain.
-      const record = {
-        vhost,
-        component: subscriptionComponent,
-        name: subscriptionRecordName(source, destination.name),
-      };
-      if (cluster.metadata.parameters.parameter(vhost, record.component, record.name) === undefined) succeed(reply);
-      else
-        cluster.changeMetadata({ kind: 'clearParameter', ...record }, (cleared) =>
-          cleared === null ? fail(reply, metadataUnavailable()) : succeed(reply),
-        );
-    } else succeed(reply);
-  });
+    reply(outcome);
+  };
+  cluster.changeMetadata(
+    { kind, ...wanted },
+    onResult(unknown, (result) => {
+      answered?.();
+      if (result.code === ResultCode.notFound && kind === 'unbind') succeed(reply);
+      else if (result.code === ResultCode.notFound)
+        fail(reply, missingEnd(session, binding) ?? noExchange(vhost, source));
+      else if (result.code === ResultCode.refused) {
+        const text = `binding of '${destination.name}' to exchange '${source}'`;
+        fail(reply, invalidMatch(args) ?? refusedDeclaration(text, result.value));
+      } else if (kind === 'unbind' && binding.isSubscription !== true && notesIn(wanted) !== null) {
+        // Removing the binding of an SNS subscription ends the subscription, so its record must not remain.
+        const record = {
+          vhost,
+          component: subscriptionComponent,
+          name: subscriptionRecordName(source, destination.name),
+        };
+        if (cluster.metadata.parameters.parameter(vhost, record.component, record.name) === undefined) succeed(reply);
+        else
+          cluster.changeMetadata({ kind: 'clearParameter', ...record }, (cleared) =>
+            cleared === null ? fail(reply, metadataUnavailable()) : succeed(reply),
+          );
+      } else succeed(reply);
+    }),
+  );
 }
 
 /** The queue's shard may have sealed it just before it was to stay. */
