@@ -2,8 +2,10 @@
 //
 //   note ──► lines that wait ──► one write at a time, durable at its end ──► the newest file; full: the next one, and the oldest goes
 //
-// State owned: the files, and lines that wait. Invariants: a line is written once. If the disk is too slow or fails, lines are dropped, and the next one that is
-// written says how many. No line is longer than `lineBytesMax`, so that no client can fill the log, or an answer, with a few entries.
+// A slow disk delays clients (`whenCaughtUp`), and loses no line. A disk that fails writes delays no client, because consumers must be able to empty a
+// full one: lines then wait in memory for a retry, and only those beyond `waitingBytesMax` are dropped and counted.
+//
+// State owned: the files, and the lines and clients that wait. Invariants: a line is written once. No line is longer than `lineBytesMax`, so that no client can fill the log, or an answer, with a few entries.
 
 import { mkdirSync, readdirSync, statSync, unlinkSync } from 'node:fs';
 import { type FileHandle, open, readFile } from 'node:fs/promises';
@@ -36,7 +38,10 @@ export interface AuditFilter {
 }
 
 const fileBytesMax = 2 * 1024 * 1024;
+/** Clients are delayed while more than this waits for the disk. */
+const backlogBytes = 1024 * 1024;
 const waitingBytesMax = 8 * 1024 * 1024;
+const retryMilliseconds = 1_000;
 /** The longest answer, 1,000 lines, must fit into one answer between nodes. */
 const lineBytesMax = 4_000;
 /** Texts of a line that is too long are cut to this many characters. */
@@ -56,12 +61,15 @@ export class Audit {
   readonly #node: string;
   readonly #wall: () => number;
   readonly #log: Pick<Log, 'error'>;
-  #waiting: string[] = [];
+  /** Includes the lines of the write in progress. */
+  readonly #waiting: string[] = [];
   #waitingBytes = 0;
   #dropped = 0;
   #writing: Promise<void> | null = null;
-  /** Called when the lines of this moment are written, or dropped. */
-  #readers: (() => void)[] = [];
+  /** Called when the lines of this moment are written, or their write has failed. */
+  readonly #readers: (() => void)[] = [];
+  readonly #delayed: (() => void)[] = [];
+  #retry: NodeJS.Timeout | undefined;
   #file: { readonly handle: FileHandle; readonly at: number; bytes: number } | null = null;
   #hasFailed = false;
   /** Frequent entries that were written since `#repeatsSince`. */
@@ -81,15 +89,33 @@ export class Audit {
   readonly note = ({ isFrequent = false, ...entry }: AuditEntry): void => {
     const kept = isFrequent ? this.#thinned(entry) : entry;
     if (kept === null) return;
-    if (this.#waitingBytes > waitingBytesMax) {
+    if (this.#hasFailed && this.#waitingBytes > waitingBytesMax) {
       this.#dropped++;
       return;
     }
-    const line = `${lineOf({ at: this.#wall(), node: this.#node, ...kept })}\n`;
+    const line = this.#lineOf(kept);
     this.#waiting.push(line);
     this.#waitingBytes += line.length;
-    this.#writing ??= this.#write();
+    if (!this.#hasFailed) this.#startWriting();
   };
+
+  /** Runs the task at once, unless the disk is far behind. Tasks run in their order. */
+  readonly whenCaughtUp = (task: () => void): void => {
+    if (this.#isBehind || this.#delayed.length > 0) this.#delayed.push(task);
+    else task();
+  };
+
+  get #isBehind(): boolean {
+    return this.#waitingBytes > backlogBytes && !this.#hasFailed;
+  }
+
+  #lineOf(entry: AuditEntry): string {
+    return `${lineOf({ at: this.#wall(), node: this.#node, ...entry })}\n`;
+  }
+
+  #startWriting(): void {
+    if (this.#waiting.length > 0) this.#writing ??= this.#write();
+  }
 
   /** Returns what is written for a frequent entry; null: nothing. */
   #thinned(entry: AuditEntry): AuditEntry | null {
@@ -112,12 +138,15 @@ export class Audit {
 
   /** Waits for the lines of this moment only: on a busy node there are always others. */
   #flushed(): Promise<void> {
+    this.#startWriting();
     return this.#writing === null ? Promise.resolve() : new Promise((resolve) => this.#readers.push(resolve));
   }
 
   /** Resolves when everything is on the disk. */
   async close(): Promise<void> {
+    this.#startWriting();
     await this.#writing;
+    clearTimeout(this.#retry);
     await this.#file?.handle.close();
     this.#file = null;
   }
@@ -125,39 +154,42 @@ export class Audit {
   async #write(): Promise<void> {
     // Lines of this turn are written together.
     await null;
-    while (this.#waiting.length > 0) {
-      const lines = this.#waiting;
+    while (this.#waiting.length > 0 || this.#dropped > 0) {
+      const [count, bytes, dropped] = [this.#waiting.length, this.#waitingBytes, this.#dropped];
       const readers = this.#readers.splice(0);
-      const droppedIfFailed = this.#dropped + lines.length;
-      this.#waiting = [];
-      this.#waitingBytes = 0;
-      if (this.#dropped > 0) {
-        const lost = {
-          event: 'entriesLost',
-          user: '',
-          remoteAddress: '',
-          result: `${this.#dropped} entries were dropped`,
-        };
-        lines.push(`${JSON.stringify({ at: this.#wall(), node: this.#node, ...lost })}\n`);
-        this.#dropped = 0;
-      }
-      try {
-        // A write that failed may have left a part of a line.
-        const bytes = Buffer.from(`${this.#hasFailed ? '\n' : ''}${lines.join('')}`);
-        const file = await this.#fileFor(bytes.length);
-        await file.handle.appendFile(bytes);
-        await file.handle.datasync();
-        file.bytes += bytes.length;
-        this.#hasFailed = false;
-      } catch (error) {
-        this.#dropped += droppedIfFailed;
-        if (!this.#hasFailed) this.#log.error({ err: error }, 'the audit log cannot be written');
-        this.#hasFailed = true;
+      const lost = { event: 'entriesLost', user: '', remoteAddress: '', result: `${dropped} entries were dropped` };
+      const isWritten = await this.#append(this.#waiting.join('') + (dropped > 0 ? this.#lineOf(lost) : ''));
+      if (isWritten) {
+        this.#waiting.splice(0, count);
+        this.#waitingBytes -= bytes;
+        this.#dropped -= dropped;
       }
       for (const done of readers) done();
+      // A task may add entries, so the backlog is checked before each one.
+      while (this.#delayed.length > 0 && !this.#isBehind) this.#delayed.shift()!();
+      if (!isWritten) break;
     }
     this.#writing = null;
+    clearTimeout(this.#retry);
+    if (this.#hasFailed) this.#retry = setTimeout(() => this.#startWriting(), retryMilliseconds).unref();
     for (const done of this.#readers.splice(0)) done();
+  }
+
+  async #append(text: string): Promise<boolean> {
+    try {
+      const bytes = Buffer.from(text);
+      // A write that failed may have left some of its lines, which are written again now.
+      if (this.#hasFailed) await this.#file?.handle.truncate(this.#file.bytes);
+      const file = await this.#fileFor(bytes.length);
+      await file.handle.appendFile(bytes);
+      await file.handle.datasync();
+      file.bytes += bytes.length;
+      this.#hasFailed = false;
+    } catch (error) {
+      if (!this.#hasFailed) this.#log.error({ err: error }, 'the audit log cannot be written');
+      this.#hasFailed = true;
+    }
+    return !this.#hasFailed;
   }
 
   async #fileFor(bytes: number) {

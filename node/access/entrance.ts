@@ -14,7 +14,7 @@
 import type { Clock } from '../../cluster/index.ts';
 import { BrokerError, refusedLogin } from '../base/errors.ts';
 import type { Log } from '../base/logger.ts';
-import type { AuditEntry } from './audit-entry.ts';
+import type { Audit } from './audit.ts';
 import { type LoopbackUsers, loopbackRefusal } from './logins.ts';
 import type { Principal } from './principal.ts';
 import { Refusals } from './refusals.ts';
@@ -31,16 +31,15 @@ export class Entrance {
   readonly #log: Pick<Log, 'warn'>;
   readonly #clock: Pick<Clock, 'now' | 'after'>;
   readonly #refusals: Refusals;
-  readonly #note: (entry: AuditEntry) => void;
+  readonly #audit: Pick<Audit, 'note' | 'whenCaughtUp'> | null;
 
-  /** `note`: keeps an entry of the audit log. */
   constructor(
     options: EntranceOptions,
     clock: Pick<Clock, 'now' | 'after'>,
     log: Pick<Log, 'warn'>,
-    note: (entry: AuditEntry) => void = () => {},
+    audit: Pick<Audit, 'note' | 'whenCaughtUp'> | null = null,
   ) {
-    this.#note = note;
+    this.#audit = audit;
     this.#options = options;
     this.#log = log;
     this.#clock = clock;
@@ -62,8 +61,10 @@ export class Entrance {
   async failed(user: string, remoteAddress: string, reason: string): Promise<void> {
     const details = refusedLogin(user, remoteAddress, new BrokerError('login-refused', reason));
     this.#log.warn(details, 'login refused');
-    this.#note({ event: 'login', user: details.user, remoteAddress, result: reason });
+    const audit = this.#audit;
+    audit?.note({ event: 'login', user: details.user, remoteAddress, result: reason });
     const milliseconds = this.#refusals.add(user, remoteAddress);
     if (milliseconds > 0) await new Promise<void>((resolve) => this.#clock.after(milliseconds, resolve));
+    if (audit !== null) await new Promise<void>(audit.whenCaughtUp);
   }
 }

@@ -3,7 +3,7 @@
 
 import type { Deed } from '../access/audit-entry.ts';
 import type { Reply } from './api.ts';
-import type { SessionContext } from './context.ts';
+import type { BrokerOptions, SessionContext } from './context.ts';
 import { OutcomeUnknown } from './unavailable.ts';
 
 type Author = Pick<SessionContext, 'broker' | 'info'>;
@@ -28,9 +28,12 @@ export function noted<T>(
     if (outcome.ok) add(object === '' ? nameIn(outcome.value) : object, 'ok');
     else add(object, outcome.error.detail);
     if (!outcome.ok && outcome.error instanceof OutcomeUnknown) outcome.error.onApplied = () => add(object, 'ok');
-    reply(outcome);
+    whenAudited(session.broker.options, () => reply(outcome));
   };
 }
+
+export const whenAudited = (options: BrokerOptions, answer: () => void): void =>
+  options.whenAudited === undefined ? answer() : options.whenAudited(answer);
 
 const nameIn = (value: unknown): string =>
   typeof value === 'object' && value !== null && 'name' in value ? String(value.name) : '';

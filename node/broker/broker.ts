@@ -32,6 +32,7 @@ import type {
   SessionEvents,
   SessionInfo,
 } from './api.ts';
+import { whenAudited } from './auditing.ts';
 import { ConnectionCounts } from './connection-counts.ts';
 import { BrowsingLine } from './consume/browsing-line.ts';
 import { Receivers } from './consume/receivers.ts';
@@ -196,7 +197,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
       const error = checked.ok ? (guard?.refusal(checked.value, password !== null) ?? null) : null;
       const outcome = error === null ? checked : ({ ok: false, error } as const);
       if (!outcome.ok) this.#noteLogin(user, remoteAddress, outcome.error.detail);
-      client.reply?.(outcome);
+      whenAudited(this.options, () => client.reply?.(outcome));
     };
     const run = () => this.#logins.login(user, password, remoteAddress, answer);
     // A deleted user must not log in with this node's old metadata.
@@ -265,7 +266,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     else
       this.#logins.loginByProof(proof, remoteAddress, (outcome) => {
         if (!outcome.ok) this.#noteLogin(proof.user, remoteAddress, outcome.error.detail);
-        reply(outcome);
+        whenAudited(this.options, () => reply(outcome));
       });
   }
 

@@ -51,6 +51,8 @@ import type { Traffic } from './traffic.ts';
 export interface BrokerOptions extends SettingsUserOptions {
   /** Keeps an entry of the audit log. Absent: there is none. */
   readonly note?: ((entry: AuditEntry) => void) | undefined;
+  /** Delays an answer while the audit log is far behind, so that clients cannot add entries faster than the disk takes them. */
+  readonly whenAudited?: ((answer: () => void) => void) | undefined;
   /** Messages leased ahead to a consumer without a limit of its own, beyond those that its socket has taken. */
   readonly consumerWindow: number;
   /** Messages leased ahead to a quick consumer beyond its own limit, at most; 0: none. */

@@ -324,7 +324,12 @@ class Parts implements NodeParts {
     };
     const audit = openAudit(settings, join(folder.path, 'audit'), config.name, log);
     this.#audit = audit;
-    const broker = new Broker(cluster, ports, { ...brokerOptions, note: audit?.note }, accounts);
+    const broker = new Broker(
+      cluster,
+      ports,
+      { ...brokerOptions, note: audit?.note, whenAudited: audit?.whenCaughtUp },
+      accounts,
+    );
     broker.answerOthers();
     this.#broker = broker;
     const { clock, random } = ports;
@@ -343,7 +348,7 @@ class Parts implements NodeParts {
       takesUsers: users.takesUsers,
       tokenBytesMax: tokenBytesMax(settings),
     });
-    const entrance = new Entrance(users, ports.clock, log, audit?.note);
+    const entrance = new Entrance(users, ports.clock, log, audit);
     const authentication = new Authentication(
       broker,
       sessions,

@@ -84,20 +84,33 @@ it('a damaged line costs no other entry', async () => {
   expect(usersOf(await create().read({ limit: 10 }))).toEqual(['ann']);
 });
 
-it('entries that the disk refuses are counted in the next one that it takes', async () => {
-  const audit = create();
-  rmSync(folder, { recursive: true });
-  writeFileSync(folder, 'a file in its place');
-  for (const user of ['ann', 'bob']) audit.note(entry(user));
-  await new Promise((resolve) => setTimeout(resolve, 50));
-  rmSync(folder);
-  create();
-  audit.note(entry('carol'));
-  const [lost, carol] = await audit.read({ limit: 10 });
-  expect([lost?.event, lost?.result, carol?.user]).toEqual(['entriesLost', '2 entries were dropped', 'carol']);
+it('a slow disk loses no entry, and delays clients until it has caught up', async () => {
+  const audit = create({ bytesMax: 64 * MiB });
+  const answered: string[] = [];
+  audit.whenCaughtUp(() => answered.push('early'));
+  // No write can finish within this loop.
+  for (let number = 0; number < 4_000; number++) audit.note(entry(`${number}`, 'login', 'x'.repeat(3_000)));
+  for (const name of ['first', 'second']) audit.whenCaughtUp(() => answered.push(name));
+  expect(answered).toEqual(['early']);
+  expect(await audit.read({ event: 'login', limit: 5_000 })).toHaveLength(4_000);
+  expect(answered).toEqual(['early', 'first', 'second']);
 });
 
-it('a disk that fills up within a line costs no later entry, and all lost ones are counted', async () => {
+it('a failing disk delays no client, and only the entries beyond the buffer are dropped and counted', async () => {
+  const audit = create({ bytesMax: 64 * MiB });
+  rmSync(folder, { recursive: true });
+  writeFileSync(folder, 'a file in its place');
+  for (let number = 0; number < 3_000; number++) audit.note(entry(`${number}`, 'login', 'x'.repeat(3_000)));
+  await new Promise<void>(audit.whenCaughtUp);
+  for (const user of ['ann', 'bob']) audit.note(entry(user));
+  rmSync(folder);
+  create();
+  await expect.poll(() => readdirSync(folder), { timeout: 10_000 }).toHaveLength(1);
+  const [lost, ...kept] = await audit.read({ limit: 5_000 });
+  expect([lost?.event, lost?.result, kept.length]).toEqual(['entriesLost', '2 entries were dropped', 3_000]);
+});
+
+it('a disk that fills up within a line loses and duplicates no entry', async () => {
   const audit = create();
   audit.note(entry('ann'));
   await audit.read({ limit: 1 });
@@ -107,7 +120,7 @@ it('a disk that fills up within a line costs no later entry, and all lost ones a
   try {
     for (const users of [['bea', 'bob'], ['carol']]) {
       append.mockImplementationOnce(async function (this: FileHandle, bytes) {
-        await this.write((bytes as Buffer).subarray(0, 40));
+        await this.write((bytes as Buffer).subarray(0, 200));
         throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
       });
       for (const user of users) audit.note(entry(user));
@@ -117,9 +130,7 @@ it('a disk that fills up within a line costs no later entry, and all lost ones a
     append.mockRestore();
   }
   audit.note(entry('dave'));
-  const [lost, ...others] = await audit.read({ limit: 10 });
-  expect([lost?.event, lost?.result]).toEqual(['entriesLost', '3 entries were dropped']);
-  expect(usersOf(others)).toEqual(['dave', 'ann']);
+  expect(usersOf(await audit.read({ limit: 10 }))).toEqual(['dave', 'carol', 'bob', 'bea', 'ann']);
 });
 
 it('entries are found while others come all the time', async () => {

@@ -11,7 +11,10 @@ function world() {
   const lines: object[] = [];
   const noted: AuditEntry[] = [];
   const log = { warn: (details: object) => void lines.push(details) };
-  const entrance = new Entrance({ loopbackUsers: ['guest'] }, clock, log as never, (entry) => void noted.push(entry));
+  const entrance = new Entrance({ loopbackUsers: ['guest'] }, clock, log as never, {
+    note: (entry) => void noted.push(entry),
+    whenCaughtUp: (task) => task(),
+  });
   /** Returns whether the client has its answer after this time. */
   const isTold = async (user: string, address: string, milliseconds = 0) => {
     let told = false;

@@ -1,4 +1,4 @@
-// Changes by the management API and by clients while the cluster has no quorum.
+// Changes by the management API and by clients while the cluster has no quorum, and their entries in the audit log.
 
 import { afterEach, expect, it, vi } from 'vitest';
 import { isInForce } from '../../../cluster/index.ts';
@@ -99,4 +99,18 @@ it('changes by clients with an unknown outcome are audited again when they are a
   const resultsOf = (name: string) =>
     audit.filter(({ event }) => event === name).map(({ result }) => result.split(':')[0]);
   for (const name of Object.keys(changes)) expect(resultsOf(name), name).toEqual(['outcome unknown', 'ok']);
+});
+
+it('logins and audited requests are answered only when the audit log has caught up', async () => {
+  const memory = new MemoryCluster(1, 5);
+  await memory.start();
+  const [delayed, answered]: [(() => void)[], boolean[]] = [[], []];
+  const options = { note() {}, whenAudited: (answer: () => void) => void delayed.push(answer) };
+  const broker = createBroker(memory.node(1), memory, 1000, undefined, options);
+  broker.login('guest', 'wrong', '127.0.0.1', ({ ok }) => answered.push(ok));
+  new BrokerClient(broker, memory).channel.declareQueue(queue, ({ ok }) => answered.push(ok));
+  await memory.clock.run(2_000);
+  expect(answered).toEqual([]);
+  for (const answer of delayed) answer();
+  expect(answered).toEqual([false, true]);
 });
