@@ -126,6 +126,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   /** Logins that wait until the metadata is fresh. */
   readonly #waitingLogins: { readonly run: () => void; readonly refuse: () => void }[] = [];
   #accessVersion = -1;
+  #machineVersion = 0;
   readonly #willPermissions: WillPermissions;
   /** Sessions beyond a limit of connections, which may replace another one, and those whose client has hung up. */
   readonly #uncounted = new Set<ClientSession>();
@@ -375,7 +376,13 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   }
 
   turnEnded(): void {
-    if (this.cluster.metadata.access.version !== this.#accessVersion) this.#endWithoutAccess();
+    const { access, machineVersion } = this.cluster.metadata;
+    if (access.version !== this.#accessVersion) this.#endWithoutAccess();
+    if (machineVersion !== this.#machineVersion) {
+      this.#machineVersion = machineVersion;
+      // The new version may store the users of these sessions' wills.
+      for (const session of [...this.#sessions]) session.followPermission();
+    }
     this.#willPermissions.follow();
     this.receivers.turnEnded();
     this.links.turnEnded();

@@ -66,6 +66,8 @@ export interface StoreBounds {
   readonly hasSessions?: boolean;
   /** The session commands `author` and `revoke` apply. Absent: they are rejected. */
   readonly hasWillAuthors?: boolean;
+  /** The limit of last values is checked when a retained will is stored. Absent: when it is published, and at the limit it is then not retained. */
+  readonly checksWillsEarly?: boolean;
   /** An entry begins no long operation on lists after this much work (`lists/obstacles.ts`). Absent: the commands of lists are refused. */
   readonly listWorkPerEntry?: number;
   /** Locks are kept beside the lists (`../lists/locks.ts`). */
@@ -173,6 +175,7 @@ export const openStoreBounds: StoreBounds = {
   dropsPostponed: true,
   keepsLettersAlways: true,
   hasWillAuthors: true,
+  checksWillsEarly: true,
   readsKeepFrontOpen: true,
   hasPushLeases: true,
   keepsUndeliverable: true,

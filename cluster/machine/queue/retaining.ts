@@ -7,6 +7,9 @@ import { type LastValue, LastValues } from './last-values.ts';
 import type { Queue } from './queue.ts';
 import { type Will, Wills } from './wills.ts';
 
+export const exceedsLastValues = ({ lastValues }: Queue, key: string, bytes: number, valuesMax: number): boolean =>
+  bytes > 0 && (lastValues?.size ?? 0) >= valuesMax && lastValues?.has(key) !== true;
+
 /** An empty body deletes the last value. False if the queue has `valuesMax` others. `deletion`: how a deleted value counts. */
 export function setLastValue(
   host: QueueHost,
@@ -16,8 +19,8 @@ export function setLastValue(
   deletion: Removal = Removal.removed_by_client,
 ): boolean {
   const { key, index, ordinal, bytes } = value;
+  if (exceedsLastValues(queue, key, bytes, valuesMax)) return false;
   const values = queue.lastValues ?? new LastValues();
-  if (bytes > 0 && values.size >= valuesMax && !values.has(key)) return false;
   host.touch(queue);
   host.mix(queue.uid, 0x2c1b3c6d, bytes);
   if (bytes > 0) {
@@ -57,7 +60,8 @@ export function dropWill(host: QueueHost, queue: Queue, { name, index, ordinal }
 export function publishWill(host: QueueHost, queue: Queue, will: Will): void {
   const { name, key, index, ordinal, bytes, lastValuesMax, lifetime } = will;
   const until = lifetime === 0 ? 0 : dueTime(host.now, lifetime);
-  if (lastValuesMax > 0) setLastValue(host, queue, { key, index, ordinal, bytes, until }, lastValuesMax);
+  const valuesMax = host.bounds.checksWillsEarly ? Number.POSITIVE_INFINITY : lastValuesMax;
+  if (lastValuesMax > 0) setLastValue(host, queue, { key, index, ordinal, bytes, until }, valuesMax);
   host.messages.sendAwaited(willName(queue, name), queue.vhost, index, ordinal, null);
   dropWill(host, queue, will);
 }

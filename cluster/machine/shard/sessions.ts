@@ -16,7 +16,7 @@ import { routingKeyOf, viewPublish } from '../message-view.ts';
 import { isCount, parseObject } from '../metadata/checks.ts';
 import { dueTime } from '../queue/delays.ts';
 import type { Consumer, Queue } from '../queue/queue.ts';
-import { dropWill, publishWill, setWill, willName } from '../queue/retaining.ts';
+import { dropWill, exceedsLastValues, publishWill, setWill, willName } from '../queue/retaining.ts';
 import { answeredBit, pinnedBit } from '../queue/standing.ts';
 import type { QueueStore } from '../queue/store.ts';
 import type { NodeCommand } from './command-types.ts';
@@ -146,7 +146,7 @@ export function publishOnce(command: NodeCommand, bytes: number, receipt: NonNul
   return ResultCode.ok;
 }
 
-/** Applies the publish at `at`, which has `Extras.will`. `lost`: a later connection has a will of this name. */
+/** Applies the publish at `at`, which has `Extras.will`. `lost`: a later connection has a will of this name. `rejected`: it cannot be retained. */
 export function keepWill(command: NodeCommand, at: number, bytes: number, extras: Extras): ResultCode {
   const { store, header, index, ordinal, payload, view } = command;
   const { repeatKey, delay, lastValuesMax = 0 } = extras;
@@ -161,6 +161,12 @@ export function keepWill(command: NodeCommand, at: number, bytes: number, extras
   const message = viewPublish(payload, at);
   const lifetime = lifetimeOf(message.flags, view.getUint32(at + publishLayout.expiration, true));
   const retained = { lastValuesMax, key: routingKeyOf(message), lifetime: lifetime < 0 ? 0 : Math.max(1, lifetime) };
+  if (
+    store.bounds.checksWillsEarly &&
+    lastValuesMax > 0 &&
+    exceedsLastValues(queue, retained.key, bytes, lastValuesMax)
+  )
+    return ResultCode.rejected;
   store.messages.retain(index, ordinal);
   setWill(store, queue, {
     name,

@@ -114,9 +114,10 @@ export interface BrokerSubscriber {
   publishRefusal(routingKey: string): BrokerError | null;
   /**
    * Stores the message as the retained one of its routing key, and publishes nothing. An empty body deletes that. The request must never change.
-   * Replies when it is on a majority's disks; `limit-reached`: there is no room for a further key.
+   * Replies when it is on a majority's disks; `limit-reached`: there is no room for a further key. A will may exceed that limit, because no
+   * client is left that could get the error.
    */
-  retain(request: PublishRequest, reply: Reply<void>): void;
+  retain(request: PublishRequest, isWill: boolean, reply: Reply<void>): void;
   /** Makes the next `readRetained` see every message whose `retain` has been answered by now, on any node. */
   refreshRetained(): void;
   /** Reads a page of the retained messages that match; `from` is '' for the first one. One call at a time. */

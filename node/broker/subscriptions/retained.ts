@@ -55,21 +55,22 @@ export class Retained {
     this.#session = session;
   }
 
-  store(request: PublishRequest, reply: Reply<void>): void {
-    this.withQueue(reply, (queue) => this.#store(queue, request, reply));
+  store(request: PublishRequest, isWill: boolean, reply: Reply<void>): void {
+    const lastValuesMax = isWill ? Number.MAX_SAFE_INTEGER : this.#session.broker.options.retainedMax;
+    this.withQueue(reply, (queue) => this.#store(queue, request, lastValuesMax, reply));
   }
 
-  #store(queue: QueueRecord, request: PublishRequest, reply: Reply<void>): void {
+  #store(queue: QueueRecord, request: PublishRequest, lastValuesMax: number, reply: Reply<void>): void {
     const session = this.#session;
-    const { cluster, options } = session.broker;
+    const { cluster } = session.broker;
     const stop = session.stopByAlarm([queue], request.bodyBytes);
-    if (stop === 'held') return whenFresh(session, reply, () => this.#store(queue, request, reply));
+    if (stop === 'held') return whenFresh(session, reply, () => this.#store(queue, request, lastValuesMax, reply));
     const pipe = cluster.pipe(queue.shard);
     if (stop !== null || pipe.isStalled) return reply({ ok: false, error: stop ?? unavailable(queue) });
     let error: BrokerError | null = null;
     const target: ConfirmTarget = {
       refused: (_tag, code) => {
-        if (code === ResultCode.rejected) error = tooMany(queue.vhost, options.retainedMax);
+        if (code === ResultCode.rejected) error = tooManyRetained(queue.vhost, lastValuesMax);
       },
       unroutable: () => {
         error = new BrokerError('unavailable', `the retained messages of vhost '${queue.vhost}' are being deleted`);
@@ -79,7 +80,7 @@ export class Retained {
           ok && error === null ? { ok: true, value: undefined } : { ok: false, error: error ?? unavailable(queue) },
         ),
     };
-    const extras = { ...noExtras, lastValuesMax: options.retainedMax };
+    const extras = { ...noExtras, lastValuesMax };
     pipe.publish(
       session,
       [queue.uid],
@@ -160,7 +161,7 @@ export class Retained {
   }
 }
 
-const tooMany = (vhost: string, most: number): BrokerError =>
+export const tooManyRetained = (vhost: string, most: number): BrokerError =>
   new BrokerError(
     'limit-reached',
     `vhost '${vhost}' has ${most} retained messages: delete some by retaining an empty message, or raise retained.messages.max`,

@@ -256,9 +256,9 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     return publishRefusal(this.#session, routingKey);
   }
 
-  retain(request: PublishRequest, reply: Reply<void>): void {
+  retain(request: PublishRequest, isWill: boolean, reply: Reply<void>): void {
     const refused = this.publishRefusal(request.publication.routingKey);
-    if (refused === null) this.#retained.store(request, reply);
+    if (refused === null) this.#retained.store(request, isWill, reply);
     else reply({ ok: false, error: refused });
   }
 
@@ -279,6 +279,7 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
   /** Drops a will that the user may not publish any more, and ends the session if it may not read one of its subscriptions. */
   followPermission(): void {
     if (this.#mayNotHaveWill) this.#endWill(() => {});
+    this.#will?.storeAuthor();
     let refused: BrokerError | null = null;
     for (const lasting of this.#queues.map((queue) => this.subscriptionsOf(queue)))
       if (!lasting.ok) refused ??= lasting.error;

@@ -17,6 +17,7 @@ import { repeatKeyOf } from '../publish/extras.ts';
 import { newMessage } from '../publish/publishing.ts';
 import { unavailable } from '../topology/topology.ts';
 import type { Will } from './api.ts';
+import { tooManyRetained } from './retained.ts';
 import { authorOf } from './will-permissions.ts';
 
 const pauseMillisecondsMax = 500;
@@ -52,6 +53,7 @@ export class KeptWill {
   readonly #session: SessionContext;
   readonly #queue: QueueRecord;
   readonly #name: string;
+  #lacksAuthor = false;
 
   constructor(session: SessionContext, queue: QueueRecord, name: string) {
     const { node, incarnation, connection } = session.id;
@@ -62,7 +64,7 @@ export class KeptWill {
 
   /** As `BrokerSubscriber.succeed`. */
   begin(resumes: boolean, will: Will | null, reply: Reply<boolean>): void {
-    const { cluster, clock } = this.#session.broker;
+    const { cluster, clock, options } = this.#session.broker;
     const queue = this.#queue;
     this.routingKey = will?.request.publication.routingKey ?? '';
     if (cluster.pipe(queue.shard).isStalled)
@@ -74,6 +76,7 @@ export class KeptWill {
     const answered = (code: ResultCode | null) => {
       if (code === ResultCode.lost)
         error = new BrokerError('connection-forced', 'a later connection has the client id');
+      else if (code === ResultCode.rejected) error ??= tooManyRetained(queue.vhost, options.retainedMax);
       else if (isKept && code !== ResultCode.ok && code !== ResultCode.returning) error ??= unavailable(queue);
       if (--left === 0) reply(error === null ? { ok: true, value: isKept } : { ok: false, error });
     };
@@ -105,7 +108,17 @@ export class KeptWill {
     };
     const message = { ...newMessage(request, cluster.metadata.machineVersion, 0), extras };
     cluster.pipe(this.#queue.shard).publish(session, [this.#queue.uid], message, target, 1);
-    const author = isInForce('willAuthors', cluster.metadata.machineVersion) ? authorOf(session) : null;
+    this.#lacksAuthor = true;
+    this.storeAuthor();
+  }
+
+  /** Call this again after an upgrade: a connection can be older than the version that stores authors. */
+  storeAuthor(): void {
+    const session = this.#session;
+    const { cluster } = session.broker;
+    if (!this.#lacksAuthor || !isInForce('willAuthors', cluster.metadata.machineVersion)) return;
+    this.#lacksAuthor = false;
+    const author = authorOf(session);
     if (author === null) return;
     const will = { queue: this.#queue.uid, name: this.#name, connection: session.id.connection };
     cluster.pipe(this.#queue.shard).session(session, { kind: 'author', ...will, author }, () => {});

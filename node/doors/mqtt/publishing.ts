@@ -210,7 +210,6 @@ export class Publishing {
     return this.#firstTag + this.#answers.push((type << 16) | packetId) - 1;
   }
 
-  /** `isWill`: no client is left that could get an error. */
   #begin(request: PublishRequest, tag: number, isRetained: boolean, isWill = false): void {
     if (!isRetained && this.#waiting.length === 0) return this.#publish(request, tag);
     const waiting: Waiting = { request, tag, state: isRetained ? 'retaining' : 'ready' };
@@ -218,12 +217,10 @@ export class Publishing {
     this.#waitingBytes += bytesOf(request);
     if (!isRetained) return;
     const failures = this.#failures;
-    this.#client.subscriber.retain(request, (outcome) => {
+    this.#client.subscriber.retain(request, isWill, (outcome) => {
       if (failures !== this.#failures) return;
-      const isSpared = !outcome.ok && isWill && outcome.error.code === 'limit-reached';
-      waiting.state = outcome.ok || isSpared ? 'ready' : 'refused';
-      if (isSpared) this.#client.warn(outcome.error, 'a will was published, but not retained');
-      else if (!outcome.ok) this.#refuse(tag, outcome.error);
+      waiting.state = outcome.ok ? 'ready' : 'refused';
+      if (!outcome.ok) this.#refuse(tag, outcome.error);
       this.#publishReady();
     });
   }

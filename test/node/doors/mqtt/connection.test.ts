@@ -399,13 +399,12 @@ describe('a will', () => {
     expect(await listener.heard()).toEqual(['w gone q1']);
   });
 
-  it('is published also if it or the message before it cannot be retained', async () => {
+  it('is published also if the message before it cannot be retained', async () => {
     const world = await MqttWorld.start({ broker: { retainedMax: 1 } });
     const listener = await world.connect(2);
     await listener.subscribe(['w', 'new']);
     await listener.retain('w', 'here');
-    (await world.connect(1, will({ topic: 'new', retain: true }))).close();
-    expect(await listener.heard()).toEqual(['w here q1', 'new gone q1']);
+    expect(await listener.heard()).toEqual(['w here q1']);
     const device = await world.connect(1, will({ retain: true }));
     device.publish('new', 'refused', { retain: true });
     device.close();

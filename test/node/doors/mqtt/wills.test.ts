@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { retainedQueue } from '../../../../cluster/index.ts';
+import { machineVersions, since } from '../../../../cluster/machine/versions.ts';
 import { MqttWorld } from '../../../support/mqtt-world.ts';
 
 const will = (more: object = {}) => ({ topic: 'state', payload: Buffer.from('gone'), qos: 1 as const, ...more });
@@ -130,3 +131,43 @@ it.each(['user', 'topic permission', 'nothing'])(
     expect(await listener.heard()).toEqual(what === 'nothing' ? ['state gone q1'] : []);
   },
 );
+
+it.each([true, false])('of connections from before an upgrade follow their user (deleted: %s)', async (isDeleted) => {
+  const [{ shard, metadata }, older] = [machineVersions, since.willAuthors - 1];
+  const world = await MqttWorld.start({
+    versions: { shard: shard.slice(0, older), metadata: metadata.slice(0, older) },
+  });
+  const view = () => world.cluster.node(1).cluster.metadata;
+  const upgrade = async (node: number) => {
+    world.kill(node);
+    world.cluster.node(node).machineVersions = machineVersions;
+    await world.restart(node);
+  };
+  await world.until(() => view().machineVersion === older);
+  await world.change({ kind: 'setUser', name: 'u', tags: [] });
+  await world.change({ kind: 'setPermission', user: 'u', vhost: '/', configure: '.*', write: '.*', read: '.*' });
+  for (const node of [1, 2]) await upgrade(node);
+  await world.connect5(2, { ...delayed(50, 600), username: 'u', password: Buffer.from('u') });
+  await upgrade(3);
+  await world.until(() => view().machineVersion > older);
+  const listener = await world.connect(3);
+  await listener.subscribe('state');
+  world.kill(2);
+  await world.run(20_000);
+  if (isDeleted) await world.change({ kind: 'deleteUser', uid: view().access.user('u')!.uid });
+  await world.run(60_000);
+  expect(await listener.heard()).toEqual(isDeleted ? [] : ['state gone q1']);
+});
+
+it('are retained if they were accepted, and are rejected for a new topic at the limit', async () => {
+  const world = await MqttWorld.start({ nodes: 1, broker: { retainedMax: 1 } });
+  const connect = (more: object) => world.connect5(1, { will: will({ retain: true, ...more }) });
+  const [early, listener] = [await connect({}), await world.connect()];
+  await listener.retain('known', 'here');
+  const late = [await connect({ topic: 'new' }), await connect({ topic: 'known' }), await connect({ retain: false })];
+  expect(late.map(({ connack }) => connack?.code)).toEqual([0x97, 0, 0]);
+  early.close();
+  await world.run();
+  await listener.subscribe('state');
+  expect(await listener.heard()).toEqual(['state gone q1 retain']);
+});
