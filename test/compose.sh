@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # docker-compose.yml on a real Docker engine: builds the image, starts the nodes, publishes through each published port, kills, restarts and
-# stops containers, takes all down and up again, and finds every message; then the same cluster under chaos. Before that, the pods of node/kubernetes.
+# stops containers, takes all down and up again, and finds every message; then the same cluster under chaos. Beside that, the pods of node/kubernetes.
 #
 #   test/compose.sh            needs `npm ci` and `npx tsc -b` before it; some five minutes
 #   test/compose.sh --short    reads the configuration of the profiles monitoring and chaos, and does not start them
@@ -18,6 +18,7 @@ say() { echo "compose: $*"; }
 skip() { verdict="skipped: $*" && exit 0; }
 work=$(mktemp -d) || exit 1
 engine_pid=''
+pods_pid=''
 compose=()
 made=()
 verdict=''
@@ -40,6 +41,8 @@ cache=${TEST_CACHE:-$HOME/.cache/warren-interop}
 finish() {
   local code=$?
   trap - EXIT INT TERM
+  # The program removes its own containers.
+  [ -z "$pods_pid" ] || wait "$pods_pid" 2>/dev/null
   if [ ${#compose[@]} -gt 0 ]; then
     [ $code -eq 0 ] || run logs --tail=30 2>&1 | tail -n 150
     run --profile chaos --profile monitoring down -v --remove-orphans >"$work/down.log" 2>&1 || cat "$work/down.log"
@@ -238,14 +241,10 @@ stops() {
 
 # ---- the tests
 
-at=$SECONDS
-node dist/test/compose/pods.js "$NODE_IMAGE" || fail 'the pods of node/kubernetes'
-say "the pods of node/kubernetes, in $((SECONDS - at)) s"
-
-must 'the image under the modules of Testcontainers' node dist/test/compose/testcontainers.js "$NODE_IMAGE"
-say 'Testcontainers: guest gets in from outside by the variables of RabbitMQ, and not by those of Warren'
-
 up 'docker compose up' run
+# The pods mostly wait, so they run beside the next steps, between the two timed starts.
+node dist/test/compose/pods.js "$NODE_IMAGE" &
+pods_pid=$!
 for node in 1 2 3; do must "publish through node $node" publish $node "first-$node:300"; done
 for node in 1 2 3; do
   port="NODE${node}_HTTP_PORT"
@@ -281,6 +280,10 @@ stops 'docker compose stop node3' node3 run stop node3
 must 'publish while node 3 is stopped' publish 2 stopped:100
 
 must 'docker compose down' run down
+must 'the image under the modules of Testcontainers' node dist/test/compose/testcontainers.js "$NODE_IMAGE"
+say 'Testcontainers: guest gets in from outside by the variables of RabbitMQ, and not by those of Warren'
+wait "$pods_pid" || fail 'the pods of node/kubernetes'
+say 'the pods of node/kubernetes have passed'
 up 'docker compose up again' run
 must 'drain after all containers were removed' drain 2 second-1:200 second-2:200 second-3:200 restarted:800 stopped:100
 must 'drain once more' drain 1

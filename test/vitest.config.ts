@@ -77,8 +77,11 @@ const judgingTimes = [
 /** Tests with nine or more processes, or as many restarts, under load. Beside them a node of another test takes ten times as long to start. */
 const crowding = ['test/e2e/{all-cores,growth,secure-cluster,upgrade-hold}.test.ts'];
 
-/** This file judges times, and mostly waits: CI runs it first, with only the simulator beside it. */
+/** This file judges times, and mostly waits: CI runs it first, with only the simulator and `restores` beside it. */
 const containers = ['test/chaos/compose.test.ts'];
+
+/** This file takes as long as `containers`, and needs little CPU time. */
+const restores = ['test/e2e/restore-commands.test.ts'];
 
 /** A client in Java ends before the optimizing compiler has paid off. */
 const shortJava = { JAVA_TOOL_OPTIONS: '-XX:TieredStopAtLevel=1' };
@@ -141,11 +144,12 @@ export default defineConfig({
       project('full clusters', ['test/{interop,chaos,e2e,generated}/**/*.test.ts'], {
         ...processes,
         env: { ...shortJava, ...noAuthorities },
-        exclude: [...quickProcesses, ...judgingTimes, ...crowding, ...containers],
+        exclude: [...quickProcesses, ...judgingTimes, ...crowding, ...containers, ...restores],
       }),
       project('full package', ['test/package/**/*.test.ts'], { ...processes, env: {} }),
       project('containers', containers, { ...processes, env: {} }),
-      // CI runs "full *" beside the simulator; the hyphen keeps this project out.
+      // CI runs "full *" beside the simulator; the hyphen keeps these two projects out.
+      project('full-restores', restores, processes),
       project('full-times', judgingTimes, alone),
       project('full crowds', crowding, alone),
       // A real browser. These files mostly wait for pages, so two run at a time, with no other file beside them.

@@ -11,9 +11,17 @@ import { type Site, startSite } from '../golden/backup-scene.ts';
 import { askApi, drain, startMigrate } from '../interop/migration.ts';
 import { runLine } from '../support/command-line.ts';
 import { startHttpProxy } from '../support/http-proxy.ts';
+import { isLong } from '../support/rounds.ts';
 import { newFolder, numbers, publish, succeed, valuesOf, warren } from './backup-support.ts';
 
+/** For a further variant of a case that CI runs. */
+const longTest = test.runIf(isLong);
+
 type Node = Site['cluster']['nodes'][number];
+
+/** Nothing changes on a rescued node, so the command need not wait long for its statistics. */
+const migrateOnce = (from: string, to: string, ...flags: string[]) =>
+  startMigrate(from, to, ['--once', ...flags], 1).ended;
 
 async function start(options: LocalClusterOptions) {
   let environment = {};
@@ -60,7 +68,7 @@ test('migrate brings the queues, topics and offsets of a node that was not the f
   await Promise.all([first.kill(), survivor.kill()]);
 
   await old.rescue(survivor);
-  const migrate = () => startMigrate(survivor.http, fresh.http, ['--once']).ended;
+  const migrate = () => migrateOnce(survivor.http, fresh.http);
   expect(await migrate()).toMatchObject({ code: 0 });
   expect(await migrate()).toMatchObject({ code: 0 });
   expect((await drain(fresh.amqp, 'orders')).map(String)).toEqual(numbers(0, 50));
@@ -116,13 +124,13 @@ test('a rescued node keeps queues and MQTT sessions that expire, and a backup ha
     const { value } = await askApi(fresh.http, 'GET', `queues/%2F/${queue}`);
     expect([value.arguments, `${await drain(fresh.amqp, queue)}`]).toMatchObject([{ 'x-expires': 5_000 }, 'kept']);
   }
-  expect(await startMigrate(old.http, fresh.http, ['--once']).ended).toMatchObject({
+  expect(await migrateOnce(old.http, fresh.http)).toMatchObject({
     code: 1,
     errors: expect.stringContaining('has 1 MQTT session'),
   });
 });
 
-test('no moved queue expires until its own migrate has ended with 0', async () => {
+longTest('no moved queue expires until its own migrate has ended with 0', async () => {
   const [old, fresh] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 })]);
   await askApi(old.http, 'PUT', 'vhosts/other');
   await askApi(old.http, 'PUT', 'permissions/other/guest', { configure: '.*', write: '.*', read: '.*' });
@@ -133,7 +141,7 @@ test('no moved queue expires until its own migrate has ended with 0', async () =
   await askApi(old.http, 'PUT', 'policies/%2F/brief', { pattern: 'brief', definition: { expires: 4_000 } });
   await old.nodes[0]!.kill();
   await old.rescue(old.nodes[0]!);
-  const migrate = (...flags: string[]) => startMigrate(old.http, fresh.http, ['--once', ...flags]).ended;
+  const migrate = (...flags: string[]) => migrateOnce(old.http, fresh.http, ...flags);
   expect(await migrate('--vhost', '/')).toMatchObject({
     code: 1,
     errors: expect.stringContaining('definitions differ'),
@@ -196,7 +204,7 @@ test('backup and migrate name the queues and streams of which a rescued node has
   expect(code).toBe(1);
   expect(await runLine(`restore ${folder} --http ${fresh.http}`, {})).toMatchObject({ code: 0 });
   const migrated = await start({ nodes: 1 });
-  const migration = await startMigrate(old.http, migrated.http, ['--once', '--timeout', '5']).ended;
+  const migration = await migrateOnce(old.http, migrated.http, '--timeout', '5');
   expect(migration.code).toBe(1);
   expect(migration.out).toMatch(/exchange 'later' .* may hold delayed messages.*left there: shard \d/s);
   const lost = names.filter((name) => errors.includes(`no node has a copy of queue '${name}'`));
@@ -255,7 +263,7 @@ test('a backup names what it takes from an older copy because the latest one is 
   });
 });
 
-test("backup and migrate name the shovels whose places in another broker's stream are lost", async () => {
+longTest("backup and migrate name the shovels whose places in another broker's stream are lost", async () => {
   const settings = { 'bridges.allow': 'loopback' };
   const [old, fresh] = await Promise.all([startUnreplicated(settings), start({ nodes: 1, settings })]);
   const far = { 'src-uri': fresh.amqp, 'src-queue': 'log', 'src-consumer-args': { 'x-stream-offset': 'next' } };
@@ -265,11 +273,11 @@ test("backup and migrate name the shovels whose places in another broker's strea
   await old.rescue(old.nodes[0]!);
   const lost = expect.stringContaining("no node has the place of shovel 's");
   expect(await warren(old, `backup ${newFolder()}`)).toMatchObject({ code: 1, errors: lost });
-  const migration = await startMigrate(old.http, fresh.http, ['--once', '--timeout', '5']).ended;
+  const migration = await migrateOnce(old.http, fresh.http, '--timeout', '5');
   expect([migration.code, JSON.stringify(migration)]).toEqual([1, lost]);
 });
 
-test('migrate names what has reached a stream of the rescued node since its copy', async () => {
+longTest('migrate names what has reached a stream of the rescued node since its copy', async () => {
   const [old, fresh] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 })]);
   await publish(old.amqp, 'empty', [], 'stream');
   await publish(old.amqp, 'filled', ['early'], 'stream');
@@ -283,7 +291,7 @@ test('migrate names what has reached a stream of the rescued node since its copy
     return 'pass' as const;
   });
   for (const from of [way.http, old.http]) {
-    const migration = await startMigrate(from, fresh.http, ['--once']).ended;
+    const migration = await migrateOnce(from, fresh.http);
     expect(migration.code).toBe(1);
     expect(
       JSON.stringify(migration)
@@ -310,26 +318,26 @@ test('migrate moves no queue while the copy of a stream is unfinished', async ()
   const way = await startHttpProxy(fresh.http, (url) =>
     url.includes('restore/data') && ++loads > 1 ? { status: 400 } : 'pass',
   );
-  const migrate = async (to: string) => JSON.stringify(await startMigrate(old.http, to, ['--once']).ended);
+  const migrate = async (to: string) => JSON.stringify(await migrateOnce(old.http, to));
   expect(await migrate(way.http)).toContain('the streams were not copied');
-  const leaving = await startMigrate(old.http, fresh.http, ['--once', '--leave-streams']).ended;
+  const leaving = await migrateOnce(old.http, fresh.http, '--leave-streams');
   expect([leaving.code, JSON.stringify(leaving)]).toEqual([1, expect.stringContaining('an unfinished copy')]);
   await publish(old.amqp, 'audit', ['late'], 'stream');
   expect(await migrate(fresh.http)).toContain("stream 'audit' has an unfinished copy here");
   expect(await drain(fresh.amqp, 'orders')).toEqual([]);
   await askApi(fresh.http, 'DELETE', 'queues/%2F/audit');
-  expect(await startMigrate(old.http, fresh.http, ['--once']).ended).toMatchObject({ code: 0 });
+  expect(await migrateOnce(old.http, fresh.http)).toMatchObject({ code: 0 });
   expect((await valuesOf(fresh, 'audit', 'new', 901)).at(-1)).toBe('late');
   expect(`${await drain(fresh.amqp, 'orders')}`).toBe('waiting');
 });
 
-test('migrate copies no stream that an earlier run has left', async () => {
+longTest('migrate copies no stream that an earlier run has left', async () => {
   const [old, fresh] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 })]);
   await publish(old.amqp, 'audit', ['old'], 'stream');
   await old.nodes[0]!.kill();
   await old.rescue(old.nodes[0]!);
-  expect(await startMigrate(old.http, fresh.http, ['--once', '--leave-streams']).ended).toMatchObject({ code: 0 });
-  const second = await startMigrate(old.http, fresh.http, ['--once']).ended;
+  expect(await migrateOnce(old.http, fresh.http, '--leave-streams')).toMatchObject({ code: 0 });
+  const second = await migrateOnce(old.http, fresh.http);
   expect([second.code, JSON.stringify(second)]).toEqual([1, expect.stringContaining("--topic 'audit' and --as")]);
   await publish(fresh.amqp, 'audit', ['new'], 'stream');
   expect(await valuesOf(fresh, 'audit', 'new', 1)).toEqual(['new']);
@@ -350,7 +358,7 @@ test('migrate does not bring again what a restore has brought, or is bringing', 
     const fresh = await start({ nodes: 1 });
     const way = await startHttpProxy(fresh.http, (url) => (url.includes(refused) ? { status: 400 } : 'pass'));
     await warren(way, `restore ${folder}${flags}`);
-    expect((await startMigrate(old.http, fresh.http, ['--once']).ended).errors).toContain(told);
+    expect((await migrateOnce(old.http, fresh.http)).errors).toContain(told);
     await succeed(fresh, `restore ${folder}${flags}`);
     expect(`${await drain(fresh.amqp, 'orders')}`).toBe('once');
   }
@@ -403,17 +411,17 @@ test('a backup keeps the dead letters for lost streams, and names open transacti
     expect(await valuesOf(fresh, `log${n}`, `new${n}`, kept.length)).toEqual(kept.map(() => 'letter'));
 });
 
-test('migrate moves the queues of a rescued node whose release has no backups', async () => {
+longTest('migrate moves the queues of a rescued node whose release has no backups', async () => {
   const [old, fresh] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 })]);
   await publish(old.amqp, 'orders', ['waiting']);
   await old.nodes[0]!.kill();
   await old.rescue(old.nodes[0]!);
   const way = await startHttpProxy(old.http, (url) => (/backups|mqtt-sessions/.test(url) ? { status: 404 } : 'pass'));
-  const { code, errors } = await startMigrate(way.http, fresh.http, ['--once']).ended;
+  const { code, errors } = await migrateOnce(way.http, fresh.http);
   expect([code, `${await drain(fresh.amqp, 'orders')}`], errors).toEqual([0, 'waiting']);
 });
 
-test('exchanges that are not durable come along, and with them their delayed messages', async () => {
+longTest('exchanges that are not durable come along, and with them their delayed messages', async () => {
   const [old, restored, migrated] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 }), start({ nodes: 1 })]);
   await publish(old.amqp, 'due', []);
   const later = { type: 'x-delayed-message', durable: false, arguments: { 'x-delayed-type': 'fanout' } };
@@ -429,7 +437,7 @@ test('exchanges that are not durable come along, and with them their delayed mes
   await succeed(old, `backup ${folder}`);
   await succeed(restored, `restore ${folder}`);
   await expect.poll(async () => `${await drain(restored.amqp, 'due')}`).toBe('8000');
-  const migrate = () => startMigrate(old.http, migrated.http, ['--once', '--timeout', '2']).ended;
+  const migrate = () => migrateOnce(old.http, migrated.http, '--timeout', '2');
   const named = { code: 1, out: expect.stringMatching(/left there: exchange 'later' .* may hold delayed messages/) };
   expect(await migrate()).toMatchObject(named);
   await old.nodes[0]!.kill();
@@ -528,7 +536,7 @@ test('a backup does not name what was deleted before a queue that the survivor k
   expect((await warren(old, `backup ${folder}`)).code).toBe(0);
 });
 
-test('a backup names the queues that are younger than the only copy of their shard', async () => {
+longTest('a backup names the queues that are younger than the only copy of their shard', async () => {
   const old = await start({ nodes: 5 });
   const [stale, latest] = old.nodes as [Node, Node];
   await stale.kill();

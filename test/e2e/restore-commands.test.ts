@@ -12,7 +12,11 @@ import { askApi, drain } from '../interop/migration.ts';
 import { type FateOf, startHttpProxy } from '../support/http-proxy.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
 import { connectRedis } from '../support/resp-socket.ts';
+import { isLong } from '../support/rounds.ts';
 import { newFolder, numbers, publish, succeed, valuesOf, warren } from './backup-support.ts';
+
+/** For a further variant of a case that CI runs. */
+const longTest = test.runIf(isLong);
 
 let site: Site;
 const large = (from: number, end: number) => numbers(from, end).map((n) => n.padEnd(10_000));
@@ -246,7 +250,7 @@ async function startOwn(): Promise<Site> {
   return own;
 }
 
-test('a slow whole restore brings the messages of a retry queue once, behind those of its target', async () => {
+longTest('a slow whole restore brings the messages of a retry queue once, behind those of its target', async () => {
   const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
   const retrying = { 'x-message-ttl': 6_000, 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'work' };
   await askApi(old.http, 'PUT', 'queues/%2F/retry', { durable: true, arguments: retrying });
@@ -454,7 +458,7 @@ test('a later backup does not take the place of one whose restore of a queue has
   await succeed(site, `backup ${folder}`);
 });
 
-test.each([0, 4_000])(
+test.each(isLong ? [0, 4_000] : [4_000])(
   'of two backups that go into one queue, one is refused, also if it lags by %i ms',
   async (lag) => {
     const folders = [newFolder(), newFolder()];
@@ -602,7 +606,7 @@ test('a command that lags behind another one leaves the offsets of an open topic
   ]);
 });
 
-test.each(['', '--topic brief'])(
+test.each(isLong ? ['', '--topic brief'] : [''])(
   'a repeated restore %s keeps the longer limit of a topic that is open already',
   async (flag) => {
     const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];

@@ -12,8 +12,8 @@ import { root } from '../support/root.ts';
 const program = join(root, 'dist/node/main.js');
 
 /** Starts the command. `there`, `here`: URLs of the management APIs. */
-export function startMigrate(there: string, here: string, flags: readonly string[]) {
-  const words = [program, 'migrate', there, '--http', here, '--statistics-age', '3', ...flags];
+export function startMigrate(there: string, here: string, flags: readonly string[], statisticsSeconds = 3) {
+  const words = [program, 'migrate', there, '--http', here, '--statistics-age', `${statisticsSeconds}`, ...flags];
   const child = spawn(process.execPath, words, { timeout: 170_000, killSignal: 'SIGKILL' });
   const said = { out: '', errors: '' };
   child.stdout.on('data', (piece) => (said.out += piece));
