@@ -20,10 +20,7 @@ export class CertifiedSockets {
     const chain = new Set<DetailedPeerCertificate>();
     for (let next = socket.getPeerCertificate(true); next?.raw && !chain.has(next); next = next.issuerCertificate)
       chain.add(next);
-    const ids = Array.from(chain, ({ raw }) => {
-      const fields = signedFields(raw);
-      return idOf(issuerIn(fields), fields.find(({ tag }) => tag === Tag.integer)!);
-    });
+    const ids = [...chain].flatMap(({ raw }) => idOfCertificate(raw) ?? []);
     this.#chains.set(socket, ids);
     // A handshake that began before the lists changed has used the earlier ones.
     if (ids.some((id) => this.#revoked.has(id))) queueMicrotask(() => socket.destroy());
@@ -45,6 +42,16 @@ export class CertifiedSockets {
   closeRevoked(lists: readonly string[] = []): void {
     this.#revoked = new Set(lists.flatMap(revokedIn));
     for (const [socket, ids] of this.#chains) if (ids.some((id) => this.#revoked.has(id))) socket.destroy();
+  }
+}
+
+/** Null: the certificate is not strict DER. OpenSSL accepts some of these, and they are checked only in the handshake. */
+function idOfCertificate(der: Buffer): string | null {
+  try {
+    const fields = signedFields(der);
+    return idOf(issuerIn(fields), fields.find(({ tag }) => tag === Tag.integer)!);
+  } catch {
+    return null;
   }
 }
 

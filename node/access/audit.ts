@@ -5,7 +5,8 @@
 // A slow disk delays clients (`whenCaughtUp`), and loses no line. A disk that fails writes delays no client, because consumers must be able to empty a
 // full one: lines then wait in memory for a retry, and only those beyond `waitingBytesMax` are dropped and counted.
 //
-// State owned: the files, and the lines and clients that wait. Invariants: a line is written once. No line is longer than `lineBytesMax`, so that no client can fill the log, or an answer, with a few entries.
+// State owned: the files, and the lines and clients that wait. Invariants: a line is written once. No line is longer than `lineBytesMax`, so that
+// no client can fill the log, or an answer, with a few entries.
 
 import { mkdirSync, readdirSync, statSync, unlinkSync } from 'node:fs';
 import { type FileHandle, open, readFile } from 'node:fs/promises';
