@@ -1,5 +1,6 @@
 // The `Policy` attribute of SQS queues and SNS topics. Warren's users and permissions decide who has access, so `Allow` statements grant nothing.
-// One kind of `Deny` is enforced: the statement that forbids requests without TLS. Every other `Deny` is rejected when the policy is set.
+// Warren can evaluate one kind of `Deny`: the statement that forbids requests without TLS. Every other `Deny` is rejected when the policy is set. If an
+// earlier release, an import or another protocol has stored one, it fails closed: its principals and conditions count as matching every request.
 //
 // State owned: the parsed statements, cached by the attributes that they came from.
 
@@ -10,16 +11,20 @@ import { fieldOf, parseJson } from '../../broker/topology/redrive-policy.ts';
 import { compileGlob, type Glob } from '../../message/glob.ts';
 import { isObject } from '../http-kit/values.ts';
 
-/** A statement that requires TLS for some actions on some queues or topics. */
-interface TlsRule {
+/** A `Deny` statement. */
+interface Denial {
   readonly actions: readonly Glob[];
+  /** From `NotAction`. */
+  readonly exemptActions: readonly Glob[];
   readonly names: readonly Glob[];
+  /** True if the statement denies only requests without TLS. */
+  readonly exemptsTls: boolean;
 }
 
 type Attributes = { readonly [name: string]: string };
 
 const statementFields = ['Sid', 'Effect', 'Principal', 'Action', 'Resource', 'Condition'];
-const rules = new WeakMap<Attributes, readonly TlsRule[]>();
+const denials = new WeakMap<Attributes, readonly Denial[]>();
 
 /** Returns why Warren cannot enforce a policy, or null. */
 export function policyProblem(policy: string | undefined): string | null {
@@ -27,29 +32,35 @@ export function policyProblem(policy: string | undefined): string | null {
   return 'Warren enforces a Deny statement only if it has the Principal "*" and the single Condition {"Bool":{"aws:SecureTransport":"false"}}. Remove the statement, and restrict access with the permissions of Warren users';
 }
 
-/** Throws if the request came without TLS, and the policy of the queue or topic `name` denies the operation in that case. */
-export function checkTransport(
+/** Throws if the policy of the queue or topic `name` denies the operation. */
+export function checkPolicy(
   { isSecure, principal }: { readonly isSecure: boolean; readonly principal: Principal },
   service: 'sqs' | 'sns',
   operation: string,
   name: string,
   attributes: Attributes,
 ): void {
-  if (isSecure || attributes.Policy === undefined) return;
-  // Otherwise nobody could remove the policy from a cluster that has no TLS port.
+  if (attributes.Policy === undefined) return;
+  // Otherwise nobody could remove a policy that denies everything.
   if (/^Set(Queue|Topic)Attributes$/.test(operation) && hasTag(principal, 'administrator')) return;
-  if (!rules.has(attributes)) rules.set(attributes, denialsIn(attributes.Policy).filter(requiresTls).map(ruleOf));
-  // As in AWS, a batch operation is authorised as its single form.
-  const action = Buffer.from(`${service}:${operation.replace(/Batch$/, '')}`.toLowerCase());
-  const resource = Buffer.from(name);
-  const applies = ({ actions, names }: TlsRule) =>
-    actions.some((matches) => matches(action)) && names.some((matches) => matches(resource));
-  if (!rules.get(attributes)!.some(applies)) return;
+  if (!denials.has(attributes)) denials.set(attributes, denialsIn(attributes.Policy).map(readDenial));
+  const denial = denials.get(attributes)!.find(({ actions, exemptActions, names, exemptsTls }) => {
+    if (isSecure && exemptsTls) return false;
+    // As in AWS, a batch operation is authorised as its single form.
+    const action = `${service}:${operation.replace(/Batch$/, '')}`.toLowerCase();
+    return matchesAny(actions, action) && !matchesAny(exemptActions, action) && matchesAny(names, name);
+  });
+  if (denial === undefined) return;
   throw new BrokerError(
     'access-refused',
-    `The policy of '${name}' denies ${operation} without TLS. Connect to http.tls.port, or through a TLS proxy that is listed in proxies.http.`,
+    denial.exemptsTls
+      ? `The policy of '${name}' denies ${operation} without TLS. Connect to http.tls.port, or through a TLS proxy that is listed in proxies.http.`
+      : `The policy of '${name}' denies ${operation}. Warren cannot evaluate the principals and conditions of that Deny statement, so it applies to every caller. An administrator can remove it from the attribute Policy, and restrict access with user permissions instead.`,
   );
 }
+
+const matchesAny = (patterns: readonly Glob[], text: string): boolean =>
+  patterns.some((matches) => matches(Buffer.from(text)));
 
 const listOf = (value: unknown): unknown[] => [value ?? []].flat();
 
@@ -82,12 +93,18 @@ function requiresTls(statement: unknown): boolean {
   );
 }
 
-function ruleOf(statement: unknown): TlsRule {
-  const patterns = (field: string) => listOf(fieldOf(statement, field) ?? '*') as string[];
-  const compile = (pattern: string) => compileGlob(Buffer.from(pattern));
+function readDenial(statement: unknown): Denial {
+  const compile = (patterns: unknown, normalise: (pattern: string) => string) =>
+    listOf(patterns).map((pattern) => compileGlob(Buffer.from(typeof pattern === 'string' ? normalise(pattern) : '*')));
+  const lowerCase = (action: string) => action.toLowerCase();
   return {
-    actions: patterns('Action').map((action) => compile(action.toLowerCase())),
+    actions: compile(fieldOf(statement, 'Action') ?? '*', lowerCase),
+    exemptActions: compile(
+      listOf(fieldOf(statement, 'NotAction')).filter((action) => typeof action === 'string'),
+      lowerCase,
+    ),
     // Regions mean nothing here, and an import changes accounts, so only the name in an ARN counts.
-    names: patterns('Resource').map((arn) => compile(arn.slice(arn.lastIndexOf(':') + 1))),
+    names: compile(fieldOf(statement, 'Resource') ?? '*', (arn) => arn.slice(arn.lastIndexOf(':') + 1)),
+    exemptsTls: requiresTls(statement),
   };
 }

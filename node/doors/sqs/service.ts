@@ -16,7 +16,7 @@ import type { ManagedNode } from '../door.ts';
 import { BodyMemory, receive } from '../http-kit/body.ts';
 import { clientAddress } from '../http-kit/client-address.ts';
 import { writePieces } from '../http-kit/writing.ts';
-import { checkTransport } from './access-policy.ts';
+import { checkPolicy } from './access-policy.ts';
 import { applyRetention } from './apply-retention.ts';
 import { Attempts } from './attempts.ts';
 import type { Caller, SqsContext } from './context.ts';
@@ -162,7 +162,7 @@ export class SqsService {
       const need = needs[operation]?.[1];
       if (need !== undefined) this.#work.rights.check(caller.principal, need, queue);
       const attributes = this.#work.queues.lookUp(queue)?.notes.attributes;
-      if (attributes !== undefined) checkTransport(caller, 'sqs', operation, queue.name, attributes);
+      if (attributes !== undefined) checkPolicy(caller, 'sqs', operation, queue.name, attributes);
       // A failure must not stop consumers, and the next request tries again.
       await applyRetention(this.#work, queue).catch(ignoreBrokerError);
       return await act(this.#work, caller, input, queue);

@@ -9,7 +9,7 @@ import type { Entrance } from '../../../access/entrance.ts';
 import { accessOf } from '../../../access/operations.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { ManagedNode } from '../../door.ts';
-import { checkTransport } from '../access-policy.ts';
+import { checkPolicy } from '../access-policy.ts';
 import type { Caller, SqsContext } from '../context.ts';
 import { SqsError } from '../errors.ts';
 import type { Answer, Input, RawRequest } from '../protocol.ts';
@@ -57,7 +57,7 @@ export class SnsService {
     try {
       if (!isList) this.#checkRight(operation, caller, topic);
       const attributes = this.#context.topics.find(topic)?.notes.attributes;
-      if (attributes !== undefined) checkTransport(caller, 'sns', operation, topic.name, attributes);
+      if (attributes !== undefined) checkPolicy(caller, 'sns', operation, topic.name, attributes);
       const trace = /^[ -~]{1,256}$/.exec(request.header('x-amzn-trace-id') ?? '')?.[0];
       const output = await snsOperations[operation]!(this.#context, { ...caller, trace }, input, topic);
       // An operation may have found its work done by another request, whose result not every node knows yet.

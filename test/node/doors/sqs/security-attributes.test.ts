@@ -3,7 +3,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { RequestClient } from '../../../../node/broker/client.ts';
 import { noteForwarded } from '../../../../node/doors/http-kit/client-address.ts';
-import { checkTransport } from '../../../../node/doors/sqs/access-policy.ts';
+import { checkPolicy } from '../../../../node/doors/sqs/access-policy.ts';
 import { isSecure } from '../../../../node/doors/sqs/origin.ts';
 import { api, bodies, metadata, publish, topic, useWorld, world } from './sns/world.ts';
 
@@ -59,7 +59,7 @@ it('counts a request as secure if it came by TLS, or a trusted proxy says so', (
   expect(requests.map(isSecure)).toEqual([true, true, false]);
   const principal = { user: 'ann', uid: 1, tags: [] };
   const check = (isSecure: boolean) => () =>
-    checkTransport({ isSecure, principal }, 'sqs', 'SendMessage', 'secret', { Policy: policy({}) });
+    checkPolicy({ isSecure, principal }, 'sqs', 'SendMessage', 'secret', { Policy: policy({}) });
   expect(check(true)).not.toThrow();
   expect(check(false)).toThrow('without TLS');
 });
@@ -84,7 +84,7 @@ it('rejects KMS keys, and reports whether the disk is encrypted', async () => {
 });
 
 it('still opens and changes a queue and a topic with attributes that are now rejected', async () => {
-  const attributes = { KmsMasterKeyId: 'key', Policy: policy({ Condition: undefined }) };
+  const attributes = { KmsMasterKeyId: 'key', Policy: policy({ Action: '*:Purge*', Condition: undefined }) };
   const notes = JSON.stringify({ attributes });
   await api('PUT', 'queues/%2F/stored', { durable: true, arguments: { 'x-sqs': notes } });
   await api('PUT', 'exchanges/%2F/stored', { type: 'direct', durable: true, arguments: { 'x-sns': notes } });
@@ -95,6 +95,29 @@ it('still opens and changes a queue and a topic with attributes that are now rej
   const { Attributes } = await world.sqs('GetQueueAttributes', { QueueUrl: 'stored', AttributeNames: ['All'] });
   for (const shown of [Attributes, (await world.sns('GetTopicAttributes', { TopicArn })).attributes])
     expect([shown.Policy, shown.KmsMasterKeyId]).toEqual([attributes.Policy, undefined]);
+});
+
+it.each([
+  ['always', { Action: ['sqs:SendMessage', 'sns:Publish'], Condition: undefined }],
+  ['by-vpc', { Action: ['sqs:Send*', 'sns:Pub*'], Condition: { StringNotEquals: { 'aws:SourceVpc': 'vpc-1' } } }],
+  ['by-not-action', { Action: undefined, NotAction: ['*:Get*', 'sqs:ReceiveMessage'], Condition: undefined }],
+])('applies a stored Deny statement to every caller until an administrator replaces it: %s', async (name, more) => {
+  const root = await world.addSqsUser(`root-${name}`, everything, ['administrator']);
+  const attributes = { Policy: policy(more) };
+  const notes = JSON.stringify({ attributes });
+  await api('PUT', `queues/%2F/${name}`, { durable: true, arguments: { 'x-sqs': notes } });
+  await api('PUT', `exchanges/%2F/${name}`, { type: 'direct', durable: true, arguments: { 'x-sns': notes } });
+  const [send, TopicArn] = [{ QueueUrl: name, MessageBody: 'salary' }, `arn:aws:sns:eu-west-1:000000000000:${name}`];
+  expect((await world.sqs('SendMessage', send)).Message).toContain('applies to every caller');
+  expect((await publish(TopicArn, 'salary')).code).toBe('AuthorizationError');
+  expect(await bodies(name)).toEqual([]);
+  const overTls = { isSecure: true, principal: { user: 'ann', uid: 1, tags: [] } };
+  expect(() => checkPolicy(overTls, 'sqs', 'SendMessage', name, attributes)).toThrow('denies SendMessage');
+
+  await world.sqs('SetQueueAttributes', { QueueUrl: name, Attributes: { Policy: '' } }, 1, root);
+  await world.sns('SetTopicAttributes', { TopicArn, AttributeName: 'Policy', AttributeValue: '{}' }, 1, root);
+  expect(await world.sqs('SendMessage', send)).toHaveProperty('MessageId');
+  expect((await publish(TopicArn, 'salary')).code).toBeNull();
 });
 
 it.each([
