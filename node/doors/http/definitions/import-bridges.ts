@@ -82,20 +82,20 @@ export class BridgePlan {
     return null;
   }
 
-  /** For any binding. */
-  checkSubscription({ vhost, what, wanted }: Item<Binding>): void {
+  /** Throws if the binding is an SNS subscription with an invalid filter. A restore keeps such a subscription, with a warning. */
+  checkSubscription({ vhost, what, wanted }: Item<Binding>, isOfRestore: boolean): void {
     const notes = notesIn({ ...wanted, vhost });
     if (notes === null) return;
     try {
       const attributes = fieldOf(parseJson(notes), 'attributes');
       if (!isObject(attributes) || typeof (attributes.FilterPolicy ?? '') !== 'string')
-        throw badRequest('attributes: it must be an object in JSON, and its FilterPolicy a text');
+        throw badRequest('attributes: it must be an object in JSON, and its FilterPolicy a string');
       filterOf(attributesIn(attributes));
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
-      this.#warnings.push(
-        `the filter for '${wanted.destination.name}' passes all messages: check ${what}.arguments.${snsArgument}.${error.detail}`,
-      );
+      const problem = `${what}.arguments.${snsArgument}.${error.detail}`;
+      if (!isOfRestore) throw new Unsupported(problem);
+      this.#warnings.push(`check the filter of the subscription of '${wanted.destination.name}': ${problem}`);
     }
   }
 

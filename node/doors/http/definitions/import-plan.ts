@@ -480,7 +480,7 @@ export class ImportPlan {
     const routingType = routingTypeOf(from.type, from.arguments);
     throwIfAny(invalidBinding(wanted, routingType, this.#context.options));
     this.#checkSelector(vhost, wanted, routingType);
-    this.bridges.checkSubscription(binding);
+    this.bridges.checkSubscription(binding, this.#isOfRestore);
     if (isPartition) {
       this.#topics.checkJoining(vhost, source, destination.name);
       this.#assembled.add(keyOf(vhost, source));

@@ -15,7 +15,13 @@ import { fieldsOf, type Unsealed } from '../../../bridges/sealed.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import type { Filter } from '../../../broker/notifications/filter-policy.ts';
 import { type Attributes, attributesIn, filterOf } from '../../../broker/notifications/subscription-terms.ts';
-import { accountOf, parseJson, vhostOfAccount, withAccounts } from '../../../broker/topology/redrive-policy.ts';
+import {
+  accountOf,
+  fieldOf,
+  parseJson,
+  vhostOfAccount,
+  withAccounts,
+} from '../../../broker/topology/redrive-policy.ts';
 import { notesIn, readSubscriptionRecord } from '../../../broker/topology/sns-topics.ts';
 import type { PushStore } from '../../door.ts';
 import { sha256 } from '../sending.ts';
@@ -88,15 +94,18 @@ export class Subscriptions {
     return audience;
   }
 
-  /** Null: all messages pass, also if another door has stored an invalid policy. */
+  /** Returns null if all messages pass. Throws if the stored filter is invalid, because either guess would misroute or lose messages. */
   filterOf(subscription: Subscription): Filter | null {
     try {
       if (!this.#filters.has(subscription)) this.#filters.set(subscription, filterOf(subscription.attributes));
+      return this.#filters.get(subscription) ?? null;
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
-      this.#filters.set(subscription, null);
+      throw new BrokerError(
+        'precondition-failed',
+        `Nothing was published, because the subscription ${subscription.id} of this topic has an invalid filter. Correct it with SetSubscriptionAttributes, or unsubscribe. ${error.detail}`,
+      );
     }
-    return this.#filters.get(subscription) ?? null;
   }
 
   #find(vhost: string, topic: string): Audience {
@@ -178,6 +187,12 @@ export class Subscriptions {
   }
 }
 
+/** An import may have stored the filter as an object instead of a string. Leaving that filter out would let every message pass. */
+function storedAttributes(stored: unknown): Attributes {
+  const filter = fieldOf(stored, 'FilterPolicy') ?? null;
+  return { ...(filter !== null && { FilterPolicy: JSON.stringify(filter) }), ...attributesIn(stored) };
+}
+
 function readRecord(topic: string, { value }: ParameterRecord): QueueSubscription {
   const { queue, endpoint, attributes } = Object(value);
   return {
@@ -186,7 +201,7 @@ function readRecord(topic: string, { value }: ParameterRecord): QueueSubscriptio
     queue,
     binding: null,
     isPending: false,
-    attributes: attributesIn(attributes),
+    attributes: storedAttributes(attributes),
     revision: 0,
     endpoint: typeof endpoint === 'string' ? endpoint : queue,
   };
@@ -197,7 +212,7 @@ function readBinding(binding: BindingRecord): QueueSubscription {
   const queue = binding.destination.name;
   return {
     ...{ id: subscriptionId(binding.source, 'queue', queue), protocol: 'sqs', queue, binding, isPending: false },
-    attributes: attributesIn(attributes),
+    attributes: storedAttributes(attributes),
     revision: Number.isInteger(revision) && revision >= 0 && revision < 2 ** 50 ? revision : 0,
     endpoint: typeof endpoint === 'string' ? endpoint : queue,
   };

@@ -67,7 +67,7 @@ it("imports a topic's attributes, and keeps present subscriptions and confirmati
   expect(bindingsOf('old')).toEqual(before);
 });
 
-it('imports a subscription with an invalid filter only with a warning', async () => {
+it('rejects the import of a subscription with an invalid filter', async () => {
   await topic('edited');
   const bindings = ['{"a":[1]}', '{"a":1}', { a: [1] }].map((FilterPolicy, at) => ({
     ...{ source: 'edited', destination: `edited-${at}`, routing_key: `${at}` },
@@ -75,10 +75,27 @@ it('imports a subscription with an invalid filter only with a warning', async ()
   }));
   const queues = bindings.map(({ destination }) => ({ name: destination }));
   const { body } = await api('POST', 'definitions/%2F', { queues, bindings });
-  expect(body.warnings).toEqual([
-    expect.stringMatching(/'edited-1'.*bindings\[1\].*FilterPolicy/),
-    expect.stringMatching(/'edited-2'.*a text/),
-  ]);
+  expect(body.reason).toMatch(/bindings\[1\].*FilterPolicy.*bindings\[2\].*a string/);
+  await api('POST', 'definitions/%2F?skip=unsupported', { queues, bindings });
+  expect(bindingsOf('edited').map(({ destination }) => destination.name)).toEqual(['edited-0']);
+});
+
+it.each([
+  ['invalid', '{"a":1}', 'InvalidParameter'],
+  ['object', { a: [1] }, null],
+])('passes no unselected message through a stored %s filter', async (name, FilterPolicy, code) => {
+  const TopicArn = await topic(name);
+  await world.sqs('CreateQueue', { QueueName: name });
+  const binding = {
+    ...{ vhost: '/', source: name, destination: { kind: 'queue', name } as const, routingKey: 'id' },
+    arguments: { 'x-sns': JSON.stringify({ attributes: { FilterPolicy } }) },
+  };
+  await new Promise((done) => world.cluster.node(1).cluster.changeMetadata({ kind: 'bind', ...binding }, done));
+  expect((await publish(TopicArn, 'unselected', {}, 1)).code).toBe(code);
+  const SubscriptionArn = (await world.sns('ListSubscriptionsByTopic', { TopicArn })).one('SubscriptionArn');
+  await world.sns('SetSubscriptionAttributes', { SubscriptionArn, AttributeName: 'FilterPolicy', AttributeValue: '' });
+  await publish(TopicArn, 'wanted');
+  expect((await bodies(name)).map((body) => JSON.parse(body).Message)).toEqual(['wanted']);
 });
 
 it('refuses an address whose queue the virtual host has no room for', async () => {
