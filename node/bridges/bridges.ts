@@ -28,9 +28,9 @@ interface Defined {
   readonly ownQueue?: unknown;
 }
 
-const planners = new Map<string, (parameter: ParameterRecord, unsealed: Unsealed<never>, clusterId: string) => Plan>([
-  [pushComponent, planPush],
-  [shovelComponent, planShovel],
+const planners = new Map<string, (parameter: ParameterRecord, unsealed: Unsealed<never>, node: BridgeNode) => Plan>([
+  [pushComponent, (parameter, unsealed, { cluster }) => planPush(parameter, unsealed, cluster.metadata)],
+  [shovelComponent, (parameter, unsealed, { broker }) => planShovel(parameter, unsealed, broker.clusterId)],
 ]);
 
 const stopLookMilliseconds = 10;
@@ -132,6 +132,8 @@ export class Bridges {
     if (!isInForce('pushes', metadata.machineVersion)) return;
     for (const parameter of metadata.parameters.parameters()) {
       if (!planners.has(parameter.component)) continue;
+      const known = this.#read.get(parameter)?.plan;
+      if (known !== 'unreadable' && known?.isOutdated?.(metadata)) this.#read.delete(parameter);
       if (!this.#read.has(parameter)) this.#read.set(parameter, this.#define(parameter));
       const defined = this.#read.get(parameter) ?? null;
       if (defined === null) continue;
@@ -169,7 +171,7 @@ export class Bridges {
   /** A held bridge still declares its own queue, and collects messages there. */
   #plan(parameter: ParameterRecord, { definition: stored, userUid }: Unsealed<object>): Plan {
     const definition = (this.#isHeld ? { ...stored, paused: true } : stored) as never;
-    const plan = planners.get(parameter.component)!(parameter, { definition, userUid }, this.#node.broker.clusterId);
+    const plan = planners.get(parameter.component)!(parameter, { definition, userUid }, this.#node);
     if (!this.#isHeld || plan.ownQueue === undefined) return plan;
     return { collects: (metadata) => metadata.queue(plan.vhost, plan.queue) !== undefined, ...plan };
   }

@@ -34,6 +34,8 @@ export interface Plan {
   lack(metadata: MetadataView, principal: Principal): Omit<Obstacle, 'state'> | null;
   /** False: messages do not reach the queue yet, so even a paused bridge has work. */
   collects?(metadata: MetadataView): boolean;
+  /** True if the plan depends on metadata outside its parameter, and that metadata has changed. */
+  isOutdated?(metadata: MetadataView): boolean;
   create(run: Run): Work;
   /** The work while there is no such queue. Absent: the bridge waits for it. */
   withoutQueue?(run: BareRun): Work;

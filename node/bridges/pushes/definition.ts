@@ -1,6 +1,6 @@
 // The definition of a push, with the names of the management API. Times are in seconds. PURE.
 
-import { attributesIn, readTerms } from '../../broker/notifications/subscription-terms.ts';
+import { attributesIn, effectiveTerms } from '../../broker/notifications/subscription-terms.ts';
 import { parseJson } from '../../broker/topology/redrive-policy.ts';
 
 /** A definition as it is stored: checked, and with only the fields that were given. */
@@ -71,9 +71,11 @@ export const secretPushFields: readonly (keyof PushDefinition)[] = [
 
 export type PushTerms = PushDefinition & PushDefaults;
 
-export const termsOf = (definition: PushDefinition): PushTerms => ({
+/** `topicPolicy`: the `DeliveryPolicy` of the push's SNS topic. */
+export const termsOf = (definition: PushDefinition, topicPolicy?: string): PushTerms => ({
   ...pushDefaults,
-  ...(definition.topic !== undefined && readTerms(attributesIn(parseJson(definition.attributes))).push),
+  ...(definition.topic !== undefined &&
+    effectiveTerms(attributesIn(parseJson(definition.attributes)), topicPolicy).push),
   ...definition,
   ...(definition.format !== 'lambda' && { batch: 1 }),
 });

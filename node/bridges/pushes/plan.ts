@@ -1,8 +1,8 @@
 // Chooses the work of a push by its source. Stateless.
 
-import { isStream, type ParameterRecord } from '../../../cluster/index.ts';
+import { isStream, type MetadataView, type ParameterRecord } from '../../../cluster/index.ts';
 import { Rights } from '../../broker/rights.ts';
-import { outgoingQueue } from '../../broker/topology/sns-topics.ts';
+import { deliveryPolicyOf, outgoingQueue } from '../../broker/topology/sns-topics.ts';
 import { declaring, orFail } from '../declaring.ts';
 import type { Unsealed } from '../sealed.ts';
 import type { Plan } from '../work.ts';
@@ -11,10 +11,17 @@ import { QueuePush } from './queue-push.ts';
 import { StreamPush } from './stream-push.ts';
 import { topicLack } from './topic-needs.ts';
 
-export function planPush(parameter: ParameterRecord, { definition, userUid }: Unsealed<PushDefinition>): Plan {
-  const terms = termsOf(definition);
-  const { queue, url: target, user, paused: isPaused } = terms;
+export function planPush(
+  parameter: ParameterRecord,
+  { definition, userUid }: Unsealed<PushDefinition>,
+  current: MetadataView,
+): Plan {
   const vhost = parameter.vhost!;
+  const topicPolicyIn = (metadata: MetadataView) =>
+    definition.topic && deliveryPolicyOf(metadata, vhost, definition.topic);
+  const topicPolicy = topicPolicyIn(current);
+  const terms = termsOf(definition, topicPolicy);
+  const { queue, url: target, user, paused: isPaused } = terms;
   const plan: Plan = {
     ...{ parameter, vhost, queue, target, user, userUid, isPaused },
     readsQueue: true,
@@ -29,6 +36,7 @@ export function planPush(parameter: ParameterRecord, { definition, userUid }: Un
   return {
     ...plan,
     ownQueue: queue,
+    isOutdated: (metadata) => topicPolicyIn(metadata) !== topicPolicy,
     lack: (metadata, principal) => topicLack(metadata, vhost, terms, principal),
     withoutQueue: (run) =>
       declaring(run, { vhost, name: queue }, (channel, done) =>

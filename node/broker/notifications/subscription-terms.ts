@@ -54,13 +54,35 @@ export function filterOf({ FilterPolicy, FilterPolicyScope: scope = 'MessageAttr
   return FilterPolicy === undefined ? null : readFilter(FilterPolicy, scope);
 }
 
-/** Throws for the first fault. */
-export function readTerms(attributes: Attributes): SubscriptionTerms {
+/**
+ * Returns the terms of an HTTP subscription, with the defaults of its topic's `DeliveryPolicy`. An invalid policy of the topic has no effect: SNS rejects
+ * such a policy, but an earlier release or an import may have stored one.
+ */
+export function effectiveTerms(attributes: Attributes, topicPolicy: string | undefined): SubscriptionTerms {
+  try {
+    return readTerms(attributes, topicPolicy);
+  } catch (error) {
+    if (!(error instanceof BrokerError)) throw error;
+    return readTerms(attributes);
+  }
+}
+
+export const forbidsOverrides = (topicPolicy: string | undefined): boolean =>
+  fieldOf(fieldOf(parseJson(topicPolicy), 'http'), 'disableSubscriptionOverrides') === true;
+
+/** Throws for the first fault. `topicPolicy`: the `DeliveryPolicy` of the topic. */
+export function readTerms(attributes: Attributes, topicPolicy?: string): SubscriptionTerms {
   const { RawMessageDelivery: raw = 'false' } = attributes;
   if (!/^(true|false)$/i.test(raw)) throw invalid(`RawMessageDelivery: Invalid value [${raw}]. Must be true or false.`);
-  const delivery = objectIn(attributes, 'DeliveryPolicy');
-  const number = (policy: string, name: string, least: number, most: number) => {
-    const value = fieldOf(fieldOf(delivery, policy), name) ?? undefined;
+  const own = forbidsOverrides(topicPolicy) ? {} : objectIn(attributes, 'DeliveryPolicy');
+  const defaults = fieldOf(parseJson(topicPolicy), 'http');
+  const delivery = {
+    healthyRetryPolicy: fieldOf(own, 'healthyRetryPolicy') ?? fieldOf(defaults, 'defaultHealthyRetryPolicy'),
+    throttlePolicy: fieldOf(own, 'throttlePolicy') ?? fieldOf(defaults, 'defaultThrottlePolicy'),
+    requestPolicy: fieldOf(own, 'requestPolicy') ?? fieldOf(defaults, 'defaultRequestPolicy'),
+  };
+  const number = (policy: keyof typeof delivery, name: string, least: number, most: number) => {
+    const value = fieldOf(delivery[policy], name) ?? undefined;
     if (
       value === undefined ||
       (typeof value === 'number' && Number.isInteger(value) && value >= least && value <= most)
@@ -72,7 +94,7 @@ export function readTerms(attributes: Attributes): SubscriptionTerms {
   const min = number('healthyRetryPolicy', 'minDelayTarget', 1, 3_600);
   const max = number('healthyRetryPolicy', 'maxDelayTarget', min ?? 1, 3_600);
   const rate = number('throttlePolicy', 'maxReceivesPerSecond', 1, 2 ** 31);
-  const contentType = fieldOf(fieldOf(delivery, 'requestPolicy'), 'headerContentType') ?? 'text/plain; charset=UTF-8';
+  const contentType = fieldOf(delivery.requestPolicy, 'headerContentType') ?? 'text/plain; charset=UTF-8';
   if (typeof contentType !== 'string' || !/^[\w.+-]{1,40}\/[ -~]{1,80}$/.test(contentType))
     throw invalid('DeliveryPolicy: headerContentType must be a type such as application/json');
   const deadLetters = deadLetterArn(attributes);

@@ -1,14 +1,17 @@
 // Which exchanges are topics of Amazon SNS, and the queue in which the messages for an HTTP address wait. PURE.
 
 import { createHash } from 'node:crypto';
-import type { BindingRecord, ExchangeRecord, ParameterRecord } from '../../../cluster/index.ts';
+import type { BindingRecord, ExchangeRecord, MetadataView, ParameterRecord } from '../../../cluster/index.ts';
 import type { QueueDeclaration } from '../api.ts';
+import { fieldOf, parseJson } from './redrive-policy.ts';
 
 /** The argument of a topic's exchange, and of a subscription's binding, with what only SNS uses, as JSON. */
 export const snsArgument = 'x-sns';
 /** The header with the HTTP headers for a subscriber, as JSON. No attribute of a message becomes a header of this name. */
 export const requestHeader = 'x-sqs-request';
 
+/** The component of the parameters with later changes of a topic's attributes and tags. */
+export const topicComponent = 'sns';
 /** The component of the parameters that keep a queue's subscription when the queue is deleted. */
 export const subscriptionComponent = 'sns-subscription';
 
@@ -28,6 +31,18 @@ export const isTopicName = (name: string): boolean => name.length <= 255 && /^[\
 
 export const isTopic = (exchange: ExchangeRecord | undefined): exchange is ExchangeRecord =>
   exchange?.type === 'direct' && typeof exchange.arguments[snsArgument] === 'string' && isTopicName(exchange.name);
+
+/** Returns the stored attributes and tags of a topic. Other protocols can store any value there. */
+export const topicNotesOf = (metadata: MetadataView, { vhost, name, arguments: declared }: ExchangeRecord): unknown =>
+  metadata.parameters.parameter(vhost, topicComponent, name)?.value ?? parseJson(declared[snsArgument]);
+
+/** Returns the `DeliveryPolicy` attribute of a topic, if the topic exists and has one. */
+export function deliveryPolicyOf(metadata: MetadataView, vhost: string, topic: string): string | undefined {
+  const exchange = metadata.exchange(vhost, topic);
+  const policy =
+    isTopic(exchange) && fieldOf(fieldOf(topicNotesOf(metadata, exchange), 'attributes'), 'DeliveryPolicy');
+  return typeof policy === 'string' ? policy : undefined;
+}
 
 /** Returns the JSON of a binding to a topic. Null: it is no subscription. */
 export const notesIn = (binding: BindingRecord): string | null => {

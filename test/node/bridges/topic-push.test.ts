@@ -44,6 +44,21 @@ it('makes a dead letter after the retries, and sends nothing that has bypassed t
 });
 
 it.each([
+  [{ defaultHealthyRetryPolicy: { numRetries: 0 } }, 3],
+  [{ defaultHealthyRetryPolicy: { numRetries: 0 }, disableSubscriptionOverrides: true }, 1],
+  [{ defaultHealthyRetryPolicy: { numRetries: -1 }, disableSubscriptionOverrides: true }, 3],
+])("follows a change of the topic's DeliveryPolicy to %j", async (http, tries) => {
+  const { world, publish } = await start();
+  world.handler = () => answer(500);
+  const value = { attributes: { DeliveryPolicy: JSON.stringify({ http }) } };
+  await world.change({ kind: 'setParameter', vhost: '/', component: 'sns', name: 't', value });
+  await world.run(1_000);
+  publish('bad');
+  await world.run(10_000);
+  expect([world.texts.length, await world.drain('dead')]).toEqual([tries, ['bad']]);
+});
+
+it.each([
   ['^other$', '.*', "may not read the exchange 't'"],
   ['.*', '^other$', "may not write to the queue 'dead'"],
 ])('waits while its user may read %s and write %s', async (read, write, reason) => {

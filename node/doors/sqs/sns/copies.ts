@@ -5,7 +5,7 @@
 
 import { randomUUID } from 'node:crypto';
 import type { Arguments } from '../../../../cluster/index.ts';
-import { isRaw, readTerms } from '../../../broker/notifications/subscription-terms.ts';
+import { effectiveTerms, isRaw, readTerms } from '../../../broker/notifications/subscription-terms.ts';
 import type { Copy } from '../../../broker/publish/api.ts';
 import { requestHeader } from '../../../broker/topology/sns-topics.ts';
 import { encodeProperties } from '../../../message/fields.ts';
@@ -16,7 +16,7 @@ import type { SqsQueue } from '../queues.ts';
 import { encodeStored, ownHeaders, senderHeader } from '../sending.ts';
 import { type Notification, textFor } from './notification.ts';
 import { arnOf, type Subscription } from './subscriptions.ts';
-import type { TopicName } from './topics.ts';
+import type { Topic, TopicName } from './topics.ts';
 
 const empty = Buffer.alloc(0);
 /** How long an address is asked to confirm. */
@@ -50,7 +50,7 @@ export class Copies {
   readonly all: Copy[] = [];
   /** What the publisher is told. */
   readonly receipt: { readonly MessageId: string; readonly SequenceNumber: string | undefined };
-  readonly #topic: TopicName;
+  readonly #topic: Topic;
   readonly #message: Notification;
   readonly #caller: Caller;
   readonly #now: number;
@@ -59,7 +59,7 @@ export class Copies {
   /** The queues of raw copies, by their properties. */
   readonly #rawQueues = new Map<Buffer, number[]>();
 
-  constructor(topic: TopicName, message: Notification, caller: Caller, now: number, sequence: string | undefined) {
+  constructor(topic: Topic, message: Notification, caller: Caller, now: number, sequence: string | undefined) {
     this.receipt = { MessageId: randomUUID(), SequenceNumber: sequence };
     this.#topic = topic;
     this.#message = message;
@@ -98,7 +98,7 @@ export class Copies {
         'Notification',
         this.receipt.MessageId,
         this.#topic,
-        readTerms(subscription.attributes).contentType,
+        effectiveTerms(subscription.attributes, this.#topic.notes.attributes.DeliveryPolicy).contentType,
       ),
       'x-amz-sns-subscription-arn': arnOf(this.#topic, subscription),
       ...(raw && { 'x-amz-sns-rawdelivery': 'true' }),

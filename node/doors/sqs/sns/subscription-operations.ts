@@ -113,10 +113,11 @@ export const subscriptionOperations: SnsOperations = {
     const one = get(context, named, idIn(input));
     const { FilterPolicyScope, ...others } = { ...usual, ...one.attributes };
     const push = one.protocol === 'sqs' ? undefined : one.opened?.definition;
+    const terms = push && termsOf(push, context.topics.find(named)?.notes.attributes.DeliveryPolicy);
     const Attributes = {
       ...others,
       ...(one.attributes.FilterPolicy !== undefined && { FilterPolicyScope }),
-      ...(push && { EffectiveDeliveryPolicy: JSON.stringify({ healthyRetryPolicy: retryPolicyOf(termsOf(push)) }) }),
+      ...(terms && { EffectiveDeliveryPolicy: JSON.stringify({ healthyRetryPolicy: retryPolicyOf(terms) }) }),
       ...describe(caller, named, one),
       PendingConfirmation: one.isPending,
       ConfirmationWasAuthenticated: !one.isPending,

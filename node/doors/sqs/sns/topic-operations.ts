@@ -2,9 +2,15 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { pushDefaults } from '../../../bridges/pushes/definition.ts';
-import { type Attributes, objectIn } from '../../../broker/notifications/subscription-terms.ts';
+import {
+  type Attributes,
+  effectiveTerms,
+  forbidsOverrides,
+  objectIn,
+  readTerms,
+} from '../../../broker/notifications/subscription-terms.ts';
 import { fieldOf } from '../../../broker/topology/redrive-policy.ts';
-import { isTopicName, snsArgument } from '../../../broker/topology/sns-topics.ts';
+import { isTopicName, snsArgument, topicComponent } from '../../../broker/topology/sns-topics.ts';
 import { exceededBound } from '../../http-kit/json-bounds.ts';
 import { policyProblem } from '../access-policy.ts';
 import type { Caller } from '../context.ts';
@@ -17,7 +23,7 @@ import type { SnsContext, SnsOperations } from './context.ts';
 import { deletePush } from './http-subscriptions.ts';
 import { invalidParameter } from './protocol.ts';
 import { clearRecord } from './subscription-records.ts';
-import { accountIn, type Topic, type TopicName, type TopicNotes, topicComponent } from './topics.ts';
+import { accountIn, type Topic, type TopicName, type TopicNotes } from './topics.ts';
 
 const tagsMax = 50;
 const policyBounds = { depthMax: 32, valuesMax: 10_000 };
@@ -92,7 +98,11 @@ export const topicOperations: SnsOperations = {
     const topic = context.topics.get(named);
     const all = [...context.subscriptions.of(topic).subscriptions.values()];
     const pending = all.filter(({ isPending }) => isPending).length;
-    const http = { defaultHealthyRetryPolicy: retryPolicyOf(pushDefaults), disableSubscriptionOverrides: false };
+    const { DeliveryPolicy } = topic.notes.attributes;
+    const http = {
+      defaultHealthyRetryPolicy: retryPolicyOf({ ...pushDefaults, ...effectiveTerms({}, DeliveryPolicy).push }),
+      disableSubscriptionOverrides: forbidsOverrides(DeliveryPolicy),
+    };
     const Attributes = {
       ...{ DisplayName: '', Policy: usualPolicy(topic), ...(topic.isFifo && usual), ...topic.notes.attributes },
       ...{ TopicArn: topic.arn, Owner: accountIn(topic), EffectiveDeliveryPolicy: JSON.stringify({ http }) },
@@ -188,6 +198,7 @@ function checkAttributes(topic: string, attributes: Attributes, given: Attribute
       throw invalidParameter(`${name}: for this topic it must be ${allowed.join(' or ')}`);
     if (name.endsWith('Policy')) policyIn(attributes, name);
   }
+  readTerms({}, given.DeliveryPolicy);
   const problem = policyProblem(given.Policy);
   if (problem !== null) throw invalidParameter(`Policy: ${problem}`);
 }

@@ -7,12 +7,10 @@ import type { ExchangeRecord } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import { type Attributes, attributesIn } from '../../../broker/notifications/subscription-terms.ts';
-import { parseJson, vhostOfAccount } from '../../../broker/topology/redrive-policy.ts';
-import { isTopic, snsArgument } from '../../../broker/topology/sns-topics.ts';
+import { vhostOfAccount } from '../../../broker/topology/redrive-policy.ts';
+import { isTopic, topicComponent, topicNotesOf } from '../../../broker/topology/sns-topics.ts';
 import type { Queues } from '../queues.ts';
 import { invalidParameter } from './protocol.ts';
-
-export const topicComponent = 'sns';
 
 export interface TopicName {
   readonly vhost: string;
@@ -81,11 +79,11 @@ export class Topics {
       .sort();
   }
 
-  #notesOf({ vhost, name, arguments: declared }: ExchangeRecord): TopicNotes {
-    const changed = this.#admin.metadata.parameters.parameter(vhost, topicComponent, name);
-    const source = changed ?? declared;
+  #notesOf(exchange: ExchangeRecord): TopicNotes {
+    const { metadata } = this.#admin;
+    const source = metadata.parameters.parameter(exchange.vhost, topicComponent, exchange.name) ?? exchange.arguments;
     if (!this.#notes.has(source)) {
-      const { attributes, tags } = Object(changed?.value ?? parseJson(declared[snsArgument]));
+      const { attributes, tags } = Object(topicNotesOf(metadata, exchange));
       // Earlier releases stored a KMS key without using it. Reporting that key would claim an encryption that does not exist.
       const { KmsMasterKeyId: _, ...effective } = attributesIn(attributes);
       this.#notes.set(source, { attributes: effective, tags: attributesIn(tags) });

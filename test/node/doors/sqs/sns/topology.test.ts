@@ -117,6 +117,29 @@ const hook = (TopicArn: string, Attributes = {}) => ({
 const hooksUser = (name: string) =>
   world.addSqsUser(name, [{ vhost: '/', configure: '', write: '', read: '.*' }], ['policymaker']);
 
+it("uses a topic's DeliveryPolicy as the default of its HTTP subscriptions", async () => {
+  const policyOf = (numRetries: number) =>
+    JSON.stringify({
+      http: { defaultHealthyRetryPolicy: { numRetries }, defaultRequestPolicy: { headerContentType: 'text/csv' } },
+    });
+  const invalid = { Name: 'defaults', Attributes: { DeliveryPolicy: policyOf(101) } };
+  expect((await world.sns('CreateTopic', invalid)).code).toBe('InvalidParameter');
+  const TopicArn = await topic('defaults', { DeliveryPolicy: policyOf(4) });
+  await hooksUser('defaults');
+  const path = 'parameters/push/%2F/defaults';
+  await api('PUT', path, { value: { topic: 'defaults', url: 'http://a.test/', user: 'defaults' } });
+  const SubscriptionArn = (await world.sns('ListSubscriptionsByTopic', { TopicArn })).one('SubscriptionArn');
+  for (const answer of [
+    await world.sns('GetTopicAttributes', { TopicArn }),
+    await world.sns('GetSubscriptionAttributes', { SubscriptionArn }),
+  ])
+    expect(answer.attributes.EffectiveDeliveryPolicy).toContain('"numRetries":4');
+  await publish(TopicArn, 'a,b');
+  const { queue } = (await api('GET', path)).body.value;
+  const [{ properties }] = (await world.ask('POST', `${queue}/get`, { count: 1, ackmode: 'ack_requeue_true' })).body;
+  expect(JSON.parse(properties.headers['x-sqs-request'])).toMatchObject({ 'content-type': 'text/csv' });
+});
+
 it('lets no request replace a subscription of an address that it has not seen', async () => {
   const [TopicArn, key] = [await topic('twice'), await hooksUser('twice')];
   const answers = await Promise.all(
