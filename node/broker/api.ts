@@ -20,7 +20,7 @@ import type { BrokerLists, ListEvents } from './lists/api.ts';
 import type { FanOutRequest } from './publish/api.ts';
 import type { BrokerPubSub } from './pubsub/api.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
-import type { BrokerSubscriber, SubscriberEvents } from './subscriptions/api.ts';
+import type { BrokerSubscriber, SubscribedKeys, SubscriberEvents } from './subscriptions/api.ts';
 import type { BrokerTopics, TopicChange, TopicChanged } from './topics/api.ts';
 import type { BrokerTransactions } from './transactions/api.ts';
 
@@ -79,6 +79,8 @@ export interface BrokerApi {
    * `called` this node by another host, as behind a balancer or mapped ports; null: whatever it has called.
    */
   otherNodes(scheme: string, called: string | null): readonly { readonly host: string; readonly port: number }[];
+  /** Collects from all processes what the subscribers without a queue have subscribed to. */
+  subscribedKeys(vhost: string, reply: (subscribed: SubscribedKeys) => void): void;
   /** True if the cluster has a user of this name. */
   hasUser(name: string): boolean;
   /** True if the virtual host exists and, unless `user` is null, that user may enter it. */

@@ -53,6 +53,7 @@ import { Census } from './pubsub/census.ts';
 import { Surveys } from './pubsub/surveys.ts';
 import { Rights } from './rights.ts';
 import { ClientSession, tokenExpired } from './session.ts';
+import type { SubscribedKeys } from './subscriptions/api.ts';
 import { Broadcasts } from './subscriptions/broadcasts.ts';
 import { Claims } from './subscriptions/claims.ts';
 import { ClientIds } from './subscriptions/client-ids.ts';
@@ -225,6 +226,10 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
 
   get clusterId(): string {
     return this.cluster.clusterId;
+  }
+
+  subscribedKeys(vhost: string, reply: (subscribed: SubscribedKeys) => void): void {
+    void this.broadcasts.subscribedKeys(vhost).then(reply);
   }
 
   get hasTopicIds(): boolean {

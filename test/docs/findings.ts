@@ -14,7 +14,6 @@ import {
   findingOfLinks,
   findingOfMissingSubscriber,
   findingOfNoUpstream,
-  findingOfUnbound,
 } from '../../node/observe/statistics/bridge-findings.ts';
 import type { Figures } from '../../node/observe/statistics/cluster-statistics.ts';
 import {
@@ -146,7 +145,6 @@ function ofBridges(): (Condition | null)[] {
     ...new BridgeFindings({ pushMilliseconds: 0, errorMilliseconds: 1 }).findings(statuses, 0),
     findingOfMissingSubscriber('/', 'uploads', 'audit'),
     findingOfNoUpstream({ vhost: '/', name: 'from-old' }),
-    findingOfUnbound({ vhost: '/', name: 'amq.topic' }),
     findingOfLinks('warren', 1000),
     ...(['pushes', 'shovels'] as const).map((kind) => findingOfBridged(orders, partly<Depth>({ growth: 50 }), kind)),
     findingOfLeftover({ ...orders, name: 'amq.shovel.ID.archive' }, partly<Depth>({ ready: 20 })),

@@ -6,7 +6,6 @@ import {
   type Arguments,
   type ArgumentValue,
   type BindingRecord,
-  broadcastExchange,
   canonicalArguments,
   isSelective,
   type MetadataView,
@@ -49,14 +48,17 @@ export class LocalBindings {
   }
 }
 
-/** True if subscribers without bindings wait for the link's messages, and no binding seems to be there for them. */
-export function hasUnboundSubscribers(metadata: MetadataView, { vhost, type, local }: Link): boolean {
-  if (type !== 'exchange' || local !== broadcastExchange) return false;
-  if (metadata.route(vhost, local, '', () => ({}), [])?.broadcasts === undefined) return false;
-  for (const binding of metadata.bindingsFrom(vhost, local))
-    if (!isOfLink(binding) && (binding.destination.kind === 'exchange' || binding.routingKey === '#')) return false;
-  return true;
-}
+/** Adds a binding without arguments for each key. */
+export const withKeys = (wanted: Wanted, keys: ReadonlySet<string>): Wanted =>
+  keys.size === 0
+    ? wanted
+    : new Map([
+        ...wanted,
+        ...Array.from(keys, (routingKey) => [idOf(routingKey, {}), { routingKey, arguments: {} }] as const),
+      ]);
+
+const idOf = (routingKey: string, table: Arguments): string =>
+  `${routingKey.length} ${routingKey}${canonicalArguments(table)}`;
 
 const isOfLink = ({ destination, arguments: given }: BindingRecord): boolean =>
   markArgument in given || (destination.kind === 'exchange' && isOfDownstream(destination.name));
@@ -69,7 +71,7 @@ function readBindings(metadata: MetadataView, { vhost, local }: Link): Wanted {
     const { routingKey, arguments: given } = binding;
     // Selectors are evaluated here. Another Warren would refuse them, since the link binds an exchange.
     const table = usesHeaders && !isSelective(given) ? widened(given) : {};
-    const id = `${routingKey.length} ${routingKey}${canonicalArguments(table)}`;
+    const id = idOf(routingKey, table);
     wanted.set(id, { routingKey, arguments: table });
     if (Object.values(table).some(Number.isSafeInteger))
       wanted.set(`doubles ${id}`, { routingKey, arguments: withDoubles(table) });

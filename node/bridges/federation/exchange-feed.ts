@@ -5,8 +5,11 @@
 // AMQP cannot list bindings. So each connection binds the other internal exchange, and then deletes the former one with its outdated bindings.
 // A lock keeps two runners from deleting each other's.
 //
-// State owned: the internal exchange in use, and the bindings that it has.
+// Subscribers without a queue, such as clean MQTT sessions, have no bindings. A link of `amq.topic` polls their processes, and binds their keys too.
+//
+// State owned: the internal exchange in use, and the bindings that it has; the keys of those subscribers.
 
+import { broadcastExchange } from '../../../cluster/index.ts';
 import type { Received } from '../../amqp-wire/client.ts';
 import { encodedHeader } from '../../message/properties.ts';
 import { isList } from '../../message/table.ts';
@@ -24,7 +27,7 @@ import {
 import type { Feed } from '../shovels/feed.ts';
 import { readHeader } from '../shovels/headers.ts';
 import type { BareRun } from '../work.ts';
-import { type Bound, type LocalBindings, markArgument, type Wanted } from './bindings.ts';
+import { type Bound, type LocalBindings, markArgument, type Wanted, withKeys } from './bindings.ts';
 import type { UpstreamDefinition } from './definition.ts';
 import type { Link } from './links.ts';
 import { type AddOrigin, originHeader, originOf } from './origin.ts';
@@ -50,8 +53,13 @@ export class ExchangeFeed implements Feed {
   #bound: Wanted = new Map();
   /** The bindings that this round of refreshes has not sent yet. */
   #unrefreshed = this.#round();
+  /** The version that `#bound` follows; -1 if the bindings must be sent for another reason. */
   #topologyVersion = -1;
   #isBinding = false;
+  /** The last connection that has sent all its initial bindings. */
+  #prepared: Connection | null = null;
+  /** Null until the first poll has ended. */
+  #subscribed: ReadonlySet<string> | null = null;
 
   constructor(run: BareRun, link: Link, upstream: UpstreamDefinition, queue: string, bindings: LocalBindings) {
     this.#bindings = bindings;
@@ -81,14 +89,38 @@ export class ExchangeFeed implements Feed {
       // The exchange ends with the queue, if that expires.
       connection.ask({ ...exchangeDeclaration(this.#inner, 'fanout', true), autoDelete: true });
       this.#bindQueue(connection);
-      this.#bindAll(connection, () => remove(connection, hasA ? a : b, () => deleteQueue(connection, lockName, done)));
+      this.#bindAll(connection, () => {
+        this.#prepared = connection;
+        remove(connection, hasA ? a : b, () => deleteQueue(connection, lockName, done));
+      });
     };
+    const declare = () =>
+      this.#ensureExchange(connection, () =>
+        ensureQueue(connection, this.queue, ownArguments(table), () =>
+          lock(connection, lockName, () => findExchange(connection, a, replace)),
+        ),
+      );
     this.#connection = connection;
     this.#addOrigin = originOf(connection, this.#link);
-    this.#ensureExchange(connection, () =>
-      ensureQueue(connection, this.queue, ownArguments(table), () =>
-        lock(connection, lockName, () => findExchange(connection, a, replace)),
-      ),
+    // The former bindings must stay until their replacements include the keys of the subscribers.
+    if (this.#link.local === broadcastExchange) this.#pollSubscribers(connection, declare);
+    else declare();
+  }
+
+  /** Polls until the connection ends. Calls `done` after the first poll. */
+  #pollSubscribers(connection: Connection, done?: () => void): void {
+    const { node, session, compartment, after } = this.#run;
+    node.broker.subscribedKeys(this.#link.vhost, ({ keys, isComplete }) =>
+      compartment.run(() => {
+        if (connection !== this.#connection || !connection.isOpen || !session.isOpen) return;
+        // The subscribers of a process that does not answer still want their earlier keys, or any key if those are unknown.
+        const earlier = this.#subscribed ?? new Set(['#']);
+        this.#subscribed = new Set(isComplete ? keys : [...keys, ...earlier]);
+        if (this.#subscribed.size !== earlier.size || keys.some((key) => !earlier.has(key))) this.#topologyVersion = -1;
+        after(node.options.patienceMilliseconds / 4, () => this.#pollSubscribers(connection));
+        if (connection === this.#prepared) this.review(connection);
+        done?.();
+      }),
     );
   }
 
@@ -140,7 +172,10 @@ export class ExchangeFeed implements Feed {
   #bindAll(connection: Connection, done: () => void): void {
     this.#inTurn(connection, () => {
       const { metadata } = this.#run.node.cluster;
-      const [before, wanted] = [this.#bound, this.#bindings.of(metadata, this.#link)];
+      const [before, wanted] = [
+        this.#bound,
+        withKeys(this.#bindings.of(metadata, this.#link), this.#subscribed ?? new Set()),
+      ];
       this.#topologyVersion = metadata.topologyVersion;
       this.#bound = wanted;
       const changes = changesOf(before, wanted);

@@ -93,6 +93,10 @@ export class Connection {
     return this.#reader.signs;
   }
 
+  get isOpen(): boolean {
+    return this.#state === 'open';
+  }
+
   get awaitsAnswer(): boolean {
     return this.#requests.length > 0;
   }

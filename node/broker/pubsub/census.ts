@@ -5,7 +5,7 @@ import { compileGlob, globWeight } from '../../message/glob.ts';
 import type { BrokerContext } from '../context.ts';
 import type { ChannelKind } from '../names.ts';
 import type { Pacer } from '../pacer.ts';
-import type { Broadcasts } from '../subscriptions/broadcasts.ts';
+import { type Broadcasts, processesOf } from '../subscriptions/broadcasts.ts';
 import { firstThatFit } from '../subscriptions/fitting.ts';
 import type { Hub } from '../subscriptions/hub.ts';
 
@@ -52,7 +52,7 @@ export class Census {
 
   /** Returns the processes that get these broadcasts. */
   processesOf(hubs: Route['shards']): number[] {
-    return hubs.flatMap(({ queues }) => this.#broker.cluster.metadata.queueByUid(queues[0]!)?.home?.node ?? []);
+    return processesOf(this.#broker.cluster.metadata, hubs);
   }
 
   ask(vhost: number, nodes: readonly number[], question: Question, milliseconds: number): Promise<Answers> {

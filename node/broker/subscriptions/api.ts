@@ -1,7 +1,7 @@
 // The broker for protocols of publish and subscribe, such as MQTT. Types only. Their messages go through `amq.topic`, and their patterns are its
 // binding keys.
 //
-//   a subscription that ends with its connection   `subscribe`: a broadcast, which no confirm waits for
+//   a subscription that ends with its connection   `subscribe`: a broadcast
 //   a subscription that outlives it                a queue, its bindings, and a lasting consumer (`ConsumeRequest.isLasting`)
 //   the latest message of each key                 `retain`, `readRetained`
 //   exactly once, across connections               `Traits.receipt` and `release` from the client, `answer` to it
@@ -33,6 +33,13 @@ export interface RetainedPage {
   readonly messages: readonly StoredMessage[];
   /** Where the next page begins; null: this one is the last. */
   readonly next: string | null;
+}
+
+export interface SubscribedKeys {
+  /** Binding keys of `amq.topic`, possibly with duplicates. They can match more than the subscriptions do. */
+  readonly keys: readonly string[];
+  /** False if a process with subscribers has not answered. */
+  readonly isComplete: boolean;
 }
 
 export interface Will {

@@ -6,17 +6,23 @@
 //
 // State owned: a hub for each virtual host with subscribers; what the processes tell each other about hubs.
 
-import { broadcastExchange, type Route } from '../../../cluster/index.ts';
+import { broadcastExchange, type MetadataView, type Route } from '../../../cluster/index.ts';
 import type { BrokerContext, SessionContext } from '../context.ts';
+import type { SubscribedKeys } from './api.ts';
 import { Hub, type HubOwner } from './hub.ts';
 
 const question = 'broadcasts passed on';
+const keysQuestion = 'binding keys of a hub';
 const notice = 'a hub opens';
 const noHeaders = () => ({});
 
 /** Returns the queues and hubs that get a message of `amq.topic` without headers. */
 export const routeOf = ({ broker, vhost }: SessionContext, routingKey: string): Route =>
   broker.cluster.metadata.route(vhost, broadcastExchange, routingKey, noHeaders, []) ?? { shards: [] };
+
+/** Returns the processes that get these broadcasts. */
+export const processesOf = (metadata: MetadataView, hubs: Route['shards']): number[] =>
+  hubs.flatMap(({ queues }) => metadata.queueByUid(queues[0]!)?.home?.node ?? []);
 
 export class Broadcasts {
   readonly #broker: BrokerContext;
@@ -37,11 +43,29 @@ export class Broadcasts {
       this.#opening.set(name, vhost);
       clock.after(options.broadcastMilliseconds, () => this.#opening.delete(name));
     });
+    cluster.answer(keysQuestion, (vhost) => {
+      const uid = cluster.metadata.vhost(vhost as string)?.uid;
+      return (uid === undefined ? undefined : this.#hubs.get(uid))?.bindingKeys ?? [];
+    });
     cluster.answer(question, async (body) => {
       const queue = cluster.metadata.queue(...(body as [vhost: string, name: string]));
       const pipe = queue && cluster.pipe(queue.shard);
       if (pipe?.isStalled === false) await new Promise((done) => pipe.whenApplied(this, done));
     });
+  }
+
+  /** As `BrokerApi.subscribedKeys`. */
+  async subscribedKeys(vhost: string): Promise<SubscribedKeys> {
+    const { cluster, options } = this.#broker;
+    const hubs = cluster.metadata.route(vhost, broadcastExchange, '', noHeaders, [])?.broadcasts ?? [];
+    const asked = { nodes: processesOf(cluster.metadata, hubs), milliseconds: options.pubSub.questionMilliseconds };
+    const { answers, missing } = await cluster.ask(keysQuestion, vhost, asked);
+    // An earlier release cannot report its keys.
+    const unknown = missing.some(({ reason }) => reason === 'older') ? ['#'] : [];
+    return {
+      keys: [...answers.flatMap(({ value }) => value as string[]), ...unknown],
+      isComplete: missing.length === 0,
+    };
   }
 
   hubOf(vhost: string, uid: number): Hub {

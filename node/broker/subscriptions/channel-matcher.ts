@@ -16,6 +16,19 @@ export const kindOf = ({ payload, propertiesStart, bodyStart }: StoredMessage): 
     ? ChannelKind.shard
     : ChannelKind.plain;
 
+/**
+ * Returns a binding key that matches at least the channels of a subscription, which is given as its kind and name. Returns null for a shard channel, whose
+ * messages stay in their cluster as in Redis, and for a pattern that is too long to match a routing key.
+ */
+export function bindingKeyOf(subscription: string): string | null {
+  const name = subscription.slice(1);
+  if (subscription[0] !== ChannelKind.pattern) return subscription[0] === ChannelKind.plain ? name : null;
+  const wildcard = name.search(/[*?[\\]/);
+  const bytes = wildcard < 0 ? name : `${name.slice(0, name.lastIndexOf('.', wildcard) + 1)}#`;
+  const key = Buffer.from(bytes, 'latin1').toString();
+  return Buffer.byteLength(key) <= 255 ? key : null;
+}
+
 /** The `routingKey` of a subscription is its kind and its name. */
 export class ChannelMatcher<T extends { readonly routingKey: string }> {
   /** The number of subscriptions. */

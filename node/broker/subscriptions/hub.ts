@@ -28,7 +28,7 @@ import { weightOf } from '../rights.ts';
 import { Traffic } from '../traffic.ts';
 import { metadataUnavailable } from '../unavailable.ts';
 import type { SubscriberEvents } from './api.ts';
-import { ChannelMatcher, kindOf } from './channel-matcher.ts';
+import { bindingKeyOf, ChannelMatcher, kindOf } from './channel-matcher.ts';
 
 export interface Subscriber {
   readonly events: SubscriberEvents;
@@ -85,6 +85,8 @@ const matchWork = 4;
 const checkWorkMax = 10_000;
 /** A hub is behind while more messages than this wait for it. */
 const behindMessages = 4_096;
+/** `bindingKeys` replaces more keys than this by `#`. At 255 bytes each, they fit the smallest `question.answer.bytes.max`. */
+const bindingKeysMax = 240;
 
 export class Hub implements ChannelContext {
   readonly session: ConnectionId;
@@ -115,6 +117,8 @@ export class Hub implements ChannelContext {
     readonly kind: ChannelKind;
     readonly all: readonly (readonly [Subscriber, string[]])[];
   } | null = null;
+  /** Null: subscriptions have changed. */
+  #bindingKeys: readonly string[] | null = null;
   /** All later messages wait behind this one. */
   #held: Held | null = null;
   /** From this lease on no subscription is too young for a message. */
@@ -194,6 +198,7 @@ export class Hub implements ChannelContext {
   /** Subscriptions have changed, or what their users may read. */
   changed(): void {
     this.#matched = null;
+    this.#bindingKeys = null;
   }
 
   /** A copy that is still on its way would follow the retained message that has replaced it. */
@@ -276,6 +281,18 @@ export class Hub implements ChannelContext {
       for (const [{ usesChannels }, { length }] of found.patterns) count += usesChannels ? length : 1;
       yield { count, work: found.work, isWhole };
     }
+  }
+
+  /** Binding keys of a topic exchange that match at least what the subscribers have subscribed to. */
+  get bindingKeys(): readonly string[] {
+    if (this.#bindingKeys !== null) return this.#bindingKeys;
+    const keys = new Set<string>();
+    for (const [{ usesChannels }, subscriptions] of this.#subscribers)
+      for (const pattern of subscriptions.keys()) {
+        const key = usesChannels ? bindingKeyOf(pattern) : pattern;
+        if (key !== null && keys.add(key).size > bindingKeysMax) return (this.#bindingKeys = ['#']);
+      }
+    return (this.#bindingKeys = [...keys]);
   }
 
   patternsOf(subscriber: Subscriber): string[] {

@@ -5,7 +5,7 @@
 import type { PolicyRecord, QueueRecord } from '../../../cluster/index.ts';
 import { pushComponent, shovelComponent } from '../../base/bridge-components.ts';
 import { linkComponent } from '../../bridges/federation/definition.ts';
-import { type Link, searchesMax } from '../../bridges/federation/links.ts';
+import { searchesMax } from '../../bridges/federation/links.ts';
 import type { BridgeStatus } from '../../bridges/status.ts';
 import { type Condition, Conditions } from './conditions.ts';
 import type { Depth, Finding } from './counts.ts';
@@ -117,15 +117,6 @@ export const findingOfNoUpstream = ({ vhost, name }: Pick<PolicyRecord, 'vhost' 
   text: `Policy ${name} federates nothing`,
   cause: 'it names no upstream that its virtual host has',
   hint: 'add the upstream, or correct the policy or its set',
-});
-
-export const findingOfUnbound = ({ vhost, name }: Pick<Link, 'vhost' | 'name'>): Condition => ({
-  severity: 'warning',
-  kind: 'federation-subscribers-unbound',
-  object: { kind: 'link', name, vhost },
-  text: 'Clean sessions of MQTT and subscribers of Redis can miss the messages of an upstream',
-  cause: 'they have no bindings, and a federated exchange takes only what its bindings match',
-  hint: 'bind amq.topic with the wanted keys to an exchange that has no queues',
 });
 
 export const findingOfMissingSubscriber = (vhost: string, topic: string, queue: string): Condition => ({

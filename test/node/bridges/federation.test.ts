@@ -2,6 +2,9 @@
 
 import { describe, expect, it, vi } from 'vitest';
 import { linksIn } from '../../../node/bridges/federation/links.ts';
+import type { StoredMessage } from '../../../node/broker/api.ts';
+import { ChannelKind } from '../../../node/broker/names.ts';
+import { BrokerClient, textOf } from '../../support/broker-client.ts';
 import { numbers } from '../../support/push-world.ts';
 import { other, startRemote } from '../../support/remote-world.ts';
 
@@ -187,6 +190,54 @@ describe('a federated exchange', () => {
     await world.change({ kind: 'clearPolicy', vhost: '/', name: 'here', isOperator: false });
     await world.run(1_000);
     expect([world.keys(), world.ownQueues(), world.net.sockets.size]).toEqual([[], [], 0]);
+  });
+
+  it('follows the subscribers that have no queue, also after a restart of the link', async () => {
+    const world = await startRemote({}, {}, { nodes: 3 });
+    const keys = () => Array.from(world.cluster.metadata.bindingsFrom('/', 'there'), (one) => one.routingKey).sort();
+    await world.upstream({ exchange: 'there' });
+    await world.policy('amq.topic');
+    const got: string[] = [];
+    const events = (name: string) => ({
+      broadcast: (message: StoredMessage) => got.push(`${name} ${textOf(message)}`) > 0,
+    });
+    const [device, worker] = [2, 3].map((node) => new BrokerClient(world.brokers[node]!, world.memory));
+    const [mqtt, redis] = [
+      device!.connection.openSubscriber(events('mqtt')),
+      worker!.connection.openPubSub(events('redis')),
+    ];
+    if (!mqtt.ok || !redis.ok) throw new Error('cannot subscribe');
+    await device!.ask<void>((reply) => mqtt.value.subscribe('home.*', reply));
+    for (const [kind, names] of [
+      [ChannelKind.plain, ['jobs']],
+      [ChannelKind.pattern, ['news.s*']],
+    ] as const) {
+      await worker!.ask<void>((reply) => redis.value.prepare(kind, names, reply));
+      redis.value.subscribe(kind, names);
+    }
+    await world.run(2_000);
+    // Until they answer requests, the nodes behave like those of an earlier release.
+    expect(keys()).toEqual(['#']);
+    for (const node of [1, 2, 3]) world.brokers[node]!.answerOthers();
+    await world.run(2_000);
+    expect(keys()).toEqual(['home.*', 'jobs', 'news.#']);
+    const changes = vi.spyOn(world.cluster, 'changeMetadata');
+    await world.upstream({ exchange: 'there', 'prefetch-count': 5 });
+    await world.until(() => changes.mock.calls.some(([{ kind }]) => kind === 'deleteExchange'));
+    for (const key of ['home.door', 'jobs', 'news.sport', 'news.art', 'other']) await world.send('there', key, key);
+    await world.run(2_000);
+    expect(got.sort()).toEqual(['mqtt home.door', 'redis jobs', 'redis news.sport']);
+    worker!.close();
+    await world.run(2_000);
+    expect(keys()).toEqual(['home.*']);
+    for (const key of numbers(1_000)) mqtt.value.subscribe(key, () => {});
+    await world.run(2_000);
+    expect(keys()).toEqual(['#']);
+    await world.change({ kind: 'clearPolicy', vhost: '/', name: 'amq.topic', isOperator: false });
+    await world.run(1_000);
+    const polls = [1, 2, 3].map((node) => vi.spyOn(world.brokers[node]!, 'subscribedKeys'));
+    await world.run(1_000);
+    expect(polls.flatMap(({ mock }) => mock.calls)).toEqual([]);
   });
 
   it('matches headers', async () => {

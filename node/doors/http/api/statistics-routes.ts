@@ -4,7 +4,6 @@ import { isInForce, notYetInForce } from '../../../../cluster/index.ts';
 import { seesEveryVhost, visibleVhosts } from '../../../access/roles.ts';
 import { shovelComponent } from '../../../base/bridge-components.ts';
 import { BrokerError } from '../../../base/errors.ts';
-import { hasUnboundSubscribers } from '../../../bridges/federation/bindings.ts';
 import { isFederating, membersOf } from '../../../bridges/federation/links.ts';
 import { fieldsOf, ownQueueIn } from '../../../bridges/sealed.ts';
 import type { Principal } from '../../../broker/api.ts';
@@ -18,7 +17,6 @@ import {
   findingOfLinks,
   findingOfMissingSubscriber,
   findingOfNoUpstream,
-  findingOfUnbound,
 } from '../../../observe/statistics/bridge-findings.ts';
 import type { Figures } from '../../../observe/statistics/cluster-statistics.ts';
 import { type Condition, Conditions } from '../../../observe/statistics/conditions.ts';
@@ -160,11 +158,6 @@ async function federationConditions({ admin, bridges, turns }: Context): Promise
     if (turns.isOver) await turns.next();
     if (membersOf(admin.metadata, policy.vhost, policy.definition).length === 0)
       found.push(findingOfNoUpstream(policy));
-  }
-  // An exchange can have many upstreams.
-  for (const link of new Map(links.map((one) => [JSON.stringify([one.vhost, one.type, one.local]), one])).values()) {
-    if (turns.isOver) await turns.next();
-    if (hasUnboundSubscribers(admin.metadata, link)) found.push(findingOfUnbound(link));
   }
   return found;
 }

@@ -68,6 +68,7 @@ export class FakeBackend implements BrokerApi {
   readonly hasUser = {} as never;
   readonly hasVhost = {} as never;
   readonly otherNodes = {} as never;
+  readonly subscribedKeys = {} as never;
   readonly scramChallenge = {} as never;
   readonly loginByProof = {} as never;
   readonly queues = new Map<string, FakeQueue>();

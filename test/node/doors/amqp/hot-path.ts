@@ -74,6 +74,7 @@ const backend: BrokerApi = {
   hasUser: {} as never,
   hasVhost: {} as never,
   otherNodes: {} as never,
+  subscribedKeys: {} as never,
   scramChallenge: {} as never,
   loginByProof: {} as never,
   login(user, _password, _address, reply) {

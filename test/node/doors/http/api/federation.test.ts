@@ -6,7 +6,6 @@ import { KeySealer } from '../../../../../node/access/access-keys.ts';
 import { sealBridgesAnew } from '../../../../../node/access/sealing.ts';
 import { partsOf, unseal } from '../../../../../node/bridges/sealed.ts';
 import type { BridgeStatus } from '../../../../../node/bridges/status.ts';
-import { BrokerClient } from '../../../../support/broker-client.ts';
 import { usePushApi } from '../../../../support/push-api.ts';
 import { quietLog } from '../../amqp/harness.ts';
 
@@ -231,19 +230,6 @@ describe('federation', () => {
     await put(upstream, { uri });
     expect(await kinds()).toEqual(['federation-links-too-many']);
     await setPolicy({ [pattern]: '^p' });
-    expect(await kinds()).toEqual([]);
-  });
-
-  it('finds subscribers for which a federated amq.topic has no binding', async () => {
-    const kinds = async () => (await get('findings')).findings.map(({ kind }: { kind: string }) => kind);
-    await put(upstream, { uri });
-    await setPolicy({ [upstream]: 'p' });
-    const { connection } = new BrokerClient(api.world().brokers[0]!, api.world().cluster);
-    const opened = connection.openSubscriber({ broadcast: () => true });
-    if (!opened.ok) throw opened.error;
-    await new Promise((resolve) => opened.value.subscribe('a', resolve));
-    expect(await kinds()).toEqual(['federation-subscribers-unbound']);
-    await call('POST', 'bindings/%2F/e/amq.topic/e/amq.fanout', { routing_key: 'a' });
     expect(await kinds()).toEqual([]);
   });
 
