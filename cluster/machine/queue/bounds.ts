@@ -106,6 +106,8 @@ export interface StoreBounds {
   readonly keepsUndeliverable?: boolean;
   /** `CommandKind.twoPhase` and `CommitFlag.prepared` work. Absent: the command is refused, and the flag has no effect. */
   readonly hasTwoPhaseCommits?: boolean;
+  /** Delayed messages that are due follow later changes of their queue's TTL. Absent: their expiry is fixed when they leave the schedule. */
+  readonly followsTtlChanges?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;
 }
@@ -180,6 +182,7 @@ export const openStoreBounds: StoreBounds = {
   hasPushLeases: true,
   keepsUndeliverable: true,
   hasTwoPhaseCommits: true,
+  followsTtlChanges: true,
 };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

@@ -186,7 +186,10 @@ export class Expiry {
     const { stamps, expirations, terms } = queue;
     const byPublisher = expirations === null ? never : expirations.due(index, ordinal);
     // Even a short life allows a delivery with this entry.
-    const due = Math.max(this.now + 1, Math.min(byPublisher, stamps === null ? never : time + terms.messageTtl));
+    const due =
+      stamps !== null && byPublisher === never && this.#store.bounds.followsTtlChanges
+        ? arrivalMark + Math.max(time, this.now + 1 - Math.max(1, terms.messageTtl))
+        : Math.max(this.now + 1, Math.min(byPublisher, stamps === null ? never : time + terms.messageTtl));
     if (due !== byPublisher) {
       queue.expirations ??= new Expirations();
       queue.expirations.set(index, ordinal, due);
