@@ -107,6 +107,7 @@ export interface StoreBounds {
   /** `CommandKind.twoPhase` and `CommitFlag.prepared` work. Absent: the command is refused, and the flag has no effect. */
   readonly hasTwoPhaseCommits?: boolean;
   /** Delayed messages that are due follow later changes of their queue's TTL. Absent: their expiry is fixed when they leave the schedule. */
+  /** A raised TTL also saves delayed messages that are due, and the messages of an SQS queue that were stored before version 36. */
   readonly followsTtlChanges?: boolean;
   /** Deduplication ids of one queue. Absent: the product's `repeatsMax`. Other values are for tests. */
   readonly repeatsMax?: number;

@@ -101,6 +101,16 @@ export class Expirations {
     if (at > 0) this.#join(at - 1);
   }
 
+  /** Removes the rows of all entries before `index`. Whole chunks are dropped at once, so the work is bounded by the size of a chunk. */
+  removeBefore(index: number): void {
+    for (const { rows } of this.#chunks.splice(0, this.#chunkOf(index, 0))) this.length -= rows;
+    for (let first = this.#chunks[0]; first !== undefined; first = this.#chunks[0]) {
+      const { words, start } = first;
+      if (indexAt(words, start) >= index) return;
+      this.remove(indexAt(words, start), words[start + 1]! & 0xffff);
+    }
+  }
+
   /** The bytes do not depend on how the rows are spread over chunks. */
   capture(sections: Sections): void {
     sections.bytes.u32(this.length);

@@ -56,6 +56,8 @@ export interface LedgerHost {
 }
 
 export class Ledger {
+  /** The index of the first entry that machine version 36 applied. */
+  firstEntry = 0;
   readonly #host: LedgerHost;
   #received = 0;
   #removed = noRemovals();
@@ -88,7 +90,8 @@ export class Ledger {
   }
 
   /** Machine version 36 takes effect. Earlier counts depend on which snapshots this replica has restored, so they are discarded. */
-  begin(): void {
+  begin(firstEntry: number): void {
+    this.firstEntry = firstEntry;
     this.#removed = noRemovals();
     this.#losses.clear();
     for (const queue of this.#host.queues.values()) [queue.received, queue.removed] = [this.#presentIn(queue), null];
@@ -113,6 +116,7 @@ export class Ledger {
   }
 
   serialise(writer: ByteWriter): void {
+    writer.u64(this.firstEntry);
     writer.u64(this.#received);
     writeRemovals(writer, this.#removed);
     writer.u32(this.#losses.size);
@@ -127,6 +131,7 @@ export class Ledger {
   }
 
   *restore(reader: ByteReader): Steps {
+    this.firstEntry = reader.u64();
     this.#received = reader.u64();
     this.#removed = readRemovals(reader) ?? noRemovals();
     for (let left = reader.u32(); left > 0; left--) {

@@ -144,8 +144,14 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
   /** Replaces the queue's arguments. */
   configure(queue: Queue, argumentsJson: string): void {
     this.touch(queue);
-    const { policy } = queue;
+    const { policy, terms: before } = queue;
     queue.configure(argumentsJson);
+    // Before version 36, SQS gave each message the retention period as its own expiration, which would end before the raised period.
+    const isRaised = queue.terms.isOfSqs && before.messageTtl >= 0 && queue.terms.messageTtl > before.messageTtl;
+    if (isRaised && this.bounds.followsTtlChanges) {
+      queue.expirations?.removeBefore(this.ledger.firstEntry);
+      if (queue.expirations?.length === 0) queue.expirations = null;
+    }
     if (policy !== null && queue.policy !== policy) this.messages.letters.retire(policy);
     this.expiry.begin(queue);
     if (this.bounds.keepsLimits) this.markDirty(queue);

@@ -49,6 +49,8 @@ export interface QueueTerms {
   readonly hasGroups: boolean;
   /** Priorities still count for the messages without a group. Only for the type `jms`, which no queue has before machine version 32. */
   readonly ranksUngrouped: boolean;
+  /** SQS has created the queue, so `messageTtl` is its retention period. */
+  readonly isOfSqs: boolean;
 }
 export type Overflow = 'drop-head' | 'reject-publish' | 'reject-publish-dlx';
 
@@ -80,6 +82,7 @@ const noTerms: QueueTerms = {
   retry: null,
   hasGroups: false,
   ranksUngrouped: false,
+  isOfSqs: false,
 };
 const understood =
   /"x-(queue-type|dead-letter-exchange|message-ttl|expires|max-(length|length-bytes|priority)|delivery-limit|single-active-consumer|deduplication-window|delayed-retry-type|message-groups|redis-idle)"/;
@@ -123,6 +126,7 @@ function termsOf(argumentsJson: string): QueueTerms {
     deadLetterRoutingKey: text('x-dead-letter-routing-key'),
     keepsLetters: all.get('x-dead-letter-strategy') === 'at-least-once',
     messageTtl: count('x-message-ttl', 0, timeMax),
+    isOfSqs: all.has('x-sqs'),
     expires: count('x-expires', 1, timeMax),
     idle: count(idleArgument, 1, timeMax),
     lengthMax,

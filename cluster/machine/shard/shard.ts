@@ -154,7 +154,7 @@ export class ShardMachine implements Machine {
   apply(entry: AppliedEntry): void {
     const { index, payload } = entry;
     if (index <= this.#appliedIndex) throw new Error(`entry ${index} was applied before`);
-    if (entry.machineVersion > this.#version) this.#raiseTo(entry.machineVersion);
+    if (entry.machineVersion > this.#version) this.#raiseTo(entry.machineVersion, index);
     this.#appliedIndex = index;
     this.#store.begin(entry);
     if (checkBatch(payload) === null) this.#applyBatch(index, payload);
@@ -485,10 +485,10 @@ export class ShardMachine implements Machine {
   }
 
   /** Raises the state's version: all later entries are applied by its rules, even if they name an older version. */
-  #raiseTo(version: number): void {
+  #raiseTo(version: number, index: number): void {
     const { countsMessages } = this.#store.bounds;
     this.#store.bounds = rulesOf(this.#versions, version, 'an entry');
-    if (this.#store.bounds.countsMessages && !countsMessages) this.#store.ledger.begin();
+    if (this.#store.bounds.countsMessages && !countsMessages) this.#store.ledger.begin(index);
     this.#version = version;
   }
 

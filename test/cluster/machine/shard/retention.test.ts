@@ -45,3 +45,22 @@ it.each([
   setTtl(5_000);
   expect([readyAt(5_099), readyAt(5_100)]).toEqual([kept, 0]);
 });
+
+it.each([
+  ['raised in an SQS queue', { 'x-sqs': '{}' }, 50_000, 5_000],
+  ['unchanged in an SQS queue', { 'x-sqs': '{}' }, 20_000, 0],
+  ['raised in another queue', {}, 50_000, 0],
+])('expirations from before version 36, if the TTL is %s', (_, table, ttl, kept) => {
+  const { script, setTtl, readyAt } = started(table, since.queueRetention - 1);
+  const stamped = { ...publish, expiration: 10_000 };
+  for (let batch = 0; batch < 5; batch++) script.send(me, Array(1_000).fill(stamped));
+  script.version = since.queueRetention;
+  script.send(me, [stamped]);
+  setTtl(20_000);
+  expect(readyAt(1)).toBe(5_001);
+  setTtl(ttl);
+  expect(readyAt(30_000)).toBe(kept === 0 ? 0 : kept + 1);
+  // The message from after the upgrade keeps its own expiration, which applies when it reaches the front.
+  script.send(me, [consume(1, 7, { unsettledMax: 10_000 })]);
+  expect(script.machine.queueStatus(7)).toMatchObject({ ready: 0, unsettled: kept });
+});
