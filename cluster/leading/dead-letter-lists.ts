@@ -33,10 +33,11 @@ export class DeadLetterLists {
     for (let step = 0; step < queuesPerStep && this.#pass !== null; step++) {
       const { done, value } = this.#pass.next();
       if (done === true) this.#pass = null;
-      else {
-        const list = temporaryTargetOf(metadata, value);
-        if (list !== undefined) lists.add(list);
-      }
+      else
+        for (const name of targetNamesOf(metadata, value)) {
+          const list = metadata.queue(value.vhost, name);
+          if (list !== undefined && isTemporary(metadata, list)) lists.add(list);
+        }
     }
     // If a command fails, the next pass finds the list again.
     for (const { uid, arguments: declared } of lists) {
@@ -46,12 +47,15 @@ export class DeadLetterLists {
   }
 }
 
-/** Returns the list that gets a queue's dead letters through the default exchange, if that list is still deleted when it is idle. */
-function temporaryTargetOf(metadata: MetadataView, { vhost, uid }: QueueRecord): QueueRecord | undefined {
+/** Returns the names that a queue's dead letters can reach through the default exchange. Without a key of their own, they keep the key of their binding. */
+function targetNamesOf(metadata: MetadataView, { vhost, name, uid }: QueueRecord): string[] {
   const table = metadata.effectiveArguments(uid);
-  const name = table?.['x-dead-letter-exchange'] === '' ? table['x-dead-letter-routing-key'] : undefined;
-  const list = typeof name === 'string' ? metadata.queue(vhost, name) : undefined;
-  const isTemporary =
-    list?.arguments[idleArgument] !== undefined && metadata.effectiveArguments(list.uid)?.[idleArgument] !== undefined;
-  return isTemporary ? list : undefined;
+  if (table?.['x-dead-letter-exchange'] !== '') return [];
+  const key = table['x-dead-letter-routing-key'];
+  return typeof key === 'string'
+    ? [key]
+    : Array.from(metadata.bindingsTo(vhost, 'queue', name), (one) => one.routingKey);
 }
+
+const isTemporary = (metadata: MetadataView, { uid, arguments: declared }: QueueRecord): boolean =>
+  declared[idleArgument] !== undefined && metadata.effectiveArguments(uid)?.[idleArgument] !== undefined;

@@ -1,6 +1,5 @@
 // The operations of SQS on queues: create, find, change, empty and delete them. Stateless.
 
-import { isPassing } from '../../broker/topology/list-queues.ts';
 import {
   notesArgument,
   type QueueName,
@@ -25,6 +24,7 @@ import {
   withAttributes,
 } from './queue-attributes.ts';
 import type { SqsQueue } from './queues.ts';
+import { keepDeadLetterList, keepList } from './redis-lists.ts';
 import type { QueueNotes } from './stored-notes.ts';
 import { numberIn, objectIn, textIn, textOrNone, textsIn } from './values.ts';
 
@@ -58,11 +58,7 @@ export const queueOperations: { readonly [name: string]: Operation } = {
           'QueueNameExists',
           `A queue already exists with the same name and a different value for attribute ${differing}`,
         );
-      // A list of Redis stays from now on.
-      if (isPassing(context.admin.metadata, existing))
-        await context.admin.as(caller, vhost, (client) =>
-          client.ask((channel, reply) => channel.declareQueue({ ...existing, exclusive: false }, reply)),
-        );
+      await keepList(context, caller, named);
       return { QueueUrl: caller.origin + context.queues.pathOf(queue) };
     }
     const now = Math.floor(context.wall() / 1000);
@@ -79,6 +75,7 @@ export const queueOperations: { readonly [name: string]: Operation } = {
         ...(isFifo ? { 'x-message-groups': true } : {}),
       },
     };
+    await keepDeadLetterList(context, caller, attributes);
     await context.admin.as(caller, vhost, (client) =>
       client.ask((channel, reply) => channel.declareQueue(declaration, reply)),
     );
@@ -157,6 +154,7 @@ export const queueOperations: { readonly [name: string]: Operation } = {
       throw new SqsError('InvalidAttributeName', 'A standard queue cannot become a FIFO queue.');
     const changes = withPolicies(context, caller, named, given);
     await change(context, caller, queue, { attributes: withAttributes(queue.notes.attributes, changes) });
+    await keepDeadLetterList(context, caller, changes);
     await applyRetention(context, named);
     return {};
   },

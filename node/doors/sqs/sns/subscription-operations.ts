@@ -8,6 +8,7 @@ import { type Attributes, checkAttributes, deadLetterArn } from '../../../broker
 import type { Caller } from '../context.ts';
 import { SqsError } from '../errors.ts';
 import type { Input, Output } from '../protocol.ts';
+import { keepDeadLetterList } from '../redis-lists.ts';
 import { textIn, textOrNone } from '../values.ts';
 import { givenAttribute, givenAttributes, hasAll, pageOf, untilDone, withChanges } from './changes.ts';
 import type { SnsContext, SnsOperations } from './context.ts';
@@ -73,6 +74,7 @@ export const subscriptionOperations: SnsOperations = {
         );
       if (one.isPending) await askToConfirm(context, caller, topic, one);
     }
+    await keepDeadLetterList(context, caller, attributes);
     const isTold = !one.isPending || textOrNone(input, 'ReturnSubscriptionArn')?.toLowerCase() === 'true';
     return { SubscriptionArn: isTold ? arnOf(topic, one) : 'pending confirmation' };
   },
@@ -106,6 +108,7 @@ export const subscriptionOperations: SnsOperations = {
         : changePush(context, caller, one, { attributes: JSON.stringify(attributes) });
     });
     await updateRecord(context, caller, named, idIn(input));
+    await keepDeadLetterList(context, caller, givenAttribute(input));
     return {};
   },
 

@@ -580,6 +580,18 @@ describe('the queue of an empty list', () => {
     expect(await world.status('unused')).toBeUndefined();
   });
 
+  it('stays if dead letters keep the routing key by which their queue is bound', async () => {
+    const { world, other, client } = await begin({ settings });
+    await client.all('LPUSH retry x', 'RPOP retry');
+    await other.declare('waiting', { arguments: { 'x-message-ttl': 1, 'x-dead-letter-exchange': '' } });
+    const destination = { kind: 'queue', name: 'waiting' } as const;
+    await other.ask((reply) =>
+      other.channel.bind({ source: 'amq.direct', destination, routingKey: 'retry', arguments: {} }, reply),
+    );
+    await world.run(5_000);
+    expect(await world.status('retry')).toMatchObject({ ready: 0 });
+  });
+
   it('stays after a SEND of STOMP', async () => {
     const world = await StompWorld.start({ nodes: 1 });
     const lists = world.other().connection.openLists({ answered() {}, item() {}, canTake: true });

@@ -1,6 +1,7 @@
 // A subscription outlives its queue, and ends only when it is unsubscribed or its topic is deleted.
 
 import { expect, it } from 'vitest';
+import { isPassing } from '../../../../../node/broker/topology/list-queues.ts';
 import { api, bodies, metadata, publish, queueArn, raw, subscribe, topic, useWorld, world } from './world.ts';
 
 useWorld();
@@ -86,3 +87,24 @@ it('does not let a policymaker subscribe a queue through the parameter', async (
   const { status } = await api('PUT', 'parameters/sns-subscription/%2F/any', { value: {} });
   expect(status).toBe(400);
 });
+
+it.each(['CreateQueue', 'SetQueueAttributes', 'Subscribe'])(
+  'keeps an idle Redis list that %s names as a dead-letter queue',
+  async (operation) => {
+    const [list, name] = [`list-${operation}`, `source-${operation}`];
+    const table = { 'x-redis-list': true, 'x-redis-idle': 60_000 };
+    const { cluster } = world.cluster.node(1);
+    const home = { node: cluster.node, incarnation: cluster.incarnation };
+    const declaration = { vhost: '/', name: list, durable: true, autoDelete: false, exclusive: null, home, shard: 1 };
+    await new Promise((done) =>
+      cluster.changeMetadata({ kind: 'declareQueue', ...declaration, arguments: table }, done),
+    );
+    const isTemporary = () => isPassing(metadata(), metadata().queue('/', list)!);
+    expect(isTemporary()).toBe(true);
+    const Attributes = { RedrivePolicy: JSON.stringify({ deadLetterTargetArn: queueArn(list), maxReceiveCount: 1 }) };
+    if (operation === 'SetQueueAttributes') await world.sqs('CreateQueue', { QueueName: name });
+    if (operation === 'Subscribe') await subscribe(await topic(name), name, Attributes);
+    else await world.sqs(operation, { QueueName: name, QueueUrl: name, Attributes });
+    expect(isTemporary()).toBe(false);
+  },
+);
