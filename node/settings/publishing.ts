@@ -37,7 +37,7 @@ export const publishingSettings = {
     100_000,
     1,
     1_000_000,
-    'messages that wait for the subscribers of one process and virtual host; beyond it transient ones (QoS 0) are dropped',
+    'messages that wait for the subscribers of one process and virtual host; beyond it transient ones (QoS 0) are dropped, and STOMP and Redis subscribers are disconnected',
   ),
   'retained.messages.max': integer(100_000, 1, 1_000_000, 'topics with a retained message in one virtual host'),
   'takeover.milliseconds': integer(

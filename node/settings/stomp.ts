@@ -96,12 +96,12 @@ export const stompSettings = {
     16 * MiB,
     16 * KiB,
     1 * GiB,
-    'messages of topics with ack:auto that wait for one slow client; beyond it those with persistent:false are dropped, and others end the connection',
+    'messages of topics with ack:auto that wait for one slow client; beyond it the connection ends',
   ),
   'stomp.subscribers.bytes.max': bytes(
     256 * MiB,
     1 * MiB,
     64 * GiB,
-    'the same for all clients of a process together, with a large body once for all; beyond it, or three quarters of it for persistent:false, stomp.write.buffer.bytes may wait for each',
+    'the same for all clients of a process together, with a large body once for all; beyond it, stomp.write.buffer.bytes may wait for each',
   ),
 } as const satisfies Table;

@@ -71,6 +71,8 @@ export interface BrokerSubscriber {
    */
   subscribe(pattern: string, reply: Reply<void>): void;
   unsubscribe(pattern: string): void;
+  /** Call before `subscribe`. The session then stays open if its process falls behind and drops transient messages, as MQTT allows for QoS 0. */
+  allowTransientLoss(): void;
   /** Returns an empty set of patterns that match as those of `amq.topic` do. */
   newMatcher<T extends RoutingEntry>(): Matcher<T>;
   hasQueue(queue: string): boolean;

@@ -34,6 +34,8 @@ export interface Subscriber {
   readonly events: SubscriberEvents;
   /** The hub has ended: no further message comes. */
   end(error: BrokerError): void;
+  /** The protocol allows the loss of transient messages. Other subscribers are disconnected if the hub drops one. */
+  readonly mayMissTransient?: boolean;
   /** A client of Redis: its patterns are those of `ChannelMatcher`. */
   readonly usesChannels?: true;
   /** The routing keys that the subscriber may get by Redis's patterns, which can match any; else all. Call `Hub.changed` when it changes. */
@@ -101,6 +103,8 @@ export class Hub implements ChannelContext {
   readonly #delivering: Delivering;
   readonly #matcher = createMatcher<Subscription>('topic');
   readonly #subscribers = new Map<Subscriber, Map<string, Subscription>>();
+  /** The subscribers without `mayMissTransient`. */
+  readonly #strict = new Set<Subscriber>();
   #stage: 'new' | 'opening' | 'open' | 'ended' = 'new';
   /** Calls that wait for the queue, or for the next question. */
   #waiting: (() => void)[] = [];
@@ -181,6 +185,7 @@ export class Hub implements ChannelContext {
     if (own === undefined) this.#subscribers.set(subscriber, (own = new Map()));
     const subscription = { subscriber, routingKey: pattern, arguments: noArguments, from: Number.POSITIVE_INFINITY };
     own.set(pattern, subscription);
+    if (!subscriber.mayMissTransient) this.#strict.add(subscriber);
     this.#matcherOf(subscriber).add(subscription);
     return subscription;
   }
@@ -223,7 +228,9 @@ export class Hub implements ChannelContext {
     own.delete(pattern);
     this.#matcherOf(subscriber).remove(subscription);
     this.changed();
-    if (own.size === 0) this.#subscribers.delete(subscriber);
+    if (own.size > 0) return;
+    this.#subscribers.delete(subscriber);
+    this.#strict.delete(subscriber);
     this.#endIfIdle();
   }
 
@@ -237,12 +244,11 @@ export class Hub implements ChannelContext {
     this.#idle = this.#broker.clock.after(idleMilliseconds, () => this.#end());
   }
 
-  /** Messages were dropped. Redis's clients count on getting all while they are connected. */
+  /** Messages were dropped. STOMP and Redis clients expect every message while they are connected. */
   #missed(): void {
-    if (this.channels.size === 0) return;
-    const error = new BrokerError('connection-forced', 'this node was too slow, and has missed messages of channels');
-    for (const subscriber of [...this.#subscribers.keys()]) {
-      if (!subscriber.usesChannels) continue;
+    if (this.#strict.size === 0) return;
+    const error = new BrokerError('connection-forced', 'this node was too slow, and has missed published messages');
+    for (const subscriber of [...this.#strict]) {
       this.unsubscribeAll(subscriber);
       subscriber.end(error);
     }
@@ -347,6 +353,7 @@ export class Hub implements ChannelContext {
     this.#stage = 'ended';
     this.#idle?.cancel();
     this.#subscribers.clear();
+    this.#strict.clear();
     this.#marks.length = 0;
     this.#delivering.close();
     this.#owner.ended();

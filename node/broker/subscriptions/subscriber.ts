@@ -41,6 +41,7 @@ export interface Subscribers {
 export class SessionSubscriber implements BrokerSubscriber, Subscriber {
   readonly events: SubscriberEvents;
   readonly end: (error: BrokerError) => void;
+  mayMissTransient = false;
   readonly #session: SessionContext;
   readonly #shared: Subscribers;
   readonly #retained: Retained;
@@ -104,6 +105,10 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
 
   newMatcher<T extends RoutingEntry>(): Matcher<T> {
     return createMatcher('topic');
+  }
+
+  allowTransientLoss(): void {
+    this.mayMissTransient = true;
   }
 
   isPassing(name: string): boolean {

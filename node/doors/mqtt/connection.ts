@@ -398,6 +398,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     const subscriber = this.session.openSubscriber(state.deliveries);
     if (!subscriber.ok) return this.fail(subscriber.error);
     this.subscriber = subscriber.value;
+    this.subscriber.allowTransientLoss();
     const early = this.subscriber.earlyRefusal(isBridge ? "Mosquitto's bridge protocol" : 'MQTT 5');
     this.isUpgraded = early === null;
     // Such clients can fall back to MQTT 3.1.1.

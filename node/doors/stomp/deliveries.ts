@@ -8,7 +8,6 @@
 import { BrokerError } from '../../base/errors.ts';
 import type { HeldSettlement, Peeked, Settlement, StoredMessage } from '../../broker/api.ts';
 import type { SubscriberEvents } from '../../broker/subscriptions/api.ts';
-import { isTransient } from '../../message/properties.ts';
 import { DeliveryTags } from '../listener/delivery-tags.ts';
 import { Overdue } from '../listener/overdue.ts';
 import type { ConsumerFacts } from '../listener/protocol.ts';
@@ -222,7 +221,7 @@ export class Deliveries implements SubscriberEvents {
     const subscriptions =
       patterns.length === 1 ? all.get(patterns[0]!) : new Set(patterns.flatMap((one) => [...(all.get(one) ?? [])]));
     for (const subscription of subscriptions ?? []) {
-      if (this.isStopped || (!output.hasRoom && !this.#mayWait(message))) return false;
+      if (this.isStopped || (!output.hasRoom && !this.#mayWait())) return false;
       output.deliveryBytes += this.#writeAtOnce(subscription, message, false);
     }
     return true;
@@ -240,14 +239,12 @@ export class Deliveries implements SubscriberEvents {
     return bytes;
   }
 
-  /** A message that may not wait is dropped if its publisher has accepted that. Otherwise the client must learn that it misses messages. */
-  #mayWait(message: StoredMessage): boolean {
+  /** Ends the connection if no further message may wait, because the client must learn that it misses messages. */
+  #mayWait(): boolean {
     const { service, writer } = this.#client;
     const { subscriberBytesMax, subscribersBytesMax, socketBufferBytesMax } = service.options;
-    const isDroppable = isTransient(message);
-    const isShort = isCrowded(service, subscribersBytesMax, isDroppable);
+    const isShort = isCrowded(service, subscribersBytesMax, false);
     if (writer.output.bytes - writer.output.room < (isShort ? socketBufferBytesMax : subscriberBytesMax)) return true;
-    if (isDroppable) return false;
     const text = `the client reads its topics too slowly (stomp.${isShort ? 'subscribers' : 'subscriber'}.bytes.max): subscribe with ack:client, and messages wait in a queue`;
     this.#client.fail(new BrokerError('resource-error', text));
     return false;

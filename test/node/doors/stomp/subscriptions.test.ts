@@ -425,12 +425,19 @@ describe('a subscription to a topic', () => {
     expect(await script.heard()).toEqual(['new']);
   });
 
-  it.each([
-    [false, undefined],
-    [true, expect.stringContaining('stomp.subscriber.bytes.max')],
-  ])(
-    'that is too slow for messages with persistent:%s holds up nobody, and gets the ERROR %s',
-    async (persistent, error) => {
+  it('is disconnected if its process drops transient messages', async () => {
+    const world = await StompWorld.start({ nodes: 1, broker: { broadcastBacklogMax: 10 } });
+    const [subscriber, sender] = [await world.connect(), await world.connect()];
+    await subscriber.do('SUBSCRIBE', { id: 1, ...topic });
+    sender.raw(frame('SEND', { ...topic, persistent: false }, 'x').repeat(100));
+    await world.run();
+    expect([subscriber.error?.body, sender.error]).toEqual([expect.stringContaining('too slow'), undefined]);
+  });
+
+  it.each([false, true])(
+    'that is too slow for messages with persistent:%s holds up nobody, and gets an ERROR',
+    async (persistent) => {
+      const error = expect.stringContaining('stomp.subscriber.bytes.max');
       const world = await StompWorld.start({
         nodes: 1,
         stomp: { socketBufferBytesMax: 16_384, subscriberBytesMax: 50_000 },
@@ -444,7 +451,7 @@ describe('a subscription to a topic', () => {
       }
       slow.readAgain();
       expect([slow.messages.length, quick.messages.length, slow.error?.body]).toEqual([7, 20, error]);
-      expect(world.brokers[1]!.tallies.broadcastsDropped).toBe(persistent ? 1 : 13);
+      expect(world.brokers[1]!.tallies.broadcastsDropped).toBe(1);
     },
   );
 });
