@@ -35,6 +35,7 @@ export interface PublishLimits {
   readonly rawPropertiesBytesMax: number;
 }
 
+type Names = { readonly vhost: string; readonly queue: string };
 type Send = (message: Incoming) => Promise<Published>;
 
 export function publishRoutes(context: Context, clients: SharedClients, limits: PublishLimits): Route[] {
@@ -42,7 +43,7 @@ export function publishRoutes(context: Context, clients: SharedClients, limits: 
   /** Calls `answer` with the body, and a function that publishes a message. */
   async function withBody<Answer>(
     request: ApiRequest,
-    { vhost, queue }: { readonly vhost: string; readonly queue: string },
+    { vhost, queue }: Names,
     answer: (body: Buffer, send: Send) => Promise<Answer>,
   ): Promise<Answer> {
     const body = await request.bytes(memory);
@@ -55,8 +56,15 @@ export function publishRoutes(context: Context, clients: SharedClients, limits: 
       memory.free(body.length);
     }
   }
-  const publishBatch = async (body: Buffer, send: Send) =>
-    answerAll('messages', await readBatch(context, body, limits), send, context.turns);
+  const publishBatch = (request: ApiRequest, names: Names) =>
+    withBody(request, names, async (body, send) => {
+      const ignored = Object.keys(publishHeaders).find((name) => request.header(name));
+      if (ignored !== undefined)
+        throw badRequest(
+          `the header ${ignored} applies only to a single message: give each item of the batch its own idempotency_key and properties`,
+        );
+      return answerAll('messages', await readBatch(context, body, limits), send, context.turns);
+    });
   return [
     route(
       'POST',
@@ -72,7 +80,7 @@ export function publishRoutes(context: Context, clients: SharedClients, limits: 
       },
       (request, names) =>
         request.query.batch
-          ? withBody(request, names, publishBatch)
+          ? publishBatch(request, names)
           : withBody(request, names, async (body, send) =>
               ok(await send({ properties: propertiesIn(request.header), body })),
             ),
@@ -86,7 +94,7 @@ export function publishRoutes(context: Context, clients: SharedClients, limits: 
         content: { 'application/json': batchBody },
         answers: { 200: PublishedBatch, default: BatchProblem },
       },
-      (request, names) => withBody(request, names, publishBatch),
+      publishBatch,
     ),
   ];
 }

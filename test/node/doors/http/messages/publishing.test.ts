@@ -215,6 +215,17 @@ describe('a batch', () => {
     expect(answer).toMatchObject({ status, body: { reason: expect.stringContaining(reason) } });
     expect(await next()).toBeNull();
   });
+
+  it.each(['idempotency-key', 'x-delay', 'x-group-id', 'warren-properties'])(
+    'with the header %s of a single message is rejected',
+    async (name) => {
+      for (const path of ['orders/batch', 'orders/messages?batch=true']) {
+        const answer = await world.ask('POST', path, { messages: [{ payload: 'a' }] }, { [name]: '1' });
+        expect(answer).toMatchObject({ status: 400, body: { reason: expect.stringContaining(name) } });
+      }
+      expect(await next()).toBeNull();
+    },
+  );
 });
 
 it('is refused at once, with the reason, while the disk is full', async () => {
