@@ -4,17 +4,19 @@
 // State owned: the copies of one message.
 
 import { randomUUID } from 'node:crypto';
-import type { Arguments } from '../../../../cluster/index.ts';
+import type { Arguments, Route } from '../../../../cluster/index.ts';
 import { effectiveTerms, isRaw, readTerms } from '../../../broker/notifications/subscription-terms.ts';
 import type { Copy } from '../../../broker/publish/api.ts';
 import { requestHeader } from '../../../broker/topology/sns-topics.ts';
 import { encodeProperties } from '../../../message/fields.ts';
+import { selectedBytesMax, selectRoute } from '../../../message/filters/bindings.ts';
 import type { Caller } from '../context.ts';
 import { sentHeader } from '../message-attributes.ts';
 import { secondsOf } from '../queue-attributes.ts';
 import type { SqsQueue } from '../queues.ts';
 import { encodeStored, ownHeaders, senderHeader } from '../sending.ts';
 import { type Notification, textFor } from './notification.ts';
+import { invalidParameter } from './protocol.ts';
 import { arnOf, type Subscription } from './subscriptions.ts';
 import type { Topic, TopicName } from './topics.ts';
 
@@ -81,9 +83,16 @@ export class Copies {
     this.all.push({ queues, properties, head: this.#head(protocol, raw), tail });
   }
 
-  /** For queues that other doors have bound. */
-  addPlain(queues: readonly number[]): void {
+  /** For the queues that other protocols have bound. `served`: the queues that get a copy by their subscription instead. */
+  addPlain(route: Route, served: ReadonlySet<number | undefined>): void {
     const properties = encodeProperties({ ...this.#properties(true), deliveryMode: 2 });
+    const bytesMax = selectedBytesMax(route);
+    if (properties.length > bytesMax)
+      throw invalidParameter(
+        `MessageAttributes: the selectors of the topic's subscribers allow ${bytesMax} bytes. Move data into the message`,
+      );
+    const { shards } = selectRoute(route, properties);
+    const queues = shards.flatMap((shard) => shard.queues).filter((uid) => !served.has(uid));
     this.all.push({ queues, properties, head: this.#head('default', true), tail: empty });
   }
 

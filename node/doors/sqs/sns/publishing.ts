@@ -123,7 +123,7 @@ async function copiesOf(
       Array.from(subscriptions.values(), ({ queue }) => admin.metadata.queue(topic.vhost, queue)?.uid),
     );
     const route = admin.metadata.route(topic.vhost, topic.name, '', () => toHeaders(message.attributes));
-    copies.addPlain((route?.shards ?? []).flatMap(({ queues }) => queues).filter((uid) => !served.has(uid)));
+    if (route !== undefined) copies.addPlain(route, served);
   }
   return copies;
 }

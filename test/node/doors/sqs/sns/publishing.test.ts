@@ -160,3 +160,14 @@ it('passes on the trace, has the fields of a signature, and leaves out settings 
     'Type MessageId TopicArn Message Timestamp SignatureVersion Signature SigningCertURL UnsubscribeURL',
   );
 });
+
+it('applies the selectors of queues behind a bound topic exchange', async () => {
+  const TopicArn = await topic('selected');
+  await world.sqs('CreateQueue', { QueueName: 'only-red' });
+  await api('POST', 'bindings/%2F/e/selected/e/amq.topic', { routing_key: '' });
+  const selector = { 'x-jms-selector': "colour = 'red'" };
+  await api('POST', 'bindings/%2F/e/amq.topic/q/only-red', { routing_key: '#', arguments: selector });
+  for (const colour of ['red', 'blue'])
+    await publish(TopicArn, colour, { MessageAttributes: { colour: text(colour) } });
+  expect(await bodies('only-red')).toEqual(['red']);
+});
