@@ -73,7 +73,16 @@ function planLink({ sealer, broker }: BridgeNode, link: Link, bindings: LocalBin
       'dest-queue': local,
       'dest-predeclared': true,
     });
-    return { parameter, plan: planPull(parameter, terms, userUid, (run) => new QueueFeed(run, link, definition)) };
+    // The link takes a whole prefetch at once, which must not destroy messages that were safe at the upstream.
+    return {
+      parameter,
+      plan: planPull(
+        parameter,
+        { ...terms, avoidsDrops: true },
+        userUid,
+        (run) => new QueueFeed(run, link, definition),
+      ),
+    };
   }
   const terms = termsOf({ 'dest-exchange': local, 'dest-unroutable': 'drop' });
   const owner = ownerOf(definition, broker.clusterId);

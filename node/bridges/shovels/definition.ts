@@ -147,6 +147,8 @@ export interface ShovelTerms {
   readonly addsTime: boolean;
   readonly keepsUserId: boolean;
   readonly hopsMax: number;
+  /** Treats a queue with `drop-head` as full at its limit, instead of pushing its oldest messages out. */
+  readonly avoidsDrops?: boolean;
 }
 
 const prefetchUsual = 1_000;

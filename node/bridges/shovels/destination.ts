@@ -14,6 +14,7 @@ import {
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerChannel, Publication, PublishRequest } from '../../broker/api.ts';
 import type { Forward, Routed } from '../../broker/consume/api.ts';
+import { dropLimits } from '../../broker/consume/room.ts';
 import { type Limited, limitsOf, roomIn } from '../../broker/publish/room.ts';
 import { metadataUnavailable } from '../../broker/unavailable.ts';
 import type { Obstacle } from '../status.ts';
@@ -165,10 +166,18 @@ export class Destination {
       if (cluster.pipe(shard).unappliedMilliseconds > options.patienceMilliseconds)
         return { ...unreachable, until: 'time' };
       if (isStream(metadata, shard)) way.stream = metadata.queueByUid(queues[0]!)!;
-      else way.limited = way.limited.concat(queues.flatMap((uid) => limitsOf(metadata, uid) ?? []));
+      else way.limited = way.limited.concat(queues.flatMap((uid) => this.#limitsOf(uid) ?? []));
     }
     if (course === 'open' && !route.isNarrowed && !route.dependsOnHeaders) ways.set(publication, way);
     return way;
+  }
+
+  #limitsOf(uid: number): Limited | null {
+    const { metadata } = this.#run.node.cluster;
+    if (this.#terms.avoidsDrops !== true) return limitsOf(metadata, uid);
+    const queue = metadata.queueByUid(uid)!;
+    const limits = dropLimits(metadata, queue);
+    return limits === null ? limitsOf(metadata, uid) : { queue, ...limits };
   }
 
   /** Null: the message is dropped. */

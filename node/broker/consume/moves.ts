@@ -31,7 +31,7 @@ export function move(
     const name = targets.pop();
     if (name === undefined) return commit(channel, events, moves, reply);
     const target = session.broker.cluster.metadata.queue(session.vhost, name);
-    const limits = target === undefined ? null : dropLimits(session, target);
+    const limits = target === undefined ? null : dropLimits(session.broker.cluster.metadata, target);
     if (target === undefined || limits === null) return checkNext();
     readLoad(session, target, (present) => {
       if (present === undefined || channel.isClosed) return reply({ ok: false, error: shardUnavailable(target.shard) });

@@ -32,7 +32,7 @@ export function redriveQueue(
   if (to === null) return begin();
   const target = metadata.queue(session.vhost, to);
   if (target === undefined) return fail(noQueue(session.vhost, to));
-  const limits = dropLimits(session, target);
+  const limits = dropLimits(session.broker.cluster.metadata, target);
   if (limits === null) return begin();
   readLoad(session, queue, (added) =>
     readLoad(session, target, (present) => {

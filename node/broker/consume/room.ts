@@ -1,6 +1,6 @@
 // Tells whether moved messages fit into a queue with `drop-head`. Such a queue refuses nothing, so a move would destroy its oldest messages.
 
-import { isStream, type QueueRecord } from '../../../cluster/index.ts';
+import { isStream, type MetadataView, type QueueRecord } from '../../../cluster/index.ts';
 import type { SessionContext } from '../context.ts';
 
 /** An amount of messages. */
@@ -10,8 +10,7 @@ export interface Load {
 }
 
 /** Returns the limits above which the queue drops messages, or null if it never does. */
-export function dropLimits({ broker }: SessionContext, queue: QueueRecord): Load | null {
-  const { metadata } = broker.cluster;
+export function dropLimits(metadata: MetadataView, queue: QueueRecord): Load | null {
   const table = metadata.effectiveArguments(queue.uid) ?? {};
   if (isStream(metadata, queue.shard) || (table['x-overflow'] ?? 'drop-head') !== 'drop-head') return null;
   const limit = (value: unknown) => (typeof value === 'number' ? value : Number.POSITIVE_INFINITY);

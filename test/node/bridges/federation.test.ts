@@ -56,6 +56,21 @@ describe('a federated queue', () => {
     expect(fast.bodies).toEqual(numbers(199, 1));
   });
 
+  it('takes no more than fits below a length limit with drop-head', async () => {
+    const world = await startRemote({}, { 'x-max-length': 3 });
+    await world.upstream({ queue: 'q', 'prefetch-count': 10 });
+    await world.policy('far');
+    await world.publish(numbers(30));
+    const slow = world.client();
+    await slow.consume('far', { prefetch: 1 });
+    for (const _ of numbers(30)) {
+      await world.run(1_000);
+      const { consumer, leaseOrdinal } = slow.delivered.at(-1)!;
+      slow.channel.settle('accept', consumer, leaseOrdinal, 1);
+    }
+    expect(slow.bodies).toEqual(numbers(30));
+  });
+
   it("lets the upstream's consumers come first", async () => {
     const world = await start();
     const [there, here] = [world.client(), world.client()];
