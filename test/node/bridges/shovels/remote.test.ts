@@ -1,6 +1,6 @@
 // Shovels with an end at another broker.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { crc32 } from '../../../../cluster/index.ts';
 import type { Received } from '../../../../node/amqp-wire/client.ts';
 import { RemotePlace } from '../../../../node/bridges/shovels/remote-place.ts';
@@ -365,4 +365,25 @@ it('adds the count of hops to a message without headers, between its other prope
   await world.publish(['a'], given);
   await world.shovel(directions.to);
   expect((await world.take('far')).properties).toEqual({ ...given, headers: { 'x-shovelled-hops': 1 } });
+});
+
+it.each([{}, directions.from])('yields to the event loop after each slow route by headers: %j', async (direction) => {
+  const world = await startRemote();
+  await world.bind('amq.headers', 'far');
+  for (const source of ['q', 'near']) await world.publish(numbers(10), {}, source);
+  const { cluster, clock } = world.brokers[1]!;
+  const [now, route] = [clock.now.bind(clock), cluster.metadata.route.bind(cluster.metadata)];
+  let [routed, inTurn, mostInTurn] = [0, 0, 0];
+  vi.spyOn(clock, 'now').mockImplementation(() => now() + 30 * routed);
+  vi.spyOn(cluster.metadata, 'route').mockImplementation((vhost, exchange, ...rest) => {
+    if (exchange === 'amq.headers') {
+      routed++;
+      if (inTurn++ === 0) clock.nextTurn(() => (inTurn = 0));
+      mostInTurn = Math.max(mostInTurn, inTurn);
+    }
+    return route(vhost, exchange, ...rest);
+  });
+  for (const source of ['q', 'near'])
+    await world.shovel({ ...direction, 'src-queue': source, 'dest-exchange': 'amq.headers' }, source);
+  expect([(await world.bodies('far')).length, mostInTurn]).toEqual([20, 1]);
 });
