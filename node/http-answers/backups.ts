@@ -60,6 +60,9 @@ export const BackupPulls = v.object({
       owner: about(text, 'the id of the cluster after which its queues at the other broker are named'),
       group: about(v.nullable(integer), 'the shard that keeps `position`; null: it reads no stream'),
       position: about(v.nullable(integer), 'its place in the stream there; 0: none; null: a rescue has lost it'),
+      started: v.optional(
+        about(integer, 'without a position: when it first read the stream, in milliseconds since 1970'),
+      ),
     }),
   ),
 });

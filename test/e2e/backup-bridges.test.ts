@@ -123,19 +123,23 @@ test('after a rescue a shovel that was behind passes on each record of its strea
 test.each(['restore', 'migrate'])('bridges from another broker get what came before the %s, once', async (way) => {
   const environment = {};
   const [old, between, fresh, far] = await Promise.all([start(() => environment), start(), start(), start()]);
-  await publish(far.amqp, 'stream', [], 'stream');
+  for (const stream of ['stream', 'quiet']) await publish(far.amqp, stream, [], 'stream');
   for (const site of [old, far]) await put(site, 'exchanges/%2F/shared', { type: 'fanout', durable: true });
-  const queues = ['of-stream', 'of-exchange', 'of-link'];
-  for (const queue of queues) await publish(old.amqp, queue, []);
+  const queues = ['of-stream', 'of-detected', 'of-exchange', 'of-link'];
+  for (const queue of [...queues, 'of-quiet']) await publish(old.amqp, queue, []);
   await askApi(old.http, 'POST', 'bindings/%2F/e/shared/q/of-link', { routing_key: '' });
   const from = { 'src-uri': far.amqp, 'src-consumer-args': { 'x-stream-offset': 'first' } };
   await shovel(old, 'stream', { ...from, 'src-queue': 'stream', 'dest-queue': 'of-stream' });
+  // Without an offset, a shovel detects the stream. The quiet stream gets its first record after the backup.
+  await shovel(old, 'detected', { 'src-uri': far.amqp, 'src-queue': 'stream', 'dest-queue': 'of-detected' });
+  await shovel(old, 'quiet', { 'src-uri': far.amqp, 'src-queue': 'quiet', 'dest-queue': 'of-quiet' });
   await shovel(old, 'exchange', { 'src-uri': far.amqp, 'src-exchange': 'shared', 'dest-queue': 'of-exchange' });
   await put(old, 'parameters/federation-upstream/%2F/far', { value: { uri: far.amqp } });
   await put(old, 'policies/%2F/far', { pattern: '^shared$', definition: { 'federation-upstream': 'far' } });
   const farQueues = async () => JSON.stringify((await askApi(far.http, 'GET', 'queues?columns=name')).value);
   const isBound = async () => (await askApi(far.http, 'GET', 'exchanges/%2F/shared/bindings/source')).value;
   await expect.poll(isBound).toHaveLength(2);
+  await expect.poll(async () => (await askApi(far.http, 'GET', 'consumers')).value).toHaveLength(5);
   const sendBoth = (bodies: string[]) =>
     Promise.all([send(far, 'shared', '', bodies), publish(far.amqp, 'stream', bodies, 'stream')]);
   await sendBoth(numbers(0, 5));
@@ -155,6 +159,7 @@ test.each(['restore', 'migrate'])('bridges from another broker get what came bef
     expect(await startMigrate(old.http, between.http, ['--once']).ended).toMatchObject({ code: 0 });
   }
   await sendBoth(numbers(5, 10));
+  await publish(far.amqp, 'quiet', ['first'], 'stream');
 
   // A cluster passes on what it has taken over, also through a changed definition.
   const { value } = Object((await askApi(between.http, 'GET', 'parameters/federation-upstream/%2F/far')).value);
@@ -162,9 +167,11 @@ test.each(['restore', 'migrate'])('bridges from another broker get what came bef
   await put(between, 'parameters/federation-upstream/%2F/far', { value: { ...value, 'prefetch-count': 7 } });
   await succeed(between, `backup ${folders[1]}`);
   await succeed(fresh, `restore ${folders[1]}`);
-  for (const words of ['shovels resume stream', 'shovels resume exchange', 'federation resume far'])
+  const resumes = ['stream', 'detected', 'quiet', 'exchange'].map((name) => `shovels resume ${name}`);
+  for (const words of [...resumes, 'federation resume far'])
     expect(await warren(fresh, words)).toMatchObject({ code: 0 });
   for (const queue of queues) await expectBodies(fresh, queue, numbers(5, 10));
+  await expectBodies(fresh, 'of-quiet', ['first']);
   await expect.poll(farQueues).toBe(before);
 });
 

@@ -25,6 +25,12 @@ export function locateCursor(
   };
 }
 
+/** Names the number with the time at which a shovel first read a stream of another broker. */
+export const startedName = 'started';
+
+/** Returns the name of a further number that is stored beside a cursor. */
+export const besideCursor = (cursor: string, name: string): string => `${cursor} ${name}`;
+
 export class Cursor {
   readonly name: string;
   readonly shard: number;
@@ -65,7 +71,7 @@ export class Cursor {
 
   /** Gives a further number of the shovel this value if it has none, and tells what it has then. */
   setOnce(name: string, to: number, done: (value: number) => void): void {
-    this.#set(`${this.name} ${name}`, 0, to, done);
+    this.#set(besideCursor(this.name, name), 0, to, done);
   }
 
   #set(cursor: string, from: number, to: number, done: (value: number) => void): void {

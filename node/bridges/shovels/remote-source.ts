@@ -21,7 +21,7 @@ import { countSkipped } from '../skips.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
 import { Caution } from './caution.ts';
-import { Cursor } from './cursor.ts';
+import { Cursor, startedName } from './cursor.ts';
 import type { ShovelTerms } from './definition.ts';
 import { Deliveries } from './deliveries.ts';
 import { blocked } from './destination.ts';
@@ -226,7 +226,7 @@ export class RemoteSource implements Source {
     this.cursor.read((stored) => {
       if (this.#place === null || stored > 0 || this.#terms.offset !== 'next') return begin(stored);
       const now = Math.floor(this.#run.node.clock.wall());
-      this.cursor.setOnce('started', now, (startedAt) => {
+      this.cursor.setOnce(startedName, now, (startedAt) => {
         this.#place!.started(startedAt, startedAt === now);
         begin(stored);
       });

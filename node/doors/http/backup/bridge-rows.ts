@@ -4,7 +4,7 @@
 import type { Author } from '../../../access/changes.ts';
 import { upstreamComponent } from '../../../base/bridge-components.ts';
 import { fieldsOf, ownerOf, ownQueueIn } from '../../../bridges/sealed.ts';
-import { locateCursor } from '../../../bridges/shovels/cursor.ts';
+import { besideCursor, locateCursor, startedName } from '../../../bridges/shovels/cursor.ts';
 import { ownBinding } from '../../../bridges/shovels/declarations.ts';
 import { consumerOf } from '../../../bridges/shovels/definition.ts';
 import { shovelFeed } from '../../../bridges/shovels/feed.ts';
@@ -48,7 +48,12 @@ function cursorOf({ admin, bridges }: Context, parameter: Parameter, clusterId: 
   const terms = bridges.shovelTerms(parameter);
   if (!terms?.from) return null;
   const source = sourceOf(parameter, terms, shovelFeed(parameter, terms, clusterId), true);
-  return { ...locateCursor(admin.metadata, parameter, source), isCertain: readsStream(terms) };
+  const cursor = locateCursor(admin.metadata, parameter, source);
+  return {
+    ...cursor,
+    start: { ...cursor, name: besideCursor(cursor.name, startedName) },
+    isCertain: readsStream(terms),
+  };
 }
 
 export function readPulls(context: Context): Promise<Pull[]> {
@@ -60,9 +65,11 @@ export function readPulls(context: Context): Promise<Pull[]> {
     const cursor = cursorOf(context, parameter, clusterId);
     const isLost = cursor !== null && admin.backups.rescuedLogs?.has(cursor.shard) === false;
     const position = isLost ? null : cursor === null ? 0 : await admin.restoring.moveCursor(cursor, 0, 0);
-    const isOfStream = cursor !== null && (cursor.isCertain || Boolean(position));
+    // Until its first record, a shovel with the offset `next` continues from the time of its first run.
+    const started = cursor !== null && position === 0 ? await admin.restoring.moveCursor(cursor.start, 0, 0) : 0;
+    const isOfStream = cursor !== null && (cursor.isCertain || Boolean(position) || started > 0);
     const place = isOfStream ? { group: cursor.shard, position } : { group: null, position: 0 };
-    return { vhost: vhost!, component, name, owner, ...place };
+    return { vhost: vhost!, component, name, owner, ...place, ...(started > 0 && { started }) };
   };
   const isPull = (one: Parameter) =>
     one.component === upstreamComponent ? bridges.open(one) !== null : Boolean(bridges.shovelTerms(one)?.from);
@@ -73,7 +80,7 @@ export function readPulls(context: Context): Promise<Pull[]> {
 export async function continuePull(
   context: Context,
   by: Author,
-  { owner, position, replaces, ...bridge }: Omit<Pull, 'group'> & { readonly replaces: boolean },
+  { owner, position, started, replaces, ...bridge }: Omit<Pull, 'group'> & { readonly replaces: boolean },
 ): Promise<void> {
   const { admin, bridges } = context;
   await asBrokerErrors(admin.backups.catchUp());
@@ -83,8 +90,9 @@ export async function continuePull(
   if (ownerOf(definition, clusterId) !== owner) await bridges.amend(by, bridge, { 'queue-owner': owner });
   const parameter = bridges.find(bridge);
   const cursor = parameter && cursorOf(context, parameter, clusterId);
-  if (!cursor || !(cursor.isCertain || position)) return;
+  if (!cursor || !(cursor.isCertain || position || started)) return;
   admin.changes.note(by, { event: 'restore', vhost: bridge.vhost, object: bridge.name, result: 'ok' });
+  if (started !== undefined) await admin.restoring.moveCursor(cursor.start, 0, started);
   const present = await admin.restoring.moveCursor(cursor, 0, position ?? 0);
   if (present > 0 && replaces) await admin.restoring.moveCursor(cursor, present, position ?? 0);
 }

@@ -49,6 +49,7 @@ const pullBody = f.exactObject({
   name: f.shortText,
   owner: f.shortText,
   position: f.nullish(f.wholeNumber(), null),
+  started: f.optional(f.wholeNumber()),
   replaces: f.about(f.boolean, 'false: a place that the shovel has stays'),
 });
 const ageBody = f.exactObject({
