@@ -65,13 +65,13 @@ export const migrate: Programs = {
     const { given, printer, words } = call;
     const ageMilliseconds = 1000 * given.whole('statistics-age', 15, 1, 3600, 'seconds');
     const here = await call.api();
-    const { api: there, address } = await openOther(words[0]!, given, here);
+    const { api: there, nodes, address } = await openOther(words[0]!, given, here);
     const [stopping, aborting] = [new AbortController(), new AbortController()];
     // Each queue that is kept alive listens, and each connection.
     setMaxListeners(0, aborting.signal);
     const abort = () => {
       aborting.abort();
-      for (const api of [here, there]) api.close();
+      for (const api of [here, there, ...nodes]) api.close();
     };
     let stoppedAt = Number.POSITIVE_INFINITY;
     const stop = () => {
@@ -84,7 +84,7 @@ export const migrate: Programs = {
     };
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, stop);
     try {
-      const options = { address, ageMilliseconds, stopping: stopping.signal, aborting: aborting.signal };
+      const options = { address, nodes, ageMilliseconds, stopping: stopping.signal, aborting: aborting.signal };
       await new Migration(call, here, there, options).run();
       return CommandExit.done;
     } catch (error) {
@@ -100,6 +100,8 @@ export const migrate: Programs = {
 
 interface MigrationOptions {
   readonly address: SourceAddress;
+  /** The management APIs of `--from-nodes`. */
+  readonly nodes: readonly Api[];
   /** How long the management API may take to list a new connection or count. */
   readonly ageMilliseconds: number;
   readonly stopping: AbortSignal;
@@ -214,7 +216,7 @@ class Migration {
     const staleSince = isOnce ? startedAt - ageMilliseconds : Number.POSITIVE_INFINITY;
     const vhost = given.text('vhost');
     // Exchanges come first, because a message that becomes due moves from its exchange to a queue.
-    const delayed = await surveyExchanges(this.#there, vhost, this.#isRescue);
+    const delayed = await surveyExchanges(this.#there, this.#options.nodes, vhost, this.#isRescue);
     const survey = await surveyQueues(this.#there, this.#moves, vhost, staleSince);
     survey.streams = this.#streamsLeft ?? survey.streams;
     const absent = this.#noticeAbsent(survey);

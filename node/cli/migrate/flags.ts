@@ -10,6 +10,11 @@ export const otherFlags: Flags = {
     value: 'HOST:PORT',
     about: 'where it listens for AMQP, if not at the same host; amqps://HOST:PORT: with TLS',
   },
+  'from-nodes': {
+    value: 'ADDRESSES',
+    about:
+      'the management API of each of its nodes, separated by commas: needed to count delayed messages in a cluster',
+  },
   timeout: {
     value: 'SECONDS',
     about:

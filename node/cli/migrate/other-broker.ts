@@ -17,7 +17,7 @@ export async function openOther(
   at: string,
   given: Given,
   here: Api,
-): Promise<{ readonly api: Api; readonly address: SourceAddress }> {
+): Promise<{ readonly api: Api; readonly nodes: readonly Api[]; readonly address: SourceAddress }> {
   const http = readAddress(at, 'the other broker');
   const timeoutMilliseconds = 1000 * given.whole('timeout', 30, 1, 3600, 'seconds');
   const user = given.text('from-user') ?? 'guest';
@@ -48,7 +48,8 @@ export async function openOther(
   if (named === undefined && port === undefined)
     throw new CommandError(`${api.name} does not say where it listens for AMQP: --from-amqp HOST:PORT does`);
   const place = named === undefined ? { host: http.host, port: port!, isSecure } : readAmqp(named);
-  return { api, address: { ...place, authorities, user, password, timeoutMilliseconds, targetId } };
+  const nodes = (given.text('from-nodes')?.split(',') ?? []).map((one) => api.at(readAddress(one, '--from-nodes')));
+  return { api, nodes, address: { ...place, authorities, user, password, timeoutMilliseconds, targetId } };
 }
 
 const clusterIdOf = async (api: Api): Promise<string | undefined> =>

@@ -83,14 +83,20 @@ function holdBack(survey: Survey, later: readonly QueueRow[]): void {
 }
 
 interface Overview {
+  /** The node that answered. */
+  readonly node?: string;
   readonly queue_totals?: { readonly messages?: number; readonly messages_delayed?: number };
 }
 
 type ExchangeRow = QueueRow & { readonly messages_delayed?: number };
 
-/** Returns a line for each exchange that may hold delayed messages. Warren counts those for the whole cluster, RabbitMQ's plugin for each exchange. */
+/**
+ * Returns a line for each exchange that may hold delayed messages. Warren counts those for the whole cluster. RabbitMQ's plugin counts them for each
+ * exchange, but only on the node that answers, so `nodes` must have the management API of every node of a cluster.
+ */
 export async function surveyExchanges(
   there: Api,
+  nodes: readonly Api[],
   vhost: string | undefined,
   isRescue: boolean,
 ): Promise<readonly string[]> {
@@ -99,16 +105,36 @@ export async function surveyExchanges(
   if (!isUncounted && totals.messages_delayed === 0) return [];
   // Warren's definitions lack the exchanges that are not durable.
   const path = vhost === undefined ? pathOf('exchanges') : pathOf('exchanges', vhost);
-  const exchanges = await there.read<readonly ExchangeRow[]>(path, { columns: 'vhost,name,type,messages_delayed' });
-  const reasonFor = ({ messages_delayed: own }: ExchangeRow): string | null => {
-    if (isUncounted) return 'a shard does not answer, so nothing is counted';
-    if (totals.messages_delayed !== undefined) return `the cluster has ${totals.messages_delayed}`;
-    return own ? `it reports ${own}` : null;
+  const readDelaying = async (api: Api) => {
+    const rows = await api.read<readonly ExchangeRow[]>(path, { columns: 'vhost,name,type,messages_delayed' });
+    return rows.filter(({ type }) => type === 'x-delayed-message');
   };
+  const exchanges = await readDelaying(there);
+  const lineOf = (exchange: ExchangeRow, reason: string) =>
+    `exchange ${labelOf(exchange)}: may hold delayed messages: ${reason}`;
+  if (isUncounted) return exchanges.map((one) => lineOf(one, 'a shard does not answer, so nothing is counted'));
+  if (totals.messages_delayed !== undefined)
+    return exchanges.map((one) => lineOf(one, `the cluster has ${totals.messages_delayed}`));
+  if (exchanges.length === 0) return [];
+  const rows = nodes.length === 0 ? exchanges : (await Promise.all(nodes.map(readDelaying))).flat();
+  const missing = await nodesLeftOut(there, nodes);
   return exchanges.flatMap((one) => {
-    const reason = one.type === 'x-delayed-message' ? reasonFor(one) : null;
-    return reason === null ? [] : `exchange ${labelOf(one)}: may hold delayed messages: ${reason}`;
+    const count = rows.reduce((sum, row) => sum + (labelOf(row) === labelOf(one) ? (row.messages_delayed ?? 0) : 0), 0);
+    if (count > 0) return lineOf(one, `it reports ${count}`);
+    if (missing.length === 0) return [];
+    return lineOf(
+      one,
+      `they are not counted on ${missing.join(', ')}: list the management API of every node in --from-nodes`,
+    );
   });
+}
+
+/** Returns the names of the cluster's nodes that are not among `nodes`. In a cluster `there` stands for none, because it may be a load balancer. */
+async function nodesLeftOut(there: Api, nodes: readonly Api[]): Promise<string[]> {
+  const all = await there.read<readonly { readonly name: string }[]>('/api/nodes', { columns: 'name' });
+  if (all.length === 1) return [];
+  const reached = await Promise.all(nodes.map(async (api) => (await api.read<Overview>('/api/overview')).node));
+  return all.map(({ name }) => name).filter((name) => !reached.includes(name));
 }
 
 export const uncounted = 'the management API has no count for it: check that the queue is running';

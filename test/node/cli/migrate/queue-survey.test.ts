@@ -33,13 +33,30 @@ it("a survey names the exchanges in which RabbitMQ's plugin counts delayed messa
     type: 'x-delayed-message',
     messages_delayed: n,
   }));
-  const there = {
-    read: async (path: string) => (path === '/api/overview' ? { queue_totals: { messages: 0 } } : exchanges),
-  };
-  expect(await surveyExchanges(there as Api, undefined, false)).toEqual([
+  expect(await surveyExchanges(rabbitNode('a', ['a'], exchanges), [], undefined, false)).toEqual([
     "exchange 'later2' in '/': may hold delayed messages: it reports 2",
   ]);
 });
+
+it("a survey needs the count of RabbitMQ's plugin from every node of a cluster", async () => {
+  const nodeWith = (name: string, count: number) =>
+    rabbitNode(name, ['a', 'b'], [{ vhost: '/', name: 'later', type: 'x-delayed-message', messages_delayed: count }]);
+  const survey = (...nodes: Api[]) => surveyExchanges(nodeWith('a', 0), nodes, undefined, false);
+  expect(await survey()).toEqual([expect.stringMatching(/not counted on a, b: .*--from-nodes/)]);
+  expect(await survey(nodeWith('a', 0), nodeWith('a', 0))).toEqual([expect.stringContaining('not counted on b:')]);
+  expect(await survey(nodeWith('a', 0), nodeWith('b', 3))).toEqual([expect.stringContaining('it reports 3')]);
+  expect(await survey(nodeWith('a', 0), nodeWith('b', 0))).toEqual([]);
+});
+
+/** The management API of one node of a RabbitMQ cluster. */
+function rabbitNode(node: string, nodes: readonly string[], exchanges: readonly object[]): Api {
+  const answers: Record<string, unknown> = {
+    '/api/overview': { node, queue_totals: { messages: 0 } },
+    '/api/nodes': nodes.map((name) => ({ name })),
+    '/api/exchanges': exchanges,
+  };
+  return { read: async (path: string) => answers[path] } as Api;
+}
 
 it('a queue waits if its consumer took a message and was cancelled between the list and the count', async () => {
   const row = { vhost: '/', name: 'jobs', type: 'classic', messages: 0, messages_unacknowledged: 0 };
