@@ -1,7 +1,15 @@
 // Arguments of a consumer: their allowed values, their effect, and why a queue refuses them.
 
-import { type ArgumentValue, isInForce, notYetInForce, type QueueRecord, ResultCode } from '../../../cluster/index.ts';
+import {
+  type ArgumentValue,
+  isInForce,
+  type MetadataView,
+  notYetInForce,
+  type QueueRecord,
+  ResultCode,
+} from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
+import { jmsSelector, selectorLimitsMax } from '../../message/filters/selector.ts';
 import type { ConsumeRequest } from '../api.ts';
 import type { BrokerContext } from '../context.ts';
 import { checkCount, checkInteger } from '../topology/argument-values.ts';
@@ -44,6 +52,9 @@ export function consumerTerms(
   const { metadata } = broker.cluster;
   if (selector !== undefined && isBrowser !== true && !isInForce('selectors', metadata.machineVersion))
     return new BrokerError('not-implemented', notYetInForce('selectors', `a selector on ${what}`, metadata), 'channel');
+  const problem = selector === undefined ? null : selectorProblem(metadata, queue, selector);
+  if (problem !== null)
+    return new BrokerError('precondition-failed', `cannot use this selector on ${what}: ${problem}`);
   // A consumer that expects a stream's old messages would wait forever.
   if (table['x-stream-offset'] !== undefined) return misplacedArgument('x-stream-offset', what, queue.arguments);
   return {
@@ -51,6 +62,17 @@ export function consumerTerms(
     priority: Math.max(-priorityMax - 1, Math.min(priorityMax, numberOf(priority))),
     timeoutMilliseconds: timeout === undefined ? queueTimeout(broker, queue) : numberOf(timeout),
   };
+}
+
+/** Returns why a valid selector would give wrong results on this queue, or null. */
+function selectorProblem(metadata: MetadataView, { uid }: QueueRecord, selector: string): string | null {
+  if (metadata.effectiveArguments(uid)?.['x-message-ttl'] === 0)
+    return 'with a message TTL of 0, every message expires before the selector is evaluated. Raise the TTL';
+  // Only a selector that mentions the field needs to be compiled again.
+  const compiled = selector.includes('JMSXDeliveryCount') ? jmsSelector(selector, selectorLimitsMax) : null;
+  return typeof compiled === 'object' && compiled?.readsDeliveryCount
+    ? 'selectors do not see the JMSXDeliveryCount of returned messages. Use x-delivery-limit and a dead-letter queue'
+    : null;
 }
 
 /** Why the queue's shard has not taken a consumer. `code`: its answer; null: none has come. */

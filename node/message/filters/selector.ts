@@ -36,6 +36,8 @@ export interface Selector {
   readonly weight: number;
   /** How often an evaluation passes over the properties at worst. Comparisons with literals are a thousand times as quick as searches. */
   readonly passes: number;
+  /** The selector reads `JMSXDeliveryCount`. */
+  readonly readsDeliveryCount?: boolean;
   selects(subject: Subject): boolean;
 }
 
@@ -88,7 +90,7 @@ function compile(language: string, whole: string, limits: SelectorLimits): Selec
   if (excess !== undefined || text.trim() === '') return excess ?? everything;
   return catchProblem(language, (): Selector => {
     const lexer = createLexer(text, jmsSpellingOf(text));
-    const { tree, searches, operators } = parseExpression(
+    const { tree, names, searches, operators } = parseExpression(
       lexer,
       limits.isStored ? storedDialect : dialect,
       limits.depthMax,
@@ -98,7 +100,7 @@ function compile(language: string, whole: string, limits: SelectorLimits): Selec
       subject.convertsTexts = convertsTexts;
       return evaluate(tree, subject) === true;
     };
-    return { weight, passes: searches + bytes / 1024, selects };
+    return { weight, passes: searches + bytes / 1024, readsDeliveryCount: names.has('JMSXDeliveryCount'), selects };
   });
 }
 

@@ -424,6 +424,17 @@ describe('a selector is refused', () => {
     expect((await selecting(client, 'n = 1')).error).toMatch(/^amqp:precondition-failed.*single active consumer/);
   });
 
+  it('on a queue whose messages expire before a selector can be evaluated', async () => {
+    const { client } = await scene([], { 'x-message-ttl': 0 });
+    expect((await selecting(client, 'n = 1')).error).toMatch(/^amqp:precondition-failed.*message TTL of 0/);
+  });
+
+  it('if it reads the delivery count, and not if that name is only a string', async () => {
+    const { client } = await scene([]);
+    expect((await selecting(client, 'JMSXDeliveryCount < 3')).error).toMatch(/precondition-failed.*x-delivery-limit/);
+    expect((await selecting(client, "n = 'JMSXDeliveryCount'")).error).toBeUndefined();
+  });
+
   it('until every node can evaluate it', async () => {
     const { shard, metadata } = machineVersions;
     const versions = { shard: shard.slice(0, since.jms), metadata: metadata.slice(0, since.jms) };
