@@ -168,6 +168,7 @@ class Migration {
 
   async #runRounds(): Promise<void> {
     const { address, ageMilliseconds, stopping } = this.#options;
+    await this.#target.requireRelease();
     this.#holdsBridges = this.#isRescue = await isRescued(this.#there);
     if (this.#isRescue) {
       await refuseSessions(this.#rescue);

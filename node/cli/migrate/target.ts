@@ -4,10 +4,11 @@
 
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Upgrade } from '../../http-answers/index.ts';
 import type { Place } from '../../migration/mover.ts';
 import { expiryOf, hasExpiry, labelOf, type QueueRow, queueColumns } from '../../migration/queue-rules.ts';
 import { type Answer, type Api, pathOf, type Question } from '../api.ts';
-import { isTransient, transientStatus } from '../errors.ts';
+import { CommandError, isTransient, transientStatus } from '../errors.ts';
 
 const retryMilliseconds = { first: 100, most: 3_000 };
 const storeMilliseconds = 60_000;
@@ -23,6 +24,9 @@ const tooLarge = 413;
 const tooMany = 429;
 /** Statuses that mean: try again later. */
 const laterStatus = [tooMany, ...transientStatus];
+
+/** The state-machine version of release 0.2. */
+const secondReleaseVersion = 11;
 
 /** Further tries cannot empty a queue. The message says why. */
 export class QueueLeft extends Error {}
@@ -55,6 +59,16 @@ export class MigrateTarget {
     this.#signal = signal;
     this.#note = note;
     this.#importMissing = importMissing;
+  }
+
+  /** Throws if nodes of release 0.2 or earlier may be running. They can reorder, duplicate or drop moved messages. Such a node answers 404. */
+  async requireRelease(): Promise<void> {
+    const { status, value } = await this.#here.answer('/api/upgrade');
+    const { state, machine_version: version } = Object(value) as Upgrade;
+    if (status === notFound || ((state === 'replacing' || state === 'held') && version <= secondReleaseVersion))
+      throw new CommandError(
+        `the cluster of ${this.#here.name} still works as release 0.2 or earlier, which can lose moved messages: finish its upgrade first`,
+      );
   }
 
   /** Resolves when the cluster has stored the messages. They have names, so none is stored twice while the queue remembers these. `onFull` may throw to end the retries. */

@@ -41,3 +41,21 @@ it('a node that knows no series names the messages of a batch alike, and takes n
     await target.store({ vhost: '/', name: 'jobs' }, Buffer.from('x'), { series: 's', first });
   expect(asked.map(({ batch }) => batch === 's')).toEqual([true, false]);
 });
+
+it.each([
+  [404, undefined, true],
+  [200, { state: 'replacing', machine_version: 11 }, true],
+  [200, { state: 'held', machine_version: 11 }, true],
+  [200, { state: 'replacing', machine_version: 35 }, false],
+  [200, { state: 'finishing', machine_version: 1 }, false],
+])('rejects a cluster that may still run release 0.2: %i %j', async (status, value, isRejected) => {
+  const here = { answer: async () => ({ status, value }), name: 'n1' } as unknown as Api;
+  const target = new MigrateTarget(
+    here,
+    new AbortController().signal,
+    () => {},
+    async () => {},
+  );
+  const error = await target.requireRelease().catch((thrown: Error) => thrown.message);
+  expect(error).toEqual(isRejected ? expect.stringContaining('finish its upgrade') : undefined);
+});
