@@ -239,9 +239,9 @@ describe('a federated exchange', () => {
     const changes = vi.spyOn(world.cluster, 'changeMetadata');
     await world.upstream({ exchange: 'there', 'prefetch-count': 5 });
     await world.until(() => changes.mock.calls.some(([{ kind }]) => kind === 'deleteExchange'));
-    for (const key of ['home.door', 'jobs', 'news.sport', 'news.art', 'other']) await world.send('there', key, key);
+    for (const key of ['home.lamp', 'jobs', 'news.sport', 'news.art', 'other']) await world.send('there', key, key);
     await world.run(2_000);
-    expect(got.sort()).toEqual(['mqtt home.door', 'redis jobs', 'redis news.sport']);
+    expect(got.sort()).toEqual(['mqtt home.lamp', 'redis jobs', 'redis news.sport']);
     worker!.close();
     await world.run(2_000);
     expect(keys()).toEqual(['home.*']);

@@ -435,7 +435,7 @@ describe('a subscription to a topic', () => {
   });
 
   it.each([false, true])(
-    'that is too slow for messages with persistent:%s holds up nobody, and gets an ERROR',
+    'that is too slow for messages with persistent:%s blocks no other client, and gets an ERROR',
     async (persistent) => {
       const error = expect.stringContaining('stomp.subscriber.bytes.max');
       const world = await StompWorld.start({
