@@ -233,9 +233,9 @@ describe('a subscription to a topic', () => {
   });
 
   it.each([
-    ['messages that may be dropped', { persistent: false }, 200_000, 0],
-    ['small parts of large entries', {}, 17_000, 200_000],
-  ])('gets a burst while a stopped client waits for %s', async (_, headers, bytes, otherBytes) => {
+    ['more transient messages than fit', { persistent: false }, 200_000, 0, [expect.stringContaining('too slowly')]],
+    ['small parts of large entries', {}, 17_000, 200_000, []],
+  ])('gets a burst while a stopped client waits for %s', async (_, headers, bytes, otherBytes, warnings) => {
     const world = await StompWorld.start({ nodes: 1, stomp: { subscribersBytesMax: 4_000_000 } });
     const [stopped, script] = [await world.connect(), await world.connect()];
     (await stopped.do('SUBSCRIBE', { destination: '/topic/s' })).stopReading();
@@ -248,7 +248,7 @@ describe('a subscription to a topic', () => {
     script.raw(frame('SEND', topic, 'x'.repeat(10_000)).repeat(50));
     await world.run();
     script.readAgain();
-    expect([script.messages.length, world.warnings]).toEqual([50, []]);
+    expect([script.messages.length, world.warnings]).toEqual([50, warnings]);
   });
 
   it('is counted until it has ended, also if its messages were never acknowledged', async () => {
