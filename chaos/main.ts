@@ -168,8 +168,8 @@ export async function chaosProgram(flags: readonly string[]): Promise<number> {
     out: process.stdout,
     print: (line) => process.stdout.write(`${line}\n`),
     printError: (line) => process.stderr.write(`${line}\n`),
-    open: ({ target, nodes, toxiproxy, protocols }, nodesMin) =>
-      openTarget(target, { nodes: Math.max(nodes, nodesMin), toxiproxy, protocols }),
+    open: ({ target, nodes, toxiproxy, protocols, features }, nodesMin) =>
+      openTarget(target, { nodes: Math.max(nodes, nodesMin), toxiproxy, protocols, features }),
     signal: interrupted.signal,
   });
 }

@@ -66,8 +66,9 @@ acknowledgement. Writes a report.
   --protocol LIST    what the clients speak: amqp (0-9-1, the default), amqp10 (AMQP 1.0), kafka or mqtt. A list without kafka runs its
                      loads at once. Kafka and MQTT need the local target
   --qos 1|2          of MQTT's publishers and subscribers; default 1. With 2 no message may come twice
-  --features LIST    what the load uses: ${features.join(', ')}. The last needs --protocol kafka:
-                     workers copy each record to a second topic, exactly once. Pushes, shovels, remote and sns need --target local
+  --features LIST    what the load uses: ${features.join(', ')}.
+                     Transactions need --protocol kafka: workers copy each record to a second topic, exactly once.
+                     Pushes, shovels, remote, sns, broadcasts and outages need --target local
   --toxiproxy WHICH  the Toxiproxy that breaks links: embedded, path (toxiproxy-server on the PATH), /the/program, or the URL
                      of a running one; default: TOXIPROXY_URL, else the one on the PATH, else embedded
   --out FOLDER       for report.html, report.json, junit.xml and the ledgers; default ${defaults.out}
@@ -182,8 +183,9 @@ function readProtocols({ protocol, target, features: wanted }: Values): Protocol
     throw new Error(`--features = "${wanted}": transactions need --protocol kafka`);
   if (used.includes('pushes') && target !== 'local')
     throw new Error(`--features = "${wanted}": pushes need --target local, whose nodes reach this machine's loopback`);
-  if (used.includes('shovels') && target !== 'local')
-    throw new Error(`--features = "${wanted}": shovels need --target local`);
+  const local = used.find((name) => name === 'shovels' || name === 'broadcasts' || name === 'outages');
+  if (local !== undefined && target !== 'local')
+    throw new Error(`--features = "${wanted}": ${local} need --target local`);
   if (used.includes('remote') && target !== 'local')
     throw new Error(`--features = "${wanted}": remote needs --target local`);
   if (used.includes('sns') && target !== 'local') throw new Error(`--features = "${wanted}": sns needs --target local`);

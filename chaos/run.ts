@@ -14,6 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { checkHistory, History, type Verdict, type Violation } from '../test/history.ts';
 import { amqp10 } from './amqp10-dialect.ts';
 import { askApi } from './ask.ts';
+import { startBroadcastLoad } from './broadcast-load.ts';
 import { KafkaLoad } from './kafka-load.ts';
 import { type LedgerSummary, openLedger } from './ledger.ts';
 import { type DrainReport, joinLoads, type Load } from './load.ts';
@@ -22,6 +23,7 @@ import { Meter } from './measure.ts';
 import type { Qos } from './mqtt-inbox.ts';
 import { MqttLoad } from './mqtt-load.ts';
 import type { Protocol } from './options.ts';
+import { OutageLoad } from './outage-load.ts';
 import { ProcessorWaits } from './processors.ts';
 import { PushLoad } from './push-load.ts';
 import { RemoteLoad } from './remote-load.ts';
@@ -75,7 +77,7 @@ export interface RunContext {
 export type RunAbout = Pick<ChaosReport, 'warren' | 'replay' | 'target'>;
 
 /** Features with a load of their own. The second broker starts first, while the machine is less busy. */
-const bridges = ['remote', 'pushes', 'shovels', 'sns'] as const;
+const ownLoads = ['remote', 'pushes', 'shovels', 'sns', 'broadcasts', 'outages'] as const;
 const sampleMilliseconds = 250;
 const leaderMilliseconds = 1000;
 const stableLeadersMillisecondsMax = 20_000;
@@ -338,7 +340,7 @@ class ScenarioRun {
     const publishers = this.#target.nodes.length + 1;
     const rate = this.#options.rate / publishers / protocols.length;
     const loads: Load[] = [];
-    for (const kind of [...protocols, ...bridges.filter((bridge) => features.includes(bridge))]) {
+    for (const kind of [...protocols, ...ownLoads.filter((name) => features.includes(name))]) {
       loads.push(await this.#startLoad(kind, { run: `${run}-${scenario}`, publishers, rate }, declarers));
       this.#workload = joinLoads(loads);
     }
@@ -347,8 +349,8 @@ class ScenarioRun {
     return follower;
   }
 
-  #startLoad(
-    kind: Protocol | (typeof bridges)[number],
+  async #startLoad(
+    kind: Protocol | (typeof ownLoads)[number],
     share: { readonly run: string; readonly publishers: number; readonly rate: number },
     declarers: readonly number[],
   ): Promise<Load> {
@@ -363,6 +365,8 @@ class ScenarioRun {
     if (kind === 'shovels') return startShovelLoad({ ...load, ...addresses, run: `${share.run}-shovel`, declarers });
     if (kind === 'remote') return RemoteLoad.start({ ...load, ...addresses, declarers });
     if (kind === 'sns') return SnsLoad.start({ ...load, ...addresses, declarers });
+    if (kind === 'broadcasts') return startBroadcastLoad(`${share.run}-news`, nodes);
+    if (kind === 'outages') return new OutageLoad(share.run, this.#target);
     const consuming = { consumers: 2 * queuesCount, requeueEvery: 97, rejectEvery: 89, discardEvery: 113 };
     const work = { ...load, ...addresses, ...consuming, declarers, features, retry: true };
     if (kind === 'amqp') return Workload.start({ ...work, queues: namesOf(share.run) }, this.#history);

@@ -55,12 +55,16 @@ export interface TargetNode {
   readonly name: string;
   /** The AMQP address for clients, which is that of a proxy if there is one. */
   readonly url: string;
+  /** The AMQP address without a proxy; absent: it is not known. */
+  readonly directUrl?: string;
   /** The node's HTTP port, for the client package; absent: the broker is not known to be Warren. */
   readonly http?: string;
   /** HOST:PORT for Kafka's clients; absent: there is none. */
   readonly kafka?: string;
   /** HOST:PORT for MQTT's clients; absent: there is none. */
   readonly mqtt?: string;
+  /** HOST:PORT for STOMP clients; absent: there is none. */
+  readonly stomp?: string;
 }
 
 /** A running cluster. Do not call methods for abilities that it lacks. */

@@ -18,7 +18,7 @@ import { StreamLoad } from './stream-load.ts';
 /**
  * Features that queues can use. `delay`: messages wait in a separate queue until they expire into the next one. `streams`: there is also a stream, which
  * readers at every node replay. `pushes` adds the load of `push-load.ts`, `shovels` that of `shovel-load.ts`, `remote` that of `remote-load.ts`,
- * and `sns` that of `sns-load.ts`. `transactions` is for Kafka's load alone.
+ * `sns` that of `sns-load.ts`, `broadcasts` that of `broadcast-load.ts`, and `outages` that of `outage-load.ts`. `transactions` is for Kafka's load alone.
  */
 export const features = [
   'dlx',
@@ -30,6 +30,8 @@ export const features = [
   'shovels',
   'remote',
   'sns',
+  'broadcasts',
+  'outages',
   'transactions',
 ] as const;
 export type Feature = (typeof features)[number];

@@ -53,7 +53,7 @@ export async function startLocalTarget(options: TargetOptions = {}): Promise<Tar
 }
 
 /** Doors that are open only for a load that needs them, each behind a proxy. */
-const optionalDoors = ['kafka', 'mqtt'] as const;
+const optionalDoors = ['kafka', 'mqtt', 'stomp'] as const;
 type Door = (typeof optionalDoors)[number];
 
 /** A node with its process, links and faults. */
@@ -93,7 +93,11 @@ class LocalTarget implements Target {
 
   async begin(count: number, options: TargetOptions): Promise<void> {
     const numbers = Array.from({ length: count }, (_, i) => i + 1);
-    const doors = optionalDoors.filter((door) => options.protocols?.includes(door));
+    const spoken = [
+      ...(options.protocols ?? []),
+      ...(options.features?.includes('broadcasts') ? ['mqtt', 'stomp'] : []),
+    ];
+    const doors = optionalDoors.filter((door) => spoken.includes(door));
     const free = await freePorts(3 * count + count * (count - 1) + count + 2 * count * doors.length);
     const own = free.splice(0, 3 * count);
     const peerPorts = new Map(numbers.map((number) => [number, own[3 * number - 1]!]));
@@ -120,7 +124,15 @@ class LocalTarget implements Target {
         settings[`${door}.port`] = `${port}`;
       }
       if (addresses.kafka !== undefined) settings['kafka.address'] = addresses.kafka;
-      nodes.push({ number, name: `n${number}`, url: `amqp://guest:guest@${host}:${clientPort}`, http, ...addresses });
+      const urlOf = (port: number) => `amqp://guest:guest@${host}:${port}`;
+      nodes.push({
+        number,
+        name: `n${number}`,
+        url: urlOf(clientPort),
+        directUrl: urlOf(own[3 * number - 3]!),
+        http,
+        ...addresses,
+      });
       doorSettings.set(number, settings);
     }
     this.nodes = nodes;

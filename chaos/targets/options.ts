@@ -7,6 +7,7 @@ import process from 'node:process';
 import { packageFolder } from '../local-cluster.ts';
 import type { Protocol } from '../options.ts';
 import type { Ability } from '../types.ts';
+import type { Feature } from '../workload.ts';
 
 export interface TargetOptions {
   /** Number of nodes of a cluster that the target starts. */
@@ -17,6 +18,8 @@ export interface TargetOptions {
   readonly toxiproxy?: string | null;
   /** What the load speaks. Nodes serve Kafka's and MQTT's clients only if these are named. */
   readonly protocols?: readonly Protocol[];
+  /** With `broadcasts`, nodes serve MQTT and STOMP clients. */
+  readonly features?: readonly Feature[];
   /** Keeps the nodes' data and output in their temporary folder. */
   readonly keep?: boolean;
 }

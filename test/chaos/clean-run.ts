@@ -42,7 +42,7 @@ export async function expectCleanRun(
 ): Promise<void> {
   const about = { warren: 'test', replay: 'test', target: 'local' };
   const context = {
-    open: (nodesMin: number) => openTarget('local', { toxiproxy, nodes: Math.max(3, nodesMin), protocols }),
+    open: (nodesMin: number) => openTarget('local', { toxiproxy, nodes: Math.max(3, nodesMin), protocols, features }),
     observer: quietObserver,
     signal: new AbortController().signal,
   };

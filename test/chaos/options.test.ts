@@ -47,6 +47,8 @@ test.each([
   ['--features remote --target compose', 'remote needs --target local'],
   ['--features sns --target compose', 'sns needs --target local'],
   ['--features shovels --target compose', 'shovels need --target local'],
+  ['--features broadcasts --target compose', 'broadcasts need --target local'],
+  ['--features outages --target compose', 'outages need --target local'],
   ['--features transactions', 'need --protocol kafka'],
   ['--protocol kafka --features transactions,dlx', 'need --protocol amqp'],
 ])('%s is refused', (flags, error) => {

@@ -4,7 +4,11 @@ import { describe, test } from 'vitest';
 import { isLong } from '../support/rounds.ts';
 import { expectCleanRun, realScenarioMilliseconds, realToxiproxy, scenarioMilliseconds } from './clean-run.ts';
 
-test('partition-one', () => expectCleanRun('partition-one'), scenarioMilliseconds);
+test(
+  'partition-one, with broadcasts and queues that must outlast outages',
+  () => expectCleanRun('partition-one', { features: ['broadcasts', 'outages'] }),
+  scenarioMilliseconds,
+);
 
 describe.runIf(isLong)('at length', () => {
   test('one-way', () => expectCleanRun('one-way'), scenarioMilliseconds);

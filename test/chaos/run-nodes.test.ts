@@ -8,9 +8,13 @@ import { isLong } from '../support/rounds.ts';
 import { expectCleanRun, scenarioMilliseconds } from './clean-run.ts';
 
 test(
-  'delayed messages with priorities by both versions of AMQP, and lasting sessions of MQTT, while leaders die',
+  'both versions of AMQP, MQTT, broadcasts and expiring queues, while nodes are paused and killed',
   () =>
-    expectCleanRun('kill-leader', { features: ['delay', 'priorities'], protocols: ['amqp', 'amqp10', 'mqtt'], qos: 2 }),
+    expectCleanRun('kill-and-pause', {
+      features: ['delay', 'priorities', 'broadcasts', 'outages'],
+      protocols: ['amqp', 'amqp10', 'mqtt'],
+      qos: 2,
+    }),
   scenarioMilliseconds,
 );
 
@@ -42,7 +46,7 @@ describe.runIf(process.env.CI || isLong)('at length', () => {
 
   test.runIf(isLong)(
     'dead letters, expiring messages and a stream that readers at every node replay, while all nodes die',
-    () => expectCleanRun('kill-all', { features: ['dlx', 'ttl', 'streams'] }),
+    () => expectCleanRun('kill-all', { features: ['dlx', 'ttl', 'streams', 'outages'] }),
     scenarioMilliseconds,
   );
 
