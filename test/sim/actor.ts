@@ -50,6 +50,8 @@ export interface ClientWorld {
   inEachProcess(start: (parts: ProcessParts) => void): void;
   /** The limits that this node's replica of a stream applies. Null: it has no replica of the group. Undefined: the replica lacks the stream. */
   limitsAt(node: number, group: number, uid: number): Retention | null | undefined;
+  /** The node that considers itself the leader of a group; null: none does. */
+  leaderOf(group: number): number | null;
   /** The replica of a group in the present process of a node. */
   replicaAt(node: number, group: number): WatchedReplica | undefined;
   /** Whether this node serves, and knows that the machine version is in force, by default the latest of the first start: before that, new features do nothing. */

@@ -20,7 +20,7 @@ export function slowed(time: Clock): Clock {
 /** Multiplies every member whose name contains milliseconds. */
 export function stretched<T extends object>(limits: T): T {
   const entries = Object.entries(limits).map(([name, value]: [string, unknown]) => {
-    if (typeof value === 'object' && value !== null) return [name, stretched(value)];
+    if (typeof value === 'object' && value !== null && !Array.isArray(value)) return [name, stretched(value)];
     return [name, typeof value === 'number' && /milliseconds/i.test(name) ? value * stretch : value];
   });
   return Object.fromEntries(entries) as T;

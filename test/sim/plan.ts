@@ -26,6 +26,7 @@ import { interrupting } from './workloads/interrupting.ts';
 import { leasing } from './workloads/leasing.ts';
 import { lists } from './workloads/lists.ts';
 import { notifying } from './workloads/notifying.ts';
+import { outlasting } from './workloads/outlasting.ts';
 import { pushing } from './workloads/pushing.ts';
 import { rebalancing } from './workloads/rebalancing.ts';
 import { moving, redriving } from './workloads/redriving.ts';
@@ -107,8 +108,10 @@ const streamingSeeds = 4;
 const topicsSeeds = 8;
 /** One seed in this many has clients of MQTT, unless it begins before an upgrade. */
 const subscribingSeeds = 8;
-/** The same for clean MQTT sessions alone. */
+/** The same for clean MQTT sessions and STOMP topics. */
 const broadcastingSeeds = 16;
+/** The same for queues that must outlast outages. */
+const outlastingSeeds = 16;
 /** The same for clients of Redis. */
 const listsSeeds = 8;
 /** The same for Redis's streams and locks. */
@@ -221,6 +224,8 @@ export function planOf(options: SeedOptions): Plan {
     chosen.push(crediting);
   }
   if (!hasTopics && hasSelectors) chosen.push(selecting);
+  if (!hasTopics && createMemoryRandom(Math.imul(options.seed, 0x9b05_7217)).integer(outlastingSeeds) === 0)
+    chosen.push(outlasting);
   const forBackups = createMemoryRandom(Math.imul(options.seed, 0xdcdf_4377));
   if (!hasTopics && forBackups.integer(backingUpSeeds) === 0) {
     if (versions.streams === undefined) versions = withStreams(versions, forBackups);

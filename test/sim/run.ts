@@ -97,6 +97,7 @@ class Run {
       clocksAgree: plan.workloads.some(({ clocksAgree }) => clocksAgree),
       timeIsSteady: plan.workloads.some(({ timeIsSteady }) => timeIsSteady),
       hasKafka: plan.workloads.some(({ needsKafka }) => needsKafka),
+      hasStomp: plan.workloads.some(({ needsStomp }) => needsStomp),
       hasReserves: plan.workloads.some(({ needsReserves }) => needsReserves),
       trace,
       watcher: {

@@ -50,6 +50,8 @@ const allTasks: readonly SeedTask[] = [
   { seed: 42, profile: 'all', nodes: null, twice: false },
   // Backups and restores.
   { seed: 265, profile: 'all', nodes: null, twice: true },
+  // Queues that must outlast outages.
+  { seed: 98, profile: 'all', nodes: null, twice: false },
   // Thirty nodes take as long as ten other seeds.
   { seed: 146, profile: 'all', nodes: null, twice: false },
 ];

@@ -60,6 +60,8 @@ export interface Workload {
   readonly needsReserves?: boolean;
   /** It has clients of Kafka. Without such a workload nodes lack their door. */
   readonly needsKafka?: boolean;
+  /** It has STOMP clients. Without such a workload nodes have no STOMP listener. */
+  readonly needsStomp?: boolean;
   start(context: WorkloadContext): RunningWorkload;
 }
 

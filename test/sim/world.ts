@@ -37,6 +37,8 @@ import { mqttOptions } from '../../node/doors/mqtt/door.ts';
 import { createMqttServer } from '../../node/doors/mqtt/server.ts';
 import { redisOptions } from '../../node/doors/redis/door.ts';
 import { createRedisServer } from '../../node/doors/redis/server.ts';
+import { stompOptions } from '../../node/doors/stomp/door.ts';
+import { createStompServer } from '../../node/doors/stomp/server.ts';
 import { withDeath } from '../../node/message/deaths.ts';
 import { createRecordFormat } from '../../node/message/kafka-batch/keyed.ts';
 import { readHeaders } from '../../node/message/properties.ts';
@@ -62,9 +64,11 @@ import { Membership } from './membership.ts';
 import { slowed, stretch, stretched } from './pace.ts';
 import { redisPort } from './redis-client.ts';
 import type { Trace } from './trace.ts';
+import { stompPort } from './workloads/broadcasting.ts';
 
 const recordFormat = createRecordFormat(testLimits);
 const mqtt = stretched(mqttOptions(defaultSettings()));
+const stomp = stretched(stompOptions(defaultSettings()));
 const redis = stretched(redisOptions(defaultSettings()));
 
 export interface WorldOptions {
@@ -86,6 +90,8 @@ export interface WorldOptions {
   readonly hasReserves?: boolean;
   /** Nodes have the door for Kafka's clients. Default: false. */
   readonly hasKafka?: boolean;
+  /** Nodes have a STOMP listener. Default: false. */
+  readonly hasStomp?: boolean;
   readonly trace: Trace;
   readonly watcher: Watcher;
 }
@@ -509,6 +515,8 @@ export class World implements FaultTarget, ClientWorld {
       process.amqp.listen({ host, port: amqpPort }, ports.net),
       createMqttServer(mqtt, { ...ports, broker, bulkhead, log }).listen({ host, port: mqttPort }, ports.net),
       createRedisServer(redis, { ...ports, broker, bulkhead, log }).listen({ host, port: redisPort }, ports.net),
+      this.#options.hasStomp &&
+        createStompServer(stomp, { ...ports, broker, bulkhead, log }).listen({ host, port: stompPort }, ports.net),
       this.#options.hasKafka &&
         createKafkaServer(
           stretched(kafkaOptions({ ...defaultSettings(), 'kafka.group.session.milliseconds': 3_000 }, host)),

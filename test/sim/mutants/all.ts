@@ -10,6 +10,7 @@ import { fanOutMutants } from './fan-outs.ts';
 import { listMutants } from './lists.ts';
 import { logMutants } from './log.ts';
 import { membershipMutants, membershipNoMutants } from './membership.ts';
+import { outageMutants } from './outages.ts';
 import { pushMutants } from './pushes.ts';
 import { raftMutants, raftNoMutants } from './raft.ts';
 import { rebalancingMutants } from './rebalancing.ts';
@@ -42,6 +43,7 @@ export const mutants: readonly Mutant[] = [
   ...selectorMutants,
   ...backupMutants,
   ...balanceMutants,
+  ...outageMutants,
 ].map((mutant) => {
   const seed = seeds[mutant.name];
   return seed === undefined ? mutant : { ...mutant, seed };

@@ -35,6 +35,14 @@ const rows: readonly Row[] = [
     workloads: ['broadcasting'],
   },
   {
+    name: 'receipt-before-the-broadcast',
+    mistake: 'a STOMP RECEIPT does not wait for the nodes of the subscribers',
+    file: 'node/doors/stomp/receipts.ts',
+    find: 'if (this.unconfirmed === 0) return this.#send(id);',
+    replace: 'return this.#send(id);',
+    workloads: ['broadcasting'],
+  },
+  {
     name: 'retained-message-is-read-from-a-late-replica',
     mistake: 'a new subscription reads the replica of its node, however far that is behind',
     file: 'node/broker/subscriptions/retained.ts',
