@@ -7,6 +7,7 @@ import type { Queue } from '../queue/queue.ts';
 import { mustPurgeWait } from '../queue/reserves.ts';
 import { isOfLock, type LearnedHash, ListNote, type ListOperation, unhashedMax } from './command.ts';
 import { bytesAt, gather, isBack, isFit, isGathered, use } from './ends.ts';
+import { dropExpired } from './expired.ts';
 import type { Run } from './host.ts';
 import { isLocked } from './locking.ts';
 import { elementWork, isTooLong, type Search, searchWork, seekWork, spanOf } from './operations.ts';
@@ -41,6 +42,7 @@ export function obstacleTo(
       if (obstacle !== null) return obstacle;
     }
   }
+  if (!dropExpired(run, operations)) return again;
   if (operations[0]?.[0] === 'check' && isDisturbed(run)) return [ListNote.aborted];
   return (
     (run.isChecked ? fullnessOf(run, operations) : null) ??

@@ -87,7 +87,7 @@ export function spanOf(length: number, first: number, last: number): Span {
  * The front to assume for a list that only other protocols have filled. A first RPOP takes the oldest element, so a worker that first reads the right
  * end (`LINDEX key -1`, `LRANGE key -10 -1`), or cuts it off (`LTRIM key 0 -11`), must find the oldest elements there too.
  */
-function assumedFront([kind, , first, last]: Extract<ListOperation, { 0: 'range' | 'trim' }>): ListEnd {
+export function assumedFront([kind, , first, last]: Extract<ListOperation, { 0: 'range' | 'trim' }>): ListEnd {
   const isAtRight = kind === 'range' ? first < 0 && last < 0 : first === 0 && last < -1;
   return isAtRight ? ListEnd.right : ListEnd.left;
 }

@@ -80,6 +80,8 @@ export interface StoreBounds {
   readonly servesShortened?: boolean;
   /** Only a push or a pop decides which end of a list is its front. Absent: a read does so too. */
   readonly readsKeepFrontOpen?: boolean;
+  /** No operation on a list returns an expired element (`lists/expired.ts`). Absent: elements expire only at the front. */
+  readonly dropsExpiredElements?: boolean;
   /** Shovels can pass on messages (`shard/forwards.ts`). Absent: `CommandKind.forward` is refused, and its flags have no effect. */
   readonly hasForwards?: boolean;
   /** `CommandKind.fanOut` works, and a queue without room for deduplication ids takes forwarded messages. Absent: both are refused. */
@@ -180,6 +182,7 @@ export const openStoreBounds: StoreBounds = {
   hasWillAuthors: true,
   checksWillsEarly: true,
   readsKeepFrontOpen: true,
+  dropsExpiredElements: true,
   hasPushLeases: true,
   keepsUndeliverable: true,
   hasTwoPhaseCommits: true,

@@ -524,6 +524,45 @@ describe.each([
   });
 });
 
+describe('expired elements behind a fresh one', () => {
+  /** From the left: fresh `a`, expired `x`, `y` and `z`. RPUSH has made the left end the front. */
+  async function fill(expired = ['x', 'y', 'z']) {
+    const begun = await begin({ nodes: 1 });
+    const { world, other, client } = begun;
+    const dying = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'dead', 'x-message-ttl': 2_000 };
+    await other.declare('dead');
+    await other.declare('k', { arguments: { ...beside, ...dying } });
+    await client.ask(['RPUSH', 'k', ...expired]);
+    await world.run(1_200);
+    await client.ask('LPUSH k a');
+    await world.run(1_000);
+    return begun;
+  }
+
+  it.each([
+    ['RPOP k', 'a'],
+    ['LPOP k 2', ['a']],
+    ['BRPOP k 0', ['k', 'a']],
+    ['RPOPLPUSH k j', 'a'],
+    ['LRANGE k 0 -1', ['a']],
+    ['LINDEX k 1', null],
+    ['MULTI;LPOP k;LPOP k;EXEC', ['a', null]],
+    ['MULTI;LTRIM k 1 -1;LINDEX k 0;EXEC', ['+OK', null]],
+    ['MULTI;LREM k 0 a;LPOP k;EXEC', [1, null]],
+  ])('are dead-lettered instead of being returned by %s', async (commands, reply) => {
+    const { world, client } = await fill();
+    expect(await client.ask(...commands.split(';'))).toEqual(reply);
+    await world.run();
+    expect(await world.status('dead')).toMatchObject({ ready: 3 });
+  });
+
+  it('are skipped also if there are more than one log entry may drop', async () => {
+    const { world, client } = await fill(Array(40_000).fill('x'));
+    expect(await client.ask('RPOP k')).toBe('a');
+    expect(await world.status('k')).toMatchObject({ ready: 0 });
+  });
+});
+
 it('the target of a waiting move does not expire', async () => {
   const { world, other, client } = await begin({ nodes: 1 });
   await other.declare('k', { arguments: { ...beside, 'x-expires': 1_000 } });
