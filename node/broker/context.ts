@@ -36,6 +36,7 @@ import type { Reads } from './entries/reads.ts';
 import type { Retries } from './entries/retries.ts';
 import type { Gate, Held } from './gate.ts';
 import type { KeptPieces } from './kept-pieces.ts';
+import type { BrokerLists, ListEvents } from './lists/api.ts';
 import type { Links } from './lists/links.ts';
 import type { Pacer } from './pacer.ts';
 import type { PublishRates } from './publish/rates.ts';
@@ -241,6 +242,7 @@ export interface BrokerContext {
 
 /** A session, as its channels see it. */
 export interface SessionContext {
+  openLists(events: ListEvents): BrokerLists;
   readonly broker: BrokerContext;
   readonly id: ConnectionId;
   readonly info: SessionInfo;

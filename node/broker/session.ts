@@ -83,7 +83,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   readonly #congested = new Set<Pipe>();
   /** Calls of `askAudience` without an answer yet. */
   #questions = 0;
-  #lists: SessionLists | null = null;
+  readonly #lists: SessionLists[] = [];
   #entries: SessionEntries | null = null;
   #subscriber: SessionSubscriber | null = null;
   #pubSub: SessionPubSub | null = null;
@@ -234,7 +234,8 @@ export class ClientSession implements BrokerSession, SessionContext {
   }
 
   openLists(events: ListEvents): BrokerLists {
-    return (this.#lists = new SessionLists(this, events));
+    this.#lists.push(new SessionLists(this, events));
+    return this.#lists.at(-1)!;
   }
 
   get isOpen(): boolean {
@@ -275,7 +276,7 @@ export class ClientSession implements BrokerSession, SessionContext {
   followPermission(): void {
     this.#subscriber?.followPermission();
     this.#pubSub?.followPermission();
-    this.#lists?.review();
+    for (const lists of this.#lists) lists.review();
     this.#entries?.waiting.review();
     for (const channel of this.#channels) channel.followPermission();
     for (const open of [...this.#receives]) {
@@ -523,7 +524,7 @@ export class ClientSession implements BrokerSession, SessionContext {
       channel.abandon();
       this.channelClosed(channel);
     }
-    this.#lists?.close(() => {});
+    for (const lists of this.#lists) lists.close(() => {});
     this.#pubSub?.close();
     this.#entries?.waiting.close();
     this.broker.sessionClosed(this, false);
@@ -548,8 +549,8 @@ export class ClientSession implements BrokerSession, SessionContext {
     this.#entries?.waiting.close();
     if (this.#subscriber !== null) pending++;
     this.#subscriber?.close(oneIsDone);
-    if (this.#lists !== null) pending++;
-    this.#lists?.close(oneIsDone);
+    pending += this.#lists.length;
+    for (const lists of this.#lists) lists.close(oneIsDone);
     for (const channel of [...this.#channels]) {
       pending++;
       channel.close(oneIsDone);

@@ -17,6 +17,7 @@ import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { ListCounts } from '../lists/counts.ts';
 import { namesStream } from '../lists/keys.ts';
+import { LockProbe } from '../lists/probe.ts';
 import { unavailable } from '../topology/topology.ts';
 import { alarmed } from '../unavailable.ts';
 import type { EntryUse, NewEntry, Steps } from './api.ts';
@@ -56,6 +57,7 @@ export class Rounds {
   readonly #counts: ListCounts;
   #waiting: Waiting[] = [];
   #isBusy = false;
+  #locks: LockProbe | null = null;
   #publication = publicationOf('', '', false);
 
   constructor(session: SessionContext) {
@@ -155,10 +157,13 @@ export class Rounds {
         findStream(session, key, use) === null;
       const missing = [...new Set(jobs.filter(isMissing).map(({ key }) => key))].slice(0, madeAtOnceMax);
       if (missing.length === 0 || !session.isOpen) break;
-      const make = (key: string) =>
-        new Promise((resolve) =>
+      const make = async (key: string) => {
+        const locked = await (this.#locks ??= new LockProbe(session)).check(key);
+        if (locked !== null) return errors.set(key, locked);
+        return new Promise((resolve) =>
           makeStream(session, key, (outcome) => resolve(errors.set(key, outcome.ok ? null : outcome.error))),
         );
+      };
       await Promise.all(missing.map(make));
     }
     return errors;

@@ -93,6 +93,17 @@ function unfitness({ broker }: SessionContext, { shard, home }: QueueRecord): st
   return isStream(broker.cluster.metadata, shard) ? 'a stream' : null;
 }
 
+/** The error for a request on a lock whose name belongs to a queue or stream outside the shard of the locks; otherwise null. */
+export function notLockError(session: SessionContext, name: string): BrokerError | null {
+  const queue = session.broker.cluster.metadata.queue(session.vhost, name);
+  if (queue === undefined || queue.shard === databaseShard(session)) return null;
+  return wrongType(name, unfitness(session, queue) ?? 'a queue');
+}
+
+/** The holder of a lock can still read, extend and release it after another protocol has declared a queue or stream of that name. */
+export const isOfHeldLock = (requests: readonly ListRequest[]): boolean =>
+  requests.length === 1 && ['token', 'unlock', 'prolong'].includes(requests[0]!.kind);
+
 /** Where a transaction is carried out. `missing`: the lists that must be made there first. */
 export interface Location {
   readonly shard: number;
@@ -132,14 +143,16 @@ export function locate(
     if (refused !== null) return refused;
     for (const key of keys) {
       const queue = metadata.queue(session.vhost, key);
-      if (queue === undefined) {
+      if (queue === undefined || (isOfLock && isOfHeldLock(requests))) {
         if (kind === 'push' || (kind === 'move' && key === keys[1])) missing.push(key);
         if (isOfLock) lock = key;
         else if (kind === 'type' || kind === 'delete' || kind === 'watch') unknown.add(key);
         continue;
       }
-      const why = unfitness(session, queue) ?? (isOfLock && queue.shard !== databaseShard(session) ? 'a queue' : null);
+      const why = unfitness(session, queue);
       if (why !== null) return wrongType(key, why);
+      const notLock = isOfLock ? notLockError(session, key) : null;
+      if (notLock !== null) return notLock;
       anchor ??= queue;
       if (anchor.shard !== queue.shard) stranger ??= key;
     }

@@ -4,7 +4,7 @@
 //
 // State owned: the transactions without an answer, the session's links, the lists that it watches, and the timer of its wait.
 
-import { isInForce, type LearnedHash, letterVhostOf, type Timer } from '../../../cluster/index.ts';
+import { isInForce, isLockKind, type LearnedHash, letterVhostOf, type Timer } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Reply } from '../api.ts';
 import type { SessionContext } from '../context.ts';
@@ -28,11 +28,13 @@ import {
   deleteStream,
   divide,
   dropIfIdle,
+  isOfHeldLock,
   type Location,
   locate,
   makeList,
   namesOf,
   namesStream,
+  notLockError,
   refusalOf,
 } from './keys.ts';
 import type { Link } from './link.ts';
@@ -406,7 +408,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     if (this.#probe !== null) return void (given === KeyType.string && (this.#probe.lock = keys[0]!));
     const trial = this.#trial?.request === request ? this.#trial : null;
     if (trial !== null && given === null) return void (trial.isEmpty = true);
-    const answer = given ?? this.#waitRefusal(request);
+    const answer = (given ? null : this.#missingLockError(request)) ?? given ?? this.#waitRefusal(request);
     this.#counts.answered(request, answer, list);
     if (kind === 'watch') {
       const shard = this.#round?.link.shard ?? databaseShard(this.session);
@@ -416,6 +418,13 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       else this.#watches.isLost = true;
     } else if (keys.length === 0 && this.#watches !== null) this.#endWatches(this.#watches);
     this.events.answered(answer, items, trial === null ? list : this.#tried);
+  }
+
+  /** The error for a request that has found no lock of its own, under the name of another kind of key. */
+  #missingLockError(request: ListRequest): BrokerError | null {
+    const error = isLockKind(request.kind) ? notLockError(this.session, request.keys[0]!) : null;
+    const isItsOwn = ({ requests }: ListTransaction) => requests[0] === request && isOfHeldLock(requests);
+    return error !== null && this.#round?.transactions.some(isItsOwn) ? error : null;
   }
 
   /** The error for a request that has found nothing, and was not allowed to wait. */

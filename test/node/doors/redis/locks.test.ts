@@ -77,6 +77,25 @@ it('a key is a lock or a list', async () => {
   expect(await client.all('DEL lock list', 'LPUSH lock x', 'SET list t NX')).toEqual([2, 1, '+OK']);
 });
 
+it('a key is a lock or a stream', async () => {
+  const client = (await RedisWorld.start()).connect();
+  const wrong = expect.stringMatching(/^-WRONGTYPE/);
+  await client.all('SET lock t NX', 'XADD events * n 1');
+  expect(
+    await client.all('XADD lock * n 1', 'XGROUP CREATE lock g 0 MKSTREAM', 'GET lock', 'TYPE lock', 'GET events'),
+  ).toEqual([wrong, wrong, 't', '+string', wrong]);
+  expect(await client.all('DEL lock', 'XADD lock * n 1')).toEqual([1, expect.stringMatching(/-0$/)]);
+});
+
+it('the holder keeps its lock when another protocol declares a stream of that name', async () => {
+  const world = await RedisWorld.start();
+  const client = world.connect();
+  await client.ask('SET k t NX');
+  await world.other().declare('k', { arguments: { 'x-queue-type': 'stream' } });
+  const release = 'EVALSHA c3f8721cbb97f72bc19e972846bd7aaf91901658 1 k t';
+  expect(await client.all('GET k', release, 'GET k')).toEqual(['t', 1, expect.stringMatching(/^-WRONGTYPE/)]);
+});
+
 it('DEL finds a lock beside queues of any shard', async () => {
   const world = await RedisWorld.start();
   const client = world.connect();
