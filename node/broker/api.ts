@@ -85,6 +85,8 @@ export interface BrokerApi {
   hasUser(name: string): boolean;
   /** True if the virtual host exists and, unless `user` is null, that user may enter it. */
   hasVhost(name: string, user: Principal | null): boolean;
+  /** Returns the name of a queue that holds a key of this numbered Redis database, or null. */
+  queueOfDatabase(vhost: string, database: number): string | null;
   /** What a client needs to prove that it knows the password of this user. Unknown users get an answer too, so that nobody can search for names. */
   scramChallenge(user: string, digest: ScramDigest): ScramChallenge;
   /** Logs in a client that has proven so. Replies with the signature that proves the node to the client, too. */
@@ -134,6 +136,8 @@ export interface SessionEvents {
   unblocked(): void;
   /** The connection must end with 320, because the node stops or was fenced. The session sends connection.close and closes. */
   shutdown(error: BrokerError): void;
+  /** Users, permissions or virtual hosts have changed. */
+  accessChanged?(): void;
   /** Runs work for this session outside of the door's calls, and treats an exception like one of a call. The bulkhead adds this. */
   attempt?(work: () => void): void;
 }

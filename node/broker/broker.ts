@@ -45,6 +45,7 @@ import { Reads } from './entries/reads.ts';
 import { Retries } from './entries/retries.ts';
 import { KeptPieces } from './kept-pieces.ts';
 import { Links } from './lists/links.ts';
+import { queueOfDatabase } from './names.ts';
 import { Pacer } from './pacer.ts';
 import { PublishRates } from './publish/rates.ts';
 import { Tickets } from './publish/tickets.ts';
@@ -118,6 +119,8 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly consumerGroups: ClusterGroupStore;
   bytesHeldByAlarms = 0;
   isStopping = false;
+  /** The topology version at which a Redis database had no queue, so that not every SELECT searches all queues. */
+  readonly #emptyDatabases = new Map<string, number>();
   readonly #sessions = new Set<ClientSession>();
   /** Closed sessions whose publishes still wait for the metadata. */
   readonly #lingering = new Set<ClientSession>();
@@ -257,6 +260,14 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     const { metadata } = this.cluster;
     if (metadata.vhost(name) === undefined) return false;
     return user === null || new Rights(() => metadata.access, user, name).vhostRefusal() === null;
+  }
+  queueOfDatabase(vhost: string, database: number): string | null {
+    const { metadata } = this.cluster;
+    const key = `${database} ${vhost}`;
+    if (this.#emptyDatabases.get(key) === metadata.topologyVersion) return null;
+    const queue = queueOfDatabase(metadata.queues(), vhost, database);
+    if (queue === null) this.#emptyDatabases.set(key, metadata.topologyVersion);
+    return queue;
   }
   scramChallenge(user: string, digest: ScramDigest): ScramChallenge {
     return this.#logins.scramChallenge?.(user, digest) ?? { salt: '', rounds: 1 };
@@ -417,6 +428,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
       if (isUserGone || metadata.vhost(vhost)?.uid !== session.vhostUid)
         session.events.shutdown(new BrokerError('connection-forced', `${what} is deleted`));
       else if (session.rights.followPermission()) session.followPermission();
+      if (session.isOpen) session.events.accessChanged?.();
     }
   }
 

@@ -64,6 +64,7 @@ export class GuardedBroker {
       blocked: (...alarm) => compartment.run(() => events.blocked(...alarm)),
       unblocked: () => compartment.run(() => events.unblocked()),
       shutdown: (error) => compartment.run(() => events.shutdown(error)),
+      accessChanged: () => compartment.run(() => events.accessChanged?.()),
       attempt: (work) => compartment.run(() => this.#call(work, null, [], false)),
     });
     if (!opened.ok) return opened;

@@ -1,6 +1,6 @@
 // Names and types that all doors share with the broker. PURE.
 
-import type { broadcastExchange, ExchangeType } from '../../cluster/index.ts';
+import type { broadcastExchange, ExchangeType, QueueRecord } from '../../cluster/index.ts';
 
 /** Removes line breaks from names of queues and exchanges, as RabbitMQ does: logs and tools show one name per line. */
 export const withoutLineBreaks = (name: string): string =>
@@ -48,3 +48,13 @@ export type ChannelKind = (typeof ChannelKind)[keyof typeof ChannelKind];
 
 /** Whether a bridge has made this queue: a shovel, or a push for its topic of SNS. */
 export const isBridgeQueue = (name: string): boolean => /^amq\.(shovel|sns)\.[0-9a-f]{16}\./.test(name);
+
+/** The queues of a numbered Redis database have this suffix (`doors/redis/databases.ts`). */
+export const suffixOfDatabase = (database: number): string => (database === 0 ? '' : `@redis-db${database}`);
+
+/** Returns the name of a queue in virtual host `home` that belongs to a numbered Redis database, or null. `home` null: in any virtual host. */
+export function queueOfDatabase(queues: Iterable<QueueRecord>, home: string | null, database: number): string | null {
+  const suffix = suffixOfDatabase(database);
+  for (const { vhost, name } of queues) if ((home ?? vhost) === vhost && name.endsWith(suffix)) return name;
+  return null;
+}

@@ -526,6 +526,13 @@ export class RedisConnection
     this.#close(null, error);
   }
 
+  accessChanged(): void {
+    if (!this.login.hasDatabaseMoved) return;
+    this.shutdown(
+      new BrokerError('connection-forced', `database ${this.login.database} is now in another vhost: connect again`),
+    );
+  }
+
   fail(error: BrokerError): void {
     this.#refuse(errorText(error));
   }

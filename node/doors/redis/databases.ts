@@ -8,8 +8,6 @@ export const databaseCount = 16;
 
 const suffixPattern = /@redis-db(?:[1-9]|1[0-5])$/;
 
-export const suffixOfDatabase = (database: number): string => (database === 0 ? '' : `@redis-db${database}`);
-
 /** Returns the database suffix of a queue name, or '' if the queue belongs to database 0. */
 export const suffixOfQueue = (queue: string): string => suffixPattern.exec(queue)?.[0] ?? '';
 

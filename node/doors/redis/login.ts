@@ -8,11 +8,12 @@ import { BrokerError } from '../../base/errors.ts';
 import type { BrokerSession, Outcome, Principal, SessionEvents } from '../../broker/api.ts';
 import type { BrokerEntries } from '../../broker/entries/api.ts';
 import type { BrokerLists, ListEvents } from '../../broker/lists/api.ts';
+import { suffixOfDatabase } from '../../broker/names.ts';
 import type { BrokerPubSub } from '../../broker/pubsub/api.ts';
 import type { SubscriberEvents } from '../../broker/subscriptions/api.ts';
 import { type Credentials, namelessLogin, splitName } from '../listener/credentials.ts';
 import type { SocketHost } from '../listener/protocol.ts';
-import { databaseCount, suffixOfDatabase } from './databases.ts';
+import { databaseCount } from './databases.ts';
 import { errorText, Refusal, resultOf } from './errors.ts';
 import type { ClientLogin, Done, RedisOptions } from './service.ts';
 
@@ -133,6 +134,11 @@ export class Login implements ClientLogin {
       : { vhost: home, keySuffix: suffixOfDatabase(database) };
   }
 
+  /** True if a new connection of this user would find the selected database in another virtual host. */
+  get hasDatabaseMoved(): boolean {
+    return this.identity !== null && this.#locate(this.identity, this.database).vhost !== this.vhost;
+  }
+
   #open(identity: Identity, database: number): BrokerError | null {
     const { principal, home } = identity;
     const { vhost, keySuffix } = this.#locate(identity, database);
@@ -140,6 +146,12 @@ export class Login implements ClientLogin {
       return new BrokerError(
         'not-allowed',
         `user '${principal.user}' has no database ${database}: send SELECT 0 first`,
+      );
+    const hidden = vhost === home ? null : this.#owner.host.broker.queueOfDatabase(home, database);
+    if (hidden !== null)
+      return new BrokerError(
+        'precondition-failed',
+        `vhost '${vhost}' would hide the keys of database ${database} in vhost '${home}', such as queue '${hidden}': delete that vhost, or those queues`,
       );
     const kept = identity === this.identity ? this.#home : null;
     const isBack = kept !== null && vhost === home;

@@ -8,6 +8,7 @@ import {
   vhostLimits,
 } from '../../../../cluster/index.ts';
 import { hasTag, visibleVhosts } from '../../../access/roles.ts';
+import { queueOfDatabase } from '../../../broker/names.ts';
 import { LimitsOfVhost, Permission, TopicPermission, Vhost, Whoami } from '../../../http-answers/index.ts';
 import { arrayOf } from '../../../http-answers/parts.ts';
 import { statusByNode } from '../../../observe/statistics/nodes.ts';
@@ -76,6 +77,15 @@ function refuseMissing({ tracing, protected_from_deletion: own, metadata }: Desc
     );
 }
 
+/** Redis clients use a virtual host that is named after a number as that database, and would no longer see its present keys. */
+function refuseHidingDatabase(metadata: Pick<MetadataView, 'queues'>, name: string): void {
+  const queue = /^[1-9]\d?$/.test(name) ? queueOfDatabase(metadata.queues(), null, Number(name)) : null;
+  if (queue !== null)
+    throw badRequest(
+      `vhost '${name}' was not created: it would hide the keys of Redis database ${name}, such as queue '${queue}'. Choose another name, or delete the queues of that database first`,
+    );
+}
+
 export function vhostRoutes(context: Context): Route[] {
   const { admin, options, turns } = context;
   const { metadata } = admin;
@@ -118,6 +128,7 @@ export function vhostRoutes(context: Context): Route[] {
         const isNew = metadata.vhost(vhost) === undefined;
         const given = await request.body();
         refuseMissing(given);
+        if (isNew) refuseHidingDatabase(metadata, vhost);
         // Missing fields are cleared, as in RabbitMQ, except the default queue type.
         await context.admin.change(request, {
           description: '',

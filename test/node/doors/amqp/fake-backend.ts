@@ -67,6 +67,7 @@ export class FakeBackend implements BrokerApi {
   readonly consumerGroups = {} as never;
   readonly hasUser = {} as never;
   readonly hasVhost = {} as never;
+  readonly queueOfDatabase = {} as never;
   readonly otherNodes = {} as never;
   readonly subscribedKeys = {} as never;
   readonly scramChallenge = {} as never;

@@ -73,6 +73,7 @@ const backend: BrokerApi = {
   changes: 0,
   hasUser: {} as never,
   hasVhost: {} as never,
+  queueOfDatabase: {} as never,
   otherNodes: {} as never,
   subscribedKeys: {} as never,
   scramChallenge: {} as never,

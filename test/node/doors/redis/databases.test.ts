@@ -76,3 +76,18 @@ it('gives each virtual host its own databases, unless the user may enter a virtu
   expect(await client.all('SELECT 20', 'LPUSH jobs x y', 'SELECT 1', 'LLEN jobs')).toEqual(['+OK', 2, '+OK', 1]);
   expect(await world.connect().ask('AUTH 20:u u', 'LLEN jobs')).toBe(2);
 });
+
+it('does not hide the keys of a database behind a new virtual host with its number', async () => {
+  const world = await RedisWorld.start({ nodes: 1 });
+  const [producer, worker] = [world.connect(), world.connect()];
+  await producer.ask('SELECT 1', 'LPUSH jobs x');
+  await worker.ask('SELECT 2');
+  for (const name of ['1', '2']) await world.change({ kind: 'setVhost', name });
+  await world.run();
+  // A worker that stayed in the old database would never see what new connections push.
+  expect([producer.isClosed, worker.isClosed]).toEqual([true, true]);
+  expect(await world.connect().ask('SELECT 2')).toBe('+OK');
+  expect(await world.connect().ask('SELECT 1')).toMatch(/^-.*vhost '1' would hide .*'jobs@redis-db1'/);
+  await world.change({ kind: 'deleteVhost', uid: world.cluster.node(1).cluster.metadata.vhost('1')!.uid });
+  expect(await world.connect().ask('SELECT 1', 'RPOP jobs')).toBe('x');
+});

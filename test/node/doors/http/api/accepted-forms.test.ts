@@ -82,3 +82,10 @@ it('an empty list, which generated clients send for a field that is not set, hid
   const declared = await api('PUT', 'stream/super-streams/%2F/two', { partitions: 2, 'binding-keys': [] });
   expect(declared.headers.get('x-added-partitions')).toBe('2');
 });
+
+it('creates a virtual host that is named after a number only while that Redis database has no keys', async () => {
+  await world.ask('PUT', 'jobs@redis-db1', { durable: true });
+  const rejected = await api('PUT', 'vhosts/1', {});
+  expect([rejected.status, rejected.body.reason]).toEqual([400, expect.stringContaining("queue 'jobs@redis-db1'")]);
+  expect((await api('PUT', 'vhosts/2', {})).status).toBe(201);
+});
