@@ -8,13 +8,19 @@
 // The sweep reads everything from replicated state. A new leader begins from the start, and finds fewer changes, so the state needs no cursor. A
 // queue that is declared meanwhile gets its policies with the declaration.
 //
+// Release 0.3 also gave streams the policies of queues. So each process that leads after the upgrade looks once for such streams, and matches them
+// again. A stream keeps its policy if the change would shorten its retention, because an upgrade must not delete records.
+//
 // State owned: the progress of this node's sweep as the leader of one term. It may be lost at any time.
 //
 // Invariant: a virtual host is reported as swept only if this node has matched all its queues and exchanges in one term, with one version of the
 // policies.
 
+import { retentionOf } from '../machine/metadata/topic-limits.ts';
 import type { MetadataCommand, MetadataView } from '../machine/metadata-types.ts';
+import { isInForce } from '../machine/versions.ts';
 import type { CommandReply } from '../origin/pipe-types.ts';
+import { queueKindOf } from '../policies/applicability.ts';
 import { isOther, PolicyFinder, queueSubject, stepMax } from '../policies/policies.ts';
 import type { Clock } from '../ports.ts';
 
@@ -45,6 +51,8 @@ interface Sweep {
   readonly vhost: string;
   readonly uid: number;
   readonly finder: PolicyFinder;
+  /** The virtual host is swept already, and only its streams are checked for queue policies. */
+  readonly isRecheck: boolean;
   /** Queues and exchanges that are not matched yet. Continues while queues are created and deleted. */
   readonly left: Iterator<() => void>;
   /** Changes of queues that are not sent yet, by the queue's group. */
@@ -60,6 +68,8 @@ export class PolicySweep {
   #sweep: Sweep | null = null;
   /** A turn was asked for, or a step is being applied. */
   #isWaiting = false;
+  /** Virtual hosts whose streams this process has not checked for queue policies yet. Null until it leads after the upgrade. */
+  #unchecked: string[] | null = null;
 
   constructor(context: PolicySweepContext) {
     this.#context = context;
@@ -68,12 +78,22 @@ export class PolicySweep {
   /** Call this whenever the metadata has changed, and now and then. */
   drive(): void {
     if (this.#isWaiting) return;
-    const [vhost] = this.#context.metadata.policies.unswept();
-    if (vhost === undefined || this.#context.term() === null) {
+    if (this.#context.term() === null || this.#nextVhost() === undefined) {
       this.#sweep = null;
       return;
     }
     this.#wait((done) => this.#context.clock.nextTurn(done));
+  }
+
+  #nextVhost(): string | undefined {
+    const { metadata } = this.#context;
+    const { policies } = metadata;
+    const [unswept] = policies.unswept();
+    if (unswept !== undefined || !isInForce('streamsWithoutQueuePolicies', metadata.machineVersion)) return unswept;
+    this.#unchecked ??= [...policies.policies(false), ...policies.policies(true)].flatMap(({ vhost, definition }) =>
+      queueKindOf(definition) === 'queues' ? vhost : [],
+    );
+    return this.#unchecked.find((vhost) => metadata.vhostExists(vhost));
   }
 
   /** Begins one piece of work, and continues the sweep when it is done. */
@@ -99,6 +119,11 @@ export class PolicySweep {
     if (!isOver && !isFull(sweep)) return this.drive();
     const [queues, exchanges] = takeStep(sweep);
     const isLast = isOver && sweep.queues.size === 0;
+    if (sweep.isRecheck && queues.length === 0) {
+      this.#unchecked = this.#unchecked!.filter((name) => name !== sweep.vhost);
+      this.#sweep = null;
+      return this.drive();
+    }
     const { uid: vhost } = sweep;
     const command: ApplyPolicies = { kind: 'applyPolicies', vhost, version: finder.version, isLast, queues, exchanges };
     const { clock, pauseMilliseconds } = this.#context;
@@ -125,15 +150,17 @@ export class PolicySweep {
       policies.versionOf(known.vhost) === known.finder.version;
     if (isCurrent) return known;
     this.#sweep = null;
-    const [vhost] = policies.unswept();
+    const vhost = term === null ? undefined : this.#nextVhost();
     if (vhost === undefined || term === null) return null;
+    const isRecheck = policies.isSwept(vhost);
     const finder = new PolicyFinder(policies, vhost);
     const sweep: Sweep = {
       term,
       vhost,
       uid: metadata.vhost(vhost)!.uid,
       finder,
-      left: this.#everything(vhost),
+      isRecheck,
+      left: isRecheck ? this.#streamsWithQueuePolicies(vhost) : this.#everything(vhost),
       queues: new Map(),
       exchanges: [],
       full: null,
@@ -164,6 +191,32 @@ export class PolicySweep {
         };
       else if (++others % othersPerLook === 0) yield () => {};
     }
+  }
+
+  /** Like `#everything`, for the changes of streams that delete no record. */
+  *#streamsWithQueuePolicies(vhost: string): Generator<() => void> {
+    const { topics, policies } = this.#context.metadata;
+    for (const { id, partitions } of topics.all(vhost))
+      for (const { stream } of partitions)
+        yield () => {
+          const sweep = this.#sweep!;
+          const found = sweep.finder.find('streams', stream.name);
+          const [topic, before] = [topics.withId(id), topics.retention(stream.uid)];
+          if (topic === undefined || before === undefined || !isOther(found, policies.appliedToQueue(stream.uid)))
+            return;
+          const after = retentionOf(
+            topic,
+            stream.arguments,
+            found.policy?.definition,
+            found.operatorPolicy?.definition,
+          );
+          if (after.age >= before.age && after.bytes >= before.bytes)
+            noteQueue(sweep, stream.shard, [
+              stream.uid,
+              found.policy?.name ?? null,
+              found.operatorPolicy?.name ?? null,
+            ]);
+        };
   }
 }
 

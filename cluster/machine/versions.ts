@@ -280,6 +280,8 @@ export const since = {
   queueRetention: 36,
   /** Parameters of the component `sns-subscription`. An earlier release would leave them behind when it ends a subscription. */
   subscriptionRecords: 36,
+  /** No node applies a queue policy to a stream, so the leader can take away those that release 0.3 applied. */
+  streamsWithoutQueuePolicies: 36,
   /** `ConsumeFlag.pushes`. */
   pushLeases: 36,
   /** `settleDeferred` and `settleDiverted`. */
