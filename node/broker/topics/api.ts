@@ -191,6 +191,8 @@ export interface BrokerTopics {
   nodes(): readonly TopicNode[];
   /** The number of nodes in the cluster, up or not. */
   countNodes(): number;
+  /** True if a node or process of the cluster has this id, up or not. */
+  hasNode(node: number): boolean;
   /** All topics of the virtual host that the user may see, by name. */
   all(): readonly Topic[];
   /** The names of all topics of the virtual host, also of those that the user may not see. */

@@ -83,6 +83,11 @@ export class SessionTopics implements BrokerTopics {
     return this.#session.broker.topics.nodes();
   }
 
+  hasNode(node: number): boolean {
+    return [...this.#session.broker.cluster.metadata.members()].some(
+      (one) => one.node === node && one.state !== 'gone',
+    );
+  }
   countNodes(): number {
     return this.#session.broker.topics.countNodes();
   }

@@ -65,6 +65,25 @@ const tooManyPartitions = ({ options }: KafkaClient) =>
   );
 const namedTwice = (name: string) => new TopicError(ErrorCode.invalidRequest, `topic '${name}' is named twice`);
 
+/** The cluster places replicas itself. An assignment is therefore met only if every node gets a replica of every partition. */
+function checkAssignments(
+  { topics }: KafkaClient,
+  name: string,
+  assignments: readonly { readonly brokerIds: readonly number[] }[],
+): void {
+  if (assignments.length === 0) return;
+  const invalid = (problem: string) =>
+    new TopicError(ErrorCode.invalidReplicaAssignment, `the replica assignment of topic '${name}' ${problem}`);
+  const named = new Set(assignments.flatMap(({ brokerIds }) => brokerIds));
+  const isMalformed = assignments.some(({ brokerIds: ids }) => ids.length === 0 || new Set(ids).size < ids.length);
+  if (isMalformed || ![...named].every((node) => topics.hasNode(node)))
+    throw invalid('must name one or more different nodes of the cluster for each partition');
+  if (topics.replicas < topics.countNodes() || assignments.some(({ brokerIds }) => brokerIds.length > topics.replicas))
+    throw invalid(
+      `cannot be met: this cluster keeps ${topics.replicas} of every partition, and chooses their nodes itself. Give the number of partitions instead`,
+    );
+}
+
 export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client, { topics, validateOnly }) => {
   const { options } = client;
   const nodes = client.topics.countNodes();
@@ -72,7 +91,6 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
   const mayAdd = limitPartitions(client);
   const create = async (wanted: (typeof topics)[number]) => {
     const { name, replicationFactor: replicas, assignments, configs } = wanted;
-    // The cluster places partitions itself, so assignments only say how many there are.
     const partitions = assignments.length || (wanted.numPartitions === -1 ? options.partitions : wanted.numPartitions);
     const problem = topicNameProblem(name);
     if (problem !== null) throw new TopicError(ErrorCode.invalidTopic, problem);
@@ -88,6 +106,7 @@ export const answerCreateTopics: HandlerOf<typeof createTopics> = async (client,
     const numbers = assignments.map(({ partitionIndex }) => partitionIndex).sort((a, b) => a - b);
     if (numbers.some((number, at) => number !== at))
       throw new TopicError(ErrorCode.invalidReplicaAssignment, 'the assigned partitions must count up from 0');
+    checkAssignments(client, name, assignments);
     if (replicas === 0 || replicas < -1 || replicas > nodes)
       throw new TopicError(
         ErrorCode.invalidReplicationFactor,
@@ -181,6 +200,7 @@ export const answerCreatePartitions: HandlerOf<typeof createPartitions> = async 
         ErrorCode.invalidReplicaAssignment,
         `${added} new partitions need as many assignments, and not ${assigned}`,
       );
+    checkAssignments(client, name, assignments ?? []);
     if (!mayAdd(added)) throw tooManyPartitions(client);
     await changeTopic(client, { kind: 'grow', name, count, isTrial: validateOnly });
   };

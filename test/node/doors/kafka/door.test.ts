@@ -376,9 +376,15 @@ describe('a topic', () => {
 
   test('is rejected with more replicas than the cluster keeps, although it has enough nodes', async () => {
     const replication = vi.spyOn(world.cluster.node(1).cluster.metadata, 'replication', 'get').mockReturnValue(1);
-    const answer = await make(world.connect(), 'durable', { replicationFactor: 3 }).finally(() =>
-      replication.mockRestore(),
-    );
+    const assignments = [{ partitionIndex: 0, brokerIds: [1, 2, 3] }];
+    const [answer, assigned] = await Promise.all([
+      make(world.connect(), 'durable', { replicationFactor: 3 }),
+      make(world.connect(), 'assigned', { numPartitions: -1, replicationFactor: -1, assignments }),
+    ]).finally(() => replication.mockRestore());
+    expect(assigned!.topics[0]).toMatchObject({
+      errorCode: ErrorCode.invalidReplicaAssignment,
+      errorMessage: expect.stringContaining('keeps 1 of every partition'),
+    });
     expect(answer!.topics[0]).toMatchObject({
       errorCode: ErrorCode.invalidReplicationFactor,
       errorMessage: expect.stringContaining('keeps 1 of every partition'),
@@ -395,6 +401,11 @@ describe('a topic', () => {
       '9 replicas need as many nodes; there are 3',
     ],
     [{ name: 'x', assignments: [{ partitionIndex: 0, brokerIds: [1] }] }, ErrorCode.invalidRequest, 'must be -1'],
+    ...[[], [1, 1], [9]].map((brokerIds): [object, ErrorCode, string] => [
+      { name: 'x', numPartitions: -1, replicationFactor: -1, assignments: [{ partitionIndex: 0, brokerIds }] },
+      ErrorCode.invalidReplicaAssignment,
+      'different nodes of the cluster',
+    ]),
     [{ name: 'x', configs: [{ name: 'y', value: '1' }] }, ErrorCode.invalidConfig, "there is no topic setting 'y'"],
     [{ name: 'x', configs: [{ name: 'retention.ms', value: 'y' }] }, ErrorCode.invalidConfig, 'must be a whole number'],
   ])('is refused with %j', async (given, error, message) => {
