@@ -271,6 +271,8 @@ export interface SessionContext {
    * `passesGate`: the caller holds the publish while the gate is shut, so the publish can wait for a limit that other connections have used up.
    */
   spend(messages: number, bytes: number, passesGate?: boolean): BrokerError | null;
+  /** True while the gate is shut because other connections have used up a rate limit. */
+  readonly waitsForRate: boolean;
   /** The session has published something to `pipe`. */
   published(pipe: Pipe): void;
   /** True while a pipe that the session has published to is full. */

@@ -381,6 +381,10 @@ export class ClientSession implements BrokerSession, SessionContext {
     return this.#shares.reduce((longest, share) => Math.max(longest, share.waitAt(now)), 0);
   }
 
+  get waitsForRate(): boolean {
+    return this.#rateWait !== null;
+  }
+
   get restMilliseconds(): number {
     return Math.min(this.waitMilliseconds, restMillisecondsMax);
   }

@@ -148,6 +148,7 @@ export type Appended =
         | 'not-open'
         | 'too-many-producers'
         | 'no-room'
+        | 'rate-limit'
         | 'no-majority'
         | 'unknown'
         | 'refused'
@@ -217,9 +218,15 @@ export interface BrokerTopics {
   noteGroup(event: 'deleteGroup' | 'resetGroup', name: string): void;
   /**
    * Stores a checked batch of this many records. Batches of one session are stored in the order of the calls. Its bytes must never change. `reply` is called once, unless the session
-   * ends.
+   * ends. `isUnacknowledged`: the producer waits for no answer, so the batch waits here for a rate limit, also if its connection ends meanwhile.
    */
-  append(partition: TopicPartition, batch: Buffer, records: number, reply: (outcome: Appended) => void): void;
+  append(
+    partition: TopicPartition,
+    batch: Buffer,
+    records: number,
+    reply: (outcome: Appended) => void,
+    isUnacknowledged?: boolean,
+  ): void;
   /** Milliseconds that a producer should wait before its next batch, because of the limits of its user or virtual host; 0: none. */
   readonly waitMilliseconds: number;
   /** Removes the records before an offset. False: it is not known whether they are removed. */

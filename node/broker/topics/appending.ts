@@ -23,6 +23,8 @@ export class Appending {
   #tallies = new Map<number, RouteTally>();
   #talliesVersion = -1;
   #lastTag = 0;
+  /** Batches that wait at the session's gate for a rate limit. Later batches must not overtake them. */
+  #held = 0;
 
   constructor(session: SessionContext) {
     this.#session = session;
@@ -36,7 +38,13 @@ export class Appending {
     };
   }
 
-  append(partition: TopicPartition, batch: Buffer, records: number, done: (outcome: Appended) => void): void {
+  append(
+    partition: TopicPartition,
+    batch: Buffer,
+    records: number,
+    done: (outcome: Appended) => void,
+    isUnacknowledged = false,
+  ): void {
     const { cluster, tallies, clock } = this.#session.broker;
     const { traffic } = this.#session;
     // Bytes count as they came: most batches are compressed.
@@ -50,9 +58,21 @@ export class Appending {
     if (cluster.incarnation !== this.#session.id.incarnation) return reply({ kind: 'no-majority' });
     // Clients try again later. Pausing them would also stop the heartbeats of their consumers.
     if ((cluster.alarm ?? cluster.streamsAlarm(partition.group)) !== null) return reply({ kind: 'no-room' });
-    const pipe = cluster.pipe(partition.group);
-    if (pipe.isStalled) return reply({ kind: 'no-majority' });
-    this.#session.spend(records, batch.length);
+    if (cluster.pipe(partition.group).isStalled) return reply({ kind: 'no-majority' });
+    const session = this.#session;
+    if (session.spend(records, batch.length, isUnacknowledged && session.isOpen) !== null)
+      return reply({ kind: 'rate-limit' });
+    if (!session.waitsForRate && this.#held === 0) return this.#publish(partition, batch, records, reply);
+    this.#held++;
+    const run = () => {
+      this.#held--;
+      this.#publish(partition, batch, records, reply);
+    };
+    session.hold({ run, refuse: () => false });
+  }
+
+  #publish(partition: TopicPartition, batch: Buffer, records: number, reply: Pending['reply']): void {
+    const pipe = this.#session.broker.cluster.pipe(partition.group);
     const tag = ++this.#lastTag;
     this.#pending.set(tag, { reply, outcome: null });
     const message = {

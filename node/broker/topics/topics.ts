@@ -163,8 +163,14 @@ export class SessionTopics implements BrokerTopics {
     return rights.refusal(operationOf[use], 'queue', name);
   }
 
-  append(partition: TopicPartition, batch: Buffer, records: number, reply: (outcome: Appended) => void): void {
-    this.#appending.append(partition, batch, records, reply);
+  append(
+    partition: TopicPartition,
+    batch: Buffer,
+    records: number,
+    reply: (outcome: Appended) => void,
+    isUnacknowledged = false,
+  ): void {
+    this.#appending.append(partition, batch, records, reply, isUnacknowledged);
   }
 
   get waitMilliseconds(): number {

@@ -314,7 +314,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
 
   #begin(head: Head, served: Served, request: never): void {
     if (head.key === produce.key && !this.#hasProduced) {
-      // A producer without acknowledgements would leave meanwhile, and never hear that its batch was dropped.
+      // A producer without acknowledgements can leave meanwhile, so its batch waits in the broker, which keeps it.
       const wait = (request as { readonly acks: number }).acks === 0 ? 0 : this.topics.waitMilliseconds;
       if (wait > 0) return this.#rest(wait, () => this.#begin(head, served, request));
       this.#hasProduced = true;

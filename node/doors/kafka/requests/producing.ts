@@ -90,6 +90,10 @@ const outcomes: Readonly<Record<Exclude<Appended['kind'], 'stored'>, Refusal>> =
     errorMessage: 'too many idempotent producers have written in the last 15 minutes: use each producer for longer',
   },
   'no-room': { errorCode: ErrorCode.notEnoughReplicas, errorMessage: 'a disk of the cluster is nearly full' },
+  'rate-limit': {
+    errorCode: ErrorCode.requestTimedOut,
+    errorMessage: 'too many batches of closed connections wait for the rate limit of the user or virtual host',
+  },
   'no-majority': {
     errorCode: ErrorCode.notEnoughReplicas,
     errorMessage: 'the partition has no majority of its replicas at the moment',
@@ -113,7 +117,7 @@ export const answerProduce: HandlerOf<typeof produce> = async (client, request, 
         : transactional && idRefusal(client, transactional.id);
   const answers = await mapTopics(client, topicData, 'write', async ({ name, partitionData }, topic) => {
     const stored = client.turns.map(partitionData, async ({ index, records }) =>
-      answerFor(index, refusal ?? (await store(client, topic, index, records, transactional))),
+      answerFor(index, refusal ?? (await store(client, topic, index, records, transactional, acks === 0))),
     );
     return { name, partitionResponses: await stored };
   });
@@ -159,6 +163,7 @@ function store(
   number: number,
   records: Buffer | null,
   transactional: Transactional | null,
+  isUnacknowledged: boolean,
 ): Promise<Refusal | Stored> | Refused {
   if (topic instanceof BrokerError)
     return { errorCode: codeOf(topic), errorMessage: topic.detail.slice(0, messageLengthMax) };
@@ -182,7 +187,7 @@ function store(
   if (fault !== null) return { ...problems[fault.problem], record: fault.record };
   if (hasAppendTime) writeAppendTime(records, now);
   const appendTime = hasAppendTime ? now : -1;
-  if (!isTransactional(records)) return append(client, partition, records, appendTime);
+  if (!isTransactional(records)) return append(client, partition, records, appendTime, isUnacknowledged);
   if (transactional !== null) return appendInTransaction(client, transactional, partition, records, appendTime);
   return {
     errorCode: ErrorCode.transactionalIdAuthorizationFailed,
@@ -190,10 +195,20 @@ function store(
   };
 }
 
-const append = ({ topics }: KafkaClient, partition: TopicPartition, batch: Buffer, appendTime: number) =>
+const append = (
+  { topics }: KafkaClient,
+  partition: TopicPartition,
+  batch: Buffer,
+  appendTime: number,
+  isUnacknowledged = false,
+) =>
   new Promise<Refusal | Stored>((resolve) =>
-    topics.append(partition, batch, recordsIn(batch), (outcome) =>
-      resolve(outcome.kind === 'stored' ? { offset: outcome.offset, appendTime } : outcomes[outcome.kind]),
+    topics.append(
+      partition,
+      batch,
+      recordsIn(batch),
+      (outcome) => resolve(outcome.kind === 'stored' ? { offset: outcome.offset, appendTime } : outcomes[outcome.kind]),
+      isUnacknowledged,
     ),
   );
 

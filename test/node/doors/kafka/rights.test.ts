@@ -399,13 +399,17 @@ test('a limit of messages also holds for a producer that connects anew for each 
   // The first two batches take what was saved up, and make the first debt.
   expect(world.cluster.clock.now() - began).toBeGreaterThanOrEqual(3_000);
 
-  // A producer without acknowledgements does not wait for an answer, so its batch must not wait either.
-  expect(await send(await logIn('rated'), 'rated', 20_000)).toBe(0);
-  const hasty = await logIn('rated');
-  const records = writeBatch([{ time: 0, key: null, value: null, headers: [] }], 0);
+  // A producer without acknowledgements leaves at once. Its batches wait for the limit, and are not dropped.
+  const records = writeBatch(Array(50).fill({ time: 0, key: null, value: null, headers: [] }), 0);
   const topicData = [{ name: 'rated', partitionData: [{ index: 0, records }] }];
-  hasty.send(requestOf(produce, 9, { transactionalId: null, acks: 0, timeoutMs: 0, topicData }, 1));
-  hasty.end();
   const reader = await logIn('all');
-  await expect.poll(async () => (await fetchFrom(reader, 'rated')).highWatermark, { timeout: 5_000 }).toBe(20_501);
+  const hastyBegan = world.cluster.clock.now();
+  for (let connection = 0; connection < 4; connection++) {
+    const hasty = await logIn('rated');
+    for (const number of [1, 2])
+      hasty.send(requestOf(produce, 9, { transactionalId: null, acks: 0, timeoutMs: 0, topicData }, number));
+    hasty.end();
+  }
+  await expect.poll(async () => (await fetchFrom(reader, 'rated')).highWatermark, { timeout: 20_000 }).toBe(900);
+  expect(world.cluster.clock.now() - hastyBegan).toBeGreaterThanOrEqual(3_000);
 });
