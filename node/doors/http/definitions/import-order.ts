@@ -115,10 +115,14 @@ export function assembledSettings(metadata: MetadataView, plan: Planned, turns: 
   return flatMapInTurns(plan.settings, inheriting, turns);
 }
 
-/** Returns the settings with an age for each new topic whose founder brings none, and whose default would shorten another stream. */
+/**
+ * Returns the settings with an age for each new topic whose default would shorten a stream, unless its founder brings that age.
+ * `isListed`: the section `topics` has the topic, and so gives all its settings.
+ */
 export async function withLongestAges(
   metadata: MetadataView,
   plan: Planned,
+  isListed: (key: string) => boolean,
   turns: Turns,
 ): Promise<readonly Item<TopicChange>[]> {
   if (!metadata.topics.hasRecords) return plan.settings;
@@ -138,12 +142,16 @@ export async function withLongestAges(
       what,
       wanted: { source: name },
     } = founder.item;
-    if (!founder.isOfKafka || isLong(founder) || !bindings.some(isLong) || inOnePiece.has(key)) continue;
+    if (!founder.isOfKafka || !bindings.some(isLong) || inOnePiece.has(key)) continue;
     if (metadata.topics.inPartitions(vhost, name) || bindings.some(({ item }) => hasTerms(joining(metadata, item))))
       continue;
     const wanted = settings.get(key)?.wanted ?? { kind: 'configure', name, changes: {}, isPlain: false };
-    if (wanted.kind !== 'configure' || wanted.replacesAll) continue;
-    const changes = { 'retention.ms': `${founder.ageByPolicy}`, ...wanted.changes };
+    if (wanted.kind !== 'configure') continue;
+    // The parameter of release 0.2 replaces the age that the founder brings.
+    const isCompacted = wanted.changes['cleanup.policy']?.includes('delete') === false;
+    if (wanted.replacesAll ? isListed(key) || isCompacted : isLong(founder)) continue;
+    const age = Math.max(founder.age, founder.ageByPolicy);
+    const changes = { 'retention.ms': `${Number.isFinite(age) ? age : -1}`, ...wanted.changes };
     settings.set(key, { vhost, what, wanted: { ...wanted, changes } });
   }
   return [...settings.values()];
@@ -177,6 +185,27 @@ export function orderProblems(metadata: MetadataView, plan: Planned, turns: Turn
     return `${what}: the existing stream '${wanted.destination.name}' would join topic '${wanted.source}' while policies change, and a limit in between could delete records. Import the policies and the rest as two files, first the one that keeps records longer`;
   };
   return flatMapInTurns(plan.partitions.joining, problemOf, turns);
+}
+
+/** Policies of at most this size share one log entry, so that they take effect together. */
+const policiesBytesMax = 256 * 1024;
+
+/** Policies that limit existing streams must change all at once: a missing policy can be the exception to a short retention. */
+export function partialPolicyProblems(
+  metadata: MetadataView,
+  plan: Planned,
+  skipped: ReadonlyMap<string, string>,
+): string[] {
+  return [...changingRetention(metadata, plan)].flatMap((vhost) => {
+    const [topic] = metadata.topics.all(vhost);
+    if (topic === undefined) return [];
+    if (skipped.has(vhost))
+      return `${skipped.get(vhost)} would be skipped while other policies change the retention of streams in vhost '${vhost}', which can delete records. Correct or remove that policy`;
+    const policies = plan.changes.flatMap((change) => (policyVhostOf(change) === vhost ? change.command : []));
+    return Buffer.byteLength(JSON.stringify(policies)) > policiesBytesMax
+      ? `the policies of vhost '${vhost}' have over 256 KiB and cannot change at once, so a limit in between could delete records of its streams. Import them in parts, first those that keep records longer`
+      : [];
+  });
 }
 
 /** The settings of existing topics that come before the policies: a topic whose policy leaves must not fall back to its default meanwhile. */

@@ -61,7 +61,13 @@ import { BridgePlan } from './import-bridges.ts';
 import { fallbackProblems, finderOf } from './import-fallbacks.ts';
 import { FieldNames } from './import-fields.ts';
 import { limitProblems, orderLimits } from './import-limits.ts';
-import { assembledSettings, contradictions, orderProblems, withLongestAges } from './import-order.ts';
+import {
+  assembledSettings,
+  contradictions,
+  orderProblems,
+  partialPolicyProblems,
+  withLongestAges,
+} from './import-order.ts';
 import { displacedProblems, markProblems, outcomeProblems } from './import-outcomes.ts';
 import { PartitionPlan } from './import-partitions.ts';
 import { type TenantChange, TenantPlan } from './import-tenants.ts';
@@ -282,7 +288,7 @@ export class ImportPlan {
     this.bindings = await this.partitions.settle(this.#bindings, turns);
     this.settings = await this.#topics.configurations(this, (problem) => this.leftOut.push(problem), turns);
     this.settings = await assembledSettings(this.#metadata, this, turns);
-    this.settings = await withLongestAges(this.#metadata, this, turns);
+    this.settings = await withLongestAges(this.#metadata, this, this.#topics.isListed, turns);
   }
 
   async #checkRetention(): Promise<void> {
@@ -297,6 +303,7 @@ export class ImportPlan {
       ...displacedProblems(this),
       ...(await markProblems(metadata, this, turns)),
       ...(await orderProblems(metadata, this, turns)),
+      ...partialPolicyProblems(metadata, this, this.#tenants.skippedPolicies),
       ...(await fallbackProblems(metadata, this, this.#topics.incomplete, turns)),
     ])
       this.#wrong.push(problem);

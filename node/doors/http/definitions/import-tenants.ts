@@ -46,6 +46,8 @@ function isOnlyFederation({ component, definition }: Given): boolean {
 
 export class TenantPlan {
   readonly changes: TenantChange[] = [];
+  /** An unsupported policy for queues or streams, by its virtual host. */
+  readonly skippedPolicies = new Map<string, string>();
   /** Number of items in each section that has any. */
   readonly counts: Record<string, number> = {};
   readonly #metadata: MetadataView;
@@ -98,7 +100,10 @@ export class TenantPlan {
         this.changes.push({ what, command, ...(isOfSqs && readAccounts(item.accounts, what, this.hasVhost)) });
       }
     } catch (error) {
-      throw error instanceof BrokerError && isOnlyFederation(item) ? new Unsupported(error.detail) : error;
+      const thrown = error instanceof BrokerError && isOnlyFederation(item) ? new Unsupported(error.detail) : error;
+      if (thrown instanceof Unsupported && kind === 'policies' && item['apply-to'] !== 'exchanges')
+        this.skippedPolicies.set(this.vhostOf(item, what), what);
+      throw thrown;
     }
     this.counts[kind] = (this.counts[kind] ?? 0) + 1;
   }

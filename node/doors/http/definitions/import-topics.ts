@@ -105,6 +105,9 @@ export class TopicPlan {
     return Object.fromEntries(Object.entries(settings).filter(isMet));
   }
 
+  /** True if the section `topics` lists the streams of the partitioned topic with this key. */
+  readonly isListed = (key: string): boolean => this.#listed.has(`false ${key}`);
+
   get count(): number {
     return this.#inOnePiece.size + this.#listed.size;
   }

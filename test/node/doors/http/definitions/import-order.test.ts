@@ -581,3 +581,23 @@ it('an import is completed in which one stream has the longest age, and another 
   await agesBy(begun);
   expect(await agesBy({ ...withParameter(inParts('again', [0, 1]), 'again', {}), ...begun })).toEqual(['2592000s']);
 });
+
+it('the parameter of release 0.2 does not shorten the age that the streams were declared with', async () => {
+  const queues = [0, 1].map((i) => ({ name: `declared-${i}`, arguments: { ...ofStream, 'x-max-age': '30D' } }));
+  await agesBy({ ...withParameter(inParts('declared', [0, 1]), 'declared', { 'segment.ms': '1000' }), queues });
+  const { metadata } = cluster();
+  expect(metadata.topics.retention(metadata.queue('/', 'declared-0')!.uid)!.age).toBe(30 * 86_400_000);
+});
+
+it('a policy that limits streams is not imported without a skipped policy, which can be its exception', async () => {
+  const exception = { name: 'exception', pattern: '^first', priority: 1, definition: { 'of-a-plugin': 1 } };
+  const file = { policies: [exception, policy('general', '^first', '1m')] };
+  const { status, body } = await world.ask('POST', '../../definitions/%2F?skip=unsupported', file);
+  expect([status, body.reason]).toEqual([400, expect.stringContaining('policies[0] would be skipped')]);
+});
+
+it('policies that limit streams are not imported in several steps', async () => {
+  const policies = Array.from({ length: 600 }, (_, i) => policy(`many${i}`, `^${'x'.repeat(400)}`, '1m'));
+  const { status, body } = await world.ask('POST', '../../definitions/%2F', { policies });
+  expect([status, body.reason]).toEqual([400, expect.stringContaining('cannot change at once')]);
+});
