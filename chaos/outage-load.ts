@@ -15,7 +15,8 @@ import type { Target } from './types.ts';
 
 const pollMilliseconds = 50;
 const graceMilliseconds = 5 * 60_000;
-const expiriesMilliseconds = [1_000, 2_000, 4_000];
+/** Only a time that is longer than a restart, and shorter than the whole outage, can show a violation. */
+const expiriesMilliseconds = [2_000, 4_000, 6_000, 9_000, 13_000];
 const consumedQueues: Readonly<Record<string, Options.AssertQueue>> = {
   'auto-delete': { autoDelete: true },
   expires: { expires: 1_000 },
