@@ -11,6 +11,8 @@ import { assumedFront, elementWork, seekWork, spanOf } from './operations.ts';
 
 /** A drop can create a dead letter, so it counts as this many copies of an element. */
 const dropWork = 8 * elementWork;
+/** This many elements are dropped even by an entry without work left, so that every entry makes progress. */
+const dropsMin = 1_024;
 
 /** The elements that an operation returns, counted from the front or from the back. */
 type Reach = readonly [fromFront: boolean, skip: number, count: number];
@@ -82,7 +84,7 @@ function reachOf(
 function dropIn(store: ListHost, queue: Queue, [fromFront, skip, count]: Reach): boolean {
   const { list } = queue;
   if (list === null) return false;
-  const dropsMax = Math.max(1, store.lists.workLeft / dropWork);
+  const dropsMax = Math.max(dropsMin, store.lists.workLeft / dropWork);
   const positions: number[] = [];
   let distance = skip;
   list.each(fromFront, skip, count, (element) => {

@@ -42,12 +42,13 @@ export function obstacleTo(
       if (obstacle !== null) return obstacle;
     }
   }
-  if (!dropExpired(run, operations)) return again;
   if (operations[0]?.[0] === 'check' && isDisturbed(run)) return [ListNote.aborted];
   return (
     (run.isChecked ? fullnessOf(run, operations) : null) ??
     excessOf(run, operations) ??
-    (searches ? learn(run, operations, hashes) : null)
+    (searches ? learn(run, operations, hashes) : null) ??
+    // Last, because its work would make the checks above put the transaction off in every entry.
+    (dropExpired(run, operations) ? null : again)
   );
 }
 

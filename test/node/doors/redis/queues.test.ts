@@ -556,6 +556,13 @@ describe('expired elements behind a fresh one', () => {
     expect(await world.status('dead')).toMatchObject({ ready: 3 });
   });
 
+  it('are not searched for again and again in a long reply', async () => {
+    const { other, client } = await begin({ nodes: 1 });
+    await other.declare('k', { arguments: { ...beside, 'x-message-ttl': 3_600_000 } });
+    for (let part = 0; part < 4; part++) await client.ask(['RPUSH', 'k', ...Array(35_000).fill('x')]);
+    expect(await client.ask('LRANGE k 0 -1')).toHaveLength(140_000);
+  });
+
   it('are skipped also if there are more than one log entry may drop', async () => {
     const { world, client } = await fill(Array(40_000).fill('x'));
     expect(await client.ask('RPOP k')).toBe('a');
