@@ -173,7 +173,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'transactions-share-a-lock': 53,
   'group-repeats-its-last-entry': 3170,
   'snapshot-forgets-the-place-of-a-group': 3170,
-  'snapshot-shares-pending-entries': 3170,
+  'snapshot-shares-pending-entries': 53,
   'resumed-answer-lacks-its-text': 53,
   'times-of-records-are-shifted': 3170,
   'claim-leaves-an-entry-idle': 53,
