@@ -67,7 +67,7 @@ acknowledgement. Writes a report.
                      loads at once. Kafka and MQTT need the local target
   --qos 1|2          of MQTT's publishers and subscribers; default 1. With 2 no message may come twice
   --features LIST    what the load uses: ${features.join(', ')}.
-                     Transactions need --protocol kafka: workers copy each record to a second topic, exactly once.
+                     Transactions span several queues, or with --protocol kafka copy each record to a second topic, exactly once.
                      Pushes, shovels, remote, sns, broadcasts and outages need --target local
   --toxiproxy WHICH  the Toxiproxy that breaks links: embedded, path (toxiproxy-server on the PATH), /the/program, or the URL
                      of a running one; default: TOXIPROXY_URL, else the one on the PATH, else embedded
@@ -179,8 +179,6 @@ function readProtocols({ protocol, target, features: wanted }: Values): Protocol
   if (known.some((name) => name === 'kafka' || name === 'mqtt') && target !== 'local')
     throw new Error(`--protocol = "${protocol}": needs --target local`);
   const used = readFeatures(wanted);
-  if (used.includes('transactions') && protocol !== 'kafka')
-    throw new Error(`--features = "${wanted}": transactions need --protocol kafka`);
   if (used.includes('pushes') && target !== 'local')
     throw new Error(`--features = "${wanted}": pushes need --target local, whose nodes reach this machine's loopback`);
   const local = used.find((name) => name === 'shovels' || name === 'broadcasts' || name === 'outages');
@@ -189,7 +187,7 @@ function readProtocols({ protocol, target, features: wanted }: Values): Protocol
   if (used.includes('remote') && target !== 'local')
     throw new Error(`--features = "${wanted}": remote needs --target local`);
   if (used.includes('sns') && target !== 'local') throw new Error(`--features = "${wanted}": sns needs --target local`);
-  if (!known.includes('amqp') && used.some((name) => name !== 'transactions'))
+  if (!known.includes('amqp') && used.some((name) => name !== 'transactions' || protocol !== 'kafka'))
     throw new Error(`--features = "${wanted}": are those of queues, and need --protocol amqp`);
   return known;
 }

@@ -15,6 +15,7 @@ import { checkHistory, History, type Verdict, type Violation } from '../test/his
 import { amqp10 } from './amqp10-dialect.ts';
 import { askApi } from './ask.ts';
 import { startBroadcastLoad } from './broadcast-load.ts';
+import { CommitLoad } from './commit-load.ts';
 import { KafkaLoad } from './kafka-load.ts';
 import { type LedgerSummary, openLedger } from './ledger.ts';
 import { type DrainReport, joinLoads, type Load } from './load.ts';
@@ -77,7 +78,7 @@ export interface RunContext {
 export type RunAbout = Pick<ChaosReport, 'warren' | 'replay' | 'target'>;
 
 /** Features with a load of their own. The second broker starts first, while the machine is less busy. */
-const ownLoads = ['remote', 'pushes', 'shovels', 'sns', 'broadcasts', 'outages'] as const;
+const ownLoads = ['remote', 'pushes', 'shovels', 'sns', 'broadcasts', 'outages', 'transactions'] as const;
 const sampleMilliseconds = 250;
 const leaderMilliseconds = 1000;
 const stableLeadersMillisecondsMax = 20_000;
@@ -340,7 +341,9 @@ class ScenarioRun {
     const publishers = this.#target.nodes.length + 1;
     const rate = this.#options.rate / publishers / protocols.length;
     const loads: Load[] = [];
-    for (const kind of [...protocols, ...ownLoads.filter((name) => features.includes(name))]) {
+    // Kafka's load has its own transactions.
+    const added = protocols.includes('kafka') ? [] : ownLoads.filter((name) => features.includes(name));
+    for (const kind of [...protocols, ...added]) {
       loads.push(await this.#startLoad(kind, { run: `${run}-${scenario}`, publishers, rate }, declarers));
       this.#workload = joinLoads(loads);
     }
@@ -367,6 +370,7 @@ class ScenarioRun {
     if (kind === 'sns') return SnsLoad.start({ ...load, ...addresses, declarers });
     if (kind === 'broadcasts') return startBroadcastLoad(`${share.run}-news`, nodes);
     if (kind === 'outages') return new OutageLoad(share.run, this.#target);
+    if (kind === 'transactions') return CommitLoad.start({ ...load, ...addresses, declarers });
     const consuming = { consumers: 2 * queuesCount, requeueEvery: 97, rejectEvery: 89, discardEvery: 113 };
     const work = { ...load, ...addresses, ...consuming, declarers, features, retry: true };
     if (kind === 'amqp') return Workload.start({ ...work, queues: namesOf(share.run) }, this.#history);

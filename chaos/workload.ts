@@ -18,7 +18,7 @@ import { StreamLoad } from './stream-load.ts';
 /**
  * Features that queues can use. `delay`: messages wait in a separate queue until they expire into the next one. `streams`: there is also a stream, which
  * readers at every node replay. `pushes` adds the load of `push-load.ts`, `shovels` that of `shovel-load.ts`, `remote` that of `remote-load.ts`,
- * `sns` that of `sns-load.ts`, `broadcasts` that of `broadcast-load.ts`, and `outages` that of `outage-load.ts`. `transactions` is for Kafka's load alone.
+ * `sns` that of `sns-load.ts`, `broadcasts` that of `broadcast-load.ts`, and `outages` that of `outage-load.ts`. `transactions` adds that of `commit-load.ts`, or with Kafka that of `transaction-load.ts`.
  */
 export const features = [
   'dlx',

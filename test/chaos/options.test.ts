@@ -49,7 +49,7 @@ test.each([
   ['--features shovels --target compose', 'shovels need --target local'],
   ['--features broadcasts --target compose', 'broadcasts need --target local'],
   ['--features outages --target compose', 'outages need --target local'],
-  ['--features transactions', 'need --protocol kafka'],
+  ['--protocol mqtt --features transactions', 'need --protocol amqp'],
   ['--protocol kafka --features transactions,dlx', 'need --protocol amqp'],
 ])('%s is refused', (flags, error) => {
   expect(parseChaosFlags(flags.split(' '))).toEqual({ ok: false, error: expect.stringContaining(error) });

@@ -5,8 +5,8 @@ import { isLong } from '../support/rounds.ts';
 import { expectCleanRun, realScenarioMilliseconds, realToxiproxy, scenarioMilliseconds } from './clean-run.ts';
 
 test(
-  'partition-one, with broadcasts and queues that must outlast outages',
-  () => expectCleanRun('partition-one', { features: ['broadcasts', 'outages'] }),
+  'partition-one, with transactions, broadcasts and queues that must outlast outages',
+  () => expectCleanRun('partition-one', { features: ['broadcasts', 'outages', 'transactions'] }),
   scenarioMilliseconds,
 );
 

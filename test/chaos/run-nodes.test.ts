@@ -8,10 +8,10 @@ import { isLong } from '../support/rounds.ts';
 import { expectCleanRun, scenarioMilliseconds } from './clean-run.ts';
 
 test(
-  'both versions of AMQP, MQTT, broadcasts and expiring queues, while nodes are paused and killed',
+  'both versions of AMQP, MQTT, transactions, broadcasts and expiring queues, while nodes are paused and killed',
   () =>
     expectCleanRun('kill-and-pause', {
-      features: ['delay', 'priorities', 'broadcasts', 'outages'],
+      features: ['delay', 'priorities', 'broadcasts', 'outages', 'transactions'],
       protocols: ['amqp', 'amqp10', 'mqtt'],
       qos: 2,
     }),

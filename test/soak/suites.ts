@@ -76,7 +76,8 @@ function* chaosTrials(draw: Draw): Generator<Trial, void> {
     [
       ...protocols.map((name) => `--protocol ${name}`),
       '--protocol mqtt --qos 2',
-      ...features.map((name) => `${name === 'transactions' ? '--protocol kafka ' : ''}--features ${name}`),
+      '--protocol kafka --features transactions',
+      ...features.map((name) => `--features ${name}`),
     ],
     draw,
   );
