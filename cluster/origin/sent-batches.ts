@@ -46,6 +46,7 @@ export class SentBatches {
   readonly #host: PipeHost;
   /** Batches that are not applied yet, by ascending sequence. */
   readonly #batches: SentBatch[] = [];
+  #finishing: Outcomes | undefined;
   #nextSequence = 1;
   /** Batches before this sequence were handed to a leader; the others wait. */
   #handedTo = 1;
@@ -65,8 +66,10 @@ export class SentBatches {
   get length(): number {
     return this.#batches.length;
   }
+  /** The last batch whose callers are not answered yet. A batch that is answering them now would miss a further one. */
   get last(): Outcomes | undefined {
-    return this.#batches.at(-1);
+    const last = this.#batches.at(-1);
+    return last === this.#finishing ? undefined : last;
   }
   /** How long the oldest batch has waited to be applied; 0 if none waits. */
   get milliseconds(): number {
@@ -135,8 +138,10 @@ export class SentBatches {
       if (batch.isExtra) this.extras--;
       if (batch.isLarge) largeApplied(now - batch.sealedAt);
       if (batch.runs.length > 0) this.#host.confirming(now - batch.publishedAt);
+      this.#finishing = batch;
       finish(batch);
     }
+    this.#finishing = undefined;
     if (done === 0) return false;
     this.commitMilliseconds += (now - batches[done - 1]!.sealedAt - this.commitMilliseconds) * latestWeight;
     batches.splice(0, done);

@@ -17,10 +17,12 @@ import type { SettleOperation } from '../commands.ts';
 import type { Sections } from '../images.ts';
 import type { PipeId } from '../machine.ts';
 import { RowFifo } from '../messages/rows.ts';
+import type { Ticket } from '../messages/tickets.ts';
 import { letterVhostOf } from '../metadata/graph.ts';
+import type { Consumers } from './consumers.ts';
 import { dueTime } from './delays.ts';
+import type { QueueHost } from './host.ts';
 import type { Consumer } from './queue.ts';
-import type { QueueStore } from './store.ts';
 
 /** Identifies a transaction in all shards. `ticket` is a number among the consumers of the node that commits it. */
 export interface TransactionId extends PipeId {
@@ -53,19 +55,24 @@ export interface PreparedTransaction {
   readonly staged: RowFifo;
 }
 
+interface Host extends QueueHost {
+  readonly consumers: Consumers;
+  ticketDone(ticket: Ticket): void;
+}
+
 const keyOf = ({ node, incarnation, ticket }: TransactionId): string => `${node} ${incarnation} ${ticket}`;
 const wordValues = 2 ** 32;
 /** The values of a staged row before its queue list. */
 const stagedHead = 3;
 
 export class PreparedTransactions {
-  readonly #store: QueueStore;
+  readonly #store: Host;
   /** In the order of their first `prepare` commands. */
   readonly #transactions = new Map<string, PreparedTransaction>();
   /** Settlements and copies of messages that the last entry has processed. */
   work = 0;
 
-  constructor(store: QueueStore) {
+  constructor(store: Host) {
     this.#store = store;
   }
 

@@ -117,7 +117,7 @@ export class Administration {
   }
   /** Whether one entry can store all these messages in the queue, or none. */
   takesWhole({ shard }: QueueRecord, publishes: readonly PublishRequest[]): boolean {
-    return takesWhole(this.#cluster, shard, publishes, []);
+    return takesWhole(this.#cluster, shard, publishes);
   }
 
   /** Returns the readers of these streams on all nodes, by uid. */

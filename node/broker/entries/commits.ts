@@ -7,6 +7,8 @@
 
 import {
   bytesOfStep,
+  type Clock,
+  type Cluster,
   type CommandReply,
   chunksOf,
   encodeChunks,
@@ -15,10 +17,15 @@ import {
   type StreamStep,
   type TransactionId,
 } from '../../../cluster/index.ts';
-import type { BrokerContext } from '../context.ts';
 
 type Result = Parameters<CommandReply>[0];
-type Host = Pick<BrokerContext, 'cluster' | 'clock' | 'options' | 'newConsumerNumber'>;
+
+interface Host {
+  readonly cluster: Cluster;
+  readonly clock: Clock;
+  readonly options: { readonly lists: { readonly deadlineMilliseconds: number } };
+  newConsumerNumber(): number;
+}
 
 export interface PlacedStep {
   readonly group: number;

@@ -51,7 +51,7 @@ export function homeOf(
     shards[0] !== undefined && !isStream(cluster.metadata, shards[0].shard);
   const [home = publishes.find(mayKeep)?.shards[0]?.shard] = settlementShards;
   if (home === undefined) return null;
-  return fitsHome(cluster, home, publishes, settlements) ? home : null;
+  return takesCommits(cluster, home) && fitsHome(cluster, home, publishes, settlements) ? home : null;
 }
 
 /** Whether one entry of the shard `home` can hold these operations, apart from the routes of relayed messages. */
@@ -64,7 +64,7 @@ export function fitsHome(
   const held = publishes.map(({ held }) => held);
   let furtherQueues = 0;
   for (const publish of publishes) if (isLocal(publish, home)) furtherQueues += publish.shards[0]!.queues.length - 1;
-  return takesWhole(cluster, home, held, settlements, furtherQueues);
+  return fitsEntry(cluster, home, held, settlements, furtherQueues);
 }
 
 /** A stream would reject this message for ever, so it must not be committed. */
@@ -109,19 +109,15 @@ export const isLocal = ({ shards }: RoutedPublish, home: number): boolean =>
 const relayedOf = (publishes: readonly RoutedPublish[], home: number): RoutedPublish[] =>
   publishes.filter((publish) => !isLocal(publish, home));
 
-/** Whether this shard can apply these operations in one entry. `furtherQueues`: those that the publishes name beyond one each. */
-export function takesWhole(
-  cluster: Cluster,
-  shard: number,
-  publishes: readonly PublishRequest[],
-  settlements: readonly HeldSettlement[],
-  furtherQueues = 0,
-): boolean {
-  if (!isInForce('workFeatures', cluster.metadata.machineVersion) || isVolatileGroup(shard)) return false;
-  return fitsEntry(cluster, shard, publishes, settlements, furtherQueues);
-}
+/** A volatile group would keep the messages for other groups only in memory. */
+const takesCommits = ({ metadata }: Cluster, shard: number): boolean =>
+  isInForce('workFeatures', metadata.machineVersion) && !isVolatileGroup(shard);
 
-/** Whether one entry of the shard has room for these operations. */
+/** Whether this shard can commit these publishes, each for one of its queues, in one entry. */
+export const takesWhole = (cluster: Cluster, shard: number, publishes: readonly PublishRequest[]): boolean =>
+  takesCommits(cluster, shard) && fitsEntry(cluster, shard, publishes, [], 0);
+
+/** Whether one entry of the shard has room for these operations. `furtherQueues`: those that the publishes name beyond one each. */
 export function fitsEntry(
   cluster: Cluster,
   shard: number,

@@ -114,10 +114,10 @@ export function commitAtomically(
 /** Only a shard of durable queues can keep messages for other groups. A shard that the transaction uses anyway saves a write. */
 function chooseHome({ broker, session }: CommitContext, { publishes, settled }: RoutedTransaction): number {
   const { metadata } = broker.cluster;
-  const isDurable = (shard: number) => !isVolatileGroup(shard) && !isStream(metadata, shard);
-  for (const shard of settled.keys()) if (isDurable(shard)) return shard;
-  for (const { shards } of publishes) for (const { shard } of shards) if (isDurable(shard)) return shard;
-  return steadyShard(metadata, session.vhost, publishes[0]?.held.publication.routingKey ?? '');
+  const used = new Set(settled.keys());
+  for (const { shards } of publishes) for (const { shard } of shards) used.add(shard);
+  const home = [...used].find((shard) => !isStream(metadata, shard) && (used.size === 1 || !isVolatileGroup(shard)));
+  return home ?? steadyShard(metadata, session.vhost, publishes[0]?.held.publication.routingKey ?? '');
 }
 
 /** For each shard: the queues that could reject one of these messages, or all their queues, each with its largest message. */

@@ -177,7 +177,7 @@ describe('a transaction', () => {
     for (const queue of ['near', 'far']) client.client.bytes(publishFrames(1, '', queue, Buffer.from('2')));
     client.client.send(1, commit);
     await world.run(2_000);
-    expect(other.bodies().map((body) => body[0])).toEqual(['1', '2']);
+    expect([other.bodies().map((body) => body[0]), client.methods().at(-1)]).toEqual([['1', '2'], ...committed]);
   });
 
   test('is rejected if a message is too large for its stream', async () => {
