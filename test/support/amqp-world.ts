@@ -39,10 +39,15 @@ export class AmqpWorld {
   ): Promise<AmqpWorld> {
     const cluster = new MemoryCluster(nodes, seed);
     cluster.machineVersions = machineVersions;
+    return AmqpWorld.on(cluster, bulkhead);
+  }
+
+  /** Starts a cluster that the caller has created. */
+  static async on(cluster: MemoryCluster, bulkhead?: Bulkhead): Promise<AmqpWorld> {
     cluster.properties = { readHeaders, withDeath, selectRoute, selectors: queueSelectors };
     await cluster.start();
     const servers: Harness<Broker>[] = [];
-    for (let node = 1; node <= nodes; node++)
+    for (let node = 1; node <= cluster.nodes.length; node++)
       servers.push(await serve(createBroker(cluster.node(node), cluster), {}, quietLog, bulkhead));
     return new AmqpWorld(cluster, servers);
   }

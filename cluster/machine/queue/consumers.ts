@@ -223,8 +223,12 @@ export class Consumers {
 
   /** Takes the consumer from its node. Its leases must not return yet, because the transaction that settles them may commit. */
   #orphan(consumer: Consumer, isOutage: boolean): void {
+    const { queue } = consumer;
+    const isSingle = queue.single === consumer;
     this.drain(consumer, isOutage);
     if (consumer.gone || consumer.owner.node === orphansNode) return;
+    // A successor would get later messages before those that may return.
+    if (isSingle) queue.single = consumer;
     const owner = this.owner(orphansNode, 0, null);
     consumer.owner.consumers.delete(consumer.number);
     consumer.owner = owner;
@@ -281,8 +285,12 @@ export class Consumers {
 
   /** Removes a consumer from its owner and queue. None of its leases may be left. */
   forget(consumer: Consumer): void {
-    consumer.owner.consumers.delete(consumer.number);
-    consumer.queue.detach(consumer);
+    const { owner, queue } = consumer;
+    owner.consumers.delete(consumer.number);
+    queue.detach(consumer);
+    if (owner.node !== orphansNode || queue.single !== consumer || queue.sealed) return;
+    queue.single = null;
+    this.#host.markDirty(queue);
   }
 
   /** Hand-overs that the leader has decided without knowing this entry have no effect. */

@@ -16,13 +16,14 @@ import { decodeRoute } from '../carried-route.ts';
 import type { SettleOperation } from '../commands.ts';
 import type { Sections } from '../images.ts';
 import type { PipeId } from '../machine.ts';
+import { Policy } from '../messages/letters.ts';
 import { RowFifo } from '../messages/rows.ts';
 import type { Ticket } from '../messages/tickets.ts';
 import { letterVhostOf } from '../metadata/graph.ts';
 import type { Consumers } from './consumers.ts';
 import { dueTime } from './delays.ts';
 import type { QueueHost } from './host.ts';
-import type { Consumer } from './queue.ts';
+import type { Consumer, Queue } from './queue.ts';
 
 /** Identifies a transaction in all shards. `ticket` is a number among the consumers of the node that commits it. */
 export interface TransactionId extends PipeId {
@@ -32,7 +33,6 @@ export interface TransactionId extends PipeId {
 export interface PreparedSettlement {
   readonly operation: SettleOperation;
   readonly isFailed: boolean;
-  readonly isMove: boolean;
   first: number;
   count: number;
 }
@@ -50,6 +50,8 @@ export interface PreparedTransaction {
   participants: readonly number[];
   /** In the home shard: the entry of the commit, which is the key of its ticket. */
   committedAt: number;
+  /** The uid of the queue whose messages the transaction moves; 0: it moves none. */
+  movesFrom: number;
   readonly settlements: Map<Consumer, PreparedSettlement[]>;
   /** The values of a row: the bytes of the body, the delay in two words, and the queue list of the publish. */
   readonly staged: RowFifo;
@@ -57,6 +59,7 @@ export interface PreparedTransaction {
 
 interface Host extends QueueHost {
   readonly consumers: Consumers;
+  openQueue(uid: number): Queue | undefined;
   ticketDone(ticket: Ticket): void;
 }
 
@@ -64,6 +67,14 @@ const keyOf = ({ node, incarnation, ticket }: TransactionId): string => `${node}
 const wordValues = 2 ** 32;
 /** The values of a staged row before its queue list. */
 const stagedHead = 3;
+
+/** The policy of messages that were moved out of this queue. A message whose target is deleted before it arrives returns to the queue. */
+export function movedFrom({ uid, vhost, name: queueName }: Queue): Policy {
+  const policy = new Policy({ uid, vhost, queueName, exchange: '', routingKey: null, kind: 'moved' });
+  // The policy is forgotten with the last message.
+  policy.current = false;
+  return policy;
+}
 
 export class PreparedTransactions {
   readonly #store: Host;
@@ -89,7 +100,7 @@ export class PreparedTransactions {
   /** Returns the transaction, and creates it if this is its first command. */
   open(id: TransactionId, home: number, vhost: number, participants: readonly number[]): PreparedTransaction {
     const transaction = this.get(id) ?? {
-      ...{ id, home, vhost, participants, state: 'prepared' as const, committedAt: 0 },
+      ...{ id, home, vhost, participants, state: 'prepared' as const, committedAt: 0, movesFrom: 0 },
       ...{ settlements: new Map(), staged: new RowFifo() },
     };
     this.#transactions.set(keyOf(id), transaction);
@@ -149,10 +160,12 @@ export class PreparedTransactions {
     const store = this.#store;
     const max = store.allowed(store.bounds.debtPerEntryMax);
     for (const [key, transaction] of this.#transactions) {
-      const { state, settlements, staged, participants, committedAt } = transaction;
+      const { state, settlements, staged, participants, committedAt, movesFrom } = transaction;
+      const removal = movesFrom === 0 ? Removal.acknowledged : Removal.moved;
       if (state === 'prepared') continue;
       for (const [consumer, list] of settlements) {
-        while (list.length > 0 && !consumer.gone && this.work < max) this.#settleNext(consumer, list, max - this.work);
+        while (list.length > 0 && !consumer.gone && this.work < max)
+          this.#settleNext(consumer, list, max - this.work, removal);
         if (list.length === 0 || consumer.gone) this.#releaseConsumer(transaction, consumer);
       }
       while (staged.length > 0 && this.work < max) {
@@ -169,18 +182,11 @@ export class PreparedTransactions {
   }
 
   /** The order of settlements does not matter, because a returned message goes back to its position. */
-  #settleNext(consumer: Consumer, list: PreparedSettlement[], max: number): void {
+  #settleNext(consumer: Consumer, list: PreparedSettlement[], max: number, removal: Removal): void {
     const settlement = list.at(-1)!;
-    const { operation, isFailed, isMove, first } = settlement;
+    const { operation, isFailed, first } = settlement;
     const count = Math.min(settlement.count, max);
-    this.#store.consumers.settle(
-      consumer,
-      operation,
-      isFailed,
-      first,
-      count,
-      isMove ? Removal.moved : Removal.acknowledged,
-    );
+    this.#store.consumers.settle(consumer, operation, isFailed, first, count, removal);
     settlement.first += count;
     settlement.count -= count;
     this.work += count;
@@ -193,13 +199,18 @@ export class PreparedTransactions {
   }
 
   /** Queues of this shard get their copies through the outbox too, because a queue keeps its messages in the order of their entries. */
-  #sendNext({ staged, vhost, committedAt }: PreparedTransaction, isGone: (group: number) => boolean): void {
+  #sendNext({ staged, vhost, committedAt, movesFrom }: PreparedTransaction, isGone: (group: number) => boolean): void {
     const { messages, now } = this.#store;
     const { index, ordinal, values } = staged;
     const [bytes, delay] = [values[0]!, values[1]! + values[2]! * wordValues];
     const route = decodeRoute(values.length - stagedHead, (i) => values[stagedHead + i]!)!;
     if (route.length === 0) return messages.postpone(dueTime(now, delay), index, ordinal, bytes, vhost);
     messages.tickets.extend(committedAt, index);
+    const source = this.#store.openQueue(movesFrom);
+    if (source !== undefined) {
+      messages.retain(index, ordinal);
+      return messages.letters.keep(movedFrom(source), index, ordinal, 'rejected', bytes);
+    }
     const message = { index, ordinal, mark: messages.letters.relayedMark(letterVhostOf(vhost)), bytes };
     const targets = route.filter(([group]) => !isGone(group));
     messages.kept.relay(message, targets, () => 'send');
@@ -212,18 +223,18 @@ export class PreparedTransactions {
   capture(sections: Sections): void {
     sections.bytes.u32(this.#transactions.size);
     for (const transaction of this.#transactions.values()) {
-      const { id, home, vhost, state, participants, committedAt, settlements, staged } = transaction;
+      const { id, home, vhost, state, participants, committedAt, movesFrom, settlements, staged } = transaction;
       const { bytes } = sections;
       for (const value of [id.node, id.ticket, home, vhost, states.indexOf(state)]) bytes.u32(value);
-      for (const value of [id.incarnation, committedAt]) bytes.u64(value);
+      for (const value of [id.incarnation, committedAt, movesFrom]) bytes.u64(value);
       for (const value of [participants.length, ...participants]) bytes.u32(value);
       // Consumers that are gone have no effect any more.
       const rows = [...settlements].filter(([{ gone }]) => !gone);
       bytes.u32(rows.length);
       for (const [{ owner, number }, list] of rows) {
         for (const value of [owner.node, number, list.length]) bytes.u32(value);
-        for (const { operation, isFailed, isMove, first, count } of list) {
-          for (const value of [operation, Number(isFailed), Number(isMove)]) bytes.u8(value);
+        for (const { operation, isFailed, first, count } of list) {
+          for (const value of [operation, Number(isFailed)]) bytes.u8(value);
           bytes.u64(first);
           bytes.u32(count);
         }
@@ -238,18 +249,19 @@ export class PreparedTransactions {
     for (let count = reader.u32(); count > 0; count--) {
       if (reader.isTired) yield;
       const [node, ticket, home, vhost, state] = [reader.u32(), reader.u32(), reader.u32(), reader.u32(), reader.u32()];
-      const [incarnation, committedAt] = [reader.u64(), reader.u64()];
+      const [incarnation, committedAt, movesFrom] = [reader.u64(), reader.u64(), reader.u64()];
       const participants = Array.from({ length: reader.u32() }, () => reader.u32());
       const transaction = this.open({ node, incarnation, ticket }, home, vhost, participants);
       transaction.state = states[state]!;
       transaction.committedAt = committedAt;
+      transaction.movesFrom = movesFrom;
       for (let rows = reader.u32(); rows > 0; rows--) {
         const consumer = consumers.owners.get(reader.u32())!.consumers.get(reader.u32())!;
         const list: PreparedSettlement[] = [];
         for (let left = reader.u32(); left > 0; left--) {
           if (reader.isTired) yield;
-          const [operation, isFailed, isMove] = [reader.u8() as SettleOperation, reader.u8() === 1, reader.u8() === 1];
-          list.push({ operation, isFailed, isMove, first: reader.u64(), count: reader.u32() });
+          const [operation, isFailed] = [reader.u8() as SettleOperation, reader.u8() === 1];
+          list.push({ operation, isFailed, first: reader.u64(), count: reader.u32() });
         }
         transaction.settlements.set(consumer, list);
       }

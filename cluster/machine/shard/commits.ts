@@ -29,11 +29,12 @@ import {
 } from '../commands.ts';
 import { readExtras } from '../extras.ts';
 import { viewPublish } from '../message-view.ts';
-import { Policy } from '../messages/letters.ts';
+import type { Policy } from '../messages/letters.ts';
 import type { Destination } from '../messages/outbox.ts';
 import { letterVhostOf } from '../metadata/graph.ts';
 import type { PipeTable } from '../pipes.ts';
 import { repeatsMaxOf } from '../queue/features.ts';
+import { movedFrom } from '../queue/prepared.ts';
 import type { Consumer, Queue } from '../queue/queue.ts';
 import type { QueueStore } from '../queue/store.ts';
 import { operationOf } from '../queue/undeliverable.ts';
@@ -132,13 +133,6 @@ function routesOf({ header, view, ordinal }: NodeCommand, { flags, relayed, foll
     routes.set(i, route);
   }
   return routes.size === relayed && (flags & CommitFlag.moves) === 0 ? routes : null;
-}
-
-function movedFrom({ uid, vhost, name: queueName }: Queue): Policy {
-  const policy = new Policy({ uid, vhost, queueName, exchange: '', routingKey: null, kind: 'moved' });
-  // The policy is forgotten with the last message.
-  policy.current = false;
-  return policy;
 }
 
 /** True if the transaction's commands are whole publishes, and its settlements are few enough for one entry. */

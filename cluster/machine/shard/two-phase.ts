@@ -45,7 +45,7 @@ export interface PrepareCommand {
   readonly settles: readonly SettleRow[];
   /** Queues that must have space for a message of this size. */
   readonly checks: readonly (readonly [uid: number, bytes: number])[];
-  /** The transaction moves its settled messages. The result is then also `lost` if one has returned, and `noQueue` if a queue to check is missing. */
+  /** The transaction moves its settled messages, out of one queue of the home shard. The result is then also `lost` if one has returned, and `noQueue` if a queue to check is missing. */
   readonly moves?: boolean;
   /** The number of publishes after the command, which are staged. They carry their routes, and only the first may have parts. */
   readonly following: number;
@@ -103,11 +103,11 @@ function prepare(command: NodeCommand, given: PrepareCommand, shard: number): Re
   const transaction = home === shard ? prepared.open(id, 0, vhost, participants) : prepared.open(id, home, vhost, []);
   if (transaction.state !== 'prepared') return ResultCode.refused;
   messages.letters.routedBy = Math.max(messages.letters.routedBy, header.metadataVersion);
+  if (isMove && settles.length > 0) transaction.movesFrom = consumers!.get(settles[0]![2])!.queue.uid;
   for (const [operation, flags, consumer, first, count] of settles)
     prepared.addSettlement(transaction, consumers!.get(consumer)!, {
       operation: operationOf(operation as SettleOperation, flags, store.bounds),
       isFailed: (flags & settleFailed) !== 0,
-      isMove,
       first,
       count,
     });

@@ -79,7 +79,8 @@ function commit(
   const settle = (all: readonly HeldSettlement[] = settlements) => {
     for (const { consumer, first } of all) cluster.pipe(source!).settle(SettleOperation.accept, 0, consumer, first, 1);
   };
-  const ended = (code: ResultCode | undefined) => {
+  const ended = (code: ResultCode | BrokerError | undefined) => {
+    if (code instanceof BrokerError) return reply({ ok: false, error: code });
     const outcome = code === undefined ? undefined : outcomes.get(code);
     if (outcome === undefined) return reply({ ok: false, error: notStored() });
     if (outcome === 'moved') for (const { consumer } of moves) countAccepted(broker, consumer);

@@ -90,7 +90,7 @@ export function commit(
     channel.countUnroutable(publication);
     if (publication.mandatory) channel.returnUnroutable(publication, properties, body);
   }
-  const ended = (code: ResultCode | undefined) => {
+  const ended = (code: ResultCode | BrokerError | undefined) => {
     if (code === ResultCode.ok) return reply({ ok: true, value: undefined });
     if (code !== undefined) keepLeases(channel, settlements);
     reply({ ok: false, error: problemOf(code, publishes) });
@@ -150,8 +150,10 @@ function keepLeases({ broker }: CommitContext, settlements: readonly HeldSettlem
   }
 }
 
-function problemOf(code: ResultCode | undefined, publishes: readonly PublishRequest[]): BrokerError {
+function problemOf(code: ResultCode | BrokerError | undefined, publishes: readonly PublishRequest[]): BrokerError {
   if (code === undefined) return new InDoubtError();
+  if (code instanceof BrokerError)
+    return notCommitted(`a large transaction needs twice its size on disk, and ${code.detail}`);
   // The machine has one code for both causes of a refusal.
   const otherCause = publishes.some(({ traits }) => typeof traits?.wishes?.repeatId === 'string')
     ? ', or has no room for more deduplication ids: try later, or shorten its x-deduplication-window'

@@ -15,8 +15,10 @@ import {
   relayedTo,
   type SettleRow,
 } from '../../../cluster/index.ts';
+import type { BrokerError } from '../../base/errors.ts';
 import type { ChannelEvents, HeldSettlement } from '../api.ts';
 import type { CommitContext } from '../context.ts';
+import { alarmed } from '../unavailable.ts';
 import {
   carriedRoutes,
   commitInHome,
@@ -45,41 +47,56 @@ type Checks = PrepareCommand['checks'];
 
 /** The maximum of settlements, and of queues to check, in one `prepare` command. */
 const rowsPerCommandMax = 4_096;
+/** Messages are staged while fewer commands than this are unanswered, so that a disk alarm can stop them. */
+const commandsInFlightMax = 16;
 /** The maximum of queues in the route of a staged message. A message for more queues is staged several times. */
 const queuesPerRouteMax = 16_384;
 
-/** `done`: as for `commitInHome`. */
+/** `done`: as for `commitInHome`; or the error of a disk alarm, because of which nothing has happened. */
 export function commitAtomically(
   channel: CommitContext,
   events: ChannelEvents,
   transaction: RoutedTransaction,
-  done: (code: ResultCode | undefined) => void,
+  done: (outcome: ResultCode | BrokerError | undefined) => void,
 ): void {
   const { broker, session } = channel;
   const { cluster } = broker;
   const { publishes, settled, followsPublishes, settle, moves = false } = transaction;
-  const home = chooseHome(channel, transaction);
+  // A moved message can return only to a queue of the shard that keeps it.
+  const home = moves ? [...settled.keys()][0]! : chooseHome(channel, transaction);
   const relayed = publishes.filter((publish) => !isLocal(publish, home));
   const routes = carriedRoutes(cluster, home, publishes, broker.options.routesBytesMax);
-  const isStaged = (relayed.length > 0 && routes === null) || !fitsHome(cluster, home, publishes, []);
-  const checks = checksOf(channel, isStaged || moves ? publishes : relayed, moves);
+  const isStaged = moves || (relayed.length > 0 && routes === null) || !fitsHome(cluster, home, publishes, []);
+  const checks = checksOf(channel, isStaged ? publishes : relayed, moves);
   const overtaken = new Set(followsPublishes ? relayed.flatMap(({ shards }) => shards.map(({ shard }) => shard)) : []);
   const participants = [...settled.keys()].filter((shard) => shard !== home);
   const own = settled.get(home) ?? [];
-  const needsPreparation = isStaged || moves || participants.length + checks.size + overtaken.size > 0;
-  if (!needsPreparation && fitsHome(cluster, home, publishes, own))
+  if (!isStaged && participants.length + checks.size + overtaken.size === 0 && fitsHome(cluster, home, publishes, own))
     return commitInHome(channel, events, { home, flags: 0, publishes, routes, settle: () => settle(own) }, done);
 
   const id = { node: cluster.node, incarnation: cluster.incarnation, ticket: broker.newConsumerNumber() };
+  const head = { kind: 'prepare', ticket: id.ticket, home, participants, vhost: session.vhostUid, moves } as const;
   const abort = () => {
-    for (const shard of [home, ...participants]) cluster.pipe(shard).twoPhase(session, { kind: 'abort', ...id }, null);
+    // A full disk holds back the session's requests behind a staged message, and only the abort frees that space.
+    for (const pipe of [home, ...participants].map((shard) => cluster.pipe(shard)))
+      for (const source of pipe.isFull ? [id, session] : [session])
+        pipe.twoPhase(source, { kind: 'abort', ...id }, null);
   };
-  let [missing, failure]: [number, ResultCode | null] = [0, null];
-  const expect = (mayEnd: boolean): CommandReply => {
+  const chunks = isStaged ? stagedChunks(channel, publishes).reverse() : [];
+  let [missing, failure]: [number, ResultCode | BrokerError | null] = [0, null];
+  const expect = (mayEnd = false): CommandReply => {
     missing++;
     return (result) => {
+      missing--;
       if (result === null ? !mayEnd : result.code !== ResultCode.ok) failure ??= result?.code ?? ResultCode.refused;
-      if (--missing > 0) return;
+      // No consumer can free the space of staged messages, and after the commit they need as much again.
+      if (isStaged && cluster.alarm !== null) failure ??= alarmed(cluster.alarm);
+      while (failure === null && chunks.length > 0 && missing < commandsInFlightMax) {
+        const staged = chunks.pop()!;
+        const command = { ...head, settles: [], checks: [], following: staged.length };
+        cluster.pipe(home).twoPhase(session, command, expect(), staged);
+      }
+      if (missing > 0) return;
       if (failure !== null) {
         abort();
         return done(failure);
@@ -90,22 +107,18 @@ export function commitAtomically(
     };
   };
   const allSent = expect(true);
-  const head = { kind: 'prepare', ticket: id.ticket, home, participants, vhost: session.vhostUid, moves } as const;
   for (const shard of new Set([home, ...participants, ...checks.keys()])) {
     const pipe = cluster.pipe(shard);
     const settles = pipe
       .gather(() => settle(settled.get(shard) ?? []))
       .map(({ operation, flags, consumer, first, count }): SettleRow => [operation, flags, consumer, first, count]);
     const queues = checks.get(shard) ?? [];
-    const chunks = shard === home && isStaged ? stagedChunks(channel, publishes) : [];
-    const commands = Math.max(1, chunks.length, Math.ceil(Math.max(settles.length, queues.length) / rowsPerCommandMax));
-    for (let i = 0; i < commands; i++) {
-      const [from, to, staged = []] = [i * rowsPerCommandMax, (i + 1) * rowsPerCommandMax, chunks[i]];
-      const rows = { settles: settles.slice(from, to), checks: queues.slice(from, to), following: staged.length };
+    for (let from = 0; from < Math.max(1, settles.length, queues.length); from += rowsPerCommandMax) {
+      const to = from + rowsPerCommandMax;
+      const command = { ...head, settles: settles.slice(from, to), checks: queues.slice(from, to), following: 0 };
       // The queues of a volatile group that has ended cannot be full.
-      pipe.twoPhase(session, { ...head, ...rows }, expect(isVolatileGroup(shard) && settles.length === 0), staged);
+      pipe.twoPhase(session, command, expect(isVolatileGroup(shard) && settles.length === 0));
     }
-    if (chunks.length > 0) session.published(pipe);
   }
   for (const shard of overtaken) cluster.pipe(shard).whenApplied(session, expect(isVolatileGroup(shard)));
   allSent(null);

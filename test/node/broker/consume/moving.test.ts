@@ -106,6 +106,26 @@ describe('a move', () => {
     }
   });
 
+  test.each([
+    ['a large message', true, 300_000],
+    ['a message of a queue that is not durable', false, 1],
+  ])('leaves %s in one queue whenever its target is deleted', async (_, durable, bytes) => {
+    await declareQueues();
+    await other.declare('source', { durable });
+    for (let cut = 0; cut < 20; cut++) {
+      await other.declare(far);
+      await publish('source', `${cut}`.padEnd(bytes));
+      const moved = client.move('source', 1, () => far).catch(() => {});
+      await cluster.clock.run(cut);
+      let isDeleted = false;
+      other.channel.deleteQueue(far, false, true, ({ ok }) => void (isDeleted = ok));
+      await settled(moved);
+      await cluster.clock.run(3_000);
+      const bodies = [...(await bodiesIn('source')), ...(isDeleted ? [] : await bodiesIn(far))];
+      expect(bodies.map(Number), `after ${cut} ms`).toEqual([cut]);
+    }
+  });
+
   test('goes to the named queue alone, whatever routing keys the message had', async () => {
     await declareQueues();
     await other.declare('copies');

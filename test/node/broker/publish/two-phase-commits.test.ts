@@ -1,9 +1,10 @@
 // A transaction of any size and placement happens completely or not at all, whenever its node or its channel ends.
 
 import { describe, expect, test } from 'vitest';
+import { defaultLimits } from '../../../../cluster/index.ts';
 import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import { AmqpWorld, declareQueue, get, headers } from '../../../support/amqp-world.ts';
-import { statusOf } from '../../../support/memory-cluster.ts';
+import { MemoryCluster, statusOf } from '../../../support/memory-cluster.ts';
 import { consume, publishFrames } from '../../doors/amqp/harness.ts';
 
 const commit: Method = { kind: 'tx.commit' };
@@ -100,6 +101,52 @@ describe('a transaction', () => {
     expect([status('a').unsettled, status('b').unsettled]).toEqual([1, 1]);
     await world.run(5_000);
     expect([worker.methods(), status('a').unsettled, status('b').unsettled]).toEqual([committed, 0, 0]);
+  });
+
+  test('keeps the order for the successor of a single active consumer whose node dies', async () => {
+    const seen = new Set<string>();
+    for (let waited = 0; waited < 12; waited++) {
+      const { world } = await start();
+      const [worker, standby] = [world.connect(3), world.connect(1)];
+      await standby.send(declareQueue('a', { 'x-single-active-consumer': true }));
+      await world.connect(2).send(declareQueue('b'), declareQueue('out'));
+      for (const body of ['1', '2', '3']) await standby.publish('', 'a', body);
+      await standby.publish('', 'b', 'job');
+      await worker.send({ kind: 'basic.qos', prefetchSize: 0, prefetchCount: 1, global: false }, consume('a', 'c'));
+      await standby.send(consume('a', 'c'));
+      await worker.send({ kind: 'tx.select' }, get('b', false), { kind: 'basic.ack', deliveryTag: 2, multiple: true });
+      await worker.publish('', 'out', 'result');
+      worker.client.send(1, commit);
+      world.server(3).clock.turn();
+      await world.cluster.clock.run(waited);
+      world.cluster.kill(3);
+      await world.cluster.clock.run(20_000);
+      await world.run();
+      seen.add(standby.bodies().join(''));
+    }
+    expect([...seen]).toEqual(['123', '23']);
+  });
+
+  test('is aborted if its staged messages fill the disk, which ends the alarm', async () => {
+    const mib = 2 ** 20;
+    const cluster = new MemoryCluster(3, 53, {
+      disk: { freeBytesMin: 16 * mib, reserveBytes: mib, checkMilliseconds: 100 },
+      log: { ...defaultLimits.log, fileBytesMax: 2 * mib },
+    });
+    const world = await AmqpWorld.on(cluster);
+    const client = world.connect(1);
+    await client.send(declareQueue('q'), { kind: 'tx.select' });
+    for (const { disk } of cluster.nodes) {
+      disk.put('filler', Buffer.alloc(120 * mib));
+      disk.capacity = disk.usedBytes() + 40 * mib;
+    }
+    await world.run(200);
+    for (let i = 0; i < 400; i++) client.client.bytes(publishFrames(1, '', 'q', Buffer.alloc(120_000)));
+    client.client.send(1, commit);
+    await world.run(10_000);
+    const replyText = expect.stringContaining('nothing was committed: a large transaction needs twice its size');
+    expect(client.methods()).toContainEqual(expect.objectContaining({ replyText }));
+    expect(cluster.nodes.map((row) => row.cluster.alarm)).toEqual([null, null, null]);
   });
 
   test('acknowledges more messages than one entry may settle', async () => {
