@@ -162,7 +162,7 @@ export type {
   KnownTimes,
   Obstacle,
 } from './machine/streams/entries/command.ts';
-export type { StreamLockCommand } from './machine/streams/entries/locks.ts';
+export type { StreamLockCommand, TimedGroup } from './machine/streams/entries/locks.ts';
 export { parseMaxAge } from './machine/streams/limits.ts';
 export type { KnownProducer } from './machine/streams/producers.ts';
 export {

@@ -89,6 +89,8 @@ export interface StreamStatus {
   readonly last?: number;
   /** A restore fills the stream, so its offsets are not final. */
   readonly isRestoring?: true;
+  /** A transaction of a Redis client has locked the stream, so `next` can be in the middle of it. */
+  readonly isLocked?: true;
   /** Bytes of its records: properties, bodies and a few bytes for each. */
   readonly bytes: number;
   /** Times of the first and the last record, in milliseconds since 1970; null if it has none. The first one may be that of an earlier record. */

@@ -61,7 +61,8 @@ export class LocalReader {
   /** Undefined: there is no such stream, by the replica and the metadata here. */
   status(group: number, uid: number): StreamStatus | undefined | 'unknown' {
     const stream = this.#find(group, uid);
-    return typeof stream === 'string' || stream === undefined ? stream : statusOf(stream);
+    if (typeof stream === 'string' || stream === undefined) return stream;
+    return { ...statusOf(stream), ...(this.#context.machine(group)!.prepared.isLocked(uid) && { isLocked: true }) };
   }
 
   /** A replica that does not know the stream yet may be behind the metadata. The metadata alone tells of a deleted stream, because its group may be gone. */

@@ -209,7 +209,7 @@ export class StreamMachine implements Machine {
   }
 
   /** The transactions of Redis clients that hold locks. The leader must finish them if their node does not. */
-  get prepared(): Pick<StreamLocks, 'size' | 'all'> {
+  get prepared(): Pick<StreamLocks, 'size' | 'all' | 'isLocked'> {
     return this.#state.locks;
   }
 

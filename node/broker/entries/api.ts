@@ -5,7 +5,7 @@
 //
 // Promises are rejected with a `BrokerError`; `unavailable` leaves the effect unknown. They are never settled once the session has ended.
 
-import type { EntryAnswers, EntryId, EntryKind, EntryOperation, KnownTimes } from '../../../cluster/index.ts';
+import type { EntryAnswers, EntryId, EntryKind, EntryOperation } from '../../../cluster/index.ts';
 import type { BrokerError } from '../../base/errors.ts';
 import type { StoredMessage } from '../../message/types.ts';
 
@@ -23,12 +23,14 @@ export interface Steps {
 export interface Planned {
   /** Some results are not taken yet. */
   readonly hasResults: boolean;
+  /** The keys that had no stream at the command's position in the transaction. */
+  readonly absent: ReadonlySet<string>;
 }
 
-/** A request that a command of a transaction will make: it adds an entry, or is an operation. `makes`: a missing stream is created. */
+/** A request that a command of a transaction will make: it adds an entry, is an operation, or only finds the stream. `makes`: a missing stream is created. */
 export type PlannedRequest = { readonly key: string; readonly use: EntryUse; readonly makes?: boolean } & (
   | { readonly entry: NewEntry; readonly request?: undefined }
-  | { readonly entry?: undefined; readonly request: EntryRequest }
+  | { readonly entry?: undefined; readonly request?: EntryRequest }
 );
 
 /** Returns the requests of a command. `earlier`: those of the commands before it. */
@@ -85,12 +87,10 @@ export interface EntryStream {
   readonly uid: number;
   ask<Kind extends EntryKind>(request: EntryRequest<Kind>): Promise<EntryAnswers[Kind] | null>;
   locate(bounds: readonly EntryId[]): Promise<StreamState | null>;
-  /** The offset after its last entry. Costs no write, and may be out of date. */
+  /** The offset after its last entry. Costs no write, and may be out of date. Null: only `locate` can tell. */
   end(): Promise<number | null>;
   /** Reads entries that an answer has named, and leaves out those that were trimmed since. Backwards it takes one span. */
   read(spans: readonly Span[], isBackwards?: boolean): AsyncIterableIterator<EntryPiece>;
-  /** Reads the times of `count` entries from an offset on, which must exist. With these, a delivery needs no second attempt. */
-  times(from: number, count: number): Promise<KnownTimes>;
   /** Counts entries that the client gets. */
   delivered(count: number): void;
 }

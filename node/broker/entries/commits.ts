@@ -15,6 +15,7 @@ import {
   ResultCode,
   type StreamLockCommand,
   type StreamStep,
+  type TimedGroup,
   type TransactionId,
 } from '../../../cluster/index.ts';
 
@@ -30,15 +31,18 @@ interface Host {
 export interface PlacedStep {
   readonly group: number;
   readonly step: StreamStep;
+  readonly expects?: TimedGroup | undefined;
+  /** Not called if the result is unknown. */
+  readonly onResult?: ((result: Result) => void) | undefined;
 }
 
-/** The result of each step; null if that is unknown. `deleted`: nothing was done, because a stream is missing. `unavailable`: nothing was done. */
-export type CommitOutcome = ReadonlyMap<StreamStep, Result> | 'deleted' | 'unavailable';
+/** `sent`: the results tell what was done. Otherwise nothing was done; `outdated`: because a stream is missing, or a consumer group has moved. */
+export type CommitOutcome = 'sent' | 'outdated' | 'unavailable';
 
 /** The steps of one group. */
 interface Share {
   readonly group: number;
-  readonly streams: readonly number[];
+  readonly steps: ReadonlyMap<StreamStep, PlacedStep>;
   readonly chunks: readonly (readonly StreamStep[])[];
 }
 
@@ -81,13 +85,14 @@ export class StreamCommits {
 
 /** Ascending by group, so that two transactions never wait for each other's locks. */
 function sharesOf(steps: readonly PlacedStep[]): Share[] {
-  const byGroup = new Map<number, StreamStep[]>();
-  for (const { group, step } of steps) (byGroup.get(group) ?? byGroup.set(group, []).get(group)!).push(step);
-  return Array.from(byGroup, ([group, own]) => ({
-    group,
-    streams: [...new Set(own.map(({ stream }) => stream))],
-    chunks: chunksOf(own),
-  })).sort((a, b) => a.group - b.group);
+  return Array.from(
+    Map.groupBy(steps, ({ group }) => group),
+    ([group, own]) => ({
+      group,
+      steps: new Map(own.map((placed) => [placed.step, placed])),
+      chunks: chunksOf(own.map(({ step }) => step)),
+    }),
+  ).sort((a, b) => a.group - b.group);
 }
 
 /** One run of the protocol. This object is also the source of its requests, which keeps them in order in each pipe. */
@@ -97,7 +102,6 @@ class Commit {
   readonly #home: Share;
   readonly #id: TransactionId;
   readonly #deadline: number;
-  readonly #results = new Map<StreamStep, Result>();
 
   constructor(host: Host, shares: readonly Share[]) {
     const { cluster, clock, options } = host;
@@ -115,17 +119,19 @@ class Commit {
       if (result?.code !== ResultCode.ok) return this.#abort(result);
     }
     const decision = await this.#retry(() => this.#decide(isShort ? [this.#lockCommand(this.#home, '')] : []));
-    if (decision === null) return this.#results;
+    if (decision === null) return 'sent';
     if (decision.code !== ResultCode.ok) return this.#abort(decision);
     await this.#runRest();
-    return this.#results;
+    return 'sent';
   }
 
-  #lockCommand({ group, streams, chunks }: Share, text: string): StreamLockCommand {
+  #lockCommand({ group, steps, chunks }: Share, text: string): StreamLockCommand {
+    const streams = [...new Set(Array.from(steps.keys(), ({ stream }) => stream))];
+    const timed = [...steps.values()].flatMap(({ expects }) => (expects === undefined ? [] : [expects]));
     const isHome = group === this.#home.group;
     const participants = isHome ? this.#shares.slice(0, -1).map((share) => share.group) : [];
     const home = isHome ? 0 : this.#home.group;
-    return { kind: 'lock', ...this.#id, home, participants, streams, chunks: chunks.length, text };
+    return { kind: 'lock', ...this.#id, home, participants, streams, timed, chunks: chunks.length, text };
   }
 
   /** Locks the streams of a group, and stores its steps there. */
@@ -162,7 +168,7 @@ class Commit {
   }
 
   #runChunk(
-    { group, chunks }: Share,
+    { group, steps: placed, chunks }: Share,
     position: number,
     before: readonly StreamLockCommand[],
     late?: CommandReply['late'],
@@ -174,7 +180,7 @@ class Commit {
       const stepReplies = steps.map(
         (step, i): CommandReply =>
           (result) => {
-            if (first?.code === ResultCode.ok) this.#results.set(step, result);
+            if (first?.code === ResultCode.ok) placed.get(step)!.onResult?.(result);
             if (i === steps.length - 1) resolve(first);
           },
       );
@@ -188,6 +194,6 @@ class Commit {
     const mayBeLocked = this.#shares.length > 1 || this.#home.chunks.length > 1;
     for (const { group } of mayBeLocked ? this.#shares : [])
       this.#host.cluster.pipe(group).twoPhase(this, { kind: 'abort', ...this.#id }, null);
-    return cause?.code === ResultCode.noQueue ? 'deleted' : 'unavailable';
+    return cause?.code === ResultCode.noQueue || cause?.code === ResultCode.lost ? 'outdated' : 'unavailable';
   }
 }

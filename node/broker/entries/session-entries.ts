@@ -8,16 +8,13 @@ import {
   type EntryId,
   type EntryKind,
   type EntryOperation,
-  type GroupLimits,
   isInForce,
   type KnownTimes,
-  type Obstacle,
   type QueueRecord,
   Turns,
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { SessionContext } from '../context.ts';
-import { wrongType } from '../lists/keys.ts';
 import type {
   Awaited,
   BrokerEntries,
@@ -29,6 +26,8 @@ import type {
   Steps,
   StreamState,
 } from './api.ts';
+import type { StreamReader } from './deliveries.ts';
+import { errorOf, ignoreOwnError } from './errors.ts';
 import { refusalOf } from './keys.ts';
 import { Records } from './records.ts';
 import { type Done, type Job, Rounds } from './rounds.ts';
@@ -61,7 +60,17 @@ export class SessionEntries implements BrokerEntries {
         return { key, use, steps, makes, entry, operation: request && this.#operationOf(request) };
       }),
     });
-    return commitTransaction(this.#session, this.#rounds, commands.map(jobsOf));
+    return commitTransaction(this.#session, this.#rounds, commands.map(jobsOf), (attempt) => ({
+      describe: (job) => this.#describe(job),
+      times: (job, stream, from, count) => this.#recordsOf(stream, job).times(from, count, attempt),
+    }));
+  }
+
+  async #describe({ key, use }: Job): ReturnType<StreamReader['describe']> {
+    const job = { key, use, steps: null };
+    const asked = [this.#ask(job, { kind: 'groups' }), this.#ask(job, { kind: 'state', bounds: [] })] as const;
+    const [groups, state] = await Promise.all(asked).catch(ignoreOwnError);
+    return groups && state ? { ...state, groups } : null;
   }
 
   #operationOf(request: EntryRequest): EntryOperation {
@@ -104,12 +113,12 @@ export class SessionEntries implements BrokerEntries {
           cluster.streamStatus(
             stream.shard,
             stream.uid,
-            // The machine refuses a stream with transactions, so the caller must ask there.
-            (status) => this.#session.isOpen && resolve(status?.stable === undefined ? (status?.next ?? null) : null),
+            // The machine rejects a stream with Kafka's transactions, and makes the reader of a locked one wait.
+            (status) =>
+              this.#session.isOpen && resolve(!status || status.isLocked || 'stable' in status ? null : status.next),
           ),
         ),
       read: (spans, isBackwards) => (isBackwards ? records.backwards(spans[0]!) : records.forwards(spans)),
-      times: (from, count) => records.times(from, count, 0),
       delivered: (count) => tallies.read(this.#session.traffic, stream.uid, count),
     };
   }
@@ -137,6 +146,12 @@ export class SessionEntries implements BrokerEntries {
       const answer: EntryAnswer<Kind> = JSON.parse(done.result!.text!);
       if ('value' in answer) return answer.value;
       if (answer.obstacle === 'noGroup') return null;
+      // A repetition would come after the later commands of the transaction.
+      if (job.steps?.planned !== undefined && (answer.obstacle === 'untimed' || answer.obstacle === 'again'))
+        throw new BrokerError(
+          'limit-reached',
+          'this command did not fit into its transaction, and did nothing: send it alone',
+        );
       if (answer.obstacle === 'untimed' && operation.kind === 'deliver') {
         const earlier: KnownTimes | undefined = operation.times;
         const times = await this.#recordsOf(done.stream, job).times(answer.from, operation.count, attempt++);
@@ -169,18 +184,4 @@ export class SessionEntries implements BrokerEntries {
       offsets.push(isExact ? offset : await records.locate(bounds[at]!, [offset, state.next]));
     return { ...state, offsets };
   }
-}
-
-function errorOf(key: string, obstacle: Obstacle, { groups, consumers, pending }: GroupLimits): BrokerError {
-  if (obstacle.obstacle === 'compacted') return wrongType(key, 'a compacted stream');
-  if (obstacle.obstacle === 'transactional') return wrongType(key, "a stream with Kafka's transactions");
-  if (obstacle.obstacle !== 'full')
-    return new BrokerError('content-too-large', 'the answer would be too long: ask for fewer');
-  const texts = {
-    groups: `the stream '${key}' has ${groups} consumer groups (redis.groups.max)`,
-    consumers: `this group of '${key}' has ${consumers} consumers with pending entries (redis.consumers.max)`,
-    pending: `this group of '${key}' has ${pending} pending entries (redis.pending.max): acknowledge them with XACK, or read with NOACK`,
-    all: `the streams beside '${key}' have too many groups, consumers and pending entries together: acknowledge or delete some`,
-  };
-  return new BrokerError('limit-reached', texts[obstacle.of]);
 }

@@ -1,21 +1,34 @@
 // Commits the requests of a Redis transaction before its commands run. Each command then finds the results of its requests in its `Steps`, so a
 // command has the same code inside and outside of a transaction. No state.
 
-import { type EntryOperation, operationStep, type QueueRecord, ResultCode } from '../../../cluster/index.ts';
+import {
+  type CommandReply,
+  type EntryOperation,
+  operationStep,
+  type QueueRecord,
+  ResultCode,
+} from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { publicationOf } from '../../message/outgoing.ts';
 import type { SessionContext } from '../context.ts';
 import { unavailable } from '../topology/topology.ts';
 import type { Planned, Steps } from './api.ts';
 import type { PlacedStep } from './commits.ts';
+import { type PlannedDelivery, planDeliveries, type StreamReader } from './deliveries.ts';
 import { type Done, type Job, type Rounds, stopsTransaction } from './rounds.ts';
+
+type Result = Parameters<CommandReply>[0];
+
+/** The answers of a transaction are kept until it has ended. Beyond this size in all, only short ones are. */
+const answersLengthMax = 16 * 1024 * 1024;
+const shortAnswerLength = 256;
+const tooLong = JSON.stringify({ obstacle: 'tooLong' });
 
 /** The requests of one command. Each job has the command's `steps`. */
 export type CommandJobs = { readonly steps: Steps; readonly jobs: readonly Job[] };
 
 /** The results of one command's requests, until the command takes them. */
 class PlannedResults implements Planned {
-  /** The keys that had no stream at the command's position in the transaction. */
   readonly absent = new Set<string>();
   readonly results: { readonly job: Job; readonly done: Done }[] = [];
 
@@ -40,21 +53,31 @@ export async function commitTransaction(
   session: SessionContext,
   rounds: Rounds,
   commands: readonly CommandJobs[],
+  readerFor: (attempt: number) => StreamReader,
 ): Promise<void> {
   const { clock, options, streamCommits } = session.broker;
   const jobs = commands.flatMap((command) => command.jobs);
   const deadline = clock.now() + options.lists.deadlineMilliseconds;
-  for (;;) {
+  for (let attempt = 0; ; attempt++) {
     const streams = await findStreams(rounds, jobs);
+    const deliveries = await planDeliveries(streams, readerFor(attempt));
     if (!session.isOpen) return;
-    const placed = new Map<Job, PlacedStep[]>();
-    for (const [job, stream] of streams) if (stream !== null) placed.set(job, stepsOf(job, stream));
-    const outcome = placed.size === 0 ? new Map() : await streamCommits.commit([...placed.values()].flat());
-    if (outcome === 'deleted' && clock.now() < deadline) {
+    const results = new Map<Job, Result>();
+    let length = 0;
+    const keep = (job: Job, result: Result) => {
+      const own = result?.text?.length ?? 0;
+      length += own;
+      results.set(job, length > answersLengthMax && own > shortAnswerLength ? { ...result!, text: tooLong } : result);
+    };
+    const placed = [...streams].flatMap(([job, stream]) =>
+      stream === null ? [] : stepsOf(job, stream, deliveries.get(job), (result) => keep(job, result)),
+    );
+    const outcome = placed.length === 0 ? 'sent' : await streamCommits.commit(placed);
+    if (outcome === 'outdated' && clock.now() < deadline) {
       await new Promise<void>((resolve) => clock.after(5, resolve));
       continue;
     }
-    if (typeof outcome === 'string')
+    if (outcome !== 'sent')
       throw new BrokerError(
         'unavailable',
         'a stream of the transaction is busy or unreachable; nothing was done, try again',
@@ -64,8 +87,8 @@ export async function commitTransaction(
       for (const job of own) {
         const stream = streams.get(job);
         if (stream === null) planned.absent.add(job.key);
-        if (stream === null || stream === undefined) continue;
-        const result = outcome.get(placed.get(job)![0]!.step) ?? null;
+        if (stream === null || stream === undefined || (job.entry ?? job.operation) === undefined) continue;
+        const result = results.get(job) ?? null;
         if (job.entry !== undefined && result?.code !== ResultCode.noQueue)
           rounds.countAdded(stream, job.entry, result);
         if (result === null || result.code === ResultCode.restoring) throw unavailable(stream);
@@ -102,11 +125,16 @@ async function findStreams(rounds: Rounds, jobs: readonly Job[]): Promise<Map<Jo
   return streams;
 }
 
-/** The first step has the job's result. */
-function stepsOf({ entry, operation }: Job, { shard: group, uid: stream, name }: QueueRecord): PlacedStep[] {
+function stepsOf(
+  { entry, operation }: Job,
+  { shard: group, uid: stream, name }: QueueRecord,
+  { expects, ...times }: Partial<PlannedDelivery> = {},
+  onResult: PlacedStep['onResult'],
+): PlacedStep[] {
   const ofOperation = (given: EntryOperation) => ({ group, step: operationStep(stream, given) });
-  if (entry === undefined) return [ofOperation(operation!)];
+  if (operation !== undefined) return [{ ...ofOperation({ ...operation, ...times }), expects, onResult }];
+  if (entry === undefined) return [];
   const { properties, body, trim } = entry;
   const step = { stream, key: publicationOf('', name, false).key, properties, body };
-  return trim === null ? [{ group, step }] : [{ group, step }, ofOperation(trim)];
+  return trim === null ? [{ group, step, onResult }] : [{ group, step, onResult }, ofOperation(trim)];
 }

@@ -20,9 +20,17 @@ import type { TransactionId } from '../../queue/prepared.ts';
 import { isNumbered, parseByKind, shaped, type Test } from '../../shapes.ts';
 import { idFields, type OutcomeCommand, outcomeShapes } from '../../shard/two-phase.ts';
 import type { Stream } from '../stream.ts';
+import { firstEntryOf } from '../trimming.ts';
 import type { EntryOperation } from './command.ts';
+import { timesFrom } from './ids.ts';
 
-/** The result is `inUse` if another transaction has locked one of the streams, `noQueue` if one is missing, and `restoring` as for an operation. */
+/** The transaction delivers entries of this consumer group, and has the times of the offsets [from, until). */
+export type TimedGroup = readonly [stream: number, group: string, from: number, until: number];
+
+/**
+ * The result is `inUse` if another transaction has locked one of the streams, `noQueue` if one is missing, `restoring` as for an operation, and `lost`
+ * if a consumer group has moved beyond the known times.
+ */
 interface LockCommand extends TransactionId {
   readonly kind: 'lock';
   /** The group that decides the outcome; 0: this one. */
@@ -30,6 +38,7 @@ interface LockCommand extends TransactionId {
   /** For the home: the other groups. */
   readonly participants: readonly number[];
   readonly streams: readonly number[];
+  readonly timed: readonly TimedGroup[];
   readonly chunks: number;
   readonly text: string;
 }
@@ -81,6 +90,10 @@ export class StreamLocks {
   }
   all(): Iterable<LockingTransaction> {
     return this.#transactions.values();
+  }
+
+  isLocked(stream: number): boolean {
+    return this.#holders.has(stream);
   }
 
   /**
@@ -139,9 +152,20 @@ export class StreamLocks {
     if (streams.some((uid) => !this.#streams.has(uid))) return ResultCode.noQueue;
     if (streams.some((uid) => this.#streams.get(uid)!.isRestoring)) return ResultCode.restoring;
     if (streams.some((uid) => this.#holders.has(uid))) return ResultCode.inUse;
+    if (command.timed.some((timed) => this.#lacksTimes(timed))) return ResultCode.lost;
     const id = { node, incarnation, ticket };
     this.#add({ id, home, participants, state: 'prepared', lockedAt, streams, chunks, position: 0, pieces: [text] });
     return ResultCode.ok;
+  }
+
+  #lacksTimes([uid, name, from, until]: TimedGroup): boolean {
+    const stream = this.#streams.get(uid);
+    const group = stream?.redisGroups?.get(name);
+    if (stream === undefined || group === undefined) return false;
+    const next = Math.max(group.next, firstEntryOf(stream));
+    return (
+      next < stream.next && timesFrom(stream, { from, first: from, runs: [[until, 0]] }, next).next().done === true
+    );
   }
 
   #add(transaction: LockingTransaction): void {
@@ -185,12 +209,15 @@ export class StreamLocks {
 
 const isText: Test = (value) => typeof value === 'string';
 const areNumbered: Test = (value) => isListOf(value, isNumbered);
+const isTimedGroup: Test = (value) =>
+  Array.isArray(value) && isNumbered(value[0]) && isText(value[1]) && isCount(value[2]) && isCount(value[3]);
 const shapes: { readonly [Kind in StreamLockCommand['kind']]: Test } = {
   lock: shaped({
     ...idFields,
     home: isNode,
     participants: areNumbered,
     streams: areNumbered,
+    timed: (value) => Array.isArray(value) && value.every(isTimedGroup),
     chunks: isNumbered,
     text: isText,
   }),

@@ -164,23 +164,19 @@ async function planForGroup(terms: Terms, sources: readonly Source[], earlier: r
   const { client } = terms;
   const { group } = terms.member!;
   if (client.hasHungUp && sources.some(({ after }) => after === null)) return [];
-  const planOne = async (source: Source): Promise<PlannedRequest | null> => {
-    const { key } = source;
-    const stream = await client.login.entries.open(key, 'read', false, null);
-    const [, , , , next, lag] = (await stream?.ask({ kind: 'groups' }))?.find(([name]) => name === group) ?? [];
+  const requests = sources.map(
+    (source): PlannedRequest => ({ key: source.key, use: 'read', request: requestFor(terms, source, sources.length) }),
+  );
+  if (sources.length === 1) return requests;
+  const hasGroup = async ({ key }: Source) => {
     const change = earlier.findLast(
       ({ key: other, request }) =>
         other === key && (request?.kind === 'create' || request?.kind === 'destroy') && request.group === group,
     )?.request;
-    const hasGroup = change === undefined ? next !== undefined : change.kind === 'create';
-    if (!hasGroup && sources.length > 1) return null;
-    const request = requestFor(terms, source, sources.length);
-    const times = request.kind === 'deliver' && lag ? { times: await stream!.times(next!, request.count) } : {};
-    return { key, use: 'read', request: { ...request, ...times } };
+    return change ? change.kind === 'create' : client.login.entries.ask(key, 'read', { kind: 'check', group }, null);
   };
-  const planned = await Promise.all(sources.map(planOne));
   const checks = sources.map(({ key }): PlannedRequest => ({ key, use: 'read', request: { kind: 'check', group } }));
-  return planned.includes(null) ? checks : [...(sources.length > 1 ? checks : []), ...(planned as PlannedRequest[])];
+  return (await Promise.all(sources.map(hasGroup))).every(Boolean) ? [...checks, ...requests] : checks;
 }
 
 async function findAfter({ count }: Terms, sources: readonly Source[]): Promise<Found[]> {

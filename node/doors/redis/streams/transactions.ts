@@ -5,18 +5,35 @@
 
 import { BrokerError } from '../../../base/errors.ts';
 import type { PlannedCommand, PlannedRequest, Steps } from '../../../broker/entries/api.ts';
+import { ignoreOwnError } from '../../../broker/entries/errors.ts';
 import type { Call, Client } from '../service.ts';
 
 /** Returns the calls to make for those of the transaction. */
 export function transactionCalls(client: Client, calls: readonly Call[]): Call[] {
   const shared: Steps = { error: null };
   if (!client.login.entries.commitsAtomically) return calls.map((call) => ({ ...call, steps: shared }));
-  return segmentsOf(client, calls).flatMap((segment) => {
+  return segmentsOf(calls).flatMap((segment) => {
     let committed: Promise<void> | undefined;
     const commit = () => (committed ??= commitCalls(client, own, shared));
-    const own: Call[] = segment.map((call) => ({ ...call, steps: new CallSteps(shared), commit }));
+    const own: Call[] = segment.map((call) =>
+      withoutLaterStreams(client, { ...call, steps: new CallSteps(shared), commit }),
+    );
     return own;
   });
+}
+
+/** EXISTS and TYPE can run after the commit, and must not see a stream that a later command has created. */
+function withoutLaterStreams({ login }: Client, call: Call): Call {
+  const { requests, steps } = call;
+  if (requests[0]?.kind !== 'type') return call;
+  return {
+    ...call,
+    plan: () => requests.map(({ keys }) => ({ key: keys[0]!, use: 'see' })),
+    reply(writer, answer, list) {
+      const later = requests.filter((one) => steps!.planned?.absent.has(one.keys[0]!) && login.lists?.isOfStream(one));
+      call.reply(writer, later.length === requests.length ? 0 : Math.max(0, answer! - later.length), list);
+    },
+  };
 }
 
 /** Each call has its own planned results, and all share the error. */
@@ -35,17 +52,14 @@ class CallSteps implements Steps {
   }
 }
 
-/** Later commands on a stream must not be committed before a command that deletes its key, or that would see the stream before they create it. */
-function segmentsOf({ login }: Client, calls: readonly Call[]): Call[][] {
+/** Later commands on a stream must not be committed before a command that deletes or locks its key. */
+function segmentsOf(calls: readonly Call[]): Call[][] {
   const lastUses = new Map(calls.flatMap(({ streams = [] }, at) => streams.map((key) => [key, at] as const)));
   const segments: Call[][] = [[]];
   for (const [at, call] of calls.entries()) {
     segments.at(-1)!.push(call);
-    const divides = call.requests.some(
-      (request) =>
-        (lastUses.get(request.keys[0]!) ?? 0) > at && (request.kind !== 'type' || !login.lists!.isOfStream(request)),
-    );
-    if (divides) segments.push([]);
+    if (call.requests.some(({ kind, keys }) => kind !== 'type' && (lastUses.get(keys[0]!) ?? 0) > at))
+      segments.push([]);
   }
   return segments;
 }
@@ -66,10 +80,4 @@ async function commitCalls(client: Client, calls: readonly Call[], shared: Steps
     if (error instanceof BrokerError) shared.error ??= error;
     throw error;
   }
-}
-
-/** A command gets such an error again when it runs, and the others are not affected. */
-function ignoreOwnError(error: unknown): readonly PlannedRequest[] {
-  if (error instanceof BrokerError && error.code !== 'unavailable') return [];
-  throw error;
 }

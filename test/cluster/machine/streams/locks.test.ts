@@ -14,6 +14,7 @@ const lock = (fields = {}) => ({
   home: 31,
   participants: [],
   streams: [7],
+  timed: [],
   chunks: 2,
   text: 'a',
   ...fields,

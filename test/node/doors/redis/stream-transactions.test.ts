@@ -3,6 +3,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { streamBounds } from '../../../../cluster/machine/streams/bounds.ts';
 import { machineVersions, shardVersions } from '../../../../cluster/machine/versions.ts';
+import { StreamCommits } from '../../../../node/broker/entries/commits.ts';
 import { RedisWorld } from '../../../support/redis-world.ts';
 
 /** The streams `a` and `b` have one entry each. `isApart`: another protocol has declared them, in different groups. */
@@ -57,7 +58,7 @@ describe.each([
       const writer = world.connect(3);
       await writer.ask('PING', 'XLEN a');
       writer.send(...transfer);
-      await world.cluster.clock.run(waited);
+      if (waited > 0) await world.cluster.clock.run(waited - 1);
       isAnswered = writer.replies.some(Array.isArray);
       world.cluster.kill(3);
       await world.cluster.clock.run(20_000);
@@ -90,14 +91,74 @@ describe('a transaction on streams', () => {
     expect(await client.ask('MULTI', ...commands, 'EXEC')).toEqual([null, '-ERR no such key', 1, 0, id, 1]);
   });
 
-  it('delivers old entries before it trims them', async () => {
+  it('is one commit although it asks whether a new stream exists', async () => {
+    const { client } = await begin(false);
+    const commits = vi.spyOn(StreamCommits.prototype, 'commit');
+    const commands = ['XADD a * n 1', 'EXISTS a new b', 'TYPE new', 'XADD new * n 1', 'EXISTS a new b', 'TYPE new'];
+    expect(await client.ask('MULTI', ...commands, 'EXEC')).toMatchObject({ 1: 2, 2: '+none', 4: 3, 5: '+stream' });
+    expect(commits).toHaveBeenCalledOnce();
+    commits.mockRestore();
+  });
+
+  it('keeps only so many long answers', async () => {
+    const { client } = await begin(false);
+    const consumer = 'c'.repeat(200);
+    await client.all('XGROUP CREATE a g $', ...Array(1_000).fill('XADD a * n 1'));
+    await client.ask(`XREADGROUP GROUP g ${consumer} STREAMS a >`);
+    const replies = await client.ask('MULTI', ...Array(100).fill('XPENDING a g - + 1000'), 'XLEN a', 'EXEC');
+    const kinds = (replies as unknown[]).map((reply) => (Array.isArray(reply) ? reply.length : reply));
+    expect([...new Set(kinds)]).toEqual([1_000, expect.stringContaining('too long'), 1_001]);
+  });
+
+  /** The stream `old` has entries whose times the state machine no longer knows. */
+  async function withOldEntries(count: number) {
     const { world, client } = await begin(false, {
       ...machineVersions,
       streams: { ...streamBounds, rangeBytesMax: 2_048 },
     });
-    const ids = [];
-    for (let i = 0; i < 60; i++) ids.push(await client.ask(`XADD old * n ${'x'.repeat(100)}`));
+    const ids = await client.all(...Array(count).fill(`XADD old * n ${'x'.repeat(100)}`));
+    for (let i = 0; i < 30; i++) ids.push((await client.ask(`XADD old * n ${'x'.repeat(100)}`))!);
     await world.run(1_000);
+    return { world, client, ids };
+  }
+  const idsOf = (reply: unknown) => (reply as [[string, [string][]]] | null)?.[0][1].map(([id]) => id) ?? [];
+
+  it('delivers old entries from the position that it has set', async () => {
+    const { client, ids } = await withOldEntries(3_000);
+    const read = 'XREADGROUP GROUP g c COUNT 2 STREAMS old >';
+    const commands = ['XGROUP CREATE old g 0', read, read, `XGROUP SETID old g ${ids[2_000]}`, read, 'XPENDING old g'];
+    const replies = (await client.ask('MULTI', ...commands, 'EXEC')) as unknown[];
+    expect([1, 2, 4].flatMap((at) => idsOf(replies[at]))).toEqual([...ids.slice(0, 4), ...ids.slice(2_001, 2_003)]);
+    expect(replies[5]).toMatchObject({ 0: 6 });
+  });
+
+  it('delivers old entries in its commit while other consumers compete for them', async () => {
+    const { world, client, ids } = await withOldEntries(6_000);
+    await client.ask('XGROUP CREATE old g 0');
+    const workers = [1, 2, 3, 1, 2, 3].map((node, i) => {
+      const commands = [`XREADGROUP GROUP g c${i} COUNT 400 STREAMS old >`, `XGROUP DELCONSUMER old g c${i}`];
+      return world.connect(node).send(
+        ...Array(6)
+          .fill(['MULTI', ...commands, 'EXEC'])
+          .flat(),
+      );
+    });
+    await world.run(5_000);
+    const results = workers.flatMap(({ replies }) => replies.filter(Array.isArray));
+    expect(results.map(([, pending]) => pending)).toEqual(results.map(([read]) => idsOf(read).length));
+    expect(results.flatMap(([read]) => idsOf(read)).sort()).toEqual(ids.sort());
+  });
+
+  it('does not show half of its entries to a waiting XREAD', async () => {
+    const { world, client } = await begin(false);
+    const reader = world.connect(2).send('XREAD BLOCK 0 STREAMS a $');
+    await world.run(100);
+    await client.ask('MULTI', large, large, large, large, 'EXEC');
+    expect(idsOf((await reader.take(1))[0])).toHaveLength(4);
+  });
+
+  it('delivers old entries before it trims them', async () => {
+    const { client, ids } = await withOldEntries(30);
     await client.ask('XGROUP CREATE old g 0');
     const commands = ['XREADGROUP GROUP g c COUNT 5 STREAMS old >', `XTRIM old MINID ${ids[5]}`, 'XLEN old'];
     const entries = ids.slice(0, 5).map((id) => [id, expect.anything()]);
