@@ -1,6 +1,6 @@
 // A transaction of any size and placement happens completely or not at all, whenever its node or its channel ends.
 
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { defaultLimits } from '../../../../cluster/index.ts';
 import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import { AmqpWorld, declareQueue, get, headers } from '../../../support/amqp-world.ts';
@@ -103,28 +103,26 @@ describe('a transaction', () => {
     expect([worker.methods(), status('a').unsettled, status('b').unsettled]).toEqual([committed, 0, 0]);
   });
 
-  test('keeps the order for the successor of a single active consumer whose node dies', async () => {
-    const seen = new Set<string>();
-    for (let waited = 0; waited < 12; waited++) {
-      const { world } = await start();
-      const [worker, standby] = [world.connect(3), world.connect(1)];
-      await standby.send(declareQueue('a', { 'x-single-active-consumer': true }));
-      await world.connect(2).send(declareQueue('b'), declareQueue('out'));
-      for (const body of ['1', '2', '3']) await standby.publish('', 'a', body);
-      await standby.publish('', 'b', 'job');
-      await worker.send({ kind: 'basic.qos', prefetchSize: 0, prefetchCount: 1, global: false }, consume('a', 'c'));
-      await standby.send(consume('a', 'c'));
-      await worker.send({ kind: 'tx.select' }, get('b', false), { kind: 'basic.ack', deliveryTag: 2, multiple: true });
-      await worker.publish('', 'out', 'result');
-      worker.client.send(1, commit);
-      world.server(3).clock.turn();
-      await world.cluster.clock.run(waited);
-      world.cluster.kill(3);
-      await world.cluster.clock.run(20_000);
-      await world.run();
-      seen.add(standby.bodies().join(''));
+  test('keeps the order for the successor of a single active consumer whose node dies before the decision', async () => {
+    const { world, recordOf } = await start();
+    const [worker, standby] = [world.connect(3), world.connect(1)];
+    const queues = ['a', 'b'];
+    for (const [i, name] of queues.entries()) {
+      await world.connect(1 + i).send(declareQueue(name, { 'x-single-active-consumer': true }));
+      for (const n of [1, 2, 3]) await standby.publish('', name, `${name}${n}`);
     }
-    expect([...seen]).toEqual(['123', '23']);
+    const consumes = queues.map((name) => consume(name, name));
+    await worker.send({ kind: 'basic.qos', prefetchSize: 0, prefetchCount: 1, global: false }, ...consumes);
+    await standby.send(...consumes);
+    await worker.send({ kind: 'tx.select' }, { kind: 'basic.ack', deliveryTag: 2, multiple: true });
+    for (const name of queues)
+      vi.spyOn(world.cluster.node(3).cluster.pipe(recordOf(name).shard), 'atomically').mockImplementation(() => {});
+    expect(await worker.send(commit)).toEqual([]);
+    world.cluster.kill(3);
+    await world.cluster.clock.run(20_000);
+    await world.run();
+    const bodies = standby.bodies();
+    expect(queues.flatMap((name) => bodies.filter((body) => body[0] === name)).join('')).toBe('a1a2a3b1b2b3');
   });
 
   test('is aborted if its staged messages fill the disk, which ends the alarm', async () => {
