@@ -100,7 +100,7 @@ describe('a transaction on streams', () => {
     commits.mockRestore();
   });
 
-  it('keeps only so many long answers', async () => {
+  it('limits the total size of its long answers', async () => {
     const { client } = await begin(false);
     const consumer = 'c'.repeat(200);
     await client.all('XGROUP CREATE a g $', ...Array(1_000).fill('XADD a * n 1'));
