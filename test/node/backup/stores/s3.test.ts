@@ -207,7 +207,8 @@ it('slow transfers outlast the timeout while they make progress', async () => {
     ],
     options,
   );
-  const [body] = await Promise.all([download.store.get('a'), upload.store.put('a', [noise(60 * 2 ** 20)])]);
+  const large = noise(60 * 2 ** 20);
+  const [body] = await Promise.all([download.store.get('a'), upload.store.put('a', [large])]);
   expect(`${body}`).toBe('x'.repeat(15));
 });
 
