@@ -105,7 +105,7 @@ it('the push of a stream is among its readers, and in the metrics', async () => 
 });
 
 async function warren(name: string, line: string): Promise<string> {
-  const out = new PassThrough();
+  const out = new PassThrough({ encoding: 'utf8' });
   const surroundings = { out, errors: out, input: Readable.from([]), environment: {}, local: () => [] };
   await runCommand(name, commands[name]!, [...line.split(' '), '--http', http()], surroundings);
   return `${out.read()}`;

@@ -17,7 +17,7 @@ const uri = () => `amqp://guest:guest@127.0.0.1:${new URL(there().nodes[0]!.url)
 
 async function warren(line: string, cluster = here): Promise<string> {
   const [name, ...words] = line.replaceAll("'", '').trim().split(/ +/);
-  const out = new PassThrough();
+  const out = new PassThrough({ encoding: 'utf8' });
   const surroundings = { out, errors: out, input: Readable.from([]), environment: {}, local: () => [] };
   const code = await runCommand(name!, commands[name!]!, [...words, '--http', cluster().nodes[0]!.http], surroundings);
   const text = `${out.read()}`;

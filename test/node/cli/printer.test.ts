@@ -8,7 +8,7 @@ const name = 'a\u001b[2J\u009b\u202e\rb';
 const shown = 'a\\u001b[2J\\u009b\\u202e\\u000db';
 
 function printed(print: (printer: Printer) => void): string {
-  const out = new PassThrough();
+  const out = new PassThrough({ encoding: 'utf8' });
   print(new Printer({ out, errors: out }));
   return `${out.read()}`;
 }

@@ -13,7 +13,7 @@ const { world, put, plant, inClear } = usePushApi();
 
 async function warren(line: string, ...more: string[]) {
   const [name = '', ...words] = line.split(' ');
-  const [out, errors] = [new PassThrough(), new PassThrough()];
+  const [out, errors] = [new PassThrough({ encoding: 'utf8' }), new PassThrough({ encoding: 'utf8' })];
   const surroundings = { out, errors, input: Readable.from([]), environment: {}, local: () => [] };
   const code = await runCommand(name, commands[name]!, [...words, ...more, '--http', world().urls[0]!], surroundings);
   return { code, out: `${out.read() ?? ''}`, errors: `${errors.read() ?? ''}` };
