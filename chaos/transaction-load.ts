@@ -124,7 +124,7 @@ export async function countUnfinished(broker: string): Promise<number> {
   socket.write(Buffer.from('0000000e 0042 0000 00000001 0000 00 01 01 00'.replaceAll(' ', ''), 'hex'));
   const signal = AbortSignal.timeout(answerMillisecondsMax);
   let answer = Buffer.alloc(0);
-  socket.on('data', (chunk) => {
+  socket.on('data', (chunk: Buffer) => {
     answer = Buffer.concat([answer, chunk]);
   });
   try {

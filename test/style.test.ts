@@ -234,6 +234,10 @@ function memberOf(node: AstNode | undefined): string | null {
 
 function checkForm(path: string, node: AstNode, report: Report): void {
   switch (node.type) {
+    case 'ExpressionStatement':
+      if (memberOf((node.expression as AstNode).callee as AstNode | undefined) === 'fc.assert')
+        report(node.start, 'does not await fc.assert, so the test ends before the property is checked. Add `await`');
+      return;
     case 'TSEnumDeclaration':
       report(node.start, 'declares an enum. Use a const object and a union type of the same name');
       return;
@@ -494,6 +498,11 @@ describe('the checker', () => {
   ])('a test may not draw without a seed: %s', (source) => {
     expect(check('test/node/a.test.ts', source)).toEqual([expect.stringMatching(/:2: .*test\/support\//)]);
     expect(check('test/bench/a.ts', source)).toEqual([]);
+  });
+
+  it('requires a test to await its property', () => {
+    expect(check('test/node/a.test.ts', 'fc.assert(property);')).toEqual([expect.stringContaining('Add `await`')]);
+    expect(check('test/node/a.test.ts', 'await fc.assert(property);')).toEqual([]);
   });
 
   it('ignores names, texts and comments', () => {

@@ -86,7 +86,7 @@ export class Client {
   private constructor(url: URL, socket: net.Socket) {
     this.#url = url;
     this.#socket = socket;
-    socket.on('data', (chunk) => this.#receive(chunk));
+    socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     socket.on('drain', () => this.onDrain());
     socket.on('error', (error) => this.#lose(error));
     socket.on('close', () => this.#lose(new Error(`connection closed by ${url.host}`)));

@@ -121,7 +121,7 @@ if (process.send !== undefined && process.argv[1] === self) {
   setPriority(0, constants.priority.PRIORITY_LOW);
   process.once('message', async (disturbance: Disturbance) => {
     process.send!(await kinds[disturbance.kind](disturbance));
-    process.disconnect();
+    process.disconnect!();
   });
   process.send('ready');
 }

@@ -33,7 +33,7 @@ export class Client {
 
   private constructor(socket: Socket) {
     this.socket = socket;
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       this.bytes += chunk.length;
       if (this.bytes < 100_000) this.#chunks.push(chunk);
     });

@@ -292,7 +292,7 @@ describe.each(servers.filter((server) => !server.isMissing))('$name', ({ open })
     it('slicer: passes small pieces, with pauses between them', async () => {
       await add('slicer', 'upstream', { average_size: 20, size_variation: 5, delay: 20_000 });
       const pieces: Buffer[] = [];
-      serve = (socket) => void socket.on('data', (chunk) => pieces.push(chunk));
+      serve = (socket) => void socket.on('data', (chunk: Buffer) => pieces.push(chunk));
       const client = await dial();
       const sent = random.bytes(1500);
       const begin = performance.now();

@@ -24,7 +24,7 @@ const connections = async (node: number) => (await (await ask(node, 'connections
 test('a client whose connection is closed by name gets the reason, reconnects, and consumes again', async () => {
   const manager = connectForGood([cluster().urls[0]!], { reconnectTimeInSeconds: 1 });
   const reasons: string[] = [];
-  manager.on('disconnect', ({ err }) => reasons.push(err.message));
+  manager.on('disconnect', ({ err }) => reasons.push(err?.message ?? ''));
   const received: string[] = [];
   const channel = manager.createChannel({ setup: (own: ConfirmChannel) => own.assertQueue('kept', { durable: true }) });
   await channel.consume('kept', (message) => received.push(message.content.toString()), { noAck: true });

@@ -93,12 +93,14 @@ describe('the management API', () => {
     ]);
     // The replica that answers may be a moment behind the node that the client uses.
     const shown = async (query = '') => (await ask(1, 'GET', `queues/%2F/orders${query}`)).body;
-    await expect.poll(shown).toMatchObject({
-      messages: 1,
-      messages_ready: 0,
-      messages_unacknowledged: 1,
-      members: ['n1', 'n2', 'n3'],
-    });
+    await expect
+      .poll(() => shown())
+      .toMatchObject({
+        messages: 1,
+        messages_ready: 0,
+        messages_unacknowledged: 1,
+        members: ['n1', 'n2', 'n3'],
+      });
     await connection.close();
 
     const got = await ask(3, 'POST', 'queues/%2F/orders/get', { count: 5, ackmode: 'ack_requeue_false' });

@@ -48,7 +48,8 @@ const step = fc.oneof(
   fc.record({ connection: fc.constant(0), commands: publishing }),
 );
 
-export const createSteps = (count: number): Step[] => fc.sample(step, { numRuns: count, unbiased: true });
+export const createSteps = (count: number): Promise<Step[]> =>
+  fc.sample<Step>(step, { numRuns: count, plugins: [fc.unbiased()] });
 
 /** Returns the replies and the messages of each connection. */
 export async function runStep(server: Server, { connection, commands }: Step) {

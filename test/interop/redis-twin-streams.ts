@@ -140,7 +140,7 @@ function lockShapes(key: fc.Arbitrary<unknown>, scripts: readonly string[]): Sha
 }
 
 /** Each episode begins with the same keys. `scripts`: those with which redis-py releases, extends and renews a lock. */
-export function createEpisodes(seed: number, numRuns: number, scripts: readonly string[]): Step[][] {
+export async function createEpisodes(seed: number, numRuns: number, scripts: readonly string[]): Promise<Step[][]> {
   const [stream, lock] = [of('s s s s s t t ü'), of('k k l')];
   // A transaction queues a subcommand with a wrong number of arguments.
   const { adding, removing, others } = streamShapes(stream, fc.constant([]));
@@ -179,7 +179,7 @@ export function createEpisodes(seed: number, numRuns: number, scripts: readonly 
     ...['s g', 's h', 't g'].map((names) => `XGROUP CREATE ${names} 0 MKSTREAM`.split(' ')),
     ...scripts.map((script) => ['SCRIPT', 'LOAD', script]),
   ];
-  const episodes = fc.sample(some(step, 60, 60), { seed, numRuns, unbiased: true });
+  const episodes = await fc.sample<Step[]>(some(step, 60, 60), { seed, numRuns, plugins: [fc.unbiased()] });
   return episodes.map((steps) => [{ connection: 0, commands: first }, ...steps]);
 }
 

@@ -92,7 +92,7 @@ twinTest.each([2, 3])(
   async (version) => {
     const commands = [
       ['HELLO', `${version}`],
-      ...fc.sample(command, { seed: version, numRuns: 5_000, unbiased: true }),
+      ...(await fc.sample<string[]>(command, { seed: version, numRuns: 5_000, plugins: [fc.unbiased()] })),
     ];
     const bytes = Buffer.concat(commands.map(encodeCommand));
     const [theirs, ours] = [await askRedis(bytes), await askWarren(await RedisWorld.start(), bytes, version)];
@@ -147,7 +147,7 @@ twinTest('random commands of channels on three nodes get the replies and message
   // The lists of the other tests are deleted.
   await askRedis(Buffer.alloc(0));
   const [redis, warren] = [connectToRedis(), connectToWarren(await RedisWorld.start())];
-  const steps = createSteps(800);
+  const steps = await createSteps(800);
   const seen = new Set<string>();
   for (const [at, step] of steps.entries()) {
     const theirs = await runStep(redis, step);
@@ -173,7 +173,7 @@ test.skipIf(hasNoRedis || isMissing('redis-py', printScripts)).each([2, 3])(
       for (let connection = 0; connection < connectionsCount; connection++)
         await runStep(server, { connection, commands: [['HELLO', `${version}`]] });
     const errors = new Set<string | undefined>();
-    for (const steps of createEpisodes(version, 15, scripts)) {
+    for (const steps of await createEpisodes(version, 15, scripts)) {
       const outcomes = await runEpisode(warren, redis, steps);
       for (const [at, { ours, theirs }] of outcomes.entries()) {
         const history = () => outcomes.slice(0, at + 1).map(({ command, ours }) => JSON.stringify([...command, ours]));

@@ -138,7 +138,7 @@ export class KafkaSpeaker {
   /** `to`: a port, or a socket that is connected to one. */
   constructor(to: number | Socket) {
     this.#socket = typeof to === 'number' ? connect(to, '127.0.0.1') : to;
-    this.#socket.on('data', (chunk) => {
+    this.#socket.on('data', (chunk: Buffer) => {
       this.#received = Buffer.concat([this.#received, chunk]);
       while (this.#received.length >= 4 && this.#received.length >= 4 + this.#received.readUInt32BE(0)) {
         const end = 4 + this.#received.readUInt32BE(0);

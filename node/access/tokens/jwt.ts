@@ -5,7 +5,7 @@
 // The key decides which algorithms are possible, never the token: there is no entry for `none`, nor for those with a shared secret. So nobody can
 // sign with a public key as if it were a secret.
 
-import { constants, createPublicKey, type JsonWebKey, type KeyObject, verify } from 'node:crypto';
+import { constants, createPublicKey, type KeyObject, verify, type webcrypto } from 'node:crypto';
 import type { algorithms } from '../../settings/oauth.ts';
 
 export interface SignedToken {
@@ -106,7 +106,7 @@ export function signatureProblem(token: SignedToken, { key, algorithm: only }: T
 export function readKeySet(value: unknown): TokenKey[] | null {
   const keys = (value as { readonly keys?: unknown } | null)?.keys;
   if (!Array.isArray(keys)) return null;
-  return keys.flatMap((one: JsonWebKey) => {
+  return keys.flatMap((one: webcrypto.JsonWebKey & { readonly kid?: unknown }) => {
     if (one === null || typeof one !== 'object' || one.kty === 'oct' || one.use === 'enc') return [];
     try {
       const key = createPublicKey({ key: one, format: 'jwk' });

@@ -27,7 +27,7 @@ const sockets = new Set<Socket>();
 const server = createServer((socket) => {
   sockets.add(socket);
   socket.on('error', () => {});
-  socket.once('data', ([first = 0]) => {
+  socket.once('data', ([first = 0]: Buffer) => {
     firstBytes.push(first);
     answer(socket);
   });

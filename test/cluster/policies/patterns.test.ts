@@ -54,7 +54,7 @@ describe('a pattern', () => {
     expect(names.filter((name) => matches(text, name))).toEqual(names.filter((name) => expected.test(name)));
   });
 
-  it('matches the same as in JavaScript, whatever it consists of', () => {
+  it('matches the same as in JavaScript, whatever it consists of', async () => {
     const part = fc.constantFrom(
       'a',
       'b',
@@ -73,7 +73,7 @@ describe('a pattern', () => {
     );
     const name = fc.string({ unit: fc.constantFrom('a', 'b', '.', '|', ')'), maxLength: 6 });
     let understood = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(part, { maxLength: 6 }), fc.array(name, { maxLength: 8 }), (parts, all) => {
         const text = parts.join('');
         const pattern = createPattern(text);

@@ -46,7 +46,7 @@ export class Caller {
     const socket = connect({ port: this.#port, host: '127.0.0.1', noDelay: true });
     [this.#socket, this.#methods] = [socket, []];
     let received: Buffer = Buffer.alloc(0);
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       received = this.#takeFrames(Buffer.concat([received, chunk]));
     });
     socket.on('error', () => {}).on('close', () => this.#wake());
@@ -102,7 +102,7 @@ export class Caller {
   }
 
   async #waitFor(answer: MethodName): Promise<Outcome> {
-    for (const socket = this.#socket; socket !== null && socket === this.#socket; ) {
+    for (const socket = this.#socket; socket !== null && socket === this.#socket;) {
       const name = this.#methods.shift();
       if (name === answer) return 'accepted';
       if (name === 'channel.close') return 'refused';

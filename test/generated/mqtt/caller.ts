@@ -34,7 +34,7 @@ export class Caller {
       if (bytes !== null) this.#socket.write(bytes);
     });
     this.#socket = connect({ port, host: '127.0.0.1', noDelay: true });
-    this.#socket.on('data', (chunk) => level !== null && reader.parse(chunk)).on('error', () => {});
+    this.#socket.on('data', (chunk: Buffer) => level !== null && reader.parse(chunk)).on('error', () => {});
     this.#socket.on('close', () => {
       this.isEnded = true;
       this.#wake();

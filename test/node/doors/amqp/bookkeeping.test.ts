@@ -7,7 +7,7 @@ import { fc } from '../../../support/fast-check.ts';
 import { createMemoryRandom } from '../../../support/memory-random.ts';
 
 describe('delivery tags', () => {
-  it('are found, settled once and forgotten, in any order', () => {
+  it('are found, settled once and forgotten, in any order', async () => {
     const step = fc.oneof(
       { weight: 5, arbitrary: fc.record({ kind: fc.constant('add' as const), gap: fc.nat(3), got: fc.boolean() }) },
       { weight: 4, arbitrary: fc.record({ kind: fc.constant('take' as const), tag: fc.nat(400) }) },
@@ -17,7 +17,7 @@ describe('delivery tags', () => {
         arbitrary: fc.record({ kind: fc.constant('withdraw' as const), tag: fc.nat(400), consumer: fc.nat(2) }),
       },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 300 }), (steps) => {
         const tags = new DeliveryTags();
         const model = new Map<number, { consumer: number; ordinal: number; got: boolean }>();
@@ -39,7 +39,7 @@ describe('delivery tags', () => {
             const [from, below] = [now.tag / 2, now.tag];
             const withdrawn: number[] = [];
             const isLate = (of: number, ordinal: number) => of === consumer && withdrawn.push(ordinal) > 0;
-            for (let at = from; at < below; ) at = tags.withdraw(at, below, 1 + (last % 5), isLate);
+            for (let at = from; at < below;) at = tags.withdraw(at, below, 1 + (last % 5), isLate);
             const wanted = [...model].filter(([tag, of]) => of.consumer === consumer && tag >= from && tag < below);
             expect(withdrawn).toEqual(wanted.map(([, { ordinal }]) => ordinal));
             // Withdrawn tags leave the counts, but the client may still settle them.
@@ -114,21 +114,22 @@ describe('delivery tags', () => {
 });
 
 describe('confirms', () => {
-  it('report the result of every publish once, in any order and with any flushes', () => {
+  it('report the result of every publish once, in any order and with any flushes', async () => {
+    const endless = { minLength: Number.POSITIVE_INFINITY };
     const scenario = fc.record({
       count: fc.integer({ min: 1, max: 200 }),
       cuts: fc.array(fc.nat(199), { maxLength: 30 }),
-      order: fc.infiniteStream(fc.nat(1_000_000)),
-      fates: fc.infiniteStream(fc.record({ ok: fc.integer({ min: 0, max: 9 }), flush: fc.nat(2) })),
+      order: fc.iterator(fc.nat(1_000_000), endless),
+      fates: fc.iterator(fc.record({ ok: fc.integer({ min: 0, max: 9 }), flush: fc.nat(2) }), endless),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(scenario, ({ count, cuts, order, fates }) => {
         const confirms = new Confirms();
         for (let tag = 1; tag <= count; tag++) expect(confirms.next()).toBe(tag);
         const edges = [...new Set([0, ...cuts.filter((cut) => cut < count), count])].sort((a, b) => a - b);
         const ranges = edges
           .slice(1)
-          .map((edge, index) => ({ first: edges[index]! + 1, last: edge, at: order.next().value }));
+          .map((edge, index) => ({ first: edges[index]! + 1, last: edge, at: order.next().value! }));
         ranges.sort((a, b) => a.at - b.at);
         const fate = new Map<number, boolean>();
         const client = new Map<number, boolean>();
@@ -144,7 +145,7 @@ describe('confirms', () => {
           },
         };
         for (const { first, last } of ranges) {
-          const { ok, flush } = fates.next().value;
+          const { ok, flush } = fates.next().value!;
           for (let tag = first; tag <= last; tag++) fate.set(tag, ok > 2);
           confirms.settle(first, last, ok > 2);
           expect(confirms.hasNews).toBe(true);

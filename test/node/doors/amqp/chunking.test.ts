@@ -51,11 +51,11 @@ describe('frames', () => {
     .tuple(fc.constantFrom(1, 2, 3, 8), fc.nat(65_535), fc.uint8Array({ maxLength: 100 }))
     .map(([type, channel, payload]) => encodeFrame(type, channel, Buffer.from(payload)));
 
-  it('are the same in any chunks, also invalid ones', () => {
+  it('are the same in any chunks, also invalid ones', async () => {
     const stream = fc
       .tuple(fc.array(frame, { maxLength: 8 }), fc.uint8Array({ maxLength: 12 }))
       .map(([frames, rest]) => Buffer.concat([protocolHeader, ...frames, Buffer.from(rest)]));
-    fc.assert(
+    await fc.assert(
       fc.property(stream, fc.array(fc.nat(900), { maxLength: 20 }), (bytes, cuts) => {
         const whole = events(bytes, []);
         expect(events(bytes, cuts)).toEqual(whole);
@@ -123,7 +123,7 @@ describe('a session', () => {
     expect(whole.settled).toEqual(['accept 1 1', 'accept 1 2', 'accept 1 3']);
     expect(await run(everywhere(stream))).toEqual(whole);
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.nat(stream.length), { maxLength: 30 }), async (cuts) => {
+      fc.property(fc.array(fc.nat(stream.length), { maxLength: 30 }), async (cuts) => {
         expect(await run(cuts)).toEqual(whole);
       }),
       { numRuns: 15 },

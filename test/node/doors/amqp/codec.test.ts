@@ -210,7 +210,7 @@ describe('field tables', () => {
     expect(Object.getPrototypeOf(table)).toBeNull();
   });
 
-  it('have a limited depth, and fail without an exception wherever they are cut or changed', () => {
+  it('have a limited depth, and fail without an exception wherever they are cut or changed', async () => {
     const nested = (depth: number): Arguments => (depth === 1 ? {} : { n: { table: nested(depth - 1) } });
     for (const [depth, fails] of [
       [tableDepthMax, false],
@@ -225,7 +225,7 @@ describe('field tables', () => {
       expect(skipper.failed).toBe(fails);
     }
     const whole = encodeTable({ a: [1, 'two', { table: { three: 3.5 } }], b: { bytes: 'AAAA' } });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(whole.length - 1), fc.integer({ min: 0, max: 255 }), fc.nat(whole.length), (at, byte, end) => {
         const bent = Buffer.from(whole);
         bent[at] = byte;
@@ -251,7 +251,7 @@ describe('field tables', () => {
     expect(readTable(new ByteReader(encodeTable(table)))).toEqual(table);
   });
 
-  it('are unchanged after encoding and decoding', () => {
+  it('are unchanged after encoding and decoding', async () => {
     const value: fc.Arbitrary<ArgumentValue> = fc.oneof(
       fc.boolean(),
       fc.maxSafeInteger(),
@@ -261,7 +261,7 @@ describe('field tables', () => {
       fc.array(fc.string(), { maxLength: 3 }),
     );
     const table = fc.dictionary(fc.string({ maxLength: 20 }), value, { maxKeys: 5, noNullPrototype: true });
-    fc.assert(
+    await fc.assert(
       fc.property(table, (args) => {
         expect(readTable(new ByteReader(encodeTable(args)))).toEqual(args);
       }),
@@ -269,7 +269,7 @@ describe('field tables', () => {
     );
   });
 
-  it('give single fields without the others', () => {
+  it('give single fields without the others', async () => {
     const picker = new FieldPicker(['CC', 'x-delay']);
     const value: fc.Arbitrary<ArgumentValue> = fc.oneof(
       fc.maxSafeInteger(),
@@ -278,7 +278,7 @@ describe('field tables', () => {
       fc.record({ table: fc.dictionary(fc.constantFrom('CC', 'x-delay'), fc.string(), { noNullPrototype: true }) }),
     );
     const names = fc.constantFrom('CC', 'BCC', 'CCC', 'x-delay', 'x-delai', 'x-', '__proto__');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uniqueArray(fc.tuple(names, value), { selector: ([name]) => name }), (fields) => {
         const whole = Object.fromEntries(fields);
         const isFound = picker.pick(new ByteReader(encodeTable(whole)));
@@ -392,10 +392,10 @@ describe('the writer', () => {
     expect(writer.output.bytes).toBe(0);
   });
 
-  it('never changes bytes that were taken', () => {
+  it('never changes bytes that were taken', async () => {
     const taken: [Buffer, Buffer][] = [];
     const writer = new FrameWriter(() => {});
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.nat(3000), { maxLength: 20 }), (sizes) => {
         for (const size of sizes) {
           const message = storedMessage(publication, hex('0000'), [Buffer.alloc(size, size)]);

@@ -170,7 +170,7 @@ function encode(given: Properties): Buffer {
 
 // ---- tests
 
-it('messages of several channels come out whole, whatever their frames, order and chunks', () => {
+it('messages of several channels come out whole, whatever their frames, order and chunks', async () => {
   const message: fc.Arbitrary<Message> = fc.record({
     exchange: fc.constantFrom('', 'amq.topic'),
     routingKey: fc.string({ maxLength: 6 }),
@@ -185,7 +185,7 @@ it('messages of several channels come out whole, whatever their frames, order an
     turns: fc.array(fc.nat(2), { maxLength: 24 }),
     chunks: fc.array(fc.nat(3000), { maxLength: 8 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(scene, ({ channels, turns, chunks }) => {
       const waiting = channels.map((messages, at) => messages.flatMap((each) => framesOf(at + 1, each)));
       const frames: Buffer[] = [];
@@ -213,8 +213,8 @@ describe('the fourteen properties', () => {
   const slice = (bytes: Buffer, start: number, end: number) =>
     start < 0 ? undefined : bytes.toString('utf8', start, end);
 
-  it('are found at their offsets, and pass unchanged', () => {
-    fc.assert(
+  it('are found at their offsets, and pass unchanged', async () => {
+    await fc.assert(
       fc.property(properties, (given) => {
         const bytes = encode(given);
         const around = Buffer.concat([Buffer.from([7, 7]), bytes, Buffer.from([7])]);
@@ -243,9 +243,9 @@ describe('the fourteen properties', () => {
     );
   });
 
-  it('keep all others when one is changed', () => {
+  it('keep all others when one is changed', async () => {
     const counted = (table: Arguments, more: Arguments) => ({ ...table, ...more });
-    fc.assert(
+    await fc.assert(
       fc.property(properties, (given) => {
         const bytes = encode(given);
         const table = (given.headers ?? {}) as Arguments;
@@ -264,9 +264,9 @@ describe('the fourteen properties', () => {
     );
   });
 
-  it('give an error with a code when they are invalid, without side effects', () => {
+  it('give an error with a code when they are invalid, without side effects', async () => {
     const bends = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(properties, bends, fc.nat(), (given, places, length) => {
         const whole = encode(given);
         for (const [at, byte] of places) whole[at % whole.length] = byte;
@@ -292,7 +292,7 @@ describe('the fourteen properties', () => {
   });
 });
 
-it('frames in any order, with some changed bytes, give errors with a code and never an exception', () => {
+it('frames in any order, with some changed bytes, give errors with a code and never an exception', async () => {
   const message = {
     exchange: 'e',
     routingKey: 'k',
@@ -304,7 +304,7 @@ it('frames in any order, with some changed bytes, give errors with a code and ne
     ...framesOf(2, { ...message, body: Buffer.alloc(0) }),
   ];
   const order = fc.array(fc.nat(parts.length - 1), { minLength: 1, maxLength: 6 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       order,
       fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 2 }),

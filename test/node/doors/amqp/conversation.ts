@@ -186,7 +186,7 @@ export class TcpPartner implements Partner {
     const socket: Socket = createConnection({ host: this.#host, port: this.#port, noDelay: true });
     const chunks: Buffer[] = [];
     let closed = false;
-    socket.on('data', (chunk) => chunks.push(chunk));
+    socket.on('data', (chunk: Buffer) => chunks.push(chunk));
     socket.on('error', () => {});
     socket.on('end', () => {
       closed = true;
@@ -327,7 +327,7 @@ const octets = (pattern: Pattern): Buffer => Buffer.from(pattern.map((octet) => 
 
 /** Returns the names of whole and valid method frames. */
 function eachMethod(bytes: Buffer, tell: (name: MethodName) => void): void {
-  for (let at = 0; at + 8 <= bytes.length; ) {
+  for (let at = 0; at + 8 <= bytes.length;) {
     const end = at + 8 + bytes.readUInt32BE(at + 3);
     const isMethod = bytes[at] === 1 && end <= bytes.length;
     const method = isMethod ? readMethod(bytes, at + 7, end - 1) : 'unknown';

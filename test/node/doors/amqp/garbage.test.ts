@@ -67,9 +67,9 @@ const bend = (bytes: Buffer, places: readonly (readonly [number, number])[]): Bu
   return bent;
 };
 
-it('frames and methods', () => {
+it('frames and methods', async () => {
   const cuts = fc.tuple(fc.nat(frames.length), fc.nat(frames.length));
-  fc.assert(
+  await fc.assert(
     fc.property(bends, cuts, (places, [a, b]) => {
       const bytes = bend(frames, places);
       const whole = told(bytes, []);
@@ -80,9 +80,9 @@ it('frames and methods', () => {
   );
 });
 
-it('tables', () => {
+it('tables', async () => {
   const table = encodeTable({ a: [1, 'two', { table: { three: 3.5 } }], b: { bytes: 'AAAA' }, c: true, d: null });
-  fc.assert(
+  await fc.assert(
     fc.property(bends, fc.nat(table.length), (places, end) => {
       const bytes = bend(table, places);
       const reader = new ByteReader(bytes, 0, end);

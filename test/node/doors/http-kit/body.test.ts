@@ -115,7 +115,7 @@ describe('a JSON text read part by part', () => {
       maxKeys: 4,
     });
     await fc.assert(
-      fc.asyncProperty(objects, fc.boolean(), async (value, isSpaced) => {
+      fc.property(objects, fc.boolean(), async (value, isSpaced) => {
         const json = JSON.stringify({ ...value, payload: 'x'.repeat(64) }, null, isSpaced ? 2 : 0);
         const all = { ...limits, valueBytesMax: 1 << 20 };
         const namesBytes = Buffer.byteLength(JSON.stringify([...Object.keys(value), 'payload']));
@@ -178,7 +178,7 @@ describe('an error in JSON names line, column and what stands there', () => {
     await expect(readObject(request(json), limits, turns)).rejects.toThrow(reason);
   });
 
-  it('and is found in each text that is no JSON, and in no other', () => {
+  it('and is found in each text that is no JSON, and in no other', async () => {
     const isJson = (text: string): boolean => {
       try {
         JSON.parse(text);
@@ -192,7 +192,7 @@ describe('an error in JSON names line, column and what stands there', () => {
       const json = JSON.stringify(value);
       return json.slice(0, at) + more + json.slice(at + (at % 2));
     });
-    fc.assert(
+    await fc.assert(
       fc.property(texts, (text) => {
         expect(findJsonProblem(text, 0, 'end') === null).toBe(isJson(text));
       }),

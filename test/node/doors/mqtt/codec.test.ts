@@ -59,7 +59,7 @@ function connectOf(bytes: Buffer) {
 }
 
 describe('packets', () => {
-  it('are the same however the stream is cut', () => {
+  it('are the same however the stream is cut', async () => {
     const cuts = fc.array(fc.oneof(fc.integer({ min: 1, max: 6 }), fc.integer({ min: 1, max: 40_000 })), {
       minLength: 1,
     });
@@ -73,10 +73,10 @@ describe('packets', () => {
       const shown = (all: [number, Buffer][]) => all.map(([first, fields]) => `${first} ${fields.toString('latin1')}`);
       expect(shown(split(chunks))).toEqual(shown(packets.flatMap((packet) => split([generate(packet)]))));
     });
-    fc.assert(property, options);
+    await fc.assert(property, options);
   });
 
-  it('are written as the twin writes them, also after they have waited', () => {
+  it('are written as the twin writes them, also after they have waited', async () => {
     const property = fc.property(fc.array(fc.tuple(publishes, fc.boolean()), { maxLength: 8 }), (steps) => {
       const service = { waitingBytes: 0, waitingBuffers: new Map() };
       const [direct, late] = [new OutputBuffer(() => {}), new OutputBuffer(() => {})];
@@ -100,7 +100,7 @@ describe('packets', () => {
       const expected = Buffer.concat(steps.map(([packet]) => generate(packet)));
       for (const output of [direct, late]) expect(Buffer.concat(output.take()).equals(expected)).toBe(true);
     });
-    fc.assert(property, options);
+    await fc.assert(property, options);
   });
 
   it('have the fields of CONNECT and SUBSCRIBE', () => {
@@ -177,9 +177,9 @@ describe('packets', () => {
 });
 
 describe('topics', () => {
-  it('arrive as they were sent', () => {
+  it('arrive as they were sent', async () => {
     expect(keyOf('a/b.c/+/*/#')).toBe('a.b/c.*.+.#');
-    fc.assert(
+    await fc.assert(
       fc.property(topics, (topic) => topicOf(keyOf(topic)) === topic),
       options,
     );
@@ -189,7 +189,7 @@ describe('topics', () => {
     expect(['', 'a.#', 'c++.*', 'a\0b'].map(topicOf)).toEqual(['\ufffd', 'a/\ufffd', 'c\ufffd\ufffd/*', 'a\ufffdb']);
   });
 
-  it('match a filter by the rules of section 4.7, and so do their keys', () => {
+  it('match a filter by the rules of section 4.7, and so do their keys', async () => {
     const property = fc.property(filters, topics, (filter, topic) => {
       checkFilter(filter);
       expect(filterOf(keyOf(filter))).toBe(filter);
@@ -209,7 +209,7 @@ describe('topics', () => {
         isMatch && !(topic.startsWith('$') && /^[#+]/.test(filter)),
       );
     });
-    fc.assert(property, { ...options, numRuns: 3_000 });
+    await fc.assert(property, { ...options, numRuns: 3_000 });
   });
 
   it.each(['', 'a#', '#/a', 'a/+b', 'a+', '++', 'a/#/'])('refuse the filter "%s"', (filter) => {

@@ -101,7 +101,7 @@ it('rhea reads every golden value, and writes it back', () => {
   }
 });
 
-it('nested values from rhea return to rhea unchanged', () => {
+it('nested values from rhea return to rhea unchanged', async () => {
   const leaf = fc.oneof(
     fc.boolean(),
     fc.integer(),
@@ -113,7 +113,7 @@ it('nested values from rhea return to rhea unchanged', () => {
     writer.write(twin.wrap_map({ ...sent }));
     expect(twin.unwrap(new twin.Reader(encodeValues([decode(writer.toBuffer())])).read())).toEqual(sent);
   });
-  fc.assert(property, { numRuns: 50 });
+  await fc.assert(property, { numRuns: 50 });
 });
 
 it.each([
@@ -131,7 +131,7 @@ it('the decoder limits the depth of lists', () => {
   expect(() => decode(encodeValues([nest(tableDepthMax + 1)]))).toThrow(DecodeError);
 });
 
-it('damaged bytes give a DecodeError, or a value that can be encoded', () => {
+it('damaged bytes give a DecodeError, or a value that can be encoded', async () => {
   const items = fc.array(fc.constantFrom(...values), { minLength: 1, maxLength: 4 });
   const property = fc.property(items, fc.nat(), fc.nat(255), (list, at, byte) => {
     const bytes = encodeValues([list]);
@@ -145,5 +145,5 @@ it('damaged bytes give a DecodeError, or a value that can be encoded', () => {
     }
     expect(decode(encodeValues([value]))).toEqual(value);
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });

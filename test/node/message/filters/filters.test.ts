@@ -90,7 +90,7 @@ describe('an SQL filter', () => {
     expect(sql(write(max + 1))).toContain(problem);
   });
 
-  it('matches LIKE as a regular expression does', () => {
+  it('matches LIKE as a regular expression does', async () => {
     const piece = fc.constantFrom('', 'a', 'é', '😀', 'ab'.repeat(15));
     const pairs = fc.array(fc.tuple(piece, fc.constantFrom(null, null, '%', '%', '_', 'a')), { maxLength: 8 });
     const property = fc.property(pairs, (parts) => {
@@ -99,7 +99,7 @@ describe('an SQL filter', () => {
       const twin = new RegExp(`^${pattern.replace(/%+/g, '.*').replaceAll('_', '.')}$`, 'u');
       return run(sql(`'${subject}' LIKE '${pattern}'`)) === twin.test(subject);
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 
   it('does not backtrack in a long text', () => {

@@ -114,7 +114,7 @@ describe('a JMS selector', () => {
     expect(jms(write(max + 1))).toContain(problem);
   });
 
-  it('sees in a message of AMQP 0-9-1 what a client of AMQP 1.0 gets', () => {
+  it('sees in a message of AMQP 0-9-1 what a client of AMQP 1.0 gets', async () => {
     const id = fc.oneof(
       fc.string(),
       fc.uuid().map((uuid) => `urn:uuid:${uuid}`),
@@ -142,7 +142,7 @@ describe('a JMS selector', () => {
     };
     const seen = (subject: Subject) =>
       [...names, ...jmsFields.keys()].map((name) => subject.read({ kind: 'application', name }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.record(fields, { requiredKeys: [] }), (given) => {
         const payload = encodeProperties(given);
         const delivered = sectionsOf({ payload, propertiesStart: 0, bodyStart: payload.length });
@@ -275,9 +275,9 @@ it.each([
     erlang,
     `{ } [ ] , . {'not', {'-', {'in', {'like', {'ident',<<"n">>} <<"a">> <<" \\ 1 -1.5 true no_escape '`.split(' '),
   ],
-])('no selector as %s throws', (_, compile, parts) => {
+])('no selector as %s throws', async (_, compile, parts) => {
   const texts = fc.array(fc.constantFrom(...parts), { maxLength: 9 }).map((all) => all.join(' '));
-  fc.assert(
+  await fc.assert(
     fc.property(texts, (text) => void run(compile(text))),
     { numRuns: 2000 },
   );

@@ -169,7 +169,7 @@ test('a frame of zstd takes the memory of its content, and not that of its windo
   expect(unpack('zstd', repeatingZstd(3, 1_000), testLimits.unpackedBytesMax)).toEqual(Buffer.alloc(3_000));
 });
 
-test('whatever passes after damage is read, and is the same after compaction has written it again', () => {
+test('whatever passes after damage is read, and is the same after compaction has written it again', async () => {
   const sound = [
     ...Object.values(batches).map((text) => Buffer.from(text, 'base64')),
     ...Object.values(unusualBatches),
@@ -188,11 +188,11 @@ test('whatever passes after damage is read, and is the same after compaction has
     for (const record of records) expect(recordOf(messageOf(record, 's'), 0).value).toEqual(record.value);
   });
   const numRuns = rounds(300, 2_000);
-  fc.assert(property, { numRuns });
+  await fc.assert(property, { numRuns });
   expect(passed).toBeGreaterThan(numRuns / 20);
 });
 
-test('times keep all 64 bits when their records are joined in one batch', () => {
+test('times keep all 64 bits when their records are joined in one batch', async () => {
   const edges = [-latest - 1n, -1n, 0n, 2n ** 48n, 2n ** 53n - 1n, 2n ** 53n + 1n, latest];
   const time = fc.oneof(fc.constantFrom(...edges), fc.bigInt({ min: -latest, max: latest }));
   const property = fc.property(fc.array(time, { minLength: 1, maxLength: 4 }), (times) => {
@@ -203,7 +203,7 @@ test('times keep all 64 bits when their records are joined in one batch', () => 
     expect(batch.readBigInt64BE(35)).toBe(times.reduce((a, b) => (a > b ? a : b)));
     expect(readBatch(batch)!.map((record) => BigInt(record.time))).toEqual(times);
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });
 
 describe('a record as a message', () => {
@@ -245,7 +245,7 @@ describe('a record as a message', () => {
     expect(headersOf(messageOf(record, 's', 4_076))).toMatchObject({ 'x-kafka-key': 'customer-1', timestamp_in_ms: 5 });
   });
 
-  test('fits into the smallest frame with its offset, whatever its headers', () => {
+  test('fits into the smallest frame with its offset, whatever its headers', async () => {
     const name = fc.oneof(
       fc.constantFrom('content-type', 'message-id', 'type', 'app-id'),
       fc.string({ size: 'large' }),
@@ -255,6 +255,6 @@ describe('a record as a message', () => {
       const { propertiesStart, bodyStart } = withStreamOffset(messageOf(withHeaders(headers), 's', 4_076), 7);
       expect(bodyStart - propertiesStart).toBeLessThanOrEqual(4_076);
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 });
