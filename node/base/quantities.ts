@@ -139,5 +139,5 @@ function readWrittenTime(text: string): Reading {
 export function readRetryAfter(text: string, now: number): number {
   if (/^\d+(\.\d+)?$/.test(text)) return Number(text) * 1000;
   const milliseconds = text.endsWith('GMT') ? Date.parse(text) - now : 0;
-  return milliseconds > 0 ? milliseconds : 0;
+  return Number.isNaN(milliseconds) ? 0 : Math.max(milliseconds, 0);
 }

@@ -267,7 +267,7 @@ export class Leases {
     for (; this.#at < this.#chunks.length; this.#at++, this.#slot = 0) {
       const chunk = this.#chunks[this.#at]!;
       const { words, start, end } = chunk;
-      let slot = this.#slot > start ? this.#slot : start;
+      let slot = Math.max(this.#slot, start);
       while (slot < end && words[slot * wordsPerLease + 3]! >= settledBit) slot++;
       if (slot === end) continue;
       this.#words = words;

@@ -200,6 +200,7 @@ test('times keep all 64 bits when their records are joined in one batch', async 
     const batch = writeBatch(records, 0);
     const raw = times.map((each, place) => rawRecord({ place, later: BigInt.asIntN(64, each - times[0]!) }));
     expect(batch.subarray(61)).toEqual(Buffer.concat(raw));
+    // biome-ignore lint/complexity/useMathMinMax: Math.max throws on a bigint.
     expect(batch.readBigInt64BE(35)).toBe(times.reduce((a, b) => (a > b ? a : b)));
     expect(readBatch(batch)!.map((record) => BigInt(record.time))).toEqual(times);
   });
