@@ -38,8 +38,7 @@ export type Command =
   | { readonly kind: 'judge'; readonly ledger: string };
 
 export type CommandResult =
-  | { readonly ok: true; readonly command: Command }
-  | { readonly ok: false; readonly error: string };
+  { readonly ok: true; readonly command: Command } | { readonly ok: false; readonly error: string };
 
 export const seedMax = 2 ** 32 - 1;
 const secondsMax = 7 * 24 * 3600;

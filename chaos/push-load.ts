@@ -88,7 +88,7 @@ export class PushLoad implements Load {
     const read = (connection: ChannelModel) => this.#readDeadLetters(connection);
     this.#reader = new Client(amqpConnector, () => urls[0]!, heartbeatSeconds, read);
     // A backlog may take long: messages are lost only if none of them arrives for a whole wait.
-    for (let left = Number.POSITIVE_INFINITY; judge.awaited.length < left; ) {
+    for (let left = Number.POSITIVE_INFINITY; judge.awaited.length < left;) {
       left = judge.awaited.length;
       await until(() => this.#hasAllDeadLetters && judge.awaited.length === 0, signal);
     }

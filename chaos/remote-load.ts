@@ -82,7 +82,7 @@ export class RemoteLoad implements Load {
     const unanswered = sum(await Promise.all(this.#publishers.map((publisher) => publisher.stop())));
     const awaited = () => sum(judges.map((judge) => judge.awaited.length));
     // A backlog may take long: messages are lost only if none of them arrives for a whole wait.
-    for (let left = Number.POSITIVE_INFINITY; awaited() < left; ) {
+    for (let left = Number.POSITIVE_INFINITY; awaited() < left;) {
       left = awaited();
       await until(() => awaited() === 0, signal);
     }

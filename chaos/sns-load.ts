@@ -170,7 +170,7 @@ export class SnsLoad implements Load {
     const queues = [...topics.flatMap((topic) => topic.queues), { name: deadLetters, isRaw: false }];
     try {
       // A backlog may take long: copies are lost only if none of them arrives for a whole wait.
-      for (let left = Number.POSITIVE_INFINITY; judge.awaited.length < left; ) {
+      for (let left = Number.POSITIVE_INFINITY; judge.awaited.length < left;) {
         left = judge.awaited.length;
         await until(() => Promise.all(queues.map(read)).then(() => judge.awaited.length === 0), signal);
       }

@@ -48,7 +48,7 @@ function steadyFile(file: DiskFile): DiskFile {
 function* piecesOf(buffers: readonly Uint8Array[]): Generator<{ parts: Uint8Array[]; bytes: number }> {
   let piece = { parts: [] as Uint8Array[], bytes: 0 };
   for (const buffer of buffers)
-    for (let at = 0; at < buffer.length; ) {
+    for (let at = 0; at < buffer.length;) {
       if (piece.bytes === pieceBytesMax) {
         yield piece;
         piece = { parts: [], bytes: 0 };

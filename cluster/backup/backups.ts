@@ -68,7 +68,7 @@ export class BackupService implements Backups {
     await (this.#noted ??= notePassingOn(disk).catch(() => {}));
     outbox.isHeld = false;
     const deadline = clock.now() + limits.backup.idleMilliseconds;
-    for (let seen = -1; passingProgress() !== 0 && passingProgress() !== seen && clock.now() < deadline; ) {
+    for (let seen = -1; passingProgress() !== 0 && passingProgress() !== seen && clock.now() < deadline;) {
       seen = passingProgress();
       await new Promise<void>((resolve) => clock.after(limits.feed.queryMilliseconds, resolve));
     }

@@ -187,7 +187,7 @@ export class Cuts {
     const machine = createMachine(replica.id) as ShardMachine;
     const restoring = machine.restoring();
     const work = background.begin();
-    for (let steps = 0; pieces.length > 0; ) {
+    for (let steps = 0; pieces.length > 0;) {
       restoring.add(pieces.shift()!, pieces.length === 0);
       while (restoring.step()) if (++steps % restoreSteps === 0) await work.rest();
     }

@@ -167,7 +167,7 @@ function newMessage(
 }
 
 function* recordsIn(bytes: Buffer): Generator<Item> {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const records: StreamRecord[] = [];
     try {
       at = readBlock(bytes, at, 0, (record) => records.push(record));

@@ -79,7 +79,7 @@ function* groupStates(
 ): Generator<ReaderState> {
   yield { kind: 'group', group: name, last, next };
   for (const rows of chunksOf([...group.consumers.keys()])) yield { kind: 'consumers', group: name, rows };
-  for (let from: EntryId = [0, 0]; ; ) {
+  for (let from: EntryId = [0, 0]; ;) {
     const [found] = group.pending.list(from, rowsMax);
     const rows = found
       .filter(({ id }) => id[1] < end)

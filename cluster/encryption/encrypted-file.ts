@@ -164,7 +164,7 @@ class EncryptedFile implements DiskFile {
 
   /** Adds bytes to the last frame, and encrypts it whenever it is full. */
   #take(bytes: Buffer, frames: Buffer[]): void {
-    for (let from = 0; from < bytes.length; ) {
+    for (let from = 0; from < bytes.length;) {
       const part = bytes.subarray(from, from + frameBytes - this.#restBytes);
       from += part.length;
       this.#size += part.length;

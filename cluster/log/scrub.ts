@@ -79,7 +79,7 @@ export class Scrub {
   }
 
   async #pass(): Promise<void> {
-    for (let after = 0; !this.#stopped; ) {
+    for (let after = 0; !this.#stopped;) {
       const file = this.#context.files().find(({ sequence }) => sequence > after);
       if (file === undefined) break;
       after = file.sequence;
@@ -96,7 +96,7 @@ export class Scrub {
   }
 
   async #checkRun(group: GroupLog, run: Run): Promise<void> {
-    for (let slot = 0; slot < run.count && !this.#stopped && !run.file.doomed; ) {
+    for (let slot = 0; slot < run.count && !this.#stopped && !run.file.doomed;) {
       const locations: Location[] = [];
       let bytes = 0;
       for (; slot < run.count && (bytes === 0 || bytes + run.lengths[slot]! <= pieceBytes); slot++) {

@@ -164,7 +164,7 @@ class StateWriter {
   }
 
   async add(piece: Buffer): Promise<void> {
-    for (let from = 0; from < piece.length; ) {
+    for (let from = 0; from < piece.length;) {
       const part = piece.subarray(from, from + snapshotChunkBytes - this.#chunkFilled);
       this.#chunkChecksum = crc32(part, this.#chunkChecksum);
       this.#chunkFilled += part.length;

@@ -28,7 +28,7 @@ export const readRoute = (view: DataView, at: number): Destination[] | null =>
 /** Decodes the `length` numbers of `encodeRoute`. Null if they are malformed. */
 export function decodeRoute(length: number, numberAt: (index: number) => number): Destination[] | null {
   const route: Destination[] = [];
-  for (let i = 1; i < length; ) {
+  for (let i = 1; i < length;) {
     if (i + 2 >= length) return null;
     const [group, end] = [numberAt(i), i + 2 + numberAt(i + 1)];
     if (group === 0 || end > length) return null;

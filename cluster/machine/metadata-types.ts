@@ -23,12 +23,7 @@ export type * from './metadata/topic-types.ts';
 export type * from './metadata/topology-types.ts';
 
 export type MetadataCommand =
-  | TopologyCommand
-  | NodeCommand
-  | MemberCommand
-  | GroupCommand
-  | TenantCommand
-  | TopicCommand;
+  TopologyCommand | NodeCommand | MemberCommand | GroupCommand | TenantCommand | TopicCommand;
 
 /** Read-only view of a metadata machine's state, on the node's own replica. */
 export interface MetadataView extends TenantsView {

@@ -162,7 +162,7 @@ class TopicMatcher<T extends RoutingEntry> implements Matcher<T> {
   match(routingKey: string, _headers: HeaderLookup, into: T[]): void {
     this.#step++;
     this.#enter(this.#root);
-    for (let at = routingKey === '' ? -1 : 0; at >= 0; ) {
+    for (let at = routingKey === '' ? -1 : 0; at >= 0;) {
       const dot = routingKey.indexOf('.', at);
       const word = dot < 0 ? routingKey.slice(at) : routingKey.slice(at, dot);
       at = dot < 0 ? -1 : dot + 1;

@@ -60,7 +60,7 @@ export function splitBody(body: readonly Buffer[], bodyBytes: number): Buffer[][
   let part: Buffer[] = [];
   let room = Math.min(partBytesMax, bodyBytes);
   for (const piece of body)
-    for (let at = 0; at < piece.length; ) {
+    for (let at = 0; at < piece.length;) {
       if (room === 0) {
         parts.push(part);
         part = [];

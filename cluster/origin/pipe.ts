@@ -543,7 +543,7 @@ export class Pipe {
       return;
     }
     const lane = this.#atomic ?? this.#lane;
-    for (let done = 0; done < count; ) {
+    for (let done = 0; done < count;) {
       const builder = this.#batchForSettlements(lane);
       const now = Math.min(count - done, settlesPerBatch - builder.settles);
       builder.addSettle(operation, flags, consumer, first + done, now);

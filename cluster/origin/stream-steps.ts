@@ -72,8 +72,7 @@ export function encodeChunks(chunks: readonly (readonly StreamStep[])[]): string
 
 export function decodeChunks(pieces: readonly string[]): StreamStep[][] {
   type Row =
-    | [stream: number, isCostly: number, json: string]
-    | [stream: number, key: string, properties: string, body: string];
+    [stream: number, isCostly: number, json: string] | [stream: number, key: string, properties: string, body: string];
   const bytesOf = (text: string) => Buffer.from(text, 'base64');
   const stepOf = (row: Row): StreamStep =>
     row.length === 3

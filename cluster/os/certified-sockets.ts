@@ -80,7 +80,7 @@ const signedFields = (der: Buffer): Element[] => readElements(readElements(readE
 /** Splits DER into its top-level elements. */
 function readElements(der: Buffer): Element[] {
   const elements: Element[] = [];
-  for (let at = 0; at < der.length; ) {
+  for (let at = 0; at < der.length;) {
     const first = der[at + 1]!;
     const lengthBytes = first < 0x80 ? 0 : first & 0x7f;
     const start = at + 2 + lengthBytes;

@@ -76,7 +76,7 @@ class DirectFile implements DiskFile {
 
   async #read(offset: number, length: number): Promise<Buffer> {
     const bytes = Buffer.allocUnsafeSlow(length);
-    for (let filled = 0; filled < length; ) {
+    for (let filled = 0; filled < length;) {
       const skipped = (offset + filled) % blockBytes;
       // Read no more than is asked for: the scrub reads many small records, far apart.
       const wanted = Math.min(pieceBytes, Math.ceil((skipped + length - filled) / blockBytes) * blockBytes);

@@ -37,7 +37,7 @@ export class Answerer {
     const bodies: Buffer[][] = [[]];
     let left = frameBytes;
     for (const piece of pieces)
-      for (let at = 0; at < piece.length; ) {
+      for (let at = 0; at < piece.length;) {
         if (left === 0) {
           bodies.push([]);
           left = frameBytes;

@@ -216,7 +216,7 @@ export class Compactor {
       hasUnreadable ||= records === null;
       return records;
     };
-    for (let from = 0; from < end; ) {
+    for (let from = 0; from < end;) {
       const parts = this.#nextParts(pass, from);
       if (parts.length === 0) break;
       from = endOf(parts[parts.length - 1]!.part);
@@ -364,7 +364,7 @@ export class Compactor {
     const work = background.begin();
     const id = { group: pass.replica.group.id, range };
     const isCommitted = committedFilter(abortedIn(pass.decided.aborted, part.first, endOf(part)));
-    for (let next = first; ; ) {
+    for (let next = first; ;) {
       const records = await segments.read(id, pass.uid, next, 0, readBytes);
       if (records === null) throw new Interrupted();
       const [last] = records.slice(-1);

@@ -74,7 +74,7 @@ export async function readEntries(
   for (const { from, last } of linking === null
     ? [{ from: closed.from, last: end - 1 }]
     : neededEntries(closed, linking))
-    for (let first = from; first <= last; ) {
+    for (let first = from; first <= last;) {
       const entries = await readSome(log, group, first, last, readBytes);
       for (const entry of entries) {
         if (entry.kind !== 'data') continue;

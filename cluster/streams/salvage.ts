@@ -52,7 +52,7 @@ export class Salvage {
     const restoring = spare.restoring();
     const saved = await log.loadSnapshot(id, restoring).catch(failed);
     if (saved !== null) restoring.finish();
-    for (let next = (saved?.index ?? 0) + 1; next <= raft.lastIndex; ) {
+    for (let next = (saved?.index ?? 0) + 1; next <= raft.lastIndex;) {
       await nextTurn(clock);
       next += await readSome(log, id, next, raft.lastIndex, stepBytes)
         .then((entries) => applyAll(spare, entries))

@@ -130,7 +130,7 @@ export class SegmentFile {
   /** Reads all blocks, a few at a time. */
   async eachBlock(clock: Clock, visit: VisitBlock): Promise<void> {
     const turns = new Turns(1);
-    for (let first = 0; first < this.index.length; ) {
+    for (let first = 0; first < this.index.length;) {
       const rows = this.#rowsFrom(first, stepBytes);
       for (const block of await this.read(rows, turns)) await visit(block);
       first += rows.length;
@@ -141,7 +141,7 @@ export class SegmentFile {
   /** At least one row, and more while they have at most `bytesMax` bytes. */
   #rowsFrom(first: number, bytesMax: number): BlockRow[] {
     const rows: BlockRow[] = [];
-    for (let bytes = 0; first + rows.length < this.index.length; ) {
+    for (let bytes = 0; first + rows.length < this.index.length;) {
       const row = this.index.row(first + rows.length);
       bytes += row.bytes;
       if (bytes > bytesMax && rows.length > 0) break;

@@ -425,7 +425,7 @@ export function readBlock(bytes: Buffer, at: number, from: number, take: (record
   const view = viewOf(bytes);
   const firstTime = readBigEndian(view, at + 27);
   let offset = readBigEndian(view, at);
-  for (let record = at + blockHeadBytes; record < end; ) {
+  for (let record = at + blockHeadBytes; record < end;) {
     const next = record + view.getUint32(record, true);
     if (next <= record || next > end) throw new SegmentError('a record has a wrong length');
     const beforeBytes = view.getUint32(record + 16, true);

@@ -63,7 +63,7 @@ export class SegmentTimes {
     const length = (bytes.length - headBytes - sumBytes) / rowBytes;
     const uidOf = (row: number) => bytes.readUInt32LE(headBytes + row * rowBytes);
     let row = 0;
-    for (let high = length; row < high; ) {
+    for (let high = length; row < high;) {
       const middle = (row + high) >>> 1;
       if (uidOf(middle) < uid) row = middle + 1;
       else high = middle;

@@ -182,7 +182,7 @@ export function decodePiece(bytes: Buffer): StreamAnswer {
   const records: StreamRecord[] = [];
   const hasAborted = bytes[0] === answerKinds.withAborted;
   const blocksAt = pieceHeadBytes + (hasAborted ? 4 + bytes.readUInt32LE(pieceHeadBytes) : 0);
-  for (let at = blocksAt; at < bytes.length; ) at = readBlock(bytes, at, 0, (record) => records.push(record));
+  for (let at = blocksAt; at < bytes.length;) at = readBlock(bytes, at, 0, (record) => records.push(record));
   if (!hasAborted) return { records, next };
   return { records, next, aborted: JSON.parse(bytes.toString('utf8', pieceHeadBytes + 4, blocksAt)) };
 }

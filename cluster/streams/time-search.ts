@@ -85,7 +85,7 @@ class Search {
 
   async run(): Promise<TimeAnswer> {
     const { group, uid, target, first, next } = this.#question;
-    for (let from = first; from < next; ) {
+    for (let from = first; from < next;) {
       if (!this.#isOpen()) return null;
       const { asked } = await this.#step(() => ({ asked: this.#context.stretch({ group, uid, from, next, target }) }));
       const stretch = (await asked) ?? { first: from, end: next, peak: null };
@@ -112,12 +112,12 @@ class Search {
 
   /** Looks at the records with the offsets [first, end). Undefined: the search continues. */
   async #scan(first: number, end: number): Promise<TimeAnswer | undefined> {
-    for (let from = first; from < end; ) {
+    for (let from = first; from < end;) {
       // A stretch in the log is one row, and a larger read would take the entries of many.
       const piece = await this.#read(from, from === first ? 1 : readBytes);
       if (piece === null || piece.lostFrom !== undefined) return piece;
       const records = piece.records.filter(({ offset }) => offset < end);
-      for (let at = 0; at < records.length; ) {
+      for (let at = 0; at < records.length;) {
         if (!this.#isOpen()) return null;
         at = await this.#step(() => this.#look(records, at, from));
         if (this.#found !== null && this.#question.target !== 'highest') return this.#found;

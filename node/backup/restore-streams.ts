@@ -57,7 +57,7 @@ export async function restoreStreams(
   await inParallel(begun, stepsAtOnce, async (stream) => {
     const { first, next, lastTime, last } = stream;
     // The first request may only end the range of the last records.
-    for (let state = 'restoring'; state !== 'open'; ) {
+    for (let state = 'restoring'; state !== 'open';) {
       ({ state } = await target.step(nameOf(id, stream), { kind: 'open', first, next, lastTime, last }));
       if (state !== 'open' && state !== 'restoring')
         throw new BackupProblem(`${describe('stream', stream)} was deleted meanwhile: run the command again`);
@@ -120,7 +120,7 @@ async function loadRecords(job: StreamsJob, stream: SavedStream, begun: number):
   const name = nameOf(id, stream);
   const blocks = job.blocks(stream, begun);
   let position = begun;
-  for (let next = await blocks.next(); next.done !== true; ) {
+  for (let next = await blocks.next(); next.done !== true;) {
     const { length } = next.value;
     // The next piece is read while the cluster stores this one.
     [position, next] = await Promise.all([target.load(name, position, next.value), blocks.next()]);

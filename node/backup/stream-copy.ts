@@ -101,7 +101,7 @@ async function copySpan(
   { runs, spare, lost }: { runs: RecordRun[]; spare: Stored['spare']; lost: Span[] },
 ): Promise<boolean> {
   const readFrom = (first: number) => ahead(source.records(uid, first, span.end));
-  for (let [first, reading] = [span.first, readFrom(span.first)]; first < span.end; ) {
+  for (let [first, reading] = [span.first, readFrom(span.first)]; first < span.end;) {
     const read = await reading;
     if (read === null) return false;
     if (read.next < span.end) reading = readFrom(read.next);

@@ -35,7 +35,7 @@ export function committedBlocks({ aborted }: SavedStream): (bytes: Buffer, from:
   const isCommitted = committedFilter(aborted.toSorted((a, b) => a[1] - b[1]));
   return (bytes, from, end = Number.POSITIVE_INFINITY) => {
     const records: StreamRecord[] = [];
-    for (let at = 0; at < bytes.length; ) at = readBlock(bytes, at, 0, (record) => records.push(record));
+    for (let at = 0; at < bytes.length;) at = readBlock(bytes, at, 0, (record) => records.push(record));
     const kept = records
       .filter(({ offset, message }) => offset + offsetsOf(message) > from && offset < end)
       // Markers stay, so that Kafka's clients reach the end of a stream that ends with one.

@@ -103,7 +103,7 @@ async function* blocksOf(
 ): AsyncGenerator<Buffer> {
   const what = describe('stream', stream);
   const committed = committedBlocks(stream);
-  for (let from = Math.max(stream.first, position); from < stream.next; ) {
+  for (let from = Math.max(stream.first, position); from < stream.next;) {
     const read = await source.records(stream.uid, from, stream.next);
     if (read === null) throw new BackupProblem(`${what} was deleted there meanwhile`);
     if (read.isLost) left.push(lostRecords({ first: from, end: read.next }, what));

@@ -106,7 +106,7 @@ async function merge<T>(
   turns: Turns,
 ): Promise<T[]> {
   const merged: T[] = [];
-  for (let i = 0, j = 0; i < left.length || j < right.length; ) {
+  for (let i = 0, j = 0; i < left.length || j < right.length;) {
     if (merged.length % stepsPerLook === 0 && turns.isOver) await turns.next();
     const takesLeft = j === right.length || (i < left.length && compare(left[i]!, right[j]!) <= 0);
     merged.push(takesLeft ? left[i++]! : right[j++]!);

@@ -46,7 +46,7 @@ function addClass(pattern: Uint8Array, start: number, parts: Part[]): number {
 function matches(parts: readonly Part[], tail: number, name: Uint8Array): boolean {
   let next = 0;
   let afterStar = -1;
-  for (let at = 0, starEnd = 0; at < name.length; ) {
+  for (let at = 0, starEnd = 0; at < name.length;) {
     const part = parts[next++];
     if (part === null && next === tail) {
       if (name.length - at < parts.length - tail) return false;

@@ -49,7 +49,7 @@ export function readMoved(bytes: Buffer, series: string, first = 0): readonly Mo
 /** Whether a batch has more bytes than these beside its bodies. Reads no properties, and stops at the first malformed message. */
 export function hasMoreBesideBodies(bytes: Buffer, bytesMax: number): boolean {
   const reader = new ByteReader(bytes);
-  for (let bodyBytes = 0; reader.at < reader.end; ) {
+  for (let bodyBytes = 0; reader.at < reader.end;) {
     reader.take(reader.u32());
     reader.take(reader.u32());
     const length = reader.u32();

@@ -63,7 +63,7 @@ export class DeadLetterRoutes {
     };
     starts.forEach(follow);
     // The loop over a set also visits what is added meanwhile, but each of the two adds to the other.
-    for (let before = 0; before < queues.size + exchanges.size; ) {
+    for (let before = 0; before < queues.size + exchanges.size;) {
       before = queues.size + exchanges.size;
       for (const exchange of exchanges) {
         const alternate = this.#alternateOf(exchange);

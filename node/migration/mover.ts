@@ -44,7 +44,7 @@ export async function moveQueue(
   if (needsRequests(queue)) count = { ...count, ready: Math.max(1, count.ready) };
   // A consumer gets no answer for "empty", so it is used only while the counted messages are sure to come.
   let isCountExact = true;
-  for (let window = 1, left = count.ready; count.consumers === 0 && count.ready > 0 && !isStopped(); ) {
+  for (let window = 1, left = count.ready; count.consumers === 0 && count.ready > 0 && !isStopped();) {
     const wanted = Math.min(window, count.ready);
     const startedAt = performance.now();
     if (needsConsumer(queue) || (allowsConsumer(queue) && isCountExact && wanted > 1))
@@ -78,7 +78,7 @@ export function hasMark({ properties }: Delivery, mark: Mark): boolean {
 
 /** Stores and settles the requested messages, and returns their number. */
 async function moveWindow(source: AmqpSource, store: Store): Promise<number> {
-  for (let messages = 0; ; ) {
+  for (let messages = 0; ;) {
     const taken = await source.take(windowMax, batchBytes);
     if (taken.length === 0) return messages;
     await moveBatch(source, store, taken, { series: randomUUID(), first: 0 });

@@ -86,8 +86,7 @@ export interface DataFolder {
 }
 
 export type DataFolderResult =
-  | { readonly ok: true; readonly folder: DataFolder }
-  | { readonly ok: false; readonly error: string };
+  { readonly ok: true; readonly folder: DataFolder } | { readonly ok: false; readonly error: string };
 
 /** The log needs one of these files. */
 const manifestNames = ['manifest', 'manifest.copy'];

@@ -101,7 +101,7 @@ export class Siblings {
     const texts = await Promise.all(
       others.map(async (member) => {
         let text = '';
-        for (let next: Place | null | undefined; next !== null; ) {
+        for (let next: Place | null | undefined; next !== null;) {
           const question: MetricsQuestion = { path, query, ...(next === undefined ? {} : { next }) };
           const [answer] = await this.#ask('process.metrics', question, [member]);
           if (answer === undefined) return null;

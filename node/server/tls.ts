@@ -13,8 +13,7 @@ import { chainOf, type Read, readCertificates, readKey, readRevocations, toPem }
 
 /** `identity` is null if no port has TLS. `error`: a line for each problem, with key and file. */
 export type TlsResult =
-  | { readonly ok: true; readonly identity: TlsIdentity | null }
-  | { readonly ok: false; readonly error: string };
+  { readonly ok: true; readonly identity: TlsIdentity | null } | { readonly ok: false; readonly error: string };
 
 /** The settings that name the files of an identity. */
 interface FileKeys {

@@ -225,7 +225,7 @@ export class KafkaTopic {
 /** Reads only the heads of the batches, which must follow `first` without a gap. Kafka may cut the last batch: it does not count. */
 function offsetAfter(batches: Buffer, first: number): number {
   let offset = first;
-  for (let at = 0; at + batchHeadBytes <= batches.length; ) {
+  for (let at = 0; at + batchHeadBytes <= batches.length;) {
     const end = at + batchLength.end + batches.readUInt32BE(at + batchLength.at);
     if (end > batches.length) break;
     const found = Number(batches.readBigInt64BE(at));

@@ -227,7 +227,7 @@ const take = (...options: readonly Word[]) => [
 async function work(socket: RedisSocket, atOnce: number): Promise<number> {
   await socket.ask(['XGROUP', 'CREATE', streamKey, 'bench', 0]);
   const began = performance.now();
-  for (let done = 0; ; ) {
+  for (let done = 0; ;) {
     const streams = (await socket.ask(take('COUNT', atOnce))) as [string, [id: string][]][] | null;
     if (streams === null) return (1_000 * done) / (performance.now() - began);
     done += (await socket.ask(['XACK', streamKey, 'bench', ...streams[0]![1].map(([id]) => id)])) as number;

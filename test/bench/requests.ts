@@ -95,7 +95,7 @@ async function sqsSide(
       const { Failed } = await client.call('SendMessageBatch', { QueueUrl, Entries });
       if (Failed !== undefined && Failed.length > 0)
         throw new Error(`a message was refused: ${JSON.stringify(Failed)}`);
-      for (let received = 0; received < batch; ) {
+      for (let received = 0; received < batch;) {
         const wanted = { QueueUrl, MaxNumberOfMessages: batch - received, WaitTimeSeconds: 5 };
         const { Messages = [] } = await client.call('ReceiveMessage', wanted);
         if (Messages.length === 0) throw new Error('a message is missing');

@@ -226,7 +226,7 @@ async function fill(replica: Replica, messages: number): Promise<void> {
 }
 
 async function send(reader: SnapshotReader, staging: SnapshotStaging): Promise<void> {
-  for (let offset = 0, isOver = false; !isOver; ) {
+  for (let offset = 0, isOver = false; !isOver;) {
     const piece = await new Promise<Buffer>((resolve, reject) => {
       reader.read(offset, pieceBytes, (error, bytes, end) => {
         isOver = end;
@@ -265,7 +265,7 @@ async function measured(name: string, work: () => Promise<void>, load: () => voi
   let isOver = false;
   let resident = 0;
   const watch = async () => {
-    for (let [before, had] = [performance.now(), schedule.read()]; !isOver; ) {
+    for (let [before, had] = [performance.now(), schedule.read()]; !isOver;) {
       await turn();
       const [now, has] = [performance.now(), schedule.read()];
       const busy = has === null || had === null ? now - before : has.ran - had.ran;

@@ -166,7 +166,7 @@ async function replay(cluster: Cluster): Promise<Figures> {
   let bytes = 0;
   const before = process.cpuUsage();
   const began = performance.now();
-  for (let next = 0; ; ) {
+  for (let next = 0; ;) {
     const piece = await read(next);
     if (piece === null || piece.lostFrom !== undefined) throw new Error(`no record follows ${next - 1}`);
     if (piece.records.length === 0) break;
@@ -185,7 +185,7 @@ async function replay(cluster: Cluster): Promise<Figures> {
 }
 
 async function idle(cluster: Cluster, streams: number): Promise<Figures> {
-  for (let number = 0; number < streams; ) {
+  for (let number = 0; number < streams;) {
     const some = Array.from({ length: Math.min(200, streams - number) }, () => declare(cluster, `idle-${++number}`));
     await Promise.all(some);
   }

@@ -35,7 +35,7 @@ describe('one unsettled message in a hundred', () => {
     await publisher.declare(queue, { durable });
     await consumer.consume(queue);
     let settled = 0;
-    for (let sent = 0; sent < count; ) {
+    for (let sent = 0; sent < count;) {
       for (const end = sent + 40; sent < end; sent++) publisher.publish(queue, bodyOf(sent));
       expect(await cluster.until(() => consumer.delivered.length === sent, 10_000)).toBe(true);
       for (; settled < sent; settled++) {

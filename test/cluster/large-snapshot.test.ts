@@ -27,7 +27,7 @@ test('is restored in steps, also after the replica died between them, while othe
   const late = followersOf(cluster, queue.shard)[0]!;
   const publisher = new Publisher();
   cluster.kill(late.node);
-  for (let done = 0; done < messages; ) {
+  for (let done = 0; done < messages;) {
     for (let i = 0; i < 1_000; i++, done++) publisher.publish(leader, queue, `${done + 1}`);
     await cluster.until(() => publisher.confirmedTags.size === done, 10_000);
   }

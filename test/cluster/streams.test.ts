@@ -123,7 +123,7 @@ describe('records that no node has', () => {
     /** Reads everything, past the gaps. A node notices damage when it reads. */
     const readAround = async (node: number) => {
       const [gaps, found] = [[] as unknown[], [] as number[]];
-      for (let next = 0; next < 300; ) {
+      for (let next = 0; next < 300;) {
         const answer = await ask(node, stream, next);
         if (answer?.lostFrom !== undefined) gaps.push([answer.lostFrom, answer.next]);
         else found.push(...answer!.records.map(({ offset }) => offset));
@@ -160,7 +160,7 @@ describe('records that no node has', () => {
     for (const node of [1, 2]) damage(node, [2]);
     const answers: StreamAnswer[] = [];
     const read = async () => {
-      for (let next = 0; next < 300; ) {
+      for (let next = 0; next < 300;) {
         const answer = await ask(1, stream, next);
         answers.push(answer);
         if (answer?.lostFrom !== undefined) return;

@@ -76,7 +76,7 @@ async function missing(): Promise<string[]> {
 }
 
 let wrong = ['nothing was asked'];
-for (const until = performance.now() + millisecondsMax; wrong.length > 0 && performance.now() < until; ) {
+for (const until = performance.now() + millisecondsMax; wrong.length > 0 && performance.now() < until;) {
   wrong = await missing().catch((error: Error) => [error.message]);
   if (wrong.length > 0) await sleep(pollMilliseconds);
 }

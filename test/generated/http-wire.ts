@@ -102,7 +102,7 @@ function readAnswer(bytes: Buffer): WireAnswer {
     return { status, head, body: bytes.toString('utf8', bodyAt), isWhole: bytes.length >= bodyAt + length };
   }
   const chunks: Buffer[] = [];
-  for (let at = bodyAt; ; ) {
+  for (let at = bodyAt; ;) {
     const start = bytes.indexOf('\r\n', at) + 2;
     const size = start < at ? Number.NaN : Number.parseInt(bytes.toString('latin1', at, start), 16);
     const isWhole = size === 0 || head.includes('text/event-stream');

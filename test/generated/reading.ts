@@ -47,7 +47,7 @@ export async function readEverything(bench: Bench): Promise<Map<string, number>>
 async function readByHttp(bench: Bench, { vhost, name, type }: Queue) {
   const path = `/api/queues/${encodeURIComponent(vhost)}/${encodeURIComponent(name)}/messages?count=${messagesMax}`;
   let [count, end] = [0, 0];
-  for (let offset = 'first'; ; ) {
+  for (let offset = 'first'; ;) {
     const page = type === 'stream' ? `${path}&offset=${offset}` : path;
     const { status, headers, text } = await whenAvailable(() => bench.ask('GET', page));
     // The queue may have expired, or belong to a connection.

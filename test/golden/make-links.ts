@@ -15,7 +15,7 @@ export async function makeLinks(release: string): Promise<void> {
   };
   await started(1, 1, { streams }, { ...withStreams, streams: { ...withStreams.streams, rangeBytesMax: 300_000 } });
   const [busy, quiet] = [await declare(1, 'busy'), await declare(1, 'quiet')];
-  for (let number = 0; number < busyRecords; ) {
+  for (let number = 0; number < busyRecords;) {
     // Records that are published together make few extents, so they are linked.
     const next = number % 100 === 70 ? number + 1 : number - (number % 10) + 10;
     await publish(1, busy, number, next, busyBytes(number));

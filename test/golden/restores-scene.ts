@@ -47,7 +47,7 @@ function toolsOf(world: DoorWorld, place: Place) {
     async offsetsIn(name: string) {
       const { group, uid } = targetOf(name);
       const offsets: number[] = [];
-      for (let from = 0; from < 6; ) {
+      for (let from = 0; from < 6;) {
         const read = new Promise<StreamAnswer>((done) =>
           cluster.readStream(group, uid, from, 2 ** 20, () => true, done),
         );

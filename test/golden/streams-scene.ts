@@ -94,7 +94,7 @@ export async function stopAndKeep(node: LocalNode, folder: string): Promise<void
 /** Returns the batches of a topic's first partition. */
 export async function fetchBatches(client: KafkaSpeaker, name: string): Promise<Buffer[]> {
   const found: Buffer[] = [];
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const partitions = [
       {
         partition: 0,

@@ -17,7 +17,7 @@ export function bodyOf(id: string): Buffer {
   const body = Buffer.allocUnsafe(Math.max(bytes, id.length + 1));
   const head = body.write(`${id}\n`, 'latin1');
   let from = Math.imul(sequence, 7919) % 32_768;
-  for (let at = head; at < body.length; ) {
+  for (let at = head; at < body.length;) {
     at += noise.copy(body, at, from);
     from = 0;
   }

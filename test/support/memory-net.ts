@@ -183,7 +183,7 @@ export function createMemoryNetwork(clock: Clock, random: Random, options: Memor
       if (sent !== undefined) clock.soon(() => this.process.alive && sent());
       const bytes = Buffer.concat(buffers);
       this.#writtenBytes += bytes.length;
-      for (let start = 0; start < bytes.length; ) {
+      for (let start = 0; start < bytes.length;) {
         const end = Math.min(bytes.length, start + 1 + random.integer(128 * 1024));
         this.peer.#arrive({ kind: 'data', bytes: bytes.subarray(start, end), due: this.#due(end - start) });
         start = end;

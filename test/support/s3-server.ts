@@ -71,7 +71,7 @@ export async function startS3(): Promise<S3Server> {
     },
   };
   let problem: unknown;
-  for (const began = performance.now(); end === null && performance.now() - began < startMillisecondsMax; ) {
+  for (const began = performance.now(); end === null && performance.now() - began < startMillisecondsMax;) {
     try {
       await server.createBucket('started');
       return server;

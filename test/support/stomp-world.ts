@@ -70,7 +70,7 @@ export class Script extends MemoryClient {
 
   /** The node writes whole frames. */
   protected receive(bytes: Buffer): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       if (bytes[at] === 10) {
         this.heartbeats++;
         at++;

@@ -122,7 +122,7 @@ export async function read(
 /** The bodies of all records from an offset on, which must follow each other. */
 export async function readAll(node: number, stream: { group: number; uid: number }, from = 0): Promise<string[]> {
   const bodies: string[] = [];
-  for (let next = from; ; ) {
+  for (let next = from; ;) {
     const { records, next: after } = await read(node, stream, next);
     if (records.length === 0) return bodies;
     for (const { offset, message } of records) {

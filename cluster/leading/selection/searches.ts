@@ -271,7 +271,7 @@ export class Searches {
    * would keep it behind whenever an offer is made. False if the budget ends before that.
    */
   #run(first: Step): boolean {
-    for (let step: Step | null = first; step?.reading === 0; ) {
+    for (let step: Step | null = first; step?.reading === 0;) {
       if (!step.run(this.#host.budget)) return false;
       this.#end(step);
       step = this.#continue(step);

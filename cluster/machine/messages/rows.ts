@@ -82,7 +82,7 @@ export class RowFifo {
     for (; chunk !== null && before >= chunk.rows; chunk = chunk.next) before -= chunk.rows;
     for (let left = max; chunk !== null && left > 0; chunk = chunk.next) {
       const { words, end } = chunk;
-      for (let at = chunk.start; at < end && left > 0; ) {
+      for (let at = chunk.start; at < end && left > 0;) {
         const next = at + headWords + words[at + 2]!;
         if (before > 0) before--;
         else {

@@ -87,7 +87,7 @@ function evenOut(
     }
     const end = reached.find((node) => count(node) <= count(start) - 2);
     if (end === undefined) continue;
-    for (let node = end; node !== start; ) {
+    for (let node = end; node !== start;) {
       const step = from.get(node)!;
       led.get(step.node)!.delete(step.group);
       led.get(node)!.add(step.group);

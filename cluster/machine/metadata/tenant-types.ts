@@ -105,8 +105,7 @@ export interface TopicPermissionRecord {
 
 /** A change of one access key. `renew` seals a key anew; if the key is gone, it stays so. */
 export type KeyChange =
-  | ({ readonly kind: 'add' | 'renew' } & AccessKey)
-  | { readonly kind: 'remove'; readonly id: string };
+  ({ readonly kind: 'add' | 'renew' } & AccessKey) | { readonly kind: 'remove'; readonly id: string };
 
 export type AccessCommand =
   /** Creates a user, or changes one. Value of the result: its uid. */

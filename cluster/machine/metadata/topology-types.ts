@@ -22,13 +22,7 @@ export type ArgumentValue =
 export type Arguments = { readonly [name: string]: ArgumentValue };
 
 export type RoutingType =
-  | 'direct'
-  | 'fanout'
-  | 'topic'
-  | 'headers'
-  | 'x-modulus-hash'
-  | 'x-consistent-hash'
-  | 'x-jms-topic';
+  'direct' | 'fanout' | 'topic' | 'headers' | 'x-modulus-hash' | 'x-consistent-hash' | 'x-jms-topic';
 /** An exchange of type `x-delayed-message` routes like one of the type that its argument `x-delayed-type` names. */
 export type ExchangeType = RoutingType | 'x-delayed-message';
 

@@ -217,7 +217,7 @@ export class Elements {
       const words = writable(chunk);
       const wordOf = (at: number) => Math.min(end, start + ((positions[at] ?? position) - first) * width);
       chunk.end = wordOf(next);
-      for (let w = chunk.end; w < end; ) {
+      for (let w = chunk.end; w < end;) {
         this.#count(words, w, -1);
         removed(elementAt(words, w));
         const until = wordOf(++next);

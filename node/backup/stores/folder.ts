@@ -72,7 +72,7 @@ async function replaceFile(path: string, pieces: readonly Uint8Array[], signal: 
   try {
     await withFile(temporary, 'wx', async (file) => {
       // A write can be short. Only the next one tells why.
-      for (let rest = skipBytes(pieces, 0); rest.length > 0; )
+      for (let rest = skipBytes(pieces, 0); rest.length > 0;)
         rest = skipBytes(rest, (await file.writev(rest)).bytesWritten);
       signal.throwIfAborted();
       await file.sync();

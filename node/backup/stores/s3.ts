@@ -86,7 +86,7 @@ export function openBucket(location: string, options: StoreOptions): ObjectStore
       const objects: StoredObject[] = [];
       const query = `delimiter=%2F&list-type=2&prefix=${encode(`${prefix}${folder}/`)}`;
       const asked = new Set<string>();
-      for (let next = ''; !asked.has(next) && asked.size < pagesMax; ) {
+      for (let next = ''; !asked.has(next) && asked.size < pagesMax;) {
         asked.add(next);
         const path = `${url.pathname}?${query}${next && `&${next}`}`;
         const page = await ask(`list ${folder}`, { method: 'GET', path }, (answer) => readPage(answer, prefix, folder));

@@ -82,7 +82,7 @@ export class Destination {
     this.isJustMeasured = false;
     const ways = new Map<Publication, Way>();
     const chosen: Forward[] = [];
-    for (let bytes = 0, copies = 0; bytes < bytesMax && copies < copiesMax && chosen.length < forwardedMax; ) {
+    for (let bytes = 0, copies = 0; bytes < bytesMax && copies < copiesMax && chosen.length < forwardedMax;) {
       const next = pending[first + chosen.length];
       if (next === undefined || (next.isHollow && chosen.length > 0)) break;
       const { publish, leaseOrdinal, position, fault } = next;

@@ -52,7 +52,7 @@ export class Spool {
   }
 
   add(bytes: Buffer): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       if (this.#tailBytes === 0) this.#tail = this.#spare.pop() ?? Buffer.allocUnsafe(this.#run.node.blocks.blockBytes);
       const copied = bytes.copy(this.#tail, this.#tailBytes, at);
       at += copied;

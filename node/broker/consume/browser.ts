@@ -104,7 +104,7 @@ export class Browser {
     // The page of a deleted queue is empty.
     if (page === null || cluster.metadata.queueByUid(queue.uid) === undefined) throw unavailable(queue);
     const { messages } = page as WaitingPage;
-    for (let at = 0, end = 0; at < messages.length; ) {
+    for (let at = 0, end = 0; at < messages.length;) {
       if (!this.#takesMore) return false;
       const { index } = messages[at]!;
       while (messages[end]?.index === index) end++;

@@ -314,7 +314,7 @@ export class Receiver {
   /** Reads the messages of a request, entry by entry, and answers it. */
   #read(receive: Receive): void {
     const { leases } = receive;
-    for (let isAnswered = true; isAnswered; ) {
+    for (let isAnswered = true; isAnswered;) {
       if (receive.isOver) return;
       const isFull = receive.bytes >= receive.bytesMax;
       if (isFull || receive.read === leases.length) {

@@ -130,7 +130,7 @@ export class Records {
 
   /** Yields no empty slice. `mayEnd`: only the first offset is known to exist. */
   async *#slices(first: number, next: number, mayEnd = false): AsyncGenerator<Entries, void> {
-    for (let from = first; ; ) {
+    for (let from = first; ;) {
       const slice = await this.#firstSlice(from, next, { knownUntil: mayEnd ? first + 1 : next });
       if (slice === null) return;
       from = slice.next;
@@ -142,7 +142,7 @@ export class Records {
   async #firstSlice(first: number, next: number, { knownUntil = next, shares = false } = {}): Promise<Slice | null> {
     const { reads } = this.#session.broker;
     const isWanted = () => this.#session.isOpen;
-    for (let from = first; from < next; ) {
+    for (let from = first; from < next;) {
       const bytes = reads.isCrowded ? 0 : (next - from) * this.#recordBytes;
       const piece = await this.#read(from, Math.min(pieceBytesMax, Math.max(pieceBytesMin, bytes)));
       if (piece === null || (piece.next === from && from >= knownUntil)) break;

@@ -140,7 +140,7 @@ export class SessionEntries implements BrokerEntries {
     let operation = this.#operationOf(request as EntryRequest);
     let until = clock.now() + deadlineMilliseconds;
     let ticket: number | undefined;
-    for (let attempt = 0; clock.now() < until; ) {
+    for (let attempt = 0; clock.now() < until;) {
       const done = await this.#run({ ...job, operation });
       if (done === null) return null;
       const answer: EntryAnswer<Kind> = JSON.parse(done.result!.text!);

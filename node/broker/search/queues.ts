@@ -75,7 +75,7 @@ async function searchEntry(
   const { uid, shard } = queue;
   let storedAt: Promise<number | null | undefined> | undefined;
   const readTime = () => (storedAt ??= step.wait<number | null>((done) => cluster.entryTime(shard, index, done)));
-  for (let at = 0; at < waiting.length; ) {
+  for (let at = 0; at < waiting.length;) {
     const ordinals = waiting.slice(at).map(({ ordinal }) => ordinal);
     const views = await step.wait<MessageViews>((done, isWanted) =>
       cluster.readMessages(shard, index, ordinals, isWanted, done),

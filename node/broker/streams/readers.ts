@@ -168,7 +168,7 @@ export class StreamReaders {
     const { clock } = this.#broker;
     const began = clock.now();
     let left = recordsPerTurnMax;
-    for (let isMoving = true; isMoving && left > 0; ) {
+    for (let isMoving = true; isMoving && left > 0;) {
       isMoving = false;
       for (const reader of [...this.#readers.values()]) {
         const count = reader.deliver(Math.min(left, recordsAtOnceMax));

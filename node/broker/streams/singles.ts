@@ -69,7 +69,7 @@ function fill(slice: Slice, { offset, time, message }: StreamRecord, body: Buffe
   const { payload, propertiesStart } = message;
   const { itemsMax = sliceItemsMax } = terms;
   const stored = new StoredRecords(payload, propertiesStart, body, terms.limits.unpackedBytesMax, unpackShared);
-  for (const { scan } = stored; stored.next(); ) {
+  for (const { scan } = stored; stored.next();) {
     const own = offset + stored.place;
     if (own < slice.next) continue;
     if (terms.until !== undefined && own >= terms.until) return true;

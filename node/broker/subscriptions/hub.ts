@@ -210,7 +210,7 @@ export class Hub implements ChannelContext {
   async #beginWaiting(): Promise<void> {
     const { clock } = this.#broker;
     this.#isAsking = true;
-    for (let isBusy = false; this.#waiting.length > 0; ) {
+    for (let isBusy = false; this.#waiting.length > 0;) {
       // One question serves all filters of a packet.
       await new Promise<void>((done) => (isBusy ? clock.after(gatherMilliseconds, done) : clock.soon(done)));
       const waiting = this.#waiting.splice(0);
@@ -280,7 +280,7 @@ export class Hub implements ChannelContext {
     kind: ChannelKind,
     channel: string,
   ): Generator<{ readonly count: number; readonly work: number; readonly isWhole: boolean }> {
-    for (let verdicts: Verdicts | undefined, isWhole = false; !isWhole; ) {
+    for (let verdicts: Verdicts | undefined, isWhole = false; !isWhole;) {
       const found = this.#find(kind, channel, Number.MAX_SAFE_INTEGER, verdicts);
       ({ verdicts, isWhole } = found);
       let count = 0;

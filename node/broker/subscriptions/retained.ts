@@ -126,7 +126,7 @@ export class Retained {
     const messages: StoredMessage[] = [];
     const isWanted = () => this.#session.isOpen;
     const values = page.values.toSorted((a, b) => a.index - b.index);
-    for (let at = 0; at < values.length; ) {
+    for (let at = 0; at < values.length;) {
       const { index } = values[at]!;
       const ordinals = ordinalsOfEntry(values, at);
       const views = await new Promise<MessageViews>((done) =>

@@ -60,7 +60,7 @@ export const cluster: Programs = {
     let state = (await node.ask(path, count === undefined ? {} : change)).value as Replication;
     const wanted = count === undefined ? state.replication : Number(count);
     const until = performance.now() + waitMilliseconds;
-    for (let shown = 0; state.replication === wanted && state.pending > 0 && performance.now() < until; ) {
+    for (let shown = 0; state.replication === wanted && state.pending > 0 && performance.now() < until;) {
       if (!isJson && state.pending !== shown) printer.note(replicationText(state));
       shown = state.pending;
       await sleep(lookMilliseconds);

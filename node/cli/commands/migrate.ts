@@ -179,7 +179,7 @@ class Migration {
     await this.#import('missing');
     if (this.#isRescue) this.#streamsLeft = await rescueStreams(this.#rescue, true);
     this.#activeAt = this.#unsureAt = performance.now();
-    for (let answeredAt = this.#activeAt; ; ) {
+    for (let answeredAt = this.#activeAt; ;) {
       const before = this.#moves.moved;
       try {
         if (await this.#runRound()) return;

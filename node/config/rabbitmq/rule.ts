@@ -8,9 +8,7 @@ import type { Key } from '../../settings/index.ts';
  * `error`: why the value is wrong, or why a node must not start without the key's effect, and what to do.
  */
 export type Reading =
-  | { readonly sets: readonly (readonly [Key, string])[] }
-  | { readonly unused: string }
-  | { readonly error: string };
+  { readonly sets: readonly (readonly [Key, string])[] } | { readonly unused: string } | { readonly error: string };
 
 /** The other keys and settings, for rules that depend on them. */
 export interface Others {

@@ -235,7 +235,7 @@ export class Content implements PublishRequest {
 
   /** Appends to the kept bytes; earlier ones do not move. */
   #copy(piece: Buffer, kept: Buffer[]): void {
-    for (let at = 0; at < piece.length; ) {
+    for (let at = 0; at < piece.length;) {
       if (this.#roomUsed === this.#room.length) {
         const wanted = Math.max(keptBytesMin, piece.length - at, this.heldBytes);
         this.#room = Buffer.allocUnsafeSlow(Math.min(this.bodyBytes - this.heldBytes, wanted, keptBytesMax));

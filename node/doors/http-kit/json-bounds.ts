@@ -28,7 +28,7 @@ export function* measureJson(bytes: Buffer, bounds: JsonBounds): Generator<void,
 
 /** Like `measureJson`, for texts of a few megabytes at most. */
 export function exceededBound(bytes: Buffer, bounds: JsonBounds): keyof JsonBounds | null {
-  for (const steps = measureJson(bytes, bounds); ; ) {
+  for (const steps = measureJson(bytes, bounds); ;) {
     const { done, value } = steps.next();
     if (done === true) return value;
   }

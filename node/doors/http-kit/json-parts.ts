@@ -84,7 +84,7 @@ export class JsonParts {
     if (bytes[at] !== code.objectStart) throw new Malformed();
     at = this.#afterSpace(at + 1);
     if (bytes[at] === code.objectEnd) return this.#ended(at, fields);
-    for (let namesBytes = 0; ; ) {
+    for (let namesBytes = 0; ;) {
       if (this.#turns.isOver) await this.#turns.next();
       if (bytes[at] !== code.quote) throw new Malformed();
       const nameEnd = this.#textEnd(at);
@@ -127,7 +127,7 @@ export class JsonParts {
     const bytes = this.#bytes;
     let at = this.#afterSpace(start + 1);
     if (bytes[at] === code.listEnd) return;
-    for (let items: Part[] = []; ; ) {
+    for (let items: Part[] = []; ;) {
       const end = await this.#valueEnd(at);
       items.push({ start: at, end });
       const isLast = bytes[end] === code.listEnd;

@@ -109,7 +109,7 @@ function describeFound(text: string, at: number, place: Place): string {
 
 /** Returns the offset after a string's closing quote, or the problem in the string. */
 function textEnd(text: string, start: number): number | JsonProblem {
-  for (let at = start + 1; ; ) {
+  for (let at = start + 1; ;) {
     at = endOf(plainText, text, at);
     const character = text[at];
     if (character === '"') return at + 1;

@@ -19,7 +19,7 @@ export class LongText {
   /** Yields the text, some of it at a time. No character is divided. */
   *pieces(): Generator<string> {
     const bytes = this.#bytes;
-    for (let start = 0; start < bytes.length; ) {
+    for (let start = 0; start < bytes.length;) {
       let end = Math.min(bytes.length, start + pieceBytes);
       if (this.#encoding === 'utf8') while (end < bytes.length && (bytes[end]! & 0xc0) === 0x80) end--;
       yield bytes.toString(this.#encoding, start, end);

@@ -40,7 +40,7 @@ export class Handshakes {
     const waiting = this.#waiting;
     const finish = this.#virtualTime + bytes;
     let place = 0;
-    for (let end = waiting.length; place < end; ) {
+    for (let end = waiting.length; place < end;) {
       const middle = (place + end) >>> 1;
       if (waiting[middle]!.finish <= finish) place = middle + 1;
       else end = middle;

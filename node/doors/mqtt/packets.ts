@@ -78,7 +78,7 @@ export class PacketReader {
   }
 
   #split(bytes: Buffer): void {
-    for (let at = 0; at < bytes.length && !this.#isStopped; ) {
+    for (let at = 0; at < bytes.length && !this.#isStopped;) {
       let start = at + 1;
       let length = 0;
       for (let byte = 0x80, shift = 0; byte >= 0x80; shift += 7) {

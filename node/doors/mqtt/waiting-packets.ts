@@ -84,7 +84,7 @@ export class WaitingPackets {
   }
 
   #move(output: OutputBuffer | null, bytes: number): void {
-    for (let left = bytes; left > 0; ) {
+    for (let left = bytes; left > 0;) {
       const buffer = this.#buffer;
       const count = Math.min(left, buffer.length - this.#at);
       if (count >= referencedBytesMin) output?.refer(buffer.subarray(this.#at, this.#at + count));

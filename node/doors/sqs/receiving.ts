@@ -79,7 +79,7 @@ async function receiveNew(
 ): Promise<readonly LeasedMessage[]> {
   const tried = new Set<string>();
   const { version } = context.admin.metadata.access;
-  for (let until = context.wall() + request.waitMilliseconds; ; ) {
+  for (let until = context.wall() + request.waitMilliseconds; ;) {
     const left = Math.max(0, until - context.wall());
     const received = await client.receive({ ...request, waitMilliseconds: left }, caller.signal);
     if (context.admin.metadata.access.version !== version) await checkAccess(context, caller, queue, client, received);

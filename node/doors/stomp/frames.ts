@@ -81,7 +81,7 @@ export class FrameReader {
 
   /** The chunk must never change. */
   push(chunk: Buffer): void {
-    for (let at = 0; at < chunk.length && !this.#isStopped; )
+    for (let at = 0; at < chunk.length && !this.#isStopped;)
       at = this.#frame === null ? this.#readHead(chunk, at) : this.#readBody(this.#frame, chunk, at);
   }
 

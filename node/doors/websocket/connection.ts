@@ -205,7 +205,7 @@ export class WebSocketConnection implements Connection, Sender {
 
   #deliver(): void {
     let whole = 0;
-    for (let bytes = 0; bytes < pieceBytes && whole < this.#messages.length && !this.#isPaused; ) {
+    for (let bytes = 0; bytes < pieceBytes && whole < this.#messages.length && !this.#isPaused;) {
       const message = this.#messages[whole]!;
       const start = this.#offset;
       this.#offset += pieceBytes;

@@ -128,7 +128,7 @@ function read(properties: Buffer) {
 function fieldsIn(properties: Buffer): Map<string, Buffer> {
   const fields = new Map<string, Buffer>();
   if (!scan.scan(properties, 0, properties.length) || scan.headersStart < 0) return fields;
-  for (const reader = new ByteReader(properties, scan.headersStart + 4, scan.headersEnd); !reader.isDone; ) {
+  for (const reader = new ByteReader(properties, scan.headersStart + 4, scan.headersEnd); !reader.isDone;) {
     const [name, start] = [reader.shortString(), reader.at];
     skipValue(reader);
     fields.set(name, properties.subarray(start, reader.at));

@@ -56,7 +56,7 @@ export class ReceivedMessage implements Parts {
     this.#valuesMax = valuesMax;
     const decoder = new Decoder(bytes, start, end, valuesMax);
     const framing: Buffer[] = [];
-    for (let last = 0, left = sectionsBytesMax; decoder.at < end; ) {
+    for (let last = 0, left = sectionsBytesMax; decoder.at < end;) {
       const { at } = decoder;
       const section = readSectionCode(decoder);
       // rhea writes the footer before the body.

@@ -86,7 +86,7 @@ const readEntries = (reader: ByteReader): [string, Value][] =>
 
 function readAll<T>(reader: ByteReader, read: () => T): T[] {
   const all: T[] = [];
-  for (const end = reader.u32() + reader.at; reader.at < end && !reader.failed; ) all.push(read());
+  for (const end = reader.u32() + reader.at; reader.at < end && !reader.failed;) all.push(read());
   return all;
 }
 

@@ -40,7 +40,7 @@ export const createRecordFormat = (limits: BatchLimits): RecordFormat => ({
     const records: KeyedRecord[] = [];
     let headersLeft = batchHeadersMax(limits);
     const stored = new StoredRecords(payload, propertiesStart, bodyOf(message), limits.unpackedBytesMax);
-    for (const { scan } = stored; stored.next(); ) {
+    for (const { scan } = stored; stored.next();) {
       headersLeft -= scan.headerCount;
       // Headers are copied as they are, so damaged ones would spoil the batch that they join.
       if (headersLeft < 0 || !scan.hasExactHeaders()) return null;

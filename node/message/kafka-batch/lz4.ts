@@ -79,7 +79,7 @@ function isContentRight(frame: Buffer, content: Buffer): boolean {
 
 /** Repetitions may reach back to `first` of the output. */
 function unpackBlock(bytes: Buffer, start: number, end: number, output: Unpacked, first: number): boolean {
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const token = bytes[at++]!;
     let literals = token >>> 4;
     for (let byte = literals === 15 ? 255 : 0; byte === 255 && at < end; literals += byte) byte = bytes[at++]!;

@@ -71,7 +71,7 @@ export class RecordScan {
 export function readHeaders(encoded: Buffer, max: number): Header[] {
   const reader = new VarintReader(encoded);
   const headers: Header[] = [];
-  for (const count = Math.min(max, reader.signed32()); headers.length < count; ) {
+  for (const count = Math.min(max, reader.signed32()); headers.length < count;) {
     const header = [reader.sized()?.toString('utf8') ?? '', reader.sized()] as const;
     if (reader.failed) break;
     headers.push(header);

@@ -15,7 +15,7 @@ const expansionMax = 32;
 /** False if the bytes are damaged, or the output has no room. */
 export function unpackSnappy(bytes: Buffer, output: Unpacked): boolean {
   if (!bytes.subarray(0, javaHead.length).equals(javaHead)) return unpackBlock(bytes, output);
-  for (let at = javaHeadBytes; at < bytes.length; ) {
+  for (let at = javaHeadBytes; at < bytes.length;) {
     if (at + 4 > bytes.length) return false;
     const end = at + 4 + bytes.readUInt32BE(at);
     if (end > bytes.length || !unpackBlock(bytes.subarray(at + 4, end), output)) return false;

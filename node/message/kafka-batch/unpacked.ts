@@ -36,7 +36,7 @@ export class Unpacked {
     const buffer = this.#buffer;
     if (end - start > loopBytesMax)
       buffer.set(new Uint8Array(source.buffer, source.byteOffset + start, end - start), this.length);
-    else for (let from = start, to = this.length; from < end; ) buffer[to++] = source[from++]!;
+    else for (let from = start, to = this.length; from < end;) buffer[to++] = source[from++]!;
     this.length += end - start;
   }
 

@@ -69,7 +69,7 @@ function readFrame(bytes: Buffer, start: number): Frame | null {
   const sizeBytes = [isSingleSegment ? 1 : 0, 2, 4, 8][descriptor >>> 6]!;
   const blocksAt = start + (isSingleSegment ? 5 : 6) + [0, 1, 2, 4][descriptor & 3]! + sizeBytes;
   let [at, bytesMax] = [blocksAt, 0];
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     if (at + 3 > bytes.length) return null;
     const head = bytes.readUIntLE(at, 3);
     const [kind, length] = [(head >>> 1) & 3, head >>> 3];

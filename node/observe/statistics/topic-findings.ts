@@ -29,7 +29,7 @@ export class TopicFindings {
     const { topics } = metadata;
     const candidates = [...this.#drifted];
     this.#unseen ??= allTopics(metadata);
-    for (let compared = 0; compared < comparedMax; ) {
+    for (let compared = 0; compared < comparedMax;) {
       const { done, value } = this.#unseen.next();
       if (done) {
         this.#unseen = null;

@@ -39,7 +39,7 @@ function recordOffsets(disk: MemoryDisk, path: string): number[] {
   const bytes = disk.contents(path);
   const salt = bytes.readUInt32LE(8);
   const offsets: number[] = [];
-  for (let at = bytes.readUInt16LE(6); ; ) {
+  for (let at = bytes.readUInt16LE(6); ;) {
     const header = readRecordHeader(bytes, viewOf(bytes), at, salt);
     if (header === null) return offsets;
     if (header.kind === RecordKind.entry) offsets.push(at);

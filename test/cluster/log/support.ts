@@ -210,7 +210,7 @@ export async function installed(staging: SnapshotStaging): Promise<Buffer> {
 /** Returns everything in a stream, in pieces of this size. */
 export async function drain(reader: SnapshotReader, bytesMax: number): Promise<Buffer> {
   const pieces: Buffer[] = [];
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const { bytes, end } = await new Promise<{ bytes: Buffer; end: boolean }>((resolve, reject) => {
       reader.read(offset, bytesMax, (error, piece, last) =>
         error === null ? resolve({ bytes: piece, end: last }) : reject(error),

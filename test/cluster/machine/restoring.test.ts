@@ -33,7 +33,7 @@ function loaded(): Script {
 /** Passes the bytes in pieces of `size`, continues as far as possible after each, and counts the steps. */
 function feed(restoring: Restoring, bytes: Buffer, size: () => number, between: () => void = () => {}): number {
   let steps = 0;
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = Math.min(bytes.length, at + size());
     restoring.add(bytes.subarray(at, end), end === bytes.length);
     at = end;

@@ -240,7 +240,7 @@ class Swarm {
       replica.pump();
     }
     const { network } = this.#world;
-    for (let at = 0; at < network.length; ) {
+    for (let at = 0; at < network.length;) {
       if (this.#paused.has(network[at]!.to)) at++;
       else {
         this.#world.deliver(at);

@@ -68,7 +68,7 @@ test('are whole wherever they are read, also those that came in parts', async ()
   };
   for (const { node } of cluster.nodes) {
     const found: typeof sent = [];
-    for (let from = 0; from < next; ) {
+    for (let from = 0; from < next;) {
       const { records, next: after } = await read(node, from);
       for (const { offset, message } of records) {
         const { payload, bodyStart, bodyEnd, before } = message;

@@ -90,7 +90,7 @@ async function publish(node: number, { group, uid }: Place, records: Stored): Pr
 /** Reads the whole stream through a node: offset, key and value of each record. */
 async function readAll(node: number, { group, uid }: Place): Promise<[number, string, string | null][]> {
   const found: [number, string, string | null][] = [];
-  for (let next = 0; ; ) {
+  for (let next = 0; ;) {
     let piece: StreamPiece | null | undefined;
     cluster.node(node).cluster.readStream(
       group,

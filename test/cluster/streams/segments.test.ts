@@ -64,7 +64,7 @@ async function overlap(state: (typeof states)[number], first: Action, second: Ac
 it.each(states.flatMap((state) => names.map((first) => [state, first] as const)))(
   'a segment, %s: %s overlaps with everything',
   async (state, first) => {
-    for (const second of names) for (let late = 0; await overlap(state, first, second, late); ) late++;
+    for (const second of names) for (let late = 0; await overlap(state, first, second, late);) late++;
   },
 );
 

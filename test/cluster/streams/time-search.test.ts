@@ -236,7 +236,7 @@ test('a search finds no record that compaction has removed', async () => {
   await cluster.clock.run(10_000);
   await untilIndexed();
   const left = new Set<number>();
-  for (let from = 0; from < next; ) {
+  for (let from = 0; from < next;) {
     const piece = await answerOf<StreamAnswer>((done) =>
       cluster.node(1).cluster.readStream(group, uid, from, 10_000, () => true, done),
     );

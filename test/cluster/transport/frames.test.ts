@@ -42,7 +42,7 @@ describe('frames', () => {
       const bytes = encode(frames);
       const chunks: Buffer[] = [];
       const chunkMax = [1 + random.integer(8), 1_000, 65_536, bytes.length][seed % 4]!;
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         const end = Math.min(bytes.length, at + 1 + random.integer(chunkMax));
         chunks.push(Buffer.from(bytes.subarray(at, end)));
         at = end;

@@ -33,7 +33,7 @@ test.each([
   await source.cut({ group, subject: 'streams' });
   await source.catalog();
   const reads: string[] = [];
-  for (let from = 0; from < 100; ) {
+  for (let from = 0; from < 100;) {
     const { blocks, next } = (await source.records(uid, from, 100))!;
     reads.push(`${from} ${blocks[0] ?? 'lost'}`);
     from = next;

@@ -158,7 +158,7 @@ export class OriginalStream implements Original {
     const { shard, uid, name } = stream;
     const { next } = await this.#status(stream);
     const ids = new Map<number, number>();
-    for (let from = 0; from < next; ) {
+    for (let from = 0; from < next;) {
       const start = from;
       const piece = await ask(this.#context, async (cluster) => {
         const answer = await new Promise<StreamAnswer>((done) =>

@@ -147,7 +147,7 @@ class CompactedStream {
 
   /** What was there at one moment: records that went never return, so two equal readings show it. */
   async #readAtOnce(node: number, until: Until) {
-    for (let before = ''; ; ) {
+    for (let before = ''; ;) {
       const found = await this.#read(node, until);
       const offsets = typeof found === 'string' ? '' : [...found.keys()].join();
       if (typeof found === 'string' || offsets === before) return found;
@@ -158,7 +158,7 @@ class CompactedStream {
   async #read(node: number, until: Until) {
     const { group, uid } = this.#place!;
     const found = new Map<number, { readonly key: string; readonly value: Value }>();
-    for (let next = 0; ; ) {
+    for (let next = 0; ;) {
       let answer: { readonly piece: StreamPiece | null } | undefined;
       this.#context.world.inProcess(node, (cluster) =>
         cluster.readStream(

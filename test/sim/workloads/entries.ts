@@ -368,7 +368,7 @@ class Group {
 
   /** Reads the rest; then each of the stream's `ids` must be acknowledged or pending. */
   *verify(ids: readonly string[]): Turn {
-    for (let read: Read = []; read !== null; ) {
+    for (let read: Read = []; read !== null;) {
       const asked = this.ask();
       [read] = (yield [`XREADGROUP GROUP ${this.name} last STREAMS ${this.stream.key} >`]) as [Read];
       for (const entry of read?.[0]?.[1] ?? []) this.delivered(entry, asked);

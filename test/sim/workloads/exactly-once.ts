@@ -142,7 +142,7 @@ class Pipeline implements RunningWorkload, Ledger {
       const end = (await speaker.ask(listOffsets, 7, { replicaId: -1, isolationLevel: 0, topics }))!.topics[0]!
         .partitions[0]!.offset;
       const all: string[] = [];
-      for (let fetchOffset = 0; fetchOffset !== end; ) {
+      for (let fetchOffset = 0; fetchOffset !== end;) {
         this.#awaited = `readers of ${name} stay at offset ${fetchOffset} of ${end}`;
         const { values, next } = await (isKafka
           ? fetchOnce(speaker, name, { fetchOffset })

@@ -179,7 +179,7 @@ async function readAll(
   const found = new Map<number, string>();
   const { world, name } = context;
   const node = context.pick(world.nodesToTry());
-  for (let next = 0; ; ) {
+  for (let next = 0; ;) {
     let answer: { readonly piece: StreamAnswer } | undefined;
     world.inProcess(node, (cluster) =>
       cluster.readStream(

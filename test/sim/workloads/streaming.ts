@@ -166,7 +166,7 @@ class Followed {
     if (place === null) return null;
     for (const node of this.#context.world.nodesToTry()) {
       const read = new Map<string, number>();
-      for (let next = 0; ; ) {
+      for (let next = 0; ;) {
         const answer = await askOnce<StreamAnswer>(this.#context, node, until, (cluster, done) =>
           cluster.readStream(place.group, place.uid, next, readBytes, () => true, done),
         );

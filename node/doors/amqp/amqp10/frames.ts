@@ -68,7 +68,7 @@ export class FrameReader {
 
   #read(bytes: Buffer, start: number): void {
     const sink = this.#sink;
-    for (let at = start; at < bytes.length; ) {
+    for (let at = start; at < bytes.length;) {
       const isFrame = bytes.length - at >= headBytes && !sink.isPaused && !sink.awaitsHeader;
       const size = isFrame ? this.#sizeAt(bytes, at) : headBytes;
       if (sink.isPaused || at + size > bytes.length) {

@@ -127,7 +127,7 @@ function dataFraming(bodyBytes: number): Buffer {
 }
 
 function addDataSections(payload: Payload, { bytes, framingAt, footerAt }: StoredSections, body: Buffer): void {
-  for (let decoder = new Decoder(bytes, framingAt, footerAt), bodyAt = 0; decoder.at < footerAt; ) {
+  for (let decoder = new Decoder(bytes, framingAt, footerAt), bodyAt = 0; decoder.at < footerAt;) {
     const { at } = decoder;
     readSectionCode(decoder);
     const code = decoder.code();

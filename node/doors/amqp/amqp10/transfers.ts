@@ -128,7 +128,7 @@ export class Transfers {
     writeU32(buffer, id, at + layout.tag);
     if (delivery.isSettled) buffer[at + layout.settled] = trueCode;
     if (payload.bytes > 0) buffer[at + layout.more] = trueCode;
-    for (let missing = bytes; missing > 0; ) {
+    for (let missing = bytes; missing > 0;) {
       const range = payload.ranges[delivery.range]!;
       const length = Math.min(missing, range.end - range.start);
       this.#write(range.source, range.start, (range.start += length));

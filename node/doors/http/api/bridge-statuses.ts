@@ -134,7 +134,7 @@ async function askStatuses(
   const missing: Answers['missing'][number][] = [];
   const ask = async (node: number) => {
     const all = new Map<string, BridgeStatus>();
-    for (let after = ''; ; ) {
+    for (let after = ''; ;) {
       const replies = await admin.ask(question, { ...wanted, after }, { nodes: [node] });
       missing.push(...replies.missing);
       const page = replies.answers[0]?.value as Page | undefined;

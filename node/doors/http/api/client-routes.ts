@@ -187,7 +187,7 @@ async function find<List extends ClientList>(
         for (const row of some) rows.push(row as ClientRows[List]);
         return next;
       };
-      for (let after = take(value); after !== undefined; ) {
+      for (let after = take(value); after !== undefined;) {
         if (turns.isOver) await turns.next();
         const { answers, missing: gone } = await admin.ask(listQuestion, { ...wanted, after }, { nodes: [node] });
         missing.push(...gone);

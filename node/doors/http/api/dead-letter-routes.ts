@@ -220,7 +220,7 @@ async function targetsOf({ admin: { metadata }, turns }: Context): Promise<Reado
     const exchange = terms['x-dead-letter-exchange'];
     if (typeof exchange !== 'string') continue;
     if (exchange === '') add(queue.vhost, `${terms['x-dead-letter-routing-key'] ?? queue.name}`);
-    for (const open = exchange === '' ? [] : [exchange]; open.length > 0; ) {
+    for (const open = exchange === '' ? [] : [exchange]; open.length > 0;) {
       const next = open.pop()!;
       const id = JSON.stringify([queue.vhost, next]);
       if (seen.has(id)) continue;

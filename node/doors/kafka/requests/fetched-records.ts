@@ -42,7 +42,7 @@ export function packRecords(records: readonly TopicRecord[], bytesMax: number, n
     for (const piece of added) pieces.push(piece);
     bytes += bytesOf(added);
   };
-  for (let at = 0; at < records.length && nextBytes === 0; ) {
+  for (let at = 0; at < records.length && nextBytes === 0;) {
     const first = records[at]!;
     if (first.isBatch) {
       const batch = piecesOfBatch(first);

@@ -23,8 +23,7 @@ export const byName = <Row extends readonly [string, ...unknown[]]>(rows: readon
 
 /** The operation of a command, or a function that finds it by reading the stream; null: there is no stream yet. */
 type Operation<Kind extends EntryKind> =
-  | EntryRequest<Kind>
-  | ((stream: EntryStream | null) => Promise<EntryRequest<Kind>>);
+  EntryRequest<Kind> | ((stream: EntryStream | null) => Promise<EntryRequest<Kind>>);
 
 const requestOf = async <Kind extends EntryKind>(operation: Operation<Kind>, stream: EntryStream | null) =>
   typeof operation === 'function' ? operation(stream) : operation;

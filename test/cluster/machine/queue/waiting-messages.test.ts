@@ -85,7 +85,7 @@ it('pages have each ready message once, by its place, whatever its priority or g
         places.push([index, ordinal]);
       }
     const paged: Place[] = [];
-    for (let after = { index: 0, ordinal: 0 }; paged.length < places.length; ) {
+    for (let after = { index: 0, ordinal: 0 }; paged.length < places.length;) {
       const { messages } = waitingPage(queue, after, 1 + random(900));
       paged.push(...messages.map(({ index, ordinal }): Place => [index, ordinal]));
       after = messages.at(-1)!;

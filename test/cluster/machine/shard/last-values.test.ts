@@ -37,7 +37,7 @@ it.each(testSeeds(1))('are found by patterns, and keep just their entries live, 
   const [script, model] = [begun(), new Map<string, string>()];
   const search = (pattern: string) => {
     const found: string[] = [];
-    for (let from: string | null = ''; from !== null; ) {
+    for (let from: string | null = ''; from !== null;) {
       const page = script.machine.lastValues(7, pattern, from, 500);
       found.push(...page.values.map(({ key, index, ordinal }) => `${key} ${index}.${ordinal}`));
       from = page.next;

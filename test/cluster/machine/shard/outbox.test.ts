@@ -239,7 +239,7 @@ describe('the outbox', () => {
       released.push(index / 1e9);
       marks.push(values[0]!);
     };
-    for (let done = 1; done > 0; ) done = outbox.workOff(100, settle);
+    for (let done = 1; done > 0;) done = outbox.workOff(100, settle);
     expect(marks).toEqual(Array.from({ length: 2500 }, (_, i) => (i + 1) % 3));
     expect(released).toEqual(Array.from({ length: 2500 }, (_, i) => i + 1));
     expect(outbox.rows(4, 3000).length).toBe(500);

@@ -737,7 +737,7 @@ describe('the elements of a list', () => {
     for (const row of behind) elements.add(row);
     const placeOf = (at: number) => ((2 ** 32 - 1_000 + at) % (2 ** 32 - 1)) + 1;
     const placed = Array.from({ length: 3_000 }, (_, at) => ({ ...newRow(0), hashHigh: placeOf(at) }));
-    for (const left = [...placed]; left.length > 0; ) {
+    for (const left = [...placed]; left.length > 0;) {
       const pending = image(elements);
       for (let count = 0; count < 500; count++) elements.insert(left.splice(random(left.length), 1)[0]!);
       expect(finish(pending.image).equals(pending.expected)).toBe(true);

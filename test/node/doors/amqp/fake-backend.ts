@@ -138,7 +138,7 @@ export class FakeBackend implements BrokerApi {
   }
 
   pump(queue: FakeQueue): void {
-    for (let progress = true; progress && queue.ready.length > 0; ) {
+    for (let progress = true; progress && queue.ready.length > 0;) {
       progress = false;
       for (const consumer of queue.consumers) {
         const isFull = consumer.prefetch > 0 && consumer.leases.size >= consumer.prefetch;

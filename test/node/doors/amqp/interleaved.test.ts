@@ -6,7 +6,7 @@ import { consume, declare, harness, publishFrames } from './harness.ts';
 /** Returns the frames of one publish, separately. */
 function framesOf(bytes: Buffer): Buffer[] {
   const frames: Buffer[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + 8 + bytes.readUInt32BE(at + 3);
     frames.push(bytes.subarray(at, end));
     at = end;

@@ -99,7 +99,7 @@ describe('unfinished messages', () => {
     for (const piece of [1000, 5000, 65_536, 131_064]) {
       const content = begin(64 * MiB);
       const bytes = Buffer.alloc(piece);
-      for (let came = 0; came + piece <= 4 * MiB; ) {
+      for (let came = 0; came + piece <= 4 * MiB;) {
         content.piece(bytes, 0, piece);
         content.keep();
         came += piece;

@@ -27,7 +27,7 @@ test.each([
   const bytes = Buffer.concat(writer.output.take());
   const bodies: Buffer[] = [];
   let announced = -1;
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = bytes.readUInt32BE(at + 3);
     expect(length + 8).toBeLessThanOrEqual(4096);
     const frame = bytes.subarray(at + 7, at + 7 + length);
@@ -59,7 +59,7 @@ test('large pieces lie between the writer’s own buffers, which end anywhere, a
     const bytes = Buffer.concat(writer.output.take());
     expect(bytes.length, `seed ${testSeed}, round ${round}`).toBe(written);
     const bodies: Buffer[] = [];
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const length = bytes.readUInt32BE(at + 3);
       expect(bytes[at + 7 + length], `seed ${testSeed}, round ${round}`).toBe(0xce);
       if (bytes[at] === 3) bodies.push(bytes.subarray(at + 7, at + 7 + length));

@@ -59,7 +59,7 @@ function Finder({ vhost, name, kind }: Props) {
     const own = ++runs.current;
     change(() => ({ isRunning: true, problem: null }));
     try {
-      for (let cursor: string | null = from, left = matchesAtOnce; cursor !== null && left > 0; ) {
+      for (let cursor: string | null = from, left = matchesAtOnce; cursor !== null && left > 0;) {
         const step: SearchStep = await getMessages(`${path}/find?${query}&count=${left}&cursor=${cursor}`);
         if (runs.current !== own) return;
         change(({ matches }) => ({ matches: [...matches, ...step.matches], progress: step }));
