@@ -1,10 +1,10 @@
 # One node of Warren. Built from the checkout's root: docker build -f node/Dockerfile -t warren .
 # Settings come as WARREN_* environment variables; `docker run --rm warren node --help all` lists them.
 #
-# BASE: what the node runs on, best Node.js 24 (20.19 or later works), with a user "node". BUILDER: what it is built on, npm too; another image
+# BASE: what the node runs on, Node.js 26 or later, with a user "node". BUILDER: what it is built on, npm too; another image
 # where npm needs certificates or a registry of its own, of which nothing comes into the result. Plain instructions only, for builders of any age.
 
-ARG BASE=node:24-slim
+ARG BASE=node:26-slim
 ARG BUILDER=${BASE}
 
 FROM ${BUILDER} AS build

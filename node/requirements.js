@@ -3,7 +3,7 @@
 
 import { existsSync } from 'node:fs';
 
-const [major, minor] = process.versions.node.split('.').map(Number);
+const major = Number(process.versions.node.split('.')[0]);
 /** Run by a script that compiles; not imported by the command, which may have been compiled elsewhere. */
 const compiles = /requirements\.js$/.test(process.argv[1] || '');
 
@@ -12,8 +12,8 @@ function refuse(error) {
   process.exit(1);
 }
 
-if (major < 20 || (major === 20 && minor < 19))
-  refuse(`this is Node.js ${process.versions.node}, and Warren needs 20.19 or later. Install Node.js 24: https://nodejs.org`);
+if (major < 26)
+  refuse(`this is Node.js ${process.versions.node}, and Warren needs 26 or later. Install it from https://nodejs.org`);
 const installed = (name) => existsSync(new URL(`../node_modules/${name}`, import.meta.url));
 if (compiles && !installed('typescript'))
   refuse(

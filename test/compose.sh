@@ -30,7 +30,7 @@ run() { "${compose[@]}" --env-file "$work/none.env" "$@"; }
 # What a user has set for the nodes must not reach these.
 for name in "${!WARREN_@}" "${!COMPOSE_@}"; do unset "$name"; done
 export COMPOSE_PROJECT_NAME=warren-compose-test NODE_IMAGE=warren:compose-test
-base=node:24-slim
+base=node:26-slim
 builder=$base
 prometheus=$(sed -n 's/.*image: \(.*prometheus:.*\)/\1/p' docker-compose.yml)
 toxiproxy=$(sed -n 's/.*image: \(.*toxiproxy:.*\)/\1/p' docker-compose.yml)

@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 90
     container:
       # .ci/toolchains installs Debian 12's packages.
-      image: node:20-bookworm
+      image: node:26-bookworm
       # The tests start containers, network namespaces and failing devices.
       options: --init --privileged
     steps:
@@ -31,11 +31,10 @@ jobs:
         with:
           go-version: stable
           cache-dependency-path: test/interop/go/go.sum
-      # The schema registry needs a later Java than Debian 12 has.
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
-          java-version: 21
+          java-version: 25
       # .ci/toolchains installs SeaweedFS and Helm from conda-forge.
       - uses: mamba-org/setup-micromamba@v2
         with:

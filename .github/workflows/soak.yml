@@ -14,7 +14,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --privileged
     steps:
       - uses: actions/checkout@v4
@@ -24,11 +24,10 @@ jobs:
         with:
           go-version: stable
           cache-dependency-path: test/interop/go/go.sum
-      # The schema registry needs a later Java than Debian 12 has.
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
-          java-version: 21
+          java-version: 25
       # .ci/toolchains installs SeaweedFS and Helm from conda-forge.
       - uses: mamba-org/setup-micromamba@v2
         with:

@@ -1,7 +1,4 @@
-// Warren as users get it: packed, installed in an empty folder by npm, started by `npx warren start`, on every supported version of Node.js.
-//
-// `.ci/toolchains` puts the other versions of Node.js and npm into a cache outside the repository. Elsewhere tests of a missing version are skipped,
-// with a message.
+// Warren as users get it: packed, installed in an empty folder by npm, started by `npx warren start`.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import {
@@ -24,7 +21,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { LocalCluster } from '../../chaos/local-cluster.ts';
 import { runRollingKill } from '../../chaos/rolling-kill.ts';
 import { expectClean } from '../e2e/support.ts';
-import { cacheFolder, isMissing } from '../interop/programs.ts';
+import { isMissing } from '../interop/programs.ts';
 import { freeBasePort } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
 
@@ -34,22 +31,6 @@ const bytesMax = 7 * 2 ** 20;
 // An install asks the registry, and one from a git URL also compiles.
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
-interface Version {
-  readonly name: string;
-  readonly node: string;
-  readonly npm: readonly string[];
-}
-
-const own: Version = { name: process.versions.node, node: process.execPath, npm: ['npm'] };
-const other = (major: number): Version => {
-  const modules = join(cacheFolder, `node-${major}`, 'node_modules');
-  const node = join(modules, `node-${process.platform}-${process.arch}`, 'bin', 'node');
-  return { name: String(major), node, npm: [node, join(modules, 'npm', 'bin', 'npm-cli.js')] };
-};
-const versions = [own, other(22), other(24)].filter(
-  ({ name, node }) => !isMissing(`Node.js ${name}`, { command: node, args: ['--version'] }),
-);
-
 let work: string;
 let tarball: string;
 
@@ -57,15 +38,15 @@ let tarball: string;
 const foreign = /^(WARREN_|VITEST|NODE_ENV$|npm_(?!config_(registry|cafile|userconfig|globalconfig|cache|.*proxy)$))/;
 
 /** Returns the environment of a user, with this Node.js first on the path. */
-function environmentOf({ node }: Version): NodeJS.ProcessEnv {
+function userEnvironment(): NodeJS.ProcessEnv {
   const kept = Object.entries(process.env).filter(([name]) => !foreign.test(name));
-  return { ...Object.fromEntries(kept), PATH: `${dirname(node)}${delimiter}${process.env.PATH}` };
+  return { ...Object.fromEntries(kept), PATH: `${dirname(process.execPath)}${delimiter}${process.env.PATH}` };
 }
 
-function run(folder: string, version: Version, [command = '', ...args]: readonly string[]): string {
+function run(folder: string, [command = '', ...args]: readonly string[]): string {
   const { status, stdout, stderr, error } = spawnSync(command, args, {
     cwd: folder,
-    env: environmentOf(version),
+    env: userEnvironment(),
     encoding: 'utf8',
   });
   if (status !== 0) throw new Error(`${command} ${args.join(' ')}: ${error?.message ?? ''}${stdout}${stderr}`);
@@ -73,20 +54,19 @@ function run(folder: string, version: Version, [command = '', ...args]: readonly
 }
 
 /** Installs Warren in an empty folder, and returns that folder. */
-function install(name: string, version: Version, from: string): string {
+function install(name: string, from: string): string {
   const folder = join(work, name);
   mkdirSync(folder);
-  run(folder, version, [...version.npm, 'install', '--no-audit', '--no-fund', from]);
+  run(folder, ['npm', 'install', '--no-audit', '--no-fund', from]);
   return folder;
 }
 
 /** Runs `npx warren start` as at a terminal; `use` gets the URL that it prints. */
-async function started(folder: string, version: Version, use: (port: number) => Promise<void>): Promise<void> {
+async function started(folder: string, use: (port: number) => Promise<void>): Promise<void> {
   const port = await freeBasePort();
-  const npx = [...version.npm, 'exec', 'warren', 'start', '--', '--ephemeral', '--port', String(port)];
-  const child = spawn(npx[0]!, npx.slice(1), {
+  const child = spawn('npm', ['exec', 'warren', 'start', '--', '--ephemeral', '--port', String(port)], {
     cwd: folder,
-    env: environmentOf(version),
+    env: userEnvironment(),
     stdio: ['ignore', 'pipe', 'pipe'],
     // A process group of its own, which Ctrl-C would reach as a whole.
     detached: true,
@@ -157,24 +137,23 @@ const filesIn = (folder: string): string[] =>
 
 beforeAll(() => {
   work = mkdtempSync(join(tmpdir(), 'warren-package-'));
-  tarball = join(work, run(checkout, own, ['npm', 'pack', '--silent', '--pack-destination', work]).split('\n').at(-1)!);
+  tarball = join(work, run(checkout, ['npm', 'pack', '--silent', '--pack-destination', work]).split('\n').at(-1)!);
 });
 afterAll(() => rmSync(work, { recursive: true, force: true }));
 
-describe.each(versions)('the packed tarball on Node.js $name', (version) => {
-  let folder: string;
-  beforeAll(() => {
-    folder = install(`node-${version.name}`, version, tarball);
-  });
+let installed: string | undefined;
+/** One installation for the tests that do not change it. */
+const sharedFolder = () => (installed ??= install('shared', tarball));
 
+describe('the packed tarball', () => {
   it('starts three nodes by `npx warren start`, which accept and deliver messages', async () => {
-    await started(folder, version, publishAndConsume);
+    await started(sharedFolder(), publishAndConsume);
   });
 
-  // `e2e/kill.test.ts` does this on the own version.
+  // `e2e/kill.test.ts` does this with the checkout.
   it.runIf(isLong)('loses no confirmed message when nodes get kill -9', async () => {
-    const script = join(folder, 'node_modules/warren/dist/node/main.js');
-    const cluster = await LocalCluster.start({ program: { node: version.node, script } });
+    const script = join(sharedFolder(), 'node_modules/warren/dist/node/main.js');
+    const cluster = await LocalCluster.start({ program: { node: process.execPath, script } });
     try {
       const report = await runRollingKill(cluster, { kills: 2, calmMilliseconds: 1000, downMilliseconds: 500 });
       expectClean(report, 500);
@@ -198,15 +177,11 @@ describe('the script `prepare` of a checkout', () => {
     }
     const { prepare } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')).scripts;
     const script = `tsc() { echo compiled; }; export npm_command=${command}; ${prepare}`;
-    expect(run(folder, own, ['sh', '-c', script])).toBe(printed);
+    expect(run(folder, ['sh', '-c', script])).toBe(printed);
   });
 });
 
 describe('the package', () => {
-  let installed: string | undefined;
-  /** One installation for the tests that do not change it. */
-  const sharedFolder = () => (installed ??= install('shared', own, tarball));
-
   it('has the files that a node needs, and few others', () => {
     const folder = sharedFolder();
     const files = filesIn(join(folder, 'node_modules/warren'));
@@ -237,15 +212,15 @@ describe('the package', () => {
     const folder = sharedFolder();
     writeFileSync(join(folder, 'caller.mts'), caller);
     const strict = ['--strict', '--module', 'nodenext', '--target', 'es2022', '--types', ''];
-    run(folder, own, [join(checkout, 'node_modules/.bin/tsc'), ...strict, 'caller.mts']);
-    expect(run(folder, own, ['node', 'caller.mjs'])).toBe('200');
+    run(folder, [join(checkout, 'node_modules/.bin/tsc'), ...strict, 'caller.mts']);
+    expect(run(folder, ['node', 'caller.mjs'])).toBe('200');
     const deep = "console.log((await import('warren/dist/node/base/version.js')).readVersion())";
-    expect(run(folder, own, ['node', '--input-type=module', '-e', deep])).toMatch(/^\d+\.\d+\.\d+$/);
+    expect(run(folder, ['node', '--input-type=module', '-e', deep])).toMatch(/^\d+\.\d+\.\d+$/);
   });
 
   it('has a client beside it, an own package that needs undici alone', () => {
     const pack = ['npm', 'pack', '--silent', '--workspace', 'warren-client', '--pack-destination', work];
-    const folder = install('client', own, join(work, run(checkout, own, pack).split('\n').at(-1)!));
+    const folder = install('client', join(work, run(checkout, pack).split('\n').at(-1)!));
     const files = filesIn(join(folder, 'node_modules/warren-client'));
     const other = files.filter((path) => !/^dist\/[a-z]+(\.js|\.d\.ts)$/.test(path));
     expect(other.sort()).toEqual(['README.md', 'package.json']);
@@ -255,21 +230,21 @@ describe('the package', () => {
     ]);
     const program =
       "import { WarrenClient } from 'warren-client'; await new WarrenClient({ urls: ['http://127.0.0.1:1'] }).close()";
-    run(folder, own, ['node', '--input-type=module', '-e', program]);
+    run(folder, ['node', '--input-type=module', '-e', program]);
   });
 
   it.runIf(isLong)('is the same from a git URL', async () => {
     const repository = join(work, 'warren.git');
-    run(checkout, own, ['git', 'clone', '--quiet', '--bare', '.', repository]);
-    const folder = install('git', own, `git+file://${repository}`);
-    await started(folder, own, publishAndConsume);
+    run(checkout, ['git', 'clone', '--quiet', '--bare', '.', repository]);
+    const folder = install('git', `git+file://${repository}`);
+    await started(folder, publishAndConsume);
   });
 
   const busybox = { command: 'busybox', args: ['true'] };
   it.skipIf(isMissing('busybox', busybox))('has a command that works in the shell of busybox, as on Alpine', () => {
     const folder = sharedFolder();
     const command = join(folder, 'node_modules/.bin/warren');
-    expect(run(folder, own, ['busybox', 'sh', command, 'version'])).toMatch(/^\d+\.\d+\.\d+$/);
-    expect(run(folder, own, [command, 'node', '--help'])).toContain('amqp.port = 5672');
+    expect(run(folder, ['busybox', 'sh', command, 'version'])).toMatch(/^\d+\.\d+\.\d+$/);
+    expect(run(folder, [command, 'node', '--help'])).toContain('amqp.port = 5672');
   });
 });
