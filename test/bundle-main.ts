@@ -1,15 +1,11 @@
 // Runs the script that `bundle.ts` has put beside a copy of this file. The first process of a command that ends well saves V8's bytecode, so later
-// ones need not parse the script. Node.js 20 has no such cache for modules.
+// ones need not parse the script.
 
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
-import { cachedDataVersionTag, setFlagsFromString } from 'node:v8';
+import { cachedDataVersionTag } from 'node:v8';
 import { Script } from 'node:vm';
-// This path also holds for the copy.
-import { shortV8 } from '../test/short-v8.ts';
-
-for (const flag of shortV8) setFlagsFromString(flag);
 
 const filename = `${fileURLToPath(import.meta.url)}.script`;
 /** The tag differs with V8's version and flags. */

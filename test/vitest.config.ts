@@ -6,7 +6,6 @@
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 import { compiledFiles, compiledImports } from './compiled-imports.ts';
-import { shortV8 } from './short-v8.ts';
 import { root } from './support/root.ts';
 import { filesWith, seededFiles, shortenedFiles } from './support/test-files.ts';
 
@@ -86,9 +85,6 @@ const restores = ['test/e2e/restore-commands.test.ts'];
 /** A client in Java ends before the optimizing compiler has paid off. */
 const shortJava = { JAVA_TOOL_OPTIONS: '-XX:TieredStopAtLevel=1' };
 
-/** With further authorities Node.js 20 reads all certificates at each start. Only installs from a registry need them. */
-const noAuthorities = { NODE_EXTRA_CA_CERTS: '' };
-
 /** Tests that start processes. A wait for a state ends as soon as that is there, so its limit only has to outlast a busy machine. */
 const processes = { testTimeout: 180_000, hookTimeout: 60_000, expect: { poll: { timeout: 30_000 } } };
 /** One file at a time, after all others. */
@@ -101,8 +97,6 @@ const project = (name: string, include: string[], options: object = {}) => ({
     root,
     include,
     environment: 'node',
-    env: noAuthorities,
-    execArgv: shortV8,
     setupFiles: ['test/equal-buffers.ts', 'test/thread-pool.ts'],
     server: { deps: { external: [compiledFiles] } },
     ...options,
@@ -130,7 +124,7 @@ export default defineConfig({
         // The files of a worker share its modules, which saves a third of the time: what a test replaces in them, it restores.
         { testTimeout: 90_000, exclude: [...simulated, ...thorough, ...slow, ...measuring], isolate: false },
       ),
-      project('quick measures', measuring, { testTimeout: 90_000, exclude: thorough, execArgv: [] }),
+      project('quick measures', measuring, { testTimeout: 90_000, exclude: thorough }),
       project('quick processes', quickProcesses, alone),
       // The whole cluster with a few dozen seeds: minutes of one core. The limit allows for CI, where it gets only spare processor time.
       project('simulator', ['test/sim/sim.test.ts', ...simulated], {
@@ -143,11 +137,11 @@ export default defineConfig({
       // Clients of all languages, chaos, nodes that die: most of the time they wait, so files run beside each other.
       project('full clusters', ['test/{interop,chaos,e2e,generated}/**/*.test.ts'], {
         ...processes,
-        env: { ...shortJava, ...noAuthorities },
+        env: shortJava,
         exclude: [...quickProcesses, ...judgingTimes, ...crowding, ...containers, ...restores],
       }),
-      project('full package', ['test/package/**/*.test.ts'], { ...processes, env: {} }),
-      project('containers', containers, { ...processes, env: {} }),
+      project('full package', ['test/package/**/*.test.ts'], processes),
+      project('containers', containers, processes),
       // CI runs "full *" beside the simulator; the hyphen keeps these two projects out.
       project('full-restores', restores, processes),
       project('full-times', judgingTimes, alone),
@@ -158,7 +152,6 @@ export default defineConfig({
       project('random', [...seededFiles], { ...processes, testTimeout: 300_000, env: { TEST_ROUNDS: 'all' } }),
       project('long', ['test/long/**/*.test.ts', ...shortenedFiles], {
         ...alone,
-        execArgv: [],
         testTimeout: 1_800_000,
         env: { ...shortJava, TEST_ROUNDS: 'all' },
       }),
