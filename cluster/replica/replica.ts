@@ -496,11 +496,8 @@ export class Replica {
   #readAhead(commit: number): void {
     const { log, limits } = this.#host;
     const first = this.#applied + 1;
-    let resolve = ignore;
-    const reading = new Promise<void>((done) => {
-      resolve = done;
-    });
-    this.#reading = reading;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#reading = promise;
     log.read(this.id, first, commit, Math.min(limits.applyBytesPerTurn, readAheadBytes), (error, entries) => {
       this.#reading = null;
       resolve();

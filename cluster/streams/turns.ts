@@ -31,10 +31,7 @@ export class TurnsByPath {
   /** Waits for the turn. Call the result to end it. */
   async take(path: string): Promise<() => void> {
     const before = this.#latest.get(path);
-    let end!: () => void;
-    const ended = new Promise<void>((resolve) => {
-      end = resolve;
-    });
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
     this.#latest.set(path, ended);
     await before;
     return () => {

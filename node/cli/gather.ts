@@ -10,16 +10,16 @@ export async function* gathered(source: AsyncIterable<Buffer>, limits: GatherLim
   let waiting: Buffer[] = [];
   let bytes = 0;
   let [isOver, error] = [false, null as unknown];
-  let [changed, wake] = newSignal();
+  let changed = Promise.withResolvers<void>();
   const isFull = () => waiting.length >= limits.messages || bytes >= limits.bytes;
   const signal = () => {
-    wake();
-    [changed, wake] = newSignal();
+    changed.resolve();
+    changed = Promise.withResolvers();
   };
   void (async () => {
     try {
       for await (const item of source) {
-        while (waiting.length > 0 && (isFull() || bytes + item.length > limits.bytes)) await changed;
+        while (waiting.length > 0 && (isFull() || bytes + item.length > limits.bytes)) await changed.promise;
         waiting.push(item);
         bytes += item.length;
         signal();
@@ -36,16 +36,8 @@ export async function* gathered(source: AsyncIterable<Buffer>, limits: GatherLim
       [waiting, bytes] = [[], 0];
       signal();
       yield batch;
-    } else if (!isOver) await changed;
+    } else if (!isOver) await changed.promise;
     else if (error !== null) throw error;
     else return;
   }
-}
-
-function newSignal(): [Promise<void>, () => void] {
-  let wake = () => {};
-  const changed = new Promise<void>((resolve) => {
-    wake = resolve;
-  });
-  return [changed, wake];
 }

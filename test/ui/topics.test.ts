@@ -227,8 +227,7 @@ describe.skipIf(hasNoBrowser)('the pages of topics', () => {
 
   it('say that they load until their figures come', async () => {
     const page = await visitors().enter(at('#/queues'));
-    let release = () => {};
-    const held = new Promise<void>((resolve) => (release = resolve));
+    const { promise: held, resolve: release } = Promise.withResolvers<void>();
     await page.route('**/ui/live?*', (request) => held.then(() => request.continue()));
     for (const hash of ['#/topics', '#/topics/%2F/payments', '#/queues/%2F/jobs']) {
       await page.goto(at(hash));

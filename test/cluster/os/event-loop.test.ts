@@ -19,15 +19,6 @@ const writer = `
   });
 `;
 
-/** Promise.withResolvers, which Node 20 lacks. */
-function gate(): { readonly promise: Promise<void>; readonly resolve: () => void } {
-  let resolve: () => void = () => {};
-  const promise = new Promise<void>((done) => {
-    resolve = done;
-  });
-  return { promise, resolve };
-}
-
 /** Blocks this process, like a stop or a garbage collection. */
 function standStill(milliseconds: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, milliseconds);
@@ -40,7 +31,7 @@ async function withPeer(
 ): Promise<void> {
   let worker: Worker | null = null;
   const net = createNet({ connectMilliseconds: 1_000, lingerMilliseconds: 100 });
-  const accepted = gate();
+  const accepted = Promise.withResolvers<void>();
   const listener = await net.listen({ host: '127.0.0.1', port: 0 }, (connection) => {
     connection.onData = onData;
     accepted.resolve();
@@ -66,7 +57,7 @@ describe('after a pause of the whole process', () => {
       async (sendAfter) => {
         // The timer is armed again as the host does it.
         let ticks = 0;
-        const finished = gate();
+        const finished = Promise.withResolvers<void>();
         const arm = () =>
           clock.after(50, () => {
             events.push('timer');
@@ -97,7 +88,7 @@ describe('work beyond the limit of a turn', () => {
     await withPeer(
       () => events.push('heartbeat'),
       async (sendAfter) => {
-        const finished = gate();
+        const finished = Promise.withResolvers<void>();
         clock.soon(() => {
           sendAfter([10]);
           clock.after(20, () => void events.push('timer'));
