@@ -17,7 +17,7 @@ import { matcherOf } from '../../base/networks.ts';
 import type { Settings } from '../../settings/index.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';
 import { noteForwarded } from './client-address.ts';
-import { type HttpUpgrades, requestClassOf, stopCounting } from './upgrades.ts';
+import { type HttpUpgrades, stopCounting } from './upgrades.ts';
 
 export interface HttpService {
   /** Throws and rejects only with errors of Warren itself. `protocol`: what the request's port serves. */
@@ -66,7 +66,8 @@ export class HttpListener {
     const settings = this.#settings;
     const upgrades = protocol === 'http/prometheus' ? undefined : this.#service.upgrades;
     const limits = {
-      ...(upgrades !== undefined && { IncomingMessage: requestClassOf(upgrades) }),
+      // Java's HttpClient sends `Upgrade: h2c` with ordinary requests.
+      shouldUpgradeCallback: (request: IncomingMessage) => upgrades?.claims(request) === true,
       requestTimeout: settings['http.request.seconds'] * 1000,
       headersTimeout: Math.min(headersMilliseconds, settings['http.request.seconds'] * 1000),
       // Basic authentication has a token in base64.

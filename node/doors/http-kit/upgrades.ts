@@ -1,6 +1,6 @@
 // Lets a protocol take the connection of a request with an `Upgrade` header. All other requests with that header stay ordinary ones. Stateless.
 
-import { IncomingMessage, type Server } from 'node:http';
+import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { upgradedEvent } from '../../base/upgraded.ts';
 
@@ -11,24 +11,6 @@ export interface HttpUpgrades {
    * `upgraded`: call it if the connection stays, so that it counts no more for `http.connections.max`.
    */
   take(request: IncomingMessage, head: Buffer, protocol: string, upgraded: () => void): void;
-}
-
-/**
- * Returns the class for a server's requests. Node.js 20 gives a server's `upgrade` handler every request whose `upgrade` is true, and does not parse
- * its body. Java's HttpClient sends `Upgrade: h2c` with ordinary requests.
- */
-export function requestClassOf(upgrades: HttpUpgrades): typeof IncomingMessage {
-  return class extends IncomingMessage {
-    /** Has no initializer, because the constructor of the base class sets it. */
-    declare asksUpgrade: boolean | null;
-
-    get upgrade(): boolean {
-      return this.asksUpgrade === true && (this.method === 'CONNECT' || upgrades.claims(this));
-    }
-    set upgrade(value: boolean | null) {
-      this.asksUpgrade = value;
-    }
-  };
 }
 
 /** Takes a connection out of the counts of its server, and of the parent of several processes. */
