@@ -99,7 +99,8 @@ it('a put that fails halfway keeps the old object and leaves no temporary file',
 it('the temporary file of a killed process can be listed and deleted', async () => {
   const store = open(folder);
   await store.put('objects/b', []);
-  putElsewhere(':', "Object.getPrototypeOf(await open('.')).sync = () => process.kill(process.pid, 'SIGKILL')");
+  const killAtSync = "Object.getPrototypeOf(handle).sync = () => process.kill(process.pid, 'SIGKILL')";
+  putElsewhere(':', `await using handle = await open('.'); ${killAtSync}`);
   const names = await namesIn(store, 'objects');
   expect(names).toEqual([expect.stringMatching(/^objects\/a\..+\.partial$/), 'objects/b']);
   await store.delete(names[0]!);
