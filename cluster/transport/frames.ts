@@ -162,7 +162,7 @@ export class FrameReader {
   #copyOut(chunk: Buffer, start: number, end: number): Buffer {
     const length = end - start;
     if (length > carvedBytesMax) {
-      // `Buffer.from` would share a pool with other traffic: from Node.js 26 on, for up to 32 KiB.
+      // `Buffer.from` would share a pool with other traffic.
       const own = Buffer.allocUnsafeSlow(length);
       chunk.copy(own, 0, start, end);
       return own;

@@ -28,6 +28,12 @@ import { readPeerTls } from './peer-tls.ts';
 import { type CreateParts, createNodeServer } from './server.ts';
 import { readTls } from './tls.ts';
 
+/**
+ * Small buffers share a pool, and a buffer that lives long, such as the last topic of a connection, keeps its whole pool alive. The default pool
+ * of 64 KiB would multiply the memory of idle connections by eight, and would also serve bodies that are copied to get memory of their own.
+ */
+const bufferPoolBytes = 8 * 1024;
+
 /** Runs a node until it stops, and then ends the process itself. */
 export async function runNode(flags: readonly string[], loadParts: () => Promise<CreateParts>): Promise<void> {
   ignoreLostReaders();
@@ -78,6 +84,7 @@ export function ignoreLostReaders(): void {
 
 /** Runs the parent of a node with several processes. */
 async function runParent(config: NodeConfig, notes: readonly Note[]): Promise<void> {
+  Buffer.poolSize = bufferPoolBytes;
   const launched = process.channel !== undefined;
   const log = await createLog(config.settings, config.name);
   for (const { text, details } of notes) log.warn(details, text);
@@ -104,6 +111,7 @@ export async function runProcess(
   createParts: CreateParts,
   parent: ParentLink | null,
 ): Promise<void> {
+  Buffer.poolSize = bufferPoolBytes;
   const launched = process.channel !== undefined;
   const self = processName(process.pid);
   const opened = openDataFolder(config, parent === null ? self : { ...self, parent: processName(process.ppid) });
