@@ -160,6 +160,9 @@ describe('a node', () => {
       expect((await ask('GET', `/api/queues/%2F/q${at}`, '', headers)).body).toContain('"x-max-length":7');
     }
     expect(await ask('GET', '/ws', '', h2c)).toEqual(await ask('GET', '/ws'));
+    const handshake = { connection: 'Upgrade', upgrade: 'websocket' };
+    for (const body of [{ 'content-length': '4' }, { 'transfer-encoding': 'chunked' }])
+      expect(await ask('GET', '/ws', 'body', { ...handshake, ...body })).toEqual(await ask('GET', '/ws'));
   });
 });
 

@@ -75,7 +75,10 @@ class Upgrades implements HttpUpgrades {
   }
 
   claims(request: IncomingMessage): boolean {
-    return request.headers.upgrade?.toLowerCase() === 'websocket' && servedPath.test(splitUrl(request)[0]);
+    const { upgrade, 'content-length': length = '0', 'transfer-encoding': encoding } = request.headers;
+    // A handshake has no body. The HTTP parser would keep reading the socket until the body ends.
+    if (length !== '0' || encoding !== undefined) return false;
+    return upgrade?.toLowerCase() === 'websocket' && servedPath.test(splitUrl(request)[0]);
   }
 
   take(request: IncomingMessage, head: Buffer, protocol: string, upgraded: () => void): void {
