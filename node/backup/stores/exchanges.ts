@@ -72,7 +72,9 @@ export class Exchanges {
 
   #createConnection(): Connection {
     const ending = new AbortController();
-    const options = { headersTimeout: 0, bodyTimeout: 0, connect: { timeout: 0, signal: ending.signal } };
+    const connect = { timeout: 0, signal: ending.signal };
+    // A connection carries one transfer at a time, so HTTP/2 would add only its flow control.
+    const options = { allowH2: false, headersTimeout: 0, bodyTimeout: 0, connect };
     return { client: new (loadClient())(this.#origin, options), ending };
   }
 }

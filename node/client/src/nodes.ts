@@ -53,10 +53,11 @@ export class Nodes {
 
   constructor({ urls, timeoutMilliseconds, connections, ca }: NodesOptions) {
     if (urls.length === 0) throw new TypeError('urls must name a node, as http://127.0.0.1:15672');
-    const connect = ca === undefined ? {} : { connect: { ca } };
+    // With HTTP/2, `connections` would not limit the requests in flight.
+    const options = { allowH2: false, ...(ca !== undefined && { connect: { ca } }) };
     this.#nodes = urls.map((url) => ({
-      quick: new Pool(url, { connections, ...connect }),
-      waiting: new Pool(url, connect),
+      quick: new Pool(url, { connections, ...options }),
+      waiting: new Pool(url, options),
       restsUntil: 0,
     }));
     this.#timeoutMilliseconds = timeoutMilliseconds;

@@ -240,15 +240,21 @@ it.each(['abort', 'close', 'timeout'])('%s ends a stalled handshake and its sock
   await closed;
 });
 
-it('a certificate of an unknown authority is refused without a retry', async () => {
+it('HTTP/2 is not offered, and a certificate of an unknown authority is refused without a retry', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'warren-store-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   createAuthority(folder, 'own');
   const [key, cert] = ['own.key', 'own.pem'].map((name) => readFileSync(join(folder, name)));
-  const server = createTlsServer({ key, cert }).listen(0, '127.0.0.1');
+  const offered: string[] = [];
+  const ALPNCallback = ({ protocols }: { protocols: string[] }) => {
+    offered.push(...protocols);
+    return protocols[0];
+  };
+  const server = createTlsServer({ key, cert, ALPNCallback }).listen(0, '127.0.0.1');
   onTestFinished(() => void server.close());
   await once(server, 'listening');
   const endpoint = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const store = open('s3://b', { environment, endpoint, retriesMax: 3, onRetry: expect.unreachable });
   expect(await failureOf(store.get('a'))).toContain('NODE_EXTRA_CA_CERTS');
+  expect(offered).toEqual(['http/1.1']);
 });
