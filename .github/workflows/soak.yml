@@ -22,7 +22,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v5
         with:
-          go-version: stable
+          go-version: '1.27'
           cache-dependency-path: test/interop/go/go.sum
       - uses: actions/setup-java@v4
         with:
@@ -32,6 +32,12 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      # The builds of actions/setup-python need a newer C library than Debian 12 has.
+      - name: Install Python and Maven
+        run: |
+          micromamba create -y -p /opt/python --override-channels -c conda-forge "python=$(cat .python-version)"
+          curl -fsSL https://archive.apache.org/dist/maven/maven-3/3.10.3/binaries/apache-maven-3.10.3-bin.tar.gz | tar -xz -C /opt
+          printf '%s\n' /opt/python/bin /opt/apache-maven-3.10.3/bin >>"$GITHUB_PATH"
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: npm ci
       - run: .ci/toolchains
