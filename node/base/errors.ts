@@ -99,3 +99,9 @@ export class InDoubtError extends BrokerError {
     super('precondition-failed', 'partial tx completion');
   }
 }
+
+/** For the planning of a transaction: a command gets its own error again when it runs, and the others are not affected. Only `unavailable` stops all. */
+export function ignoreOwnError(error: unknown): [] {
+  if (error instanceof BrokerError && error.code !== 'unavailable') return [];
+  throw error;
+}

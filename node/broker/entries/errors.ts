@@ -4,12 +4,6 @@ import type { GroupLimits, Obstacle } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { wrongType } from '../lists/keys.ts';
 
-/** For the planning of a transaction: a command gets such an error again when it runs, and the others are not affected. */
-export function ignoreOwnError(error: unknown): [] {
-  if (error instanceof BrokerError && error.code !== 'unavailable') return [];
-  throw error;
-}
-
 export function errorOf(key: string, obstacle: Obstacle, { groups, consumers, pending }: GroupLimits): BrokerError {
   if (obstacle.obstacle === 'compacted') return wrongType(key, 'a compacted stream');
   if (obstacle.obstacle === 'transactional') return wrongType(key, "a stream with Kafka's transactions");

@@ -13,7 +13,7 @@ import {
   type QueueRecord,
   Turns,
 } from '../../../cluster/index.ts';
-import { BrokerError } from '../../base/errors.ts';
+import { BrokerError, ignoreOwnError } from '../../base/errors.ts';
 import type { SessionContext } from '../context.ts';
 import type {
   Awaited,
@@ -27,7 +27,7 @@ import type {
   StreamState,
 } from './api.ts';
 import type { StreamReader } from './deliveries.ts';
-import { errorOf, ignoreOwnError } from './errors.ts';
+import { errorOf } from './errors.ts';
 import { refusalOf } from './keys.ts';
 import { Records } from './records.ts';
 import { type Done, type Job, Rounds } from './rounds.ts';

@@ -3,9 +3,8 @@
 //
 // Keys and locks are not in the stream groups. Commands on them run in their turn, after the commit of the stream commands before them.
 
-import { BrokerError } from '../../../base/errors.ts';
+import { BrokerError, ignoreOwnError } from '../../../base/errors.ts';
 import type { PlannedCommand, PlannedRequest, Steps } from '../../../broker/entries/api.ts';
-import { ignoreOwnError } from '../../../broker/entries/errors.ts';
 import type { Call, Client } from '../service.ts';
 
 /** Returns the calls to make for those of the transaction. */
