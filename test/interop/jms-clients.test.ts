@@ -115,7 +115,7 @@ describe.skipIf(hasNoJms)('JMS', () => {
     folder = mkdtempSync(join(tmpdir(), 'warren-jms-'));
     const files = readdirSync(source('jms')).flatMap((name) => (name.endsWith('.java') ? source(`jms/${name}`) : []));
     await Promise.all([
-      promisify(execFile)('javac', ['-proc:none', ...jarsOf('jms'), '-d', folder, ...files]),
+      promisify(execFile)('javac', [...jarsOf('jms'), '-d', folder, ...files]),
       startSixProcesses({}, () => ({})).then((started) => (cluster = started)),
     ]);
     await prepareQueues();

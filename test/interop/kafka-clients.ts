@@ -48,13 +48,13 @@ const inJava = (name: string, folder: string, file = 'java/KafkaRound.java') =>
     args: ['-cp', classPathOf(folder), source(file)],
   }));
 
-/** For a program that starts several times, or needs KafkaOutput.java: Java 17 runs only single files from their source. */
+/** Compiles a program once, together with KafkaOutput.java, so that its restarts during a test are fast. */
 const compiled = (name: string, folder: string, file: string) =>
   client(name, hasClass(folder, 'org.apache.kafka.clients.admin.Admin'), () => {
     const classes = mkdtempSync(join(tmpdir(), 'warren-kafka-'));
     onTestFinished(() => rmSync(classes, { recursive: true, force: true, maxRetries: 3 }));
     const path = ['-cp', `${classPathOf(folder)}:${classes}`];
-    execFileSync('javac', ['-proc:none', ...path, '-d', classes, source(file), source('java/KafkaOutput.java')], {
+    execFileSync('javac', [...path, '-d', classes, source(file), source('java/KafkaOutput.java')], {
       stdio: 'pipe',
     });
     const flags = [
@@ -67,15 +67,6 @@ const compiled = (name: string, folder: string, file: string) =>
   });
 
 const packages = join(cacheFolder, 'kafka');
-// @platformatic/kafka needs Node.js 22.22 or later.
-const laterNode = join(
-  cacheFolder,
-  'node-22',
-  'node_modules',
-  `node-${process.platform}-${process.arch}`,
-  'bin',
-  'node',
-);
 const platformatic = join(packages, 'node_modules', '@platformatic', 'kafka', 'dist', 'index.js');
 
 const inKafkajs = (file: string) =>
@@ -87,9 +78,9 @@ const inKafkajs = (file: string) =>
 const inPlatformatic = (file: string) =>
   client(
     '@platformatic/kafka',
-    { command: laterNode, args: ['-e', `import(${JSON.stringify(platformatic)})`] },
+    { command: process.execPath, args: ['-e', `import(${JSON.stringify(platformatic)})`] },
     () => ({
-      command: laterNode,
+      command: process.execPath,
       args: [source(`kafka/${file}`), packages],
     }),
   );

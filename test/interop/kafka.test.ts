@@ -113,7 +113,7 @@ describe.skipIf(isMissing("Kafka's programs", hasClass('kafka-jvm', 'org.apache.
 
     test('Connect continues where its connectors stopped', async () => {
       // Connect loads the connectors by their names, so they are compiled first.
-      execFileSync('javac', ['-proc:none', '-cp', classPath, '-d', folder, source('kafka-jvm/Connect.java')]);
+      execFileSync('javac', ['-cp', classPath, '-d', folder, source('kafka-jvm/Connect.java')]);
       const printed = await run(`${classPath}:${folder}`, 'Connect', servers, uniqueName('connect'), folder);
       expect(printed).toEqual(['copied', 'continued']);
     });

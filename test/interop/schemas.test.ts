@@ -14,8 +14,8 @@ const withFreePorts = (text: string) =>
   text.replace(/\d{4}/g, (port) => `${free[[9092, 9093, 9094, 8081, 8082].indexOf(Number(port))]}`);
 const [setting = '', url = ''] = withFreePorts(manualExample('schemas.md', 'ini')).trim().split(' = ');
 const servers = free.slice(0, 3).map((port) => `127.0.0.1:${port}`);
-const java = join(cacheFolder, 'apicurio/java');
-const hasNoRegistry = isMissing('Apicurio Registry', { command: java, args: ['--version'] });
+const registryJar = join(cacheFolder, 'apicurio/quarkus-run.jar');
+const hasNoRegistry = isMissing('Apicurio Registry', { command: 'jar', args: ['--list', '--file', registryJar] });
 const formats = { avro: 'Avro', json: 'JSON', protobuf: 'Protobuf' };
 
 const askRegistry = (path: string, method = 'GET', body?: object) =>
@@ -41,10 +41,7 @@ describe.skipIf(hasNoRegistry || hasNoSerializers || hasNoBrowser)('a schema reg
     const file = join(folder, 'registry.properties');
     writeFileSync(file, withFreePorts(manualExample('schemas.md', 'properties')));
     const args = [`-Dquarkus.config.locations=${file}`, `-Djava.io.tmpdir=${folder}`];
-    const registry = harness().start({
-      command: java,
-      args: [...args, '-jar', join(cacheFolder, 'apicurio/quarkus-run.jar')],
-    });
+    const registry = harness().start({ command: 'java', args: [...args, '-jar', registryJar] });
     await registry.wrote('Listening on');
     await expect
       .poll(async () => (await fetch(`http://127.0.0.1:${free[4]}/health/ready`)).status, { timeout: 90_000 })

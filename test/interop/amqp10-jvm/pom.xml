@@ -2,9 +2,12 @@
 <!-- The Java clients of AMQP 1.0; .ci/toolchains copies them into the tests' cache. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>warren</groupId>
+  <parent>
+    <groupId>warren</groupId>
+    <artifactId>interop</artifactId>
+    <version>1</version>
+  </parent>
   <artifactId>amqp10-jvm</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
   <!-- ProtonJ2 asks for an older Netty than the other two clients. -->
   <dependencyManagement>

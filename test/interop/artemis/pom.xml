@@ -2,9 +2,12 @@
 <!-- Apache Artemis, a JMS broker to compare with, and Qpid JMS; .ci/toolchains copies them into the tests' cache. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>warren</groupId>
+  <parent>
+    <groupId>warren</groupId>
+    <artifactId>interop</artifactId>
+    <version>1</version>
+  </parent>
   <artifactId>artemis</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
   <dependencies>
     <dependency>

@@ -1,6 +1,6 @@
 module warren/interop
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/Azure/go-amqp v1.7.0

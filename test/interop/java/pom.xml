@@ -2,9 +2,12 @@
 <!-- What the programs here need; .ci/toolchains copies it into the tests' cache. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>warren</groupId>
-  <artifactId>interop</artifactId>
-  <version>1</version>
+  <parent>
+    <groupId>warren</groupId>
+    <artifactId>interop</artifactId>
+    <version>1</version>
+  </parent>
+  <artifactId>java</artifactId>
   <packaging>pom</packaging>
   <dependencies>
     <dependency>

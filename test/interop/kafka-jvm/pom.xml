@@ -2,9 +2,12 @@
 <!-- Kafka's own programs: its tools, Streams and Connect. .ci/toolchains copies them into the tests' cache. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>warren</groupId>
-  <artifactId>interop-kafka</artifactId>
-  <version>1</version>
+  <parent>
+    <groupId>warren</groupId>
+    <artifactId>interop</artifactId>
+    <version>1</version>
+  </parent>
+  <artifactId>kafka-jvm</artifactId>
   <packaging>pom</packaging>
   <dependencies>
     <dependency>

@@ -2,9 +2,12 @@
 <!-- Spring Data Redis with its usual client, Lettuce; .ci/toolchains copies them into the tests' cache. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>warren</groupId>
+  <parent>
+    <groupId>warren</groupId>
+    <artifactId>interop</artifactId>
+    <version>1</version>
+  </parent>
   <artifactId>spring-redis</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
   <dependencies>
     <dependency>
