@@ -8,7 +8,7 @@ import (
 	"os"
 	"sort"
 
-	hole "github.com/michaelklishin/rabbit-hole/v2"
+	hole "github.com/michaelklishin/rabbit-hole/v3"
 )
 
 const vhost = "/"
