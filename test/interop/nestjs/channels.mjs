@@ -1,4 +1,4 @@
-// NestJS microservices over Redis's transport as a program of `redis-channels.test.ts`. NODE_PATH leads to NestJS and ioredis. Decorators are called
+// NestJS microservices over Redis's transport as a program of `redis-channels.test.ts`. NODE_PATH leads to NestJS. Decorators are called
 // by hand: this is plain JavaScript.
 
 import { createRequire } from 'node:module';
