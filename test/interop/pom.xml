@@ -6,6 +6,18 @@
   <artifactId>interop</artifactId>
   <version>1</version>
   <packaging>pom</packaging>
+  <!-- Several clients bring SLF4J's API in version 1, which does not find a logger of version 2. -->
+  <dependencyManagement>
+    <dependencies>
+      <dependency>
+        <groupId>org.slf4j</groupId>
+        <artifactId>slf4j-bom</artifactId>
+        <version>2.0.20</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
+    </dependencies>
+  </dependencyManagement>
   <build>
     <plugins>
       <plugin>

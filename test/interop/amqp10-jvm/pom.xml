@@ -15,7 +15,7 @@
       <dependency>
         <groupId>io.netty</groupId>
         <artifactId>netty-bom</artifactId>
-        <version>4.2.20.Final</version>
+        <version>4.2.22.Final</version>
         <type>pom</type>
         <scope>import</scope>
       </dependency>
@@ -35,7 +35,7 @@
     <dependency>
       <groupId>io.vertx</groupId>
       <artifactId>vertx-amqp-client</artifactId>
-      <version>5.2.3</version>
+      <version>5.2.5</version>
     </dependency>
   </dependencies>
 </project>

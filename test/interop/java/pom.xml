@@ -13,8 +13,9 @@
     <dependency>
       <groupId>com.rabbitmq</groupId>
       <artifactId>amqp-client</artifactId>
-      <version>5.25.0</version>
+      <version>5.39.0</version>
     </dependency>
+    <!-- The last release before Kafka 4, which uses older protocol versions. ../kafka-jvm has the current client. -->
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>kafka-clients</artifactId>
@@ -23,12 +24,11 @@
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>1.7.36</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>
-      <artifactId>spring-boot-starter-amqp</artifactId>
-      <version>3.5.7</version>
+      <artifactId>spring-boot-starter-rabbitmq</artifactId>
+      <version>4.2.1</version>
       <exclusions>
         <!-- It writes to the standard output, which the tests read. -->
         <exclusion>
@@ -40,7 +40,7 @@
     <dependency>
       <groupId>software.amazon.awssdk</groupId>
       <artifactId>sqs</artifactId>
-      <version>2.40.0</version>
+      <version>2.61.10</version>
       <exclusions>
         <!-- Spring brings these classes. -->
         <exclusion>

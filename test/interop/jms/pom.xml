@@ -13,7 +13,7 @@
     <dependency>
       <groupId>org.apache.qpid</groupId>
       <artifactId>qpid-jms-client</artifactId>
-      <version>2.6.1</version>
+      <version>2.11.0</version>
     </dependency>
     <dependency>
       <groupId>org.messaginghub</groupId>
@@ -36,16 +36,9 @@
       <artifactId>rabbitmq-jms</artifactId>
       <version>3.7.0</version>
     </dependency>
-    <!-- Qpid JMS asks for an older version than Camel needs. -->
-    <dependency>
-      <groupId>org.slf4j</groupId>
-      <artifactId>slf4j-api</artifactId>
-      <version>2.0.20</version>
-    </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-nop</artifactId>
-      <version>2.0.20</version>
     </dependency>
   </dependencies>
 </project>
