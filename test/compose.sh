@@ -113,6 +113,8 @@ say "engine $(docker version --format '{{.Server.Version}}')$([ -n "$engine_pid"
 copy() {
   local to=$1 program file
   shift
+  # Only the cache tells the loader about libraries outside its default folders.
+  [ ! -f /etc/ld.so.cache ] || install -D -m 644 /etc/ld.so.cache "$to/etc/ld.so.cache" || return
   for program in "$@"; do
     for file in "$program" $(ldd "$program" 2>/dev/null | grep -o '/[^ ]*'); do
       mkdir -p "$to$(dirname "$file")" && cp -nL "$file" "$to$file" || return
