@@ -98,7 +98,7 @@ services:
   # Proxies client-1 to client-3, and link-1-2 (what node 1 sends to node 2) to link-3-2.
   toxiproxy:
     profiles: [chaos]
-    image: ghcr.io/shopify/toxiproxy:2.12.0
+    image: ghcr.io/shopify/toxiproxy:2.13.0
     command: ["-host=0.0.0.0", "-config=/compose-proxies.json"]
     restart: unless-stopped
     volumes: ["./chaos/compose-proxies.json:/compose-proxies.json:ro"]

@@ -14,7 +14,7 @@ import { loopbackAddress, ToxicProxy } from './proxy.ts';
 import { directions, type Toxic, type ToxicType, toxicAttributes } from './toxics.ts';
 
 /** The version whose API this server implements. */
-export const embeddedVersion = '2.12.0+embedded';
+export const embeddedVersion = '2.13.0+embedded';
 
 const requestBytesMax = 1024 * 1024;
 

@@ -143,9 +143,10 @@ class BandwidthPace implements Pace {
 
   plan(bytesLeft: number, since: number): void {
     const { rate = 0 } = this.#attributes;
-    this.bytes = Math.min(bytesLeft, Math.max(1, rate * bandwidthPieceMilliseconds));
-    // Count from the time when the piece could have started, not from now: this compensates for late timers. At a rate of 0 it is never due.
-    this.dueAt = rate > 0 ? Math.max(this.dueAt, since) + this.bytes / rate : Number.POSITIVE_INFINITY;
+    // As in Toxiproxy, a rate of 0 or less is no limit.
+    this.bytes = rate > 0 ? Math.min(bytesLeft, Math.max(1, rate * bandwidthPieceMilliseconds)) : bytesLeft;
+    // Count from the time when the piece could have started, not from now: this compensates for late timers.
+    this.dueAt = rate > 0 ? Math.max(this.dueAt, since) + this.bytes / rate : since;
   }
 
   restart(): void {

@@ -225,14 +225,11 @@ describe.each(servers.filter((server) => !server.isMissing))('$name', ({ open })
       expect(time).toBeLessThan(6000);
     });
 
-    it('bandwidth at a rate of 0 passes nothing until it is removed', async () => {
+    it('bandwidth at a rate of 0 is no limit', async () => {
       const client = await dial();
       await add('bandwidth', 'upstream', { rate: 0 });
-      client.socket.write('held');
-      await stillFor(200, () => client.bytes);
-      expect(client.bytes).toBe(0);
-      await remove('bandwidth_upstream');
-      await client.received(4);
+      client.socket.write(Buffer.alloc(1_000_000));
+      await expect.poll(() => client.bytes).toBe(1_000_000);
     });
 
     it('slow_close: the close arrives later than the bytes', async () => {
