@@ -5,7 +5,7 @@ import { test } from 'vitest';
 import type { LocalCluster } from '../../chaos/local-cluster.ts';
 import { Workload } from '../../chaos/workload.ts';
 import { checkHistory, History } from '../history.ts';
-import { expectClean, useCluster } from './support.ts';
+import { expectClean, expectConfirms, useCluster } from './support.ts';
 
 const cluster = useCluster();
 
@@ -29,7 +29,7 @@ test.each([
   const load = { publishers: 3, consumers, rate: 300, retry: consumers > 0, requeueEvery: 0 };
   const workload = await Workload.start({ urls: nodes.urls, queues, run, ...load }, history);
   for (let cut = 0; cut < 2; cut++) {
-    await sleep(2000);
+    await Promise.all([sleep(2000), expectConfirms(history, 750)]);
     await powerOff(nodes);
     await powerOn(nodes);
   }
