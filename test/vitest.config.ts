@@ -97,6 +97,8 @@ const project = (name: string, include: string[], options: object = {}) => ({
     root,
     include,
     environment: 'node',
+    // The default of one second is as short as the retry intervals that tests wait for.
+    expect: { poll: { timeout: 10_000 } },
     setupFiles: ['test/equal-buffers.ts', 'test/thread-pool.ts'],
     server: { deps: { external: [compiledFiles] } },
     ...options,
