@@ -39,15 +39,15 @@ async function openHalfOpenLink(upstream: string, bytesMax: number) {
   return { listen: `127.0.0.1:${(server.address() as AddressInfo).port}`, stop };
 }
 
-/** Starts a proxy to an HTTP API that answers the second and third request for each of these paths with this status and an empty list. */
-async function openFailingApi(upstream: string, paths: readonly string[], status = 500) {
+/** Starts a proxy to an HTTP API that answers the `failing` requests for each of these paths, counted from 1, with this status and an empty list. */
+async function openFailingApi(upstream: string, paths: readonly string[], status = 500, failing = [2, 3]) {
   const seen: string[] = [];
   const server = createHttpServer((question, answer) => {
     const { method, headers } = question;
     const url = new URL(question.url!, upstream);
     seen.push(url.pathname);
     const count = seen.filter((path) => path === url.pathname).length;
-    if (paths.includes(url.pathname) && [2, 3].includes(count))
+    if (paths.includes(url.pathname) && failing.includes(count))
       return void answer.writeHead(status, { 'content-type': 'application/json' }).end('[]');
     const passed = request(url, { method, headers }, (got) => got.pipe(answer.writeHead(got.statusCode!, got.headers)));
     question.pipe(passed.on('error', () => answer.destroy()));
@@ -162,6 +162,16 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const out = context.expect.stringContaining("left there: 'orders' in 'silent': not counted: no AMQP answer");
     const ended = await migrate(...shortTimeout).ended;
     context.expect(ended, ended.errors).toMatchObject({ code: 1, out });
+  });
+
+  test.concurrent('asks again when the management API fails at the end of a long round', async (context) => {
+    const { link, http, flags, fill } = await prepare('slow', context);
+    await fill('orders', {}, []);
+    link.addToxic(toxicOf('timeout', { timeout: 0 }));
+    const api = await openFailingApi(rabbit(), ['/api/connections'], 500, [1]);
+    context.onTestFinished(api.stop);
+    const { errors } = await startMigrate(api.url, http, [...flags, ...shortTimeout]).ended;
+    context.expect(errors).toContain('answers with status 500; it is asked again');
   });
 
   test.concurrent('asks again when the management API fails for a moment', async (context) => {

@@ -179,13 +179,14 @@ class Migration {
     await this.#import('missing');
     if (this.#isRescue) this.#streamsLeft = await rescueStreams(this.#rescue, true);
     this.#activeAt = this.#unsureAt = performance.now();
-    for (let answeredAt = this.#activeAt; ;) {
+    for (let failingSince: number | null = null; ;) {
       const before = this.#moves.moved;
       try {
         if (await this.#runRound()) return;
-        answeredAt = performance.now();
+        failingSince = null;
       } catch (error) {
-        if (!isTransient(error) || performance.now() - answeredAt > address.timeoutMilliseconds) throw error;
+        failingSince ??= performance.now();
+        if (!isTransient(error) || performance.now() - failingSince > address.timeoutMilliseconds) throw error;
         this.#noteOnce(`${error.message}; it is asked again`);
         // A client may have come and gone unseen.
         this.#unsureAt = performance.now();
