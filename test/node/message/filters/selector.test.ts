@@ -114,7 +114,7 @@ describe('a JMS selector', () => {
     expect(jms(write(max + 1))).toContain(problem);
   });
 
-  it('sees in a message of AMQP 0-9-1 what a client of AMQP 1.0 gets', async () => {
+  it('sees an AMQP 0-9-1 message as an AMQP 1.0 client gets it', async () => {
     const id = fc.oneof(
       fc.string(),
       fc.uuid().map((uuid) => `urn:uuid:${uuid}`),
