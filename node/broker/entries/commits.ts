@@ -19,7 +19,7 @@ import {
   type TransactionId,
 } from '../../../cluster/index.ts';
 
-type Result = Parameters<CommandReply>[0];
+export type Result = Parameters<CommandReply>[0];
 
 interface Host {
   readonly cluster: Cluster;
@@ -42,6 +42,8 @@ export type CommitOutcome = 'sent' | 'outdated' | 'unavailable';
 /** The steps of one group. */
 interface Share {
   readonly group: number;
+  readonly streams: readonly number[];
+  readonly timed: readonly TimedGroup[];
   readonly steps: ReadonlyMap<StreamStep, PlacedStep>;
   readonly chunks: readonly (readonly StreamStep[])[];
 }
@@ -89,6 +91,8 @@ function sharesOf(steps: readonly PlacedStep[]): Share[] {
     Map.groupBy(steps, ({ group }) => group),
     ([group, own]) => ({
       group,
+      streams: [...new Set(own.map(({ step }) => step.stream))],
+      timed: own.flatMap(({ expects }) => (expects === undefined ? [] : [expects])),
       steps: new Map(own.map((placed) => [placed.step, placed])),
       chunks: chunksOf(own.map(({ step }) => step)),
     }),
@@ -125,9 +129,7 @@ class Commit {
     return 'sent';
   }
 
-  #lockCommand({ group, steps, chunks }: Share, text: string): StreamLockCommand {
-    const streams = [...new Set(Array.from(steps.keys(), ({ stream }) => stream))];
-    const timed = [...steps.values()].flatMap(({ expects }) => (expects === undefined ? [] : [expects]));
+  #lockCommand({ group, streams, timed, chunks }: Share, text: string): StreamLockCommand {
     const isHome = group === this.#home.group;
     const participants = isHome ? this.#shares.slice(0, -1).map((share) => share.group) : [];
     const home = isHome ? 0 : this.#home.group;

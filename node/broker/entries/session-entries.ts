@@ -8,13 +8,16 @@ import {
   type EntryId,
   type EntryKind,
   type EntryOperation,
+  type GroupLimits,
   isInForce,
   type KnownTimes,
+  type Obstacle,
   type QueueRecord,
   Turns,
 } from '../../../cluster/index.ts';
 import { BrokerError, ignoreOwnError } from '../../base/errors.ts';
 import type { SessionContext } from '../context.ts';
+import { wrongType } from '../lists/keys.ts';
 import type {
   Awaited,
   BrokerEntries,
@@ -27,7 +30,6 @@ import type {
   StreamState,
 } from './api.ts';
 import type { StreamReader } from './deliveries.ts';
-import { errorOf } from './errors.ts';
 import { refusalOf } from './keys.ts';
 import { Records } from './records.ts';
 import { type Done, type Job, Rounds } from './rounds.ts';
@@ -184,4 +186,18 @@ export class SessionEntries implements BrokerEntries {
       offsets.push(isExact ? offset : await records.locate(bounds[at]!, [offset, state.next]));
     return { ...state, offsets };
   }
+}
+
+function errorOf(key: string, obstacle: Obstacle, { groups, consumers, pending }: GroupLimits): BrokerError {
+  if (obstacle.obstacle === 'compacted') return wrongType(key, 'a compacted stream');
+  if (obstacle.obstacle === 'transactional') return wrongType(key, "a stream with Kafka's transactions");
+  if (obstacle.obstacle !== 'full')
+    return new BrokerError('content-too-large', 'the answer would be too long: ask for fewer');
+  const texts = {
+    groups: `the stream '${key}' has ${groups} consumer groups (redis.groups.max)`,
+    consumers: `this group of '${key}' has ${consumers} consumers with pending entries (redis.consumers.max)`,
+    pending: `this group of '${key}' has ${pending} pending entries (redis.pending.max): acknowledge them with XACK, or read with NOACK`,
+    all: `the streams beside '${key}' have too many groups, consumers and pending entries together: acknowledge or delete some`,
+  };
+  return new BrokerError('limit-reached', texts[obstacle.of]);
 }

@@ -1,23 +1,15 @@
 // Commits the requests of a Redis transaction before its commands run. Each command then finds the results of its requests in its `Steps`, so a
 // command has the same code inside and outside of a transaction. No state.
 
-import {
-  type CommandReply,
-  type EntryOperation,
-  operationStep,
-  type QueueRecord,
-  ResultCode,
-} from '../../../cluster/index.ts';
+import { type EntryOperation, operationStep, type QueueRecord, ResultCode } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { publicationOf } from '../../message/outgoing.ts';
 import type { SessionContext } from '../context.ts';
 import { unavailable } from '../topology/topology.ts';
 import type { Planned, Steps } from './api.ts';
-import type { PlacedStep } from './commits.ts';
+import type { PlacedStep, Result } from './commits.ts';
 import { type PlannedDelivery, planDeliveries, type StreamReader } from './deliveries.ts';
 import { type Done, type Job, type Rounds, stopsTransaction } from './rounds.ts';
-
-type Result = Parameters<CommandReply>[0];
 
 /** The answers of a transaction are kept until it has ended. Beyond this size in all, only short ones are. */
 const answersLengthMax = 16 * 1024 * 1024;

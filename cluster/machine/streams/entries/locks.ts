@@ -151,7 +151,7 @@ export class StreamLocks {
     const { node, incarnation, ticket, home, participants, streams, chunks, text } = command;
     if (streams.some((uid) => !this.#streams.has(uid))) return ResultCode.noQueue;
     if (streams.some((uid) => this.#streams.get(uid)!.isRestoring)) return ResultCode.restoring;
-    if (streams.some((uid) => this.#holders.has(uid))) return ResultCode.inUse;
+    if (streams.some((uid) => this.isLocked(uid))) return ResultCode.inUse;
     if (command.timed.some((timed) => this.#lacksTimes(timed))) return ResultCode.lost;
     const id = { node, incarnation, ticket };
     this.#add({ id, home, participants, state: 'prepared', lockedAt, streams, chunks, position: 0, pieces: [text] });
@@ -217,7 +217,7 @@ const shapes: { readonly [Kind in StreamLockCommand['kind']]: Test } = {
     home: isNode,
     participants: areNumbered,
     streams: areNumbered,
-    timed: (value) => Array.isArray(value) && value.every(isTimedGroup),
+    timed: (value) => isListOf(value, isTimedGroup),
     chunks: isNumbered,
     text: isText,
   }),
