@@ -121,7 +121,7 @@ export default defineConfig({
           'test/{cluster,node,support}/**/*.test.ts',
           'test/golden/hashes.test.ts',
           'test/soak/{soak,suites}.test.ts',
-          'test/sim/{faults,invariants,membership}.test.ts',
+          'test/sim/{faults,invariants,membership,mutants}.test.ts',
         ],
         // The files of a worker share its modules, which saves a third of the time: what a test replaces in them, it restores.
         { testTimeout: 90_000, exclude: [...simulated, ...thorough, ...slow, ...measuring], isolate: false },

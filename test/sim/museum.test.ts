@@ -1,4 +1,4 @@
-// The museum itself: its edits still fit the code, it finds a known bug and reports it, and it reports no others. Needs a build.
+// The runner of the mutation tests: it applies edits, finds a known bug and reports it, and reports no others. Needs a build.
 
 import { describe, expect, test } from 'vitest';
 import { compiledPath } from '../support/compiled-path.ts';
@@ -48,12 +48,6 @@ describe('an edit', () => {
 });
 
 describe('the museum', () => {
-  test('has mutants that still fit the code, each with a unique name', () => {
-    expect(mutants.map(misfitOf).filter((problem) => problem !== null)).toEqual([]);
-    expect(new Set(mutants.map(({ name }) => name)).size).toBe(mutants.length);
-    expect(mutants.length).toBeGreaterThanOrEqual(60);
-  });
-
   test('covers every pitfall, or explains why not', () => {
     const known = new Set([...mutants, ...noMutants].map(({ pitfall }) => pitfall));
     const missing = Array.from({ length: 37 }, (_, i) => String(i + 1)).filter((pitfall) => !known.has(pitfall));

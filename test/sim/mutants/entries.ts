@@ -75,7 +75,7 @@ const rows: readonly Row[] = [
     name: 'transactions-share-a-lock',
     mistake: 'two transactions hold the locks of a stream together',
     file: 'cluster/machine/streams/entries/locks.ts',
-    find: 'if (streams.some((uid) => this.#holders.has(uid))) return',
+    find: 'if (streams.some((uid) => this.isLocked(uid))) return',
     replace: 'if (chunks < 0) return',
   },
 ];
