@@ -15,7 +15,7 @@ export type { Cluster, JoinRequest } from './cluster.ts';
 export { openCluster, unknownFate } from './cluster.ts';
 export { EncryptionError } from './encryption/errors.ts';
 export { type EncryptionKeys, findNodeKey, nodeKeyPaths } from './encryption/node-key.ts';
-export { type Death, hiddenHeaders, lastDeathOf, type Note } from './leading/deaths.ts';
+export { type Death, furtherKeys, hiddenHeaders, lastDeathOf, type Note } from './leading/deaths.ts';
 export { KeyHistory } from './leading/earlier-keys.ts';
 export { sparePath } from './log/spare-room.ts';
 export type { Durations } from './log/time-histogram.ts';

@@ -27,8 +27,8 @@ export interface Matcher<T extends RoutingEntry> {
   add(entry: T): void;
   /** The entry must be in the matcher. */
   remove(entry: T): void;
-  /** Appends all matching entries to `into`. */
-  match(routingKey: string, headers: HeaderLookup, into: T[]): void;
+  /** Appends the entries to `into` that match the routing key or one of `moreKeys`. */
+  match(routingKey: string, headers: HeaderLookup, into: T[], moreKeys?: readonly string[]): void;
 }
 
 export function createMatcher<T extends RoutingEntry>(type: RoutingType): Matcher<T> {
@@ -49,6 +49,8 @@ export function createMatcher<T extends RoutingEntry>(type: RoutingType): Matche
   }
 }
 
+const noKeys: readonly string[] = [];
+
 function assert(condition: boolean): asserts condition {
   if (!condition) throw new Error('a routing entry was added twice, or removed without having been added');
 }
@@ -65,8 +67,9 @@ class DirectMatcher<T extends RoutingEntry> implements Matcher<T> {
     if (bucket === undefined) this.#buckets.delete(entry.routingKey);
   }
 
-  match(routingKey: string, _headers: HeaderLookup, into: T[]): void {
-    appendTo(this.#buckets.get(routingKey), into);
+  match(routingKey: string, _headers: HeaderLookup, into: T[], moreKeys = noKeys): void {
+    const keys = moreKeys.length === 0 ? [routingKey] : new Set([routingKey, ...moreKeys]);
+    for (const key of keys) appendTo(this.#buckets.get(key), into);
   }
 }
 
@@ -159,7 +162,20 @@ class TopicMatcher<T extends RoutingEntry> implements Matcher<T> {
     }
   }
 
-  match(routingKey: string, _headers: HeaderLookup, into: T[]): void {
+  match(routingKey: string, _headers: HeaderLookup, into: T[], moreKeys = noKeys): void {
+    const places = moreKeys.length === 0 ? this.#walk(routingKey) : this.#walkAll([routingKey, ...moreKeys]);
+    for (const place of places) appendTo(place.bucket, into);
+    this.#current.length = 0;
+  }
+
+  #walkAll(routingKeys: readonly string[]): TopicPlace<T>[] {
+    const places = new Set<TopicPlace<T>>();
+    for (const key of routingKeys) for (const place of this.#walk(key)) places.add(place);
+    return [...places];
+  }
+
+  /** Returns the nodes of the trie whose patterns match. The next walk reuses the array. */
+  #walk(routingKey: string): TopicPlace<T>[] {
     this.#step++;
     this.#enter(this.#root);
     for (let at = routingKey === '' ? -1 : 0; at >= 0;) {
@@ -175,8 +191,7 @@ class TopicMatcher<T extends RoutingEntry> implements Matcher<T> {
       }
     }
     this.#takeStep();
-    for (const place of this.#current) appendTo(place.bucket, into);
-    this.#current.length = 0;
+    return this.#current;
   }
 
   /** The places entered in this step become the present ones. */

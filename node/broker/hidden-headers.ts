@@ -1,11 +1,20 @@
 // What is changed before a client gets a message. Headers that only brokers see are removed: the BCC keys, the keys before a move, and the history of a
 // dead letter. Properties of another protocol are converted.
 
-import { hiddenHeaders, KeyHistory, type MessageView, type Note, PublishFlag } from '../../cluster/index.ts';
+import {
+  furtherKeys,
+  hiddenHeaders,
+  KeyHistory,
+  type MessageView,
+  type Note,
+  PublishFlag,
+} from '../../cluster/index.ts';
 import { amend } from '../message/amqp10/from-amqp091.ts';
+import { keysAnnotation } from '../message/amqp10/to-amqp091.ts';
 import { asAmqp, isForeign } from '../message/foreign.ts';
 import { readHeaders, withHeaders } from '../message/properties.ts';
 
+const noKeys: readonly string[] = [];
 const hasHiddenHeaders = PublishFlag.hiddenKeys | PublishFlag.notedDeaths;
 
 /** Returns the message as clients see it. Copies its last piece only if something changes. `takesForeign`: as in `ChannelEvents`. */
@@ -34,6 +43,16 @@ function changed(message: MessageView, converts: boolean): MessageView {
     bodyEnd: whole.length,
     before,
   };
+}
+
+/** Returns the keys of CC and BCC, by which a stored message is routed in addition to its routing key. */
+export function moreKeysOf(message: MessageView): readonly string[] {
+  const { payload, flags, propertiesStart, bodyStart } = message;
+  // Few messages have such keys, and parsing the headers would cost more than the rest of a broadcast.
+  const text = payload.toString('latin1', propertiesStart, bodyStart);
+  if ((flags & PublishFlag.hiddenKeys) === 0 && !text.includes('CC') && !text.includes(keysAnnotation)) return noKeys;
+  const headers = readHeaders(payload.subarray(propertiesStart, bodyStart));
+  return [...furtherKeys(headers), ...new KeyHistory(message, headers).hiddenKeys];
 }
 
 /** Returns the hidden header with which a message moves between these queues. */

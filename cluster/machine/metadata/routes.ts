@@ -120,7 +120,7 @@ function resolve(
   const seen = new Set([start]);
   let dependsOn: 'nothing' | 'key' | 'headers' = 'nothing';
   const bindings: Binding[] = [];
-  // A binding that several keys match is evaluated once.
+  const moreKeys = routingKeys.slice(1);
   const selecting = new Set<Binding>();
   // The loop also visits exchanges that are added to the Set meanwhile.
   for (const exchange of seen) {
@@ -134,10 +134,7 @@ function resolve(
       continue;
     }
     bindings.length = 0;
-    // The other types find the same bindings for every key.
-    const isKeyed = exchange.type === 'direct' || exchange.type === 'topic';
-    for (let at = 0; at < (isKeyed ? routingKeys.length : 1); at++)
-      exchange.matcher.match(routingKeys[at]!, headers, bindings);
+    exchange.matcher.match(routingKeys[0]!, headers, bindings, moreKeys);
     if (exchange.type === 'x-modulus-hash') keepOne(bindings, routingKeys);
     if (exchange.type === 'x-consistent-hash') keepByWeight(bindings, hashedText(exchange, routingKeys, headers));
     let isTaken = false;

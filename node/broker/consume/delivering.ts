@@ -42,7 +42,10 @@ const deliveriesPerTurnMax = 2_048;
 const turnMillisecondsMax = 20;
 const clockedBytes = 16 * 1024;
 
-type DeliveryEvents = Pick<ChannelEvents, 'deliver' | 'canDeliver' | 'room' | 'takesForeign' | 'readInTurn'>;
+interface DeliveryEvents extends Pick<ChannelEvents, 'canDeliver' | 'room' | 'takesForeign' | 'readInTurn'> {
+  /** As in `ChannelEvents`. `stored` is the message with its hidden headers. */
+  deliver(...delivery: [...Parameters<ChannelEvents['deliver']>, stored: MessageView]): void;
+}
 
 /** Leases [first, first + count). */
 interface Range {
@@ -236,7 +239,7 @@ export class Delivering {
   #deliver(consumer: Consumer, message: MessageView): void {
     const { leaseOrdinal, redelivered, deliveryCount } = this.#deliveries;
     const shown = shownMessage(message, this.#takesForeign);
-    this.#events.deliver(consumer.number, leaseOrdinal, shown, redelivered, deliveryCount);
+    this.#events.deliver(consumer.number, leaseOrdinal, shown, redelivered, deliveryCount, message);
     const { tally } = consumer;
     tally.delivered++;
     if (redelivered) tally.redelivered++;

@@ -10,6 +10,7 @@ import {
   type ConnectionId,
   ConsumeFlag,
   createMatcher,
+  type MessageView,
   type NewLease,
   ResultCode,
   routingKeyOf,
@@ -23,6 +24,7 @@ import type { Reply, StoredMessage } from '../api.ts';
 import { autoSettle, newConsumer } from '../consume/consumer.ts';
 import { Delivering } from '../consume/delivering.ts';
 import type { BrokerContext, ChannelContext, Consumer } from '../context.ts';
+import { moreKeysOf } from '../hidden-headers.ts';
 import { ChannelKind } from '../names.ts';
 import { weightOf } from '../rights.ts';
 import { Traffic } from '../traffic.ts';
@@ -69,6 +71,7 @@ type Verdicts = Map<KeyFilter, boolean>;
 interface Held {
   readonly leaseOrdinal: number;
   readonly message: StoredMessage;
+  readonly moreKeys: readonly string[];
   readonly verdicts: Verdicts;
 }
 
@@ -281,7 +284,7 @@ export class Hub implements ChannelContext {
     channel: string,
   ): Generator<{ readonly count: number; readonly work: number; readonly isWhole: boolean }> {
     for (let verdicts: Verdicts | undefined, isWhole = false; !isWhole;) {
-      const found = this.#find(kind, channel, Number.MAX_SAFE_INTEGER, verdicts);
+      const found = this.#find(kind, channel, [], Number.MAX_SAFE_INTEGER, verdicts);
       ({ verdicts, isWhole } = found);
       let count = 0;
       for (const [{ usesChannels }, { length }] of found.patterns) count += usesChannels ? length : 1;
@@ -384,7 +387,7 @@ export class Hub implements ChannelContext {
     this.#turnEnd = this.#broker.clock.now() + turnMillisecondsMax;
     const held = this.#held;
     this.#held = null;
-    if (held !== null) this.#broadcast(held.leaseOrdinal, held.message, held.verdicts);
+    if (held !== null) this.#broadcast(held.leaseOrdinal, held.message, held.moreKeys, held.verdicts);
     this.#delivering.pump();
     autoSettle(this.#broker, this.#consumer!);
     if (this.#marks.length > 0) this.#passMarks();
@@ -396,7 +399,14 @@ export class Hub implements ChannelContext {
     });
   }
 
-  deliver(_consumer: number, leaseOrdinal: number, message: StoredMessage): void {
+  deliver(
+    _consumer: number,
+    leaseOrdinal: number,
+    message: StoredMessage,
+    _redelivered: boolean,
+    _count: number,
+    stored: MessageView,
+  ): void {
     const { tallies, options } = this.#broker;
     const { tally, lined } = this.#consumer!;
     // The caller counts one delivery.
@@ -406,16 +416,16 @@ export class Hub implements ChannelContext {
       tallies.broadcastsDropped++;
       return this.#missed();
     }
-    this.#broadcast(leaseOrdinal, message);
+    this.#broadcast(leaseOrdinal, message, moreKeysOf(stored));
   }
 
   /** Gives the message to all its subscribers at once, or holds it for the next turn. */
-  #broadcast(leaseOrdinal: number, message: StoredMessage, verdicts?: Verdicts): void {
+  #broadcast(leaseOrdinal: number, message: StoredMessage, moreKeys: readonly string[], verdicts?: Verdicts): void {
     const { tallies } = this.#broker;
     const { tally } = this.#consumer!;
-    const matched = this.#match(kindOf(message), routingKeyOf(message), leaseOrdinal, verdicts);
+    const matched = this.#match(kindOf(message), routingKeyOf(message), moreKeys, leaseOrdinal, verdicts);
     if (matched instanceof Map) {
-      this.#held = { leaseOrdinal, message, verdicts: matched };
+      this.#held = { leaseOrdinal, message, moreKeys, verdicts: matched };
       this.#work = workPerTurnMax;
       return;
     }
@@ -434,26 +444,29 @@ export class Hub implements ChannelContext {
   #match(
     kind: ChannelKind,
     key: string,
+    moreKeys: readonly string[],
     leaseOrdinal: number,
     known?: Verdicts,
   ): readonly (readonly [Subscriber, string[]])[] | Verdicts {
-    if (this.#matched?.key === key && this.#matched.kind === kind) return this.#matched.all;
-    const { patterns, work, verdicts, isWhole } = this.#find(kind, key, leaseOrdinal, known);
+    const isCacheable = moreKeys.length === 0;
+    if (isCacheable && this.#matched?.key === key && this.#matched.kind === kind) return this.#matched.all;
+    const { patterns, work, verdicts, isWhole } = this.#find(kind, key, moreKeys, leaseOrdinal, known);
     this.#work += work;
     if (!isWhole) return verdicts!;
     const all = [...patterns];
-    if (leaseOrdinal >= this.#allFrom) this.#matched = { key, kind, all };
+    if (isCacheable && leaseOrdinal >= this.#allFrom) this.#matched = { key, kind, all };
     return all;
   }
 
   /** Unless the result `isWhole`, it lacks subscribers whose filters are not checked yet: call again with its `verdicts`. */
-  #find(kind: ChannelKind, key: string, leaseOrdinal: number, earlier?: Verdicts) {
+  #find(kind: ChannelKind, key: string, moreKeys: readonly string[], leaseOrdinal: number, earlier?: Verdicts) {
     const found: Subscription[] = [];
-    this.#matcher.match(key, () => noArguments, found);
+    this.#matcher.match(key, () => noArguments, found, moreKeys);
+    // A Redis message names the channel that was subscribed to, so only the routing key counts there.
     if (this.channels.size > 0) this.channels.match(kind, key, found);
     const patterns = new Map<Subscriber, string[]>();
     let verdicts = earlier;
-    let work = matchWork + found.length + this.channels.weight;
+    let work = matchWork * (1 + moreKeys.length) + found.length + this.channels.weight;
     const workMax = 2 * work + checkWorkMax;
     for (const { subscriber, routingKey, from } of found) {
       if (from > leaseOrdinal) continue;

@@ -32,6 +32,25 @@ describe.each([true, false])('with a clean session %s', (clean) => {
     expect(await listener.heard()).toEqual(['x/* n q0']);
   });
 
+  it('a message also comes once by the keys in CC and BCC, under the topic of its routing key', async () => {
+    const world = await MqttWorld.start();
+    const [listener, other] = [await world.connect(2, { clientId: 'l', clean }), world.other()];
+    await listener.subscribe(['copy/#', 'hidden']);
+    const headers = [
+      { CC: ['copy.a', 'copy.b'] },
+      {},
+      { BCC: ['hidden'] },
+      { CC: ['x'] },
+      { CC: ['x'], BCC: ['copy'] },
+    ];
+    for (const [at, one] of headers.entries()) other.channel.publish(foreign('to', `${at}`, { headers: one }), at + 1);
+    expect(await listener.heard()).toEqual(['to 0 q1', 'to 2 q1', 'to 4 q1']);
+    await other.declare('dying', { arguments: { 'x-message-ttl': 1, 'x-dead-letter-exchange': 'amq.topic' } });
+    other.channel.publish(foreign('dying', 'dead', { headers: { BCC: ['hidden'] } }, ''), 6);
+    await world.run(2_000);
+    expect(await listener.heard()).toEqual(['dying dead q1']);
+  });
+
   it('a large message arrives whole, and in its place', async () => {
     const world = await MqttWorld.start();
     const [listener, sender] = [await world.connect(2, { clientId: 'l', clean }), await world.connect(1)];
