@@ -36,6 +36,9 @@ export const subscribersExchange: typeof broadcastExchange = 'amq.topic';
 export const virtualTopicOf = (queue: string): string | null =>
   /^Consumer\.[^.]+\.(VirtualTopic\..+)$/.exec(queue)?.[1] ?? null;
 
+/** The names of the queues of STOMP subscriptions begin with this, as in RabbitMQ. */
+export const stompSubscriptionPrefix = 'stomp-subscription-';
+
 /** Marks the binding of a durable or shared subscription of JMS. Others that lead to the same queue are an operator's. */
 export const subscriptionMark = 'x-jms-subscription';
 

@@ -19,6 +19,7 @@ import { BrokerError } from '../../base/errors.ts';
 import type { Reply } from '../api.ts';
 import { noted } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
+import { subscriptionKind } from '../subscription-queues.ts';
 import { databaseShard, isPassing, listArgument } from '../topology/list-queues.ts';
 import { declareQueue, deleteQueue } from '../topology/topology.ts';
 import { alarmed } from '../unavailable.ts';
@@ -65,6 +66,15 @@ function foreignStreamError(session: SessionContext, name: string): BrokerError 
   return new BrokerError('precondition-failed', `stream '${name}' was not deleted: ${reason}`);
 }
 
+function subscriptionError({ broker, vhost }: SessionContext, name: string): BrokerError | null {
+  const { metadata } = broker.cluster;
+  const queue = metadata.queue(vhost, name);
+  const kind = queue === undefined ? null : subscriptionKind(metadata, queue);
+  if (kind === null) return null;
+  const advice = 'Use its own protocol or the management API';
+  return new BrokerError('precondition-failed', `'${name}' was not deleted: it is ${kind}. ${advice}`);
+}
+
 export function refusalOf(session: SessionContext, { kind, keys }: ListRequest): BrokerError | null {
   const { rights } = session;
   const early = reservedKey(keys) ?? session.lateRefusal();
@@ -81,7 +91,7 @@ export function refusalOf(session: SessionContext, { kind, keys }: ListRequest):
     const refused = rights.refusal(operations[kind] ?? 'ask for one queue', 'queue', key);
     if (refused !== null) return refused;
   }
-  return null;
+  return kind === 'delete' ? subscriptionError(session, keys[0]!) : null;
 }
 
 export const wrongType = (name: string, why: string): BrokerError =>
@@ -238,7 +248,9 @@ export function namesOf(session: SessionContext, cursor: number, count: number):
   const isKey = (queue: QueueRecord) =>
     isStream(metadata, queue.shard)
       ? isRedisStream(session, queue)
-      : queue.home === null && hasListArguments(metadata.effectiveArguments(queue.uid) ?? {});
+      : queue.home === null &&
+        hasListArguments(metadata.effectiveArguments(queue.uid) ?? {}) &&
+        subscriptionKind(metadata, queue) === null;
   const isShown = (queue: QueueRecord) =>
     !queue.name.startsWith('amq.') && isKey(queue) && session.rights.has('any', 'queue', queue.name);
   const shown = page.filter(isShown).sort((a, b) => a.shard - b.shard);

@@ -6,8 +6,8 @@
 import { isStream, type QueueRecord } from '../../../cluster/index.ts';
 import type { Administration } from '../../broker/admin/administration.ts';
 import { isHidden } from '../../broker/hidden-queues.ts';
-import { clientIdOf, isShareQueue } from '../../broker/mqtt-names.ts';
-import { isBridgeQueue, subscriptionMark } from '../../broker/names.ts';
+import { isBridgeQueue } from '../../broker/names.ts';
+import { subscriptionKind } from '../../broker/subscription-queues.ts';
 import {
   accountOf,
   changedNotes,
@@ -95,14 +95,10 @@ export class Queues {
   /** Describes a record that SQS must not list, change or delete, for an error message. Returns null for an ordinary queue. */
   unmanagedKind(record: QueueRecord): string | null {
     const { metadata } = this.#admin;
-    const { vhost, name } = record;
-    if (isHidden(record) || isBridgeQueue(name)) return 'an internal queue';
+    if (isHidden(record) || isBridgeQueue(record.name)) return 'an internal queue';
     if (isStream(metadata, record.shard)) return 'a stream or a partition of a Kafka topic';
     if (record.exclusive !== null) return "another connection's exclusive queue";
-    if (clientIdOf(name) !== null || isShareQueue(name)) return 'an MQTT session or shared subscription';
-    for (const binding of metadata.bindingsTo(vhost, 'queue', name))
-      if (subscriptionMark in binding.arguments) return 'a JMS subscription';
-    return null;
+    return subscriptionKind(metadata, record);
   }
 
   describe(record: QueueRecord): SqsQueue {

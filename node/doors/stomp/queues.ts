@@ -2,11 +2,11 @@
 
 import { createHash } from 'node:crypto';
 import type { Arguments, ArgumentValue, ConsumeRequest, QueueDeclaration } from '../../broker/api.ts';
+import { stompSubscriptionPrefix } from '../../broker/names.ts';
 import { queueArgumentRows } from '../../broker/topology/queue-arguments.ts';
 import type { Headers } from './frames.ts';
 import { flagIn, flagOf, integerIn, integerOf, invalid, isShort, shortIn } from './headers.ts';
 
-const subscriptionPrefix = 'stomp-subscription-';
 const rules = new Map(queueArgumentRows.map(([name, { value }]) => [name, value]));
 const flagHeaders = ['durable', 'exclusive', 'auto-delete'];
 
@@ -41,7 +41,7 @@ export function namedDeclaration(name: string, headers: Headers): QueueDeclarati
 }
 
 /** `random`: unique. */
-export const ownQueueName = (random: string): string => subscriptionPrefix + random;
+export const ownQueueName = (random: string): string => stompSubscriptionPrefix + random;
 
 /**
  * Returns the name that RabbitMQ 4.2 gives to the queue of a durable subscription, so that imported queues are found: the MD5 of Erlang's external
@@ -53,7 +53,7 @@ export function durableQueueName(key: string, id: string): string {
     return bytes.length === 0 ? [106] : [107, bytes.length >> 8, bytes.length & 0xff, ...bytes];
   };
   const tuple = Buffer.from([131, 104, 2, ...term(key), ...term(id)]);
-  return subscriptionPrefix + createHash('md5').update(tuple).digest('base64url');
+  return stompSubscriptionPrefix + createHash('md5').update(tuple).digest('base64url');
 }
 
 export const isDurable = (headers: Headers): boolean =>
@@ -68,7 +68,7 @@ export function namedSubscriptionQueue(clientId: string, headers: Headers): stri
   if (header === undefined || (clientId === '' && isDurable(headers))) return null;
   const name = shortIn(headers, header)!;
   if (clientId === '') throw invalid(header, name, `a durable subscription needs the header 'client-id' in CONNECT`);
-  const queue = `${subscriptionPrefix}${clientId.replaceAll('%', '%25').replaceAll('.', '%2E')}.${name}`;
+  const queue = `${stompSubscriptionPrefix}${clientId.replaceAll('%', '%25').replaceAll('.', '%2E')}.${name}`;
   if (!isShort(queue)) throw invalid(header, name, `is too long for the name of a queue, together with 'client-id'`);
   return queue;
 }

@@ -47,6 +47,21 @@ async function begin(terms: Parameters<typeof RedisWorld.start>[0] = {}) {
   return { world, other, publish, client, consumeQuickly, leaseAhead, fanOut };
 }
 
+it('does not list or delete the subscriptions of other protocols', async () => {
+  const { other, publish, client } = await begin({ nodes: 1 });
+  const names = ['mqtt-subscription-sensorqos1', 'mqtt-share-workers', 'stomp-subscription-app.news', 'durable'];
+  for (const name of [...names, 'jobs']) {
+    await other.declare(name);
+    await publish(name, 'm');
+  }
+  const destination = { kind: 'queue', name: 'durable' } as const;
+  const binding = { source: 'amq.topic', destination, routingKey: 't', arguments: { 'x-jms-subscription': true } };
+  await other.ask<void>((reply) => other.channel.bind(binding, reply));
+  expect(await client.all('KEYS *', 'DBSIZE')).toEqual([['jobs'], 1]);
+  for (const name of names)
+    expect(await client.all(`DEL ${name}`, `LLEN ${name}`)).toEqual([expect.stringContaining('was not deleted'), 1]);
+});
+
 describe('a shared list', () => {
   it.each(['LPUSH', 'RPUSH'])('gives a consumer what %s has added, first in, first out', async (push) => {
     const { world, other, publish, client } = await begin();
@@ -102,6 +117,19 @@ describe('a shared list', () => {
     await other.consume('k');
     await world.run();
     expect(other.bodies).toEqual(['b', 'c']);
+  });
+
+  it.each([
+    [['LRANGE k 0 -1', 'LRANGE k 0 -3', 'LINDEX k -1'], 'LTRIM k 0 -3', 'abcde abc e abc'],
+    [['LRANGE k -2 -1', 'LINDEX k 0'], 'LTRIM k -2 -1', 'ba e ba'],
+    [['LINDEX k -1', 'LRANGE k 0 1'], 'LTRIM k 0 1', 'a ed ed'],
+  ])('shows one order to %j, and %s keeps what they showed', async (reads, trim, expected) => {
+    const { other, publish, client } = await begin({ nodes: 1 });
+    await other.declare('k');
+    await publish('k', ...'abcde');
+    const replies = await client.all(...reads, trim, 'LRANGE k 0 -1');
+    const shown = replies.toSpliced(-2, 1).map((reply) => [reply].flat().join(''));
+    expect(shown.join(' ')).toBe(expected);
   });
 
   it('keeps its ends while it has messages, and not a guess beyond that', async () => {

@@ -28,7 +28,7 @@ it("does not resolve the account of a deleted or unknown virtual host to '/'", a
 });
 
 it('neither lists, changes, purges nor deletes streams and the subscriptions of other protocols', async () => {
-  const names = ['events', 'mqtt-subscription-sensorqos1', 'mqtt-share-workers', 'durable'];
+  const names = ['events', 'mqtt-subscription-sensorqos1', 'mqtt-share-workers', 'stomp-subscription-a', 'durable'];
   await api('PUT', 'vhosts/mixed', {});
   const key = await world.addSqsUser('cleaner', [{ vhost: 'mixed', configure: '.*', write: '.*', read: '.*' }]);
   const sqs = (operation: string, input: object) => world.sqs(operation, input, 1, key);
