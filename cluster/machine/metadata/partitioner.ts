@@ -32,17 +32,12 @@ export function partitionOfKey(key: Buffer, count: number): number {
   return ((hash ^ (hash >>> 15)) & 0x7fff_ffff) % count;
 }
 
-/**
- * Returns the partition for a message that matched no partition's binding, or undefined if the message is unroutable. `isDirect`: the
- * message was published to the topic's own exchange, so a routing key such as `7` asks for that partition and must not lead to another one.
- */
+/** Returns the partition for a message that matched no partition's binding, or undefined if the message is unroutable. */
 export function choosePartition(
   { name, partitions }: TopicState,
   routingKey: string,
   headers: HeaderLookup,
-  isDirect: boolean,
 ): QueueRecord | undefined {
-  if (isDirect && /^\d+$/.test(routingKey)) return undefined;
   // Kafka clients see only the partitions before a gap, and a key must have the same partition for every producer.
   const hasGap = partitions.at(-1)!.number >= partitions.length;
   const count = hasGap ? partitions.findIndex(({ number }, at) => number !== at) : partitions.length;

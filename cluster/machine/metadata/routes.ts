@@ -149,7 +149,7 @@ function resolve(
     const topic = lacksPartition ? topics.inPartitions(vhost.record.name, exchange.record.name) : undefined;
     if (topic !== undefined) {
       dependsOn = 'headers';
-      const partition = choosePartition(topic, routingKeys[0]!, headers, exchange === start);
+      const partition = choosePartition(topic, routingKeys[0]!, headers);
       if (partition !== undefined) queues.add(vhost.queues.get(partition.name)!);
       isTaken ||= partition !== undefined;
     }

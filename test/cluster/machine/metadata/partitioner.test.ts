@@ -36,10 +36,11 @@ it('partitions a message without a key by its routing key', () => {
   expect(streamsFor('events', '21')).toEqual([`t-${partitionOf(-973_932_308, 7)}`]);
 });
 
-it('keeps the route to a numbered partition cacheable, and never substitutes another partition', () => {
+it('keeps the route to a numbered partition cacheable, and partitions any other number by key', () => {
   const { machine, streamsFor } = begin(createTopic('t', 7));
   expect(streamsFor('t', '3', { 'x-kafka-key': 'abc' })).toEqual(['t-3']);
-  expect(streamsFor('t', '21', { 'x-kafka-key': 'abc' })).toEqual([]);
+  expect(streamsFor('t', '21', { 'x-kafka-key': 'abc' })).toEqual([`t-${partitionOf(479_470_107, 7)}`]);
+  expect(streamsFor('t', '21')).toEqual([`t-${partitionOf(-973_932_308, 7)}`]);
   expect(['3', 'abc'].map((key) => machine.route('/', 't', key, () => ({}))!.dependsOnHeaders)).toEqual([
     undefined,
     true,
