@@ -13,7 +13,6 @@ import {
   RemoveFlag,
   ResultCode,
   relayedTo,
-  routingTypeOf,
   SettleOperation,
   settleFailed,
 } from '../../cluster/index.ts';
@@ -73,6 +72,7 @@ import type { BrokerContext, ChannelContext, Consumer, SessionContext } from './
 import { whenFresh } from './fresh.ts';
 import type { FanOutRequest } from './publish/api.ts';
 import { Confirms } from './publish/confirms.ts';
+import { destinationError } from './publish/destination.ts';
 import { fanOut } from './publish/fan-outs.ts';
 import { delayRefusal, isPostponed, newMessage, routeTo, type Targets, targetsOf } from './publish/publishing.ts';
 import { select } from './publish/selection.ts';
@@ -448,30 +448,14 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   checkTarget(exchange: string, routingKey: string | null, reply: Reply<void>): void {
     this.#whenFresh(reply, () => {
       const error =
-        this.#checkKeys(exchange, routingKey === null ? [] : [routingKey]) ??
+        destinationError(this.session, exchange, routingKey === null ? [] : [routingKey]) ??
         (exchange === '' && routingKey !== null ? missingQueue(this.session, routingKey) : null);
       replyUnless(error, reply);
     });
   }
 
   checkPublication({ exchange, routingKey }: Publication, moreKeys: readonly string[] = []): BrokerError | null {
-    return this.#checkKeys(exchange, [routingKey, ...moreKeys]);
-  }
-
-  #checkKeys(name: string, keys: readonly string[]): BrokerError | null {
-    const { vhost, rights } = this.session;
-    const refused = rights.refusal('publish messages', 'exchange', name);
-    if (refused !== null || name === '') return refused;
-    const exchange = this.broker.cluster.metadata.exchange(vhost, name);
-    if (exchange === undefined) return new BrokerError('not-found', `no exchange '${name}' in vhost '${vhost}'`);
-    if (exchange.internal)
-      return new BrokerError('access-refused', `cannot publish to internal exchange '${name}' in vhost '${vhost}'`);
-    if (routingTypeOf(exchange.type, exchange.arguments) !== 'topic') return null;
-    for (const key of keys) {
-      const refusal = rights.topicRefusal('write', name, key);
-      if (refusal !== null) return refusal;
-    }
-    return null;
+    return destinationError(this.session, exchange, [routingKey, ...moreKeys]);
   }
 
   commit(publishes: readonly PublishRequest[], settlements: readonly HeldSettlement[], reply: Reply<void>): void {
@@ -870,7 +854,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
 
   /** The shard of a consumer of this channel; undefined: its queue was deleted. */
   shardOf(number: number): number | undefined {
-    return this.broker.consumers.get(number)?.shard;
+    const consumer = this.broker.consumers.get(number);
+    // A getter or a cancelled consumer is not notified of the deletion.
+    return consumer && this.broker.cluster.metadata.queueByUid(consumer.queue)?.shard;
   }
 
   #newConsumer(queue: QueueRecord, terms: Partial<Terms> & Pick<Terms, 'noAck' | 'prefetch'>): Consumer {

@@ -31,7 +31,7 @@ interface Transaction {
 export function commit(
   channel: CommitContext,
   events: ChannelEvents,
-  { publishes, settlements, followsPublishes, routes }: Transaction,
+  { publishes, settlements: requested, followsPublishes, routes }: Transaction,
   done: Reply<void>,
   hold: () => void,
 ): void {
@@ -73,12 +73,12 @@ export function commit(
   const missed = channel.session.info.hasLinks && unroutable.find(isMissed);
   if (missed) return reply({ ok: false, error: noQueue(channel.session.vhost, missed.publication.routingKey) });
   // The channel can close while the commit is held. Its messages have then returned to their queues.
-  if (channel.isClosed && settlements.length > 0)
+  if (channel.isClosed && requested.length > 0)
     return reply({ ok: false, error: notCommitted('the channel has closed') });
   const settled = new Map<number, HeldSettlement[]>();
+  const settlements = requested.filter(({ consumer }) => channel.shardOf(consumer) !== undefined);
   for (const settlement of settlements) {
-    const shard = channel.shardOf(settlement.consumer);
-    if (shard === undefined) continue;
+    const shard = channel.shardOf(settlement.consumer)!;
     const share = shareOf(shares, shard);
     share.settlements.push(settlement);
     settled.set(shard, share.settlements);
@@ -98,6 +98,10 @@ export function commit(
   const settle = (all: readonly HeldSettlement[]) => {
     for (const { settlement, consumer, first, count } of all) channel.settleHeld(settlement, consumer, first, count);
   };
+  // The messages of a deleted queue exist nowhere, so their settlements need not be part of the commit.
+  const obsolete = requested.filter(({ consumer }) => channel.shardOf(consumer) === undefined);
+  settle(obsolete);
+  for (const { consumer } of obsolete) channel.endSettled(consumer);
   if (needsNoCommit(cluster, shares)) return commitDirectly(channel, events, shares, reply);
   if (isInForce('twoPhaseCommits', cluster.metadata.machineVersion))
     commitAtomically(channel, events, { publishes: routed, settled, followsPublishes, settle }, ended);

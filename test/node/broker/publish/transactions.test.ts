@@ -151,11 +151,11 @@ describe('a transaction', () => {
     expect(other.messages()).toMatchObject([{ method: { exchange: '', routingKey: 'd' }, body: 'for d' }]);
 
     await client.send(get('a', false));
-    await client.publish('', 'd', 'never');
+    await client.publish('', 'd', 'for a deleted job');
     await client.send(ack(2));
     await other.send({ kind: 'queue.delete', ticket: 0, queue: 'a', ifUnused: false, ifEmpty: false, nowait: false });
-    expect(await client.send(commit)).toMatchObject([{ kind: 'channel.close', replyCode: 406 }]);
-    expect((await third.send(declareQueue('d'))).at(-1)).toMatchObject({ messageCount: 1 });
+    expect(await client.send(commit)).toEqual([{ kind: 'tx.commit-ok' }]);
+    expect((await third.send(declareQueue('d'))).at(-1)).toMatchObject({ messageCount: 2 });
   });
 
   test('is answered only when a slow shard has its messages, so that the next one cannot overtake them', async () => {

@@ -88,6 +88,24 @@ describe.each<[string, { jobs: number; results: number; bytes: number; out?: Rec
 });
 
 describe('a transaction', () => {
+  test.each(['a', 'b', 'ab'])('commits although the queues of its jobs are deleted: %s', async (deleted) => {
+    const { world, status } = await start();
+    const [worker, other] = [world.connect(1), world.connect(2)];
+    await worker.send(declareQueue('a'), declareQueue('out'));
+    await other.send(declareQueue('b'));
+    for (const name of ['a', 'b']) await other.publish('', name, 'job');
+    await worker.send({ kind: 'tx.select' }, get('a', false), get('b', false));
+    await worker.send({ kind: 'basic.ack', deliveryTag: 2, multiple: true });
+    await worker.publish('', 'out', 'result');
+    for (const queue of deleted)
+      await other.send({ kind: 'queue.delete', ticket: 0, queue, ifUnused: false, ifEmpty: false, nowait: false });
+    expect(await worker.send(commit)).toEqual(committed);
+    await world.run(1_000);
+    const left = ['a', 'b', 'out'].filter((name) => !deleted.includes(name)).map(status);
+    expect(left.reduce((sum, { ready, unsettled }) => sum + ready + unsettled, 0)).toBe(1);
+    expect(status('out').ready).toBe(1);
+  });
+
   test('is not answered, and holds its jobs, while the leader of a participant is paused', async () => {
     const { world, recordOf, status } = await start();
     const [worker, other] = [world.connect(1), world.connect(2)];
