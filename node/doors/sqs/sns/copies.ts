@@ -91,8 +91,8 @@ export class Copies {
       throw invalidParameter(
         `MessageAttributes: the selectors of the topic's subscribers allow ${bytesMax} bytes. Move data into the message`,
       );
-    const { shards } = selectRoute(route, properties);
-    const queues = shards.flatMap((shard) => shard.queues).filter((uid) => !served.has(uid));
+    const { shards, broadcasts = [] } = selectRoute(route, properties);
+    const queues = [...shards, ...broadcasts].flatMap((shard) => shard.queues).filter((uid) => !served.has(uid));
     this.all.push({ queues, properties, head: this.#head('default', true), tail: empty });
   }
 

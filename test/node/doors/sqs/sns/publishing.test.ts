@@ -1,6 +1,7 @@
 // What the queues of a topic get.
 
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
+import { BrokerClient } from '../../../../support/broker-client.ts';
 import { callSns } from '../../../../support/sns-client.ts';
 import {
   api,
@@ -159,6 +160,21 @@ it('passes on the trace, has the fields of a signature, and leaves out settings 
   expect(Object.keys(JSON.parse(Body)).join(' ')).toBe(
     'Type MessageId TopicArn Message Timestamp SignatureVersion Signature SigningCertURL UnsubscribeURL',
   );
+});
+
+it('reaches a subscriber without a queue behind a bound topic exchange', async () => {
+  const TopicArn = await topic('broadcast');
+  await api('POST', 'bindings/%2F/e/broadcast/e/amq.topic', { routing_key: '' });
+  const heard: string[] = [];
+  const { connection } = new BrokerClient(world.brokers[2]!, world.cluster);
+  onTestFinished(() => connection.close());
+  const opened = connection.openSubscriber({
+    broadcast: ({ payload, bodyStart, bodyEnd }) => heard.push(payload.toString('utf8', bodyStart, bodyEnd)) > 0,
+  });
+  if (!opened.ok) throw opened.error;
+  expect(await new Promise((reply) => opened.value.subscribe('#', reply))).toMatchObject({ ok: true });
+  await publish(TopicArn, 'for all');
+  await expect.poll(() => heard).toEqual(['for all']);
 });
 
 it('applies the selectors of queues behind a bound topic exchange', async () => {
