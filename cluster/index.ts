@@ -224,7 +224,7 @@ export {
   startListening,
   type TlsIdentity,
 } from './os/index.ts';
-export { queueOnlyKey } from './policies/applicability.ts';
+export { queueOnlyKey, streamOnlyKey } from './policies/applicability.ts';
 export { compilePattern, createPattern, matches, type Pattern } from './policies/patterns.ts';
 export { PolicyFinder } from './policies/policies.ts';
 export type {

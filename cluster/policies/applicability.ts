@@ -3,7 +3,8 @@
 // `max-length-bytes` limits both, but a stream always deletes its oldest records, whatever `overflow` says. So, as in RabbitMQ, a stream ignores a whole
 // policy that has a key for queues. Such a policy does not displace the stream's own policy either.
 //
-// RabbitMQ also distinguishes classic from quorum queues in this way. Warren does not, because both types support the same keys here.
+// RabbitMQ also distinguishes classic from quorum queues in this way. Warren does not, because both types support the same keys here, and a
+// queue that ignored its policy would also lose that policy's dead-letter exchange.
 
 import { retryKeys } from '../machine/metadata/effective.ts';
 
@@ -24,6 +25,16 @@ const queueKeys: ReadonlySet<string> = new Set([
   'queue-master-locator',
 ]);
 
+const streamKeys: ReadonlySet<string> = new Set([
+  'max-age',
+  'stream-max-segment-size-bytes',
+  'stream-filter-size-bytes',
+]);
+
+/** Returns the first key of a policy's definition that only streams support. */
+export const streamOnlyKey = (definition: object): string | undefined =>
+  Object.keys(definition).find((key) => streamKeys.has(key));
+
 /** Returns the first key of a policy's definition that only queues support. */
 export const queueOnlyKey = (definition: object): string | undefined =>
   Object.keys(definition).find((key) => queueKeys.has(key) || key.startsWith('ha-'));
@@ -31,5 +42,5 @@ export const queueOnlyKey = (definition: object): string | undefined =>
 /** A definition that also has keys for queues counts as a queue policy, so that no queue loses its dead-letter exchange over `max-age`. */
 export function queueKindOf(definition: object): 'queues' | 'streams' | 'both' {
   if (queueOnlyKey(definition) !== undefined) return 'queues';
-  return Object.hasOwn(definition, 'max-age') ? 'streams' : 'both';
+  return streamOnlyKey(definition) === undefined ? 'both' : 'streams';
 }

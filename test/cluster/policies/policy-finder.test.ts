@@ -63,6 +63,7 @@ describe('the keys of a policy', () => {
     [{ 'delayed-retry-min': 5 }, 'tested', 'lower'],
     [{ 'max-age': '1D', 'dead-letter-exchange': 'dead' }, 'tested', 'lower'],
     [{ ...size, 'max-age': '1D' }, 'lower', 'tested'],
+    [{ ...size, 'stream-max-segment-size-bytes': 500 }, 'lower', 'tested'],
     [size, 'tested', 'tested'],
   ])('%j give a queue the policy %s, and a stream %s', (definition, ofQueue, ofStream) => {
     const bench = tenantsBench();

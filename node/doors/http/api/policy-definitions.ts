@@ -6,6 +6,7 @@ import {
   notYetInForce,
   type PolicyRecord,
   queueOnlyKey,
+  streamOnlyKey,
 } from '../../../../cluster/index.ts';
 import { federationSettings } from '../../../bridges/federation/definition.ts';
 import { count, text, type ValueRule } from '../../../broker/topology/argument-values.ts';
@@ -52,6 +53,8 @@ const settings: Readonly<Record<string, ValueRule | null>> = {
   'ha-sync-batch-size': null,
   'ha-promote-on-shutdown': null,
   'ha-promote-on-failure': null,
+  'stream-max-segment-size-bytes': count,
+  'stream-filter-size-bytes': count,
 };
 
 /** Returns the names in a definition that Warren does not know, such as those of RabbitMQ's plugins. */
@@ -80,11 +83,11 @@ export function queueKindProblem({
   definition,
   applyTo,
 }: Pick<PolicyRecord, 'name' | 'definition' | 'applyTo'>): string | null {
-  const queueKey = queueOnlyKey(definition);
-  if (queueKey !== undefined && (applyTo === 'streams' || 'max-age' in definition))
+  const [queueKey, streamKey] = [queueOnlyKey(definition), streamOnlyKey(definition)];
+  if (queueKey !== undefined && (applyTo === 'streams' || streamKey !== undefined))
     return `policy '${name}' cannot apply to streams, because only queues support '${queueKey}'. Use one policy for queues and another for streams`;
-  if ((applyTo === 'classic_queues' || applyTo === 'quorum_queues') && 'max-age' in definition)
-    return `policy '${name}' cannot apply to queues, because only streams support 'max-age'. Use 'message-ttl' for queues`;
+  if ((applyTo === 'classic_queues' || applyTo === 'quorum_queues') && streamKey !== undefined)
+    return `policy '${name}' cannot apply to queues, because only streams support '${streamKey}'. Queues expire messages by 'message-ttl'`;
   return null;
 }
 

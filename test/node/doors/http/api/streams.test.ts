@@ -184,10 +184,16 @@ describe('a policy', () => {
       expect((await world.ask('DELETE', `../../policies/%2F/${name}`)).status).toBe(204);
   });
 
+  test("may have RabbitMQ's tuning hints for streams", async () => {
+    const definition = { 'max-age': '1D', 'stream-max-segment-size-bytes': 1_000_000, 'stream-filter-size-bytes': 32 };
+    expect((await put('tuned', definition, { pattern: '^none$' })).status).toBe(201);
+  });
+
   test.each([
     [{ 'max-age': '1D', 'message-ttl': 5 }, 'all', "only queues support 'message-ttl'"],
     [{ 'max-length': 5 }, 'streams', "only queues support 'max-length'"],
     [{ 'max-age': '1D' }, 'quorum_queues', "only streams support 'max-age'"],
+    [{ 'stream-filter-size-bytes': 32 }, 'classic_queues', "only streams support 'stream-filter-size-bytes'"],
   ])(
     '%j for %s is rejected, and imported with a warning, because a key could not take effect',
     async (definition, target, reason) => {
