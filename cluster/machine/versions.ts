@@ -288,6 +288,8 @@ export const since = {
   undeliverable: 36,
   /** `CommandKind.twoPhase`, `CommitFlag.prepared` and `TransferFlag.committed`. */
   twoPhaseCommits: 36,
+  /** The operation `clear` of `CommandKind.entries`. */
+  clearedStreams: 36,
 } as const;
 export type Novelty = keyof typeof since;
 

@@ -664,7 +664,9 @@ export class StreamMachine implements Machine {
       }
       case CommandKind.entries: {
         const stream = streams.get(readGroupStream(payload, at));
-        const operation = isInForce('entries', this.#version) ? parseEntryOperation(readJson(payload, at)) : null;
+        const operation = isInForce('entries', this.#version)
+          ? parseEntryOperation(readJson(payload, at), this.#version)
+          : null;
         if (operation === null) return ResultCode.refused;
         if (this.#state.range.from > 0) this.#operationBytes += commandBytes(view, at, payload.length);
         if (stream === undefined) return ResultCode.noQueue;

@@ -32,11 +32,13 @@ export interface PlacedStep {
   readonly group: number;
   readonly step: StreamStep;
   readonly expects?: TimedGroup | undefined;
+  /** The transaction has found no such stream and has created it, so no other client may have used the stream since. */
+  readonly expectsUnused?: boolean;
   /** Not called if the result is unknown. */
   readonly onResult?: ((result: Result) => void) | undefined;
 }
 
-/** `sent`: the results tell what was done. Otherwise nothing was done; `outdated`: because a stream is missing, or a consumer group has moved. */
+/** `sent`: the results tell what was done. Otherwise nothing was done; `outdated`: because a stream is missing or no longer unused, or a consumer group has moved. */
 export type CommitOutcome = 'sent' | 'outdated' | 'unavailable';
 
 /** The steps of one group. */
@@ -44,6 +46,7 @@ interface Share {
   readonly group: number;
   readonly streams: readonly number[];
   readonly timed: readonly TimedGroup[];
+  readonly unused: readonly number[];
   readonly steps: ReadonlyMap<StreamStep, PlacedStep>;
   readonly chunks: readonly (readonly StreamStep[])[];
 }
@@ -64,7 +67,9 @@ export class StreamCommits {
 
   commit(steps: readonly PlacedStep[]): Promise<CommitOutcome> {
     const shares = sharesOf(steps);
-    if (shares.length === 1 && shares[0]!.chunks.length === 1) return new Commit(this.#host, shares).run();
+    // Merged transactions share one lock, which could not tell that one of them uses the new stream of another.
+    if (isOneWrite(shares) || shares.some(({ unused }) => unused.length > 0))
+      return new Commit(this.#host, shares).run();
     return new Promise((resolve) => {
       this.#waiting.push({ steps, resolve });
       if (!this.#isBusy) this.#commitWaiting();
@@ -85,6 +90,11 @@ export class StreamCommits {
   }
 }
 
+const isOneWrite = (shares: readonly Share[]): boolean => shares.length === 1 && shares[0]!.chunks.length === 1;
+
+/** True if the steps share one log entry, so that no other client's command can come between them. */
+export const fitsOneWrite = (steps: readonly PlacedStep[]): boolean => isOneWrite(sharesOf(steps));
+
 /** Ascending by group, so that two transactions never wait for each other's locks. */
 function sharesOf(steps: readonly PlacedStep[]): Share[] {
   return Array.from(
@@ -93,6 +103,7 @@ function sharesOf(steps: readonly PlacedStep[]): Share[] {
       group,
       streams: [...new Set(own.map(({ step }) => step.stream))],
       timed: own.flatMap(({ expects }) => (expects === undefined ? [] : [expects])),
+      unused: [...new Set(own.filter(({ expectsUnused }) => expectsUnused).map(({ step }) => step.stream))],
       steps: new Map(own.map((placed) => [placed.step, placed])),
       chunks: chunksOf(own.map(({ step }) => step)),
     }),
@@ -129,11 +140,11 @@ class Commit {
     return 'sent';
   }
 
-  #lockCommand({ group, streams, timed, chunks }: Share, text: string): StreamLockCommand {
+  #lockCommand({ group, streams, timed, unused, chunks }: Share, text: string): StreamLockCommand {
     const isHome = group === this.#home.group;
     const participants = isHome ? this.#shares.slice(0, -1).map((share) => share.group) : [];
     const home = isHome ? 0 : this.#home.group;
-    return { kind: 'lock', ...this.#id, home, participants, streams, timed, chunks: chunks.length, text };
+    return { kind: 'lock', ...this.#id, home, participants, streams, timed, unused, chunks: chunks.length, text };
   }
 
   /** Locks the streams of a group, and stores its steps there. */

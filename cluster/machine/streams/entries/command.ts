@@ -8,6 +8,7 @@
 
 import { isCount, isListOf } from '../../metadata/checks.ts';
 import { isFlag, optional, parseByKind, shaped, type Test } from '../../shapes.ts';
+import { isInForce } from '../../versions.ts';
 
 export type EntryId = readonly [time: number, offset: number];
 
@@ -53,6 +54,8 @@ export interface EntryOperations {
   state: { readonly bounds: readonly EntryId[] };
   /** Keeps so many entries, or those from an offset or an id on. Removes `limit` at most; 0: any number. */
   trim: { readonly keep?: number; readonly offset?: number; readonly id?: EntryId; readonly limit: number };
+  /** Removes all entries and consumer groups. `trim` and `destroy` cannot do this: another client could create a group after the node has listed them. */
+  clear: object;
   acknowledge: { readonly group: string; readonly ids: readonly EntryId[] };
   create: Start & { readonly limits: GroupLimits };
   move: Start;
@@ -112,6 +115,7 @@ export interface EntryAnswers {
   };
   /** Not exact: entries before the id may be left. */
   trim: { readonly removed: number; readonly isExact: boolean };
+  clear: true;
   acknowledge: number;
   /** False: it exists. */
   create: boolean;
@@ -159,7 +163,8 @@ export type Obstacle =
 export type EntryAnswer<Kind extends EntryKind = EntryKind> = { readonly value: EntryAnswers[Kind] } | Obstacle;
 
 /** These never get the obstacle `again`, so a node can send further commands behind them. */
-export const isPrompt = (kind: EntryKind): boolean => kind === 'state' || kind === 'trim' || kind === 'acknowledge';
+export const isPrompt = (kind: EntryKind): boolean =>
+  kind === 'state' || kind === 'trim' || kind === 'clear' || kind === 'acknowledge';
 
 /** Entries that one operation can name or get. */
 const entriesPerOperationMax = 16_384;
@@ -181,6 +186,7 @@ const times = optional(shaped({ from: isCount, first: isCount, runs: areIds }));
 const shapes: { readonly [Kind in EntryKind]: Test } = {
   state: shaped({ bounds: areIds }),
   trim: shaped({ keep: mayBeCount, offset: mayBeCount, id: mayBeId, limit: isCount }),
+  clear: shaped({}),
   acknowledge: shaped({ group, ids: areIds }),
   create: shaped({ group, start, limits }),
   move: shaped({ group, start }),
@@ -201,5 +207,8 @@ const shapes: { readonly [Kind in EntryKind]: Test } = {
   consumers: shaped({ group }),
 };
 
-/** Null if the text is no operation that this machine knows. */
-export const parseEntryOperation = (json: string): EntryOperation | null => parseByKind(json, shapes);
+/** Null if the text is no operation of this state-machine version. */
+export function parseEntryOperation(json: string, version: number): EntryOperation | null {
+  const operation: EntryOperation | null = parseByKind(json, shapes);
+  return operation?.kind === 'clear' && !isInForce('clearedStreams', version) ? null : operation;
+}

@@ -6,6 +6,7 @@
 import type { StreamBounds } from '../bounds.ts';
 import type { Ranges } from '../ranges.ts';
 import type { Stream } from '../stream.ts';
+import { hide } from '../trimming.ts';
 import { type EntryAnswer, type EntryOperation, isPrompt } from './command.ts';
 import { carryOut, type Run } from './operations.ts';
 
@@ -42,6 +43,8 @@ export class Entries {
     const isTired = this.#spent >= workPerEntry;
     const hasRoom = operation.isRetried === true ? this.#spent < workWithRetries : !isTired;
     if (!hasRoom && !isPrompt(operation.kind)) return textOf({ obstacle: 'again' });
+    // DEL also applies to the streams that Redis clients cannot read.
+    if (operation.kind === 'clear') return this.#clear(stream, now);
     // Offsets would not count the entries.
     if (stream.limits.compaction !== null || stream.compacted.ranges.length > 0)
       return textOf({ obstacle: 'compacted' });
@@ -62,6 +65,14 @@ export class Entries {
     this.#weight += weigh() - before;
     this.#spent += run.work + Math.floor(text.length / 64);
     return Buffer.byteLength(text) > answerBytesMax ? textOf({ obstacle: 'tooLong' }) : text;
+  }
+
+  #clear(stream: Stream, now: number): string {
+    this.#spent += 1 + (stream.redisGroups?.size ?? 0);
+    this.count(stream, -1);
+    stream.redisGroups = null;
+    hide(stream, stream.next, now, this.#bounds);
+    return textOf({ value: true });
   }
 }
 

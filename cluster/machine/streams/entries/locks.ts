@@ -29,7 +29,7 @@ export type TimedGroup = readonly [stream: number, group: string, from: number, 
 
 /**
  * The result is `inUse` if another transaction has locked one of the streams, `noQueue` if one is missing, `restoring` as for an operation, and `lost`
- * if a consumer group has moved beyond the known times.
+ * if a consumer group has moved beyond the known times or a stream in `unused` has been used.
  */
 interface LockCommand extends TransactionId {
   readonly kind: 'lock';
@@ -39,6 +39,8 @@ interface LockCommand extends TransactionId {
   readonly participants: readonly number[];
   readonly streams: readonly number[];
   readonly timed: readonly TimedGroup[];
+  /** New streams that the transaction's first commands treat as missing. They must never have had an entry, and must have no consumer group. */
+  readonly unused: readonly number[];
   readonly chunks: number;
   readonly text: string;
 }
@@ -74,6 +76,9 @@ export interface LockingTransaction {
 }
 
 const keyOf = ({ node, incarnation, ticket }: TransactionId): string => `${node} ${incarnation} ${ticket}`;
+
+const isUsed = (stream: Stream | undefined): boolean =>
+  stream !== undefined && (stream.next > 0 || stream.redisGroups !== null);
 
 export class StreamLocks {
   readonly #streams: ReadonlyMap<number, Stream>;
@@ -153,6 +158,7 @@ export class StreamLocks {
     if (streams.some((uid) => this.#streams.get(uid)!.isRestoring)) return ResultCode.restoring;
     if (streams.some((uid) => this.isLocked(uid))) return ResultCode.inUse;
     if (command.timed.some((timed) => this.#lacksTimes(timed))) return ResultCode.lost;
+    if (command.unused.some((uid) => isUsed(this.#streams.get(uid)))) return ResultCode.lost;
     const id = { node, incarnation, ticket };
     this.#add({ id, home, participants, state: 'prepared', lockedAt, streams, chunks, position: 0, pieces: [text] });
     return ResultCode.ok;
@@ -218,6 +224,7 @@ const shapes: { readonly [Kind in StreamLockCommand['kind']]: Test } = {
     participants: areNumbered,
     streams: areNumbered,
     timed: (value) => isListOf(value, isTimedGroup),
+    unused: areNumbered,
     chunks: isNumbered,
     text: isText,
   }),

@@ -8,6 +8,7 @@ import {
   compareIds,
   type EntryAnswer,
   type EntryId,
+  type EntryKind,
   type EntryOperation,
   type FoundPlace,
   type GroupLimits,
@@ -39,7 +40,7 @@ const looksPerWork = 64;
 /** Pending entries that a search for idle ones looks at, for each one that it may claim. */
 const looksPerClaim = 10;
 
-export function carryOut(run: Run, operation: EntryOperation): EntryAnswer {
+export function carryOut(run: Run, operation: EntryOperation<Exclude<EntryKind, 'clear'>>): EntryAnswer {
   const { stream } = run;
   if (operation.kind === 'state') {
     const { next, redisGroups } = stream;

@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { PartFlag, PublishFlag, ResultCode } from '../../../../cluster/machine/commands.ts';
+import { firstEntryOf } from '../../../../cluster/machine/streams/trimming.ts';
 import { since } from '../../../../cluster/machine/versions.ts';
 import { newMessage } from '../../../support/new-message.ts';
 import { Script, stream } from './script.ts';
@@ -15,11 +16,13 @@ const lock = (fields = {}) => ({
   participants: [],
   streams: [7],
   timed: [],
+  unused: [],
   chunks: 2,
   text: 'a',
   ...fields,
 });
 const run = (position: number, fields = {}) => ({ kind: 'run', ...id, position, following: 1, ...fields });
+const createGroup = { kind: 'create', group: 'g', start: null, limits: { groups: 1, consumers: 1, pending: 1 } };
 
 function begun(version: number = since.twoPhaseCommits) {
   const script = new Script();
@@ -39,10 +42,16 @@ function begun(version: number = since.twoPhaseCommits) {
     const json = JSON.stringify({ kind: 'state', bounds: [], ...fields });
     return script.send(1, (builder) => void builder.addEntries(uid, json))[0]!.includes(`: ${inUse} `);
   };
+  /** Returns the result code. */
+  const operate = (uid: number, operation: object) => {
+    const [line] = script.send(1, (builder) => void builder.addEntries(uid, JSON.stringify(operation)));
+    script.restart();
+    return Number(line!.split(' ')[2]);
+  };
   const bodies = () =>
     Array.from({ length: script.machine.stream(7)!.next }, (_, offset) => script.read(7, offset)?.body);
   const states = () => [...script.machine.prepared.all()].map(({ state, pieces }) => `${state} ${pieces.join('')}`);
-  return { script, send, isBlocked, bodies, states };
+  return { script, send, operate, isBlocked, bodies, states };
 }
 
 describe('a transaction on streams', () => {
@@ -106,5 +115,33 @@ describe('a transaction on streams', () => {
 
   it('is refused before version 36', () => {
     expect(begun(35).send(lock())).toEqual([refused]);
+  });
+
+  it('locks nothing if a stream that it expects to be unused has an entry or a consumer group', () => {
+    const { send, operate, isBlocked } = begun();
+    expect(send(lock({ unused: [7] }), { kind: 'abort', ...id })).toEqual([]);
+    send('entry');
+    operate(8, createGroup);
+    expect(send(lock({ unused: [7] }), lock({ streams: [8], unused: [8] }))).toEqual([lost, lost]);
+    expect([isBlocked(), isBlocked({}, 8)]).toEqual([false, false]);
+  });
+});
+
+describe('clearing a stream', () => {
+  it('removes its entries and consumer groups, and keeps later entries', () => {
+    const { script, send, operate } = begun();
+    send('old', 'old');
+    operate(7, createGroup);
+    expect(script.machine.stream(7)!.redisGroups?.size).toBe(1);
+    operate(7, { kind: 'clear' });
+    send('new');
+    const cleared = script.machine.stream(7)!;
+    expect([firstEntryOf(cleared), cleared.next, cleared.redisGroups]).toEqual([2, 3, null]);
+  });
+
+  it('is refused before version 36', () => {
+    const { script, send, operate } = begun(35);
+    send('old');
+    expect([operate(7, { kind: 'clear' }), firstEntryOf(script.machine.stream(7)!)]).toEqual([refused, 0]);
   });
 });
