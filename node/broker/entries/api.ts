@@ -10,7 +10,7 @@ import type { BrokerError } from '../../base/errors.ts';
 import type { StoredMessage } from '../../message/types.ts';
 
 /** Which right a request takes. `see`: any. */
-export type EntryUse = 'add' | 'trim' | 'read' | 'see';
+export type EntryUse = 'add' | 'trim' | 'delete' | 'read' | 'see';
 
 /** What a command of a transaction passes with its requests. */
 export interface Steps {
@@ -106,7 +106,10 @@ export interface Awaited {
 export interface BrokerEntries {
   /** False until state-machine version 36 is in force: the commands of a transaction then run one by one. */
   readonly commitsAtomically: boolean;
-  /** Carries out the requests of all commands atomically. An error for an entry to add, or `unavailable`, fails all of them. */
+  /**
+   * Carries out the requests of all commands atomically. An error for an entry to add or a stream to clear, or `unavailable`, fails all of them.
+   * After `clear`, a stream counts as missing until a request with `makes`.
+   */
   commit(commands: readonly PlannedCommand[]): Promise<void>;
   refusal(key: string, use: EntryUse): BrokerError | null;
   /** Null: there is no stream. */

@@ -38,15 +38,21 @@ export async function planDeliveries(
   const states = new Map(
     await Promise.all(Array.from(delivering, async ([key, job]) => [key, await reader.describe(job)] as const)),
   );
-  const cursors = new Map<string, Cursor>();
+  /** By key and consumer group. */
+  const cursors = new Map<string, Map<string, Cursor>>();
   let runs = 0;
   for (const [job, stream] of streams) {
     const [{ operation }, state] = [job, states.get(job.key)];
-    if (stream === null || !state || operation === undefined || !('group' in operation)) continue;
+    if (stream === null || !state || operation === undefined) continue;
+    if (operation.kind === 'clear') {
+      states.set(job.key, { groups: [], first: state.next, next: state.next });
+      cursors.delete(job.key);
+    }
+    if (!('group' in operation)) continue;
     const { group } = operation;
-    const key = `${stream.uid} ${group}`;
-    const cursor = cursors.get(key) ?? { next: state.groups.find(([name]) => name === group)?.[4], isOwn: false };
-    cursors.set(key, cursor);
+    const cursor = cursors
+      .getOrInsert(job.key, new Map())
+      .getOrInsert(group, { next: state.groups.find(([name]) => name === group)?.[4], isOwn: false });
     if (operation.kind === 'destroy') cursor.next = undefined;
     if (operation.kind === (cursor.next === undefined ? 'create' : 'move') && 'start' in operation)
       Object.assign(cursor, { next: operation.start?.next ?? state.next, isOwn: true });

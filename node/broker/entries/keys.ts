@@ -13,13 +13,14 @@ import { BrokerError } from '../../base/errors.ts';
 import type { Reply } from '../api.ts';
 import { noted } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
-import { reservedKey, wrongType } from '../lists/keys.ts';
+import { foreignStreamError, reservedKey, wrongType } from '../lists/keys.ts';
 import { declareQueue } from '../topology/topology.ts';
 import type { EntryUse } from './api.ts';
 
 /** Other protocols can only read a stream with `read`, so to remove its records takes more. */
 const operations: Readonly<Record<Exclude<EntryUse, 'add'>, QueueOperation>> = {
   trim: 'declare and delete queues',
+  delete: 'declare and delete queues',
   read: 'receive messages',
   see: 'ask for one queue',
 };
@@ -36,9 +37,9 @@ export function findStream(session: SessionContext, key: string, use: EntryUse):
   const refused = session.lateRefusal() ?? refusalOf(session, key, use);
   const queue = metadata.queue(session.vhost, key);
   if (refused !== null || queue === undefined) return refused;
-  return isStream(metadata, queue.shard)
-    ? queue
-    : wrongType(key, 'a queue, or a list that was emptied lately: give the stream another name');
+  if (!isStream(metadata, queue.shard))
+    return wrongType(key, 'a queue, or a list that was emptied lately: give the stream another name');
+  return (use === 'delete' ? foreignStreamError(session, key) : null) ?? queue;
 }
 
 export function makeStream(session: SessionContext, name: string, reply: Reply<unknown>): void {

@@ -260,9 +260,12 @@ export class Rounds {
   }
 }
 
-/** Nothing may be acknowledged without its copy, so a failed XADD fails the other commands too. */
-export const stopsTransaction = ({ entry }: Job, { code }: BrokerError): boolean =>
-  code === 'unavailable' || entry !== undefined;
+/**
+ * Nothing may be acknowledged without its copy, so a failed XADD fails the other commands too. A failed DEL does the same, because
+ * its stream would keep the old entries beside the new ones.
+ */
+export const stopsTransaction = ({ entry, use }: Job, { code }: BrokerError): boolean =>
+  code === 'unavailable' || entry !== undefined || use === 'delete';
 
 const busy = (key: string): BrokerError =>
   new BrokerError(

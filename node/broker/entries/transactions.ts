@@ -4,10 +4,11 @@
 import { type EntryOperation, operationStep, type QueueRecord, ResultCode } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { publicationOf } from '../../message/outgoing.ts';
+import { noted } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
 import { unavailable } from '../topology/topology.ts';
 import type { Planned, Steps } from './api.ts';
-import type { PlacedStep, Result } from './commits.ts';
+import { fitsOneWrite, type PlacedStep, type Result } from './commits.ts';
 import { type PlannedDelivery, planDeliveries, type StreamReader } from './deliveries.ts';
 import { type Done, type Job, type Rounds, stopsTransaction } from './rounds.ts';
 
@@ -51,7 +52,7 @@ export async function commitTransaction(
   const jobs = commands.flatMap((command) => command.jobs);
   const deadline = clock.now() + options.lists.deadlineMilliseconds;
   for (let attempt = 0; ; attempt++) {
-    const streams = await findStreams(rounds, jobs);
+    const { streams, assumedMissing } = await findStreams(rounds, jobs);
     const deliveries = await planDeliveries(streams, readerFor(attempt));
     if (!session.isOpen) return;
     const results = new Map<Job, Result>();
@@ -61,9 +62,16 @@ export async function commitTransaction(
       length += own;
       results.set(job, length > answersLengthMax && own > shortAnswerLength ? { ...result!, text: tooLong } : result);
     };
-    const placed = [...streams].flatMap(([job, stream]) =>
-      stream === null ? [] : stepsOf(job, stream, deliveries.get(job), (result) => keep(job, result)),
-    );
+    const placed = [...streams].flatMap(([job, stream]) => {
+      const steps = stream === null ? [] : stepsOf(job, stream, deliveries.get(job), (result) => keep(job, result));
+      return assumedMissing.has(job.key) ? steps.map((step) => ({ ...step, expectsUnused: true })) : steps;
+    });
+    const inspected = inspectedBeforeClear(jobs);
+    if (inspected !== undefined && !fitsOneWrite(placed))
+      throw new BrokerError(
+        'precondition-failed',
+        `the transaction needs several writes, so DEL could remove entries that are added to '${inspected}' after the transaction has read it: put DEL first, or make the transaction smaller`,
+      );
     const outcome = placed.length === 0 ? 'sent' : await streamCommits.commit(placed);
     if (outcome === 'outdated' && clock.now() < deadline) {
       await new Promise<void>((resolve) => clock.after(5, resolve));
@@ -88,15 +96,34 @@ export async function commitTransaction(
         if (result.code !== ResultCode.noQueue) planned.results.push({ job, done: { stream, result } });
       }
     }
+    const cleared = [...streams].filter(([{ use }, stream]) => use === 'delete' && stream !== null);
+    await Promise.all(cleared.map(([{ key }]) => auditDeletion(session, key)));
     return;
   }
 }
 
-/**
- * Creates the missing streams, and returns the stream of each job; null if it has none at its position. A job with an error of its own is left out: its
- * command gets that error when it runs.
- */
-async function findStreams(rounds: Rounds, jobs: readonly Job[]): Promise<Map<Job, QueueRecord | null>> {
+const auditDeletion = (session: SessionContext, key: string): Promise<unknown> =>
+  new Promise((resolve) => noted(session, 'deleteQueue', key, resolve)({ ok: true, value: null }));
+
+/** Returns a key whose stream the transaction reads and then clears. A plain XADD passes the locks, so it must get no chance between these steps. */
+function inspectedBeforeClear(jobs: readonly Job[]): string | undefined {
+  const inspected = new Set<string>();
+  for (const { key, use, operation } of jobs) {
+    if (use === 'delete' && inspected.has(key)) return key;
+    if (operation !== undefined && (use === 'see' || use === 'read')) inspected.add(key);
+  }
+  return undefined;
+}
+
+interface FoundStreams {
+  /** The stream of each job; null if it has none at its position. A job with an error of its own is left out: its command gets that error when it runs. */
+  readonly streams: Map<Job, QueueRecord | null>;
+  /** The keys that had no stream, and that a job names before the one that creates the stream. */
+  readonly assumedMissing: Set<string>;
+}
+
+/** Creates the missing streams. */
+async function findStreams(rounds: Rounds, jobs: readonly Job[]): Promise<FoundStreams> {
   const throwIfStopped = (found: readonly (QueueRecord | BrokerError | null)[]) => {
     for (const [i, one] of found.entries())
       if (one instanceof BrokerError && stopsTransaction(jobs[i]!, one)) throw one;
@@ -105,16 +132,21 @@ async function findStreams(rounds: Rounds, jobs: readonly Job[]): Promise<Map<Jo
   const before = throwIfStopped(await rounds.find(jobs.map((job) => (job.makes ? { ...job, makes: false } : job))));
   const creates = jobs.some(({ makes }, i) => makes && before[i] === null);
   const after = creates ? throwIfStopped(await rounds.find(jobs)) : before;
-  const created = new Set<string>();
+  /** For the keys that earlier jobs have created or cleared: whether the key exists now. */
+  const existing = new Map<string, boolean>();
+  const assumedMissing = new Set<string>();
   const streams = new Map<Job, QueueRecord | null>();
   for (const [i, job] of jobs.entries()) {
     const stream = after[i]!;
     // Another client has deleted the new stream.
     if (job.makes && stream === null) return findStreams(rounds, jobs);
-    if (job.makes) created.add(job.key);
-    if (!(stream instanceof BrokerError)) streams.set(job, before[i] === null && !created.has(job.key) ? null : stream);
+    if (job.makes) existing.set(job.key, true);
+    if (before[i] === null && !existing.has(job.key)) assumedMissing.add(job.key);
+    const exists = existing.get(job.key) ?? before[i] !== null;
+    if (!(stream instanceof BrokerError)) streams.set(job, exists ? stream : null);
+    if (job.use === 'delete') existing.set(job.key, false);
   }
-  return streams;
+  return { streams, assumedMissing };
 }
 
 function stepsOf(

@@ -54,7 +54,7 @@ export function namesStream({ broker: { cluster }, vhost }: SessionContext, key:
 const isRedisStream = ({ broker }: SessionContext, { uid, arguments: declared }: QueueRecord): boolean =>
   declared[redisStreamArgument] === true && broker.cluster.metadata.topics.partitionOf(uid) === undefined;
 
-function foreignStreamError(session: SessionContext, name: string): BrokerError | null {
+export function foreignStreamError(session: SessionContext, name: string): BrokerError | null {
   const { metadata } = session.broker.cluster;
   const stream = metadata.queue(session.vhost, name)!;
   if (isRedisStream(session, stream)) return null;

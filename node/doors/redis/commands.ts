@@ -5,7 +5,7 @@
 import type { ListRequest, ListTransaction } from '../../broker/lists/api.ts';
 import { channelCommands } from './channel-commands.ts';
 import { connectionCommands } from './connection-commands.ts';
-import { errorText, Refusal, Unsupported, wrongArity } from './errors.ts';
+import { asAbort, errorText, Refusal, Unsupported, wrongArity } from './errors.ts';
 import { keyCommands, requestsOf } from './key-commands.ts';
 import { asOk, listCommands } from './list-commands.ts';
 import { lockCommands } from './lock-commands.ts';
@@ -171,7 +171,6 @@ export class Commands {
   #executeOnStreams(calls: readonly Call[]): void {
     const problem = this.#watches === 'none' ? problemOfSteps(calls) : 'WATCH cannot guard commands on streams';
     if (problem !== null) return this.#end(refused(asAbort(`ERR ${problem}; see Warren's manual, Redis`)));
-    this.#client.add({ requests: [], reply: (writer) => writer.array(calls.length) });
     for (const call of transactionCalls(this.#client, calls)) this.#client.add(call);
     this.reset();
   }
@@ -190,8 +189,6 @@ function problemOfSteps(calls: readonly Call[]): string | null {
   }
   return null;
 }
-
-const asAbort = (text: string): string => text.replace('ERR', 'EXECABORT Transaction discarded because of:');
 
 function notForSubscribers(name: string, command: Command | undefined, words: Words): string {
   const subcommands = words.length > 0 ? command?.subcommands : undefined;

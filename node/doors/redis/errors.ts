@@ -13,6 +13,9 @@ export const syntaxError = (): Refusal => new Refusal('ERR syntax error');
 export const wrongArity = (name: string): Refusal =>
   new Refusal(`ERR wrong number of arguments for '${name.toLowerCase()}' command`);
 
+/** Turns an `ERR` into the reply of an EXEC that has done nothing. */
+export const asAbort = (text: string): string => text.replace('ERR', 'EXECABORT Transaction discarded because of:');
+
 const words: { readonly [Code in ErrorCode]?: string } = {
   'access-refused': 'NOPERM',
   'wrong-type': 'WRONGTYPE',

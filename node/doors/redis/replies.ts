@@ -162,7 +162,7 @@ export class Replies implements ListEvents {
       const call = this.#calls[this.#first]!;
       const error = this.#first < this.#begunUntil ? null : call.steps?.error;
       if (error) {
-        writer.error(errorText(error));
+        if (this.#first >= this.#silentUntil) writer.error(errorText(error));
         if (call.isOfStreams) this.#owner.passed(call);
         continue;
       }
@@ -176,6 +176,7 @@ export class Replies implements ListEvents {
       } catch (error) {
         if (!(error instanceof Refusal)) throw error;
         writer.error(error.message);
+        if (call.covers !== undefined) this.#silentUntil = this.#first + 1 + call.covers;
       }
       if (call.isOfStreams) this.#owner.passed(call);
     }

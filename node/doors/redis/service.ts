@@ -67,7 +67,7 @@ export interface Call extends ListTransaction {
   reply(writer: ReplyWriter, answer: number | null, list: number): void;
   /** Absent: the error is the reply. */
   readonly fail?: (error: BrokerError) => void;
-  /** So many of the next calls write nothing, if this one gets no number. */
+  /** So many of the next calls write nothing, if this one gets no number or throws a `Refusal`. */
   readonly covers?: number;
   /**
    * For a call without requests. Begins its work once the earlier calls have their replies, or are in its `company` and have begun. Its reply
@@ -80,12 +80,12 @@ export interface Call extends ListTransaction {
   readonly isOfStreams?: true;
   /** The keys of its streams. */
   readonly streams?: readonly string[];
+  /** The key of the stream that the call creates if it is missing. */
+  readonly creates?: string | undefined;
   /** The requests that the call will make in a transaction. */
   readonly plan?: Plan;
   /** Set in a transaction with streams. */
   readonly steps?: Steps;
-  /** Set in such a transaction: commits the planned requests of its calls, unless that has begun. */
-  readonly commit?: () => ReturnType<BrokerEntries['commit']>;
   /** The streams whose entries it reads, and those whose entries it removes altogether. */
   readonly reads?: readonly string[];
   readonly empties?: readonly string[];

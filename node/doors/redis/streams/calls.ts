@@ -23,12 +23,13 @@ export interface Uses {
   readonly keys: readonly string[];
   readonly uses: readonly EntryUse[];
   readonly plan: Plan;
+  readonly creates?: Call['creates'];
 }
 
 /** `run` resolves with what writes its reply, or the end of it. */
 function callOf(
   client: Client,
-  { keys, uses, plan }: Uses,
+  { keys, uses, plan, creates }: Uses,
   company: Company,
   run: (call: Call) => Promise<Write>,
 ): Call {
@@ -38,6 +39,7 @@ function callOf(
     isOfStreams: true,
     company,
     streams: keys,
+    creates,
     plan,
     refusal() {
       let refused: BrokerError | null = null;
@@ -55,7 +57,7 @@ function callOf(
         if (client.isWriting) client.breakOff(text);
         else end((writer) => writer.error(text));
       };
-      (this.commit?.().then(() => run(this)) ?? run(this)).then(
+      run(this).then(
         (given) => client.host.attempt(() => end(given)),
         (error) => client.host.attempt(() => fail(error)),
       );

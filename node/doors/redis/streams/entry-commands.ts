@@ -94,7 +94,8 @@ function add(words: Words, client: Client): Call {
     const adding: PlannedRequest = { key, use: 'add', makes: makesStream, entry };
     return mustLocate ? planExactTrim(client, key, trim!).then((trims) => [adding, ...trims]) : [adding];
   };
-  const uses = { keys: [key], uses: trim === null ? (['add'] as const) : (['add', 'trim'] as const), plan };
+  const creates = makesStream ? key : undefined;
+  const uses = { keys: [key], uses: trim === null ? (['add'] as const) : (['add', 'trim'] as const), plan, creates };
   return mustLocate ? loneCall(client, uses, run) : promptCall(client, 'XADD', uses, run);
 }
 

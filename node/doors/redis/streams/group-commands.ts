@@ -34,7 +34,7 @@ function groupUses({ login }: Client, key: string, operation: Operation<EntryKin
     typeof operation === 'function'
       ? login.entries.open(key, 'read', false, null).then(operation).then(planned)
       : planned(operation);
-  return { keys: [key], uses: ['read'], plan };
+  return { keys: [key], uses: ['read'], plan, creates: makes ? key : undefined };
 }
 
 const groupCall = <Kind extends EntryKind>(

@@ -168,11 +168,11 @@ async function planForGroup(terms: Terms, sources: readonly Source[], earlier: r
     (source): PlannedRequest => ({ key: source.key, use: 'read', request: requestFor(terms, source, sources.length) }),
   );
   if (sources.length === 1) return requests;
+  const changesGroup = ({ request }: PlannedRequest) =>
+    request?.kind === 'clear' ||
+    ((request?.kind === 'create' || request?.kind === 'destroy') && request.group === group);
   const hasGroup = async ({ key }: Source) => {
-    const change = earlier.findLast(
-      ({ key: other, request }) =>
-        other === key && (request?.kind === 'create' || request?.kind === 'destroy') && request.group === group,
-    )?.request;
+    const change = earlier.findLast((planned) => planned.key === key && changesGroup(planned))?.request;
     return change ? change.kind === 'create' : client.login.entries.ask(key, 'read', { kind: 'check', group }, null);
   };
   const checks = sources.map(({ key }): PlannedRequest => ({ key, use: 'read', request: { kind: 'check', group } }));

@@ -208,3 +208,121 @@ describe('a transaction on streams', () => {
     });
   });
 });
+
+describe('DEL of a stream in a transaction', () => {
+  const id = expect.stringMatching(/^\d+-\d+$/);
+  const replace = (key: string) => ['MULTI', `DEL ${key}`, `XADD ${key} * n 1`, 'EXEC'];
+  const repeated = (count: number, commands: readonly string[]): string[] => Array(count).fill(commands).flat();
+
+  it('never shows the stream empty while it is replaced', async () => {
+    const { world } = await begin(false);
+    const writer = world.connect(1).send(...repeated(10, replace('a')));
+    const reader = world.connect(2);
+    const lengths = new Set<unknown>();
+    for (let i = 0; i < 500 && writer.replies.length < 40; i++) lengths.add(await reader.ask('XLEN a'));
+    expect(writer.replies.filter(Array.isArray)).toEqual(Array(10).fill([1, id]));
+    expect([...lengths]).toEqual([1]);
+  });
+
+  it.each(['a', 'new'])('leaves one entry when three clients replace the stream %s together', async (key) => {
+    const { world, client } = await begin(false);
+    const writers = [1, 2, 3].map((node) => world.connect(node));
+    for (const writer of writers) await writer.ask('XLEN b');
+    for (const writer of writers) writer.send('MULTI', `DEL ${key}`, `XADD ${key} * n 1`, `XLEN ${key}`, 'EXEC');
+    await world.run(1_000);
+    expect(writers.map(({ replies }) => replies.at(-1))).toEqual(Array(3).fill([expect.any(Number), id, 1]));
+    expect(await client.ask(`XLEN ${key}`)).toBe(1);
+  });
+
+  it('deletes only the entries that XLEN has counted', async () => {
+    const { world, client } = await begin(false);
+    const counter = world.connect(2).send(...repeated(10, ['MULTI', 'XLEN a', 'DEL a', 'XADD a * n 1', 'EXEC']));
+    let added = 1;
+    for (; added < 500 && counter.replies.length < 50; added++) expect(await client.ask('XADD a * n 2')).toEqual(id);
+    const counted = counter.replies.filter(Array.isArray).reduce((sum, [length]) => sum + (length as number), 0);
+    expect(counted + ((await client.ask('XLEN a')) as number)).toBe(added + 10);
+  });
+
+  it('deletes nothing if a later XADD fails', async () => {
+    const { client } = await begin(false);
+    await client.ask('RPUSH list x');
+    const commands = ['DEL list', 'XADD b * n 1', 'DEL a', 'XADD a * n 1', 'XADD list * n 1'];
+    expect(await client.ask('MULTI', ...commands, 'EXEC')).toEqual(Array(5).fill(expect.stringMatching(/^-WRONGTYPE/)));
+    expect(await client.all('XRANGE a - +', 'XLEN b', 'LLEN list')).toEqual([[[id, ['n', '0']]], 1, 1]);
+  });
+
+  it('is atomic whenever its node dies', async () => {
+    const seen = new Set<string>();
+    for (let waited = 0, isAnswered = false; !isAnswered; waited += 2) {
+      const { world, client } = await begin(false);
+      const writer = world.connect(3);
+      await writer.ask('PING', 'XLEN a');
+      writer.send('MULTI', 'XADD b * n 1', 'DEL a', large, large, 'EXEC');
+      if (waited > 0) await world.cluster.clock.run(waited - 1);
+      isAnswered = writer.replies.some(Array.isArray);
+      world.cluster.kill(3);
+      await world.cluster.clock.run(20_000);
+      seen.add(`${await client.all('XLEN a', 'XLEN b')}`);
+    }
+    expect([...seen]).toEqual(['1,1', '2,2']);
+  });
+
+  it('removes the consumer groups, and hides the key until a command creates it again', async () => {
+    const { client } = await begin(false);
+    await client.all('XGROUP CREATE a g 0', 'XGROUP CREATE b g 0', 'XREADGROUP GROUP g c STREAMS a >', 'RPUSH list x');
+    const noGroup = expect.stringMatching(/^-NOGROUP/);
+    const steps = [
+      ['EXISTS a', 1],
+      ['DEL a list a missing', 2],
+      ['DEL a', 0],
+      ['TYPE a', '+none'],
+      ['XADD a NOMKSTREAM * n 1', null],
+      ['XADD a * n 2', id],
+      ['XINFO GROUPS a', []],
+      ['XREADGROUP GROUP g c STREAMS b a > >', noGroup],
+      ['XGROUP CREATE a g 0', '+OK'],
+      ['XREADGROUP GROUP g c STREAMS a >', [['a', [[id, ['n', '2']]]]]],
+      ['XPENDING a g', [1, id, id, [['c', '1']]]],
+      ['XPENDING b g', [0, null, null, null]],
+    ] as const;
+    expect(await client.ask('MULTI', ...steps.map(([command]) => command), 'EXEC')).toEqual(
+      steps.map(([, reply]) => reply),
+    );
+    expect(await client.ask('MULTI', 'DEL a', 'XGROUP CREATE a g $ MKSTREAM', 'XLEN a', 'EXEC')).toEqual([1, '+OK', 0]);
+  });
+
+  it.each([
+    [['XLEN a', 'DEL a'], 'send DEL separately'],
+    [['DEL a', 'XADD b * n 1'], 'send DEL separately'],
+    [['DEL a', 'XADD a NOMKSTREAM * n 1'], 'send DEL separately'],
+    [['DEL a', 'XADD a * n 1', 'DEL a'], 'send DEL separately'],
+    [['XADD new * n 1', 'DEL new'], 'send DEL separately'],
+    [['XLEN a', large, large, 'DEL a', 'XADD a * n 1'], 'several writes'],
+    [['XADD b * n 1', 'SET new token NX', 'XADD new * n 1'], 'as a lock and as a stream'],
+  ])('is rejected before anything happens if it cannot be atomic (%#)', async (commands, text) => {
+    const { client } = await begin(false);
+    const replies = await client.all('MULTI', 'SET lock token NX', ...commands, 'EXEC', 'PING');
+    expect(replies.slice(-2)).toEqual([expect.stringMatching(new RegExp(`^-EXECABORT .*${text}`)), '+PONG']);
+    expect(await client.all('XRANGE a - +', 'XLEN b', 'EXISTS new lock')).toEqual([[[id, ['n', '0']]], 1, 0]);
+  });
+
+  it('is rejected for a stream that an earlier command of the pipeline creates', async () => {
+    const { client } = await begin(false);
+    expect(await client.ask('XADD new * n 1', 'MULTI', 'XADD a * n 1', 'DEL new', 'EXEC')).toMatch(/^-EXECABORT/);
+    expect(await client.all('XLEN a', 'XLEN new')).toEqual([1, 1]);
+  });
+
+  it('does not replace a stream that another protocol creates before EXEC', async () => {
+    const { world, client } = await begin(false);
+    await client.all('MULTI', 'DEL other', 'XADD other * n 1');
+    await world.other().declare('other', { arguments: { 'x-queue-type': 'stream' } });
+    await world.connect(1).ask('XADD other * n 0');
+    expect(await client.ask('EXEC')).toMatch(/^-EXECABORT .*another protocol/);
+    expect(await client.ask('XRANGE other - +')).toEqual([[id, ['n', '0']]]);
+  });
+
+  it('deletes the keys if the transaction has no commands on streams', async () => {
+    const { client } = await begin(false);
+    expect(await client.ask('MULTI', 'DEL a', 'DEL b missing', 'EXISTS a b', 'EXEC')).toEqual([1, 1, 0]);
+  });
+});

@@ -477,7 +477,7 @@ describe('a transaction with streams', () => {
       't',
       2,
       0,
-      expect.stringMatching(/-0$/),
+      expect.stringMatching(/-1$/),
       '+stream',
       '+PONG',
     ]);
