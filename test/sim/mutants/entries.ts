@@ -78,6 +78,13 @@ const rows: readonly Row[] = [
     find: 'if (streams.some((uid) => this.isLocked(uid))) return',
     replace: 'if (chunks < 0) return',
   },
+  {
+    name: 'replaced-stream-keeps-an-entry',
+    mistake: 'DEL in a transaction leaves the last entry of its stream',
+    file: 'cluster/machine/streams/entries/entries.ts',
+    find: 'hide(stream, stream.next, now',
+    replace: 'hide(stream, stream.next - 1, now',
+  },
 ];
 
 export const entryMutants: readonly Mutant[] = rows.map((row) => ({

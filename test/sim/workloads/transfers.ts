@@ -1,5 +1,5 @@
 // Transactions of Redis clients on streams in several groups, for `entries.ts`. Each transaction adds one entry to every stream, so the streams always
-// have the same entries in the same order.
+// have the same entries in the same order. Each transaction also replaces the stream `latest`, which therefore has only the last of these entries.
 
 import { since } from '../../../cluster/machine/versions.ts';
 import type { Turn } from '../redis-client.ts';
@@ -26,8 +26,11 @@ export class Transfers {
     // More than four such commands need a second entry.
     const filler = this.#context.oneIn(4) ? Array(5).fill(`XINFO GROUPS ${this.#context.pick(keys)}`) : [];
     const [first, ...others] = keys.map((key) => `XADD ${key} * number ${number}`);
-    const replies = yield ['MULTI', first!, ...filler, ...others, ...lengths, 'EXEC'];
-    this.#checkEqual((replies.at(-1) as number[]).slice(-keys.length));
+    const replace = ['DEL latest', `XADD latest * number ${number}`, 'XLEN latest'];
+    const replies = yield ['MULTI', first!, ...filler, ...others, ...replace, ...lengths, 'EXEC'];
+    const [latest, ...found] = (replies.at(-1) as number[]).slice(-keys.length - 1);
+    this.#check(latest === 1, `a transaction has replaced a stream, and saw ${latest} entries in it`);
+    this.#checkEqual(found);
     this.#answered.push(number);
   }
 
@@ -44,8 +47,12 @@ export class Transfers {
   }
 
   *verify(): Turn {
-    const replies = (yield keys.map((key) => `XRANGE ${key} - +`)) as [id: string, fields: string[]][][];
-    const [first, ...others] = replies.map((entries) => entries.map(([, fields]) => fields[1]!));
+    const replies = (yield ['latest', ...keys].map((key) => `XRANGE ${key} - +`)) as [id: string, fields: string[]][][];
+    const [latest, first, ...others] = replies.map((entries) => entries.map(([, fields]) => fields[1]!));
+    this.#check(
+      `${latest}` === `${first!.slice(-1)}`,
+      `the replaced stream has ${latest} after the transactions ${first}`,
+    );
     this.#check(
       others.every((numbers) => `${numbers}` === `${first}`),
       `the streams differ: ${[first, ...others].join(' | ')}`,
