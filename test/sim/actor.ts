@@ -9,6 +9,7 @@ import type { Clock, Net, Random, Timer } from '../../cluster/ports.ts';
 import type { BrokerApi } from '../../node/broker/api.ts';
 import type { History } from '../history.ts';
 import { ClientConnection } from './client.ts';
+import type { NodeState } from './faults/target.ts';
 import type { Invariants } from './invariants.ts';
 import type { ProcessParts } from './machine.ts';
 import { stretch } from './pace.ts';
@@ -52,6 +53,7 @@ export interface ClientWorld {
   limitsAt(node: number, group: number, uid: number): Retention | null | undefined;
   /** The node that considers itself the leader of a group; null: none does. */
   leaderOf(group: number): number | null;
+  state(node: number): NodeState;
   /** The replica of a group in the present process of a node. */
   replicaAt(node: number, group: number): WatchedReplica | undefined;
   /** Whether this node serves, and knows that the machine version is in force, by default the latest of the first start: before that, new features do nothing. */

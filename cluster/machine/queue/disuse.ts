@@ -2,19 +2,25 @@
 //
 // An outage is not a client that left. Since machine version 36, two rules keep a durable queue through an outage:
 //
-//   - Disuse is measured in *uptime*: the shard's time minus its downtime. The gap between the last entry of one term and the first entry of the next
-//     term is downtime. A shard with such queues appends an entry every minute, so at most a minute of idle time is mistaken for downtime.
+//   - Disuse is measured in *uptime*: the shard's time minus its downtime. While a queue counts down to its deletion, the leader appends heartbeat
+//     entries. The gap between two entries is uptime only if the same leader appended the second entry in time for its heartbeat. Otherwise the whole
+//     gap is downtime, because the log does not show when the outage began. A leader without a quorum steps down, so its term ends.
 //   - A consumer that ends with its node gets a grace period of five minutes of uptime to reconnect.
 //
-// State owned: the downtime, `lastUsed` and `graceUntil` of each queue, and which queues can be deleted for lack of use.
+// State owned: the downtime, `lastUsed` and `graceUntil` of each queue, and which queues are counting down.
 
 import type { StoreBounds } from './bounds.ts';
 import type { Queue } from './queue.ts';
 
 const never = Number.POSITIVE_INFINITY;
-/** Both are rules of machine version 36. */
+/** These four constants are rules of machine version 36. */
 const graceMilliseconds = 5 * 60_000;
-const heartbeatMilliseconds = 60_000;
+/** In milliseconds. A queue needs the longest interval that fits `heartbeatsMin` times into its countdown, or else the last interval. */
+const heartbeatIntervals = [60_000, 30_000, 15_000, 8_000, 4_000, 2_000, 1_000, 500];
+/** A pause between two heartbeats goes unnoticed, so this limits the share of a countdown that such a pause can use up. */
+const heartbeatsMin = 10;
+/** A healthy leader can be this late, because its timer is imprecise and it waits for the previous entry to commit. */
+const toleranceMilliseconds = 500;
 
 /** A queue that will be deleted with its messages unless a client uses it. `dueAt`: milliseconds since 1970. */
 export interface ExpiringQueue {
@@ -33,11 +39,14 @@ export interface DisuseHost {
 }
 
 export class Disuse {
-  /** Milliseconds in which the shard had no leader with a quorum. */
+  /** Milliseconds in which the shard was paused or had no leader with a quorum. */
   downtime = 0;
   readonly #host: DisuseHost;
-  /** The queues with `x-expires` or a grace period. Follows from the rest of the state. */
-  readonly #timed = new Set<Queue>();
+  /** The heartbeat interval of each queue that is counting down. This field and the next two follow from the rest of the state. */
+  readonly #intervals = new Map<Queue, number>();
+  /** The number of queues with each interval. */
+  readonly #counts = new Map<number, number>();
+  #shortestInterval = never;
 
   constructor(host: DisuseHost) {
     this.#host = host;
@@ -53,23 +62,49 @@ export class Disuse {
 
   /** The stamp at which the shard needs an entry to record that it is up; Infinity: never. */
   get heartbeatDue(): number {
-    return this.#timed.size > 0 && this.#survivesOutages ? this.#host.now + heartbeatMilliseconds : never;
+    return this.#survivesOutages ? this.#host.now + this.#shortestInterval : never;
   }
 
-  /** The first entry of a new term has this stamp. Call this before the time advances. */
-  beginTerm(stamp: number): void {
-    const { now } = this.#host;
-    if (this.#survivesOutages && now > 0) this.downtime += Math.max(0, stamp - now);
+  /** An entry begins. Call this before the time advances. */
+  begin(stamp: number, isNewTerm: boolean): void {
+    if (this.#shortestInterval === never || !this.#survivesOutages) return;
+    const wasDown = isNewTerm || stamp > this.heartbeatDue + toleranceMilliseconds;
+    if (wasDown) this.downtime += Math.max(0, stamp - this.#host.now);
   }
 
-  /** Call this when a queue is created, restored, configured or sealed. */
+  /** Call this after any change that affects `deletionDue`, and when a queue is restored or sealed. */
   track(queue: Queue): void {
-    if (!queue.sealed && (queue.terms.expires >= 0 || queue.graceUntil > 0)) this.#timed.add(queue);
-    else this.#timed.delete(queue);
+    const before = this.#intervals.get(queue) ?? never;
+    const interval = this.#intervalOf(queue);
+    if (interval === before) return;
+    if (interval === never) this.#intervals.delete(queue);
+    else this.#intervals.set(queue, interval);
+    this.#count(before, -1);
+    this.#count(interval, 1);
+    this.#shortestInterval = heartbeatIntervals.findLast((one) => (this.#counts.get(one) ?? 0) > 0) ?? never;
+  }
+
+  #count(interval: number, change: number): void {
+    if (interval < never) this.#counts.set(interval, (this.#counts.get(interval) ?? 0) + change);
+  }
+
+  /** Infinity: the queue is not counting down. */
+  #intervalOf(queue: Queue): number {
+    if (queue.sealed || this.deletionDue(queue) === never) return never;
+    const { autoDelete, terms, lastUsed, graceUntil } = queue;
+    const countdown = autoDelete && graceUntil > 0 ? graceMilliseconds : Math.max(terms.expires, graceUntil - lastUsed);
+    return heartbeatIntervals.find((interval) => interval * heartbeatsMin <= countdown) ?? heartbeatIntervals.at(-1)!;
+  }
+
+  /** Throws if `track` has missed a change, after which a replica that restored a snapshot would count other downtime. For tests. */
+  validate(queue: Queue): void {
+    if ((this.#intervals.get(queue) ?? never) !== this.#intervalOf(queue))
+      throw new Error(`queue ${queue.uid} has an outdated heartbeat interval`);
   }
 
   noteUse(queue: Queue): void {
     queue.lastUsed = this.#uptime;
+    this.track(queue);
   }
 
   /** An outage has ended the last consumer of the queue. Returns false if the queue gets no grace period. */
@@ -89,7 +124,7 @@ export class Disuse {
 
   /** The unused queues with `x-expires` that have messages. */
   *expiring(): Generator<ExpiringQueue> {
-    for (const queue of this.#timed) {
+    for (const queue of this.#intervals.keys()) {
       const { uid, consumers, terms } = queue;
       if (consumers === 0 && terms.expires >= 0 && queue.stored > 0)
         yield { uid, messages: queue.stored, expiresMilliseconds: terms.expires, dueAt: this.deletionDue(queue) };

@@ -236,7 +236,6 @@ export class Expiry {
       queue.stamps.add(0, this.now, messageTtl);
     }
     this.noteChange(queue);
-    this.#store.disuse.track(queue);
     this.#store.disuse.noteUse(queue);
     this.#queues.set(queue, this.#next(queue));
   }

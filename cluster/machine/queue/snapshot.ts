@@ -175,7 +175,7 @@ export function* restoreStore(reader: ByteReader, store: QueueStore): Steps {
   const texts: string[] = [];
   for (let count = reader.u32(); count > 0; count--) {
     if (reader.isTired) yield;
-    yield* restoreQueue(reader, store, texts);
+    store.disuse.track(yield* restoreQueue(reader, store, texts));
   }
   for (const uid of yield* restoreNumbers(reader)) store.pendingRemovals.add(uid);
   store.restoreWork(yield* restoreNumbers(reader), yield* restoreNumbers(reader));
@@ -336,7 +336,7 @@ function captureConsumer(sections: Sections, consumer: Consumer, bounds: StoreBo
   consumer.leases.capture(sections, keepsRanks);
 }
 
-function* restoreQueue(reader: ByteReader, store: QueueStore, texts: string[]): Steps {
+function* restoreQueue(reader: ByteReader, store: QueueStore, texts: string[]): Steps<Queue> {
   const uid = reader.u32();
   const text = reader.u32();
   if (text === texts.length) texts.push(yield* reader.longText());
@@ -350,7 +350,6 @@ function* restoreQueue(reader: ByteReader, store: QueueStore, texts: string[]): 
   if ((flags & QueueFlag.paused) !== 0) queue.reservesPausedUntil = reader.u64();
   if (store.bounds.countsMessages) [queue.received, queue.removed] = [reader.u64(), readRemovals(reader)];
   if (store.bounds.survivesOutages) queue.graceUntil = reader.u64();
-  store.disuse.track(queue);
   if ((flags & QueueFlag.stamps) !== 0) {
     queue.stamps = new Stamps();
     queue.stamps.restore(reader);
@@ -365,15 +364,16 @@ function* restoreQueue(reader: ByteReader, store: QueueStore, texts: string[]): 
   yield* restoreLeaving(reader, store, queue);
   if (store.bounds.hasWorkFeatures) yield* restoreFeatures(reader, store, queue);
   const attached = reader.u32();
-  if (attached === 0) return;
+  if (attached === 0) return queue;
   const consumers: Consumer[] = [];
   for (let i = 0; i < attached; i++) {
     if (reader.isTired) yield;
     consumers.push(yield* restoreConsumer(reader, store, queue));
   }
   for (let count = yield* reader.count(4); count > 0; count--) queue.wait(consumers[reader.u32()]!);
-  if (!store.bounds.fillsReserves) return;
+  if (!store.bounds.fillsReserves) return queue;
   for (let count = yield* reader.count(4); count > 0; count--) queue.reserve(consumers[reader.u32()]!);
+  return queue;
 }
 
 function* restoreList(reader: ByteReader, store: QueueStore, queue: Queue): Steps {

@@ -251,7 +251,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     this.entry = index;
     this.#elapsed = Math.max(1, stamp - this.expiry.now);
     this.#beginParts();
-    if (this.receivers.isNewTerm(term)) this.disuse.beginTerm(stamp);
+    this.disuse.begin(stamp, this.receivers.isNewTerm(term));
     this.expiry.advance(stamp);
     if (this.bounds.hasWorkFeatures) this.receivers.begin(term);
     this.messages.begin();

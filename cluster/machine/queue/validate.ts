@@ -55,6 +55,7 @@ export function validateQueues(store: QueueStore): void {
     if (ready > 0 && isFresh && !isHeld && waiters.some(({ owner }) => !owner.suspended))
       throw new Error(`queue ${queue.uid} does not serve a client that waits for its list`);
     expiry.validate(queue);
+    store.disuse.validate(queue);
     queue.groups?.validate();
     if (queue.sealed && (queue.ready > 0 || queue.delays !== null || queue.attached.length > 0))
       throw new Error(`queue ${queue.uid} is sealed, not empty`);

@@ -9,9 +9,18 @@ const rows: readonly Row[] = [
     name: 'downtime-counts-towards-expiry',
     mistake: 'the time in which a shard has no leader counts towards x-expires',
     file: 'cluster/machine/queue/disuse.ts',
-    find: 'this.downtime += Math.max(0, stamp - now);',
+    find: 'this.downtime += Math.max(0, stamp - this.#host.now);',
     replace: ';',
     besides: ['power-loss'],
+  },
+  {
+    name: 'pause-counts-towards-expiry',
+    mistake: 'a pause after which the leader keeps its term counts towards x-expires',
+    file: 'cluster/machine/queue/disuse.ts',
+    find: 'isNewTerm || stamp > this.heartbeatDue + toleranceMilliseconds',
+    replace: 'isNewTerm',
+    nodes: 1,
+    besides: ['pause'],
   },
   {
     name: 'crash-ends-the-last-consumer',
@@ -24,10 +33,10 @@ const rows: readonly Row[] = [
 ];
 
 export const outageMutants: readonly Mutant[] = rows.map((row) => ({
+  nodes: 3,
   ...row,
   pitfall: 'outages',
   simulation: 'cluster',
-  nodes: 3,
   workloads: ['outlasting'],
   seedsMax: 300,
 }));

@@ -152,6 +152,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'broadcast-is-confirmed-when-sent': 93,
   'receipt-before-the-broadcast': 27,
   'downtime-counts-towards-expiry': 72,
+  'pause-counts-towards-expiry': 98,
   'crash-ends-the-last-consumer': 72,
   'session-forgets-its-receipts': 41,
   'answered-lease-is-sent-again': 41,

@@ -1,6 +1,6 @@
 // Durable queues that an outage must not delete.
 //
-// An unused queue with `x-expires` must exist until its shard has had a leader for that long. The times are short, so that many outages are longer.
+// An unused queue with `x-expires` must exist until its shard has been up for that long. The times are short, so that many outages are longer.
 // An auto-delete queue, or one with `x-expires`, must exist for five minutes after an outage has ended its consumer. That consumer runs inside a node's
 // process, because to a broker a failure of the client's network looks like a client that left.
 
@@ -15,6 +15,8 @@ const checkMilliseconds = 20;
 const graceMilliseconds = (5 * 60_000) / stretch;
 /** The check can miss a short term, and the clocks of nodes run at slightly different rates. */
 const toleranceShare = 0.1;
+/** A shard notices a pause that is longer than this plus a tenth of the queue's life: its shortest heartbeat interval and its tolerance. */
+const unnoticedPauseMilliseconds = 1_000 / stretch;
 const createMilliseconds = 1_500;
 const queuesMax = 8;
 
@@ -22,7 +24,7 @@ interface Watched {
   readonly name: string;
   /** How long the queue must exist. */
   readonly lifeMilliseconds: number;
-  /** Time since the declaration was sent, without the time in which the queue's shard had no leader. */
+  /** Time since the declaration was sent, without the time in which the queue's shard had no leader or all nodes were paused. */
   uptime: number;
   /** The queue's shard, and an index at which the metadata had the queue. Null: the queue has not appeared yet. */
   seen: { readonly shard: number; readonly index: number } | null;
@@ -44,6 +46,8 @@ class Outlasting implements RunningWorkload {
   readonly #consumed = new Set<Watched>();
   #created = 0;
   #isPaused = false;
+  /** How long all nodes have been paused. */
+  #pauseMilliseconds = 0;
   #problem: string | null = null;
 
   constructor(context: WorkloadContext) {
@@ -114,9 +118,13 @@ class Outlasting implements RunningWorkload {
 
   #check(): void {
     const { world } = this.#context;
+    const areAllPaused = world.nodesToTry().every((node) => world.state(node) === 'paused');
+    this.#pauseMilliseconds = areAllPaused ? this.#pauseMilliseconds + checkMilliseconds : 0;
     for (const queues of [this.#unused, this.#consumed])
       for (const queue of queues) {
-        if (queue.seen === null || world.leaderOf(queue.seen.shard) !== null) queue.uptime += checkMilliseconds;
+        const isPauseNoticed = this.#pauseMilliseconds > unnoticedPauseMilliseconds + queue.lifeMilliseconds / 10;
+        if (queue.seen === null || (!isPauseNoticed && world.leaderOf(queue.seen.shard) !== null))
+          queue.uptime += checkMilliseconds;
         if (queue.uptime >= (1 - toleranceShare) * queue.lifeMilliseconds) queues.delete(queue);
         else if (this.#isDeleted(queue) && queues.delete(queue) && queue.isPromised)
           this.#problem ??= `${queue.name} was deleted after ${queue.uptime} ms of uptime, and must exist for ${queue.lifeMilliseconds} ms`;

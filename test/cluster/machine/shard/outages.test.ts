@@ -33,8 +33,20 @@ function deletedAt(script: Script, until = 1_000 * minute): number | null {
   }
 }
 
-function resumeAt(script: Script, stamp: number): void {
-  script.term++;
+/** Keeps the shard up until this stamp, at which the queue must still exist. */
+function runUntil(script: Script, stamp: number): void {
+  expect(deletedAt(script, stamp)).toBeNull();
+  script.tick(stamp);
+}
+
+/** How many terms pass during each kind of outage. */
+const outages = [
+  ['an election', 1],
+  ['a pause of all nodes', 0],
+] as const;
+
+function resumeAt(script: Script, stamp: number, terms: number): void {
+  script.term += terms;
   script.tick(stamp);
 }
 
@@ -59,11 +71,11 @@ describe.each([
     expect(deletedAt(script)).toBe(start + 5 * minute);
   });
 
-  it('does not count the downtime of its shard towards these five minutes', () => {
+  it.each(outages)('does not count %s towards these five minutes', (_outage, terms) => {
     const script = started(autoDelete, table);
     fence(script);
-    script.tick(start + 2 * minute);
-    resumeAt(script, start + 62 * minute);
+    runUntil(script, start + 2 * minute);
+    resumeAt(script, start + 62 * minute, terms);
     expect(deletedAt(script)).toBe(start + 65 * minute);
   });
 
@@ -84,18 +96,56 @@ describe.each([
 });
 
 describe('x-expires', () => {
-  it('stops while the shard is down, and then continues', () => {
-    const script = started(false, { 'x-expires': 30 * minute });
+  function unused(expires: number): Script {
+    const script = started(false, { 'x-expires': expires });
     script.send(nodeOrigin(1), [cancel()]);
-    expect(deletedAt(script, start + 20 * minute)).toBeNull();
-    resumeAt(script, start + 120 * minute);
-    expect(deletedAt(script)).toBe(start + 130 * minute);
+    return script;
+  }
+
+  describe.each(outages)('stops during %s', (_outage, terms) => {
+    it.each([
+      [30 * minute, 20 * minute, 100 * minute],
+      [5_000, 100, 8_000],
+      // These outages end before the queue would have expired.
+      [5_000, 100, 4_800],
+      [minute, 1_000, 10_000],
+    ])('%i ms, of which %i ms have passed, for %i ms', (expires, passed, outage) => {
+      const script = unused(expires);
+      runUntil(script, start + passed);
+      resumeAt(script, start + passed + outage, terms);
+      expect(deletedAt(script)).toBe(start + expires + outage);
+    });
   });
 
-  it('is the only reason for which an idle shard appends entries', () => {
-    expect([started(true).machine.due, started(false, { 'x-expires': 9 * minute }).machine.due]).toEqual([
-      Infinity,
-      start + minute,
-    ]);
+  it('stops during an election that is shorter than the heartbeat interval', () => {
+    const script = unused(30 * minute);
+    resumeAt(script, start + 300, 1);
+    expect(deletedAt(script)).toBe(start + 30 * minute + 300);
+  });
+
+  it('continues if every heartbeat is slightly late', () => {
+    const script = unused(5_000);
+    while (!script.machine.hasPendingRemovals && script.stamp < minute) script.tick(script.machine.due + 400);
+    expect(script.stamp).toBe(start + 5_400);
+  });
+
+  it.each([
+    [1_000, 2],
+    [5_000, 10],
+    [minute, 15],
+    [60 * minute, 60],
+  ])('of %i ms costs an idle shard %i entries', (expires, entries) => {
+    const script = unused(expires);
+    const before = script.index;
+    expect([deletedAt(script), script.index - before]).toEqual([start + expires, entries]);
+  });
+
+  it('costs no entries while the queue has a consumer', () => {
+    const script = unused(9 * minute);
+    script.send(nodeOrigin(1), [consume(2, 7)]);
+    script.tick(start + 9 * minute);
+    expect(script.machine.due).toBe(Infinity);
+    script.roundTrip();
+    expect([script.machine.due, started(true).machine.due]).toEqual([Infinity, Infinity]);
   });
 });
