@@ -197,7 +197,7 @@ export { defaultLimits, LeftClusterError, SecondClusterError } from './options.t
 export { Broadcast } from './origin/broadcast.ts';
 export { justMade } from './origin/origin.ts';
 export { type Pipe, relayedTo } from './origin/pipe.ts';
-export type { CommandReply, ConfirmTarget, RoutedMessage } from './origin/pipe-types.ts';
+export type { CommandReply, CommandResult, ConfirmTarget, RoutedMessage } from './origin/pipe-types.ts';
 export {
   appendedEntry,
   bytesOfStep,

@@ -268,7 +268,7 @@ export const since = {
   repeatedGroups: 35,
   /** The message balances of streams (`streams/ledger.ts`), as `StoreBounds.countsMessages` for queues. */
   balances: 36,
-  /** The `mark` and `hasMark` commands of sessions. */
+  /** The `mark` and `findMark` commands of sessions. */
   sessionMarks: 36,
   /** `CommandKind.dropPostponed`. */
   droppedPostponed: 36,

@@ -67,7 +67,7 @@ export type CommandReply = ((result: CommandResult | null) => void) & {
   /** Gets the result if the command is applied after the reply was null. Not called if this incarnation ends first. */
   readonly late?: ((result: CommandResult) => void) | undefined;
 };
-type CommandResult = Omit<Result, 'sequence' | 'ordinal'>;
+export type CommandResult = Omit<Result, 'sequence' | 'ordinal'>;
 
 export interface PipeHost {
   now(): number;

@@ -61,3 +61,6 @@ export function queueOfDatabase(queues: Iterable<QueueRecord>, home: string | nu
   for (const { vhost, name } of queues) if ((home ?? vhost) === vhost && name.endsWith(suffix)) return name;
   return null;
 }
+
+/** Makes `readRetained` return the retained messages however late they were stored. */
+export const noCutoff = Number.MAX_SAFE_INTEGER;

@@ -89,7 +89,12 @@ export function captureFeatures(sections: Sections, queue: Queue, bounds: StoreB
   wills?.capture(sections);
   if (receipts === null) return;
   sections.bytes.u32(receipts.size);
-  for (const row of receipts) for (const word of row) sections.bytes.u32(word);
+  for (const [number, value] of receipts) {
+    sections.bytes.u32(number);
+    // The value of a mark is a log index, which can exceed 32 bits.
+    if (bounds.hasSessionMarks) sections.bytes.u64(value);
+    else sections.bytes.u32(value);
+  }
 }
 
 export function* restoreFeatures(reader: ByteReader, store: QueueStore, queue: Queue): Steps {
@@ -124,8 +129,9 @@ export function* restoreFeatures(reader: ByteReader, store: QueueStore, queue: Q
     queue.wills = new Wills();
     yield* queue.wills.restore(reader, live);
   }
-  if ((parts & Part.receipts) !== 0)
-    queue.receipts = new Map(Array.from({ length: yield* reader.count(8) }, () => [reader.u32(), reader.u32()]));
+  if ((parts & Part.receipts) === 0) return;
+  const readValue = () => (store.bounds.hasSessionMarks ? reader.u64() : reader.u32());
+  queue.receipts = new Map(Array.from({ length: yield* reader.count(8) }, () => [reader.u32(), readValue()]));
 }
 
 /** Steps of `rejoinGroups` at a time. */

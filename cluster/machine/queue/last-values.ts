@@ -35,6 +35,8 @@ export interface LastValuePage {
   readonly values: readonly LastValue[];
   /** The key at which the next page begins; null: there is none. */
   readonly next: string | null;
+  /** The last entry that the replica has applied. Absent in the answer of a node with an earlier release. */
+  readonly appliedIndex?: number;
 }
 
 /** Keys that one page looks at, whether they match or not. */

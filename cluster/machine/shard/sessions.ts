@@ -4,7 +4,8 @@
 //                   with a noted number is a repeat, unless its checksum differs: many clients forget their numbers when they start again.
 //                   `release` forgets numbers; `await` only asks about them; `look` answers `repeated` for a noted number and checksum
 //   to a client     `answer` marks leases whose messages the client has: a successor must not send them again. `pin` sets another mark
-//   marks           `mark` notes numbers without a message, until `release`; `hasMark` answers `repeated` if one of its numbers is noted. Since version 36
+//   marks           `mark` stores its first number as the value of the other numbers, until `release`. `findMark` answers `repeated` for the first of
+//                   its numbers that is stored, with the stored value as `value` and the position in the list as `extra`. Since version 36
 //   wills           publish with `Extras.will`; `author`, `succeed`, `end` and `revoke` (`queue/wills.ts`)
 //
 // The first three name the session's lasting consumer, so a connection that was taken over changes nothing: it gets `lost`. The result `returning` says
@@ -21,7 +22,7 @@ import { answeredBit, pinnedBit } from '../queue/standing.ts';
 import type { QueueStore } from '../queue/store.ts';
 import type { NodeCommand } from './command-types.ts';
 
-const consumerKinds = ['release', 'await', 'look', 'answer', 'pin', 'mark', 'hasMark'] as const;
+const consumerKinds = ['release', 'await', 'look', 'answer', 'pin', 'mark', 'findMark'] as const;
 /** A session's noted numbers: all packet identifiers, and as many marks. A rule of machine version 36. */
 const receiptsMax = 2 * 65_536;
 
@@ -71,15 +72,15 @@ export function applySessionCommand(command: NodeCommand): ResultCode {
   if (given === null) return ResultCode.refused;
   if ((given.kind === 'author' || given.kind === 'revoke') && !store.bounds.hasWillAuthors) return ResultCode.refused;
   if ('consumer' in given) {
-    if ((given.kind === 'mark' || given.kind === 'hasMark') && !store.bounds.hasSessionMarks) return ResultCode.refused;
+    if ((given.kind === 'mark' || given.kind === 'findMark') && !store.bounds.hasSessionMarks)
+      return ResultCode.refused;
     const consumer = lastingConsumer(command, given.consumer);
     if (consumer === undefined) return ResultCode.lost;
     if (given.kind === 'look') {
       const [number = 0, checksum = 0] = given.numbers;
       return consumer.queue.receipts?.get(number) === checksum ? ResultCode.repeated : ResultCode.ok;
     }
-    if (given.kind === 'hasMark')
-      return given.numbers.some((number) => consumer.queue.receipts?.has(number)) ? ResultCode.repeated : ResultCode.ok;
+    if (given.kind === 'findMark') return findMark(command, consumer.queue, given.numbers);
     store.touch(consumer.queue);
     store.mix(consumer.queue.uid, 0x61c88647, given.numbers.length);
     if (given.kind === 'release' || given.kind === 'await')
@@ -118,12 +119,19 @@ function lastingConsumer({ store, header }: NodeCommand, number: number): Consum
 
 const receiptName = ({ uid }: Queue, number: number): string => `${uid} ${number}`;
 
-function mark(queue: Queue, numbers: readonly number[]): ResultCode {
+function mark(queue: Queue, [value = 0, ...numbers]: readonly number[]): ResultCode {
   // A snapshot stores each number in 32 bits.
   if (numbers.some((number) => number > 0xffff_ffff)) return ResultCode.refused;
   if ((queue.receipts?.size ?? 0) + numbers.length > receiptsMax) return ResultCode.rejected;
-  for (const number of numbers) (queue.receipts ??= new Map()).set(number, 0);
+  for (const number of numbers) (queue.receipts ??= new Map()).set(number, value);
   return ResultCode.ok;
+}
+
+function findMark(command: NodeCommand, { receipts }: Queue, numbers: readonly number[]): ResultCode {
+  const at = numbers.findIndex((number) => receipts?.has(number));
+  if (at < 0) return ResultCode.ok;
+  [command.value, command.extra] = [receipts!.get(numbers[at]!)!, at];
+  return ResultCode.repeated;
 }
 
 function release({ messages }: QueueStore, queue: Queue, numbers: readonly number[], forgets: boolean): ResultCode {

@@ -278,7 +278,8 @@ export class ShardMachine implements Machine {
 
   /** As `LastValues.page`. */
   lastValues(uid: number, pattern: string, from: string, bytesMax: number): LastValuePage {
-    return this.#store.queues.get(uid)?.lastValues?.page(pattern, from, bytesMax) ?? { values: [], next: null };
+    const page = this.#store.queues.get(uid)?.lastValues?.page(pattern, from, bytesMax) ?? { values: [], next: null };
+    return { ...page, appliedIndex: this.#appliedIndex };
   }
 
   wills(uid: number): readonly Will[] {

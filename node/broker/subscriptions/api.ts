@@ -33,6 +33,14 @@ export interface RetainedPage {
   readonly messages: readonly StoredMessage[];
   /** Where the next page begins; null: this one is the last. */
   readonly next: string | null;
+  /** As the `cutoff` of a later read, this number excludes the messages that were stored after this page was read. */
+  readonly position: number;
+}
+
+export interface RetainedMark {
+  /** The position of the marked pattern in the list that was searched. */
+  readonly at: number;
+  readonly cutoff: number;
 }
 
 export interface SubscribedKeys {
@@ -92,11 +100,14 @@ export interface BrokerSubscriber {
   release(consumer: number, numbers: readonly number[], reply: Reply<unknown>): void;
   /** As `release`, and forgets nothing. */
   whenArrived(consumer: number, numbers: readonly number[], reply: Reply<unknown>): void;
-  /** Stores marks with the session of a lasting consumer, until `unmark`. Does nothing before the upgrade to this release is finished. */
-  mark(consumer: number, names: readonly string[], reply: Reply<unknown>): void;
-  unmark(consumer: number, names: readonly string[], reply: Reply<unknown>): void;
-  /** Whether one of these marks is stored. Only checksums are stored, so two names can be confused. */
-  hasMark(consumer: number, names: readonly string[], reply: Reply<boolean>): void;
+  /**
+   * Stores a cutoff for `readRetained` under each pattern, with the session of a lasting consumer, until `unmark`. Does nothing before the upgrade to
+   * this release is finished.
+   */
+  mark(consumer: number, patterns: readonly string[], cutoff: number, reply: Reply<unknown>): void;
+  unmark(consumer: number, patterns: readonly string[], reply: Reply<unknown>): void;
+  /** Finds the first pattern that is marked. Only checksums are stored, so two patterns can be confused. */
+  findMark(consumer: number, patterns: readonly string[], reply: Reply<RetainedMark | null>): void;
   /** Marks leases of a lasting consumer as sent with a promise that its subscriptions will no longer show. Replies as `answer`. */
   pin(consumer: number, leaseOrdinals: readonly number[], reply: Reply<unknown>): void;
   /** Marks leases of a lasting consumer whose messages the client has. Replies when every successor will see that. */
@@ -129,6 +140,6 @@ export interface BrokerSubscriber {
   retain(request: PublishRequest, isWill: boolean, reply: Reply<void>): void;
   /** Makes the next `readRetained` see every message whose `retain` has been answered by now, on any node. */
   refreshRetained(): void;
-  /** Reads a page of the retained messages that match; `from` is '' for the first one. One call at a time. */
-  readRetained(pattern: string, from: string, reply: Reply<RetainedPage>): void;
+  /** Reads a page of the retained messages that match; `from` is '' for the first one. `cutoff`: an earlier `position`, or `noCutoff`. One call at a time. */
+  readRetained(pattern: string, from: string, cutoff: number, reply: Reply<RetainedPage>): void;
 }

@@ -21,6 +21,7 @@ import type { PublishRequest, Reply, StoredMessage } from '../api.ts';
 import { askReplicas } from '../consume/peek.ts';
 import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
+import { noCutoff } from '../names.ts';
 import { newMessage } from '../publish/publishing.ts';
 import { unavailable } from '../topology/topology.ts';
 import { metadataUnavailable } from '../unavailable.ts';
@@ -95,13 +96,13 @@ export class Retained {
     this.#after = null;
   }
 
-  read(pattern: string, from: string, reply: Reply<RetainedPage>): void {
+  read(pattern: string, from: string, cutoff: number, reply: Reply<RetainedPage>): void {
     const session = this.#session;
     const { cluster, clock } = session.broker;
     this.withQueue(reply, (queue) => {
       const { shard: group, uid } = queue;
       const read = (after: LastValueSearch['after']) =>
-        void this.#readPage(queue, { group, uid, pattern, from, bytesMax: pageBytes, after }, reply);
+        void this.#readPage(queue, { group, uid, pattern, from, bytesMax: pageBytes, after }, cutoff, reply);
       const known = this.#after;
       // A reader may ask for page after page, and other clients need their turns.
       if (known?.group === group) return clock.nextTurn(() => read(known.after));
@@ -118,14 +119,19 @@ export class Retained {
     });
   }
 
-  async #readPage(queue: QueueRecord, search: LastValueSearch, reply: Reply<RetainedPage>): Promise<void> {
+  async #readPage(
+    queue: QueueRecord,
+    search: LastValueSearch,
+    cutoff: number,
+    reply: Reply<RetainedPage>,
+  ): Promise<void> {
     const { cluster } = this.#session.broker;
     const page =
       cluster.lastValues(search) ?? ((await askReplicas(cluster, queue, question, search)) as LastValuePage | null);
     if (page === null) return reply({ ok: false, error: unavailable(queue) });
     const messages: StoredMessage[] = [];
     const isWanted = () => this.#session.isOpen;
-    const values = page.values.toSorted((a, b) => a.index - b.index);
+    const values = page.values.filter(({ index }) => index <= cutoff).sort((a, b) => a.index - b.index);
     for (let at = 0; at < values.length;) {
       const { index } = values[at]!;
       const ordinals = ordinalsOfEntry(values, at);
@@ -136,7 +142,7 @@ export class Retained {
       for (const view of views) if (view !== null) messages.push(compact(view));
       at += views.length;
     }
-    reply({ ok: true, value: { messages, next: page.next } });
+    reply({ ok: true, value: { messages, next: page.next, position: page.appliedIndex ?? noCutoff } });
   }
 
   /** Readers declare the queue too: a queue that this node does not know yet could have messages already. */

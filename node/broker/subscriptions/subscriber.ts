@@ -4,6 +4,7 @@
 
 import {
   broadcastExchange,
+  type CommandResult,
   crc32,
   createMatcher,
   isInForce,
@@ -22,7 +23,14 @@ import { receiptExtras } from '../publish/extras.ts';
 import { isPassing } from '../topology/list-queues.ts';
 import { queueFor, unavailable } from '../topology/topology.ts';
 import { metadataUnavailable, sessionLost } from '../unavailable.ts';
-import type { BrokerSubscriber, LastingSubscription, RetainedPage, SubscriberEvents, Will } from './api.ts';
+import type {
+  BrokerSubscriber,
+  LastingSubscription,
+  RetainedMark,
+  RetainedPage,
+  SubscriberEvents,
+  Will,
+} from './api.ts';
 import { type Broadcasts, routeOf } from './broadcasts.ts';
 import type { Claim, Claims } from './claims.ts';
 import type { ClientIds } from './client-ids.ts';
@@ -160,7 +168,9 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
 
   isRepeat(request: PublishRequest, reply: Reply<boolean>): void {
     const { consumer, number, checksum } = receiptExtras(request).receipt!;
-    this.#change('look', consumer, [number, checksum], reply);
+    this.#change('look', consumer, [number, checksum], (outcome) =>
+      reply(outcome.ok ? { ok: true, value: outcome.value !== null } : outcome),
+    );
   }
 
   release(consumer: number, numbers: readonly number[], reply: Reply<unknown>): void {
@@ -171,22 +181,35 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     this.#change('await', consumer, numbers, reply);
   }
 
-  mark(consumer: number, names: readonly string[], reply: Reply<unknown>): void {
-    this.#changeMarks('mark', consumer, names.map(markOf), reply);
+  mark(consumer: number, patterns: readonly string[], cutoff: number, reply: Reply<unknown>): void {
+    if (this.#hasMarks) this.#change('mark', consumer, [cutoff, ...this.#marksOf(patterns)], reply);
+    else reply({ ok: true, value: null });
   }
 
-  unmark(consumer: number, names: readonly string[], reply: Reply<unknown>): void {
-    this.release(consumer, names.map(markOf), reply);
+  unmark(consumer: number, patterns: readonly string[], reply: Reply<unknown>): void {
+    this.release(consumer, this.#marksOf(patterns), reply);
   }
 
-  hasMark(consumer: number, names: readonly string[], reply: Reply<boolean>): void {
-    this.#changeMarks('hasMark', consumer, names.map(markOf), reply);
+  findMark(consumer: number, patterns: readonly string[], reply: Reply<RetainedMark | null>): void {
+    if (!this.#hasMarks) return reply({ ok: true, value: null });
+    this.#change('findMark', consumer, this.#marksOf(patterns), (outcome) => {
+      if (!outcome.ok) return reply(outcome);
+      const found = outcome.value;
+      reply({ ok: true, value: found && { at: found.extra, cutoff: found.value } });
+    });
   }
 
-  #changeMarks(kind: 'mark' | 'hasMark', consumer: number, numbers: readonly number[], reply: Reply<boolean>): void {
-    if (isInForce('sessionMarks', this.#session.broker.cluster.metadata.machineVersion))
-      this.#change(kind, consumer, numbers, reply);
-    else reply({ ok: true, value: false });
+  get #hasMarks(): boolean {
+    return isInForce('sessionMarks', this.#session.broker.cluster.metadata.machineVersion);
+  }
+
+  /**
+   * A mark names the queue of retained messages, because its cutoff is an index in the log of that queue's shard. The high bit separates marks from the
+   * session's packet identifiers, which share their table.
+   */
+  #marksOf(patterns: readonly string[]): number[] {
+    const queue = this.#session.broker.cluster.metadata.queue(this.#session.vhost, retainedQueue);
+    return patterns.map((pattern) => (crc32(`${queue?.uid} ${pattern}`) | 0x8000_0000) >>> 0);
   }
 
   pin(consumer: number, leaseOrdinals: readonly number[], reply: Reply<unknown>): void {
@@ -197,11 +220,12 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     this.#change('answer', consumer, leaseOrdinals, reply);
   }
 
+  /** Replies with the result if its code is `repeated`, and with null if it is `ok`. */
   #change(
     kind: Extract<SessionCommand, { consumer: number }>['kind'],
     consumer: number,
     numbers: readonly number[],
-    reply: Reply<boolean>,
+    reply: Reply<CommandResult | null>,
   ): void {
     const session = this.#session;
     const { consumers, cluster } = session.broker;
@@ -213,9 +237,10 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
       queue.shard,
       { kind, consumer, numbers },
       () => session.isOpen,
-      (code) => {
-        if (code === ResultCode.ok || code === ResultCode.repeated) reply({ ok: true, value: code !== ResultCode.ok });
-        else reply({ ok: false, error: code === null ? unavailable(queue) : sessionLost() });
+      (result) => {
+        if (result?.code === ResultCode.ok) reply({ ok: true, value: null });
+        else if (result?.code === ResultCode.repeated) reply({ ok: true, value: result });
+        else reply({ ok: false, error: result === null ? unavailable(queue) : sessionLost() });
       },
     );
   }
@@ -271,9 +296,9 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     this.#retained.refresh();
   }
 
-  readRetained(pattern: string, from: string, reply: Reply<RetainedPage>): void {
+  readRetained(pattern: string, from: string, cutoff: number, reply: Reply<RetainedPage>): void {
     const refused = this.readRefusal(pattern);
-    if (refused === null) this.#retained.read(pattern, from, reply);
+    if (refused === null) this.#retained.read(pattern, from, cutoff, reply);
     else reply({ ok: false, error: refused });
   }
 
@@ -317,6 +342,3 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     if (this.#claim !== null) this.#shared.claims.release(this.#claim);
   }
 }
-
-/** Marks share a table with the session's packet identifiers, which are lower. */
-const markOf = (name: string): number => (crc32(name) | 0x8000_0000) >>> 0;

@@ -3,6 +3,7 @@
 // State owned: what becomes of the will when the connection ends.
 
 import {
+  type CommandResult,
   type ConfirmTarget,
   isInForce,
   noExtras,
@@ -31,7 +32,7 @@ export function untilArrived(
   shard: number,
   command: SessionCommand,
   goesOn: () => boolean,
-  done: (code: ResultCode | null) => void,
+  done: (result: CommandResult | null) => void,
   again = command,
 ): void {
   const { cluster, clock } = session.broker;
@@ -39,7 +40,7 @@ export function untilArrived(
     // A later incarnation must not speak for the connections of this one.
     if (cluster.incarnation !== session.id.incarnation) return done(null);
     cluster.pipe(shard).session(session, next, (result) => {
-      if (result?.code !== ResultCode.returning || !goesOn()) return done(result?.code ?? null);
+      if (result?.code !== ResultCode.returning || !goesOn()) return done(result);
       clock.after(pause, () => send(again, Math.min(2 * pause + 1, pauseMillisecondsMax)));
     });
   };
@@ -137,6 +138,7 @@ export class KeptWill {
   #send(command: SessionCommand, done: (code: ResultCode | null) => void): void {
     const { clock, options } = this.#session.broker;
     const deadline = clock.now() + options.takeoverMilliseconds;
-    untilArrived(this.#session, this.#queue.shard, command, () => clock.now() < deadline, done, this.#question);
+    const report = (result: CommandResult | null) => done(result?.code ?? null);
+    untilArrived(this.#session, this.#queue.shard, command, () => clock.now() < deadline, report, this.#question);
   }
 }

@@ -10,7 +10,7 @@
 
 import { BrokerError } from '../../base/errors.ts';
 import type { StoredMessage } from '../../broker/api.ts';
-import { LeaseMark } from '../../broker/names.ts';
+import { LeaseMark, noCutoff } from '../../broker/names.ts';
 import { bodyBytesOf } from '../../message/stored.ts';
 import { isCrowded } from '../listener/waiting-memory.ts';
 import { nothing } from './fields.ts';
@@ -27,6 +27,14 @@ import { packetBytes, publishLength, writeAck, writePublish } from './writing.ts
 /** Bytes that a topic alias adds to a packet, with those of longer lengths. */
 const aliasBytes = 5;
 
+/** Selects the retained messages for one SUBSCRIBE packet, or for one resumed subscription. */
+interface RetainedRead {
+  /** See `retained-progress.ts`. */
+  cutoff: number;
+  /** An earlier connection may have sent these messages. */
+  readonly isResent: boolean;
+}
+
 export class Deliveries {
   /** The consumer of a lasting session; 0: none. */
   consumer = 0;
@@ -35,7 +43,9 @@ export class Deliveries {
   #broadcasts: WaitingPackets | null = null;
   #retained: WaitingPackets | null = null;
   /** For each pattern with unread retained messages: where its next page begins. */
-  #unread: Map<string, { from: string }> | null = null;
+  #unread: Map<string, { from: string; readonly read: RetainedRead }> | null = null;
+  /** The read of a persistent session that takes its cutoff from the next page. */
+  #awaitingCutoff: RetainedRead | null = null;
   #isReading = false;
   /** Only for a persistent session, once it has needed it. */
   #progress: RetainedProgress | null = null;
@@ -223,12 +233,14 @@ export class Deliveries {
   readRetained(patterns: readonly string[], done: () => void): void {
     if (this.#isClosed) return done();
     this.#client.subscriber.refreshRetained();
-    for (const pattern of patterns) (this.#unread ??= new Map()).set(pattern, { from: '' });
+    const read = { cutoff: noCutoff, isResent: false };
+    if (this.consumer > 0 && patterns.length > 0) this.#awaitingCutoff = read;
+    for (const pattern of patterns) (this.#unread ??= new Map()).set(pattern, { from: '', read });
     this.#onRead = () => {
       const isUnfinished = !this.#isClosed && (this.#retained !== null || this.#unread !== null);
       const marked = isUnfinished ? this.#acknowledgedOf(patterns) : [];
       if (marked.length === 0) done();
-      else this.#retainedProgress.mark(marked, done);
+      else this.#retainedProgress.mark(marked, read.cutoff, done);
     };
     this.#read();
   }
@@ -237,9 +249,18 @@ export class Deliveries {
   resumeRetained(patterns: readonly string[], done: () => void): void {
     const candidates = this.#acknowledgedOf(patterns);
     if (candidates.length === 0) return done();
-    this.#retainedProgress.findMarked(candidates, (marked) =>
-      marked.length === 0 ? done() : this.readRetained(marked, done),
-    );
+    this.#retainedProgress.findMarked(candidates, (cutoffs) => {
+      if (this.#isClosed) return done();
+      for (const [pattern, cutoff] of cutoffs)
+        (this.#unread ??= new Map()).set(pattern, { from: '', read: { cutoff, isResent: true } });
+      this.#onRead = done;
+      this.#read();
+    });
+  }
+
+  /** A later subscription with one of these patterns needs a new cutoff, because the queue misses the messages in between. */
+  unsubscribed(patterns: Iterable<string>): void {
+    this.#progress?.unmark(patterns);
   }
 
   /** The patterns whose retained messages a persistent session must acknowledge. */
@@ -256,7 +277,10 @@ export class Deliveries {
     const { service, subscriber } = this.#client;
     if (this.#isReading || this.#isClosed) return;
     if (this.#unread?.size === 0) this.#unread = null;
-    if (this.#unread === null || (this.#retained?.bytes ?? 0) >= service.options.socketBufferBytesMax) {
+    const isFull = (this.#retained?.bytes ?? 0) >= service.options.socketBufferBytesMax;
+    const awaitingCutoff = this.#awaitingCutoff;
+    this.#awaitingCutoff = null;
+    if (this.#unread === null || (isFull && awaitingCutoff === null)) {
       const done = this.#onRead;
       this.#onRead = null;
       return done?.();
@@ -264,17 +288,18 @@ export class Deliveries {
     const unread = this.#unread;
     const [pattern, place] = unread.entries().next().value!;
     this.#isReading = true;
-    subscriber.readRetained(pattern, place.from, (outcome) => {
+    subscriber.readRetained(pattern, place.from, place.read.cutoff, (outcome) => {
       this.#isReading = false;
       if (this.#isClosed) return;
       if (!outcome.ok) return this.#client.fail(outcome.error);
-      // The client may have subscribed again meanwhile, or unsubscribed.
-      if (unread.get(pattern) === place) {
+      if (awaitingCutoff !== null) awaitingCutoff.cutoff = outcome.value.position;
+      // With a full buffer the page was read only for its position. The client may also have subscribed again meanwhile, or unsubscribed.
+      if (!isFull && unread.get(pattern) === place) {
         const { messages, next } = outcome.value;
         const options = this.#subscriptions.get(pattern);
         const grant =
           options && grantWith(null, this.consumer > 0 ? { ...options, qos: Math.min(1, options.qos) } : options);
-        if (grant !== undefined) for (const message of messages) this.#addRetained(message, pattern, grant);
+        if (grant !== undefined) for (const message of messages) this.#addRetained(message, pattern, grant, place.read);
         if (next === null || grant === undefined) unread.delete(pattern);
         else place.from = next;
       }
@@ -282,10 +307,11 @@ export class Deliveries {
     });
   }
 
-  #addRetained(message: StoredMessage, pattern: string, grant: Grant): void {
+  #addRetained(message: StoredMessage, pattern: string, grant: Grant, { isResent }: RetainedRead): void {
     const { service } = this.#client;
     const last = service.last.read(message);
-    const flags = this.#flagsOf(grant) | PublishFlag.retain;
+    let flags = this.#flagsOf(grant) | PublishFlag.retain;
+    if (isResent && (flags & PublishFlag.qos) !== 0) flags |= PublishFlag.dup;
     const properties = isHiddenFrom(pattern, last.key) ? null : this.#propertiesOf(message, flags, grant);
     if (properties === null) return;
     this.#retained ??= new WaitingPackets(service);

@@ -342,6 +342,7 @@ export class Session {
     const leave = () => forAll(shared, (filter, next) => this.#memberships.leave(filter, next), answer);
     const isLowered = [...patterns].some((pattern) => this.#hasQos2(pattern));
     for (const pattern of patterns) this.subscriptions.set(pattern, undefined);
+    this.deliveries.unsubscribed(patterns);
     if (!this.isClean) return this.#pinIf(isLowered, () => this.#unbind(({ pattern }) => patterns.has(pattern), leave));
     for (const pattern of patterns) this.#client.subscriber.unsubscribe(pattern);
     leave();

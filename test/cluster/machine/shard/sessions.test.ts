@@ -151,3 +151,19 @@ it('the version before refuses all of it, and malformed commands are refused', (
     refused,
   ]);
 });
+
+it('a mark keeps a log index beyond 32 bits until it is released', () => {
+  const { script, codeOf } = begun(since.sessionMarks);
+  const send = (kind: 'mark' | 'release', ...numbers: number[]) => codeOf(session({ kind, consumer: 1, numbers }));
+  const find = () =>
+    script
+      .send(nodeOrigin(1), [session({ kind: 'findMark', consumer: 1, numbers: [70_000, 70_001, 70_002] })])
+      .filter((line) => line.startsWith('result'))
+      .map((line) => line.split(' ').slice(2).map(Number));
+  expect([codeOf(consume(1)), send('mark', 2 ** 40, 70_001), send('mark', 5, 70_002)]).toEqual([ok, ok, ok]);
+  expect(find()).toEqual([[repeated, 2 ** 40, 1]]);
+  send('release', 70_001);
+  expect(find()).toEqual([[repeated, 5, 2]]);
+  send('release', 70_002);
+  expect(find()).toEqual([]);
+});

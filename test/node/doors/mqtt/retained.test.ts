@@ -62,7 +62,7 @@ describe('retained messages', () => {
     expect((await first.heard()).length).toBe(4);
     world.kill(1);
     const second = await world.connect(2, session);
-    expect(await second.heard()).toEqual(['open/a m q1 retain', 'open/b m q1 retain']);
+    expect(await second.heard()).toEqual(['open/a m q1 retain dup', 'open/b m q1 retain dup']);
     await world.run();
     second.close();
     expect(await (await world.connect(3, session)).heard()).toEqual([]);
@@ -71,7 +71,7 @@ describe('retained messages', () => {
   it.each([
     ['both are acknowledged', 2, {}, []],
     ['both are acknowledged, and the session expiry changes', 2, { properties: { sessionExpiryInterval: 30 } }, []],
-    ['only one is acknowledged', 1, {}, ['t/a m q1 retain', 't/b m q1 retain']],
+    ['only one is acknowledged', 1, {}, ['t/a m q1 retain dup', 't/b m q1 retain dup']],
   ])('count as acknowledged when DISCONNECT is in the same chunk: %s', async (_name, count, goodbye, resent) => {
     const world = await MqttWorld.start();
     const sender = await world.connect(2);
@@ -84,6 +84,92 @@ describe('retained messages', () => {
     const acks = first.messages.slice(0, count).map(({ messageId = 0 }) => generate({ cmd: 'puback', messageId }));
     first.send(Buffer.concat([...acks, generate({ cmd: 'disconnect', ...goodbye }, { protocolVersion: 5 })]));
     expect(await (await world.connect5(2, session)).heard()).toEqual(resent);
+  });
+
+  describe('of a persistent session that has not acknowledged them', () => {
+    const session = { clientId: 'd', clean: false };
+
+    /** The session is offline, and has received `t/a` and `t/b`. */
+    async function interrupted(qos: 1 | 2 = 1) {
+      const world = await MqttWorld.start();
+      const sender = await world.connect(2);
+      for (const topic of ['t/a', 't/b']) await sender.retain(topic, 'v1');
+      const first = await world.connect(1, session);
+      first.acknowledges = false;
+      await first.subscribe('t/#', qos);
+      expect(await first.heard()).toEqual(['t/a v1 q1 retain', 't/b v1 q1 retain']);
+      first.close();
+      await world.run();
+      /** Resumes the session, and acknowledges nothing. */
+      const resumeSilently = async () => {
+        const device = world.socket(3);
+        device.acknowledges = false;
+        device.send({ cmd: 'connect', keepalive: 0, ...session });
+        await world.until(() => device.connack !== null);
+        return device;
+      };
+      return { world, sender, resumeSilently };
+    }
+
+    it('do not overtake older messages in the queue, however often the session resumes', async () => {
+      const { world, sender, resumeSilently } = await interrupted();
+      for (const body of ['v2', 'v3', 'v4']) await sender.retain('t/a', body);
+      const second = await resumeSilently();
+      expect(await second.heard()).toEqual(['t/b v1 q1 retain dup', 't/a v2 q1', 't/a v3 q1', 't/a v4 q1']);
+      await second.subscribe('t/#');
+      expect(await second.heard()).toEqual(['t/b v1 q1 retain', 't/a v4 q1 retain']);
+      second.close();
+      expect(await (await world.connect(2, session)).heard()).toEqual([
+        't/b v1 q1 retain dup',
+        ...['v2', 'v3', 'v4'].map((body) => `t/a ${body} q1 dup`),
+      ]);
+    });
+
+    it('do not include a QoS 2 message that waits in the queue', async () => {
+      const { world, sender } = await interrupted(2);
+      sender.publish('t/c', 'once', { qos: 2, retain: true });
+      await world.until(() => sender.idsOf('pubcomp').length === 1);
+      expect(await (await world.connect(3, session)).heard()).toEqual([
+        't/a v1 q1 retain dup',
+        't/b v1 q1 retain dup',
+        't/c once q2',
+      ]);
+    });
+
+    it('include those that were stored between an UNSUBSCRIBE and the next SUBSCRIBE', async () => {
+      const { world, sender, resumeSilently } = await interrupted();
+      const second = await resumeSilently();
+      await second.unsubscribe('t/#');
+      await sender.retain('t/a', 'v2');
+      await second.subscribe('t/#');
+      second.close();
+      expect(await (await world.connect(2, session)).heard()).toEqual(['t/b v1 q1 retain dup', 't/a v2 q1 retain dup']);
+    });
+
+    it('do not come from a queue of retained messages that is newer than the subscription', async () => {
+      const { world, sender } = await interrupted();
+      const other = world.other();
+      await other.ask((reply) => other.channel.deleteQueue(retainedQueue, false, false, reply));
+      for (const body of ['v2', 'v3']) await sender.retain('t/a', body);
+      expect(await (await world.connect(3, session)).heard()).toEqual(['t/a v2 q1', 't/a v3 q1']);
+    });
+  });
+
+  it('on later pages do not overtake older messages in the queue of a persistent session', async () => {
+    const world = await MqttWorld.start({ mqtt: { socketBufferBytesMax: 2_000, prefetch: 50 } });
+    const [sender, listener] = [await world.connect(1), await world.connect(2, { clientId: 'l', clean: false })];
+    for (let at = 0; at < 1_500; at++) sender.publish(`t/${at}`, 'v1', { retain: true });
+    await world.until(() => sender.answers.length === 1_500);
+    listener.acknowledges = false;
+    await listener.subscribe('t/+');
+    for (const body of ['v2', 'v3']) await sender.retain('t/999', body);
+    listener.acknowledges = true;
+    for (const { messageId } of listener.messages) listener.send({ cmd: 'puback', messageId: messageId! });
+    await world.until(() => listener.messages.length > 1_500);
+    expect((await listener.heard()).filter((line) => line.startsWith('t/999 '))).toEqual([
+      't/999 v2 q1',
+      't/999 v3 q1',
+    ]);
   });
 
   it('survive a power loss of all nodes, large ones too', async () => {
