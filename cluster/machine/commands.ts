@@ -165,7 +165,13 @@ export const PurgeFlag = { received: 1 } as const;
 /** `first`: where the reader begins, unless it has a place. Since machine version 12. `onward`: a higher place stays; since version 27. `remove`: deletes the reader; since version 36. */
 export const PlaceFlag = { first: 1, onward: 2, remove: 4 } as const;
 /** `ifIdle`: only a list that has had no push or pop, and would go by itself if its time were over. Since machine version 23. */
-export const RemoveFlag = { ifUnused: 1, ifEmpty: 2, ifIdle: 4 } as const;
+export const RemoveFlag = {
+  ifUnused: 1,
+  ifEmpty: 2,
+  ifIdle: 4,
+  /** No client asked for the deletion, so the queue counts as in use while its messages wait for a target. Since machine version 36. */
+  automatic: 8,
+} as const;
 
 /** The result of a command. Results other than a plain `ok` are stored in the machine until the origin acknowledges them. */
 export const ResultCode = {

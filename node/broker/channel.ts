@@ -624,7 +624,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   /** If this was the queue's last consumer, its shard has sealed the queue: answer the client after the metadata has deleted it. */
   #finishAutoDelete({ shard, queue: uid }: Consumer, done: () => void): void {
     const { cluster } = this.broker;
-    cluster.pipe(shard).remove(this.session, uid, RemoveFlag.ifUnused, (result) => {
+    cluster.pipe(shard).remove(this.session, uid, RemoveFlag.ifUnused | RemoveFlag.automatic, (result) => {
       if (result === null || result.code === ResultCode.inUse) done();
       else {
         this.broker.tallies.queueDeleted(null);

@@ -36,10 +36,10 @@ async function publish(queue: string, text: string, options: Options.Publish = {
   await second.waitForConfirms();
 }
 
-async function take(queue: string): Promise<ConsumeMessage> {
+async function take(queue: string, noAck = true): Promise<ConsumeMessage> {
   let message: Awaited<ReturnType<typeof third.get>> = false;
   await until(async () => {
-    message = await third.get(queue, { noAck: true });
+    message = await third.get(queue, { noAck });
     return message !== false;
   }, 20_000);
   return message as unknown as ConsumeMessage;
@@ -54,6 +54,16 @@ describe('dead letters of strategy at-least-once', () => {
   });
 
   // RabbitMQ retries after three minutes.
+  test.skipIf(isForeign)('keep their auto-delete queue until their target is declared', async () => {
+    const source = `${name}-source`;
+    await first.assertQueue(source, { autoDelete: true, arguments: keptFor(`${name}-late`) });
+    await publish(source, 'rejected');
+    third.reject(await take(source, false), false);
+    await third.cancel((await third.consume(source, () => {})).consumerTag);
+    expect(await second.checkQueue(source)).toMatchObject({ consumerCount: 0 });
+    expect((await take(await declare('late', {}))).content.toString()).toBe('rejected');
+  });
+
   test.skipIf(isForeign)('wait until their queue exists and has room', { timeout: 120_000 }, async () => {
     const dead = `${name}-dead`;
     const work = await declare('work', keptFor(dead));

@@ -11,11 +11,20 @@
 // State owned: the held dead letters. Each holds a reference to its message until it has left its line. While it is retried, its copy in `letters.ts`
 // or in the outbox has its own reference, and does not count again towards the length of its queue.
 
+import { Removal } from '../balance.ts';
 import type { Awaited } from './awaited.ts';
 import { type HeldLetter, HeldLetters, lineOf } from './held-letters.ts';
-import { copyMarkOf, type Letters, policyOf } from './letters.ts';
+import { copyMarkOf, type LetterPolicy, type Letters, policyOf } from './letters.ts';
 import type { Destination, DoneRow, Outbox } from './outbox.ts';
 import { forwardTicket } from './tickets.ts';
+
+/** Counts messages that are outside of their queue, which may be deleted by now (`queue/ledger.ts`). */
+export interface DepartureLedger {
+  /** The reason under which messages count that are destroyed because their queue was deleted. */
+  readonly deletion: Removal;
+  receiveCopies(source: LetterPolicy, count: number): void;
+  removeDeparted(source: LetterPolicy, reason: Removal): void;
+}
 
 /** The shard's state that these rules need. */
 export interface KeptLettersHost {
@@ -26,6 +35,7 @@ export interface KeptLettersHost {
   readonly now: number;
   /** As in `StoreBounds`. */
   readonly bounds: { readonly marksCopies?: boolean; readonly countsRerouted?: boolean };
+  readonly ledger: DepartureLedger;
   hasQueue(uid: number): boolean;
   retain(index: number, ordinal: number): void;
   release(index: number, ordinal: number): void;
@@ -82,6 +92,9 @@ export class KeptLetters {
     const own = targets.find(({ uid }) => uid === heldFor);
     if (own !== undefined) return this.#send(own, letter, true);
     const sent = this.#spread(letter, targets, () => 'send');
+    // Each copy can arrive or be destroyed on its own, so the balance counts copies.
+    if (targets.length > 1 && letters.isWaiting(mark))
+      this.#store.ledger.receiveCopies(letters.terms(mark), targets.length - 1);
     if (!wasHeld) this.#store.underway(mark, index, sent - 1);
     else if (this.#store.bounds.countsRerouted) this.#store.underway(mark, index, sent);
     if (wasHeld) this.#tried(lineOf(heldFor, policyOf(mark)), letter, true);
@@ -129,6 +142,7 @@ export class KeptLetters {
       this.#store.underway(mark, forwardTicket(index, forward), -1);
       return this.#drop(letter);
     }
+    if (!isRefused) this.#countRemoval(mark, Removal.dead_lettered);
     if (!wasHeld) this.#store.underway(mark, index, -1);
     if (wasHeld) {
       this.#store.release(index, ordinal);
@@ -143,8 +157,9 @@ export class KeptLetters {
     const { letters } = this.#store;
     const { mark } = letter;
     const line = lineOf(0, policyOf(mark));
-    const isGivenUp =
-      letters.isPurged(mark) || !this.#store.hasQueue(letters.terms(mark).uid) || this.#store.takeBack(letter);
+    const isOrphan = !this.#store.hasQueue(letters.terms(mark).uid);
+    if (isOrphan) this.#countRemoval(mark, this.#store.ledger.deletion);
+    const isGivenUp = letters.isPurged(mark) || isOrphan || this.#store.takeBack(letter);
     if (heldFor < 0) this.#store.underway(mark, letter.index, -1);
     if (heldFor === 0) this.#tried(line, letter, isGivenUp);
     else {
@@ -154,6 +169,11 @@ export class KeptLetters {
       }
       if (heldFor > 0) this.#tried(heldFor, letter, true);
     }
+  }
+
+  #countRemoval(mark: number, reason: Removal): void {
+    const { letters, ledger } = this.#store;
+    if (letters.isWaiting(mark)) ledger.removeDeparted(letters.terms(mark), reason);
   }
 
   #send({ group, uid }: Target, letter: HeldLetter, wasHeld: boolean): void {

@@ -107,6 +107,10 @@ export class Letters {
   readonly #unrouted = new Map<number, number>();
   /** The sum of `#unrouted`. */
   unrouted = 0;
+  /** By queue: its messages for which `isWaiting` holds, counted once per target. Follows from the rest of the state. */
+  readonly #waiting = new Map<number, number>();
+  /** The sum of `#waiting`. */
+  waiting = 0;
 
   get length(): number {
     return this.#rows.length;
@@ -133,6 +137,21 @@ export class Letters {
     if (!this.isAtMostOnce(mark)) return;
     addToCount(this.#unrouted, this.terms(mark).uid, by);
     this.unrouted += by;
+  }
+
+  waitingIn(uid: number): number {
+    return this.#waiting.get(uid) ?? 0;
+  }
+
+  /** True for a message that still belongs to its source queue, and to that queue's balance, until its target has it. */
+  isWaiting(mark: number): boolean {
+    const { purged, terms } = this.policy(mark);
+    return isKept(mark) && !purged && terms.kind === 'dead';
+  }
+
+  #countWaiting({ terms }: Policy, by: number): void {
+    addToCount(this.#waiting, terms.uid, by);
+    this.waiting += by;
   }
 
   /** Messages of the queue; 0: of transactions. */
@@ -257,6 +276,7 @@ export class Letters {
     policy.kept += letters;
     policy.keptBytes += bytes;
     this.depart(mark, letters);
+    if (this.isWaiting(mark)) this.#countWaiting(policy, letters);
   }
 
   /** The oldest dead letter. There must be one. */
@@ -297,6 +317,7 @@ export class Letters {
 
   /** The queue was purged. Returns the policy for its later dead letters. */
   purge(policy: Policy): Policy {
+    this.#countWaiting(policy, -policy.kept);
     policy.purged = true;
     this.retire(policy);
     return new Policy(policy.terms);

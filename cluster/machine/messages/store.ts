@@ -14,7 +14,7 @@ import { letterVhostOf } from '../metadata/graph.ts';
 import { Awaited } from './awaited.ts';
 import { Cursors } from './cursors.ts';
 import type { HeldLetter } from './held-letters.ts';
-import { KeptLetters, type KeptLettersHost } from './kept-letters.ts';
+import { type DepartureLedger, KeptLetters, type KeptLettersHost } from './kept-letters.ts';
 import { isKept, type LetterPolicy, type LetterReason, Letters, type Policy, spareMarkOf } from './letters.ts';
 import { LiveCounts } from './live.ts';
 import { type Destination, type DoneRow, Inbox, Outbox } from './outbox.ts';
@@ -37,7 +37,9 @@ export interface MessageHost {
   /** Milliseconds since 1970: the highest stamp of an entry so far. */
   readonly now: number;
   readonly bounds: KeptLettersHost['bounds'];
-  readonly ledger: { removeRouted(policy: LetterPolicy, reason: LetterReason, hasTarget: boolean): void };
+  readonly ledger: DepartureLedger & {
+    removeRouted(policy: LetterPolicy, reason: LetterReason, hasTarget: boolean): void;
+  };
   hasQueue(uid: number): boolean;
   /** Adds a change to the state hash. */
   fold(value: number): void;
@@ -72,6 +74,9 @@ export class MessageStore implements KeptLettersHost {
   }
   get bounds(): KeptLettersHost['bounds'] {
     return this.#host.bounds;
+  }
+  get ledger(): DepartureLedger {
+    return this.#host.ledger;
   }
   hasQueue(uid: number): boolean {
     return this.#host.hasQueue(uid);

@@ -98,6 +98,8 @@ export interface StoreBounds {
   readonly broadcastsIgnoreIds?: boolean;
   /** Sessions can keep marks (`shard/sessions.ts`). Absent: these commands are refused. */
   readonly hasSessionMarks?: boolean;
+  /** Messages that wait for a target prevent their queue's automatic deletion and one with `ifEmpty`, and a purge reports them. Absent: they are ignored. */
+  readonly protectsWaiting?: boolean;
   /** Absent: `CommandKind.dropPostponed` is ignored. */
   readonly dropsPostponed?: boolean;
   /** The strategy at-least-once applies with every overflow behaviour. Absent: only with `reject-publish`. */
@@ -177,6 +179,7 @@ export const openStoreBounds: StoreBounds = {
   survivesOutages: true,
   broadcastsIgnoreIds: true,
   hasSessionMarks: true,
+  protectsWaiting: true,
   dropsPostponed: true,
   keepsLettersAlways: true,
   hasWillAuthors: true,

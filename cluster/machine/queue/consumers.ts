@@ -204,7 +204,12 @@ export class Consumers {
     this.#host.expiry.noteUse(queue);
     if (consumer.leases.unsettled === 0) this.forget(consumer);
     if (waits) this.#host.expiry.updateDue(queue);
-    else if (isAbandoned && queue.autoDelete) this.#host.sealForRemoval(queue);
+    else if (isAbandoned && queue.autoDelete) this.#autoDelete(queue);
+  }
+
+  #autoDelete(queue: Queue): void {
+    if (this.#host.disuse.postponeDeletion(queue, true)) this.#host.expiry.updateDue(queue);
+    else this.#host.sealForRemoval(queue);
   }
 
   /** Removes a consumer. Its leases return, at once if there are few, otherwise in steps. Those within its prefetch count as failed deliveries. */

@@ -7,13 +7,15 @@
 //     gap is downtime, because the log does not show when the outage began. A leader without a quorum steps down, so its term ends.
 //   - A consumer that ends with its node gets a grace period of five minutes of uptime to reconnect.
 //
+// A queue also stays while messages that left it wait for their target, because they would be destroyed if that target is missing.
+//
 // State owned: the downtime, `lastUsed` and `graceUntil` of each queue, and which queues are counting down.
 
 import type { StoreBounds } from './bounds.ts';
 import type { Queue } from './queue.ts';
 
 const never = Number.POSITIVE_INFINITY;
-/** These four constants are rules of machine version 36. */
+/** These five constants are rules of machine version 36. */
 const graceMilliseconds = 5 * 60_000;
 /** In milliseconds. A queue needs the longest interval that fits `heartbeatsMin` times into its countdown, or else the last interval. */
 const heartbeatIntervals = [60_000, 30_000, 15_000, 8_000, 4_000, 2_000, 1_000, 500];
@@ -21,6 +23,8 @@ const heartbeatIntervals = [60_000, 30_000, 15_000, 8_000, 4_000, 2_000, 1_000, 
 const heartbeatsMin = 10;
 /** A healthy leader can be this late, because its timer is imprecise and it waits for the previous entry to commit. */
 const toleranceMilliseconds = 500;
+/** How often a queue whose deletion waits for its dead letters is checked again. */
+const postponementMilliseconds = 5_000;
 
 /** A queue that will be deleted with its messages unless a client uses it. `dueAt`: milliseconds since 1970. */
 export interface ExpiringQueue {
@@ -36,6 +40,7 @@ export interface DisuseHost {
   readonly now: number;
   /** False for the group of a node's exclusive and non-durable queues. */
   readonly isDurable: boolean;
+  readonly messages: { readonly letters: { waitingIn(uid: number): number } };
 }
 
 export class Disuse {
@@ -111,6 +116,22 @@ export class Disuse {
   beginGrace(queue: Queue): boolean {
     if (!this.#survivesOutages || (!queue.autoDelete && queue.terms.expires < 0)) return false;
     queue.graceUntil = this.#uptime + graceMilliseconds;
+    this.track(queue);
+    return true;
+  }
+
+  /** True if the queue must stay for messages that wait for their target. */
+  hasWaiting({ uid }: Queue): boolean {
+    return this.#host.bounds.protectsWaiting === true && this.#host.messages.letters.waitingIn(uid) > 0;
+  }
+
+  /** The deletion of the queue is due. Returns true if it is postponed. `isAbandoned`: the queue has lost its last consumer. */
+  postponeDeletion(queue: Queue, isAbandoned = queue.graceUntil > 0): boolean {
+    if (!this.hasWaiting(queue)) return false;
+    const until = this.#uptime + postponementMilliseconds;
+    // A grace period would also trigger auto-delete, which must not happen to a queue that never had a consumer.
+    if (isAbandoned) queue.graceUntil = until;
+    else queue.lastUsed = until - queue.terms.expires;
     this.track(queue);
     return true;
   }

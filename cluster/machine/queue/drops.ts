@@ -3,7 +3,6 @@
 //
 // State owned: how many messages the present entry may still drop from queues that are too long.
 
-import { Removal } from '../balance.ts';
 import type { LetterReason } from '../messages/letters.ts';
 import type { StoreBounds } from './bounds.ts';
 import type { Delays } from './delays.ts';
@@ -42,8 +41,8 @@ export class Drops {
   }
 
   /**
-   * Drops a message that has left the queue. If the queue has a dead-letter exchange, the message becomes a dead letter and stays live. `bytes`: of
-   * its body.
+   * Drops a message that has left the queue. If the queue has a dead-letter exchange, the message becomes a dead letter and stays live. The ledger
+   * then counts it later, when its fate is known. `bytes`: of its body.
    */
   dropMessage(queue: Queue, index: number, ordinal: number, reason: LetterReason, bytes: number): void {
     const { messages, ledger, bounds } = this.#host;
@@ -52,9 +51,7 @@ export class Drops {
       ledger.remove(queue, removalOf[reason]);
     } else if (keepsLetters(queue, bounds)) {
       messages.letters.keep(queue.policy, index, ordinal, reason, bytes);
-      ledger.remove(queue, Removal.dead_lettered);
     } else {
-      // This dead letter is destroyed if no queue is bound for it, so the ledger counts it when it is routed.
       messages.letters.push(queue.policy, index, ordinal, reason);
     }
     this.#host.mix(ordinal, 0xc2b2ae35, index);

@@ -272,7 +272,8 @@ export class Expiry {
     if (isAwaited || isTarget) store.disuse.noteUse(queue);
     const isOver = queue.idleAt > 0 && queue.idleAt <= this.now;
     if (isOver) this.noteChange(queue);
-    if ((isOver && store.isVacant(queue) && !isTarget) || this.#unusedAt(queue) <= this.now) {
+    const isUnused = this.#unusedAt(queue) <= this.now && !store.disuse.postponeDeletion(queue);
+    if ((isOver && store.isVacant(queue) && !isTarget) || isUnused) {
       store.fold(queue.uid);
       store.sealForRemoval(queue);
       return;

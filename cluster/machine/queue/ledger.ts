@@ -49,6 +49,7 @@ export interface QueueLoss extends Omit<LossRecord, 'counts' | 'vhost'> {
 
 export interface LedgerHost {
   readonly now: number;
+  readonly isDurable: boolean;
   readonly queues: ReadonlyMap<number, Queue>;
   readonly messages: { readonly letters: Letters };
   readonly totals: { stored(): number };
@@ -68,6 +69,10 @@ export class Ledger {
     this.#host = host;
   }
 
+  get deletion(): Removal {
+    return this.#host.isDurable ? Removal.deleted_with_queue : Removal.lost_with_non_durable_queue;
+  }
+
   receive(queue: Queue, count = 1): void {
     queue.received += count;
     this.#received += count;
@@ -79,14 +84,21 @@ export class Ledger {
     this.#addToTotals(queue, reason, count);
   }
 
-  /** Counts a dead letter once it is routed. Only then is it known whether the message reaches a queue or is destroyed. */
-  removeRouted({ uid, vhost, queueName: name }: LetterPolicy, reason: LetterReason, hasTarget: boolean): void {
-    const removal = hasTarget ? Removal.dead_lettered : removalOf[reason];
-    const queue = this.#host.queues.get(uid);
-    if (queue !== undefined) {
-      this.#host.touch(queue);
-      this.remove(queue, removal);
-    } else this.#addToTotals({ uid, vhost, name }, removal, 1);
+  /** Counts an at-most-once dead letter when it is routed. Only then is it known whether the message reaches a queue or is destroyed. */
+  removeRouted(source: LetterPolicy, reason: LetterReason, hasTarget: boolean): void {
+    this.removeDeparted(source, hasTarget ? Removal.dead_lettered : removalOf[reason]);
+  }
+
+  removeDeparted({ uid, vhost, queueName: name }: LetterPolicy, reason: Removal): void {
+    const queue = this.#touched(uid);
+    if (queue !== undefined) this.remove(queue, reason);
+    else this.#addToTotals({ uid, vhost, name }, reason, 1);
+  }
+
+  receiveCopies({ uid }: LetterPolicy, count: number): void {
+    const queue = this.#touched(uid);
+    if (queue !== undefined) this.receive(queue, count);
+    else this.#received += count;
   }
 
   /** Machine version 36 takes effect. Earlier counts depend on which snapshots this replica has restored, so they are discarded. */
@@ -103,7 +115,8 @@ export class Ledger {
   }
 
   total(): Balance {
-    const present = this.#host.totals.stored() + this.#host.messages.letters.unrouted;
+    const { unrouted, waiting } = this.#host.messages.letters;
+    const present = this.#host.totals.stored() + unrouted + waiting;
     return { received: this.#received, present, removed: byReason(this.#removed) };
   }
 
@@ -143,7 +156,14 @@ export class Ledger {
   }
 
   #presentIn({ uid, stored }: Queue): number {
-    return stored + this.#host.messages.letters.unroutedFrom(uid);
+    const { letters } = this.#host.messages;
+    return stored + letters.unroutedFrom(uid) + letters.waitingIn(uid);
+  }
+
+  #touched(uid: number): Queue | undefined {
+    const queue = this.#host.queues.get(uid);
+    if (queue !== undefined) this.#host.touch(queue);
+    return queue;
   }
 
   #addToTotals(queue: QueueName, reason: Removal, count: number): void {

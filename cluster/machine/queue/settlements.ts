@@ -94,8 +94,8 @@ export class Settlements {
     }
     const settled = before - leases.unsettled;
     if (settled === 0) return 0;
-    if (!returns && operation !== SettleOperation.discard)
-      this.#host.ledger.remove(queue, diverted === null ? accepted : Removal.dead_lettered, settled);
+    if (!returns && operation !== SettleOperation.discard && diverted === null)
+      this.#host.ledger.remove(queue, accepted, settled);
     queue.unsettled -= settled;
     queue.bytes -= bytes;
     this.#drops.tidyExpirations(queue);

@@ -185,8 +185,7 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     queue.leaving = null;
     if (queue.timed !== null) this.debt.addSchedule(queue.timed.takeRows());
     this.receivers.drop(queue);
-    const reason = this.isDurable ? Removal.deleted_with_queue : Removal.lost_with_non_durable_queue;
-    this.ledger.remove(queue, reason, queue.unsettled + purge(queue, this.debt, this.bounds));
+    this.ledger.remove(queue, this.ledger.deletion, queue.unsettled + purge(queue, this.debt, this.bounds));
     for (const { index, ordinal, bytes } of queue.wills?.rows() ?? []) queue.fifo.push(index, ordinal, bytes);
     this.debt.addFifo(queue.fifo);
     queue.wills = queue.receipts = queue.listPlaces = null;
@@ -217,6 +216,16 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     const count = purge(queue, this.debt, this.bounds);
     this.ledger.remove(queue, Removal.purged, count);
     return count;
+  }
+
+  /** Drops the dead letters that wait for their targets. Returns their number. */
+  purgeDeadLetters(queue: Queue): number {
+    const { policy } = queue;
+    if (policy === null || policy.kept === 0) return 0;
+    this.touch(queue);
+    this.ledger.remove(queue, Removal.purged, policy.kept);
+    queue.policy = this.messages.letters.purge(policy);
+    return policy.kept;
   }
 
   /** Drops the messages that are leased for a time. Returns their number. */

@@ -229,7 +229,8 @@ function purge(command: NodeCommand): ResultCode {
   command.value = received + command.store.purge(queue);
   if (isWhole && command.store.bounds.purgesRepeats) queue.repeats = null;
   // Held dead letters of the queue are dropped too: an empty queue must be able to take messages.
-  if (queue.policy !== null && queue.policy.kept > 0) queue.policy = command.store.messages.letters.purge(queue.policy);
+  const deadLetters = command.store.purgeDeadLetters(queue);
+  if (command.store.bounds.protectsWaiting) command.value += deadLetters;
   return ResultCode.ok;
 }
 
@@ -251,8 +252,10 @@ function remove(command: NodeCommand): ResultCode {
   if (queue === undefined) return ResultCode.noQueue;
   const waiting = queue.ready + queue.reserved + (queue.delays?.waiting ?? 0) + (queue.lastValues?.size ?? 0);
   // Messages being returned count as ready.
-  if ((flags & RemoveFlag.ifEmpty) !== 0 && (waiting > 0 || queue.leaving !== null)) return ResultCode.notEmpty;
+  const isEmpty = waiting === 0 && queue.leaving === null && !command.store.disuse.hasWaiting(queue);
+  if ((flags & RemoveFlag.ifEmpty) !== 0 && !isEmpty) return ResultCode.notEmpty;
   if (((flags & RemoveFlag.ifUnused) !== 0 && queue.consumers > 0) || queue.wills !== null) return ResultCode.inUse;
+  if ((flags & RemoveFlag.automatic) !== 0 && command.store.disuse.hasWaiting(queue)) return ResultCode.inUse;
   const mustBeIdle = (flags & RemoveFlag.ifIdle) !== 0 && hasLists(command.store.bounds);
   if (
     mustBeIdle &&

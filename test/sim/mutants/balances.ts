@@ -14,6 +14,14 @@ const rows: readonly Row[] = [
     workloads: ['lists'],
   },
   {
+    name: 'waiting-dead-letter-is-not-present',
+    mistake: 'dead letters that wait for their target are missing from the balance of their queue',
+    file: 'cluster/machine/queue/ledger.ts',
+    find: ' + letters.waitingIn(uid)',
+    replace: '',
+    workloads: ['held-letters'],
+  },
+  {
     name: 'snapshot-forgets-the-balance',
     mistake: 'a shard that is restored from a snapshot counts its received messages from 0',
     file: 'cluster/machine/queue/ledger.ts',

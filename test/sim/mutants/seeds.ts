@@ -254,5 +254,6 @@ export const seeds: Readonly<Record<string, number>> = {
   'restored-message-is-taken-twice': 51,
   'restored-record-is-taken-twice': 51,
   'trim-is-not-counted': 36,
+  'waiting-dead-letter-is-not-present': 3,
   'snapshot-forgets-the-balance': 1,
 };
