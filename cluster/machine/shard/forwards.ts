@@ -74,8 +74,18 @@ function carryOut(command: NodeCommand, forward: ForwardCommand, shard: number):
   const { store } = command;
   const consumer = consumerOf(command, forward);
   const passage = { shard, source: consumer?.queue.uid ?? 0, leading: command.ordinal };
-  for (const [first, count] of forward.leases)
-    if (!consumer!.gone) store.consumers.settle(consumer!, SettleOperation.accept, false, first, count, Removal.moved);
+  const settle = (first: number, count: number, removal: Removal) => {
+    if (count > 0 && !consumer!.gone)
+      store.consumers.settle(consumer!, SettleOperation.accept, false, first, count, removal);
+  };
+  // A message that the shovel drops as unroutable has a lease but no publish. For the balance, it does not matter which leases these are.
+  let published = store.bounds.countsMessages ? countPublishes(forward) : forwardedMax;
+  for (const [first, count] of forward.leases) {
+    const moved = Math.min(count, published);
+    published -= moved;
+    settle(first, moved, Removal.moved);
+    settle(first + moved, count - moved, Removal.rejected);
+  }
   store.assignment.assign();
   store.fold(forward.to);
   let [ordinal, rows] = [command.ordinal, 0];

@@ -64,8 +64,8 @@ const lossTexts: Partial<Record<RemovalReason, { readonly cause: string; readonl
     hint: 'raise the length limit, set overflow to reject-publish, or configure a dead-letter exchange with a queue bound to it',
   },
   rejected: {
-    cause: 'rejected by a consumer or by the delivery limit',
-    hint: 'configure a dead-letter exchange with a queue bound to it, to keep rejected messages',
+    cause: 'rejected by a consumer, a shovel or the delivery limit',
+    hint: 'configure a dead-letter exchange with a queue bound to it, to keep rejected messages. For a shovel, bind a queue to its target exchange',
   },
   deleted_with_queue: {
     cause: 'deleted with the queue',

@@ -75,6 +75,19 @@ describe('the balance of a queue', () => {
     expect(countsOf(script)).toEqual({ received: 3, dead_lettered: 1, dropped_at_limit: 2 });
   });
 
+  it('counts messages that a shovel drops as rejected', () => {
+    const script = started();
+    script.publish(7, 4);
+    script.send(me, [consume(1, 7, { shovel: 's', unsettledMax: 4, grantedTo: 4 })]);
+    const leases = [
+      [1, 2],
+      [3, 2],
+    ] as const;
+    const passed = forward({ to: 4, consumer: 1, leases, runs: [[1, [[3, [8]]]]] });
+    script.send(me, [passed, { kind: 'publish', queues: [1], bytes: 10 }]);
+    expect(countsOf(script)).toEqual({ received: 4, moved: 1, rejected: 3 });
+  });
+
   it('counts messages that a shovel or a redrive takes as moved', () => {
     const script = started();
     script.publish(7, 3);
