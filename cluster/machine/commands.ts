@@ -145,8 +145,11 @@ export const SuspectFlag = { suspected: 1 } as const;
  */
 export const ConsumeFlag = { noAck: 1, exclusive: 2, receives: 4, lasting: 8, forwards: 16, pushes: 32 } as const;
 export const GetFlag = { noAck: 1 } as const;
-/** `failed`: as `settleFailed`. `any`: an earlier receive of the message counts too. `extends`: the lease ends later, and is not settled. */
-export const ReceivedFlag = { failed: 1, any: 2, extends: 4 } as const;
+/**
+ * `failed`: as `settleFailed`. `any`: an earlier receive of the message counts too. `extends`: the lease ends later, and is not settled.
+ * `deadLettered`: the accepted message is already stored in a dead-letter queue. This affects only the balance.
+ */
+export const ReceivedFlag = { failed: 1, any: 2, extends: 4, deadLettered: 8 } as const;
 /**
  * `kept`: the source keeps the message if it is refused, so the target must remember the refusal. `forwarded`: no limit refuses it; since 28.
  * `committed`: no length limit refuses it; since 36.

@@ -305,8 +305,8 @@ export interface LeaseName {
   /** The handle of an earlier receive counts too, even if the message waits in its queue or was received again, as on Amazon's standard queues. */
   readonly isAnyReceive?: boolean;
 }
-/** `release`: as if never delivered, for a message of which the client has got nothing. */
-export type LeaseSettlement = Exclude<Settlement, 'decline' | 'abandon'> | 'release';
+/** `release`: as if never delivered, for a message of which the client has got nothing. `dead-lettered`: the caller has stored the message in a dead-letter queue. */
+export type LeaseSettlement = Exclude<Settlement, 'decline' | 'abandon'> | 'release' | 'dead-lettered';
 /**
  * `lost`: the lease has ended, and somebody else has the message or may get it. `gone`: the queue does not have the message any more, because it was
  * settled before, perhaps by this very request.

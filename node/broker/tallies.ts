@@ -88,7 +88,7 @@ export class Tallies {
   /** The stream that last had no place for a new idempotent producer, and when, in milliseconds since 1970. */
   refusedProducer: { readonly uid: number; readonly at: number } | null = null;
   /** Deliveries that clients have settled; without those that need no acknowledgement. */
-  readonly settled: Record<LeaseSettlement, number> = { accept: 0, requeue: 0, reject: 0, discard: 0, release: 0 };
+  readonly settled = { accept: 0, requeue: 0, reject: 0, discard: 0, release: 0 };
   /** Broadcasts that this process, or one of its subscribers, was too slow for. */
   broadcastsDropped = 0;
   queuesDeclared = 0;
@@ -191,7 +191,7 @@ export class Tallies {
 
   /** Counts a message that was received with a handle, and settled by it. */
   settledByName(traffic: Traffic, queue: number, settlement: LeaseSettlement): void {
-    this.settled[settlement]++;
+    this.settled[settlement === 'dead-lettered' ? 'discard' : settlement]++;
     if (settlement === 'accept') this.#add(traffic, this.#queue(queue), ack, 1);
   }
 

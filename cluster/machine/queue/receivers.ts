@@ -16,6 +16,7 @@
 //   - A push settles or extends every lease in time, and reports a failure by extending. So a lease that runs out untouched means that the push's
 //     node has died, and is not a failed delivery. `reservedBit` marks such a lease while it is in `TimedLeases`, and nowhere else.
 
+import type { Removal } from '../balance.ts';
 import type { ByteReader, ByteWriter } from '../bytes.ts';
 import { ConsumeFlag, ResultCode, SettleOperation } from '../commands.ts';
 import { hasLists, type StoreBounds } from './bounds.ts';
@@ -43,7 +44,7 @@ export interface ReceiversHost {
     /** Counts messages that are about to return. False if the present entry may not return as many. */
     countReturns(count: number): boolean;
     /** Settles leases that belong to no consumer, which empties `leases`. The queue counts them as unsettled. */
-    settleLeases(queue: Queue, leases: Leases, operation: SettleOperation, failed: boolean): void;
+    settleLeases(queue: Queue, leases: Leases, operation: SettleOperation, failed: boolean, accepted?: Removal): void;
   };
 }
 
@@ -118,11 +119,11 @@ export class Receivers {
   }
 
   /** Settles a received message. */
-  settle(queue: Queue, name: ReceiveName, operation: SettleOperation, failed: boolean): ResultCode {
+  settle(queue: Queue, name: ReceiveName, operation: SettleOperation, failed: boolean, accepted?: Removal): ResultCode {
     const row = this.#take(queue, name);
     if (typeof row === 'number') return row;
     this.#end(row);
-    this.#host.settlements.settleLeases(queue, this.#ended, operation, failed);
+    this.#host.settlements.settleLeases(queue, this.#ended, operation, failed, accepted);
     return ResultCode.ok;
   }
 

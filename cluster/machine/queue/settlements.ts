@@ -104,9 +104,9 @@ export class Settlements {
   }
 
   /** Settles leases that belong to no consumer, which empties `leases`. The queue counts them as unsettled. */
-  settleLeases(queue: Queue, leases: Leases, operation: SettleOperation, failed: boolean): void {
+  settleLeases(queue: Queue, leases: Leases, operation: SettleOperation, failed: boolean, accepted?: Removal): void {
     this.#host.touch(queue);
-    this.settle(queue, leases, operation, failed, 0, leases.next);
+    this.settle(queue, leases, operation, failed, 0, leases.next, accepted);
     leases.next = 1;
     if (isReturn(operation) || queue.isBlocked) this.#host.markDirty(queue);
   }

@@ -2,6 +2,7 @@
 //
 // A command never throws: a malformed one is answered. `leader-commands.ts` has the commands that only a group's own leader may give.
 
+import { Removal } from '../balance.ts';
 import {
   CancelFlag,
   CommandKind,
@@ -147,7 +148,8 @@ function received({ store, payload, at }: NodeCommand): ResultCode {
   const name = { index, ordinal, receives, isAny: (flags & ReceivedFlag.any) !== 0 };
   if ((flags & ReceivedFlag.extends) !== 0) return store.receivers.extend(queue, name, milliseconds);
   if (operation < SettleOperation.accept || operation > SettleOperation.release) return ResultCode.refused;
-  return store.receivers.settle(queue, name, operation, (flags & ReceivedFlag.failed) !== 0);
+  const accepted = (flags & ReceivedFlag.deadLettered) !== 0 ? Removal.dead_lettered : Removal.acknowledged;
+  return store.receivers.settle(queue, name, operation, (flags & ReceivedFlag.failed) !== 0, accepted);
 }
 
 /** An unknown consumer is gone already, so this counts as a plain ok. */

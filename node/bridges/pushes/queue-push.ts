@@ -181,7 +181,8 @@ export class QueuePush implements Work {
     const { node, queue, principal, compartment } = this.#run;
     const { topic, tries, 'dead-letter-queue': name } = this.#terms;
     const own = topic === undefined || name === undefined ? undefined : { vhost: queue.vhost, name, tries };
-    const redrive = node.dialects.redrive(queue, principal, messages, (lease) => this.#accept(lease), own);
+    const remove = (lease: LeaseName) => this.#remove(lease, 'dead-lettered');
+    const redrive = node.dialects.redrive(queue, principal, messages, remove, own);
     if (redrive === null) return messages;
     this.#redrives++;
     redrive.moved.then(
@@ -208,7 +209,7 @@ export class QueuePush implements Work {
       this.#depth = Math.max(shallowDepth, this.#depth - others.length);
       for (const message of others) {
         suspects.passed(request, message);
-        this.#accept(this.#leaseOf(message));
+        this.#remove(this.#leaseOf(message), 'accept');
       }
     } else if (others.length > 0) {
       this.#release(others);
@@ -225,9 +226,9 @@ export class QueuePush implements Work {
   }
 
   /** The message leaves its queue even if its lease has run out meanwhile. */
-  #accept({ queue, handle }: LeaseName): void {
+  #remove({ queue, handle }: LeaseName, settlement: 'accept' | 'dead-lettered'): void {
     const { session } = this.#run;
-    if (session.isOpen) session.settleLease({ queue, handle, isAnyReceive: true }, 'accept', nothing);
+    if (session.isOpen) session.settleLease({ queue, handle, isAnyReceive: true }, settlement, nothing);
   }
 
   #release(messages: Messages): void {

@@ -117,6 +117,7 @@ const operations = {
   reject: [SettleOperation.requeue, ReceivedFlag.failed],
   discard: [SettleOperation.discard, ReceivedFlag.failed],
   release: [SettleOperation.release, 0],
+  'dead-lettered': [SettleOperation.accept, ReceivedFlag.deadLettered],
 } as const satisfies Record<LeaseSettlement, readonly [SettleOperation, number]>;
 
 export function settleLease(

@@ -50,7 +50,7 @@ export async function withoutDead(
   if (found === null) return received;
   const leave = async ({ handle }: LeasedMessage) => {
     // A short lease has ended by now, and the message must leave all the same.
-    await client.settleLease({ queue: queue.record.name, handle, isAnyReceive: true }, 'accept');
+    await client.settleLease({ queue: queue.record.name, handle, isAnyReceive: true }, 'dead-lettered');
     context.firstReceives.forget(handle);
   };
   const moves = context.firstReceives.of(found.dead).then((times) => moveDead(context, caller, found, times, leave));

@@ -1,6 +1,7 @@
 // Pushes of queues: what each answer does to its messages.
 
 import { describe, expect, it } from 'vitest';
+import { balanceIn } from '../../support/balances.ts';
 import { answer, failing, numbers, PushWorld, refused, timedOut } from '../../support/push-world.ts';
 
 const limited = (limit: number) => ({
@@ -49,6 +50,7 @@ describe('a push of a queue', () => {
     await world.publish(['a']);
     await world.until(() => world.depth === 0);
     expect([world.seen.length, await world.drain('dead')]).toEqual([6, ['a']]);
+    expect(balanceIn(world.memory, 'q')?.removed).toMatchObject({ acknowledged: 0, dead_lettered: 1 });
   });
 
   it.each([0.5, 10, 200])('sends %d requests a second, also after a rest', async (rate) => {

@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, expect, it, type MockInstance, onTestFinished, vi } from 'vitest';
 import { RequestClient } from '../../../../node/broker/client.ts';
+import { balanceIn } from '../../../support/balances.ts';
 import { BrokerClient } from '../../../support/broker-client.ts';
 import { HttpWorld } from '../../../support/http-world.ts';
 
@@ -105,6 +106,7 @@ it('a message that was received too often goes to the dead-letter queue with its
     SentTimestamp,
     DeadLetterQueueSourceArn: await arnOf(QueueUrl),
   });
+  expect(balanceIn(world.cluster, 'work')?.removed).toMatchObject({ acknowledged: 0, dead_lettered: 1 });
 });
 
 it('a dead letter that is replayed, and fails again, is a dead letter again', async () => {
