@@ -133,6 +133,22 @@ describe.skipIf(hasNoBrowser)('the web UI', () => {
     await page.getByRole('heading', { name: 'Queues' }).waitFor();
   });
 
+  it('does not announce the loss of messages that wait for another queue', async () => {
+    const channel = await client();
+    await channel.assertQueue('no-room', { maxLength: 0, arguments: { 'x-overflow': 'reject-publish' } });
+    const deadLetters = { deadLetterExchange: '', deadLetterRoutingKey: 'no-room' };
+    const kept = { 'x-dead-letter-strategy': 'at-least-once' };
+    await channel.assertQueue('leaving', { maxLength: 1, ...deadLetters, arguments: kept });
+    for (let sent = 0; sent < 3; sent++) channel.sendToQueue('leaving', Buffer.from('x'));
+    await channel.waitForConfirms();
+    const page = await visitors().enter(at('#/queues/%2F/leaving'));
+    await page.locator('dt:text-is("Still present") + dd', { hasText: /^3$/ }).waitFor();
+    await page.getByRole('button', { name: 'Delete queue leaving…' }).click();
+    expect(await page.getByRole('dialog').innerText()).toContain(
+      '1 message is lost for good. 2 messages on the way to another queue will be lost only if that queue is missing. Its bindings',
+    );
+  });
+
   it('publishes 64-bit headers with all digits, and downloads a whole large message', async () => {
     const body = `${'ü'.repeat(50_000)}end`;
     const channel = await fill('large', 1, body);

@@ -24,6 +24,7 @@ export interface DepartureLedger {
   readonly deletion: Removal;
   receiveCopies(source: LetterPolicy, count: number): void;
   removeDeparted(source: LetterPolicy, reason: Removal): void;
+  deferMove(source: LetterPolicy): void;
 }
 
 /** The shard's state that these rules need. */
@@ -142,7 +143,8 @@ export class KeptLetters {
       this.#store.underway(mark, forwardTicket(index, forward), -1);
       return this.#drop(letter);
     }
-    if (!isRefused) this.#countRemoval(mark, Removal.dead_lettered);
+    if (!isRefused)
+      this.#countRemoval(mark, this.#store.letters.terms(mark).kind === 'dead' ? Removal.dead_lettered : Removal.moved);
     if (!wasHeld) this.#store.underway(mark, index, -1);
     if (wasHeld) {
       this.#store.release(index, ordinal);

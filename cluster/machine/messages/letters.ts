@@ -111,6 +111,12 @@ export class Letters {
   readonly #waiting = new Map<number, number>();
   /** The sum of `#waiting`. */
   waiting = 0;
+  readonly #onMove: (source: LetterPolicy) => void;
+
+  /** `onMove` is called when a transaction keeps a moved message here, because its target is in another group. */
+  constructor(onMove: (source: LetterPolicy) => void) {
+    this.#onMove = onMove;
+  }
 
   get length(): number {
     return this.#rows.length;
@@ -146,7 +152,7 @@ export class Letters {
   /** True for a message that still belongs to its source queue, and to that queue's balance, until its target has it. */
   isWaiting(mark: number): boolean {
     const { purged, terms } = this.policy(mark);
-    return isKept(mark) && !purged && terms.kind === 'dead';
+    return isKept(mark) && !purged && (terms.kind === 'dead' || terms.kind === 'moved' || terms.kind === 'redriven');
   }
 
   #countWaiting({ terms }: Policy, by: number): void {
@@ -176,6 +182,7 @@ export class Letters {
     this.retain(mark);
     this.count(mark, bytes);
     this.#rows.push(index, ordinal, [mark, bytes]);
+    if (policy.terms.kind === 'moved') this.#onMove(policy.terms);
   }
 
   /** Adds a message that goes where it was published, and stays until its queues have it. `bytes` null: a full queue drops it. */

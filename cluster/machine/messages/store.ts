@@ -54,7 +54,7 @@ const isInMemory = ([group]: Destination): boolean => isVolatileGroup(group);
 export class MessageStore implements KeptLettersHost {
   readonly live = new LiveCounts();
   readonly parts = new Parts(this.live);
-  readonly letters = new Letters();
+  readonly letters = new Letters((source) => this.ledger.deferMove(source));
   readonly outbox = new Outbox();
   readonly inbox = new Inbox();
   readonly tickets = new Tickets();

@@ -95,6 +95,14 @@ export class Ledger {
     else this.#addToTotals({ uid, vhost, name }, reason, 1);
   }
 
+  /** A transaction counts all its settled messages as moved. This message has yet to reach its target, so it is present again until then. */
+  deferMove(source: LetterPolicy): void {
+    const queue = this.#touched(source.uid);
+    // A malformed transaction may publish more messages than it settles, and no counter may become negative.
+    if (queue?.removed?.[Removal.moved]) this.remove(queue, Removal.moved, -1);
+    else this.receiveCopies(source, 1);
+  }
+
   receiveCopies({ uid }: LetterPolicy, count: number): void {
     const queue = this.#touched(uid);
     if (queue !== undefined) this.receive(queue, count);

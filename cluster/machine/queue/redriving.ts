@@ -1,6 +1,5 @@
 // Begins, continues and ends the redrives of queues (`redrive.ts`). PURE.
 
-import { Removal } from '../balance.ts';
 import type { Policy } from '../messages/letters.ts';
 import type { MessageStore } from '../messages/store.ts';
 import type { Ledger } from './ledger.ts';
@@ -68,7 +67,6 @@ function redriveFirst(store: RedriveHost, queue: Queue, policy: Policy): void {
   const { index, ordinal, bytes } = front;
   queue.shift(front);
   queue.bytes -= bytes;
-  store.ledger.remove(queue, Removal.moved);
   store.drops.forgetExpiration(queue, index, ordinal);
   store.messages.letters.keep(policy, index, ordinal, 'rejected', bytes);
   store.mix(ordinal, 0xc2b2ae35, index);
@@ -81,7 +79,8 @@ export function takeBack(store: RedriveHost, policy: Policy, index: number, ordi
   if (queue === undefined) return false;
   store.touch(queue);
   store.messages.retain(index, ordinal);
-  store.ledger.receive(queue);
+  // A shovel's message has already counted as moved. The others were present all along.
+  if (policy.terms.kind === 'forwarded') store.ledger.receive(queue);
   queue.bytes += bytes;
   queue.giveBack(index, ordinal, bytes, 0, 0);
   store.markDirty(queue);

@@ -97,7 +97,10 @@ describe('the balance of a queue', () => {
     expect(countsOf(script, 8)).toEqual({ received: 1, present: 1 });
     script.send(me, [{ kind: 'redrive', request: { queue: 7, to: 'q8', perSecond: 1_000 } }]);
     script.tick(2_000);
-    expect(countsOf(script)).toEqual({ received: 3, moved: 3 });
+    expect(countsOf(script)).toEqual({ received: 3, present: 2, moved: 1 });
+    route(script, [[4, [40]]], []);
+    script.lead({ kind: 'done', target: 4, row: 1 });
+    expect(countsOf(script)).toEqual({ received: 3, present: 1, moved: 2 });
   });
 
   it('counts what Redis clients pop, move and trim', () => {

@@ -312,6 +312,21 @@ describe('a transaction that moves messages', () => {
     ]);
   });
 
+  it('counts a relayed message as present in its source until it has arrived', () => {
+    const script = movable();
+    script.version = shardVersions.length;
+    const balance = () => {
+      script.roundTrip();
+      const { received, present, removed } = script.machine.balanceOf(7)!;
+      return [received, present, removed.moved];
+    };
+    commit(script, 2, [0, 0], { ...moves, settles: [accepted(1, 1, 2)] });
+    route(script, [[4, [40]]], [[4, [40]]]);
+    expect(balance()).toEqual([3, 3, 0]);
+    script.lead({ kind: 'refused', target: 4, row: 2 }, { kind: 'done', target: 4, row: 2 });
+    expect(balance()).toEqual([3, 2, 1]);
+  });
+
   it.each(['missing', 'deleted on the way'])('gets relayed messages back whose queue is %s', (fate) => {
     const script = movable();
     commit(script, 2, [0, 0], moves);

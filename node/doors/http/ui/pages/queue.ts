@@ -175,13 +175,28 @@ function Look({ path, queue: { messages_ready: ready } }: { path: string; queue:
     ${isEmpty ? html`<p class="pad muted">${ready ? 'New messages have arrived: look again.' : 'No message is ready.'}</p>` : html`<${Messages} path=${path} messages=${messages} />`}</div>`;
 }
 
+function deletionText({ messages, messages_dlx: leaving = 0, consumers }: Queue): string {
+  const lost = typeof messages === 'number' ? messages - leaving : null;
+  const lostText = lost === null ? 'All its messages' : counted(lost, 'message');
+  const consumersText = typeof consumers === 'number' ? counted(consumers, 'consumer') : 'Its consumers';
+  return [
+    lost !== 0 && `${lostText} ${lost === 1 ? 'is' : 'are'} lost for good.`,
+    leaving > 0 &&
+      `${counted(leaving, 'message')} on the way to another queue will be lost only if that queue is missing.`,
+    consumers !== 0 && `${consumersText} will be cancelled.`,
+    'Its bindings are deleted too.',
+  ]
+    .filter(Boolean)
+    .join(' ');
+}
+
 function Dangers({ path, queue }: { path: string; queue: Queue }) {
   const { name, messages_ready: ready, messages, consumers, message_bytes: size } = queue;
   const shown = visibleName(name);
   const purge = () =>
     ask({
       title: `Purge ${shown}?`,
-      text: `${typeof ready === 'number' ? counted(ready, 'message') : 'All ready messages'} (${byteSize(size)}) ${ready === 1 ? 'is' : 'are'} lost for good. The queue, its bindings and its consumers stay.`,
+      text: `${typeof ready === 'number' ? counted(ready, 'message') : 'All ready messages'} (${byteSize(size)}) ${ready === 1 ? 'is' : 'are'} lost for good${queue.messages_dlx ? ', and so are dead letters that wait for their target' : ''}. The queue, its bindings and its consumers stay.`,
       name,
       button: `Purge ${typeof ready === 'number' ? counted(ready, 'message') : 'messages'}`,
       isDanger: true,
@@ -207,7 +222,7 @@ function Dangers({ path, queue }: { path: string; queue: Queue }) {
   const removeUsed = () =>
     ask({
       title: `Delete queue ${shown}?`,
-      text: `${typeof messages === 'number' ? counted(messages, 'message') : 'All its messages'} ${messages === 1 ? 'is' : 'are'} lost for good, and ${typeof consumers === 'number' ? counted(consumers, 'consumer') : 'its consumers'} stop${consumers === 1 ? 's' : ''}. Its bindings are deleted too.`,
+      text: deletionText(queue),
       name,
       button: 'Delete queue',
       isDanger: true,
