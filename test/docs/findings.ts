@@ -92,10 +92,10 @@ function ofQueues(): (Condition | null)[] {
     ...findingsOfExpiring([[{ uid: 1, messages: 12, expiresMilliseconds: 86_400_000, dueAt: 0 }]], 0, () => session),
     findingOfLargeSession(session, partly<Depth>({ ready: 5000, consumers: 0 }), 1000),
     ...findingsOfLosses(
-      [partly<QueueLoss>({ ...orders, lastAt: 1, vhostUid: 1, removed: { expired: 12 } })],
+      new Array(11).fill(partly<QueueLoss>({ ...orders, lastAt: 1, vhostUid: 1, removed: { expired: 12 } })),
       0,
       partly({ vhosts: () => ['/'], vhost: () => ({ uid: 1 }) }),
-    ),
+    ).slice(-2),
   ];
 }
 

@@ -16,6 +16,7 @@ import {
   type RemovalReason,
   sumOfBalances,
 } from '../../../cluster/index.ts';
+import { clientIdOf } from '../../broker/mqtt-names.ts';
 import type { Finding } from './counts.ts';
 import { count } from './findings.ts';
 
@@ -76,22 +77,42 @@ const lossTexts: Partial<Record<RemovalReason, { readonly cause: string; readonl
 /** Each process reports this many queues, those with the most recent losses. */
 const lossesListedMax = 10;
 
+type Metadata = Pick<MetadataView, 'vhosts' | 'vhost' | 'effectiveArguments'>;
+
 /** Leaves out deleted virtual hosts, and losses that ended before `after`, in milliseconds since 1970. */
-export function findingsOfLosses(
-  losses: readonly QueueLoss[],
-  after: number,
-  metadata: Pick<MetadataView, 'vhosts' | 'vhost'>,
-): Finding[] {
+export function findingsOfLosses(losses: readonly QueueLoss[], after: number, metadata: Metadata): Finding[] {
   const recent = losses
     .filter(({ name, lastAt }) => lastAt > after && !isOwnQueue(name))
     .sort((a, b) => b.lastAt - a.lastAt);
   if (recent.length === 0) return [];
   const vhosts = new Map(Array.from(metadata.vhosts(), (name) => [metadata.vhost(name)!.uid, name]));
-  const listed = recent.filter(({ vhostUid }) => vhosts.has(vhostUid)).slice(0, lossesListedMax);
-  return listed.map((loss) => findingOfLoss(loss, vhosts.get(loss.vhostUid)!));
+  const known = recent.filter(({ vhostUid }) => vhosts.has(vhostUid));
+  const listed = known
+    .slice(0, lossesListedMax)
+    .map((loss) => findingOfLoss(loss, vhosts.get(loss.vhostUid)!, metadata));
+  return known.length > lossesListedMax ? [...listed, findingOfUnlisted(known[lossesListedMax]!)] : listed;
 }
 
-function findingOfLoss({ name, firstAt, removed }: QueueLoss, vhost: string): Finding {
+const findingOfUnlisted = ({ firstAt }: QueueLoss): Finding => ({
+  severity: 'warning',
+  kind: 'losses-not-listed',
+  object: { kind: 'cluster', name: 'queues' },
+  since: firstAt,
+  text: 'More queues destroyed unconsumed messages than are listed',
+  cause: `each process lists only the ${lossesListedMax} queues with the most recent losses`,
+  hint: 'find the other queues with the metric family queue_balance_metrics',
+});
+
+function hintFor({ uid, name }: QueueLoss, reason: RemovalReason, metadata: Metadata): string {
+  if (reason === 'deleted_with_queue' && clientIdOf(name) !== null)
+    return 'an MQTT session ends with a clean start or when it expires: connect without a clean start, or raise the session expiry';
+  if (reason === 'dropped_at_limit' && metadata.effectiveArguments(uid)?.['x-overflow'] === 'reject-publish')
+    return 'raise the length limit or add consumers. To make dead letters wait for this queue, give their source queues the dead-letter strategy at-least-once';
+  return lossTexts[reason]!.hint;
+}
+
+function findingOfLoss(loss: QueueLoss, vhost: string, metadata: Metadata): Finding {
+  const { name, firstAt, removed } = loss;
   const reasons = lossReasons.filter((reason) => removed[reason] > 0).sort((a, b) => removed[b] - removed[a]);
   const total = reasons.reduce((sum, reason) => sum + removed[reason], 0);
   return {
@@ -101,6 +122,6 @@ function findingOfLoss({ name, firstAt, removed }: QueueLoss, vhost: string): Fi
     since: firstAt,
     text: `Queue ${name} destroyed ${count(total, 'message')} that no consumer had processed`,
     cause: reasons.map((reason) => `${removed[reason]} ${lossTexts[reason]!.cause}`).join(', '),
-    hint: lossTexts[reasons[0]!]!.hint,
+    hint: hintFor(loss, reasons[0]!, metadata),
   };
 }
