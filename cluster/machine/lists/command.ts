@@ -129,6 +129,10 @@ export const ListNote = {
   isList: 16,
   /** For a whole transaction, as `unfit`: the key names a lock. */
   isLock: 17,
+
+  // Since machine version 36.
+  /** For a whole transaction, as `unfit`: an operation depends on the right end of a list whose ends are not decided. */
+  noEnds: 18,
 } as const;
 export type ListNote = (typeof ListNote)[keyof typeof ListNote];
 

@@ -20,8 +20,8 @@ import { parseArguments, type QueueTerms } from '../queue/terms.ts';
 import { ListEnd } from './command.ts';
 import type { ListHost } from './host.ts';
 
-/** Values of `Queue.frontEnd` for a list that has only been read so far: the first read has shown the oldest element at this end. */
-const ShownFront = { left: 3, right: 4 } as const;
+/** A value of `Queue.frontEnd`: the queue is in use as a list, but has only been read so far. */
+const undecidedFront = 3;
 
 const hasListTerms = (terms: QueueTerms): boolean =>
   !terms.hasGroups && !terms.singleActive && terms.priorityMax === 0 && terms.messageTtl !== 0;
@@ -35,7 +35,7 @@ export const hasListArguments = (table: Arguments): boolean =>
   hasListTerms(parseArguments(JSON.stringify(table)).terms);
 
 /** Returns the end that is the front, or 0 if no push or pop has decided that. */
-export const decidedFront = ({ frontEnd }: Queue): number => (frontEnd >= ShownFront.left ? 0 : frontEnd);
+export const decidedFront = ({ frontEnd }: Queue): number => (frontEnd === undecidedFront ? 0 : frontEnd);
 
 /** Decides the front if that is open. */
 const isFront = (queue: Queue, end: ListEnd): boolean =>
@@ -43,19 +43,16 @@ const isFront = (queue: Queue, end: ListEnd): boolean =>
 
 /**
  * Like `isFront`, for an operation that is neither a push nor a pop. An open front stays open, so a read cannot change which element a worker pops
- * next. `assumed`: the front of a list that never had one. Only the first assumption counts, or LTRIM could remove other elements than LRANGE has shown.
+ * next. A list that never had a front is read with its oldest element on the left.
  */
-export function readsFromFront(
-  { bounds }: ListHost,
-  queue: Queue,
-  end: ListEnd,
-  assumed: ListEnd = ListEnd.left,
-): boolean {
+export function readsFromFront({ bounds }: ListHost, queue: Queue, end: ListEnd): boolean {
   if (!bounds.readsKeepFrontOpen) return isFront(queue, end);
-  queue.frontEnd ||= assumed === ListEnd.left ? ShownFront.left : ShownFront.right;
-  const shown = queue.frontEnd === ShownFront.right ? ListEnd.right : ListEnd.left;
-  return (decidedFront(queue) || queue.usualFrontEnd || shown) === end;
+  queue.frontEnd ||= undecidedFront;
+  return (decidedFront(queue) || queue.usualFrontEnd || ListEnd.left) === end;
 }
+
+/** False if no pop or push has ever decided which end is the front. */
+export const hasEnds = (queue: Queue): boolean => decidedFront(queue) + queue.usualFrontEnd > 0;
 
 /** False also while the ends are open. */
 export const isBack = (queue: Queue, end: ListEnd): boolean =>

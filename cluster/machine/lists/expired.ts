@@ -7,7 +7,7 @@ import type { Queue } from '../queue/queue.ts';
 import { ListEnd, type ListOperation } from './command.ts';
 import { change, decidedFront, readsFromFront } from './ends.ts';
 import type { ListHost, Run } from './host.ts';
-import { assumedFront, elementWork, seekWork, spanOf } from './operations.ts';
+import { elementWork, seekWork, spanOf } from './operations.ts';
 
 /** A drop can create a dead letter, so it counts as this many copies of an element. */
 const dropWork = 8 * elementWork;
@@ -77,7 +77,7 @@ function reachOf(
   if (operation[0] === 'move') return queues[operation[1][0]!] === queues[key] ? [isFront(operation[2]), 0, 1] : null;
   if (operation[0] !== 'range') return null;
   const [skip, count] = spanOf(queue.ready, operation[2], operation[3]);
-  return [readsFromFront(store, queue, ListEnd.left, assumedFront(operation)), skip, Math.min(count, elementsMax)];
+  return [readsFromFront(store, queue, ListEnd.left), skip, Math.min(count, elementsMax)];
 }
 
 /** Returns true if it has found an expired element. It drops only as many as the entry has work left for. */

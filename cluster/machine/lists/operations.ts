@@ -36,9 +36,9 @@ export function carryOut(run: Run, operation: ListOperation): void {
       if (length === 0) return client.answers.note(ListNote.empty);
       return move(run, queue!, queues[operation[1][1]!]!, operation[2], operation[3]);
     case 'range':
-      return range(run, queue, spanOf(length, operation[2], operation[3]), assumedFront(operation));
+      return range(run, queue, spanOf(length, operation[2], operation[3]));
     case 'trim':
-      if (length > 0) trim(store, queue!, spanOf(length, operation[2], operation[3]), assumedFront(operation));
+      if (length > 0) trim(store, queue!, spanOf(length, operation[2], operation[3]));
       break;
     case 'remove':
       if (length > 0) return remove(run, queue!, operation);
@@ -81,15 +81,6 @@ type Span = readonly [skip: number, count: number];
 export function spanOf(length: number, first: number, last: number): Span {
   const skip = Math.min(length, first < 0 ? Math.max(0, length + first) : first);
   return [skip, Math.max(0, Math.min(length, (last < 0 ? length + last : last) + 1) - skip)];
-}
-
-/**
- * The front to assume for a list that only other protocols have filled. A first RPOP takes the oldest element, so a worker that first reads the right
- * end (`LINDEX key -1`, `LRANGE key -10 -1`), or cuts it off (`LTRIM key 0 -11`), must find the oldest elements there too.
- */
-export function assumedFront([kind, , first, last]: Extract<ListOperation, { 0: 'range' | 'trim' }>): ListEnd {
-  const isAtRight = kind === 'range' ? first < 0 && last < 0 : first === 0 && last < -1;
-  return isAtRight ? ListEnd.right : ListEnd.left;
 }
 
 export function isTooLong({ store, client, elementsMax }: Run, count: number): boolean {
@@ -167,19 +158,17 @@ function move(run: Run, source: Queue, target: Queue, from: ListEnd, to: ListEnd
   shorten(store, target, 1);
 }
 
-function range(run: Run, queue: Queue | undefined, [skip, count]: Span, front: ListEnd): void {
+function range(run: Run, queue: Queue | undefined, [skip, count]: Span): void {
   if (!reserve(run, count)) return;
   run.store.lists.spend(seekWork(skip));
   run.client.answers.note(ListNote.elements, count);
-  queue?.list?.each(readsFromFront(run.store, queue, ListEnd.left, front), skip, count, (element) =>
-    copy(run, element),
-  );
+  queue?.list?.each(readsFromFront(run.store, queue, ListEnd.left), skip, count, (element) => copy(run, element));
 }
 
-function trim(store: ListHost, queue: Queue, [skip, count]: Span, front: ListEnd): void {
+function trim(store: ListHost, queue: Queue, [skip, count]: Span): void {
   change(store, queue);
   const list = queue.list!;
-  const isLeftFront = readsFromFront(store, queue, ListEnd.left, front);
+  const isLeftFront = readsFromFront(store, queue, ListEnd.left);
   const parts = [list.cut(isLeftFront, skip), list.cut(!isLeftFront, list.length - count)];
   if (count === 0) queue.list = null;
   for (const part of parts) {

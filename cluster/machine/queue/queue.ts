@@ -212,7 +212,7 @@ export class Queue {
   list: Elements | null = null;
   /** Where the messages that consumers hold belong in `list`; null if none has a place there. */
   listPlaces: ListPlaces | null = null;
-  /** Which `ListEnd` is the front; 0: that is open, since a publish found the queue empty; 3 or 4: still open after a read. */
+  /** Which `ListEnd` is the front; 0: that is open, since a publish found the queue empty; 3: still open after a read. */
   frontEnd = 0;
   /** The last front that a push or a pop has decided; 0: none. */
   usualFrontEnd = 0;

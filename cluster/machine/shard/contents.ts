@@ -68,14 +68,14 @@ function* queuesOf({ queues, lists }: QueueStore): Generator<QueueContents> {
       popped.get(uid)!.push({ index: row.index, ordinal: row.ordinal, wasOut: true, end: poppedAt(row) });
     });
   for (const queue of queues.values()) {
-    const { uid, usualFrontEnd, expirations } = queue;
+    const { uid, frontEnd, usualFrontEnd, expirations } = queue;
     const [front, back] = [true, false].map((isFront) =>
       (popped.get(uid) ?? []).filter(({ end }) => ((decidedFront(queue) || end) === end) === isFront),
     );
     const unready: Unready = new Map();
     yield {
       uid,
-      ends: decidedFront(queue) | (usualFrontEnd << 2),
+      ends: frontEnd | (usualFrontEnd << 2),
       preparation: sortUnready(queue, unready),
       messages: messagesOf(queue, unready, front!, back!.reverse()),
       expiresAt({ index, ordinal }) {

@@ -215,6 +215,7 @@ export class Round {
     else if (note === ListNote.tooLong) this.#answerAll(tooLong(elementsMax));
     else if (note === ListNote.aborted) this.#answerAll(null);
     else if (note === ListNote.unfit) this.#answerAll(wrongType(keys[value]!, unfit));
+    else if (note === ListNote.noEnds) this.#answerAll(noEnds(keys[value]!));
     else if (note === ListNote.tooMuch) this.#answerAll(new BrokerError('content-too-large', tooMuch));
     else if (note === ListNote.woken) this.#stop = { kind: 'woken' };
     else if (note === ListNote.unhashed) [this.#stop, this.#items] = [{ kind: 'unhashed', hashes: [] }, value];
@@ -252,6 +253,11 @@ const crowded = (locksMax: number): BrokerError =>
 
 const unfit =
   'a queue with ordered groups, declared priorities, a time to live of 0, a single active consumer or an exclusive one';
+const noEnds = (key: string): BrokerError =>
+  new BrokerError(
+    'precondition-failed',
+    `only other protocols have filled the list '${key}', so no pop or push has decided whether its right end has the oldest or the newest element. Count from the left (LRANGE key 0 9, LTRIM key 10 -1), or pop the elements`,
+  );
 const tooMuch =
   'nothing was done, because it would take too long: search long lists less often in one transaction, or consume a million returned or urgent messages by AMQP first';
 

@@ -105,9 +105,7 @@ describe('a shared list', () => {
   );
 
   it.each([
-    ['LINDEX k -1', 'RPOP k'],
     ['LINDEX k 0', 'LPOP k'],
-    ['LRANGE k -1 -1', 'LTRIM k 0 -2'],
     ['LRANGE k 0 0', 'LTRIM k 1 -1'],
   ])('shows by %s the element that %s then removes', async (read, removal) => {
     const { world, other, publish, client } = await begin({ nodes: 1 });
@@ -119,17 +117,32 @@ describe('a shared list', () => {
     expect(other.bodies).toEqual(['b', 'c']);
   });
 
-  it.each([
-    [['LRANGE k 0 -1', 'LRANGE k 0 -3', 'LINDEX k -1'], 'LTRIM k 0 -3', 'abcde abc e abc'],
-    [['LRANGE k -2 -1', 'LINDEX k 0'], 'LTRIM k -2 -1', 'ba e ba'],
-    [['LINDEX k -1', 'LRANGE k 0 1'], 'LTRIM k 0 1', 'a ed ed'],
-  ])('shows one order to %j, and %s keeps what they showed', async (reads, trim, expected) => {
+  it.each(['LINDEX k -1', 'LRANGE k -2 -1', 'LTRIM k 0 -3', 'LTRIM k 0 1', 'LTRIM k -2 -1'])(
+    'rejects %s until a pop or a push has decided the ends',
+    async (command) => {
+      const { other, publish, client } = await begin({ nodes: 1 });
+      await other.declare('k');
+      await publish('k', ...'abcd');
+      const rejected = expect.stringMatching(/^-ERR .*'k'.*right end/);
+      expect(await client.all('LRANGE k 0 -1', command, 'LRANGE k 0 -1')).toEqual([[...'abcd'], rejected, [...'abcd']]);
+      expect(await client.all('RPOP k', 'LINDEX k -1', command)).toEqual(['a', 'b', expect.not.stringMatching(/^-/)]);
+    },
+  );
+
+  it('lets a transaction push and then cut the right end', async () => {
     const { other, publish, client } = await begin({ nodes: 1 });
     await other.declare('k');
-    await publish('k', ...'abcde');
-    const replies = await client.all(...reads, trim, 'LRANGE k 0 -1');
-    const shown = replies.toSpliced(-2, 1).map((reply) => [reply].flat().join(''));
-    expect(shown.join(' ')).toBe(expected);
+    await publish('k', ...'abc');
+    expect(await client.ask('MULTI', 'LPUSH k x', 'LTRIM k 0 1', 'EXEC', 'LRANGE k 0 -1')).toEqual(['x', 'c']);
+  });
+
+  it('gives a batch worker every element once, whatever a monitor has read', async () => {
+    const { other, publish, client } = await begin({ nodes: 1 });
+    await other.declare('k');
+    await publish('k', ...'abc');
+    expect(await client.ask('LINDEX k -1', 'LRANGE k 0 1')).toEqual(['a', 'b']);
+    await publish('k', 'd');
+    expect(await client.ask('LTRIM k 2 -1', 'LRANGE k 0 -1')).toEqual(['c', 'd']);
   });
 
   it('keeps its ends while it has messages, and not a guess beyond that', async () => {
