@@ -142,8 +142,17 @@ export const SuspectFlag = { suspected: 1 } as const;
  * `receives`: a receiver (`queue/receivers.ts`); its `unsettledMax` is the number of messages for a receive. Since machine version 7. `lasting`: the
  * consumer replaces the queue's earlier lasting one, and has its leases (`queue/consumers.ts`). Since machine version 21. `forwards`: the consumer
  * of a shovel, as described there. Since machine version 28. `pushes`: the receiver of a push (`queue/receivers.ts`). Since machine version 36.
+ * `declares`: no consumer attaches, but the queue counts as used, and a pending auto-delete is cancelled. Since machine version 36.
  */
-export const ConsumeFlag = { noAck: 1, exclusive: 2, receives: 4, lasting: 8, forwards: 16, pushes: 32 } as const;
+export const ConsumeFlag = {
+  noAck: 1,
+  exclusive: 2,
+  receives: 4,
+  lasting: 8,
+  forwards: 16,
+  pushes: 32,
+  declares: 64,
+} as const;
 export const GetFlag = { noAck: 1 } as const;
 /**
  * `failed`: as `settleFailed`. `any`: an earlier receive of the message counts too. `extends`: the lease ends later, and is not settled.

@@ -185,4 +185,6 @@ export interface QueueStatus {
   readonly namedReaders?: number;
   /** The queue is empty, takes no more messages, and waits for its deletion from the metadata. */
   readonly isSealed?: boolean;
+  /** An auto-delete queue without consumers is counting down to its deletion (`queue/disuse.ts`). Since machine version 36. */
+  readonly awaitsDeletion?: boolean;
 }

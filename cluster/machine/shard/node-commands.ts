@@ -104,6 +104,12 @@ function consume(command: NodeCommand, given: ConsumeCommand, selector?: string)
   const { consumer: number, queue: uid, priority, flags, tag, unsettledMax, grantedTo } = given;
   const queue = store.openQueue(uid);
   if (queue === undefined) return ResultCode.noQueue;
+  if (flags === ConsumeFlag.declares && store.bounds.survivesOutages) {
+    store.touch(queue);
+    store.disuse.endGrace(queue);
+    store.expiry.noteUse(queue);
+    return ResultCode.ok;
+  }
   if (consumerOf(command, number) !== undefined) return ResultCode.refused;
   const alone = (flags & ConsumeFlag.exclusive) !== 0;
   if (queue.exclusive !== null || (alone && queue.consumers > 0)) return ResultCode.exclusive;

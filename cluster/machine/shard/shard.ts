@@ -667,6 +667,8 @@ function statusOf(queue: Queue, store: QueueStore): QueueStatus {
   if (queue.repeats !== null && queue.repeats.length > repeatsMaxOf(store) - commandsPerBatchMax)
     status.isShortOfIds = true;
   if (sealed) status.isSealed = true;
+  if (queue.autoDelete && store.bounds.survivesOutages && Number.isFinite(store.disuse.deletionDue(queue)))
+    status.awaitsDeletion = true;
   if (queue.hasFallback) status.hasFallback = true;
   if (queue.hasOnlyFallbacks) status.hasOnlyFallbacks = true;
   if (ready === 0 && consumers > 0 && (queue.nextWaiting()?.priority ?? -1) < 0) status.isWithoutCredit = true;

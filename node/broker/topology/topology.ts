@@ -5,6 +5,7 @@ import {
   type Arguments,
   type ArgumentValue,
   CancelFlag,
+  ConsumeFlag,
   type Difference,
   type ExchangeRecord,
   type ExchangeType,
@@ -136,6 +137,8 @@ function undecided({ vhost, name, home, exclusive }: QueueRecord, isSealed: bool
   return new BrokerError('resource-locked', text);
 }
 
+const noCredit = { unsettledMax: 1, grantedTo: 0, priority: 0, flags: 0, tag: '' };
+
 /** A passive declaration counts as a use of a queue with `x-expires`: attaches a consumer without credit and cancels it. */
 function countUse(session: SessionContext, { shard, uid, autoDelete, arguments: declared }: QueueRecord): void {
   const { broker } = session;
@@ -144,9 +147,8 @@ function countUse(session: SessionContext, { shard, uid, autoDelete, arguments: 
   // Cancelling this consumer would delete a queue that is deleted with its last consumer. The consumers of such a queue have kept it in use anyway.
   if (terms['x-expires'] === undefined || autoDelete) return;
   const consumer = broker.newConsumerNumber();
-  const nothing = { unsettledMax: 1, grantedTo: 0, priority: 0, flags: 0, tag: '' };
   const pipe = cluster.pipe(shard);
-  pipe.consume(session, { consumer, queue: uid, ...nothing }, () => {});
+  pipe.consume(session, { consumer, queue: uid, ...noCredit }, () => {});
   pipe.cancel(session, consumer, CancelFlag.returnLeases, null);
 }
 
@@ -158,6 +160,7 @@ const nothing = { ready: 0, returning: 0, consumers: 0 };
 function answerState(
   session: SessionContext,
   queue: QueueRecord,
+  isPassive: boolean,
   reply: Reply<QueueState>,
   again: (reply: Reply<QueueState>) => void,
 ): void {
@@ -170,9 +173,19 @@ function answerState(
     // The channel does not delay later answers for this, so wait here: the client may use the queue through any node.
     cluster.whenVisible((isVisible) => (isVisible ? reply({ ok: true, value }) : fail(reply, metadataUnavailable())));
   };
+  // The client expects a new queue, which stays until it has had a consumer.
+  const cancelAutoDelete = (status: QueueStatus) => {
+    const command = { ...noCredit, consumer: 0, queue: queue.uid, flags: ConsumeFlag.declares };
+    cluster.pipe(queue.shard).consume(session, command, (result) => {
+      if (result === null) fail(reply, unavailable(queue));
+      else if (result.code === ResultCode.ok) tell(status);
+      else afterRemoval(session, queue, true, reply, again);
+    });
+  };
   const ask = () =>
     cluster.latestQueueStatus(session, queue.shard, queue.uid, (status, isKnown) => {
       if (status?.isSealed === true) return afterRemoval(session, queue, true, reply, again);
+      if (status?.awaitsDeletion === true && !isPassive) return cancelAutoDelete(status);
       if (status !== undefined) return tell(status);
       const answer = () => {
         if (removals.isGoing(queue)) afterRemoval(session, queue, false, reply, again);
@@ -204,7 +217,7 @@ function answerDeclared(
   if (problem !== null) fail(reply, problem);
   else if (wanted.listShard === undefined && isPassing(session.broker.cluster.metadata, queue))
     keepQueue(session, queue, (isKnown) => (isKnown ? again(reply) : fail(reply, unavailable(queue))));
-  else answerState(session, queue, reply, again);
+  else answerState(session, queue, false, reply, again);
 }
 
 /** Returns the difference between a declaration and the existing queue, or null. */
@@ -336,7 +349,7 @@ export function checkQueue(session: SessionContext, name: string, reply: Reply<Q
   if (found !== undefined && removals.isInDoubt(found)) return afterRemoval(session, found, false, reply, again);
   const queue = accessibleQueue(session, name);
   if (queue instanceof BrokerError) fail(reply, queue);
-  else answerState(session, queue, reply, again);
+  else answerState(session, queue, true, reply, again);
 }
 
 type Count = { readonly messages: number };

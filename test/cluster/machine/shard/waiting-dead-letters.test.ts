@@ -38,6 +38,11 @@ function deliver(script: Script, stamp: number): void {
   script.lead({ kind: 'done', target: 4, row: 3 });
 }
 
+/** A leader that appends no heartbeats would count as paused. */
+function runUntil(script: Script, stamp: number): void {
+  while (script.stamp < stamp) script.tick(script.stamp + 500);
+}
+
 const withoutZeros = ({ removed, ...rest }: Balance) =>
   Object.fromEntries(Object.entries({ ...rest, ...removed }).filter(([, count]) => count > 0));
 
@@ -92,12 +97,13 @@ describe('waiting dead letters', () => {
   ])('delay the deletion of their queue by %s until they have arrived', (_, further, autoDelete) => {
     const script = withWaiting(further, autoDelete);
     script.send(me, [cancel]);
-    script.tick(60_000);
+    runUntil(script, 60_000);
     script.roundTrip();
     expect(exists(script)).toBe(true);
     deliver(script, 61_000);
-    script.tick(script.machine.due);
-    expect([exists(script), script.stamp]).toEqual([false, 65_000]);
+    expect(exists(script)).toBe(true);
+    runUntil(script, 66_000);
+    expect(exists(script)).toBe(false);
     expect(countsOf(script)).toEqual({ received: 2, dead_lettered: 2 });
   });
 
@@ -113,10 +119,10 @@ describe('waiting dead letters', () => {
   ] as const)('leave no deletion pending when %s', (_, further, autoDelete, use) => {
     const script = withWaiting(further, autoDelete);
     script.send(me, [cancel]);
-    script.tick(60_000);
+    runUntil(script, 60_000);
     script.send(me, [use]);
     deliver(script, 61_000);
-    script.tick(99_000);
+    runUntil(script, 99_000);
     expect(exists(script)).toBe(true);
   });
 

@@ -1,0 +1,50 @@
+// A client that declares an auto-delete queue whose deletion is pending must be able to rely on that queue, as on a new one.
+
+import { expect, test } from 'vitest';
+import { AmqpWorld, declareQueue } from '../../../support/amqp-world.ts';
+import { consume } from '../../doors/amqp/harness.ts';
+
+test.each([
+  ['a declaration keeps', false, true],
+  ['a passive declaration does not keep', true, false],
+])('%s an auto-delete queue whose consumer was lost with its node', async (_, isPassive, isKept) => {
+  const world = await AmqpWorld.start(3, 53);
+  const declaration = (passive: boolean) => declareQueue('q', {}, { autoDelete: true, passive });
+  const exists = () => world.cluster.node(1).cluster.metadata.queue('/', 'q') !== undefined;
+  await world.connect(3).send(declaration(false), consume('q', 'worker'));
+  world.cluster.kill(3);
+  await world.cluster.clock.run(240_000);
+  const client = world.connect(1);
+  expect(await client.send(declaration(isPassive))).toMatchObject([{ kind: 'queue.declare-ok' }]);
+  await world.cluster.clock.run(180_000);
+  expect(exists()).toBe(isKept);
+});
+
+test('a declaration keeps an auto-delete queue that stayed only for its dead letters', async () => {
+  const world = await AmqpWorld.start(3, 53);
+  const kept = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'dead' };
+  const declaration = declareQueue('q', { ...kept, 'x-dead-letter-strategy': 'at-least-once' }, { autoDelete: true });
+  const [worker, client] = [world.connect(3), world.connect(1)];
+  await worker.send(declaration, consume('q', 'worker'));
+  await worker.publish('', 'q', 'poison');
+  await worker.send({ kind: 'basic.reject', deliveryTag: 1, requeue: false });
+  await worker.send({ kind: 'basic.cancel', consumerTag: 'worker', nowait: false });
+  await client.send(declaration);
+  await client.publish('', 'q', 'new');
+  await client.send(declareQueue('dead'));
+  await world.cluster.clock.run(60_000);
+  const counts = await client.send(...['q', 'dead'].map((name) => declareQueue(name, {}, { passive: true })));
+  expect(counts).toMatchObject([{ messageCount: 1 }, { messageCount: 1 }]);
+});
+
+test('a declaration restarts the x-expires time of an auto-delete queue that has had no consumer', async () => {
+  const world = await AmqpWorld.start(3, 53);
+  const client = world.connect(1);
+  const uidAfter = async (milliseconds: number) => {
+    await client.send(declareQueue('q', { 'x-expires': 10_000 }, { autoDelete: true }));
+    await world.cluster.clock.run(milliseconds);
+    return world.cluster.node(1).cluster.metadata.queue('/', 'q')?.uid;
+  };
+  const uid = await uidAfter(7_000);
+  expect([uid, await uidAfter(7_000), await uidAfter(12_000)]).toEqual([expect.any(Number), uid, undefined]);
+});
