@@ -6,7 +6,8 @@
 // Before an operation, `gather` moves all ready messages there.
 //
 // Which end is the front: a push to an empty list goes to the back. If publishes have filled the list, a first pop takes from the front, and a first
-// push keeps the usual front. Other operations assume the usual front; before state-machine version 36 they also decided it.
+// push keeps the usual front. Until then reads show the front on the left, and a trim decides for the left. Before state-machine version 36, every other
+// operation decided for the usual front.
 //
 // Invariants: `Queue.list` is null or has elements. Once the front is decided, it stays until the queue is empty.
 
@@ -43,22 +44,19 @@ const isFront = (queue: Queue, end: ListEnd): boolean =>
 
 /**
  * Like `isFront`, for an operation that is neither a push nor a pop. An open front stays open, so a read cannot change which element a worker pops
- * next. A list that never had a front is read with its oldest element on the left.
+ * next. Such a list is read with its oldest element on the left, whatever its front was before.
  */
 export function readsFromFront({ bounds }: ListHost, queue: Queue, end: ListEnd): boolean {
   if (!bounds.readsKeepFrontOpen) return isFront(queue, end);
   queue.frontEnd ||= undecidedFront;
-  return (decidedFront(queue) || queue.usualFrontEnd || ListEnd.left) === end;
+  return (decidedFront(queue) || ListEnd.left) === end;
 }
-
-/** False if no pop or push has ever decided which end is the front. */
-export const hasEnds = (queue: Queue): boolean => decidedFront(queue) + queue.usualFrontEnd > 0;
 
 /** False also while the ends are open. */
 export const isBack = (queue: Queue, end: ListEnd): boolean =>
   (decidedFront(queue) || queue.usualFrontEnd || end) !== end;
 
-const decideFront = (queue: Queue, frontEnd: number): number =>
+export const decideFront = (queue: Queue, frontEnd: number): number =>
   decidedFront(queue) || (queue.frontEnd = queue.usualFrontEnd = frontEnd);
 
 export const isGathered = ({ ready, list }: Queue): boolean => ready === (list?.length ?? 0);

@@ -6,7 +6,7 @@ import type { Element } from '../queue/elements.ts';
 import type { Queue } from '../queue/queue.ts';
 import { mustPurgeWait } from '../queue/reserves.ts';
 import { isOfLock, type LearnedHash, ListNote, type ListOperation, unhashedMax } from './command.ts';
-import { bytesAt, gather, hasEnds, isBack, isFit, isGathered, use } from './ends.ts';
+import { bytesAt, decidedFront, gather, isBack, isFit, isGathered, use } from './ends.ts';
 import { dropExpired } from './expired.ts';
 import type { Run } from './host.ts';
 import { isLocked } from './locking.ts';
@@ -95,9 +95,9 @@ function ambiguityOf({ store, queues }: Run, operations: readonly ListOperation[
     if (!usesIndexes(operation)) continue;
     const key = keys[0]!;
     const queue = queues[key];
-    if (queue === undefined || queue.ready < 2 || hasEnds(queue) || decided.has(key)) continue;
+    if (queue === undefined || queue.ready < 2 || decidedFront(queue) > 0 || decided.has(key)) continue;
     const [, kept] = spanOf(queue.ready, first, last);
-    const isAmbiguous = kind === 'range' ? first < 0 : (first < 0 || last !== -1) && kept > 0 && kept < queue.ready;
+    const isAmbiguous = kind === 'range' ? first < 0 : (first < 0 || last !== -1) && kept < queue.ready;
     if (isAmbiguous) return [ListNote.noEnds, key];
   }
   return null;

@@ -4,7 +4,7 @@ import { Removal } from '../balance.ts';
 import type { Element, Fingerprint } from '../queue/elements.ts';
 import type { Queue } from '../queue/queue.ts';
 import { isOfLock, ListEnd, ListNote, type ListOperation } from './command.ts';
-import { bytesAt, change, forget, pushNew, put, readsFromFront, take } from './ends.ts';
+import { bytesAt, change, decideFront, forget, pushNew, put, readsFromFront, take } from './ends.ts';
 import type { ListHost, Run } from './host.ts';
 import type { Key } from './keys.ts';
 import { carryOutOnLock, isLocked, replaceLock } from './locking.ts';
@@ -169,6 +169,8 @@ function trim(store: ListHost, queue: Queue, [skip, count]: Span): void {
   change(store, queue);
   const list = queue.list!;
   const isLeftFront = readsFromFront(store, queue, ListEnd.left);
+  // The client has counted from the left. A later push must not reverse the list between that client's next read and trim.
+  if (count < list.length) decideFront(queue, ListEnd.left);
   const parts = [list.cut(isLeftFront, skip), list.cut(!isLeftFront, list.length - count)];
   if (count === 0) queue.list = null;
   for (const part of parts) {

@@ -256,7 +256,7 @@ const unfit =
 const noEnds = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `only other protocols have filled the list '${key}', so no pop or push has decided whether its right end has the oldest or the newest element. Count from the left (LRANGE key 0 9, LTRIM key 10 -1), or pop the elements`,
+    `other protocols have filled the list '${key}', and no pop or push has decided whether its right end has the oldest or the newest element. Count from the left (LRANGE key 0 9, LTRIM key 10 -1), or pop the elements`,
   );
 const tooMuch =
   'nothing was done, because it would take too long: search long lists less often in one transaction, or consume a million returned or urgent messages by AMQP first';

@@ -117,7 +117,7 @@ describe('a shared list', () => {
     expect(other.bodies).toEqual(['b', 'c']);
   });
 
-  it.each(['LINDEX k -1', 'LRANGE k -2 -1', 'LTRIM k 0 -3', 'LTRIM k 0 1', 'LTRIM k -2 -1'])(
+  it.each(['LINDEX k -1', 'LRANGE k -2 -1', 'LTRIM k 0 -3', 'LTRIM k 0 -11', 'LTRIM k 0 1', 'LTRIM k -2 -1'])(
     'rejects %s until a pop or a push has decided the ends',
     async (command) => {
       const { other, publish, client } = await begin({ nodes: 1 });
@@ -128,6 +128,23 @@ describe('a shared list', () => {
       expect(await client.all('RPOP k', 'LINDEX k -1', command)).toEqual(['a', 'b', expect.not.stringMatching(/^-/)]);
     },
   );
+
+  it('keeps its ends after a batch worker has trimmed it', async () => {
+    const { other, publish, client } = await begin({ nodes: 1 });
+    await other.declare('k');
+    await publish('k', ...'abcd');
+    expect(await client.ask('LRANGE k 0 1', 'LTRIM k 2 -1', 'LPUSH k b', 'LRANGE k 0 1')).toEqual(['b', 'c']);
+    await publish('k', 'e');
+    expect(await client.ask('LTRIM k 2 -1', 'LRANGE k 0 -1')).toEqual(['d', 'e']);
+  });
+
+  it('shows on the left what LPOP removes, whichever end was the front before it was refilled', async () => {
+    const { other, publish, client } = await begin({ nodes: 1 });
+    await other.declare('k');
+    await client.ask('LPUSH k a', 'RPOP k');
+    await publish('k', ...'bcd');
+    expect(await client.all('LINDEX k -1', 'LINDEX k 0', 'LPOP k')).toEqual([expect.stringMatching(/^-ERR/), 'b', 'b']);
+  });
 
   it('lets a transaction push and then cut the right end', async () => {
     const { other, publish, client } = await begin({ nodes: 1 });
