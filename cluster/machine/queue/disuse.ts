@@ -136,7 +136,7 @@ export class Disuse {
     return true;
   }
 
-  /** A consumer has attached, or a client has declared the queue. */
+  /** A consumer has attached, or a client has declared or addressed the queue. */
   endGrace(queue: Queue): void {
     if (queue.graceUntil === 0) return;
     queue.graceUntil = 0;

@@ -2,7 +2,7 @@
 
 import { lifetimeOf, namedPriority, PublishFlag, publishLayout, ResultCode } from '../commands.ts';
 import { type Extras, readExtras } from '../extras.ts';
-import { routingKeyOf, viewPublish } from '../message-view.ts';
+import { exchangeOf, routingKeyOf, viewPublish } from '../message-view.ts';
 import type { Arrival } from '../queue/arrivals.ts';
 import { dueTime } from '../queue/delays.ts';
 import { enqueueWithExtras } from '../queue/features.ts';
@@ -106,6 +106,7 @@ export function enqueueMessage(
     const queue = store.openQueue(view.getUint32(uidAt, true));
     if (queue === undefined) continue;
     isRouted = true;
+    if (queue.graceUntil > 0) keepIfAddressed(store, queue, view, at);
     const isAccepted =
       offer === null
         ? store.arrivals.enqueue(queue, index, ordinal, bytes, expiration, priority)
@@ -125,6 +126,7 @@ export function enqueueKept(
 ): boolean {
   const queue = store.openQueue(uid);
   if (queue === undefined) return false;
+  if (queue.graceUntil > 0) keepIfAddressed(store, queue, view, at);
   const { flags, bodyStart, bodyEnd } = viewPublish(payload, at);
   const expiration = lifetimeOf(flags, view.getUint32(at + publishLayout.expiration, true));
   const priority = namedPriority(flags, view.getUint8(at + publishLayout.priority));
@@ -134,6 +136,19 @@ export function enqueueKept(
   const outcome = enqueueWithExtras(store, queue, { index, ordinal, bytes, expiration, priority, extras });
   store.arrivals.isKept = false;
   return outcome !== 'refused';
+}
+
+/**
+ * Cancels a pending auto-delete if a mandatory publish names the queue. Had the queue been deleted at once, this publisher would have got its message back
+ * or created the queue again. Messages that come through a binding do not count, or an abandoned subscription would fill the disk.
+ */
+function keepIfAddressed(store: QueueStore, queue: Queue, view: DataView, at: number): void {
+  if (!queue.autoDelete) return;
+  const message = viewPublish(Buffer.from(view.buffer, view.byteOffset, view.byteLength), at);
+  if ((message.flags & PublishFlag.mandatory) === 0 || exchangeOf(message) !== '') return;
+  store.touch(queue);
+  store.disuse.endGrace(queue);
+  store.expiry.noteUse(queue);
 }
 
 /** Offers the message to one of its queues. False if that refuses it. */

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { AmqpWorld, declareQueue } from '../../../support/amqp-world.ts';
-import { consume } from '../../doors/amqp/harness.ts';
+import { consume, publishFrames } from '../../doors/amqp/harness.ts';
 
 test.each([
   ['a declaration keeps', false, true],
@@ -47,4 +47,23 @@ test('a declaration restarts the x-expires time of an auto-delete queue that has
   };
   const uid = await uidAfter(7_000);
   expect([uid, await uidAfter(7_000), await uidAfter(12_000)]).toEqual([expect.any(Number), uid, undefined]);
+});
+
+test.each([
+  ['a mandatory publish to the queue keeps', '', true, true],
+  ['an ordinary publish does not keep', '', false, false],
+  ['a mandatory publish through a binding does not keep', 'amq.direct', true, false],
+])('%s an auto-delete queue whose consumer was lost', async (_, exchange, mandatory, isKept) => {
+  const world = await AmqpWorld.start(3, 53);
+  const binding = { ticket: 0, queue: 'q', exchange: 'amq.direct', routingKey: 'q', nowait: false, arguments: {} };
+  const declaration = declareQueue('q', {}, { autoDelete: true });
+  await world.connect(3).send(declaration, { kind: 'queue.bind', ...binding }, consume('q', 'worker'));
+  world.cluster.kill(3);
+  await world.cluster.clock.run(240_000);
+  const client = world.connect(1);
+  client.client.bytes(publishFrames(1, exchange, 'q', Buffer.from('late'), { mandatory }));
+  await world.run(1_000);
+  expect(await client.send(declareQueue('q', {}, { passive: true }))).toMatchObject([{ messageCount: 1 }]);
+  await world.cluster.clock.run(180_000);
+  expect(world.cluster.node(1).cluster.metadata.queue('/', 'q') !== undefined).toBe(isKept);
 });
