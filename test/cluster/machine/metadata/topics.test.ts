@@ -180,7 +180,8 @@ describe('a topic', () => {
   it('keeps a partition that it has made without its binding', () => {
     const bench = new TopicBench();
     bench.run(createTopic('t', 2), unbindPartition('t', 't-0', 0));
-    expect([bench.topics(), bench.route('t', '0')]).toEqual([['t: t-0 t-1'], []]);
+    const keys = Array.from(bench.machine.bindingsFrom('/', 't'), ({ routingKey }) => routingKey);
+    expect([bench.topics(), keys]).toEqual([['t: t-0 t-1'], ['1']]);
   });
 
   it('leaves plain topics with the same limits when its exchange is deleted', () => {
@@ -231,7 +232,8 @@ describe('a binding with a number', () => {
     bench.run(createTopic('t', 1), declareStream('t-1'));
     bench.run(configureTopic(bench.idOf('t-1'), forEver));
     expect(bench.run(bindPartition('t', 't-1', 1))).toEqual(refused(Refusal.otherSettings));
-    expect(bench.route('t', '1')).toEqual([]);
+    // The key names no partition, so it is hashed to the only one.
+    expect(bench.route('t', '1')).toEqual(['t-0']);
   });
 
   it('only routes if the number is taken, or the stream is not named after the topic', () => {
