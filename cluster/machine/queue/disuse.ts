@@ -11,6 +11,7 @@
 //
 // State owned: the downtime, `lastUsed` and `graceUntil` of each queue, and which queues are counting down.
 
+import { addToCount } from '../counts.ts';
 import type { StoreBounds } from './bounds.ts';
 import type { Queue } from './queue.ts';
 
@@ -84,13 +85,9 @@ export class Disuse {
     if (interval === before) return;
     if (interval === never) this.#intervals.delete(queue);
     else this.#intervals.set(queue, interval);
-    this.#count(before, -1);
-    this.#count(interval, 1);
-    this.#shortestInterval = heartbeatIntervals.findLast((one) => (this.#counts.get(one) ?? 0) > 0) ?? never;
-  }
-
-  #count(interval: number, change: number): void {
-    if (interval < never) this.#counts.set(interval, (this.#counts.get(interval) ?? 0) + change);
+    if (before !== never) addToCount(this.#counts, before, -1);
+    if (interval !== never) addToCount(this.#counts, interval, 1);
+    this.#shortestInterval = heartbeatIntervals.findLast((one) => this.#counts.has(one)) ?? never;
   }
 
   /** Infinity: the queue is not counting down. */

@@ -218,6 +218,13 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     return count;
   }
 
+  /** The queue counts as used, and stays until its next consumer leaves. */
+  cancelAutoDelete(queue: Queue): void {
+    this.touch(queue);
+    this.disuse.endGrace(queue);
+    this.expiry.noteUse(queue);
+  }
+
   /** Drops the dead letters that wait for their targets. Returns their number. */
   purgeDeadLetters(queue: Queue): number {
     const { policy } = queue;

@@ -105,9 +105,7 @@ function consume(command: NodeCommand, given: ConsumeCommand, selector?: string)
   const queue = store.openQueue(uid);
   if (queue === undefined) return ResultCode.noQueue;
   if (flags === ConsumeFlag.declares && store.bounds.survivesOutages) {
-    store.touch(queue);
-    store.disuse.endGrace(queue);
-    store.expiry.noteUse(queue);
+    store.cancelAutoDelete(queue);
     return ResultCode.ok;
   }
   if (consumerOf(command, number) !== undefined) return ResultCode.refused;

@@ -145,10 +145,7 @@ export function enqueueKept(
 function keepIfAddressed(store: QueueStore, queue: Queue, view: DataView, at: number): void {
   if (!queue.autoDelete) return;
   const message = viewPublish(Buffer.from(view.buffer, view.byteOffset, view.byteLength), at);
-  if ((message.flags & PublishFlag.mandatory) === 0 || exchangeOf(message) !== '') return;
-  store.touch(queue);
-  store.disuse.endGrace(queue);
-  store.expiry.noteUse(queue);
+  if ((message.flags & PublishFlag.mandatory) !== 0 && exchangeOf(message) === '') store.cancelAutoDelete(queue);
 }
 
 /** Offers the message to one of its queues. False if that refuses it. */

@@ -76,9 +76,12 @@ export function commit(
   if (channel.isClosed && requested.length > 0)
     return reply({ ok: false, error: notCommitted('the channel has closed') });
   const settled = new Map<number, HeldSettlement[]>();
-  const settlements = requested.filter(({ consumer }) => channel.shardOf(consumer) !== undefined);
-  for (const settlement of settlements) {
-    const shard = channel.shardOf(settlement.consumer)!;
+  const settlements: HeldSettlement[] = [];
+  const obsolete: HeldSettlement[] = [];
+  for (const settlement of requested) {
+    const shard = channel.shardOf(settlement.consumer);
+    (shard === undefined ? obsolete : settlements).push(settlement);
+    if (shard === undefined) continue;
     const share = shareOf(shares, shard);
     share.settlements.push(settlement);
     settled.set(shard, share.settlements);
@@ -99,7 +102,6 @@ export function commit(
     for (const { settlement, consumer, first, count } of all) channel.settleHeld(settlement, consumer, first, count);
   };
   // The messages of a deleted queue exist nowhere, so their settlements need not be part of the commit.
-  const obsolete = requested.filter(({ consumer }) => channel.shardOf(consumer) === undefined);
   settle(obsolete);
   for (const { consumer } of obsolete) channel.endSettled(consumer);
   if (needsNoCommit(cluster, shares)) return commitDirectly(channel, events, shares, reply);
