@@ -17,7 +17,7 @@ import type { ForwardEvent, ForwardRequest, Routed } from './consume/api.ts';
 import type { GroupStore } from './consumer-groups/api.ts';
 import type { BrokerEntries } from './entries/api.ts';
 import type { BrokerLists, ListEvents } from './lists/api.ts';
-import type { FanOutRequest } from './publish/api.ts';
+import type { FanOutRequest, TransactionRoutes } from './publish/api.ts';
 import type { BrokerPubSub } from './pubsub/api.ts';
 import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
 import type { BrokerSubscriber, SubscribedKeys, SubscriberEvents } from './subscriptions/api.ts';
@@ -41,6 +41,7 @@ export type {
   StoredMessage,
   StreamStart,
   Traits,
+  TransactionRoutes,
 };
 
 /** A further condition for the logins of one client. */
@@ -506,12 +507,18 @@ export interface BrokerChannel {
   publish(request: PublishRequest, confirmTag: number): 'routed' | 'unroutable' | BrokerError;
   /** Returns the reason why this publication is impossible, or null: a transaction checks it before it holds a message. */
   checkPublication(publication: Publication): BrokerError | null;
+  /** For a protocol whose transactions also route each message when it is published. The result serves one `commit`. */
+  newTransactionRoutes(): TransactionRoutes;
   /**
-   * Commits a transaction: each shard applies its part of publishes and settlements as one, within the bounds of a batch. The requests and their
-   * bytes must never change. Mandatory messages without a queue come back by `returned` before the reply. The reply comes when everything is on a
-   * majority's disks.
+   * Commits a transaction atomically. The requests and their bytes must never change. Mandatory messages without a queue come back by `returned`
+   * before the reply. The reply comes when everything is on a majority's disks.
    */
-  commit(publishes: readonly PublishRequest[], settlements: readonly HeldSettlement[], reply: Reply<void>): void;
+  commit(
+    publishes: readonly PublishRequest[],
+    settlements: readonly HeldSettlement[],
+    reply: Reply<void>,
+    routes?: TransactionRoutes,
+  ): void;
   /**
    * Moves messages of one queue to others, all or none: each is in one queue, whatever happens meanwhile. Replies when they have arrived, or wait for
    * a full queue of another shard. If a queue is deleted meanwhile, its messages return to where they were.

@@ -76,6 +76,7 @@ import { destinationError } from './publish/destination.ts';
 import { fanOut } from './publish/fan-outs.ts';
 import { delayRefusal, isPostponed, newMessage, routeTo, type Targets, targetsOf } from './publish/publishing.ts';
 import { select } from './publish/selection.ts';
+import { TransactionRouter } from './publish/transaction-routes.ts';
 import { commit } from './publish/transactions.ts';
 import { declareReplyQueue, deleteReplyQueue } from './replies.ts';
 import { replyUnless, replyWith } from './reply-helpers.ts';
@@ -458,7 +459,16 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     return destinationError(this.session, exchange, [routingKey, ...moreKeys]);
   }
 
-  commit(publishes: readonly PublishRequest[], settlements: readonly HeldSettlement[], reply: Reply<void>): void {
+  newTransactionRoutes(): TransactionRouter {
+    return new TransactionRouter(this);
+  }
+
+  commit(
+    publishes: readonly PublishRequest[],
+    settlements: readonly HeldSettlement[],
+    reply: Reply<void>,
+    routes = this.newTransactionRoutes(),
+  ): void {
     this.#transacts = true;
     this.#endReserves();
     const bytes = publishes.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0);
@@ -475,7 +485,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       reply(outcome);
     };
     const passesAlarm = this.session.info.hasLinks === true && publishes.length === 0;
-    const transaction = { publishes, settlements: leased, followsPublishes: this.#sentSinceCommit, routes: new Map() };
+    const transaction = { publishes, settlements: leased, followsPublishes: this.#sentSinceCommit, routes };
     this.#sentSinceCommit = false;
     const attempt = () =>
       this.#whenFresh(reply, () => commit(this, this.#events, transaction, committed, attempt), passesAlarm);

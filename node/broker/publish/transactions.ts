@@ -15,7 +15,7 @@ import { shardUnavailable } from '../unavailable.ts';
 import { commitDirectly, needsNoCommit, type Share } from './direct-commit.ts';
 import { carriedRoutes, commitInHome, homeOf, isTooLargeForStream, type RoutedPublish } from './home-commit.ts';
 import { isPostponed, newMessage, type Targets, targetsOf } from './publishing.ts';
-import { select } from './selection.ts';
+import type { TransactionRouter } from './transaction-routes.ts';
 import { commitAtomically } from './two-phase-commit.ts';
 
 interface Transaction {
@@ -23,8 +23,7 @@ interface Transaction {
   readonly settlements: readonly HeldSettlement[];
   /** The channel has published outside of a transaction since its last commit. The transaction's messages must not overtake those. */
   readonly followsPublishes: boolean;
-  /** The routes that selectors and headers exchanges have found in earlier attempts. These routes stay, so that each attempt makes progress. */
-  readonly routes: Map<PublishRequest, RouteTally>;
+  readonly routes: TransactionRouter;
 }
 
 /** `hold`: the session's gate is shut, and nothing was sent. */
@@ -54,9 +53,10 @@ export function commit(
   const routed: RoutedPublish[] = [];
   const bytes = publishes.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0);
   for (const held of publishes) {
-    const tally = routeOf(channel, held, routes);
+    const tally = routes.find(held);
     if (tally === 'held') return hold();
     if (tally instanceof BrokerError) return reply({ ok: false, error: tally });
+    if (isTooLargeForStream(cluster, held, tally.route.shards)) return reply({ ok: false, error: tooLargeForStream() });
     const stop = channel.session.stopByAlarm(tally.route.shards, bytes);
     if (stop !== null) return stop === 'held' ? hold() : reply({ ok: false, error: stop });
     tallies.push(tally);
@@ -122,31 +122,11 @@ export function commit(
   for (const { consumer } of settlements) channel.endSettled(consumer);
 }
 
-/** `held`: this turn has no time left for a route that is expensive to find. */
-function routeOf(
-  channel: CommitContext,
-  held: PublishRequest,
-  known: Transaction['routes'],
-): RouteTally | BrokerError | 'held' {
-  const { session, broker } = channel;
-  const { publication, properties, traits } = held;
-  // Each attempt checks the permissions.
-  if (known.has(held)) return channel.checkPublication(publication, traits?.moreKeys) ?? known.get(held)!;
-  const usesHeaders = broker.cluster.metadata.usesHeaders(session.vhost, publication.exchange);
-  if (usesHeaders && session.waitsForTurn()) return 'held';
-  const unselected = channel.wholeRoute(publication, properties, traits);
-  if (unselected instanceof BrokerError) return unselected;
-  if (!usesHeaders && unselected.route.selective !== undefined && session.waitsForTurn()) return 'held';
-  const tally = select(session, unselected, properties);
-  if (tally instanceof BrokerError) return tally;
-  if (isTooLargeForStream(broker.cluster, held, tally.route.shards))
-    return notCommitted(`a stream accepts messages of at most ${streamBounds.bodyBytesMax} bytes`);
-  if (usesHeaders || tally !== unselected) known.set(held, tally);
-  return tally;
-}
-
 const notCommitted = (reason: string): BrokerError =>
   new BrokerError('precondition-failed', `nothing was committed: ${reason}`);
+
+const tooLargeForStream = (): BrokerError =>
+  notCommitted(`a stream accepts messages of at most ${streamBounds.bodyBytesMax} bytes`);
 
 /** The messages of a refused commit stay with their consumers. */
 function keepLeases({ broker }: CommitContext, settlements: readonly HeldSettlement[]): void {

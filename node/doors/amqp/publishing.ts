@@ -73,7 +73,7 @@ export class Publishing {
   txSelect(): void {
     if (this.#confirms !== null)
       return this.#channel.fail(new BrokerError('precondition-failed', 'cannot switch from confirm to tx mode'));
-    this.#settlements.transaction ??= new Transaction();
+    this.#settlements.transaction ??= new Transaction(this.#backend);
     this.#channel.send({ kind: 'tx.select-ok' });
   }
 
@@ -86,9 +86,9 @@ export class Publishing {
 
   commit(): void {
     if (this.#settlements.transaction === null) return this.#notTransactional();
-    const { publishes, settled } = this.#settlements.transaction.take();
+    const { publishes, routes, settled } = this.#settlements.transaction.take();
     const done = this.#channel.ask<void>(() => this.#channel.send({ kind: 'tx.commit-ok' }));
-    this.#backend.commit(publishes, this.#settlements.take(settled), done);
+    this.#backend.commit(publishes, this.#settlements.take(settled), done, routes);
   }
 
   rollback(): void {

@@ -1,9 +1,9 @@
 // What a transactional channel holds until the commit: publishes and settlements.
 //
-// PURE. State owned: copies of the publishes, and the delivery tags to settle, with their settlement. Invariant: a tag is here at most once, and
+// PURE. State owned: copies of the publishes, their routes, and the delivery tags to settle, with their settlement. Invariant: a tag is here at most once, and
 // stays unsettled in its channel. So a rollback has nothing to restore, and the channel's prefetch counts the tag until the commit.
 
-import type { PublishRequest, Settlement } from '../../broker/api.ts';
+import type { BrokerChannel, PublishRequest, Settlement, TransactionRoutes } from '../../broker/api.ts';
 import type { DeliveryTags } from '../listener/delivery-tags.ts';
 
 /** Approximate memory of a held publish beside its bytes. */
@@ -14,8 +14,18 @@ const settlementBytes = 64;
 export class Transaction {
   #publishes: PublishRequest[] = [];
   readonly #settled = new Map<number, Settlement>();
-  heldBytes = 0;
+  readonly #backend: BrokerChannel;
+  #routes: TransactionRoutes;
+  #bytes = 0;
 
+  constructor(backend: BrokerChannel) {
+    this.#backend = backend;
+    this.#routes = backend.newTransactionRoutes();
+  }
+
+  get heldBytes(): number {
+    return this.#bytes + this.#routes.bytes;
+  }
   get publishCount(): number {
     return this.#publishes.length;
   }
@@ -27,7 +37,8 @@ export class Transaction {
   publish({ publication, properties, body, bodyBytes, traits }: PublishRequest): void {
     const kept = { publication, properties: Buffer.from(properties), body: [Buffer.concat(body)], bodyBytes, traits };
     this.#publishes.push(kept);
-    this.heldBytes += publishBytes + properties.length + bodyBytes;
+    this.#routes.remember(kept);
+    this.#bytes += publishBytes + properties.length + bodyBytes;
   }
 
   /** Returns false if no such tag is unsettled. */
@@ -48,15 +59,20 @@ export class Transaction {
 
   #add(tag: number, settlement: Settlement): void {
     this.#settled.set(tag, settlement);
-    this.heldBytes += settlementBytes;
+    this.#bytes += settlementBytes;
   }
 
   /** Returns everything held and forgets it. */
-  take(): { readonly publishes: readonly PublishRequest[]; readonly settled: ReadonlyMap<number, Settlement> } {
-    const taken = { publishes: this.#publishes, settled: new Map(this.#settled) };
+  take(): {
+    readonly publishes: readonly PublishRequest[];
+    readonly routes: TransactionRoutes;
+    readonly settled: ReadonlyMap<number, Settlement>;
+  } {
+    const taken = { publishes: this.#publishes, routes: this.#routes, settled: new Map(this.#settled) };
     this.#publishes = [];
     this.#settled.clear();
-    this.heldBytes = 0;
+    this.#bytes = 0;
+    this.#routes = this.#backend.newTransactionRoutes();
     return taken;
   }
 }

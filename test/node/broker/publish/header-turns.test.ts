@@ -3,7 +3,8 @@
 import { expect, it, vi } from 'vitest';
 import { RedisWorld } from '../../../support/redis-world.ts';
 
-it.each(['publishes', 'a transaction'])('routes one slow message of %s per turn, and keeps the order', async (kind) => {
+const kinds = ['publishes', 'a transaction', 'a transaction that routes each publish'];
+it.each(kinds)('routes one slow message of %s per turn, and keeps the order', async (kind) => {
   const world = await RedisWorld.start({ nodes: 1 });
   const client = world.other();
   await client.declare('q');
@@ -29,7 +30,11 @@ it.each(['publishes', 'a transaction'])('routes one slow message of %s per turn,
   const message = { publication, properties: Buffer.alloc(2), bodyBytes: 1, traits: null };
   const requests = [...'abc'].map((body) => ({ ...message, body: [Buffer.from(body)] }));
   if (kind === 'publishes') for (const request of requests) client.channel.publish(request, 0);
-  else client.channel.commit(requests, [], () => {});
+  else {
+    const routes = client.channel.newTransactionRoutes();
+    if (kind !== 'a transaction') for (const request of requests) routes.remember(request);
+    client.channel.commit(requests, [], () => {}, routes);
+  }
   expect(routed).toBe(1);
   await world.run();
   expect([routed, client.bodies]).toEqual([3, [...'abc']]);

@@ -188,6 +188,48 @@ describe('a transaction', () => {
   });
 });
 
+describe.each(['direct', 'headers'])('a transaction whose %s exchange changes before the commit', (type) => {
+  const method = (kind: string, fields: object) => ({ kind, ticket: 0, arguments: {}, ...fields }) as Method;
+  const bind = (queue: string) => method('queue.bind', { queue, exchange: 'x', routingKey: 'key' });
+  const unbind = (queue: string) => method('queue.unbind', { queue, exchange: 'x', routingKey: 'key' });
+  const declareExchange = method('exchange.declare', { exchange: 'x', type, durable: true });
+  const deleteExchange = method('exchange.delete', { exchange: 'x' });
+  const deleteA = method('queue.delete', { queue: 'a' });
+
+  test.each([
+    ['reaches a queue that was unbound', [unbind('a')], [2, 0, 0]],
+    ['reaches the queues of a deleted exchange', [deleteExchange], [2, 0, 0]],
+    ['reaches a queue that was bound', [bind('b')], [2, 2, 0]],
+    ['reaches the old and the new queue', [unbind('a'), bind('b')], [2, 2, 0]],
+    ['reaches a queue once that was bound again', [unbind('a'), bind('a')], [2, 0, 0]],
+    ['does not reach a new queue with the name of a deleted one', [deleteA, declareQueue('a'), bind('c')], [0, 0, 2]],
+  ])('%s', async (_name, changes, expected) => {
+    await client.send(declareExchange, bind('a'));
+    for (const body of ['1', '2']) await client.publish('x', 'key', body, '0000', true);
+    await other.send(...changes);
+    expect(await client.send(commit)).toEqual([{ kind: 'tx.commit-ok' }]);
+    expect(client.messages()).toEqual([]);
+    expect(await ready()).toEqual(expected);
+  });
+
+  test('does not give the old route to a message that was published after the change', async () => {
+    await client.send(declareExchange, bind('a'));
+    await client.publish('x', 'key', 'before');
+    await client.send(unbind('a'), bind('b'));
+    await client.publish('x', 'key', 'after');
+    expect(await client.send(commit)).toEqual([{ kind: 'tx.commit-ok' }]);
+    expect(await ready()).toEqual([1, 2, 0]);
+  });
+
+  test('returns a mandatory message whose only queue was deleted', async () => {
+    await client.send(declareExchange, bind('a'));
+    await client.publish('x', 'key', 'returned', '0000', true);
+    await other.send(deleteA);
+    await client.send(commit);
+    expect(client.messages()).toMatchObject([{ method: { kind: 'basic.return' }, body: 'returned' }]);
+  });
+});
+
 describe('a transaction that is larger in the log than for its consumers', () => {
   async function commitAll(count: number, propertiesOf: (i: number) => string): Promise<void> {
     for (let i = 0; i < count; i++) await client.publish('', 'a', 'x', propertiesOf(i));

@@ -348,6 +348,10 @@ export class FakeChannel implements BrokerChannel {
     return new BrokerError('not-found', `no exchange '${exchange}' in vhost '/'`);
   }
 
+  newTransactionRoutes() {
+    return { bytes: 0, remember() {} };
+  }
+
   commit(publishes: readonly PublishRequest[], settlements: readonly HeldSettlement[], reply: Reply<void>): void {
     this.#record('commit', publishes.length, settlements.length);
     for (const { settlement, consumer, first, count } of settlements) this.settle(settlement, consumer, first, count);

@@ -36,6 +36,7 @@ const channelBackend: BrokerChannel = {
   bind: no,
   unbind: no,
   checkPublication: no,
+  newTransactionRoutes: no,
   commit: no,
   move: no,
   route: no,
