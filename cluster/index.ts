@@ -224,7 +224,14 @@ export {
   startListening,
   type TlsIdentity,
 } from './os/index.ts';
-export { queueOnlyKey, streamOnlyKey } from './policies/applicability.ts';
+export {
+  queueOnlyKey,
+  streamOnlyKey,
+  subjectsInRabbitMq,
+  subjectsOf,
+  targetAsInRabbitMq,
+  unsupportedKey,
+} from './policies/applicability.ts';
 export { compilePattern, createPattern, matches, type Pattern } from './policies/patterns.ts';
 export { PolicyFinder } from './policies/policies.ts';
 export type {

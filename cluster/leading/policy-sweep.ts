@@ -20,7 +20,7 @@ import { retentionOf } from '../machine/metadata/topic-limits.ts';
 import type { MetadataCommand, MetadataView } from '../machine/metadata-types.ts';
 import { isInForce } from '../machine/versions.ts';
 import type { CommandReply } from '../origin/pipe-types.ts';
-import { queueKindOf } from '../policies/applicability.ts';
+import { queueOnlyKey } from '../policies/applicability.ts';
 import { isOther, PolicyFinder, queueSubject, stepMax } from '../policies/policies.ts';
 import type { Clock } from '../ports.ts';
 
@@ -91,7 +91,7 @@ export class PolicySweep {
     const [unswept] = policies.unswept();
     if (unswept !== undefined || !isInForce('streamsWithoutQueuePolicies', metadata.machineVersion)) return unswept;
     this.#unchecked ??= [...policies.policies(false), ...policies.policies(true)].flatMap(({ vhost, definition }) =>
-      queueKindOf(definition) === 'queues' ? vhost : [],
+      queueOnlyKey(definition) === undefined ? [] : vhost,
     );
     return this.#unchecked.find((vhost) => metadata.vhostExists(vhost));
   }

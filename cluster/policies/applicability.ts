@@ -1,34 +1,40 @@
-// Decides from a policy's keys whether the policy is meant for queues or for streams. No state.
+// Decides from a policy's `apply-to` and keys which kinds of objects the policy is meant for. No state.
 //
-// `max-length-bytes` limits both, but a stream always deletes its oldest records, whatever `overflow` says. So, as in RabbitMQ, a stream ignores a whole
-// policy that has a key for queues. Such a policy does not displace the stream's own policy either.
+// In RabbitMQ, a type of queues ignores a whole policy that has a key which the type does not support. Such a policy does not displace another policy
+// either. Warren follows this rule for streams: `max-length-bytes` limits a stream too, but always deletes its oldest records, whatever `overflow` says.
 //
-// RabbitMQ also distinguishes classic from quorum queues in this way. Warren does not, because both types support the same keys here, and a
-// queue that ignored its policy would also lose that policy's dead-letter exchange.
+// Between classic and quorum queues, which are the same thing in Warren, the rule has two exceptions. Both types support `delivery-limit` and
+// `dead-letter-strategy`. And no queue ignores a policy with a dead-letter exchange, because the queue would then drop its dead letters.
+// `subjectsInRabbitMq` has no exceptions, so that the management API can reject or narrow a policy for which the difference matters.
 
 import { retryKeys } from '../machine/metadata/effective.ts';
+import type { PolicyRecord, PolicyTarget } from '../machine/metadata-types.ts';
 
-const queueKeys: ReadonlySet<string> = new Set([
+/** The kinds of objects that a policy can apply to: `exchanges`, or a type of queues. */
+export type PolicySubject = Exclude<PolicyTarget, 'all' | 'queues'>;
+type Scope = Pick<PolicyRecord, 'applyTo' | 'definition'>;
+
+const allSubjects: readonly PolicySubject[] = ['classic_queues', 'quorum_queues', 'streams', 'exchanges'];
+
+const isClassicHint = (key: string): boolean => /^(ha-|queue-mode$|queue-master-locator$)/.test(key);
+const isQuorumHint = (key: string): boolean => /^(max-in-memory-|target-group-size$)/.test(key);
+const isQuorumFeature = (key: string): boolean => key === 'delivery-limit' || key === 'dead-letter-strategy';
+
+const keysOfAllQueues: ReadonlySet<string> = new Set([
   'message-ttl',
   'expires',
   'max-length',
   'overflow',
   'dead-letter-exchange',
   'dead-letter-routing-key',
-  'dead-letter-strategy',
-  'delivery-limit',
   ...retryKeys,
-  'max-in-memory-length',
-  'max-in-memory-bytes',
-  'target-group-size',
-  'queue-mode',
-  'queue-master-locator',
 ]);
 
 const streamKeys: ReadonlySet<string> = new Set([
   'max-age',
   'stream-max-segment-size-bytes',
   'stream-filter-size-bytes',
+  'initial-cluster-size',
 ]);
 
 /** Returns the first key of a policy's definition that only streams support. */
@@ -37,10 +43,42 @@ export const streamOnlyKey = (definition: object): string | undefined =>
 
 /** Returns the first key of a policy's definition that only queues support. */
 export const queueOnlyKey = (definition: object): string | undefined =>
-  Object.keys(definition).find((key) => queueKeys.has(key) || key.startsWith('ha-'));
+  Object.keys(definition).find(
+    (key) => keysOfAllQueues.has(key) || isClassicHint(key) || isQuorumHint(key) || isQuorumFeature(key),
+  );
 
-/** A definition that also has keys for queues counts as a queue policy, so that no queue loses its dead-letter exchange over `max-age`. */
-export function queueKindOf(definition: object): 'queues' | 'streams' | 'both' {
-  if (queueOnlyKey(definition) !== undefined) return 'queues';
-  return streamOnlyKey(definition) === undefined ? 'both' : 'streams';
+/** Returns the first key of a policy's definition for which RabbitMQ's objects of this kind ignore the policy. */
+export function unsupportedKey(subject: PolicySubject, definition: object): string | undefined {
+  if (subject === 'exchanges') return undefined;
+  if (subject === 'streams') return queueOnlyKey(definition);
+  const isOfOtherType =
+    subject === 'quorum_queues' ? isClassicHint : (key: string) => isQuorumHint(key) || isQuorumFeature(key);
+  return Object.keys(definition).find((key) => isOfOtherType(key) || streamKeys.has(key));
+}
+
+const namedBy = (applyTo: PolicyTarget): PolicySubject[] =>
+  allSubjects.filter(
+    (subject) => applyTo === 'all' || applyTo === subject || (applyTo === 'queues' && subject !== 'exchanges'),
+  );
+
+/** The kinds of objects to which RabbitMQ applies a policy. */
+export const subjectsInRabbitMq = ({ applyTo, definition }: Scope): PolicySubject[] =>
+  namedBy(applyTo).filter((subject) => unsupportedKey(subject, definition) === undefined);
+
+/** The kinds of objects to which Warren applies a policy. */
+export function subjectsOf({ applyTo, definition }: Scope): PolicySubject[] {
+  const deciding = Object.fromEntries(Object.entries(definition).filter(([key]) => !isQuorumFeature(key)));
+  return namedBy(applyTo).filter((subject) => {
+    if (subject === 'streams') return queueOnlyKey(definition) === undefined;
+    return 'dead-letter-exchange' in definition || unsupportedKey(subject, deciding) === undefined;
+  });
+}
+
+/** Returns the `apply-to` with which Warren applies a policy as RabbitMQ does, or null if there is none. */
+export function targetAsInRabbitMq(policy: Scope): PolicyTarget | null {
+  const subjects = subjectsInRabbitMq(policy);
+  if (subjectsOf(policy).length === subjects.length) return policy.applyTo;
+  const isForExchanges = Object.keys(policy.definition).some((key) => /^(alternate-exchange$|federation-)/.test(key));
+  const [only, second] = subjects.filter((subject) => subject !== 'exchanges' || isForExchanges);
+  return only !== undefined && second === undefined ? only : null;
 }

@@ -15,22 +15,18 @@ import type {
   PoliciesView,
   PolicyMatch,
   PolicyRecord,
-  PolicyTarget,
   QueueRecord,
 } from '../machine/metadata-types.ts';
 import { isOwnQueue } from '../machine/own-queues.ts';
 import { isInForce } from '../machine/versions.ts';
 import type { CommandReply } from '../origin/pipe-types.ts';
-import { queueKindOf } from './applicability.ts';
+import { type PolicySubject, subjectsOf } from './applicability.ts';
 import { createPattern, type Pattern } from './patterns.ts';
 
 /** How often a declaration matches the policies again if they change meanwhile. */
 const attemptsMax = 32;
 /** Queues, and exchanges, that one step changes: about a millisecond of work for each replica. At most half of `sweptMax`. */
 export const stepMax = 128;
-
-/** The kinds of objects that a policy can apply to: `exchanges`, or a type of queues. */
-export type PolicySubject = Exclude<PolicyTarget, 'all' | 'queues'>;
 
 export function queueSubject(declared: Arguments): PolicySubject {
   const type = Object.hasOwn(declared, 'x-queue-type') ? declared['x-queue-type'] : 'classic';
@@ -41,7 +37,7 @@ export function queueSubject(declared: Arguments): PolicySubject {
 interface Candidate {
   readonly record: PolicyRecord;
   readonly pattern: Pattern;
-  readonly subjects: ReadonlySet<PolicySubject>;
+  readonly subjects: readonly PolicySubject[];
 }
 
 /** The policies of a virtual host at one version, the first that can apply first. */
@@ -66,7 +62,7 @@ export class PolicyFinder {
   ): { readonly policy?: PolicyRecord; readonly operatorPolicy?: PolicyRecord } {
     // No policy applies to the default exchange, or to the broker's own queues.
     if (name === '' || isOwnQueue(name)) return {};
-    const applies = ({ subjects, pattern }: Candidate): boolean => subjects.has(subject) && pattern.matches(name);
+    const applies = ({ subjects, pattern }: Candidate): boolean => subjects.includes(subject) && pattern.matches(name);
     const [policy, operatorPolicy] = [this.#ofUsers.find(applies)?.record, this.#ofOperators.find(applies)?.record];
     return { ...(policy && { policy }), ...(operatorPolicy && { operatorPolicy }) };
   }
@@ -77,18 +73,6 @@ export function isOther(found: ReturnType<PolicyFinder['find']>, applied: Applie
   const differs = (record: PolicyRecord | undefined, name: string | null) =>
     (record?.name ?? null) !== name || (record !== undefined && record.version > applied.version);
   return differs(found.policy, applied.policy) || differs(found.operatorPolicy, applied.operatorPolicy);
-}
-
-const allSubjects: readonly PolicySubject[] = ['classic_queues', 'quorum_queues', 'streams', 'exchanges'];
-
-function subjectsOf({ applyTo, definition }: PolicyRecord): Set<PolicySubject> {
-  const kind = queueKindOf(definition);
-  const applies = (subject: PolicySubject): boolean => {
-    if (subject === 'exchanges') return applyTo === 'all' || applyTo === subject;
-    const isSupported = kind === 'both' || (kind === 'streams') === (subject === 'streams');
-    return isSupported && (applyTo === 'all' || applyTo === 'queues' || applyTo === subject);
-  };
-  return new Set(allSubjects.filter(applies));
 }
 
 function candidatesOf(records: Iterable<PolicyRecord>): Candidate[] {

@@ -2,6 +2,7 @@
 // been changed since an earlier run. PURE.
 
 import { isDeepStrictEqual } from 'node:util';
+import { type PolicyRecord, targetAsInRabbitMq } from '../../cluster/index.ts';
 import { readLocalUri } from '../bridges/remote/uris.ts';
 
 type Item = Readonly<Record<string, unknown>>;
@@ -234,10 +235,17 @@ const limitsNothing = ({ component, value }: Item): boolean =>
 const byName = (definitions: Definitions, section: string): ReadonlyMap<string, Item> =>
   new Map(itemsOf(definitions, section).map((item) => [nameOf(section, item), item]));
 
+/** An import narrows the `apply-to` of some policies of RabbitMQ. */
+function policyTarget({ definition, 'apply-to': applyTo = 'all' }: Item): unknown {
+  return targetAsInRabbitMq({ definition: Object(definition), applyTo: applyTo as PolicyRecord['applyTo'] }) ?? applyTo;
+}
+
 /** Returns a field in one form for all brokers and their versions. */
 function contentOf(item: Item, field: string): unknown {
   const value = item[field];
   if (isBridge(item)) return bridgeContent(value);
+  if (field === 'apply-to') return policyTarget(item);
+  if (item.component === 'operator_policy') return { ...Object(value), 'apply-to': policyTarget(Object(value)) };
   if (field === 'tags') return `${value}`.split(',').sort();
   if (field === 'default_queue_type')
     return /quorum|stream/.exec(`${value ?? Object(item.metadata)[field]}`)?.[0] ?? 'classic';

@@ -309,7 +309,7 @@ const zones: readonly Zone[] = [
   {
     name: 'migration',
     files: /^node\/migration\//,
-    imports: ['migration', 'bridges', 'codec', 'message'],
+    imports: ['migration', 'bridges', 'codec', 'message', 'cluster/index'],
     modules: 'all',
     globals: 'all',
   },

@@ -4,12 +4,8 @@ import { describe, expect, it } from 'vitest';
 import { ResultCode } from '../../../cluster/machine/commands.ts';
 import { Refusal } from '../../../cluster/machine/metadata/refusals.ts';
 import type { MetadataCommand, PolicyMatch } from '../../../cluster/machine/metadata-types.ts';
-import {
-  changeWithPolicies,
-  PolicyFinder,
-  type PolicySubject,
-  queueSubject,
-} from '../../../cluster/policies/policies.ts';
+import type { PolicySubject } from '../../../cluster/policies/applicability.ts';
+import { changeWithPolicies, PolicyFinder, queueSubject } from '../../../cluster/policies/policies.ts';
 import { declareQueue } from '../machine/metadata/support.ts';
 import { setPolicy, setVhost, tenantsBench } from '../machine/metadata/tenants-support.ts';
 
@@ -57,27 +53,36 @@ describe('the keys of a policy', () => {
   const size = { 'max-length-bytes': 1_000 };
 
   it.each([
-    [{ ...size, overflow: 'reject-publish' }, 'tested', 'lower'],
-    [{ 'dead-letter-exchange': 'dead' }, 'tested', 'lower'],
-    [{ 'ha-mode': 'all' }, 'tested', 'lower'],
-    [{ 'delayed-retry-min': 5 }, 'tested', 'lower'],
-    [{ 'max-age': '1D', 'dead-letter-exchange': 'dead' }, 'tested', 'lower'],
-    [{ ...size, 'max-age': '1D' }, 'lower', 'tested'],
-    [{ ...size, 'stream-max-segment-size-bytes': 500 }, 'lower', 'tested'],
-    [size, 'tested', 'tested'],
-  ])('%j give a queue the policy %s, and a stream %s', (definition, ofQueue, ofStream) => {
-    const bench = tenantsBench();
-    for (const isOperator of [false, true])
-      bench.run(
-        setPolicy('lower', { definition: size, isOperator }),
-        setPolicy('tested', { definition, priority: 1, applyTo: 'queues', isOperator }),
-      );
-    const finder = new PolicyFinder(bench.machine.policies, '/');
-    const namesFor = (subject: PolicySubject) => Object.values(finder.find(subject, 'q')).map(({ name }) => name);
-    expect(namesFor('classic_queues')).toEqual([ofQueue, ofQueue]);
-    expect(namesFor('quorum_queues')).toEqual([ofQueue, ofQueue]);
-    expect(namesFor('streams')).toEqual([ofStream, ofStream]);
-  });
+    [{ ...size, overflow: 'reject-publish' }, 'tested', 'tested', 'lower'],
+    [{ 'dead-letter-exchange': 'dead' }, 'tested', 'tested', 'lower'],
+    [{ 'ha-mode': 'all' }, 'tested', 'lower', 'lower'],
+    [{ 'queue-mode': 'lazy', 'message-ttl': 5 }, 'tested', 'lower', 'lower'],
+    [{ 'queue-mode': 'lazy', 'dead-letter-exchange': 'dead' }, 'tested', 'tested', 'lower'],
+    [{ ...size, 'target-group-size': 3 }, 'lower', 'tested', 'lower'],
+    [{ 'delivery-limit': 5 }, 'tested', 'tested', 'lower'],
+    [{ 'delayed-retry-min': 5 }, 'tested', 'tested', 'lower'],
+    [{ 'max-age': '1D', 'dead-letter-exchange': 'dead' }, 'tested', 'tested', 'lower'],
+    [{ 'max-age': '1D', 'message-ttl': 5 }, 'lower', 'lower', 'lower'],
+    [{ ...size, 'max-age': '1D' }, 'lower', 'lower', 'tested'],
+    [{ ...size, 'stream-max-segment-size-bytes': 500 }, 'lower', 'lower', 'tested'],
+    [{ ...size, 'initial-cluster-size': 3 }, 'lower', 'lower', 'tested'],
+    [size, 'tested', 'tested', 'tested'],
+  ])(
+    '%j give a classic queue the policy %s, a quorum queue %s, and a stream %s',
+    (definition, ofClassic, ofQuorum, ofStream) => {
+      const bench = tenantsBench();
+      for (const isOperator of [false, true])
+        bench.run(
+          setPolicy('lower', { definition: size, isOperator }),
+          setPolicy('tested', { definition, priority: 1, applyTo: 'queues', isOperator }),
+        );
+      const finder = new PolicyFinder(bench.machine.policies, '/');
+      const namesFor = (subject: PolicySubject) => Object.values(finder.find(subject, 'q')).map(({ name }) => name);
+      expect(namesFor('classic_queues')).toEqual([ofClassic, ofClassic]);
+      expect(namesFor('quorum_queues')).toEqual([ofQuorum, ofQuorum]);
+      expect(namesFor('streams')).toEqual([ofStream, ofStream]);
+    },
+  );
 });
 
 describe('a declaration', () => {

@@ -25,6 +25,7 @@ import { badRequest, type PatternLimits, patternText, shortText } from '../../ht
 import type { Context } from './context.ts';
 import { checkFederation, definitionProblem, queueKindProblem } from './policy-definitions.ts';
 import { checkRetention } from './policy-retention.ts';
+import { ambiguityProblem } from './policy-scope.ts';
 import { awaitStart } from './shovel-routes.ts';
 import { readChanges } from './topic-definitions.ts';
 import { changeTopic, settingsAsParameter, settingsAsParameters } from './topic-routes.ts';
@@ -130,7 +131,7 @@ function routesOf(
         const wanted = readPolicy(await request.body(), isOperator, 'policy.', options);
         checkFederation(metadata, wanted.definition, 'policy.definition', options);
         const command = { kind: 'setPolicy', vhost, name, ...wanted } as const;
-        const problem = queueKindProblem(command);
+        const problem = queueKindProblem(command) ?? ambiguityProblem(command);
         if (problem !== null) throw badRequest(problem);
         await checkRetention(metadata, command, turns);
         await context.admin.change(request, command);

@@ -109,6 +109,12 @@ export interface Source {
   readonly document: Document;
 }
 
+/** Both brokers write `rabbitmq_version`, but only RabbitMQ writes `rabbit_version`. */
+function exporterOf(document: Document): TenantPlan['exporter'] {
+  if (document.has('rabbit_version')) return 'RabbitMQ';
+  return document.has('product_name') ? 'Warren' : null;
+}
+
 type Reader = (item: Given, what: string) => unknown;
 
 export class ImportPlan {
@@ -184,8 +190,10 @@ export class ImportPlan {
     for (const [kind, reader] of Object.entries(readers))
       for (const { prefix, document } of sources) {
         const section = document.get(kind);
+        plan.#tenants.exporter = isOfRestore ? 'Warren' : exporterOf(document);
         if (section !== undefined) await plan.#readEach(`${prefix}${kind}`, section, new FieldNames(kind), reader);
       }
+    for (const warning of plan.#tenants.warnings) plan.warnings.push(warning);
     await plan.#settle();
     await plan.#checkLimits();
     await plan.#checkRetention();

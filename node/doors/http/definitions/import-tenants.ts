@@ -5,6 +5,7 @@ import {
   type MetadataView,
   type ParameterCommand,
   type TenantCommand,
+  targetAsInRabbitMq,
   tenantCommandProblem,
   userLimits,
   vhostLimits,
@@ -20,6 +21,7 @@ import type { Given } from '../api/declarations.ts';
 import { readLimits } from '../api/limits.ts';
 import { checkFederation, unknownSettings } from '../api/policy-definitions.ts';
 import { parameterProblem, policyBody, readPolicy } from '../api/policy-routes.ts';
+import { ambiguityProblem, differenceFromRabbitMq } from '../api/policy-scope.ts';
 import { readUpstreamSet } from '../api/upstream-kind.ts';
 import { defaultTypeIn, queueTypes, readVhost, vhostBody } from '../api/vhost-routes.ts';
 import { ownParameters } from './definitions.ts';
@@ -48,6 +50,9 @@ export class TenantPlan {
   readonly changes: TenantChange[] = [];
   /** An unsupported policy for queues or streams, by its virtual host. */
   readonly skippedPolicies = new Map<string, string>();
+  /** The program that exported the file that is being read. Null: a person wrote the file. */
+  exporter: 'RabbitMQ' | 'Warren' | null = null;
+  readonly warnings: string[] = [];
   /** Number of items in each section that has any. */
   readonly counts: Record<string, number> = {};
   readonly #metadata: MetadataView;
@@ -152,7 +157,24 @@ export class TenantPlan {
 
   readPolicy(item: Given, what: string): TenantCommand[] {
     const name = shortText(item.name, `${what}.name`);
-    return [{ kind: 'setPolicy', vhost: this.vhostOf(item, what), name, ...this.#policy(item, false, what) }];
+    return [
+      this.#withScope({ kind: 'setPolicy', vhost: this.vhostOf(item, what), name, ...this.#policy(item, false, what) }),
+    ];
+  }
+
+  /** A policy must apply to the same queues as in the broker that exported it. */
+  #withScope(policy: Extract<TenantCommand, { readonly kind: 'setPolicy' }>): TenantCommand {
+    const problem = this.exporter === null ? ambiguityProblem(policy) : null;
+    if (problem !== null) throw badRequest(problem);
+    const difference = this.exporter === 'RabbitMQ' ? differenceFromRabbitMq(policy) : null;
+    if (difference === null) return policy;
+    const applyTo = targetAsInRabbitMq(policy);
+    if (applyTo === null)
+      throw new Unsupported(
+        `${difference}, but Warren would apply it. Use separate policies for exchanges, streams and each type of queues`,
+      );
+    this.warnings.push(`${difference}. Its apply-to is now ${applyTo}, so that the same holds in Warren`);
+    return { ...policy, applyTo };
   }
 
   /** Reads a policy without the settings that Warren does not support: beside those of a plugin it may have a dead-letter exchange. */
@@ -188,7 +210,7 @@ export class TenantPlan {
     if (component === 'vhost-limits') return this.#limits(vhost, item.value, what);
     if (component === 'operator_policy') {
       if (!isObject(item.value)) throw badRequest(`${what}.value must be an object`);
-      return [{ kind: 'setPolicy', vhost, name, ...this.#policy(item.value, true, `${what}.value`) }];
+      return [this.#withScope({ kind: 'setPolicy', vhost, name, ...this.#policy(item.value, true, `${what}.value`) })];
     }
     if (component === upstreamSetComponent) {
       const value = readUpstreamSet(this.#metadata, name, item.value, `${what}.value`);
