@@ -133,6 +133,8 @@ export const ListNote = {
   // Since machine version 36.
   /** For a whole transaction, as `unfit`: an operation depends on the right end of a list whose ends are not decided. */
   noEnds: 18,
+  /** For a whole transaction, as `unfit`: a trim would remove the newest elements of a list that other protocols also fill. */
+  trimsBack: 19,
 } as const;
 export type ListNote = (typeof ListNote)[keyof typeof ListNote];
 

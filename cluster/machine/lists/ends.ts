@@ -59,6 +59,10 @@ export const isBack = (queue: Queue, end: ListEnd): boolean =>
 export const decideFront = (queue: Queue, frontEnd: number): number =>
   decidedFront(queue) || (queue.frontEnd = queue.usualFrontEnd = frontEnd);
 
+/** The front that a push at this end decides if the front is open. */
+export const frontAfterPush = ({ usualFrontEnd }: Queue, end: ListEnd): number =>
+  usualFrontEnd || (end === ListEnd.left ? ListEnd.right : ListEnd.left);
+
 export const isGathered = ({ ready, list }: Queue): boolean => ready === (list?.length ?? 0);
 
 /** Call it before a list changes. */
@@ -90,6 +94,7 @@ export function gather(store: ListHost, queue: Queue, countMax: number): number 
   for (let left = countMax; left > 0 && queue.ready > 0; left--)
     list.add(takeFirst(store, queue, queue.ungroupedFront));
   if (list.length > 0) queue.list = list;
+  if (list.length > length && store.bounds.readsKeepFrontOpen) queue.isSharedList = true;
   return list.length - length;
 }
 
@@ -123,8 +128,11 @@ export function pushNew(store: ListHost, queue: Queue, element: Element, end: Li
     element.standing = store.expiry.noteLateArrival(queue, index, ordinal, element.standing);
   store.ledger.receive(queue);
   queue.bytes += bytes;
-  if (queue.ready + queue.reserved === 0) queue.frontEnd = queue.usualFrontEnd = 0;
-  decideFront(queue, queue.usualFrontEnd || (end === ListEnd.left ? ListEnd.right : ListEnd.left));
+  if (queue.ready + queue.reserved === 0) {
+    queue.frontEnd = queue.usualFrontEnd = 0;
+    queue.isSharedList = false;
+  }
+  decideFront(queue, frontAfterPush(queue, end));
   put(queue, element, end);
 }
 

@@ -5,8 +5,9 @@
 import type { Element } from '../queue/elements.ts';
 import type { Queue } from '../queue/queue.ts';
 import { mustPurgeWait } from '../queue/reserves.ts';
+import { ambiguityOf } from './ambiguity.ts';
 import { isOfLock, type LearnedHash, ListNote, type ListOperation, unhashedMax } from './command.ts';
-import { bytesAt, decidedFront, gather, isBack, isFit, isGathered, use } from './ends.ts';
+import { bytesAt, gather, isBack, isFit, isGathered, use } from './ends.ts';
 import { dropExpired } from './expired.ts';
 import type { Run } from './host.ts';
 import { isLocked } from './locking.ts';
@@ -77,30 +78,6 @@ function prepare({ store, keys, queues }: Run, operation: ListOperation, key: nu
 function onlyAppends(operation: ListOperation, key: number, queue: Queue): boolean {
   if (operation[0] === 'push') return isBack(queue, operation[2]);
   return operation[0] === 'move' && operation[1][0] !== key && isBack(queue, operation[3]);
-}
-
-const usesIndexes = ([kind]: ListOperation): boolean => kind === 'range' || kind === 'trim';
-
-/**
- * Finds a read or trim that depends on the right end of a list that only other protocols have filled. A worker that pairs with LPUSH expects the oldest
- * element there, and one that pairs with RPUSH expects the newest. A wrong guess would make the worker remove elements that it has not read.
- */
-function ambiguityOf({ store, queues }: Run, operations: readonly ListOperation[]): Obstacle | null {
-  if (!store.bounds.readsKeepFrontOpen || !operations.some(usesIndexes)) return null;
-  const decided = new Set<number>();
-  for (const operation of operations) {
-    const [kind, keys, first = 0, last = 0] = operation;
-    if (kind === 'push' || kind === 'pushIfThere' || kind === 'pop' || kind === 'move')
-      for (const key of keys) decided.add(key);
-    if (!usesIndexes(operation)) continue;
-    const key = keys[0]!;
-    const queue = queues[key];
-    if (queue === undefined || queue.ready < 2 || decidedFront(queue) > 0 || decided.has(key)) continue;
-    const [, kept] = spanOf(queue.ready, first, last);
-    const isAmbiguous = kind === 'range' ? first < 0 : (first < 0 || last !== -1) && kept < queue.ready;
-    if (isAmbiguous) return [ListNote.noEnds, key];
-  }
-  return null;
 }
 
 /** A watch has gathered its list. So what other protocols have added is outside of it, and what they have taken is missing there. */

@@ -216,6 +216,8 @@ export class Queue {
   frontEnd = 0;
   /** The last front that a push or a pop has decided; 0: none. */
   usualFrontEnd = 0;
+  /** True if `list` has got messages of other protocols since a push last found the queue empty. */
+  isSharedList = false;
   /** Messages of other priorities than the usual one, which `fifo` and `returned` hold; null if there are none. */
   ranks: Ranks | null = null;
   /** Returned messages of the usual priority. Created when the first one returns. */

@@ -45,6 +45,8 @@ const QueueFlag = {
 } as const;
 /** In the byte of a list's front: the places of its leases follow the list. */
 const listPlacesBit = 128;
+/** In the same byte: `Queue.isSharedList`. */
+const sharedListBit = 64;
 const ConsumerRole = { exclusive: 1, single: 2, selects: 4 } as const;
 /** A piece may exceed the requested size, mostly by at most this much: as much as is written in one step. */
 const pieceSlackBytes = 16 * 1024;
@@ -228,7 +230,11 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
   const { bytes } = sections;
   const isDue = queue.due < Number.POSITIVE_INFINITY;
   const isList =
-    queue.list !== null || queue.listPlaces !== null || queue.idleAt > 0 || queue.frontEnd + queue.usualFrontEnd > 0;
+    queue.list !== null ||
+    queue.isSharedList ||
+    queue.listPlaces !== null ||
+    queue.idleAt > 0 ||
+    queue.frontEnd + queue.usualFrontEnd > 0;
   bytes.u8(
     (queue.autoDelete ? QueueFlag.autoDelete : 0) |
       (queue.sealed ? QueueFlag.sealed : 0) |
@@ -280,9 +286,12 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
   }
 }
 
-function captureList(sections: Sections, { idleAt, frontEnd, usualFrontEnd, list, listPlaces }: Queue): void {
+function captureList(
+  sections: Sections,
+  { idleAt, frontEnd, usualFrontEnd, isSharedList, list, listPlaces }: Queue,
+): void {
   sections.bytes.u64(idleAt);
-  sections.bytes.u8(frontEnd | (listPlaces === null ? 0 : listPlacesBit));
+  sections.bytes.u8(frontEnd | (listPlaces === null ? 0 : listPlacesBit) | (isSharedList ? sharedListBit : 0));
   sections.bytes.u8(usualFrontEnd);
   (list ?? new Elements()).capture(sections);
   listPlaces?.capture(sections);
@@ -380,7 +389,8 @@ function* restoreList(reader: ByteReader, store: QueueStore, queue: Queue): Step
   const list = new Elements();
   queue.idleAt = reader.u64();
   const front = reader.u8();
-  queue.frontEnd = front & ~listPlacesBit;
+  queue.frontEnd = front & ~(listPlacesBit | sharedListBit);
+  queue.isSharedList = (front & sharedListBit) !== 0;
   queue.usualFrontEnd = reader.u8();
   yield* list.restore(reader, store.messages.live);
   if (list.length > 0) queue.list = list;

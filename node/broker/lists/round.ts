@@ -216,6 +216,7 @@ export class Round {
     else if (note === ListNote.aborted) this.#answerAll(null);
     else if (note === ListNote.unfit) this.#answerAll(wrongType(keys[value]!, unfit));
     else if (note === ListNote.noEnds) this.#answerAll(noEnds(keys[value]!));
+    else if (note === ListNote.trimsBack) this.#answerAll(trimsBack(keys[value]!));
     else if (note === ListNote.tooMuch) this.#answerAll(new BrokerError('content-too-large', tooMuch));
     else if (note === ListNote.woken) this.#stop = { kind: 'woken' };
     else if (note === ListNote.unhashed) [this.#stop, this.#items] = [{ kind: 'unhashed', hashes: [] }, value];
@@ -257,6 +258,11 @@ const noEnds = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
     `other protocols have filled the list '${key}', and no pop or push has decided whether its right end has the oldest or the newest element. Count from the left (LRANGE key 0 9, LTRIM key 10 -1), or pop the elements`,
+  );
+const trimsBack = (key: string): BrokerError =>
+  new BrokerError(
+    'precondition-failed',
+    `LTRIM would remove the newest elements of the list '${key}', where other protocols add messages that you may not have read. Pop the elements, or put LRANGE and LTRIM into one MULTI`,
   );
 const tooMuch =
   'nothing was done, because it would take too long: search long lists less often in one transaction, or consume a million returned or urgent messages by AMQP first';

@@ -125,7 +125,11 @@ describe('a shared list', () => {
       await publish('k', ...'abcd');
       const rejected = expect.stringMatching(/^-ERR .*'k'.*right end/);
       expect(await client.all('LRANGE k 0 -1', command, 'LRANGE k 0 -1')).toEqual([[...'abcd'], rejected, [...'abcd']]);
-      expect(await client.all('RPOP k', 'LINDEX k -1', command)).toEqual(['a', 'b', expect.not.stringMatching(/^-/)]);
+      expect(await client.all('RPOP k', 'LINDEX k -1', command)).toEqual([
+        'a',
+        'b',
+        command === 'LTRIM k -2 -1' ? expect.stringMatching(/^-ERR .*newest/) : expect.not.stringMatching(/^-/),
+      ]);
     },
   );
 
@@ -151,6 +155,63 @@ describe('a shared list', () => {
     await other.declare('k');
     await publish('k', ...'abc');
     expect(await client.ask('MULTI', 'LPUSH k x', 'LTRIM k 0 1', 'EXEC', 'LRANGE k 0 -1')).toEqual(['x', 'c']);
+  });
+
+  describe('that has been reversed', () => {
+    const rejected = expect.stringMatching(/^-ERR LTRIM .*newest.*'k'/);
+
+    it.each(['abcde', 'abc'])(
+      "rejects a batch worker's LTRIM of %s after another worker's pop from the other end",
+      async (all) => {
+        const { other, publish, client } = await begin({ nodes: 1 });
+        await other.declare('k');
+        await publish('k', ...all);
+        const replies = await client.all('LRANGE k 0 1', 'RPOP k', 'LTRIM k 2 -1', 'RPOP k 9');
+        expect(replies).toEqual([[...'ab'], 'a', rejected, [...all.slice(1)]]);
+      },
+    );
+
+    it.each([
+      ['LPUSH k a', 'LRANGE k 0 9', 'LTRIM k 1 -1'],
+      ['RPUSH k a', 'LRANGE k -9 -1', 'LTRIM k 0 -2'],
+    ])('rejects an LTRIM of unread messages after %s to the empty list', async (push, read, trim) => {
+      const { other, publish, client } = await begin({ nodes: 1 });
+      await other.declare('k');
+      expect(await client.ask(push, read)).toEqual(['a']);
+      await publish('k', 'b');
+      expect(await client.all(trim, 'LLEN k')).toEqual([rejected, 2]);
+    });
+
+    it('rejects a transaction that reverses the list between its read and its LTRIM', async () => {
+      const { other, publish, client } = await begin({ nodes: 1 });
+      await other.declare('k');
+      await publish('k', ...'abcde');
+      await client.ask('MULTI', 'LRANGE k 0 1', 'RPOP k', 'LTRIM k 2 -1', 'EXEC');
+      expect(await client.ask('LLEN k')).toBe(5);
+    });
+
+    it('lets a transaction remove what it has read', async () => {
+      const { other, publish, client } = await begin({ nodes: 1 });
+      await other.declare('k');
+      await client.ask('LPUSH k a');
+      await publish('k', ...'bc');
+      expect(await client.ask('MULTI', 'LRANGE k 0 1', 'LTRIM k 2 -1', 'EXEC')).toEqual([[...'cb'], '+OK']);
+      expect(await client.ask('LRANGE k 0 -1')).toEqual(['a']);
+    });
+
+    it('can be emptied by an LTRIM without a range', async () => {
+      const { other, publish, client } = await begin({ nodes: 1 });
+      await other.declare('k');
+      await publish('k', ...'abc');
+      expect(await client.all('RPOP k', 'LTRIM k 1 0', 'LLEN k')).toEqual(['a', '+OK', 0]);
+    });
+
+    it('can be trimmed at its back again once only pushes have filled it', async () => {
+      const { other, publish, client } = await begin({ nodes: 1 });
+      await other.declare('k');
+      await publish('k', 'a');
+      expect(await client.ask('RPOP k', 'LPUSH k b c d', 'LTRIM k 1 -1', 'LRANGE k 0 -1')).toEqual([...'cb']);
+    });
   });
 
   it('gives a batch worker every element once, whatever a monitor has read', async () => {
