@@ -13,7 +13,7 @@ export const Removal = {
   dead_lettered: 2,
   expired: 3,
   dropped_at_limit: 4,
-  /** Rejected by a consumer, or returned more often than the delivery limit allows. */
+  /** Rejected by a consumer, returned more often than the delivery limit allows, or unroutable after a shovel or a delay. */
   rejected: 5,
   purged: 6,
   deleted_with_queue: 7,

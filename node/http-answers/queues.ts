@@ -52,11 +52,11 @@ export const MessageBalance = v.object({
   removed: about(
     v.object({
       acknowledged: integer,
-      moved: about(integer, 'by a shovel, a redrive, a move request or LMOVE'),
+      moved: about(integer, 'by a shovel, a redrive, a move request, LMOVE or a delayed-message exchange'),
       dead_lettered: integer,
       expired: integer,
       dropped_at_limit: integer,
-      rejected: about(integer, 'by a consumer, or by the delivery limit'),
+      rejected: about(integer, 'by a consumer or the delivery limit, or unroutable after a shovel or a delay'),
       purged: integer,
       deleted_with_queue: integer,
       lost_with_non_durable_queue: integer,

@@ -96,6 +96,11 @@ function ofQueues(): (Condition | null)[] {
       0,
       partly({ vhosts: () => ['/'], vhost: () => ({ uid: 1 }) }),
     ).slice(-2),
+    ...findingsOfLosses(
+      [partly<QueueLoss>({ uid: 0, name: '', lastAt: 1, vhostUid: 1, removed: { rejected: 12 } })],
+      0,
+      partly({ vhosts: () => ['/'], vhost: () => ({ uid: 1 }) }),
+    ),
   ];
 }
 

@@ -18,12 +18,15 @@ import { copyMarkOf, type LetterPolicy, type Letters, policyOf } from './letters
 import type { Destination, DoneRow, Outbox } from './outbox.ts';
 import { forwardTicket } from './tickets.ts';
 
+/** The queue that a message has left. The uid 0 stands for the delaying exchanges of the virtual host. */
+export type Source = Pick<LetterPolicy, 'uid' | 'vhost' | 'queueName'>;
+
 /** Counts messages that are outside of their queue, which may be deleted by now (`queue/ledger.ts`). */
 export interface DepartureLedger {
   /** The reason under which messages count that are destroyed because their queue was deleted. */
   readonly deletion: Removal;
-  receiveCopies(source: LetterPolicy, count: number): void;
-  removeDeparted(source: LetterPolicy, reason: Removal): void;
+  receiveCopies(source: Pick<Source, 'uid'>, count: number): void;
+  removeDeparted(source: Source, reason: Removal): void;
   deferMove(source: LetterPolicy): void;
 }
 
@@ -160,7 +163,8 @@ export class KeptLetters {
     const { mark } = letter;
     const line = lineOf(0, policyOf(mark));
     const isOrphan = !this.#store.hasQueue(letters.terms(mark).uid);
-    if (isOrphan) this.#countRemoval(mark, this.#store.ledger.deletion);
+    const isUnroutable = heldFor < 0 && letters.terms(mark).kind === 'postponed';
+    if (isOrphan) this.#countRemoval(mark, isUnroutable ? Removal.rejected : this.#store.ledger.deletion);
     const isGivenUp = letters.isPurged(mark) || isOrphan || this.#store.takeBack(letter);
     if (heldFor < 0) this.#store.underway(mark, letter.index, -1);
     if (heldFor === 0) this.#tried(line, letter, isGivenUp);

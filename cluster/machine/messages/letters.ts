@@ -23,6 +23,7 @@ export type LetterReason = (typeof reasons)[number];
 const marksPerPolicy = 8;
 /** In a snapshot the kind of a policy stands behind its other flags. */
 const kinds = ['dead', 'relayed', 'redriven', 'postponed', 'moved', 'awaited', 'forwarded'] as const;
+const waitingKinds: readonly string[] = ['dead', 'moved', 'redriven', 'postponed'];
 const kindShift = 3;
 const keptMark = 4;
 export const isKept = (mark: number): boolean => (mark & keptMark) !== 0;
@@ -149,10 +150,10 @@ export class Letters {
     return this.#waiting.get(uid) ?? 0;
   }
 
-  /** True for a message that still belongs to its source queue, and to that queue's balance, until its target has it. */
+  /** True for a message that still belongs to the balance of its source, a queue or a delaying exchange, until its target has it. */
   isWaiting(mark: number): boolean {
     const { purged, terms } = this.policy(mark);
-    return isKept(mark) && !purged && (terms.kind === 'dead' || terms.kind === 'moved' || terms.kind === 'redriven');
+    return isKept(mark) && !purged && waitingKinds.includes(terms.kind);
   }
 
   #countWaiting({ terms }: Policy, by: number): void {

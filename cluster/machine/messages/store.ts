@@ -118,7 +118,19 @@ export class MessageStore implements KeptLettersHost {
   postpone(due: number, index: number, ordinal: number, bytes: number, vhost: number): void {
     this.retain(index, ordinal);
     this.postponed.push(due, index, ordinal, bytes, vhost);
+    this.ledger.receiveCopies({ uid: 0 }, 1);
     this.fold(bytes);
+  }
+
+  /** Drops postponed messages of a deleted virtual host, as `Postponed.drop` does. */
+  dropPostponed(vhost: number, from: number): void {
+    const dropped = this.postponed.drop(vhost, from);
+    const source = { uid: 0, vhost: letterVhostOf(vhost), queueName: '' };
+    for (const { index, ordinal } of dropped) {
+      this.release(index, ordinal);
+      this.ledger.removeDeparted(source, this.ledger.deletion);
+    }
+    this.fold(dropped.length);
   }
 
   /** Sends a message where it was published; `awaited` has its name until it has arrived. `bytes`: as for `Letters.relay`. */

@@ -2,6 +2,8 @@
 //
 // State owned: the counters on each queue, the shard's totals, which outlive deleted queues, and the queues that have lost messages recently.
 //
+// Messages that delaying exchanges keep belong to no queue, and count only in the totals.
+//
 // Callers must `touch` the queue first, because its counters are part of its snapshot.
 
 import {
@@ -15,6 +17,7 @@ import {
   writeRemovals,
 } from '../balance.ts';
 import type { ByteReader, ByteWriter, Steps } from '../bytes.ts';
+import type { Source } from '../messages/kept-letters.ts';
 import type { LetterPolicy, LetterReason, Letters } from '../messages/letters.ts';
 import { letterVhostUid } from '../metadata/graph.ts';
 import type { Queue } from './queue.ts';
@@ -35,13 +38,15 @@ const lossGapMilliseconds = 15 * 60_000;
 
 type QueueName = Pick<Queue, 'uid' | 'vhost' | 'name'>;
 
+const keyOf = (uid: number, vhost: string): number => uid || -letterVhostUid(vhost);
+
 interface LossRecord extends QueueName {
   readonly firstAt: number;
   lastAt: number;
   readonly counts: RemovalCounts;
 }
 
-/** Messages that a queue has destroyed unconsumed. The queue may be deleted by now. Times are milliseconds since 1970. */
+/** Messages that a queue has destroyed unconsumed. The queue may be deleted by now; the uid 0 is as in `Source`. Times are milliseconds since 1970. */
 export interface QueueLoss extends Omit<LossRecord, 'counts' | 'vhost'> {
   readonly vhostUid: number;
   readonly removed: Balance['removed'];
@@ -51,7 +56,7 @@ export interface LedgerHost {
   readonly now: number;
   readonly isDurable: boolean;
   readonly queues: ReadonlyMap<number, Queue>;
-  readonly messages: { readonly letters: Letters };
+  readonly messages: { readonly letters: Letters; readonly postponed: { readonly length: number } };
   readonly totals: { stored(): number };
   touch(queue: Queue): void;
 }
@@ -62,7 +67,7 @@ export class Ledger {
   readonly #host: LedgerHost;
   #received = 0;
   #removed = noRemovals();
-  /** By queue uid, ordered by the time of the last loss. */
+  /** By `keyOf`, ordered by the time of the last loss. */
   readonly #losses = new Map<number, LossRecord>();
 
   constructor(host: LedgerHost) {
@@ -89,7 +94,7 @@ export class Ledger {
     this.removeDeparted(source, hasTarget ? Removal.dead_lettered : removalOf[reason]);
   }
 
-  removeDeparted({ uid, vhost, queueName: name }: LetterPolicy, reason: Removal): void {
+  removeDeparted({ uid, vhost, queueName: name }: Source, reason: Removal): void {
     const queue = this.#touched(uid);
     if (queue !== undefined) this.remove(queue, reason);
     else this.#addToTotals({ uid, vhost, name }, reason, 1);
@@ -103,7 +108,7 @@ export class Ledger {
     else this.receiveCopies(source, 1);
   }
 
-  receiveCopies({ uid }: LetterPolicy, count: number): void {
+  receiveCopies({ uid }: Pick<Source, 'uid'>, count: number): void {
     const queue = this.#touched(uid);
     if (queue !== undefined) this.receive(queue, count);
     else this.#received += count;
@@ -123,8 +128,8 @@ export class Ledger {
   }
 
   total(): Balance {
-    const { unrouted, waiting } = this.#host.messages.letters;
-    const present = this.#host.totals.stored() + unrouted + waiting;
+    const { letters, postponed } = this.#host.messages;
+    const present = this.#host.totals.stored() + letters.unrouted + letters.waiting + postponed.length;
     return { received: this.#received, present, removed: byReason(this.#removed) };
   }
 
@@ -159,7 +164,7 @@ export class Ledger {
       if (reader.isTired) yield;
       const [uid, vhost, name] = [reader.u32(), reader.text(), reader.text()];
       const [firstAt, lastAt, counts] = [reader.u64(), reader.u64(), readRemovals(reader) ?? noRemovals()];
-      this.#losses.set(uid, { uid, vhost, name, firstAt, lastAt, counts });
+      this.#losses.set(keyOf(uid, vhost), { uid, vhost, name, firstAt, lastAt, counts });
     }
   }
 
@@ -182,13 +187,14 @@ export class Ledger {
   #lossRecordOf({ uid, vhost, name }: QueueName): LossRecord {
     const { now } = this.#host;
     const losses = this.#losses;
-    let record = losses.get(uid);
+    const key = keyOf(uid, vhost);
+    let record = losses.get(key);
     if (record?.lastAt === now) return record;
     if (record === undefined || now - record.lastAt >= lossGapMilliseconds)
       record = { uid, vhost, name, firstAt: now, lastAt: now, counts: noRemovals() };
     record.lastAt = now;
-    losses.delete(uid);
-    losses.set(uid, record);
+    losses.delete(key);
+    losses.set(key, record);
     if (losses.size > lossesMax) losses.delete(losses.keys().next().value!);
     return record;
   }

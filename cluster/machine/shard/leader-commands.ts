@@ -49,9 +49,7 @@ export class LeaderCommands {
       case CommandKind.dropPostponed: {
         if (!store.bounds.dropsPostponed) return false;
         const { target: vhost, row: from } = readRow(payload, at);
-        const dropped = store.messages.postponed.drop(vhost, from);
-        for (const { index, ordinal } of dropped) store.messages.release(index, ordinal);
-        store.fold(dropped.length);
+        store.messages.dropPostponed(vhost, from);
         return true;
       }
       case CommandKind.route: {

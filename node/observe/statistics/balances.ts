@@ -112,9 +112,19 @@ function hintFor({ uid, name }: QueueLoss, reason: RemovalReason, metadata: Meta
 }
 
 function findingOfLoss(loss: QueueLoss, vhost: string, metadata: Metadata): Finding {
-  const { name, firstAt, removed } = loss;
+  const { uid, name, firstAt, removed } = loss;
   const reasons = lossReasons.filter((reason) => removed[reason] > 0).sort((a, b) => removed[b] - removed[a]);
   const total = reasons.reduce((sum, reason) => sum + removed[reason], 0);
+  if (uid === 0)
+    return {
+      severity: 'warning',
+      kind: 'delayed-messages-dropped',
+      object: { kind: 'cluster', name: 'exchanges', vhost },
+      since: firstAt,
+      text: `Delayed-message exchanges in virtual host ${vhost} dropped ${count(total, 'message')}`,
+      cause: 'when their delay had ended, their exchange or queue had been deleted, or no queue was bound for them',
+      hint: 'keep each exchange of type x-delayed-message and its bindings until its messages are due, or give it an alternate exchange',
+    };
   return {
     severity: 'warning',
     kind: 'queue-destroys-messages',

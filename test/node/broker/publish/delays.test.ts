@@ -1,9 +1,11 @@
 // Delays as clients ask for them: the header x-delay, the exchange type x-delayed-message, and queues that delay retries.
 
 import { expect, test } from 'vitest';
+import { sumOfBalances } from '../../../../cluster/index.ts';
 import { machineVersions, since } from '../../../../cluster/machine/versions.ts';
 import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import type { Arguments } from '../../../../node/broker/api.ts';
+import { findingsOfLosses } from '../../../../node/observe/statistics/balances.ts';
 import { AmqpWorld, declareQueue, get, headers, headersOf, type Speaker } from '../../../support/amqp-world.ts';
 
 const declare = (exchange: string, type: string, args: Arguments = {}): Method => ({
@@ -94,6 +96,36 @@ test('an exchange keeps its delayed messages: they find queues that are made, or
   await world.run(2_200);
   for (const queue of ['q', 'r']) expect(await bodiesIn(other, queue)).toEqual(['1', '2', 'in a transaction']);
   expect(await bodiesIn(other, 's')).toEqual(['3']);
+});
+
+test("the balance counts an exchange's delayed messages, and a finding reports those that reach no queue", async () => {
+  const world = await AmqpWorld.start(1, 74);
+  await world.run(200);
+  const client = world.connect(1);
+  const { cluster } = world.cluster.node(1);
+  const balance = () => sumOfBalances(cluster.ownQueues().map(({ balances }) => balances.balance()));
+  const findings = () =>
+    findingsOfLosses(
+      cluster.ownQueues().flatMap((group) => group.losses()),
+      0,
+      cluster.metadata,
+    );
+  const direct = { 'x-delayed-type': 'direct' };
+  await client.send(declare('later', 'x-delayed-message', direct), declare('gone', 'x-delayed-message', direct));
+  for (const queue of ['q', 'r'])
+    await client.send(declareQueue(queue), bind(queue, 'later', 'k'), bind(queue, 'gone', 'k'));
+  for (const [exchange, key] of [
+    ['later', 'k'],
+    ['later', 'unbound'],
+    ['gone', 'k'],
+  ] as const)
+    await client.publish(exchange, key, 'body', headers({ 'x-delay': 2_000 }));
+  await client.send({ kind: 'exchange.delete', ticket: 0, exchange: 'gone', ifUnused: false, nowait: false });
+  expect([balance(), findings()]).toMatchObject([{ received: 3, present: 3 }, []]);
+  await world.run(3_000);
+  // The message for two queues counts twice in its exchange, and once in each queue.
+  expect(balance()).toMatchObject({ received: 6, present: 2, removed: { moved: 2, rejected: 2 } });
+  expect(findings().map(({ kind }) => kind)).toContain('delayed-messages-dropped');
 });
 
 test('an exchange keeps large messages too, which come in parts', async () => {

@@ -17,6 +17,7 @@ function linkOf({ kind: rule, object }: Finding): readonly [title: string, link:
   if (topic !== undefined) return ['Open topic', linkTo('topics', vhost, topic)];
   if (rule === 'topics-not-listed') return ['Open topics', linkTo('topics')];
   if (rule === 'losses-not-listed') return ['Open queues', linkTo('queues')];
+  if (rule === 'delayed-messages-dropped') return ['Open exchanges', linkTo('exchanges')];
   if (rule.startsWith('federation-')) return ['Show federation', linkTo('federation')];
   if (kind === 'transaction') return ['Show transactions', linkTo('transactions')];
   if (kind === 'push') return ['Open push', linkTo('pushes', vhost, name)];
