@@ -127,6 +127,7 @@ export function pushNew(store: ListHost, queue: Queue, element: Element, end: Li
   else if (queue.stamps !== null)
     element.standing = store.expiry.noteLateArrival(queue, index, ordinal, element.standing);
   store.ledger.receive(queue);
+  if (queue.isAbandoned) store.cancelAutoDelete(queue);
   queue.bytes += bytes;
   if (queue.ready + queue.reserved === 0) {
     queue.frontEnd = queue.usualFrontEnd = 0;

@@ -23,6 +23,7 @@ export interface ListHost extends QueueHost {
     spend(work: number): void;
   };
   openQueue(uid: number): Queue | undefined;
+  cancelAutoDelete(queue: Queue): void;
   purge(queue: Queue): number;
 }
 

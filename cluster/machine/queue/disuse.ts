@@ -9,7 +9,7 @@
 //
 // A queue also stays while messages that left it wait for their target, because they would be destroyed if that target is missing.
 //
-// State owned: the downtime, `lastUsed` and `graceUntil` of each queue, and which queues are counting down.
+// State owned: the downtime, `lastUsed`, `graceUntil` and `isAbandoned` of each queue, and which queues are counting down.
 
 import { addToCount } from '../counts.ts';
 import type { StoreBounds } from './bounds.ts';
@@ -93,8 +93,8 @@ export class Disuse {
   /** Infinity: the queue is not counting down. */
   #intervalOf(queue: Queue): number {
     if (queue.sealed || this.deletionDue(queue) === never) return never;
-    const { autoDelete, terms, lastUsed, graceUntil } = queue;
-    const countdown = autoDelete && graceUntil > 0 ? graceMilliseconds : Math.max(terms.expires, graceUntil - lastUsed);
+    const { isAbandoned, terms, lastUsed, graceUntil } = queue;
+    const countdown = isAbandoned ? graceMilliseconds : Math.max(terms.expires, graceUntil - lastUsed);
     return heartbeatIntervals.find((interval) => interval * heartbeatsMin <= countdown) ?? heartbeatIntervals.at(-1)!;
   }
 
@@ -113,6 +113,7 @@ export class Disuse {
   beginGrace(queue: Queue): boolean {
     if (!this.#survivesOutages || (!queue.autoDelete && queue.terms.expires < 0)) return false;
     queue.graceUntil = this.#uptime + graceMilliseconds;
+    queue.isAbandoned = queue.autoDelete;
     this.track(queue);
     return true;
   }
@@ -123,20 +124,19 @@ export class Disuse {
   }
 
   /** The deletion of the queue is due. Returns true if it is postponed. `isAbandoned`: the queue has lost its last consumer. */
-  postponeDeletion(queue: Queue, isAbandoned = queue.graceUntil > 0): boolean {
+  postponeDeletion(queue: Queue, isAbandoned = queue.isAbandoned): boolean {
     if (!this.hasWaiting(queue)) return false;
-    const until = this.#uptime + postponementMilliseconds;
-    // A grace period would also trigger auto-delete, which must not happen to a queue that never had a consumer.
-    if (isAbandoned) queue.graceUntil = until;
-    else queue.lastUsed = until - queue.terms.expires;
+    queue.graceUntil = this.#uptime + postponementMilliseconds;
+    queue.isAbandoned = isAbandoned;
     this.track(queue);
     return true;
   }
 
-  /** A consumer has attached, or a client has declared or addressed the queue. */
+  /** A consumer has attached. */
   endGrace(queue: Queue): void {
     if (queue.graceUntil === 0) return;
     queue.graceUntil = 0;
+    queue.isAbandoned = false;
     this.track(queue);
   }
 
@@ -150,8 +150,8 @@ export class Disuse {
   }
 
   /** The stamp at which the queue is deleted, unless it is used or the shard is down meanwhile; Infinity: never. */
-  deletionDue({ autoDelete, terms: { expires }, consumers, lastUsed, graceUntil }: Queue): number {
-    if (autoDelete && graceUntil > 0) return graceUntil + this.downtime;
+  deletionDue({ isAbandoned, terms: { expires }, consumers, lastUsed, graceUntil }: Queue): number {
+    if (isAbandoned) return graceUntil + this.downtime;
     return expires < 0 || consumers > 0 ? never : Math.max(lastUsed + expires, graceUntil) + this.downtime;
   }
 }

@@ -199,8 +199,10 @@ export class Queue {
   redrive: Redrive | null = null;
   /** The shard's uptime (`disuse.ts`) at which a consumer or a `get` last used the queue. Updated only if the queue expires. */
   lastUsed = 0;
-  /** The uptime until which the queue waits for a consumer that an outage has ended; 0: it waits for none. */
+  /** The uptime until which the queue stays, for a consumer that an outage has ended or for its dead letters; 0: it waits for nothing. */
   graceUntil = 0;
+  /** True if the queue has lost its last consumer, and auto-delete will delete it at `graceUntil`. */
+  isAbandoned = false;
   /** The stamp at which the queue is deleted if it is empty and unused; 0: never. */
   idleAt = 0;
   /** The stamp at which the queue must be checked; Infinity: never. */

@@ -254,7 +254,10 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
     bytes.u64(queue.received);
     writeRemovals(bytes, queue.removed);
   }
-  if (bounds.survivesOutages) bytes.u64(queue.graceUntil);
+  if (bounds.survivesOutages) {
+    bytes.u64(queue.graceUntil);
+    bytes.u8(Number(queue.isAbandoned));
+  }
   queue.stamps?.serialise(bytes);
   queue.expirations?.capture(sections);
   if (isList) captureList(sections, queue);
@@ -358,7 +361,7 @@ function* restoreQueue(reader: ByteReader, store: QueueStore, texts: string[]): 
   queue.lastUsed = reader.u64();
   if ((flags & QueueFlag.paused) !== 0) queue.reservesPausedUntil = reader.u64();
   if (store.bounds.countsMessages) [queue.received, queue.removed] = [reader.u64(), readRemovals(reader)];
-  if (store.bounds.survivesOutages) queue.graceUntil = reader.u64();
+  if (store.bounds.survivesOutages) [queue.graceUntil, queue.isAbandoned] = [reader.u64(), reader.u8() === 1];
   if ((flags & QueueFlag.stamps) !== 0) {
     queue.stamps = new Stamps();
     queue.stamps.restore(reader);

@@ -218,10 +218,11 @@ export class QueueStore implements MessageHost, QueueHost, ExpiryHost, Receivers
     return count;
   }
 
-  /** The queue counts as used, and stays until its next consumer leaves. */
+  /** The queue counts as used, and stays until its next consumer leaves. A grace period still holds for `x-expires`. */
   cancelAutoDelete(queue: Queue): void {
     this.touch(queue);
-    this.disuse.endGrace(queue);
+    queue.isAbandoned = false;
+    this.disuse.track(queue);
     this.expiry.noteUse(queue);
   }
 

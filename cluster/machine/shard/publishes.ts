@@ -106,7 +106,7 @@ export function enqueueMessage(
     const queue = store.openQueue(view.getUint32(uidAt, true));
     if (queue === undefined) continue;
     isRouted = true;
-    if (queue.graceUntil > 0) keepIfAddressed(store, queue, view, at);
+    if (queue.isAbandoned) keepIfAddressed(store, queue, view, at);
     const isAccepted =
       offer === null
         ? store.arrivals.enqueue(queue, index, ordinal, bytes, expiration, priority)
@@ -126,7 +126,7 @@ export function enqueueKept(
 ): boolean {
   const queue = store.openQueue(uid);
   if (queue === undefined) return false;
-  if (queue.graceUntil > 0) keepIfAddressed(store, queue, view, at);
+  if (queue.isAbandoned) keepIfAddressed(store, queue, view, at);
   const { flags, bodyStart, bodyEnd } = viewPublish(payload, at);
   const expiration = lifetimeOf(flags, view.getUint32(at + publishLayout.expiration, true));
   const priority = namedPriority(flags, view.getUint8(at + publishLayout.priority));
@@ -139,13 +139,12 @@ export function enqueueKept(
 }
 
 /**
- * Cancels a pending auto-delete if a mandatory publish names the queue. Had the queue been deleted at once, this publisher would have got its message back
- * or created the queue again. Messages that come through a binding do not count, or an abandoned subscription would fill the disk.
+ * Cancels a pending auto-delete if a message names the queue. Had the queue been deleted at once, the sender could have got its message back or
+ * created the queue again. Messages that come through a binding do not count, or an abandoned subscription would fill the disk.
  */
 function keepIfAddressed(store: QueueStore, queue: Queue, view: DataView, at: number): void {
-  if (!queue.autoDelete) return;
   const message = viewPublish(Buffer.from(view.buffer, view.byteOffset, view.byteLength), at);
-  if ((message.flags & PublishFlag.mandatory) !== 0 && exchangeOf(message) === '') store.cancelAutoDelete(queue);
+  if (exchangeOf(message) === '') store.cancelAutoDelete(queue);
 }
 
 /** Offers the message to one of its queues. False if that refuses it. */
