@@ -94,7 +94,7 @@ export const steadyShard = (metadata: MetadataView, vhost: string, exchange: str
 /** True if a shard is to keep the message for an exchange or a session, and routes it later. */
 export const isPostponed = (targets: Targets): boolean => targets[0]?.queues === relayedTo;
 
-export const nowhere: Route = { shards: [] };
+const nowhere: Route = { shards: [] };
 
 /** The exchange must exist. */
 export function routeTo(

@@ -1,68 +1,72 @@
 // Finds the routes of a transaction's messages.
 //
-// RabbitMQ routes an AMQP 0-9-1 message when it is published, and Warren's other protocols route at the commit. Programs rely on either rule, so a
-// message that was routed when it was published goes to the queues of both routes. No change of a binding or an exchange can then lose it.
+// As in RabbitMQ, an AMQP 0-9-1 message goes to the queues that matched when it was published. If it has no such queue at the commit, it is routed
+// then, like the messages of other protocols. A message never takes both routes, because a hash exchange would then store it twice.
 //
 // State owned: the routes of one transaction.
 
-import type { Route } from '../../../cluster/index.ts';
+import type { MetadataView, Route } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { PublishRequest, TransactionRoutes } from '../api.ts';
 import type { CommitContext } from '../context.ts';
 import type { RouteTally } from '../tallies.ts';
-import { nowhere } from './publishing.ts';
+import { isPostponed, type Targets, targetsOf } from './publishing.ts';
 import { select } from './selection.ts';
 
-/** Memory that each queue takes in a route. */
-const queueBytes = 8;
-/** The estimated memory of a held message includes a list of this many queues. */
-const smallRouteQueuesMax = 8;
+/** A route without the queues that were deleted up to `topologyVersion`. All messages for the same exchange and queues share it. */
+interface PublishedRoute {
+  tally: RouteTally;
+  topologyVersion: number;
+}
+
+/** Memory of a route, and of its description, for each character of that description. */
+const bytesPerCharacter = 3;
 
 export class TransactionRouter implements TransactionRoutes {
   bytes = 0;
   readonly #channel: CommitContext;
-  readonly #atPublish = new Map<PublishRequest, RouteTally>();
-  /** The version of the topology when the first route of `#atPublish` was found. */
-  #firstVersion = -1;
+  readonly #atPublish = new Map<PublishRequest, PublishedRoute>();
+  readonly #byDescription = new Map<string, PublishedRoute>();
+  /** Saves the description for a message that takes the same route as the previous one. */
+  #last: { readonly tally: RouteTally; readonly route: PublishedRoute } | null = null;
   /** The routes that selectors and headers exchanges have found in earlier attempts to commit. They stay, so that each attempt makes progress. */
   readonly #atCommit = new Map<PublishRequest, RouteTally>();
-  /** The last union of each route of `#atPublish`. Many messages share a route, and must also share their union. */
-  readonly #unions = new Map<Route, { readonly present: Route; readonly tally: RouteTally }>();
-  readonly #counted = new Set<readonly number[]>();
 
   constructor(channel: CommitContext) {
     this.#channel = channel;
   }
 
-  /** An error is left to the commit, which routes the message again. */
+  /** An error is left to the commit, which routes the message again. So is a message that its exchange routes only after a delay. */
   remember(request: PublishRequest): void {
     const { session, broker } = this.#channel;
+    const { metadata } = broker.cluster;
     const tally = session.gate.isShut ? 'held' : this.#route(request);
     if (tally === 'held') return session.hold({ run: () => this.remember(request), refuse: () => false });
     if (tally instanceof BrokerError) return;
-    if (this.#atPublish.size === 0) this.#firstVersion = broker.cluster.metadata.topologyVersion;
-    this.#atPublish.set(request, tally);
-    for (const { queues } of tally.route.shards)
-      if (queues.length > smallRouteQueuesMax && !this.#counted.has(queues)) {
-        this.#counted.add(queues);
-        this.bytes += queueBytes * queues.length;
-      }
+    if (isPostponed(targetsOf(metadata, session.vhost, request.publication, request.traits, tally.route))) return;
+    if (this.#last?.tally !== tally) {
+      const description = JSON.stringify([request.publication.exchange, tally.route.shards, tally.route.broadcasts]);
+      const route = this.#byDescription.getOrInsertComputed(description, () => {
+        this.bytes += bytesPerCharacter * description.length;
+        return { tally, topologyVersion: metadata.topologyVersion };
+      });
+      this.#last = { tally, route };
+    }
+    this.#atPublish.set(request, this.#last.route);
   }
 
   /** Returns where a message goes at the commit. `held`: this turn has no time left for a route that is expensive to find. */
   find(request: PublishRequest): RouteTally | BrokerError | 'held' {
-    const earlier = this.#atPublish.get(request);
-    const isUnchanged = this.#firstVersion === this.#channel.broker.cluster.metadata.topologyVersion;
-    const known = (isUnchanged ? earlier : undefined) ?? this.#atCommit.get(request);
+    const published = this.#atPublish.get(request);
+    const earlier = published && refreshed(published, this.#channel.broker.cluster.metadata);
+    const known = earlier?.route.shards.length ? earlier : this.#atCommit.get(request);
     // Each attempt checks the permissions.
-    const present =
+    const found =
       known === undefined
         ? this.#route(request, this.#atCommit)
         : (this.#channel.checkPublication(request.publication, request.traits?.moreKeys) ?? known);
-    if (earlier === undefined || present === earlier || present === 'held') return present;
-    if (!(present instanceof BrokerError)) return this.#unite(earlier, present.route);
-    const isExchangeDeleted = present.code === 'not-found';
-    return isExchangeDeleted ? this.#unite(earlier, nowhere) : present;
+    const isExchangeDeleted = found instanceof BrokerError && found.code === 'not-found';
+    return isExchangeDeleted ? (earlier ?? found) : found;
   }
 
   /** Finds the present route of a message. If that was expensive, stores the route in `expensive`. */
@@ -78,19 +82,17 @@ export class TransactionRouter implements TransactionRoutes {
     if (!(tally instanceof BrokerError) && (usesHeaders || tally !== unselected)) expensive?.set(request, tally);
     return tally;
   }
+}
 
-  /** Adds the queues of the earlier route that still exist to the present route. */
-  #unite(earlier: RouteTally, present: Route): RouteTally {
-    const { metadata } = this.#channel.broker.cluster;
-    const last = this.#unions.get(earlier.route);
-    if (last?.present === present) return last.tally;
-    const byShard = new Map<number, Set<number>>();
-    for (const { shard, queues } of [...present.shards, ...earlier.route.shards])
-      for (const uid of queues)
-        if (metadata.queueByUid(uid) !== undefined) byShard.getOrInsertComputed(shard, () => new Set()).add(uid);
-    const shards = Array.from(byShard, ([shard, queues]) => ({ shard, queues: [...queues] }));
-    const tally = { ...earlier, route: { ...present, shards }, publishes: 0 };
-    this.#unions.set(earlier.route, { present, tally });
-    return tally;
-  }
+/** Removes the queues that were deleted meanwhile from a route. */
+function refreshed(published: PublishedRoute, metadata: MetadataView): RouteTally {
+  if (published.topologyVersion === metadata.topologyVersion) return published.tally;
+  const existing = (targets: Targets): Targets =>
+    targets
+      .map(({ shard, queues }) => ({ shard, queues: queues.filter((uid) => metadata.queueByUid(uid) !== undefined) }))
+      .filter(({ queues }) => queues.length > 0);
+  const { shards, broadcasts } = published.tally.route;
+  const route: Route = { shards: existing(shards), ...(broadcasts && { broadcasts: existing(broadcasts) }) };
+  published.topologyVersion = metadata.topologyVersion;
+  return (published.tally = { ...published.tally, route, publishes: 0 });
 }

@@ -263,7 +263,14 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
     this.#touched.length = 0;
     this.#current = undefined;
     if (this.#heldBytes > this.#options.assemblyBytesMax)
-      this.fail(new BrokerError('resource-error', 'too many bytes of unfinished messages', 'connection'), 0);
+      this.fail(
+        new BrokerError(
+          'resource-error',
+          'too many bytes of unfinished messages and open transactions (amqp.assembly.bytes.max)',
+          'connection',
+        ),
+        0,
+      );
   }
 
   broken(error: BrokerError): void {

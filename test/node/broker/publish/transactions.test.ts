@@ -3,7 +3,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { machineVersions } from '../../../../cluster/machine/versions.ts';
 import type { Method } from '../../../../node/amqp-wire/methods.ts';
+import { publicationOf } from '../../../../node/message/outgoing.ts';
 import { AmqpWorld, declareQueue, get, headers, type Speaker } from '../../../support/amqp-world.ts';
+import { BrokerClient, createBroker } from '../../../support/broker-client.ts';
 import { consume } from '../../doors/amqp/harness.ts';
 
 const select: Method = { kind: 'tx.select' };
@@ -188,10 +190,11 @@ describe('a transaction', () => {
   });
 });
 
+const method = (kind: string, fields: object) => ({ kind, ticket: 0, arguments: {}, ...fields }) as Method;
+const bind = (queue: string) => method('queue.bind', { queue, exchange: 'x', routingKey: 'key' });
+const unbind = (queue: string) => method('queue.unbind', { queue, exchange: 'x', routingKey: 'key' });
+
 describe.each(['direct', 'headers'])('a transaction whose %s exchange changes before the commit', (type) => {
-  const method = (kind: string, fields: object) => ({ kind, ticket: 0, arguments: {}, ...fields }) as Method;
-  const bind = (queue: string) => method('queue.bind', { queue, exchange: 'x', routingKey: 'key' });
-  const unbind = (queue: string) => method('queue.unbind', { queue, exchange: 'x', routingKey: 'key' });
   const declareExchange = method('exchange.declare', { exchange: 'x', type, durable: true });
   const deleteExchange = method('exchange.delete', { exchange: 'x' });
   const deleteA = method('queue.delete', { queue: 'a' });
@@ -199,8 +202,8 @@ describe.each(['direct', 'headers'])('a transaction whose %s exchange changes be
   test.each([
     ['reaches a queue that was unbound', [unbind('a')], [2, 0, 0]],
     ['reaches the queues of a deleted exchange', [deleteExchange], [2, 0, 0]],
-    ['reaches a queue that was bound', [bind('b')], [2, 2, 0]],
-    ['reaches the old and the new queue', [unbind('a'), bind('b')], [2, 2, 0]],
+    ['does not reach a further queue that was bound', [bind('b')], [2, 0, 0]],
+    ['reaches the old queue, and not the new one', [unbind('a'), bind('b')], [2, 0, 0]],
     ['reaches a queue once that was bound again', [unbind('a'), bind('a')], [2, 0, 0]],
     ['does not reach a new queue with the name of a deleted one', [deleteA, declareQueue('a'), bind('c')], [0, 0, 2]],
   ])('%s', async (_name, changes, expected) => {
@@ -218,7 +221,14 @@ describe.each(['direct', 'headers'])('a transaction whose %s exchange changes be
     await client.send(unbind('a'), bind('b'));
     await client.publish('x', 'key', 'after');
     expect(await client.send(commit)).toEqual([{ kind: 'tx.commit-ok' }]);
-    expect(await ready()).toEqual([1, 2, 0]);
+    expect(await ready()).toEqual([1, 1, 0]);
+  });
+
+  test('routes a message at the commit if it had no queue when it was published', async () => {
+    await client.send(declareExchange);
+    await client.publish('x', 'key', 'early');
+    expect(await client.send(bind('a'), commit)).toMatchObject([{}, { kind: 'tx.commit-ok' }]);
+    expect(await ready()).toEqual([1, 0, 0]);
   });
 
   test('returns a mandatory message whose only queue was deleted', async () => {
@@ -227,6 +237,42 @@ describe.each(['direct', 'headers'])('a transaction whose %s exchange changes be
     await other.send(deleteA);
     await client.send(commit);
     expect(client.messages()).toMatchObject([{ method: { kind: 'basic.return' }, body: 'returned' }]);
+  });
+});
+
+describe('the routes of a transaction', () => {
+  const declare = (type: string, table = {}) =>
+    method('exchange.declare', { exchange: 'x', type, durable: true, arguments: table });
+
+  test('store each message once if a hash exchange gets a further queue', async () => {
+    await client.send(declare('x-modulus-hash'), bind('a'), bind('b'));
+    for (let key = 0; key < 30; key++) await client.publish('x', `key ${key}`, 'body');
+    await client.send(bind('c'), commit);
+    expect((await ready()).reduce((sum, count) => sum + count)).toBe(30);
+  });
+
+  test('return a mandatory delayed message whose queue was unbound', async () => {
+    await client.send(declare('x-delayed-message', { 'x-delayed-type': 'direct' }), bind('a'));
+    await client.publish('x', 'key', 'returned', headers({ 'x-delay': 500 }), true);
+    await client.send(unbind('a'), commit);
+    expect(client.bodies()).toEqual(['returned']);
+  });
+
+  test('keep one copy of a route that many routing keys share', async () => {
+    const names = Array.from({ length: 20 }, (_, i) => `wide ${i}`);
+    const bindAll = (queue: string) => method('queue.bind', { queue, exchange: 'amq.topic', routingKey: '#' });
+    await client.send(...names.flatMap((name) => [declareQueue(name), bindAll(name)]));
+    const routes = new BrokerClient(
+      createBroker(world.cluster.node(1), world.cluster),
+      world.cluster,
+    ).channel.newTransactionRoutes();
+    const bytesAfter = (key: string) => {
+      const message = { properties: Buffer.alloc(2), body: [], bodyBytes: 0, traits: null };
+      routes.remember({ ...message, publication: publicationOf('amq.topic', key, false) });
+      return routes.bytes;
+    };
+    const first = bytesAfter('one');
+    expect([first > 0, bytesAfter('two')]).toEqual([true, first]);
   });
 });
 
