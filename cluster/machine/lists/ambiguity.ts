@@ -8,39 +8,58 @@ import { decidedFront, frontAfterPush } from './ends.ts';
 import type { Run } from './host.ts';
 import { spanOf } from './operations.ts';
 
-const usesIndexes = ([kind]: ListOperation): boolean => kind === 'range' || kind === 'trim';
+type ByIndex = Extract<ListOperation, { 0: 'range' | 'trim' }>;
+const usesIndexes = (operation: ListOperation): operation is ByIndex =>
+  operation[0] === 'range' || operation[0] === 'trim';
 
 /** Returns the note that rejects the whole transaction, with the key's index; or null. */
-export function ambiguityOf(
-  { store, queues }: Run,
-  operations: readonly ListOperation[],
-): readonly [ListNote, number] | null {
-  if (!store.bounds.readsKeepFrontOpen || !operations.some(usesIndexes)) return null;
-  /** By key: the fronts that earlier operations of the transaction will have decided. */
-  const fronts = new Map<number, number>();
-  /** The keys that the transaction has read since their fronts were decided. No publish can come between such a read and a trim. */
-  const read = new Set<number>();
+export function ambiguityOf(run: Run, operations: readonly ListOperation[]): readonly [ListNote, number] | null {
+  if (!run.store.bounds.readsKeepFrontOpen || !operations.some(usesIndexes)) return null;
+  /** By key: the front that an earlier operation of the transaction will have decided, and the last operation. */
+  const [fronts, previous] = [new Map<number, number>(), new Map<number, ListOperation>()];
   for (const operation of operations) {
-    const [kind, keys, first = 0, last = 0] = operation;
-    for (const [position, key] of keys.entries()) {
-      const queue = queues[key];
-      if (queue === undefined) continue;
-      const front = decidedFront(queue) || (fronts.get(key) ?? 0);
-      const pops = kind === 'pop' || (kind === 'move' && position === 0);
-      if (front === 0 && (pops || kind === 'push' || kind === 'pushIfThere' || kind === 'move')) {
-        fronts.set(key, pops ? first : frontAfterPush(queue, (kind === 'move' ? last : first) as ListEnd));
-        read.delete(key);
-      }
-      if (!usesIndexes(operation)) continue;
-      const [skipped, kept] = spanOf(queue.ready, first, last);
-      // A worker that pairs with LPUSH expects the oldest element on the right, and one that pairs with RPUSH expects the newest.
-      const usesRightEnd = kind === 'range' ? first < 0 : (first < 0 || last !== -1) && kept < queue.ready;
-      if (front === 0 && usesRightEnd && queue.ready > 1) return [ListNote.noEnds, key];
-      if (kind === 'range') read.add(key);
-      // `LTRIM key 1 0` empties a list without counting from either end.
-      if (front === 0 || !queue.isSharedList || read.has(key) || (first > last && last >= 0)) continue;
-      if (front === ListEnd.right ? skipped > 0 : skipped + kept < queue.ready) return [ListNote.trimsBack, key];
+    const key = operation[1][0]!;
+    const queue = run.queues[key];
+    if (queue !== undefined && usesIndexes(operation)) {
+      const front = decidedFront(queue) || fronts.get(key);
+      if (front === undefined) {
+        if (usesRightEnd(operation, queue.ready)) return [ListNote.noEnds, key];
+      } else if (queue.isSharedList && queue.ready > 0 && trimsUnreadBack(operation, front, previous.get(key)))
+        return [ListNote.trimsBack, key];
     }
+    for (const [decided, front] of frontsDecidedBy(run, operation)) fronts.getOrInsert(decided, front);
+    for (const used of operation[1]) previous.set(used, operation);
   }
   return null;
+}
+
+/** A worker that pairs with LPUSH expects the oldest element on the right, and one that pairs with RPUSH expects the newest. */
+function usesRightEnd([kind, , first, last]: ByIndex, length: number): boolean {
+  if (length < 2) return false;
+  return kind === 'range' ? first < 0 : (first < 0 || last !== -1) && spanOf(length, first, last)[1] < length;
+}
+
+/** True for a trim that can remove elements at the back, unless the transaction has just read them: no publish can come between. */
+function trimsUnreadBack([kind, , first, last]: ByIndex, front: number, previous: ListOperation | undefined): boolean {
+  // `LTRIM key 1 0` empties a list without counting from either end.
+  if (kind !== 'trim' || (first > last && last >= 0)) return false;
+  const [readFirst, readLast] = previous?.[0] === 'range' ? [previous[2], previous[3]] : [];
+  if (readFirst === 0 && readLast === -1) return false;
+  if (front === ListEnd.right) return first !== 0 && !(readFirst === 0 && first > 0 && readLast! >= first - 1);
+  return last !== -1 && !(readLast === -1 && last < 0 && readFirst! <= last + 1);
+}
+
+/** The keys whose fronts the operation decides if they are open, each with that front. */
+function frontsDecidedBy({ queues }: Run, operation: ListOperation): (readonly [key: number, front: number])[] {
+  const popped = (keys: readonly number[], end: ListEnd) =>
+    keys
+      .filter((key) => queues[key]?.ready)
+      .slice(0, 1)
+      .map((key) => [key, end] as const);
+  const pushed = (key: number, end: ListEnd) =>
+    queues[key] === undefined ? [] : [[key, frontAfterPush(queues[key], end)] as const];
+  const keys = operation[1];
+  if (operation[0] === 'push' || operation[0] === 'pushIfThere') return pushed(keys[0]!, operation[2]);
+  if (operation[0] === 'pop') return operation[3] === 0 ? [] : popped(keys, operation[2]);
+  return operation[0] === 'move' ? [...popped([keys[0]!], operation[2]), ...pushed(keys[1]!, operation[3])] : [];
 }

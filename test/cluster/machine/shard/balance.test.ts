@@ -111,7 +111,7 @@ describe('the balance of a queue', () => {
       script.send(me, [{ kind: 'list', json: JSON.stringify({ ...command, hashes: [], transactions }) }]);
     };
     script.publish(7, 6);
-    run(['pop', [0], ListEnd.left, 1], ['move', [0, 1], ListEnd.left, ListEnd.right], ['trim', [0], 3, 3]);
+    run(['pop', [0], ListEnd.left, 1], ['move', [0, 1], ListEnd.left, ListEnd.right], ['trim', [0], 3, -1]);
     script.send(me, [], [settle('accept', 1, 1, 99)]);
     expect(countsOf(script)).toEqual({ received: 6, present: 1, acknowledged: 1, moved: 1, removed_by_client: 3 });
     expect(countsOf(script, 8)).toEqual({ received: 1, present: 1 });

@@ -182,12 +182,16 @@ describe('a shared list', () => {
       expect(await client.all(trim, 'LLEN k')).toEqual([rejected, 2]);
     });
 
-    it('rejects a transaction that reverses the list between its read and its LTRIM', async () => {
+    it.each([
+      'MULTI;LRANGE k 0 1;RPOP k;LTRIM k 2 -1;EXEC',
+      'LPUSH k x;MULTI;LINDEX k 0;LTRIM k 2 -1;EXEC',
+      'MULTI;RPOP k 0;LTRIM k 0 1;EXEC',
+    ])('rejects %s, which would remove unread messages', async (commands) => {
       const { other, publish, client } = await begin({ nodes: 1 });
       await other.declare('k');
       await publish('k', ...'abcde');
-      await client.ask('MULTI', 'LRANGE k 0 1', 'RPOP k', 'LTRIM k 2 -1', 'EXEC');
-      expect(await client.ask('LLEN k')).toBe(5);
+      expect(await client.ask(...commands.split(';'))).toMatch(/^-(ERR|EXECABORT)/);
+      expect(await client.ask('LLEN k')).toBeGreaterThanOrEqual(5);
     });
 
     it('lets a transaction remove what it has read', async () => {
