@@ -1,11 +1,10 @@
 // Decides from a policy's `apply-to` and keys which kinds of objects the policy is meant for. No state.
 //
-// In RabbitMQ, a type of queues ignores a whole policy that has a key which the type does not support. Such a policy does not displace another policy
-// either. Warren follows this rule for streams: `max-length-bytes` limits a stream too, but always deletes its oldest records, whatever `overflow` says.
+// As in RabbitMQ, a type of queues ignores a whole policy that has a key which the type does not support. Such a policy does not displace another policy
+// either. This protects streams in particular: `max-length-bytes` limits a stream too, but always deletes its oldest records, whatever `overflow` says.
 //
-// Between classic and quorum queues, which are the same thing in Warren, the rule has two exceptions. Both types support `delivery-limit` and
-// `dead-letter-strategy`. And no queue ignores a policy with a dead-letter exchange, because the queue would then drop its dead letters.
-// `subjectsInRabbitMq` has no exceptions, so that the management API can reject or narrow a policy for which the difference matters.
+// Classic and quorum queues are the same thing in Warren, and the rule has two exceptions for them. A policy applies if its `apply-to` names the type.
+// It also applies if it has a dead-letter exchange, because a queue that ignored it would drop its dead letters.
 
 import { retryKeys } from '../machine/metadata/effective.ts';
 import type { PolicyRecord, PolicyTarget } from '../machine/metadata-types.ts';
@@ -16,9 +15,9 @@ type Scope = Pick<PolicyRecord, 'applyTo' | 'definition'>;
 
 const allSubjects: readonly PolicySubject[] = ['classic_queues', 'quorum_queues', 'streams', 'exchanges'];
 
-const isClassicHint = (key: string): boolean => /^(ha-|queue-mode$|queue-master-locator$)/.test(key);
-const isQuorumHint = (key: string): boolean => /^(max-in-memory-|target-group-size$)/.test(key);
-const isQuorumFeature = (key: string): boolean => key === 'delivery-limit' || key === 'dead-letter-strategy';
+const isClassicKey = (key: string): boolean => /^(ha-|queue-mode$|queue-master-locator$)/.test(key);
+const isQuorumKey = (key: string): boolean =>
+  /^(max-in-memory-|(target-group-size|delivery-limit|dead-letter-strategy)$)/.test(key);
 
 const keysOfAllQueues: ReadonlySet<string> = new Set([
   'message-ttl',
@@ -30,12 +29,7 @@ const keysOfAllQueues: ReadonlySet<string> = new Set([
   ...retryKeys,
 ]);
 
-const streamKeys: ReadonlySet<string> = new Set([
-  'max-age',
-  'stream-max-segment-size-bytes',
-  'stream-filter-size-bytes',
-  'initial-cluster-size',
-]);
+const streamKeys: ReadonlySet<string> = new Set(['max-age', 'stream-max-segment-size-bytes', 'initial-cluster-size']);
 
 /** Returns the first key of a policy's definition that only streams support. */
 export const streamOnlyKey = (definition: object): string | undefined =>
@@ -43,16 +37,13 @@ export const streamOnlyKey = (definition: object): string | undefined =>
 
 /** Returns the first key of a policy's definition that only queues support. */
 export const queueOnlyKey = (definition: object): string | undefined =>
-  Object.keys(definition).find(
-    (key) => keysOfAllQueues.has(key) || isClassicHint(key) || isQuorumHint(key) || isQuorumFeature(key),
-  );
+  Object.keys(definition).find((key) => keysOfAllQueues.has(key) || isClassicKey(key) || isQuorumKey(key));
 
 /** Returns the first key of a policy's definition for which RabbitMQ's objects of this kind ignore the policy. */
 export function unsupportedKey(subject: PolicySubject, definition: object): string | undefined {
   if (subject === 'exchanges') return undefined;
   if (subject === 'streams') return queueOnlyKey(definition);
-  const isOfOtherType =
-    subject === 'quorum_queues' ? isClassicHint : (key: string) => isQuorumHint(key) || isQuorumFeature(key);
+  const isOfOtherType = subject === 'quorum_queues' ? isClassicKey : isQuorumKey;
   return Object.keys(definition).find((key) => isOfOtherType(key) || streamKeys.has(key));
 }
 
@@ -67,11 +58,9 @@ export const subjectsInRabbitMq = ({ applyTo, definition }: Scope): PolicySubjec
 
 /** The kinds of objects to which Warren applies a policy. */
 export function subjectsOf({ applyTo, definition }: Scope): PolicySubject[] {
-  const deciding = Object.fromEntries(Object.entries(definition).filter(([key]) => !isQuorumFeature(key)));
-  return namedBy(applyTo).filter((subject) => {
-    if (subject === 'streams') return queueOnlyKey(definition) === undefined;
-    return 'dead-letter-exchange' in definition || unsupportedKey(subject, deciding) === undefined;
-  });
+  const isExempt = (subject: PolicySubject) =>
+    subject !== 'streams' && (applyTo === subject || 'dead-letter-exchange' in definition);
+  return namedBy(applyTo).filter((subject) => isExempt(subject) || unsupportedKey(subject, definition) === undefined);
 }
 
 /** Returns the `apply-to` with which Warren applies a policy as RabbitMQ does, or null if there is none. */

@@ -245,7 +245,6 @@ function contentOf(item: Item, field: string): unknown {
   const value = item[field];
   if (isBridge(item)) return bridgeContent(value);
   if (field === 'apply-to') return policyTarget(item);
-  if (item.component === 'operator_policy') return { ...Object(value), 'apply-to': policyTarget(Object(value)) };
   if (field === 'tags') return `${value}`.split(',').sort();
   if (field === 'default_queue_type')
     return /quorum|stream/.exec(`${value ?? Object(item.metadata)[field]}`)?.[0] ?? 'classic';

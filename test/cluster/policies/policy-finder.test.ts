@@ -59,7 +59,9 @@ describe('the keys of a policy', () => {
     [{ 'queue-mode': 'lazy', 'message-ttl': 5 }, 'tested', 'lower', 'lower'],
     [{ 'queue-mode': 'lazy', 'dead-letter-exchange': 'dead' }, 'tested', 'tested', 'lower'],
     [{ ...size, 'target-group-size': 3 }, 'lower', 'tested', 'lower'],
-    [{ 'delivery-limit': 5 }, 'tested', 'tested', 'lower'],
+    [{ 'delivery-limit': 5 }, 'lower', 'tested', 'lower'],
+    [{ 'delivery-limit': 5, 'dead-letter-exchange': 'dead' }, 'tested', 'tested', 'lower'],
+    [{ ...size, 'stream-filter-size-bytes': 32 }, 'tested', 'tested', 'tested'],
     [{ 'delayed-retry-min': 5 }, 'tested', 'tested', 'lower'],
     [{ 'max-age': '1D', 'dead-letter-exchange': 'dead' }, 'tested', 'tested', 'lower'],
     [{ 'max-age': '1D', 'message-ttl': 5 }, 'lower', 'lower', 'lower'],
@@ -83,6 +85,12 @@ describe('the keys of a policy', () => {
       expect(namesFor('streams')).toEqual([ofStream, ofStream]);
     },
   );
+});
+
+it('a policy that names a type of queues applies to that type, whatever its keys are', () => {
+  const bench = tenantsBench();
+  bench.run(setPolicy('p', { definition: { 'delivery-limit': 5 }, applyTo: 'classic_queues' }));
+  expect(new PolicyFinder(bench.machine.policies, '/').find('classic_queues', 'q').policy?.name).toBe('p');
 });
 
 describe('a declaration', () => {

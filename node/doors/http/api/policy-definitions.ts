@@ -87,7 +87,7 @@ export function queueKindProblem({
   if (queueKey !== undefined && (applyTo === 'streams' || streamKey !== undefined))
     return `policy '${name}' cannot apply to streams, because only queues support '${queueKey}'. Use one policy for queues and another for streams`;
   if ((applyTo === 'classic_queues' || applyTo === 'quorum_queues') && streamKey !== undefined)
-    return `policy '${name}' cannot apply to queues, because only streams support '${streamKey}'. Queues expire messages by 'message-ttl'`;
+    return `policy '${name}' cannot apply to queues, because only streams support '${streamKey}'. Remove that key${streamKey === 'max-age' ? ", and expire messages by 'message-ttl'" : ''}`;
   return null;
 }
 

@@ -13,13 +13,10 @@ export function differenceFromRabbitMq(policy: Policy): string | null {
   return `RabbitMQ ignores policy '${policy.name}' for ${type.replace('_', ' ')}, because it has '${key}'`;
 }
 
-/** Returns the error for a policy that would destroy unconsumed messages which RabbitMQ keeps, unless the policy names the type of its queues. */
+/** Returns the error for a policy that would delete queues which RabbitMQ keeps, unless the policy names their type. Other limits only dead-letter. */
 export function ambiguityProblem(policy: Policy): string | null {
   const { applyTo, definition } = policy;
-  const dropsHead = (definition.overflow ?? 'drop-head') === 'drop-head';
-  const removing = ['message-ttl', ...(dropsHead ? ['max-length', 'max-length-bytes'] : [])];
-  const key = ['expires', ...('dead-letter-exchange' in definition ? [] : removing)].find((one) => one in definition);
   const difference = differenceFromRabbitMq(policy);
-  if (key === undefined || difference === null || (applyTo !== 'all' && applyTo !== 'queues')) return null;
-  return `${difference}. Warren would apply it, and '${key}' would destroy their messages. Set apply-to to classic_queues or quorum_queues; a queue without x-queue-type is classic`;
+  if (!('expires' in definition) || difference === null || (applyTo !== 'all' && applyTo !== 'queues')) return null;
+  return `${difference}. Warren would apply it, and 'expires' would delete those queues. Set apply-to to classic_queues or quorum_queues; a queue without x-queue-type is classic`;
 }

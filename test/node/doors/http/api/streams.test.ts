@@ -193,7 +193,7 @@ describe('a policy', () => {
     [{ 'max-age': '1D', 'message-ttl': 5 }, 'all', "only queues support 'message-ttl'"],
     [{ 'max-length': 5 }, 'streams', "only queues support 'max-length'"],
     [{ 'max-age': '1D' }, 'quorum_queues', "only streams support 'max-age'"],
-    [{ 'stream-filter-size-bytes': 32 }, 'classic_queues', "only streams support 'stream-filter-size-bytes'"],
+    [{ 'initial-cluster-size': 3 }, 'classic_queues', "only streams support 'initial-cluster-size'"],
   ])(
     '%j for %s is rejected, and imported with a warning, because a key could not take effect',
     async (definition, target, reason) => {

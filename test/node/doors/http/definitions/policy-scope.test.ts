@@ -20,7 +20,7 @@ const policyOf = (definition: object, target: string) => ({
   'apply-to': target,
 });
 const put = (policy: object) => world.ask('PUT', '../../policies/%2F/p', policy);
-const storedTarget = async (path = 'policies') => (await world.ask('GET', `../../${path}/%2F/p`)).body['apply-to'];
+const storedTarget = async () => (await world.ask('GET', '../../policies/%2F/p')).body['apply-to'];
 const fileOf = (exporter: object, policy: object) => ({
   ...exporter,
   policies: [{ vhost: '/', name: 'p', ...policy }],
@@ -29,14 +29,13 @@ const importFile = (file: object) => world.ask('POST', '../../definitions', file
 const rabbitMq = { rabbit_version: '4.2.5', rabbitmq_version: '4.2.5', product_name: 'RabbitMQ' };
 
 test.each([
-  [{ 'delivery-limit': 5, 'message-ttl': 9 }, 'all', "classic queues, because it has 'delivery-limit'", 'message-ttl'],
-  [{ 'delivery-limit': 5, 'max-length': 9 }, 'queues', "classic queues, because it has 'delivery-limit'", 'max-length'],
-  [{ 'queue-mode': 'lazy', ...dead, expires: 9 }, 'all', "quorum queues, because it has 'queue-mode'", 'expires'],
-])('%j for %s is rejected unless it names a type of queues', async (definition, target, reason, key) => {
+  [{ 'delivery-limit': 5, ...dead, expires: 9 }, 'queues', "classic queues, because it has 'delivery-limit'"],
+  [{ 'queue-mode': 'lazy', ...dead, expires: 9 }, 'all', "quorum queues, because it has 'queue-mode'"],
+])('%j for %s is rejected unless it names a type of queues', async (definition, target, reason) => {
   const policy = policyOf(definition, target);
   for (const { status, body } of [await put(policy), await importFile(fileOf({}, policy))]) {
     expect([status, body.reason]).toEqual([400, expect.stringContaining(reason)]);
-    expect(body.reason).toContain(`'${key}' would destroy their messages`);
+    expect(body.reason).toContain("'expires' would delete those queues");
   }
   for (const type of ['classic_queues', 'quorum_queues']) {
     await put(policyOf(definition, type));
@@ -56,8 +55,8 @@ test.each([
 });
 
 test.each([
-  [{ 'delivery-limit': 5 }, 'all', 'quorum_queues'],
-  [{ 'delivery-limit': 5, 'message-ttl': 9 }, 'queues', 'quorum_queues'],
+  [{ 'delivery-limit': 5 }, 'all', 'all'],
+  [{ 'delivery-limit': 5, ...dead }, 'queues', 'quorum_queues'],
   [{ 'ha-mode': 'all', 'message-ttl': 9, ...dead }, 'all', 'classic_queues'],
   [{ 'ha-mode': 'all', 'message-ttl': 9 }, 'all', 'all'],
   [{ 'message-ttl': 9, ...dead }, 'queues', 'queues'],
@@ -70,17 +69,8 @@ test.each([
   expect(differentDefinitions(file, exported.body, undefined, '')).toEqual([]);
 });
 
-test("an operator policy in RabbitMQ's definitions is narrowed too", async () => {
-  const value = policyOf({ 'delivery-limit': 5, 'max-length': 9 }, 'queues');
-  const file = { ...rabbitMq, parameters: [{ vhost: '/', component: 'operator_policy', name: 'p', value }] };
-  await importFile(file);
-  expect(await storedTarget('operator-policies')).toBe('quorum_queues');
-  const exported = await world.ask('GET', '../../definitions');
-  expect(differentDefinitions(file, exported.body, undefined, '')).toEqual([]);
-});
-
 test.each([
-  [{ 'delivery-limit': 5, 'alternate-exchange': 'other' }, 'all'],
+  [{ 'delivery-limit': 5, ...dead, 'alternate-exchange': 'other' }, 'all'],
   [{ 'delivery-limit': 5, 'message-ttl': 9 }, 'classic_queues'],
 ])(
   "%j for %s in RabbitMQ's definitions is rejected, because no apply-to has the same effect",
