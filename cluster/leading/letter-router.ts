@@ -5,7 +5,7 @@
 
 import type { MessageView } from '../machine/message-view.ts';
 import type { Letter, LetterPolicy } from '../machine/messages/letters.ts';
-import type { Destination } from '../machine/messages/outbox.ts';
+import { type Destination, toSubscribers } from '../machine/messages/outbox.ts';
 import type { MetadataView, Route } from '../machine/metadata-types.ts';
 import { isInForce } from '../machine/versions.ts';
 import type { OutboxOptions } from '../options.ts';
@@ -93,6 +93,9 @@ export class LetterRouter {
       return [...(route?.shards ?? []), ...(route?.broadcasts ?? [])].map(({ shard, queues }) => [shard, queues]);
     // The node of a transaction broadcasts its messages itself.
     if (route !== undefined && !letter.isRetried && letter.kind !== 'relayed') broadcast(route, made);
+    const isOnlyBroadcast =
+      letter.kind === 'postponed' && !letter.isRetried && route?.broadcasts && route.shards.length === 0;
+    if (isOnlyBroadcast && isInForce('balances', this.#context.metadata.machineVersion)) return [toSubscribers];
     const { source, forbidden } = made;
     // A kept dead letter waits for its binding instead, and one that closes a cycle is dropped.
     const returns = source !== undefined && !letter.isKept && this.#openOf(route, letter, new Set()).length === 0;

@@ -104,7 +104,7 @@ groups:
           or increase(warren_messages_removed_total{group="volatile", reason=~"expired|dropped_at_limit|rejected"}[15m]) > 0
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value | humanize }} unconsumed messages were destroyed in 15 minutes ({{ $labels.reason }}). warren status names their queues, unless a stream or virtual host was deleted"
+          summary: "{{ $value | humanize }} unconsumed messages were destroyed in 15 minutes ({{ $labels.reason }}). warren status says where, unless a stream or virtual host was deleted"
       # A cluster that was never backed up has no such series.
       - alert: WarrenBackupOld
         expr: time() - max by (job) (warren_backup_last_timestamp_seconds) > 2 * 86400

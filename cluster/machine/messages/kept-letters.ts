@@ -85,13 +85,13 @@ export class KeptLetters {
   }
 
   /** Routes the oldest dead letter, which must be a kept one. The caller removes it afterwards. */
-  route(destinations: readonly Destination[]): void {
+  route(destinations: readonly Destination[], wasBroadcast: boolean): void {
     const { letters } = this.#store;
     const { index, ordinal, mark, bytes, heldFor } = letters;
     const letter = { index, ordinal, mark, bytes };
     const wasHeld = heldFor >= 0;
     const targets = targetsOf(destinations);
-    if (targets.length === 0) return this.#keepWithoutTarget(letter, heldFor);
+    if (targets.length === 0) return this.#keepWithoutTarget(letter, heldFor, wasBroadcast);
     // A dead letter that was held for a queue goes only there: the other targets have it, or it is held for them too.
     const own = targets.find(({ uid }) => uid === heldFor);
     if (own !== undefined) return this.#send(own, letter, true);
@@ -158,13 +158,14 @@ export class KeptLetters {
   }
 
   /** Keeps a dead letter without a target. `heldFor`: as in `Letters`. */
-  #keepWithoutTarget(letter: HeldLetter, heldFor: number): void {
+  #keepWithoutTarget(letter: HeldLetter, heldFor: number, wasBroadcast: boolean): void {
     const { letters } = this.#store;
     const { mark } = letter;
     const line = lineOf(0, policyOf(mark));
     const isOrphan = !this.#store.hasQueue(letters.terms(mark).uid);
-    const isUnroutable = heldFor < 0 && letters.terms(mark).kind === 'postponed';
-    if (isOrphan) this.#countRemoval(mark, isUnroutable ? Removal.rejected : this.#store.ledger.deletion);
+    const isJustDue = heldFor < 0 && letters.terms(mark).kind === 'postponed';
+    if (isJustDue) this.#countRemoval(mark, wasBroadcast ? Removal.moved : Removal.rejected);
+    else if (isOrphan) this.#countRemoval(mark, this.#store.ledger.deletion);
     const isGivenUp = letters.isPurged(mark) || isOrphan || this.#store.takeBack(letter);
     if (heldFor < 0) this.#store.underway(mark, letter.index, -1);
     if (heldFor === 0) this.#tried(line, letter, isGivenUp);

@@ -18,6 +18,8 @@ import { RowFifo } from './rows.ts';
 
 /** The queues of one group that get a dead letter. */
 export type Destination = readonly [group: number, uids: readonly number[]];
+/** The only destination of a delayed message that has no queue, but was sent to subscribers. It gets no row. Since machine version 36. */
+export const toSubscribers: Destination = [0, [0]];
 
 /** A message owed to queues of another group. */
 export interface OutboxRow {

@@ -17,7 +17,7 @@ import type { HeldLetter } from './held-letters.ts';
 import { type DepartureLedger, KeptLetters, type KeptLettersHost } from './kept-letters.ts';
 import { isKept, type LetterPolicy, type LetterReason, Letters, type Policy, spareMarkOf } from './letters.ts';
 import { LiveCounts } from './live.ts';
-import { type Destination, type DoneRow, Inbox, Outbox } from './outbox.ts';
+import { type Destination, type DoneRow, Inbox, Outbox, toSubscribers } from './outbox.ts';
 import { Parts } from './parts.ts';
 import { Postponed } from './postponed.ts';
 import { type Ticket, Tickets } from './tickets.ts';
@@ -163,7 +163,8 @@ export class MessageStore implements KeptLettersHost {
     letters.routedBy = Math.max(letters.routedBy, version);
     for (let i = letters.routed - first; i < routes.length; i++) {
       const { index, ordinal, mark } = letters;
-      let destinations = routes[i]!.filter(([group]) => !isGone(group));
+      const wasBroadcast = routes[i]![0]?.[0] === toSubscribers[0];
+      let destinations = wasBroadcast ? [] : routes[i]!.filter(([group]) => !isGone(group));
       const isFirstTry = letters.heldFor < 0;
       if (letters.terms(mark).kind === 'awaited') {
         // Queues in the memory of a node may be those of a dead one.
@@ -173,7 +174,7 @@ export class MessageStore implements KeptLettersHost {
       }
       if (letters.isAtMostOnce(mark))
         this.#host.ledger.removeRouted(letters.terms(mark), letters.reason(mark), destinations.length > 0);
-      if (isKept(mark)) this.kept.route(destinations);
+      if (isKept(mark)) this.kept.route(destinations, wasBroadcast);
       else this.#send(destinations, index, ordinal, mark);
       if (isFirstTry) this.awaited.change(index, ordinal, -1);
       letters.shift();

@@ -115,15 +115,16 @@ function findingOfLoss(loss: QueueLoss, vhost: string, metadata: Metadata): Find
   const { uid, name, firstAt, removed } = loss;
   const reasons = lossReasons.filter((reason) => removed[reason] > 0).sort((a, b) => removed[b] - removed[a]);
   const total = reasons.reduce((sum, reason) => sum + removed[reason], 0);
+  // Each shard counts for itself, and only one of equal findings is shown.
   if (uid === 0)
     return {
       severity: 'warning',
       kind: 'delayed-messages-dropped',
       object: { kind: 'cluster', name: 'exchanges', vhost },
       since: firstAt,
-      text: `Delayed-message exchanges in virtual host ${vhost} dropped ${count(total, 'message')}`,
-      cause: 'when their delay had ended, their exchange or queue had been deleted, or no queue was bound for them',
-      hint: 'keep each exchange of type x-delayed-message and its bindings until its messages are due, or give it an alternate exchange',
+      text: `Delayed-message exchanges in virtual host ${vhost} dropped at least ${count(total, 'message')}`,
+      cause: 'the messages had no queue when they were due, because a binding, a queue or their exchange was missing',
+      hint: 'keep each exchange of type x-delayed-message and its bindings until its messages are due',
     };
   return {
     severity: 'warning',

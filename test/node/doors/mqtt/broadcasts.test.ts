@@ -99,6 +99,10 @@ describe('broadcasts', () => {
     expect((await listener.heard()).sort()).toEqual(['t/dead m q1', 't/kept m q1']);
     await world.run(10_000);
     expect(await listener.heard()).toEqual(['t/late m q1']);
+    const losses = world.brokers.flatMap(
+      (broker) => broker?.cluster.ownQueues().flatMap((group) => group.losses()) ?? [],
+    );
+    expect(losses.filter(({ uid }) => uid === 0)).toEqual([]);
     // The subscriber is no queue for a dead letter that must reach one.
     expect(
       world.cluster
