@@ -20,7 +20,7 @@ export function ambiguityOf(run: Run, operations: readonly ListOperation[]): rea
   for (const operation of operations) {
     const key = operation[1][0]!;
     const queue = run.queues[key];
-    if (queue !== undefined && usesIndexes(operation)) {
+    if (queue !== undefined && usesIndexes(operation) && !empties(operation)) {
       const front = decidedFront(queue) || fronts.get(key);
       if (front === undefined) {
         if (usesRightEnd(operation, queue.ready)) return [ListNote.noEnds, key];
@@ -33,6 +33,9 @@ export function ambiguityOf(run: Run, operations: readonly ListOperation[]): rea
   return null;
 }
 
+/** `LTRIM key 1 0` empties a list without counting from either end. */
+const empties = ([kind, , first, last]: ByIndex): boolean => kind === 'trim' && first > last && last >= 0;
+
 /** A worker that pairs with LPUSH expects the oldest element on the right, and one that pairs with RPUSH expects the newest. */
 function usesRightEnd([kind, , first, last]: ByIndex, length: number): boolean {
   if (length < 2) return false;
@@ -41,8 +44,7 @@ function usesRightEnd([kind, , first, last]: ByIndex, length: number): boolean {
 
 /** True for a trim that can remove elements at the back, unless the transaction has just read them: no publish can come between. */
 function trimsUnreadBack([kind, , first, last]: ByIndex, front: number, previous: ListOperation | undefined): boolean {
-  // `LTRIM key 1 0` empties a list without counting from either end.
-  if (kind !== 'trim' || (first > last && last >= 0)) return false;
+  if (kind !== 'trim') return false;
   const [readFirst, readLast] = previous?.[0] === 'range' ? [previous[2], previous[3]] : [];
   if (readFirst === 0 && readLast === -1) return false;
   if (front === ListEnd.right) return first !== 0 && !(readFirst === 0 && first > 0 && readLast! >= first - 1);

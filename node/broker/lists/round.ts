@@ -262,7 +262,7 @@ const noEnds = (key: string): BrokerError =>
 const trimsBack = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
-    `LTRIM could remove the newest elements of the list '${key}', where other protocols add messages that you may not have read. Pop the elements, or put LRANGE and LTRIM into one MULTI`,
+    `LTRIM could remove the newest elements of the list '${key}', where other protocols add messages that you may not have read. Pop the elements, or send LTRIM directly after LRANGE in one MULTI, and count from the end that you read: LRANGE key 0 9 and LTRIM key 10 -1, or LRANGE key -10 -1 and LTRIM key 0 -11`,
   );
 const tooMuch =
   'nothing was done, because it would take too long: search long lists less often in one transaction, or consume a million returned or urgent messages by AMQP first';

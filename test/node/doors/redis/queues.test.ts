@@ -203,11 +203,11 @@ describe('a shared list', () => {
       expect(await client.ask('LRANGE k 0 -1')).toEqual(['a']);
     });
 
-    it('can be emptied by an LTRIM without a range', async () => {
+    it.each(['RPOP k', 'LINDEX k 0'])('can be emptied by an LTRIM without a range after %s', async (first) => {
       const { other, publish, client } = await begin({ nodes: 1 });
       await other.declare('k');
       await publish('k', ...'abc');
-      expect(await client.all('RPOP k', 'LTRIM k 1 0', 'LLEN k')).toEqual(['a', '+OK', 0]);
+      expect(await client.all(first, 'LTRIM k 1 0', 'LLEN k')).toEqual(['a', '+OK', 0]);
     });
 
     it('can be trimmed at its back again once only pushes have filled it', async () => {
