@@ -48,7 +48,7 @@ export const policies: Programs = {
     const policy = { pattern, definition: definitionOf(text), priority, 'apply-to': given.text('apply-to') ?? 'all' };
     await (await api()).ask(pathOf(kindOf(call), vhost, name), { method: 'PUT', body: policy });
     if (isJson) printer.json({ vhost, name, ...policy });
-    else printer.line(`policy '${name}' applies in virtual host '${vhost}'`);
+    else printer.line(`policy '${name}' is set in virtual host '${vhost}'`);
     return 0;
   },
 

@@ -97,7 +97,7 @@ function edit({ list, noun }: Kind, known: Policy | null, policies: Looked<Polic
       if (known === null) await checkAbsent(apiPath(list, vhost, name), `The ${noun} ${name}`);
       await put(apiPath(list, vhost, name), body);
       await policies.again();
-      return `The ${noun} ${name} is in force.`;
+      return `The ${noun} ${name} is saved.`;
     },
   });
 }
