@@ -87,7 +87,7 @@ export const amqpSettings = {
     256 * MiB,
     1 * KiB,
     4 * GiB,
-    'memory for messages of one connection that have not arrived whole; default: at least twice amqp.message.bytes.max',
+    'memory for messages of one connection that have not arrived whole, and for its open transactions; default: at least twice amqp.message.bytes.max',
   ),
   'amqp.assembly.total.bytes.max': bytes(
     256 * MiB,

@@ -28,7 +28,7 @@ export class TransactionRouter implements TransactionRoutes {
   readonly #atPublish = new Map<PublishRequest, PublishedRoute>();
   readonly #byDescription = new Map<string, PublishedRoute>();
   /** Saves the description for a message that takes the same route as the previous one. */
-  #last: { readonly tally: RouteTally; readonly route: PublishedRoute } | null = null;
+  #last: { readonly found: Route; readonly route: PublishedRoute } | null = null;
   /** The routes that selectors and headers exchanges have found in earlier attempts to commit. They stay, so that each attempt makes progress. */
   readonly #atCommit = new Map<PublishRequest, RouteTally>();
 
@@ -42,15 +42,17 @@ export class TransactionRouter implements TransactionRoutes {
     const { metadata } = broker.cluster;
     const tally = session.gate.isShut ? 'held' : this.#route(request);
     if (tally === 'held') return session.hold({ run: () => this.remember(request), refuse: () => false });
+    // The transaction keeps the publication, whose cache would hold a route for each routing key.
+    request.publication.route = null;
     if (tally instanceof BrokerError) return;
     if (isPostponed(targetsOf(metadata, session.vhost, request.publication, request.traits, tally.route))) return;
-    if (this.#last?.tally !== tally) {
+    if (this.#last?.found !== tally.route) {
       const description = JSON.stringify([request.publication.exchange, tally.route.shards, tally.route.broadcasts]);
       const route = this.#byDescription.getOrInsertComputed(description, () => {
         this.bytes += bytesPerCharacter * description.length;
         return { tally, topologyVersion: metadata.topologyVersion };
       });
-      this.#last = { tally, route };
+      this.#last = { found: tally.route, route };
     }
     this.#atPublish.set(request, this.#last.route);
   }
@@ -65,8 +67,10 @@ export class TransactionRouter implements TransactionRoutes {
       known === undefined
         ? this.#route(request, this.#atCommit)
         : (this.#channel.checkPublication(request.publication, request.traits?.moreKeys) ?? known);
-    const isExchangeDeleted = found instanceof BrokerError && found.code === 'not-found';
-    return isExchangeDeleted ? (earlier ?? found) : found;
+    if (found === 'held' || earlier === undefined) return found;
+    // The exchange may have been deleted, and the earlier route may still lead to subscribers without a queue.
+    if (found instanceof BrokerError) return found.code === 'not-found' ? earlier : found;
+    return found.route.shards.length === 0 && found.route.broadcasts === undefined ? earlier : found;
   }
 
   /** Finds the present route of a message. If that was expensive, stores the route in `expensive`. */

@@ -26,6 +26,9 @@ interface Transaction {
   readonly routes: TransactionRouter;
 }
 
+/** The copies of a transaction's messages, one for each queue. Each copy takes memory until it has arrived, so more could exhaust a node's memory. */
+const copiesMax = 16_000_000;
+
 /** `hold`: the session's gate is shut, and nothing was sent. */
 export function commit(
   channel: CommitContext,
@@ -52,11 +55,14 @@ export function commit(
   const tallies: RouteTally[] = [];
   const routed: RoutedPublish[] = [];
   const bytes = publishes.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0);
+  let copyCount = 0;
   for (const held of publishes) {
     const tally = routes.find(held);
     if (tally === 'held') return hold();
     if (tally instanceof BrokerError) return reply({ ok: false, error: tally });
     if (isTooLargeForStream(cluster, held, tally.route.shards)) return reply({ ok: false, error: tooLargeForStream() });
+    for (const { queues } of tally.route.shards) copyCount += queues.length;
+    if (copyCount > copiesMax) return reply({ ok: false, error: tooManyCopies() });
     const stop = channel.session.stopByAlarm(tally.route.shards, bytes);
     if (stop !== null) return stop === 'held' ? hold() : reply({ ok: false, error: stop });
     tallies.push(tally);
@@ -124,6 +130,9 @@ export function commit(
 
 const notCommitted = (reason: string): BrokerError =>
   new BrokerError('precondition-failed', `nothing was committed: ${reason}`);
+
+const tooManyCopies = (): BrokerError =>
+  notCommitted(`the queues would get more than ${copiesMax} copies of the messages: use smaller transactions`);
 
 const tooLargeForStream = (): BrokerError =>
   notCommitted(`a stream accepts messages of at most ${streamBounds.bodyBytesMax} bytes`);

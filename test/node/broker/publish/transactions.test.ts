@@ -1,6 +1,6 @@
 // Transactions, from the client's frames to the machines of several shards.
 
-import { beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { machineVersions } from '../../../../cluster/machine/versions.ts';
 import type { Method } from '../../../../node/amqp-wire/methods.ts';
 import { publicationOf } from '../../../../node/message/outgoing.ts';
@@ -258,6 +258,19 @@ describe('the routes of a transaction', () => {
     expect(client.bodies()).toEqual(['returned']);
   });
 
+  test('may have at most 16 million copies', async () => {
+    const names = Array.from({ length: 1_000 }, (_, i) => `wide ${i}`);
+    await client.send(declare('fanout'), ...names.flatMap((name) => [declareQueue(name), bind(name)]));
+    await world.run(30_000);
+    const { channel } = new BrokerClient(createBroker(world.cluster.node(1), world.cluster), world.cluster);
+    const publication = publicationOf('x', '', false);
+    const message = { publication, properties: Buffer.alloc(2), body: [], bodyBytes: 0, traits: null };
+    const reply = vi.fn();
+    channel.commit(new Array(16_001).fill(message), [], reply);
+    const detail = expect.stringMatching(/^nothing was committed: .*16000000 copies/);
+    expect(reply).toHaveBeenCalledWith({ ok: false, error: expect.objectContaining({ detail }) });
+  });
+
   test('keep one copy of a route that many routing keys share', async () => {
     const names = Array.from({ length: 20 }, (_, i) => `wide ${i}`);
     const bindAll = (queue: string) => method('queue.bind', { queue, exchange: 'amq.topic', routingKey: '#' });
@@ -268,7 +281,10 @@ describe('the routes of a transaction', () => {
     ).channel.newTransactionRoutes();
     const bytesAfter = (key: string) => {
       const message = { properties: Buffer.alloc(2), body: [], bodyBytes: 0, traits: null };
-      routes.remember({ ...message, publication: publicationOf('amq.topic', key, false) });
+      const publication = publicationOf('amq.topic', key, false);
+      routes.remember({ ...message, publication });
+      // The transaction keeps the publication, whose cache would hold another copy.
+      expect(publication.route).toBeNull();
       return routes.bytes;
     };
     const first = bytesAfter('one');
