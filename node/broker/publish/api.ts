@@ -1,13 +1,14 @@
 // What a protocol adapter and the broker tell each other about fan-outs and transactions. Types only.
 
+import type { BrokerError } from '../../base/errors.ts';
 import type { PublishRequest } from '../../message/types.ts';
 
 /** The routes that the messages of an open transaction had when they were published. */
 export interface TransactionRoutes {
   /** Approximate memory of the routes. */
   readonly bytes: number;
-  /** Routes a message that was just published. The commit must get the same request object. */
-  remember(request: PublishRequest): void;
+  /** Routes a message that was just published, or returns the error of `checkPublication`. The commit must get the same request object. */
+  remember(request: PublishRequest): BrokerError | null;
 }
 
 /** One form of the message. Its body is `head` and then `tail`. No bytes may ever change. */

@@ -13,54 +13,84 @@ import type { RouteTally } from '../tallies.ts';
 import { isPostponed, type Targets, targetsOf } from './publishing.ts';
 import { select } from './selection.ts';
 
-/** A route without the queues that were deleted up to `topologyVersion`. All messages for the same exchange and queues share it. */
+/** A route without the queues that were deleted up to `topologyVersion`. */
 interface PublishedRoute {
   tally: RouteTally;
   topologyVersion: number;
 }
 
-/** Memory of a route, and of its description, for each character of that description. */
+/** The estimated memory of a held message covers a route with this many queues. Larger routes are shared between messages, and counted. */
+const smallRouteQueuesMax = 8;
+/** Memory of a large route, and of its description, for each character of that description. */
 const bytesPerCharacter = 3;
 
 export class TransactionRouter implements TransactionRoutes {
   bytes = 0;
   readonly #channel: CommitContext;
   readonly #atPublish = new Map<PublishRequest, PublishedRoute>();
-  readonly #byDescription = new Map<string, PublishedRoute>();
-  /** Saves the description for a message that takes the same route as the previous one. */
+  /** The large routes, by their descriptions. */
+  readonly #shared = new Map<string, PublishedRoute>();
+  /** Saves the description for a message that takes the same large route as the previous one. */
   #last: { readonly found: Route; readonly route: PublishedRoute } | null = null;
   /** The routes that selectors and headers exchanges have found in earlier attempts to commit. They stay, so that each attempt makes progress. */
   readonly #atCommit = new Map<PublishRequest, RouteTally>();
+  /** The versions by which the first message was routed and permitted. While they stay, the commit need not check a routed message again. */
+  #checked: { readonly topology: number; readonly access: number } | null = null;
 
   constructor(channel: CommitContext) {
     this.#channel = channel;
   }
 
-  /** An error is left to the commit, which routes the message again. So is a message that its exchange routes only after a delay. */
-  remember(request: PublishRequest): void {
+  remember(request: PublishRequest): BrokerError | null {
+    // Routing has already checked the publication.
+    return this.#remember(request) ? null : this.#channel.checkPublication(request.publication);
+  }
+
+  /** False if the message has no route yet, or is left to the commit: after an error, or because its exchange routes it only after a delay. */
+  #remember(request: PublishRequest): boolean {
     const { session, broker } = this.#channel;
     const { metadata } = broker.cluster;
+    const { topologyVersion } = metadata;
+    const { publication, traits } = request;
     const tally = session.gate.isShut ? 'held' : this.#route(request);
-    if (tally === 'held') return session.hold({ run: () => this.remember(request), refuse: () => false });
-    // The transaction keeps the publication, whose cache would hold a route for each routing key.
-    request.publication.route = null;
-    if (tally instanceof BrokerError) return;
-    if (isPostponed(targetsOf(metadata, session.vhost, request.publication, request.traits, tally.route))) return;
-    if (this.#last?.found !== tally.route) {
-      const description = JSON.stringify([request.publication.exchange, tally.route.shards, tally.route.broadcasts]);
-      const route = this.#byDescription.getOrInsertComputed(description, () => {
-        this.bytes += bytesPerCharacter * description.length;
-        return { tally, topologyVersion: metadata.topologyVersion };
-      });
-      this.#last = { found: tally.route, route };
+    if (tally === 'held') {
+      session.hold({ run: () => void this.#remember(request), refuse: () => false });
+      return false;
     }
-    this.#atPublish.set(request, this.#last.route);
+    const isSmall = !(tally instanceof BrokerError) && isSmallRoute(tally.route);
+    // The transaction keeps the publication, whose cache would hold a large route for each routing key.
+    if (!isSmall) publication.route = null;
+    if (tally instanceof BrokerError) return false;
+    if (traits !== null && isPostponed(targetsOf(metadata, session.vhost, publication, traits, tally.route)))
+      return false;
+    this.#checked ??= { topology: topologyVersion, access: session.rights.version };
+    const route = { tally, topologyVersion };
+    this.#atPublish.set(request, isSmall ? route : this.#share(publication.exchange, route));
+    return true;
+  }
+
+  /** Returns an equal route that the transaction already has, or else this route. */
+  #share(exchange: string, given: PublishedRoute): PublishedRoute {
+    const found = given.tally.route;
+    if (this.#last?.found === found) return this.#last.route;
+    const description = JSON.stringify([exchange, found.shards, found.broadcasts]);
+    const route = this.#shared.getOrInsertComputed(description, () => {
+      this.bytes += bytesPerCharacter * description.length;
+      return given;
+    });
+    this.#last = { found, route };
+    return route;
   }
 
   /** Returns where a message goes at the commit. `held`: this turn has no time left for a route that is expensive to find. */
   find(request: PublishRequest): RouteTally | BrokerError | 'held' {
+    const { session, broker } = this.#channel;
+    const { metadata } = broker.cluster;
     const published = this.#atPublish.get(request);
-    const earlier = published && refreshed(published, this.#channel.broker.cluster.metadata);
+    const isUnchanged =
+      this.#checked?.topology === metadata.topologyVersion && this.#checked.access === session.rights.version;
+    if (published !== undefined && isUnchanged) return published.tally;
+    const earlier = published && refreshed(published, metadata);
     const known = earlier?.route.shards.length ? earlier : this.#atCommit.get(request);
     // Each attempt checks the permissions.
     const found =
@@ -87,6 +117,10 @@ export class TransactionRouter implements TransactionRoutes {
     return tally;
   }
 }
+
+/** A route that selectors have narrowed may come from a large one. */
+const isSmallRoute = ({ shards, isNarrowed }: Route): boolean =>
+  !isNarrowed && shards.reduce((sum, { queues }) => sum + queues.length, 0) <= smallRouteQueuesMax;
 
 /** Removes the queues that were deleted meanwhile from a route. */
 function refreshed(published: PublishedRoute, metadata: MetadataView): RouteTally {

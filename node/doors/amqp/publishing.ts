@@ -78,9 +78,8 @@ export class Publishing {
   }
 
   #hold(transaction: Transaction): void {
-    const error = this.#backend.checkPublication(this.#content.publication);
-    if (error === null) transaction.publish(this.#content);
-    else this.failed(error);
+    const error = transaction.publish(this.#content);
+    if (error !== null) this.failed(error);
     this.#content.reset();
   }
 

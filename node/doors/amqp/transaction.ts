@@ -3,6 +3,7 @@
 // PURE. State owned: copies of the publishes, their routes, and the delivery tags to settle, with their settlement. Invariant: a tag is here at most once, and
 // stays unsettled in its channel. So a rollback has nothing to restore, and the channel's prefetch counts the tag until the commit.
 
+import type { BrokerError } from '../../base/errors.ts';
 import type { BrokerChannel, PublishRequest, Settlement, TransactionRoutes } from '../../broker/api.ts';
 import type { DeliveryTags } from '../listener/delivery-tags.ts';
 
@@ -33,12 +34,14 @@ export class Transaction {
     return this.#settled.size;
   }
 
-  /** Copies the request, which its channel reuses. */
-  publish({ publication, properties, body, bodyBytes, traits }: PublishRequest): void {
+  /** Copies the request, which its channel reuses. Returns the reason if the message cannot be published. */
+  publish({ publication, properties, body, bodyBytes, traits }: PublishRequest): BrokerError | null {
     const kept = { publication, properties: Buffer.from(properties), body: [Buffer.concat(body)], bodyBytes, traits };
+    const error = this.#routes.remember(kept);
+    if (error !== null) return error;
     this.#publishes.push(kept);
-    this.#routes.remember(kept);
     this.#bytes += publishBytes + properties.length + bodyBytes;
+    return null;
   }
 
   /** Returns false if no such tag is unsettled. */

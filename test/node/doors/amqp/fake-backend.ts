@@ -349,7 +349,7 @@ export class FakeChannel implements BrokerChannel {
   }
 
   newTransactionRoutes() {
-    return { bytes: 0, remember() {} };
+    return { bytes: 0, remember: ({ publication }: PublishRequest) => this.checkPublication(publication) };
   }
 
   commit(publishes: readonly PublishRequest[], settlements: readonly HeldSettlement[], reply: Reply<void>): void {
