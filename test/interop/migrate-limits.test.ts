@@ -16,28 +16,26 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
   test.concurrent('moves nothing into a queue that has stricter limits here, until they are equal', async (context) => {
     const { fill, migrate, countThere, textsHere, http } = await prepare('stricter', context);
     const policy = (pattern: string, definition: object) => ({ pattern, 'apply-to': 'queues', definition });
-    // RabbitMQ ignores the first two, because classic queues have no delivery limit.
+    // Both brokers ignore this policy for classic queues, because of its delivery limit.
     const unfit = { 'max-length': 5, 'delivery-limit': 5 };
     await askApi(rabbit(), 'PUT', 'policies/stricter/unfit', policy('^ignored$', unfit));
-    await askApi(rabbit(), 'PUT', 'operator-policies/stricter/unfit', policy('^operated$', unfit));
     await askApi(rabbit(), 'PUT', 'operator-policies/stricter/fit', policy('^equal$', { 'max-length': 50 }));
     await askApi(http, 'PUT', 'vhosts/stricter', {});
     await askApi(http, 'PUT', 'policies/stricter/own', policy('^expiring$', { 'message-ttl': 1 }));
+    await askApi(http, 'PUT', 'operator-policies/stricter/short', policy('^operated$', { 'max-length': 5 }));
     const queues = ['ignored', 'operated', 'expiring', 'equal'];
     for (const queue of queues) await fill(queue, {}, numbers(20));
     await until(
       async () => 'effective_policy_definition' in (await askApi(rabbit(), 'GET', 'queues/stricter/equal')).value,
     );
     const { code, out } = await migrate(...shortTimeout).ended;
-    context
-      .expect([code, ...(await Promise.all(queues.map((queue) => countThere(queue))))])
-      .toEqual([1, 20, 20, 20, 0]);
+    context.expect([code, ...(await Promise.all(queues.map((queue) => countThere(queue))))]).toEqual([1, 0, 20, 20, 0]);
     context
       .expect(out)
-      .toMatch(/'ignored'.*max-length is 5 here, and not set there. Policies here: 'unfit'; there: none/);
+      .toMatch(/'operated'.*max-length is 5 here, and not set there. Policies here: 'short'; there: none/);
 
     for (const at of [rabbit(), http])
-      for (const path of ['policies/stricter/unfit', 'operator-policies/stricter/unfit', 'policies/stricter/own'])
+      for (const path of ['policies/stricter/unfit', 'operator-policies/stricter/short', 'policies/stricter/own'])
         await askApi(at, 'DELETE', path);
     context.expect(await migrate().ended).toMatchObject({ code: 0 });
     await askApi(rabbit(), 'PUT', 'policies/stricter/late', policy('.*', unfit));
@@ -117,7 +115,8 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const put = (at: string, name: string, pattern: string, definition: object) =>
       askApi(at, 'PUT', `policies/route/${name}`, { pattern, 'apply-to': 'queues', definition });
     await askApi(http, 'PUT', 'vhosts/route', {});
-    await put(http, 'poison', '^other', { 'delivery-limit': 2 });
+    const poison = { pattern: '^other', 'apply-to': 'classic_queues', definition: { 'delivery-limit': 2 } };
+    await askApi(http, 'PUT', 'policies/route/poison', poison);
     for (const queue of ['jobs', 'mails', 'other']) await fill(queue, {}, ['a', 'b']);
     const errors = context.expect.stringContaining("'other' in 'route' has a stricter delivery-limit here");
     context.expect(await migrate().ended).toMatchObject({ code: 0, errors });
@@ -167,7 +166,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     const { status } = await put(rabbit(), 'operator-policies/overflow/refuse', 0, { overflow: 'reject-publish' });
     if (status === 400) context.skip('this RabbitMQ has no overflow in operator policies');
     await askApi(http, 'PUT', 'vhosts/overflow', {});
-    await put(http, 'operator-policies/overflow/own', 5, { 'delivery-limit': 20 });
+    await put(http, 'operator-policies/overflow/own', 5, { 'max-length': 20 });
     await fill('jobs', {}, numbers(5));
     context.expect([(await migrate(...shortTimeout).ended).code, await countThere('jobs')]).toEqual([1, 5]);
   });
