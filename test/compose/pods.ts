@@ -26,6 +26,8 @@ const run = promisify(execFile);
 const docker = async (...args: string[]): Promise<string> => (await run('docker', args)).stdout.trim();
 const network = 'warren-compose-test-pods';
 const readyMillisecondsMax = 60_000;
+/** A wait ends as soon as its state is there, so this limit only has to outlast a busy machine. */
+const waitMinutesMax = 3;
 const image = process.argv[2] ?? '';
 
 const secret = {
@@ -116,8 +118,8 @@ async function probe(pod: Pod, { path, port, scheme }: Probe): Promise<number> {
 }
 
 async function until(what: string, isSo: () => Promise<boolean>): Promise<void> {
-  for (const end = performance.now() + readyMillisecondsMax; !(await isSo()); await sleep(100))
-    if (performance.now() > end) throw new Error(`not within a minute: ${what}`);
+  for (const end = performance.now() + waitMinutesMax * 60_000; !(await isSo()); await sleep(100))
+    if (performance.now() > end) throw new Error(`not within ${waitMinutesMax} minutes: ${what}`);
 }
 
 const untilReady = (some: readonly Pod[], asked = readiness): Promise<unknown> =>

@@ -695,15 +695,17 @@ test('the first import has the longer limit, and a restore continues after it', 
 
 test('a partition that a client has declared again joins its topic, and a limit that passes during the load is raised', async () => {
   const folder = newFolder();
-  await askApi(site.http, 'PUT', 'topics/%2F/slow', { partitions: 2, settings: { 'retention.ms': '4000' } });
+  // The record must still be within its limit when the second restore starts, also on a busy machine.
+  await askApi(site.http, 'PUT', 'topics/%2F/slow', { partitions: 2, settings: { 'retention.ms': '20000' } });
   await publish(site.amqp, 'slow-0', ['record'], 'stream');
+  const limitPassed = sleep(20_000, 'pass' as const);
   await succeed(site, `backup ${folder}`);
   const line = `restore ${folder} --topic slow --as slower --max-age forever`;
   expect((await warren(await wayWith((url) => (isLoad(url) ? { status: 400 } : 'pass')), line)).code).toBe(1);
   await askApi(site.http, 'DELETE', 'queues/%2F/slower-1');
-  const table = { 'x-queue-type': 'stream', 'x-max-age': '4s' };
+  const table = { 'x-queue-type': 'stream', 'x-max-age': '20s' };
   await askApi(site.http, 'PUT', 'queues/%2F/slower-1', { durable: true, arguments: table });
-  const { code, errors } = await warren(await wayWith((url) => sleep(isLoad(url) ? 4_000 : 0, 'pass' as const)), line);
+  const { code, errors } = await warren(await wayWith((url) => (isLoad(url) ? limitPassed : 'pass')), line);
   expect(code, errors).toBe(0);
   const { topics } = (await askApi(site.http, 'GET', 'definitions')).value;
   expect(topics).toContainEqual(expect.objectContaining({ name: 'slower', settings: { 'retention.ms': '-1' } }));
