@@ -15,7 +15,7 @@ import { select } from './selection.ts';
 
 /** A route without the queues that were deleted up to `topologyVersion`. */
 interface PublishedRoute {
-  tally: RouteTally;
+  routed: RouteTally;
   topologyVersion: number;
 }
 
@@ -52,26 +52,26 @@ export class TransactionRouter implements TransactionRoutes {
     const { metadata } = broker.cluster;
     const { topologyVersion } = metadata;
     const { publication, traits } = request;
-    const tally = session.gate.isShut ? 'held' : this.#route(request);
-    if (tally === 'held') {
+    const routed = session.gate.isShut ? 'held' : this.#route(request);
+    if (routed === 'held') {
       session.hold({ run: () => void this.#remember(request), refuse: () => false });
       return false;
     }
-    const isSmall = !(tally instanceof BrokerError) && isSmallRoute(tally.route);
+    const isSmall = !(routed instanceof BrokerError) && isSmallRoute(routed.route);
     // The transaction keeps the publication, whose cache would hold a large route for each routing key.
     if (!isSmall) publication.route = null;
-    if (tally instanceof BrokerError) return false;
-    if (traits !== null && isPostponed(targetsOf(metadata, session.vhost, publication, traits, tally.route)))
+    if (routed instanceof BrokerError) return false;
+    if (traits !== null && isPostponed(targetsOf(metadata, session.vhost, publication, traits, routed.route)))
       return false;
     this.#checked ??= { topology: topologyVersion, access: session.rights.version };
-    const route = { tally, topologyVersion };
+    const route = { routed, topologyVersion };
     this.#atPublish.set(request, isSmall ? route : this.#share(publication.exchange, route));
     return true;
   }
 
   /** Returns an equal route that the transaction already has, or else this route. */
   #share(exchange: string, given: PublishedRoute): PublishedRoute {
-    const found = given.tally.route;
+    const found = given.routed.route;
     if (this.#last?.found === found) return this.#last.route;
     const description = JSON.stringify([exchange, found.shards, found.broadcasts]);
     const route = this.#shared.getOrInsertComputed(description, () => {
@@ -89,7 +89,7 @@ export class TransactionRouter implements TransactionRoutes {
     const published = this.#atPublish.get(request);
     const isUnchanged =
       this.#checked?.topology === metadata.topologyVersion && this.#checked.access === session.rights.version;
-    if (published !== undefined && isUnchanged) return published.tally;
+    if (published !== undefined && isUnchanged) return published.routed;
     const earlier = published && refreshed(published, metadata);
     const known = earlier?.route.shards.length ? earlier : this.#atCommit.get(request);
     // Each attempt checks the permissions.
@@ -112,9 +112,9 @@ export class TransactionRouter implements TransactionRoutes {
     const unselected = this.#channel.wholeRoute(publication, properties, traits);
     if (unselected instanceof BrokerError) return unselected;
     if (!usesHeaders && unselected.route.selective !== undefined && session.waitsForTurn()) return 'held';
-    const tally = select(session, unselected, properties);
-    if (!(tally instanceof BrokerError) && (usesHeaders || tally !== unselected)) expensive?.set(request, tally);
-    return tally;
+    const routed = select(session, unselected, properties);
+    if (!(routed instanceof BrokerError) && (usesHeaders || routed !== unselected)) expensive?.set(request, routed);
+    return routed;
   }
 }
 
@@ -124,13 +124,13 @@ const isSmallRoute = ({ shards, isNarrowed }: Route): boolean =>
 
 /** Removes the queues that were deleted meanwhile from a route. */
 function refreshed(published: PublishedRoute, metadata: MetadataView): RouteTally {
-  if (published.topologyVersion === metadata.topologyVersion) return published.tally;
+  if (published.topologyVersion === metadata.topologyVersion) return published.routed;
   const existing = (targets: Targets): Targets =>
     targets
       .map(({ shard, queues }) => ({ shard, queues: queues.filter((uid) => metadata.queueByUid(uid) !== undefined) }))
       .filter(({ queues }) => queues.length > 0);
-  const { shards, broadcasts } = published.tally.route;
+  const { shards, broadcasts } = published.routed.route;
   const route: Route = { shards: existing(shards), ...(broadcasts && { broadcasts: existing(broadcasts) }) };
   published.topologyVersion = metadata.topologyVersion;
-  return (published.tally = { ...published.tally, route, publishes: 0 });
+  return (published.routed = { ...published.routed, route, publishes: 0 });
 }
