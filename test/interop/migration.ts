@@ -65,11 +65,14 @@ export async function drain(url: string, queue: string): Promise<readonly Buffer
   const channel = await connection.createChannel();
   const { messageCount } = await channel.checkQueue(queue);
   const bodies: Buffer[] = [];
-  if (messageCount > 0)
-    await new Promise<void>((resolve, reject) => {
-      const take = (content: Buffer) => bodies.push(content) === messageCount && resolve();
-      channel.consume(queue, (message) => take(message!.content), { noAck: true }).catch(reject);
-    });
+  if (messageCount > 0) {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const take = (content: Buffer) => bodies.push(content) === messageCount && resolve();
+    const { consumerTag } = await channel.consume(queue, (message) => take(message!.content), { noAck: true });
+    await promise;
+    // A shovel may be adding messages. A client drops the deliveries that arrive while it closes, but not those before the reply to a cancel.
+    await channel.cancel(consumerTag);
+  }
   await connection.close();
   return bodies;
 }
