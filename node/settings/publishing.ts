@@ -31,7 +31,7 @@ export const publishingSettings = {
     500,
     0,
     60_000,
-    'how long a new subscription, and the subscriber count of a Redis PUBLISH, wait for a process that does not answer',
+    'how long a new subscription waits for a process that does not answer',
   ),
   'broadcast.backlog.max': integer(
     100_000,

@@ -1,14 +1,14 @@
 // How many subscriptions get a message of a channel, in all processes. They are asked while the message is on its way, once for all messages of a turn.
 //
-// State owned: the channels that wait for a question, by virtual host; the processes that are silent.
+// State owned: the channels that wait for a question, by virtual host.
 
-import type { Route } from '../../../cluster/index.ts';
+import type { Answers, Route } from '../../../cluster/index.ts';
 import type { BrokerContext } from '../context.ts';
 import { type Answer, type Census, keysThatFit } from './census.ts';
 
 /** Open questions about one virtual host. */
 const questionsMax = 8;
-/** A process has this long for its answer, even if publishers are not to wait for its pipe. */
+/** The shortest timeout of a first request, whatever `broadcast.wait.milliseconds` says. */
 const answerMillisecondsMin = 100;
 
 /** `isWhole`: every process has answered. */
@@ -25,15 +25,13 @@ export class Audiences {
   readonly #broker: BrokerContext;
   readonly #census: Census;
   readonly #asking = new Map<number, Asking>();
-  /** Processes that have not answered in time. No count waits for them until they do. */
-  readonly #silent = new Set<number>();
 
   constructor(broker: BrokerContext, census: Census) {
     this.#broker = broker;
     this.#census = census;
   }
 
-  /** `key`: the kind and the name of the channel. A process that does not answer counts as 0. */
+  /** `key`: the kind and the name of the channel. A process that cannot be reached counts as 0. */
   count(vhost: number, hubs: Route['shards'], key: string, done: Counted): void {
     const asking = this.#asking.get(vhost) ?? { hubs, waiting: new Map(), questions: 0 };
     this.#asking.set(vhost, asking);
@@ -53,11 +51,8 @@ export class Audiences {
     for (const key of keys) asking.waiting.delete(key);
     asking.questions++;
     const all = this.#census.processesOf(asking.hubs);
-    const nodes = all.filter((node) => !this.#silent.has(node));
-    const { answers, missing } = await this.#census.ask(vhost, nodes, { kind: 'audiences', keys }, this.#milliseconds);
+    const answers = await this.#collect(vhost, asking.hubs, all, keys);
     asking.questions--;
-    for (const { node, reason } of missing)
-      if (reason === 'slow' && !this.#silent.has(node)) void this.#await(vhost, node);
     const told = answers.map(({ value }) => value as Answer);
     const known = Math.min(keys.length, ...told.map(({ values, isWhole }) => (isWhole ? keys.length : values.length)));
     for (const [at, key] of keys.entries())
@@ -69,14 +64,17 @@ export class Audiences {
     }
   }
 
-  get #milliseconds(): number {
-    return Math.max(answerMillisecondsMin, this.#broker.options.broadcastMilliseconds);
-  }
-
-  async #await(vhost: number, node: number): Promise<void> {
-    this.#silent.add(node);
-    const ask = () => this.#census.ask(vhost, [node], { kind: 'counts', keys: [] }, this.#milliseconds);
-    while ((await ask()).missing[0]?.reason === 'slow');
-    this.#silent.delete(node);
+  /** A slow process still delivers the message, and the confirm waits for that. So the request is repeated until the process answers or is fenced. */
+  async #collect(vhost: number, hubs: Route['shards'], all: number[], keys: string[]): Promise<Answers['answers']> {
+    const collected = [];
+    let milliseconds = Math.max(answerMillisecondsMin, this.#broker.options.broadcastMilliseconds);
+    for (let nodes = all; nodes.length > 0; milliseconds *= 2) {
+      const { answers, missing } = await this.#census.ask(vhost, nodes, { kind: 'audiences', keys }, milliseconds);
+      collected.push(...answers);
+      nodes = missing.flatMap(({ node, reason }) =>
+        reason === 'slow' && this.#census.processesOf(hubs).includes(node) ? node : [],
+      );
+    }
+    return collected;
   }
 }

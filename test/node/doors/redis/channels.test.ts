@@ -638,7 +638,7 @@ describe('counts', () => {
     expect(await heard(world, stays)).toEqual(numbers(50));
   });
 
-  it('of PUBLISH have a silent node again when it answers, and the reply waits for that node', async () => {
+  it('of PUBLISH include the subscribers of a node that answers late', async () => {
     const world = await RedisWorld.start({ broker: { broadcastMilliseconds: 100 } });
     const listener = await subscriber(world, 3, 'SUBSCRIBE c');
     const client = await subscriber(world, 1, 'PING');
@@ -647,9 +647,7 @@ describe('counts', () => {
     await world.run(900);
     expect(client.replies).toEqual([]);
     world.cluster.resume(3);
-    await client.take();
-    expect(await heard(world, listener)).toEqual(['late']);
-    await world.run(1_000);
+    expect([await client.take(), await heard(world, listener)]).toEqual([[1], ['late']]);
     expect(await client.ask('PUBLISH c x')).toBe(1);
   });
 
