@@ -13,10 +13,16 @@ export function differenceFromRabbitMq(policy: Policy): string | null {
   return `RabbitMQ ignores policy '${policy.name}' for ${type.replace('_', ' ')}, because it has '${key}'`;
 }
 
-/** Returns the error for a policy that would delete queues which RabbitMQ keeps, unless the policy names their type. Other limits only dead-letter. */
+/** Returns the first key of a definition that removes messages which no consumer has received. */
+function removingKey(definition: Policy['definition']): string | undefined {
+  const limits = (definition.overflow ?? 'drop-head') === 'drop-head' ? ['max-length', 'max-length-bytes'] : [];
+  return ['expires', 'message-ttl', ...limits].find((key) => key in definition);
+}
+
+/** Returns the error for a policy that would remove messages which RabbitMQ keeps, unless the policy names the type of their queues. */
 export function ambiguityProblem(policy: Policy): string | null {
   const { applyTo, definition } = policy;
-  const difference = differenceFromRabbitMq(policy);
-  if (!('expires' in definition) || difference === null || (applyTo !== 'all' && applyTo !== 'queues')) return null;
-  return `${difference}. Warren would apply it, and 'expires' would delete those queues. Set apply-to to classic_queues or quorum_queues; a queue without x-queue-type is classic`;
+  const [difference, key] = [differenceFromRabbitMq(policy), removingKey(definition)];
+  if (key === undefined || difference === null || (applyTo !== 'all' && applyTo !== 'queues')) return null;
+  return `${difference}. Warren would apply it, and '${key}' would remove messages from those queues. Set apply-to to classic_queues or quorum_queues; a queue without x-queue-type is classic`;
 }

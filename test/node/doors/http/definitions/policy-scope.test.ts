@@ -30,12 +30,15 @@ const rabbitMq = { rabbit_version: '4.2.5', rabbitmq_version: '4.2.5', product_n
 
 test.each([
   [{ 'delivery-limit': 5, ...dead, expires: 9 }, 'queues', "classic queues, because it has 'delivery-limit'"],
+  [{ 'delivery-limit': 5, ...dead, 'message-ttl': 9 }, 'queues', 'classic queues'],
+  [{ 'ha-mode': 'all', ...dead, 'max-length': 9 }, 'all', 'quorum queues'],
+  [{ 'ha-mode': 'all', ...dead, overflow: 'drop-head', 'max-length-bytes': 9 }, 'all', 'quorum queues'],
   [{ 'queue-mode': 'lazy', ...dead, expires: 9 }, 'all', "quorum queues, because it has 'queue-mode'"],
 ])('%j for %s is rejected unless it names a type of queues', async (definition, target, reason) => {
   const policy = policyOf(definition, target);
   for (const { status, body } of [await put(policy), await importFile(fileOf({}, policy))]) {
     expect([status, body.reason]).toEqual([400, expect.stringContaining(reason)]);
-    expect(body.reason).toContain("'expires' would delete those queues");
+    expect(body.reason).toContain(`'${Object.keys(definition).at(-1)}' would remove messages`);
   }
   for (const type of ['classic_queues', 'quorum_queues']) {
     await put(policyOf(definition, type));
@@ -47,7 +50,8 @@ test.each([
 
 test.each([
   { 'delivery-limit': 5 },
-  { 'delivery-limit': 5, 'message-ttl': 9, ...dead },
+  { 'delivery-limit': 5, ...dead },
+  { 'delivery-limit': 5, 'max-length': 9, overflow: 'reject-publish', ...dead },
   { 'delivery-limit': 5, 'max-length': 9, overflow: 'reject-publish' },
   { 'ha-mode': 'all', 'message-ttl': 9 },
 ])('%j is accepted for all queues', async (definition) => {
