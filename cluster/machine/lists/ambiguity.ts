@@ -1,4 +1,4 @@
-// Finds operations by index that could make a worker remove messages of other protocols which it has not read. PURE, without state.
+// Finds operations that could make a worker remove messages of other protocols which it has not read. PURE, without state.
 //
 // In Redis, the producer chooses the end at which it pushes. A publish of another protocol names no end, so the list's users decide where it goes
 // (`ends.ts`), and their decision can be the opposite of what one worker expects.
@@ -12,16 +12,28 @@ type ByIndex = Extract<ListOperation, { 0: 'range' | 'trim' }>;
 const usesIndexes = (operation: ListOperation): operation is ByIndex =>
   operation[0] === 'range' || operation[0] === 'trim';
 
+/** The end from which the operation takes elements; 0 if it takes none. */
+const poppedEnd = (operation: ListOperation): number =>
+  operation[0] === 'move' || (operation[0] === 'pop' && operation[3] !== 0) ? operation[2] : 0;
+
+/** The operation's first key. A pop skips empty lists; -1 if all of them are empty. */
+const sourceOf = ({ queues }: Run, [kind, keys]: ListOperation): number =>
+  (kind === 'pop' ? keys.find((key) => queues[key]?.ready) : keys[0]) ?? -1;
+
 /** Returns the note that rejects the whole transaction, with the key's index; or null. */
 export function ambiguityOf(run: Run, operations: readonly ListOperation[]): readonly [ListNote, number] | null {
-  if (!run.store.bounds.readsKeepFrontOpen || !operations.some(usesIndexes)) return null;
+  const popsAfterRead = (operation: ListOperation) =>
+    poppedEnd(operation) === ListEnd.left && run.queues[sourceOf(run, operation)]?.isReadUndecided === true;
+  if (!run.store.bounds.readsKeepFrontOpen || !(operations.some(usesIndexes) || operations.some(popsAfterRead)))
+    return null;
   /** By key: the front that an earlier operation of the transaction will have decided, and the last operation. */
   const [fronts, previous] = [new Map<number, number>(), new Map<number, ListOperation>()];
   for (const operation of operations) {
-    const key = operation[1][0]!;
+    const key = sourceOf(run, operation);
     const queue = run.queues[key];
+    const front = (queue && decidedFront(queue)) || fronts.get(key);
+    if (front === ListEnd.right && popsAfterRead(operation) && queue!.ready > 1) return [ListNote.reversed, key];
     if (queue !== undefined && usesIndexes(operation) && !empties(operation)) {
-      const front = decidedFront(queue) || fronts.get(key);
       if (front === undefined) {
         if (usesRightEnd(operation, queue.ready)) return [ListNote.noEnds, key];
       } else if (queue.isSharedList && queue.ready > 0 && trimsUnreadBack(operation, front, previous.get(key)))
@@ -52,16 +64,12 @@ function trimsUnreadBack([kind, , first, last]: ByIndex, front: number, previous
 }
 
 /** The keys whose fronts the operation decides if they are open, each with that front. */
-function frontsDecidedBy({ queues }: Run, operation: ListOperation): (readonly [key: number, front: number])[] {
-  const popped = (keys: readonly number[], end: ListEnd) =>
-    keys
-      .filter((key) => queues[key]?.ready)
-      .slice(0, 1)
-      .map((key) => [key, end] as const);
-  const pushed = (key: number, end: ListEnd) =>
-    queues[key] === undefined ? [] : [[key, frontAfterPush(queues[key], end)] as const];
-  const keys = operation[1];
-  if (operation[0] === 'push' || operation[0] === 'pushIfThere') return pushed(keys[0]!, operation[2]);
-  if (operation[0] === 'pop') return operation[3] === 0 ? [] : popped(keys, operation[2]);
-  return operation[0] === 'move' ? [...popped([keys[0]!], operation[2]), ...pushed(keys[1]!, operation[3])] : [];
+function frontsDecidedBy(run: Run, operation: ListOperation): (readonly [key: number, front: number])[] {
+  const { queues } = run;
+  const [source, end] = [sourceOf(run, operation), poppedEnd(operation)];
+  const pushed = (key: number, at: ListEnd) =>
+    queues[key] === undefined ? [] : [[key, frontAfterPush(queues[key], at)] as const];
+  if (operation[0] === 'push' || operation[0] === 'pushIfThere') return pushed(source, operation[2]);
+  const popped = end !== 0 && queues[source]?.ready ? [[source, end] as const] : [];
+  return operation[0] === 'move' ? [...popped, ...pushed(operation[1][1]!, operation[3])] : popped;
 }

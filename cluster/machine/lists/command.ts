@@ -135,6 +135,8 @@ export const ListNote = {
   noEnds: 18,
   /** For a whole transaction, as `unfit`: a trim would remove the newest elements of a list that other protocols also fill. */
   trimsBack: 19,
+  /** For a whole transaction, as `unfit`: a pop would take from the left of a list that has been reversed since a read. Reported once per reversal. */
+  reversed: 20,
 } as const;
 export type ListNote = (typeof ListNote)[keyof typeof ListNote];
 

@@ -49,6 +49,7 @@ const isFront = (queue: Queue, end: ListEnd): boolean =>
 export function readsFromFront({ bounds }: ListHost, queue: Queue, end: ListEnd): boolean {
   if (!bounds.readsKeepFrontOpen) return isFront(queue, end);
   queue.frontEnd ||= undecidedFront;
+  queue.isReadUndecided ||= queue.frontEnd === undecidedFront;
   return (decidedFront(queue) || ListEnd.left) === end;
 }
 
@@ -130,7 +131,8 @@ export function pushNew(store: ListHost, queue: Queue, element: Element, end: Li
   if (queue.isAbandoned) store.cancelAutoDelete(queue);
   queue.bytes += bytes;
   if (queue.ready + queue.reserved === 0) {
-    queue.frontEnd = queue.usualFrontEnd = 0;
+    queue.reopenFront();
+    queue.usualFrontEnd = 0;
     queue.isSharedList = false;
   }
   decideFront(queue, frontAfterPush(queue, end));

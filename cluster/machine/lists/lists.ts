@@ -99,6 +99,8 @@ export class Lists {
         client.answers.note(note, number);
         for (const element of elements) copy(run, element);
         if (endsCommand(note)) return;
+        // Otherwise one read by a monitor would stop a worker that only pops from the left.
+        if (note === ListNote.reversed) run.queues[number!]!.isReadUndecided = false;
         if (operations[0]![0] === 'check') this.clients.unwatch(client);
         store.debt.addElements(client.values.cut(true, valuesIn(operations)));
       } else if (waits && at === transactions.length - 1 && !hasElement(run, operations[0]!)) {

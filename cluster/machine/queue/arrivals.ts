@@ -90,7 +90,7 @@ export class Arrivals {
       this.#host.expiry.updateDue(queue);
       return true;
     }
-    if (queue.frontEnd !== 0 && queue.ready + queue.reserved === 0) queue.frontEnd = 0;
+    if (queue.frontEnd !== 0 && queue.ready + queue.reserved === 0) queue.reopenFront();
     const isGoneAtOnce = queue.terms.messageTtl === 0 || (expires && expiration === 0);
     const consumer = queue.nextForNew(group) ?? (isGoneAtOnce ? null : this.#reserveFor(queue, rank, group));
     if (consumer !== null) {

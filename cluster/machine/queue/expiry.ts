@@ -293,7 +293,7 @@ export class Expiry {
 
   /** Delayed messages whose time has come are ready from now on. False if there are more than this entry may return to the queue. */
   #makeReady(queue: Queue, delays: Delays): boolean {
-    if (queue.ready + queue.reserved === 0) queue.frontEnd = 0;
+    if (queue.ready + queue.reserved === 0) queue.reopenFront();
     const due = delays.advance(this.#store.entry, this.now);
     if (queue.selecting?.expects(due))
       for (const { index, ordinal } of delays.lastDue(due)) queue.noteReady(index, ordinal);

@@ -220,6 +220,8 @@ export class Queue {
   usualFrontEnd = 0;
   /** True if `list` has got messages of other protocols since a push last found the queue empty. */
   isSharedList = false;
+  /** True if a client has read the list with its oldest element on the left, and may not know which front was decided afterwards. */
+  isReadUndecided = false;
   /** Messages of other priorities than the usual one, which `fifo` and `returned` hold; null if there are none. */
   ranks: Ranks | null = null;
   /** Returned messages of the usual priority. Created when the first one returns. */
@@ -539,6 +541,12 @@ export class Queue {
       this.returned ??= new Returned();
       this.returned.push(index, ordinal, bytes, history, standing);
     } else (this.ranks ?? this.addRanks()).giveBack(priority, index, ordinal, bytes, history, standing);
+  }
+
+  /** The queue is empty, so the next push or pop decides its front again. */
+  reopenFront(): void {
+    this.frontEnd = 0;
+    this.isReadUndecided = false;
   }
 
   /** Call this when a message becomes ready otherwise than by `push`: selectors may have passed its place. */

@@ -47,6 +47,8 @@ const QueueFlag = {
 const listPlacesBit = 128;
 /** In the same byte: `Queue.isSharedList`. */
 const sharedListBit = 64;
+/** In the same byte: `Queue.isReadUndecided`. */
+const readUndecidedBit = 32;
 const ConsumerRole = { exclusive: 1, single: 2, selects: 4 } as const;
 /** A piece may exceed the requested size, mostly by at most this much: as much as is written in one step. */
 const pieceSlackBytes = 16 * 1024;
@@ -291,10 +293,15 @@ function captureQueue(sections: Sections, queue: Queue, bounds: StoreBounds): vo
 
 function captureList(
   sections: Sections,
-  { idleAt, frontEnd, usualFrontEnd, isSharedList, list, listPlaces }: Queue,
+  { idleAt, frontEnd, usualFrontEnd, isSharedList, isReadUndecided, list, listPlaces }: Queue,
 ): void {
   sections.bytes.u64(idleAt);
-  sections.bytes.u8(frontEnd | (listPlaces === null ? 0 : listPlacesBit) | (isSharedList ? sharedListBit : 0));
+  sections.bytes.u8(
+    frontEnd |
+      (listPlaces === null ? 0 : listPlacesBit) |
+      (isSharedList ? sharedListBit : 0) |
+      (isReadUndecided ? readUndecidedBit : 0),
+  );
   sections.bytes.u8(usualFrontEnd);
   (list ?? new Elements()).capture(sections);
   listPlaces?.capture(sections);
@@ -392,7 +399,8 @@ function* restoreList(reader: ByteReader, store: QueueStore, queue: Queue): Step
   const list = new Elements();
   queue.idleAt = reader.u64();
   const front = reader.u8();
-  queue.frontEnd = front & ~(listPlacesBit | sharedListBit);
+  queue.frontEnd = front & ~(listPlacesBit | sharedListBit | readUndecidedBit);
+  queue.isReadUndecided = (front & readUndecidedBit) !== 0;
   queue.isSharedList = (front & sharedListBit) !== 0;
   queue.usualFrontEnd = reader.u8();
   yield* list.restore(reader, store.messages.live);

@@ -217,6 +217,7 @@ export class Round {
     else if (note === ListNote.unfit) this.#answerAll(wrongType(keys[value]!, unfit));
     else if (note === ListNote.noEnds) this.#answerAll(noEnds(keys[value]!));
     else if (note === ListNote.trimsBack) this.#answerAll(trimsBack(keys[value]!));
+    else if (note === ListNote.reversed) this.#answerAll(reversed(keys[value]!));
     else if (note === ListNote.tooMuch) this.#answerAll(new BrokerError('content-too-large', tooMuch));
     else if (note === ListNote.woken) this.#stop = { kind: 'woken' };
     else if (note === ListNote.unhashed) [this.#stop, this.#items] = [{ kind: 'unhashed', hashes: [] }, value];
@@ -263,6 +264,11 @@ const trimsBack = (key: string): BrokerError =>
   new BrokerError(
     'precondition-failed',
     `LTRIM could remove the newest elements of the list '${key}', where other protocols add messages that you may not have read. Pop the elements, or send LTRIM directly after LRANGE in one MULTI, and count from the end that you read: LRANGE key 0 9 and LTRIM key 10 -1, or LRANGE key -10 -1 and LTRIM key 0 -11`,
+  );
+const reversed = (key: string): BrokerError =>
+  new BrokerError(
+    'precondition-failed',
+    `the list '${key}', which other protocols fill, has been reversed since a client read it: its oldest element is now on the right. Nothing was removed. Read the list again, or repeat the command to take the newest elements`,
   );
 const tooMuch =
   'nothing was done, because it would take too long: search long lists less often in one transaction, or consume a million returned or urgent messages by AMQP first';

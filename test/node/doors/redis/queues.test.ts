@@ -194,6 +194,41 @@ describe('a shared list', () => {
       expect(await client.ask('LLEN k')).toBeGreaterThanOrEqual(5);
     });
 
+    it.each([
+      ['RPOP k', 'LPOP k 2', 'edcb'],
+      ['RPOP k', 'LMOVE k k LEFT RIGHT', 'edcb'],
+      ['RPUSH k x', 'LPOP k', 'edcbax'],
+      ['LPUSH k x', 'BLPOP k 1', 'xedcba'],
+    ])('after a read and %s rejects %s once, and removes nothing', async (reversal, pop, left) => {
+      const { other, publish, client } = await begin({ nodes: 1 });
+      await other.declare('k');
+      await client.ask('LPUSH k z', 'RPOP k');
+      await publish('k', ...'abcde');
+      expect(await client.ask('LRANGE k 0 1')).toEqual([...'ab']);
+      expect(await client.ask(reversal, pop)).toMatch(/^-ERR .*'k'.*reversed/);
+      expect(await client.all('LRANGE k 0 -1', 'LPOP k')).toEqual([[...left], left[0]]);
+    });
+
+    it('rejects a transaction once that reverses the list after a read and then pops from the left', async () => {
+      const { other, publish, client } = await begin({ nodes: 1 });
+      await other.declare('k');
+      await publish('k', ...'abc');
+      const transaction = ['MULTI', 'RPOP k', 'LPOP k', 'EXEC'];
+      expect(await client.ask('LINDEX k 0', ...transaction)).toMatch(/^-(ERR|EXECABORT).*reversed/);
+      expect(await client.ask(...transaction)).toEqual([...'ac']);
+    });
+
+    it('forgets a read when the list has been empty', async () => {
+      const { other, publish, client } = await begin({ nodes: 1 });
+      await other.declare('k');
+      await publish('k', ...'ab');
+      expect(await client.ask('LINDEX k 0', 'RPOP k 2', 'LPUSH k c d', 'LPOP k 2')).toEqual([...'dc']);
+      await publish('k', ...'ef');
+      await client.ask('LINDEX k 0', 'RPOP k 2');
+      await publish('k', ...'ghi');
+      expect(await client.all('RPOP k', 'LPOP k')).toEqual([...'gi']);
+    });
+
     it('lets a transaction remove what it has read', async () => {
       const { other, publish, client } = await begin({ nodes: 1 });
       await other.declare('k');
