@@ -31,6 +31,7 @@ export const isKept = (mark: number): boolean => (mark & keptMark) !== 0;
 export const copyMarkOf = (mark: number): number => mark - (mark % keptMark) + 1;
 /** A 2 there marks a copy of an awaited message that nobody waits for, and that is not kept. */
 export const spareMarkOf = (mark: number): number => mark - (mark % marksPerPolicy) + 2;
+export const unkeptMarkOf = (mark: number): number => mark - (mark & keptMark);
 export const policyOf = (mark: number): number => Math.floor(mark / marksPerPolicy);
 
 /** Messages that go where they were published. */

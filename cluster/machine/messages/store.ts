@@ -15,7 +15,15 @@ import { Awaited } from './awaited.ts';
 import { Cursors } from './cursors.ts';
 import type { HeldLetter } from './held-letters.ts';
 import { type DepartureLedger, KeptLetters, type KeptLettersHost } from './kept-letters.ts';
-import { isKept, type LetterPolicy, type LetterReason, Letters, type Policy, spareMarkOf } from './letters.ts';
+import {
+  isKept,
+  type LetterPolicy,
+  type LetterReason,
+  Letters,
+  type Policy,
+  spareMarkOf,
+  unkeptMarkOf,
+} from './letters.ts';
 import { LiveCounts } from './live.ts';
 import { type Destination, type DoneRow, Inbox, Outbox, toSubscribers } from './outbox.ts';
 import { Parts } from './parts.ts';
@@ -183,6 +191,12 @@ export class MessageStore implements KeptLettersHost {
     return true;
   }
 
+  /** Like `KeptLetters.relay`, with one row for each group. A copy whose queue has been deleted is dropped. */
+  relayUnkept({ index, ordinal, mark }: HeldLetter, destinations: readonly Destination[]): void {
+    this.#send(destinations, index, ordinal, unkeptMarkOf(mark));
+    this.underway(mark, index, destinations.length - 1);
+  }
+
   #send(destinations: readonly Destination[], index: number, ordinal: number, mark: number): void {
     for (const [group, uids] of destinations) {
       this.retain(index, ordinal);
@@ -203,6 +217,7 @@ export class MessageStore implements KeptLettersHost {
     if (isKept(mark)) return this.kept.settle(row);
     this.release(row.index, row.ordinal);
     if (mark !== spareMarkOf(mark)) this.awaited.change(row.index, row.ordinal, -1);
+    this.underway(mark, row.index, -1);
     this.letters.depart(mark, -1);
     this.letters.release(mark);
   }

@@ -83,6 +83,9 @@ export function commitAtomically(
         pipe.twoPhase(source, { kind: 'abort', ...id }, null);
   };
   const chunks = isStaged ? stagedChunks(channel, publishes).reverse() : [];
+  const mayBeRefused =
+    chunks.some((chunk) => chunk.some(({ message }) => message.extras?.repeatKey != null)) ||
+    (isStaged && publishes.some(({ shards }) => shards.some(({ shard }) => isStream(cluster.metadata, shard))));
   let [missing, failure]: [number, ResultCode | BrokerError | null] = [0, null];
   const expect = (mayEnd = false): CommandReply => {
     missing++;
@@ -93,7 +96,7 @@ export function commitAtomically(
       if (isStaged && cluster.alarm !== null) failure ??= alarmed(cluster.alarm);
       while (failure === null && chunks.length > 0 && missing < commandsInFlightMax) {
         const staged = chunks.pop()!;
-        const command = { ...head, settles: [], checks: [], following: staged.length };
+        const command = { ...head, settles: [], checks: [], following: staged.length, mayBeRefused };
         cluster.pipe(home).twoPhase(session, command, expect(), staged);
       }
       if (missing > 0) return;

@@ -133,6 +133,19 @@ describe('a home shard', () => {
     expect([lead(done(4, 2)), state()]).toEqual([['cancelled 91'], { ...untouched, held: 1, live: 1 }]);
   });
 
+  it.each([
+    [false, [[7, 8]]],
+    [true, [[7], [8]]],
+  ])('needs a row for each queue only if a copy can be refused: %s', (mayBeRefused, rows) => {
+    const { machine, send, lead, state } = begun();
+    const fields = { home: 3, participants: [], settles: [], following: 1, mayBeRefused };
+    send(prepare(fields), { ...staged, queues: [0, 3, 2, 7, 8, 4, 1, 40] } as Command);
+    send(decide);
+    expect(machine.outbox.rows(3, 99).map(({ uids }) => uids)).toEqual(rows);
+    expect(lead(done(3, rows.length))).toEqual([]);
+    expect([lead(done(4, 1)), state()]).toEqual([['cancelled 91'], untouched]);
+  });
+
   it('aborts when the pipe ends before the commit, and only then reports that', () => {
     const { send, fence, isAborted, state } = begun();
     send(own(), staged);

@@ -230,6 +230,26 @@ describe('a transaction', () => {
     ]);
   });
 
+  test.each([
+    ['two queues', {}, {}, false],
+    ['a queue and a stream', stream, {}, true],
+    ['two queues, with a deduplication id', {}, { 'x-deduplication-id': 'once' }, true],
+  ])('stores a staged message in %s', async (_, table, extra, mayBeRefused) => {
+    const { world, row, status } = await start();
+    const client = world.connect(1);
+    await client.send(declareQueue('a'), declareQueue('b', table));
+    await world.run(3_000);
+    const commands = [1, 2, 3].map((shard) => vi.spyOn(row.cluster.pipe(shard), 'twoPhase'));
+    await client.send({ kind: 'tx.select' });
+    await client.publish('', 'a', 'x'.repeat(600_000), headers({ CC: ['b'], ...extra }));
+    await client.publish('', 'a', 'y'.repeat(600_000));
+    client.client.send(1, commit);
+    await world.run(2_000);
+    expect([client.methods().at(-1), status('a').ready, status('b').ready]).toEqual([...committed, 2, 1]);
+    const sent = commands.flatMap(({ mock }) => mock.calls.map(([, command]) => command));
+    expect(sent).toContainEqual(expect.objectContaining({ following: 1, mayBeRefused }));
+  });
+
   test('does not overtake a large message that its channel has published before', async () => {
     const { world } = await start();
     const [client, other] = [world.connect(1), world.connect(2)];
