@@ -31,7 +31,7 @@ export const removalOf: Readonly<Record<LetterReason, Removal>> = {
 };
 
 const lossMask = lossReasons.reduce((mask, reason) => mask | (1 << Removal[reason]), 0);
-/** The number of queues whose losses a shard remembers. A further queue replaces the one with the oldest loss. A rule of machine version 36. */
+/** The number of queues whose losses a shard remembers. A further queue replaces the one with the oldest loss, unless that loss is of the same millisecond. A rule of machine version 36. */
 const lossesMax = 16;
 /** After a pause of this length, the losses of a queue are counted from 0 again. A rule of machine version 36. */
 const lossGapMilliseconds = 15 * 60_000;
@@ -181,15 +181,18 @@ export class Ledger {
 
   #addToTotals(queue: QueueName, reason: Removal, count: number): void {
     this.#removed[reason]! += count;
-    if ((lossMask & (1 << reason)) !== 0) this.#lossRecordOf(queue).counts[reason]! += count;
+    const record = (lossMask & (1 << reason)) === 0 ? null : this.#lossRecordOf(queue);
+    if (record !== null) record.counts[reason]! += count;
   }
 
-  #lossRecordOf({ uid, vhost, name }: QueueName): LossRecord {
+  #lossRecordOf({ uid, vhost, name }: QueueName): LossRecord | null {
     const { now } = this.#host;
     const losses = this.#losses;
     const key = keyOf(uid, vhost);
     let record = losses.get(key);
     if (record?.lastAt === now) return record;
+    // Otherwise a fan-out to many full queues would replace a record for every message that it drops.
+    if (losses.size === lossesMax && losses.values().next().value!.lastAt === now) return null;
     if (record === undefined || now - record.lastAt >= lossGapMilliseconds)
       record = { uid, vhost, name, firstAt: now, lastAt: now, counts: noRemovals() };
     record.lastAt = now;

@@ -189,8 +189,15 @@ describe('the recent losses of a shard', () => {
     const script = started();
     const uids = Array.from({ length: 40 }, (_, at) => 10 + at);
     script.changes(99, ...uids.map((uid) => create(uid, uid, false, { 'x-max-length': 0 })));
-    for (const uid of uids) script.publish(uid, 1);
-    expect(lossesOf(script).map(([name]) => name)).toEqual(uids.slice(-16).map((uid) => `q${uid}`));
-    expect(script.machine.balance()!.removed.dropped_at_limit).toBe(40);
+    const namesAfterLosses = (millisecondsApart: number) => {
+      for (const uid of uids) {
+        script.stamp += millisecondsApart;
+        script.publish(uid, 1);
+      }
+      return lossesOf(script).map(([name]) => name);
+    };
+    expect(namesAfterLosses(0)).toEqual(uids.slice(0, 16).map((uid) => `q${uid}`));
+    expect(namesAfterLosses(1)).toEqual(uids.slice(-16).map((uid) => `q${uid}`));
+    expect(script.machine.balance()!.removed.dropped_at_limit).toBe(80);
   });
 });
