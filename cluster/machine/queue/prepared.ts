@@ -52,8 +52,8 @@ export interface PreparedTransaction {
   committedAt: number;
   /** The uid of the queue whose messages the transaction moves; 0: it moves none. */
   movesFrom: number;
-  /** True if a target that exists can refuse a staged message for a while: a stream during its restore, or a queue without space for a deduplication id. */
-  mayBeRefused: boolean;
+  /** True if a target that exists can reject a staged message for a while: a stream during its restore, or a queue without space for a deduplication id. */
+  mayBeRejected: boolean;
   readonly settlements: Map<Consumer, PreparedSettlement[]>;
   /** The values of a row: the bytes of the body, the delay in two words, and the queue list of the publish. */
   readonly staged: RowFifo;
@@ -103,7 +103,7 @@ export class PreparedTransactions {
   open(id: TransactionId, home: number, vhost: number, participants: readonly number[]): PreparedTransaction {
     const transaction = this.get(id) ?? {
       ...{ id, home, vhost, participants, state: 'prepared' as const, committedAt: 0, movesFrom: 0 },
-      ...{ mayBeRefused: false, settlements: new Map(), staged: new RowFifo() },
+      ...{ mayBeRejected: false, settlements: new Map(), staged: new RowFifo() },
     };
     this.#transactions.set(keyOf(id), transaction);
     return transaction;
@@ -202,7 +202,7 @@ export class PreparedTransactions {
 
   /** Queues of this shard get their copies through the outbox too, because a queue keeps its messages in the order of their entries. */
   #sendNext(transaction: PreparedTransaction, isGone: (group: number) => boolean): void {
-    const { staged, vhost, committedAt, movesFrom, mayBeRefused } = transaction;
+    const { staged, vhost, committedAt, movesFrom, mayBeRejected } = transaction;
     const { messages, now } = this.#store;
     const { index, ordinal, values } = staged;
     const [bytes, delay] = [values[0]!, values[1]! + values[2]! * wordValues];
@@ -216,9 +216,9 @@ export class PreparedTransactions {
     }
     const message = { index, ordinal, mark: messages.letters.relayedMark(letterVhostOf(vhost)), bytes };
     const targets = route.filter(([group]) => !isGone(group));
-    // A kept message costs an outbox row for each queue, and only a refusal needs those rows. The only copy of a message is routed again after one.
+    // A kept message costs an outbox row for each queue, and only a rejection needs those rows. A message with one target is routed again if that queue was deleted.
     const uids = targets.flatMap(([, queues]) => queues);
-    if (mayBeRefused || uids.length < 2 || uids.some((uid) => messages.kept.held.has(uid)))
+    if (mayBeRejected || uids.length < 2 || uids.some((uid) => messages.kept.held.has(uid)))
       messages.kept.relay(message, targets, () => 'send');
     else messages.relayUnkept(message, targets);
   }
@@ -232,7 +232,7 @@ export class PreparedTransactions {
     for (const transaction of this.#transactions.values()) {
       const { id, home, vhost, state, participants, committedAt, movesFrom, settlements, staged } = transaction;
       const { bytes } = sections;
-      bytes.u8(Number(transaction.mayBeRefused));
+      bytes.u8(Number(transaction.mayBeRejected));
       for (const value of [id.node, id.ticket, home, vhost, states.indexOf(state)]) bytes.u32(value);
       for (const value of [id.incarnation, committedAt, movesFrom]) bytes.u64(value);
       for (const value of [participants.length, ...participants]) bytes.u32(value);
@@ -256,7 +256,7 @@ export class PreparedTransactions {
     const { consumers, messages } = this.#store;
     for (let count = reader.u32(); count > 0; count--) {
       if (reader.isTired) yield;
-      const mayBeRefused = reader.u8() === 1;
+      const mayBeRejected = reader.u8() === 1;
       const [node, ticket, home, vhost, state] = [reader.u32(), reader.u32(), reader.u32(), reader.u32(), reader.u32()];
       const [incarnation, committedAt, movesFrom] = [reader.u64(), reader.u64(), reader.u64()];
       const participants = Array.from({ length: reader.u32() }, () => reader.u32());
@@ -264,7 +264,7 @@ export class PreparedTransactions {
       transaction.state = states[state]!;
       transaction.committedAt = committedAt;
       transaction.movesFrom = movesFrom;
-      transaction.mayBeRefused = mayBeRefused;
+      transaction.mayBeRejected = mayBeRejected;
       for (let rows = reader.u32(); rows > 0; rows--) {
         const consumer = consumers.owners.get(reader.u32())!.consumers.get(reader.u32())!;
         const list: PreparedSettlement[] = [];

@@ -48,7 +48,7 @@ export interface PrepareCommand {
   /** The transaction moves its settled messages, out of one queue of the home shard. The result is then also `lost` if one has returned, and `noQueue` if a queue to check is missing. */
   readonly moves?: boolean;
   /** As in `PreparedTransaction`. */
-  readonly mayBeRefused?: boolean;
+  readonly mayBeRejected?: boolean;
   /** The number of publishes after the command, which are staged. They carry their routes, and only the first may have parts. */
   readonly following: number;
 }
@@ -105,7 +105,7 @@ function prepare(command: NodeCommand, given: PrepareCommand, shard: number): Re
   const transaction = home === shard ? prepared.open(id, 0, vhost, participants) : prepared.open(id, home, vhost, []);
   if (transaction.state !== 'prepared') return ResultCode.refused;
   messages.letters.routedBy = Math.max(messages.letters.routedBy, header.metadataVersion);
-  transaction.mayBeRefused ||= given.mayBeRefused === true;
+  transaction.mayBeRejected ||= given.mayBeRejected === true;
   if (isMove && settles.length > 0) transaction.movesFrom = consumers!.get(settles[0]![2])!.queue.uid;
   for (const [operation, flags, consumer, first, count] of settles)
     prepared.addSettlement(transaction, consumers!.get(consumer)!, {
@@ -160,7 +160,7 @@ const shapes: { readonly [Kind in TwoPhaseCommand['kind']]: Test } = {
     participants: (value) => isListOf(value, isNumbered) && value.length <= 0xffff,
     settles: (value) => isListOf(value, isSettleRow),
     moves: optional(isFlag),
-    mayBeRefused: optional(isFlag),
+    mayBeRejected: optional(isFlag),
     checks: pairsOf(isNumbered, isCount),
   }),
   ...outcomeShapes,

@@ -83,7 +83,7 @@ export function commitAtomically(
         pipe.twoPhase(source, { kind: 'abort', ...id }, null);
   };
   const chunks = isStaged ? stagedChunks(channel, publishes).reverse() : [];
-  const mayBeRefused =
+  const mayBeRejected =
     chunks.some((chunk) => chunk.some(({ message }) => message.extras?.repeatKey != null)) ||
     (isStaged && publishes.some(({ shards }) => shards.some(({ shard }) => isStream(cluster.metadata, shard))));
   let [missing, failure]: [number, ResultCode | BrokerError | null] = [0, null];
@@ -96,7 +96,7 @@ export function commitAtomically(
       if (isStaged && cluster.alarm !== null) failure ??= alarmed(cluster.alarm);
       while (failure === null && chunks.length > 0 && missing < commandsInFlightMax) {
         const staged = chunks.pop()!;
-        const command = { ...head, settles: [], checks: [], following: staged.length, mayBeRefused };
+        const command = { ...head, settles: [], checks: [], following: staged.length, mayBeRejected };
         cluster.pipe(home).twoPhase(session, command, expect(), staged);
       }
       if (missing > 0) return;

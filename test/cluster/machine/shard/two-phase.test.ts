@@ -136,9 +136,9 @@ describe('a home shard', () => {
   it.each([
     [false, [[7, 8]]],
     [true, [[7], [8]]],
-  ])('needs a row for each queue only if a copy can be refused: %s', (mayBeRefused, rows) => {
+  ])('needs a row for each queue only if a copy can be rejected: %s', (mayBeRejected, rows) => {
     const { machine, send, lead, state } = begun();
-    const fields = { home: 3, participants: [], settles: [], following: 1, mayBeRefused };
+    const fields = { home: 3, participants: [], settles: [], following: 1, mayBeRejected };
     send(prepare(fields), { ...staged, queues: [0, 3, 2, 7, 8, 4, 1, 40] } as Command);
     send(decide);
     expect(machine.outbox.rows(3, 99).map(({ uids }) => uids)).toEqual(rows);

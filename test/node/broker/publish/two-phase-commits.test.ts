@@ -234,7 +234,7 @@ describe('a transaction', () => {
     ['two queues', {}, {}, false],
     ['a queue and a stream', stream, {}, true],
     ['two queues, with a deduplication id', {}, { 'x-deduplication-id': 'once' }, true],
-  ])('stores a staged message in %s', async (_, table, extra, mayBeRefused) => {
+  ])('stores a staged message in %s', async (_, table, extra, mayBeRejected) => {
     const { world, row, status } = await start();
     const client = world.connect(1);
     await client.send(declareQueue('a'), declareQueue('b', table));
@@ -247,7 +247,7 @@ describe('a transaction', () => {
     await world.run(2_000);
     expect([client.methods().at(-1), status('a').ready, status('b').ready]).toEqual([...committed, 2, 1]);
     const sent = commands.flatMap(({ mock }) => mock.calls.map(([, command]) => command));
-    expect(sent).toContainEqual(expect.objectContaining({ following: 1, mayBeRefused }));
+    expect(sent).toContainEqual(expect.objectContaining({ following: 1, mayBeRejected }));
   });
 
   test('does not overtake a large message that its channel has published before', async () => {
