@@ -630,7 +630,6 @@ export const operations = {
       api: [
         'PUT backups/:backup',
         'DELETE backups/:backup',
-        'POST backups/:backup/pass-on',
         'POST backups/:backup/cuts',
         'GET backups/:backup/pages',
         'GET backups/:backup/records',

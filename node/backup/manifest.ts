@@ -54,8 +54,6 @@ export interface RecordRun {
 export type CatalogRow = BackupCatalog['queues'][number];
 
 export interface SavedQueue extends CatalogRow {
-  /** Tells apart the states of a rescued stream, which can still grow. No backup has it. */
-  readonly version?: number;
   readonly messages: readonly MessageRun[];
 }
 

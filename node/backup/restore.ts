@@ -97,10 +97,9 @@ async function restoreAll(given: RestoreJob, choice: Choice): Promise<false> {
     });
     await target.setRunning({ ...running, hasDefinitions: true });
   } else await defineAgain(job, choice);
-  await target.noteOrigin(job.cluster);
   await fillStreams(job, choice);
   await define(job, choice.bridges);
-  const continuePulls = () => inParallel(contents.pulls, stepsAtOnce, (pull) => target.continuePull(pull, true));
+  const continuePulls = () => inParallel(contents.pulls, stepsAtOnce, (pull) => target.continuePull(pull));
   await continuePulls();
   if (!running.queuesDone) await restoreOwnQueues(job, choice.queues.filter(isOfBridge));
   await fillQueues(job, choice, running);
@@ -126,7 +125,6 @@ async function restoreOne(job: RestoreJob, choice: Choice, wish: Wish): Promise<
   const isThere = joined !== undefined && (await job.target.has('queue', wish.vhost, wish.name));
   const isDeclared = isThere && (await presentTopic(job, wish)) !== null;
   if (!isWhole && !isDeclared) await define(job, choice.definitions);
-  if (choice.queues.length > 0 && wish.as === wish.name) await job.target.noteOrigin(job.cluster);
   const bind = async () => define(job, await withPresentEnds(job, choice.late));
   // A single partition must follow its topic's limits from the moment when it opens.
   const join = () => bind().then(() => checkGroups(job, isWhole ? [] : read));

@@ -8,7 +8,6 @@ import {
   type RestoreStep,
   runningRestoreParameter,
 } from '../../cluster/index.ts';
-import { migrationRun } from '../base/backup-parameters.ts';
 import type {
   BackupCatalog,
   Definitions,
@@ -74,8 +73,6 @@ export interface Target {
   running(): Promise<RunningRestore | null>;
   /** Never replaces another run. Returns the one that the cluster has then. */
   setRunning(restore: RunningRestore): Promise<RunningRestore | null>;
-  /** Queues get messages from a backup of this cluster. */
-  noteOrigin(cluster: string): Promise<unknown>;
   /** `restored`: the backup that the cluster has now; undefined: the restore is given up. */
   endRunning(restored?: string): Promise<void>;
   definitions(): Promise<Definitions>;
@@ -83,8 +80,8 @@ export interface Target {
   define(definitions: Definitions): Promise<readonly string[]>;
   has(kind: 'queue' | 'exchange' | 'topic', vhost: string, name: string): Promise<boolean>;
   ownQueues(): Promise<OwnQueues>;
-  /** Only changes a paused bridge. `replaces`: also a place that it has. */
-  continuePull(pull: Pull, replaces: boolean): Promise<void>;
+  /** Only changes a paused bridge. */
+  continuePull(pull: Pull): Promise<void>;
   /** False: the cluster lacks the secret that has sealed the key. */
   addKey(key: BackupCatalog['access_keys'][number]): Promise<boolean>;
   step(name: TargetName, step: StreamStep): Promise<RestoreState>;
@@ -143,6 +140,4 @@ export async function inParallel<T>(
 export const givingUp = `delete the global parameter ${runningRestoreParameter}`;
 
 export const otherRun = ({ backup }: RunningRestore): string =>
-  backup.startsWith(migrationRun)
-    ? `warren ${backup} has not ended here: run it again. To give it up, ${givingUp}`
-    : `the restore of another backup has not ended here: --backup ${backup} continues it. To give it up, ${givingUp}`;
+  `the restore of another backup has not ended here: --backup ${backup} continues it. To give it up, ${givingUp}`;

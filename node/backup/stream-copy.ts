@@ -116,7 +116,7 @@ async function copySpan(
   return true;
 }
 
-export function firstTimeOf(blocks: Buffer): number {
+function firstTimeOf(blocks: Buffer): number {
   let first = Number.MAX_SAFE_INTEGER;
   if (blocks.length > 0) readBlock(blocks, 0, 0, ({ time }) => void (first = Math.min(first, time)));
   return first;

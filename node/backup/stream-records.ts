@@ -31,9 +31,9 @@ export async function* blocksOf(
 }
 
 /** Returns a function that gives the records [from, end) of some blocks, without aborted ones: one buffer, or none. Offsets must ascend over its calls. */
-export function committedBlocks({ aborted }: SavedStream): (bytes: Buffer, from: number, end?: number) => Buffer[] {
+function committedBlocks({ aborted }: SavedStream): (bytes: Buffer, from: number, end: number) => Buffer[] {
   const isCommitted = committedFilter(aborted.toSorted((a, b) => a[1] - b[1]));
-  return (bytes, from, end = Number.POSITIVE_INFINITY) => {
+  return (bytes, from, end) => {
     const records: StreamRecord[] = [];
     for (let at = 0; at < bytes.length;) at = readBlock(bytes, at, 0, (record) => records.push(record));
     const kept = records

@@ -31,10 +31,10 @@ export function seriesOf(id: string, source: number | string): number {
   );
 }
 
-export const nameOf = (id: string, { vhost, name, uid, version }: SavedQueue): TargetName => ({
+export const nameOf = (id: string, { vhost, name, uid }: SavedQueue): TargetName => ({
   vhost,
   queue: name,
-  series: seriesOf(id, version === undefined ? uid : `${uid} ${version}`),
+  series: seriesOf(id, uid),
 });
 
 export async function define({ target, reporter }: TargetJob, definitions: Definitions): Promise<void> {

@@ -6,12 +6,6 @@ export const lastBackupParameter = 'last_backup';
 /** The id of the backup whose whole restore has ended last. */
 export const lastRestoreParameter = 'last_restore';
 
-/** The id of the cluster from whose backup queues were restored last. `warren migrate` would bring their messages again. */
-export const restoredFromParameter = 'restored_from';
-
-/** Begins the name that `warren migrate` puts in place of a backup's id, in the run by which it keeps queues from expiring. */
-export const migrationRun = 'migrate ';
-
 interface WithParameters {
   readonly parameters: {
     parameter(vhost: null, component: string, name: string): { readonly value: unknown } | undefined;

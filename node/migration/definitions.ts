@@ -92,12 +92,7 @@ export function differentDefinitions(
 }
 
 /** Describes what the operator must know before clients move. */
-export function warningsOf(
-  there: Definitions,
-  here: Definitions,
-  vhost: string | undefined,
-  isRescue = false,
-): readonly string[] {
+export function warningsOf(there: Definitions, here: Definitions, vhost: string | undefined): readonly string[] {
   const wanted = missingDefinitions(there, {}, vhost);
   const hashing = itemsOf(wanted, 'exchanges').filter(({ type }) => hashingTypes.includes(type));
   const known = byName(here, 'vhosts');
@@ -107,9 +102,7 @@ export function warningsOf(
       (one) =>
         `exchange '${one.name}' in '${one.vhost}' sends most keys to other queues here: to keep the order of a key, start its publishers here only when the moved messages are consumed`,
     ),
-    ...itemsOf(wanted, 'parameters')
-      .filter(isBridge)
-      .flatMap((one) => (isRescue ? (whyPaused(one) ?? []) : warningsOfBridge(one))),
+    ...itemsOf(wanted, 'parameters').filter(isBridge).flatMap(warningsOfBridge),
     ...differentDefinitions({ vhosts }, here, vhost, '').map(
       (line) => `${line}: make it equal now, or clients that declare a queue without a type are refused here`,
     ),

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { openConnection } from '../../chaos/client.ts';
 import { type Site, startSite } from '../golden/backup-scene.ts';
-import { askApi, drain, startMigrate } from '../interop/migration.ts';
+import { askApi, drain } from '../interop/migration.ts';
 import { type AccessKeyPair, signRequest } from '../support/sign-request.ts';
 import { newFolder, numbers, publish, succeed, warren } from './backup-support.ts';
 
@@ -109,18 +109,18 @@ test('after a rescue a shovel that was behind passes on each record of its strea
   const places = async () => (await askApi(old.http, 'GET', 'queues/%2F/stream')).value.readers;
   await expect.poll(async () => JSON.stringify(await places())).toMatch(/\b10\b/);
   await rescue(old, environment);
-  const migration = startMigrate(old.http, fresh.http, ['--once']).ended;
-  await expect.poll(async () => (await askApi(fresh.http, 'GET', 'queues/%2F/full')).status).toBe(200);
+  const folder = newFolder();
+  await succeed(old, `backup ${folder}`);
+  await succeed(fresh, `restore ${folder}`);
   const got: number[] = [];
   const take = async () => got.push(...(await drain(fresh.amqp, 'full')).map(Number));
   await expect.poll(take).toBeGreaterThanOrEqual(30);
-  expect(await migration).toMatchObject({ code: 0 });
   await publish(fresh.amqp, 'stream', ['30'], 'stream');
   await expect.poll(async () => take().then(() => got.at(-1))).toBe(30);
   expect(got.map(String)).toEqual(numbers(0, 31));
 });
 
-test.each(['restore', 'migrate'])('bridges from another broker get what came before the %s, once', async (way) => {
+test.each(['restore', 'rescue'])('bridges from another broker get what came before the %s, once', async (way) => {
   const environment = {};
   const [old, between, fresh, far] = await Promise.all([start(() => environment), start(), start(), start()]);
   for (const stream of ['stream', 'quiet']) await publish(far.amqp, stream, [], 'stream');
@@ -145,19 +145,17 @@ test.each(['restore', 'migrate'])('bridges from another broker get what came bef
   await sendBoth(numbers(0, 5));
   for (const queue of queues) await expectBodies(old, queue, numbers(0, 5));
   const [before, folders] = [await farQueues(), [newFolder(), newFolder()]];
-  if (way === 'restore') {
-    await succeed(old, `backup ${folders[0]}`);
-    await old.cluster.stop('SIGKILL');
-    await succeed(between, `restore ${folders[0]}`);
-  } else {
+  if (way === 'rescue') {
     await expect
       .poll(async () => (await askApi(far.http, 'GET', 'overview')).value.queue_totals)
       .toMatchObject({
         messages_unacknowledged: 0,
       });
     await rescue(old, environment);
-    expect(await startMigrate(old.http, between.http, ['--once']).ended).toMatchObject({ code: 0 });
   }
+  await succeed(old, `backup ${folders[0]}`);
+  await old.cluster.stop('SIGKILL');
+  await succeed(between, `restore ${folders[0]}`);
   await sendBoth(numbers(5, 10));
   await publish(far.amqp, 'quiet', ['first'], 'stream');
 

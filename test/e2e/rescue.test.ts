@@ -19,10 +19,6 @@ const longTest = test.runIf(isLong);
 
 type Node = Site['cluster']['nodes'][number];
 
-/** Nothing changes on a rescued node, so the command need not wait long for its statistics. */
-const migrateOnce = (from: string, to: string, ...flags: string[]) =>
-  startMigrate(from, to, ['--once', ...flags], 1).ended;
-
 async function start(options: LocalClusterOptions) {
   let environment = {};
   const site = await startSite({ ...options, launchOf: () => ({ flags: [], environment }) });
@@ -49,7 +45,7 @@ async function startUnreplicated(settings = {}) {
   return site;
 }
 
-test('migrate brings the queues, topics and offsets of a node that was not the first of its cluster', async () => {
+test('a backup has the queues, topics and offsets of a node that was not the first of its cluster', async () => {
   const [old, fresh] = await Promise.all([start({}), start({ nodes: 1 })]);
   const [first, survivor, third] = old.nodes as [Node, Node, Node];
   const [admin, producer] = [
@@ -68,18 +64,12 @@ test('migrate brings the queues, topics and offsets of a node that was not the f
   await Promise.all([first.kill(), survivor.kill()]);
 
   await old.rescue(survivor);
-  const migrate = () => migrateOnce(survivor.http, fresh.http);
-  expect(await migrate()).toMatchObject({ code: 0 });
-  expect(await migrate()).toMatchObject({ code: 0 });
+  const folder = newFolder();
+  await succeed(survivor, `backup ${folder}`);
+  await succeed(fresh, `restore ${folder}`);
   expect((await drain(fresh.amqp, 'orders')).map(String)).toEqual(numbers(0, 50));
   expect(await valuesOf(fresh, 'ledger', 'books', 60)).toEqual(numbers(40, 100));
   expect(await valuesOf(fresh, 'events', 'new', 5)).toEqual(numbers(0, 5));
-
-  await askApi(fresh.http, 'DELETE', 'queues/%2F/events');
-  await publish(fresh.amqp, 'events', ['another'], 'stream');
-  const refused = await migrate();
-  expect(refused.code).toBe(1);
-  expect(JSON.stringify(refused)).toContain("left there: stream 'events': it has had other records here");
 });
 
 test('a rescued node keeps records that have grown too old meanwhile', async () => {
@@ -124,39 +114,6 @@ test('a rescued node keeps queues and MQTT sessions that expire, and a backup ha
     const { value } = await askApi(fresh.http, 'GET', `queues/%2F/${queue}`);
     expect([value.arguments, `${await drain(fresh.amqp, queue)}`]).toMatchObject([{ 'x-expires': 5_000 }, 'kept']);
   }
-  expect(await migrateOnce(old.http, fresh.http)).toMatchObject({
-    code: 1,
-    errors: expect.stringContaining('has 1 MQTT session'),
-  });
-});
-
-longTest('no moved queue expires until its own migrate has ended with 0', async () => {
-  const [old, fresh] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 })]);
-  await askApi(old.http, 'PUT', 'vhosts/other');
-  await askApi(old.http, 'PUT', 'permissions/other/guest', { configure: '.*', write: '.*', read: '.*' });
-  await publish(old.amqp, 'brief', ['kept']);
-  await askApi(old.http, 'PUT', 'queues/other/brief', { durable: true, arguments: { 'x-expires': 60_000 } });
-  for (const { http } of [old, fresh])
-    await askApi(http, 'PUT', 'users/app', { password: 'differently salted', tags: '' });
-  await askApi(old.http, 'PUT', 'policies/%2F/brief', { pattern: 'brief', definition: { expires: 4_000 } });
-  await old.nodes[0]!.kill();
-  await old.rescue(old.nodes[0]!);
-  const migrate = (...flags: string[]) => migrateOnce(old.http, fresh.http, ...flags);
-  expect(await migrate('--vhost', '/')).toMatchObject({
-    code: 1,
-    errors: expect.stringContaining('definitions differ'),
-  });
-  expect((await migrate('--vhost', 'other')).errors).toContain('with --vhost / has not ended here');
-  await sleep(4_500);
-  // What the command leaves can be restored meanwhile.
-  const folder = newFolder();
-  await succeed(old, `backup ${folder}`);
-  await succeed(fresh, `restore ${folder} --queue brief --as copy`);
-  await askApi(old.http, 'DELETE', 'policies/%2F/brief');
-  expect(await migrate('--vhost', '/', '--skip-unsupported')).toMatchObject({ code: 0 });
-  expect(`${await drain(fresh.amqp, 'brief')}`).toBe('kept');
-  const statusOf = async () => (await askApi(fresh.http, 'GET', 'queues/%2F/brief')).status;
-  await expect.poll(statusOf, { timeout: 15_000 }).toBe(404);
 });
 
 test('of several nodes that are left, each queue and stream comes once, from the latest copy', async () => {
@@ -187,7 +144,7 @@ test('of several nodes that are left, each queue and stream comes once, from the
   expect(await valuesOf(fresh, 'events', 'new', 20)).toEqual(numbers(0, 20));
 });
 
-test('backup and migrate name the queues and streams of which a rescued node has no copy', async () => {
+test('a backup names the queues and streams of which a rescued node has no copy', async () => {
   const [old, fresh] = await Promise.all([startUnreplicated(), start({ nodes: 1 })]);
   const names = numbers(0, 6).map((n) => `q${n}`);
   for (const [at, name] of names.entries()) await publish(old.nodes[at % 3]!.url, name, [name]);
@@ -203,17 +160,11 @@ test('backup and migrate name the queues and streams of which a rescued node has
   const { code, errors } = await runLine(`backup ${folder} --http ${old.http}`, {});
   expect(code).toBe(1);
   expect(await runLine(`restore ${folder} --http ${fresh.http}`, {})).toMatchObject({ code: 0 });
-  const migrated = await start({ nodes: 1 });
-  const migration = await migrateOnce(old.http, migrated.http, '--timeout', '5');
-  expect(migration.code).toBe(1);
-  expect(migration.out).toMatch(/exchange 'later' .* may hold delayed messages.*left there: shard \d/s);
   const lost = names.filter((name) => errors.includes(`no node has a copy of queue '${name}'`));
   expect(lost.length).toBeGreaterThan(0);
   expect(lost.length).toBeLessThan(names.length);
   for (const name of names) {
-    expect(new RegExp(`left there: '?${name}\\b[^-]`).test(JSON.stringify(migration))).toBe(lost.includes(name));
-    for (const { amqp } of [fresh, migrated])
-      expect((await drain(amqp, name)).map(String)).toEqual(lost.includes(name) ? [] : [name]);
+    expect((await drain(fresh.amqp, name)).map(String)).toEqual(lost.includes(name) ? [] : [name]);
     const records = await fresh.kafka.admin().fetchTopicOffsets(`${name}-log`);
     expect(records[0]!.high).toBe(errors.includes(`no node has a copy of stream '${name}-log'`) ? '0' : '1');
   }
@@ -263,7 +214,7 @@ test('a backup names what it takes from an older copy because the latest one is 
   });
 });
 
-longTest("backup and migrate name the shovels whose places in another broker's stream are lost", async () => {
+longTest("a backup names the shovels whose places in another broker's stream are lost", async () => {
   const settings = { 'bridges.allow': 'loopback' };
   const [old, fresh] = await Promise.all([startUnreplicated(settings), start({ nodes: 1, settings })]);
   const far = { 'src-uri': fresh.amqp, 'src-queue': 'log', 'src-consumer-args': { 'x-stream-offset': 'next' } };
@@ -273,95 +224,40 @@ longTest("backup and migrate name the shovels whose places in another broker's s
   await old.rescue(old.nodes[0]!);
   const lost = expect.stringContaining("no node has the place of shovel 's");
   expect(await warren(old, `backup ${newFolder()}`)).toMatchObject({ code: 1, errors: lost });
-  const migration = await migrateOnce(old.http, fresh.http, '--timeout', '5');
-  expect([migration.code, JSON.stringify(migration)]).toEqual([1, lost]);
 });
 
-longTest('migrate names what has reached a stream of the rescued node since its copy', async () => {
+test('migrate rejects a rescued node before it changes anything, and names the commands that work', async () => {
   const [old, fresh] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 })]);
-  await publish(old.amqp, 'empty', [], 'stream');
-  await publish(old.amqp, 'filled', ['early'], 'stream');
+  await publish(old.amqp, 'orders', ['once']);
   await old.nodes[0]!.kill();
   await old.rescue(old.nodes[0]!);
-  let late: Promise<unknown> | undefined;
-  // The command asks for the connections once the streams are copied.
-  const way = await startHttpProxy(old.http, async (url) => {
-    if (url.startsWith('/api/connections'))
-      await (late ??= Promise.all(['empty', 'filled'].map((name) => publish(old.amqp, name, ['late'], 'stream'))));
-    return 'pass' as const;
-  });
-  for (const from of [way.http, old.http]) {
-    const migration = await migrateOnce(from, fresh.http);
-    expect(migration.code).toBe(1);
-    expect(
-      JSON.stringify(migration)
-        .match(/left there: stream '\w+'/g)!
-        .sort(),
-    ).toEqual(["left there: stream 'empty'", "left there: stream 'filled'"]);
-  }
-  await publish(fresh.amqp, 'empty', ['new'], 'stream');
-  expect(await valuesOf(fresh, 'empty', 'new', 1)).toEqual(['new']);
+  const definitions = async () => (await askApi(fresh.http, 'GET', 'definitions')).value;
+  const before = await definitions();
+  const { code, errors } = await startMigrate(old.http, fresh.http, ['--once']).ended;
+  expect([code, await definitions()]).toEqual([1, before]);
+  const commands = /'warren (backup FOLDER [^']+)', then 'warren (restore FOLDER [^']+)'/.exec(errors);
+  expect(commands, errors).not.toBeNull();
+  const folder = newFolder();
+  for (const command of commands!.slice(1))
+    expect(await runLine(command.replace('FOLDER', folder), {})).toMatchObject({ code: 0 });
+  expect(`${await drain(fresh.amqp, 'orders')}`).toBe('once');
 });
 
-test('migrate moves no queue while the copy of a stream is unfinished', async () => {
+test.each([
+  [' --queue orders', 'nothing'],
+  ['', 'restore/data'],
+  ['', 'global-parameters'],
+])('a repeated restore%s of a rescued node adds no duplicates after %s has failed', async (flags, rejected) => {
   const [old, fresh] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 })]);
-  await publish(
-    old.amqp,
-    'audit',
-    numbers(0, 900).map((n) => n.padEnd(10_000)),
-    'stream',
-  );
-  await publish(old.amqp, 'orders', ['waiting']);
-  await old.nodes[0]!.kill();
-  await old.rescue(old.nodes[0]!);
-  let loads = 0;
-  const way = await startHttpProxy(fresh.http, (url) =>
-    url.includes('restore/data') && ++loads > 1 ? { status: 400 } : 'pass',
-  );
-  const migrate = async (to: string) => JSON.stringify(await migrateOnce(old.http, to));
-  expect(await migrate(way.http)).toContain('the streams were not copied');
-  const leaving = await migrateOnce(old.http, fresh.http, '--leave-streams');
-  expect([leaving.code, JSON.stringify(leaving)]).toEqual([1, expect.stringContaining('an unfinished copy')]);
-  await publish(old.amqp, 'audit', ['late'], 'stream');
-  expect(await migrate(fresh.http)).toContain("stream 'audit' has an unfinished copy here");
-  expect(await drain(fresh.amqp, 'orders')).toEqual([]);
-  await askApi(fresh.http, 'DELETE', 'queues/%2F/audit');
-  expect(await migrateOnce(old.http, fresh.http)).toMatchObject({ code: 0 });
-  expect((await valuesOf(fresh, 'audit', 'new', 901)).at(-1)).toBe('late');
-  expect(`${await drain(fresh.amqp, 'orders')}`).toBe('waiting');
-});
-
-longTest('migrate copies no stream that an earlier run has left', async () => {
-  const [old, fresh] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 })]);
-  await publish(old.amqp, 'audit', ['old'], 'stream');
-  await old.nodes[0]!.kill();
-  await old.rescue(old.nodes[0]!);
-  expect(await migrateOnce(old.http, fresh.http, '--leave-streams')).toMatchObject({ code: 0 });
-  const second = await migrateOnce(old.http, fresh.http);
-  expect([second.code, JSON.stringify(second)]).toEqual([1, expect.stringContaining("--topic 'audit' and --as")]);
-  await publish(fresh.amqp, 'audit', ['new'], 'stream');
-  expect(await valuesOf(fresh, 'audit', 'new', 1)).toEqual(['new']);
-});
-
-test('migrate does not bring again what a restore has brought, or is bringing', async () => {
-  const old = await start({ nodes: 1 });
   await publish(old.amqp, 'orders', ['once']);
   await old.nodes[0]!.kill();
   await old.rescue(old.nodes[0]!);
   const folder = newFolder();
   await succeed(old, `backup ${folder}`);
-  for (const [flags, refused, told] of [
-    [' --queue orders', 'nothing', 'would get their messages again'],
-    ['', 'restore/data', 'would get their messages again'],
-    ['', 'global-parameters', 'has not ended here'],
-  ] as const) {
-    const fresh = await start({ nodes: 1 });
-    const way = await startHttpProxy(fresh.http, (url) => (url.includes(refused) ? { status: 400 } : 'pass'));
-    await warren(way, `restore ${folder}${flags}`);
-    expect((await migrateOnce(old.http, fresh.http)).errors).toContain(told);
-    await succeed(fresh, `restore ${folder}${flags}`);
-    expect(`${await drain(fresh.amqp, 'orders')}`).toBe('once');
-  }
+  const way = await startHttpProxy(fresh.http, (url) => (url.includes(rejected) ? { status: 400 } : 'pass'));
+  expect((await warren(way, `restore ${folder}${flags}`)).code === 0).toBe(rejected === 'nothing');
+  await succeed(fresh, `restore ${folder}${flags}`);
+  expect(`${await drain(fresh.amqp, 'orders')}`).toBe('once');
 });
 
 test('a backup keeps the dead letters for lost streams, and names open transactions', async () => {
@@ -411,18 +307,8 @@ test('a backup keeps the dead letters for lost streams, and names open transacti
     expect(await valuesOf(fresh, `log${n}`, `new${n}`, kept.length)).toEqual(kept.map(() => 'letter'));
 });
 
-longTest('migrate moves the queues of a rescued node whose release has no backups', async () => {
-  const [old, fresh] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 })]);
-  await publish(old.amqp, 'orders', ['waiting']);
-  await old.nodes[0]!.kill();
-  await old.rescue(old.nodes[0]!);
-  const way = await startHttpProxy(old.http, (url) => (/backups|mqtt-sessions/.test(url) ? { status: 404 } : 'pass'));
-  const { code, errors } = await migrateOnce(way.http, fresh.http);
-  expect([code, `${await drain(fresh.amqp, 'orders')}`], errors).toEqual([0, 'waiting']);
-});
-
 longTest('exchanges that are not durable come along, and with them their delayed messages', async () => {
-  const [old, restored, migrated] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 }), start({ nodes: 1 })]);
+  const [old, restored, fresh] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 }), start({ nodes: 1 })]);
   await publish(old.amqp, 'due', []);
   const later = { type: 'x-delayed-message', durable: false, arguments: { 'x-delayed-type': 'fanout' } };
   await askApi(old.http, 'PUT', 'exchanges/%2F/later', later);
@@ -437,13 +323,16 @@ longTest('exchanges that are not durable come along, and with them their delayed
   await succeed(old, `backup ${folder}`);
   await succeed(restored, `restore ${folder}`);
   await expect.poll(async () => `${await drain(restored.amqp, 'due')}`).toBe('8000');
-  const migrate = () => migrateOnce(old.http, migrated.http, '--timeout', '2');
+  const migrated = await start({ nodes: 1 });
   const named = { code: 1, out: expect.stringMatching(/left there: exchange 'later' .* may hold delayed messages/) };
-  expect(await migrate()).toMatchObject(named);
+  expect(await startMigrate(old.http, migrated.http, ['--once', '--timeout', '2'], 1).ended).toMatchObject(named);
   await old.nodes[0]!.kill();
   await old.rescue(old.nodes[0]!);
-  expect(await migrate()).toMatchObject(named);
-  expect((await askApi(migrated.http, 'GET', 'exchanges/%2F/hub')).value).toMatchObject({ durable: false });
+  await succeed(old, `backup ${folder}`);
+  await succeed(fresh, `restore ${folder}`);
+  const delayed = async () => Object((await askApi(fresh.http, 'GET', 'overview')).value.queue_totals).messages_delayed;
+  await expect.poll(delayed).toBe(1);
+  expect((await askApi(fresh.http, 'GET', 'exchanges/%2F/hub')).value).toMatchObject({ durable: false });
 });
 
 test('a backup names the dead letters that a node has routed by outdated bindings', async () => {

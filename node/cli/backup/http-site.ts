@@ -5,13 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Source, Target } from '../../backup/site.ts';
 import type { Survivor } from '../../backup/survivors.ts';
-import {
-  backupHeader,
-  bytesHeader,
-  lastBackupParameter,
-  lastRestoreParameter,
-  restoredFromParameter,
-} from '../../base/backup-parameters.ts';
+import { backupHeader, bytesHeader, lastBackupParameter, lastRestoreParameter } from '../../base/backup-parameters.ts';
 import type {
   BackupCatalog,
   BackupCut,
@@ -75,8 +69,6 @@ const unlessAbsent = <T>(asked: Promise<T>): Promise<T | null> =>
 interface HttpSource extends Source {
   /** Tells the cluster when its last whole backup began. */
   noteWhole(began: number): Promise<void>;
-  /** As `Backups.passOn`. */
-  passOn(): Promise<unknown>;
 }
 
 export interface Reached extends Survivor {
@@ -100,7 +92,7 @@ const fromNode =
   };
 
 /** The query for the definitions of a cluster that another one is to replace. */
-export const wholeExport = { secrets: 'true', whole: 'true' };
+const wholeExport = { secrets: 'true', whole: 'true' };
 
 async function readDefinitions(api: Api, ask: Ask, query = {}): Promise<Definitions> {
   const { value } = await ask(pathOf('definitions'), { query });
@@ -136,7 +128,6 @@ function httpSource(api: Api, patience: Patience, backup: string): HttpSource {
       if (status === noContent) return null;
       return { blocks: [bytes], next: Number(headers['warren-next']), isLost: 'warren-lost' in headers };
     },
-    passOn: () => askOwn('pass-on', { method: 'POST' }),
     pulls: async () => ((await askOwn('pulls')).value as BackupPulls).pulls,
     catalog: async () => (await askOwn('catalog')).value as BackupCatalog,
     definitions: () => readDefinitions(api, ask, wholeExport),
@@ -165,7 +156,6 @@ export function httpTarget(api: Api, patience: Patience): Target {
     describe: () => askOwn<RestoreSite>(''),
     running: async () => (await askOwn<RestoreRun>('/run')).running,
     setRunning: async (body) => (await askOwn<RestoreRun>('/run', { method: 'PUT', body })).running,
-    noteOrigin: (cluster) => note(restoredFromParameter, cluster),
     async endRunning(restored) {
       if (restored !== undefined) await note(lastRestoreParameter, restored);
       await askOwn('/run', { method: 'DELETE' });
@@ -188,7 +178,7 @@ export function httpTarget(api: Api, patience: Patience): Target {
     },
     has: async (kind, vhost, name) => (await unlessAbsent(ask(pathOf(`${kind}s`, vhost, name)))) !== null,
     ownQueues: async () => (await askOwn<RestoreBridges>('/bridges')).own_queues,
-    continuePull: ({ group: _, ...pull }, replaces) => post('pulls', { body: { ...pull, replaces } }),
+    continuePull: ({ group: _, ...body }) => post('pulls', { body }),
     addKey: async (body) => (await post<RestoredKey>('access-keys', { body })).usable,
     step: (name, body) => post<RestoreState>('steps', { query: { ...name }, body }),
     async load(name, after, body) {

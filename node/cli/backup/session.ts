@@ -76,7 +76,7 @@ function readKey(path: string | undefined): Buffer | null {
 }
 
 /** One line that changes on a terminal; elsewhere a line now and then. */
-export class Progress implements Reporter {
+class Progress implements Reporter {
   readonly #printer: Printer;
   #stage = '';
   #count = '';

@@ -22,7 +22,6 @@ import {
 } from '../../migration/definitions.ts';
 import { hasExpiry, labelOf, type QueueRow } from '../../migration/queue-rules.ts';
 import { type Api, pathOf } from '../api.ts';
-import { wholeExport } from '../backup/http-site.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, isTransient } from '../errors.ts';
 import { counted, countOf } from '../format.ts';
@@ -30,18 +29,7 @@ import { createLimitCheck } from '../migrate/limits.ts';
 import { openOther } from '../migrate/other-broker.ts';
 import { withoutEndangering } from '../migrate/policies.ts';
 import { QueueMoves } from '../migrate/queue-moves.ts';
-import { type Survey, surveyExchanges, surveyQueues, uncounted } from '../migrate/queue-survey.ts';
-import {
-  holdExpiry,
-  isRescued,
-  lostShards,
-  type Rescue,
-  refuseRestored,
-  refuseSessions,
-  rescuePulls,
-  rescueStreams,
-  withoutBridges,
-} from '../migrate/rescue.ts';
+import { type Survey, surveyExchanges, surveyQueues } from '../migrate/queue-survey.ts';
 import { MigrateTarget } from '../migrate/target.ts';
 import { importDefinitions, printImported } from './definitions.ts';
 
@@ -129,12 +117,6 @@ class Migration {
   readonly #absences: Absences;
   /** The labels of the queues with `expires` that are gone there, and had messages. */
   readonly #expired = new Set<string>();
-  /** What stays of the streams of a rescued Warren. Null: the other broker is none, and all records stay. */
-  #streamsLeft: string[] | null = null;
-  #isRescue = false;
-  /** The bridges of a rescued node come last: they must find their streams filled, and their messages must follow the older ones. */
-  #holdsBridges = false;
-  #endHold: (() => Promise<void>) | null = null;
   #told = '';
   #toldAt = 0;
 
@@ -169,15 +151,7 @@ class Migration {
   async #runRounds(): Promise<void> {
     const { address, ageMilliseconds, stopping } = this.#options;
     await this.#target.requireRelease();
-    this.#holdsBridges = this.#isRescue = await isRescued(this.#there);
-    if (this.#isRescue) {
-      await refuseSessions(this.#rescue);
-      await refuseRestored(this.#rescue);
-      this.#endHold = await holdExpiry(this.#rescue);
-      this.#target.isExpiryHeld = this.#endHold !== null;
-    }
     await this.#import('missing');
-    if (this.#isRescue) this.#streamsLeft = await rescueStreams(this.#rescue, true);
     this.#activeAt = this.#unsureAt = performance.now();
     for (let failingSince: number | null = null; ;) {
       const before = this.#moves.moved;
@@ -196,17 +170,6 @@ class Migration {
     }
   }
 
-  get #rescue(): Rescue {
-    const { address, stopping: signal } = this.#options;
-    return {
-      call: this.#call,
-      there: this.#there,
-      here: this.#here,
-      milliseconds: address.timeoutMilliseconds,
-      signal,
-    };
-  }
-
   /** Counts all queues and moves what waits. Returns true if the migration is complete; throws if it cannot be completed. */
   async #runRound(): Promise<boolean> {
     const { address, ageMilliseconds, stopping } = this.#options;
@@ -218,9 +181,8 @@ class Migration {
     const staleSince = isOnce ? startedAt - ageMilliseconds : Number.POSITIVE_INFINITY;
     const vhost = given.text('vhost');
     // Exchanges come first, because a message that becomes due moves from its exchange to a queue.
-    const delayed = await surveyExchanges(this.#there, this.#options.nodes, vhost, this.#isRescue);
+    const delayed = await surveyExchanges(this.#there, this.#options.nodes, vhost);
     const survey = await surveyQueues(this.#there, this.#moves, vhost, staleSince);
-    survey.streams = this.#streamsLeft ?? survey.streams;
     const absent = this.#noticeAbsent(survey);
     survey.pending.push(...delayed, ...absent);
     const clients = await this.#clients();
@@ -296,10 +258,10 @@ class Migration {
     const run = async () => {
       const { given, printer, isJson } = this.#call;
       const vhost = given.text('vhost');
-      const [there, here] = await Promise.all([this.#readThere(), readWithVolatile(this.#here, this.#isRescue)]);
+      const [there, here] = await Promise.all([this.#readThere(), readWithVolatile(this.#here)]);
       const queues = (missingDefinitions(there, {}, vhost).queues ?? []) as QueueRow[];
       await this.#target.watchQueues(queues);
-      for (const warning of warningsOf(there, here, vhost, this.#isRescue)) this.#noteOnce(warning);
+      for (const warning of warningsOf(there, here, vhost)) this.#noteOnce(warning);
       const missingBut = (known: Definitions) =>
         missingDefinitions(missingDefinitions(there, known, vhost), here, vhost);
       const missing = missingBut(which === 'missing' ? {} : withoutVanished(this.#imported, here));
@@ -320,8 +282,7 @@ class Migration {
 
   /** Returns the definitions there, without the auto-delete queues that may have a subscriber: a copy that gets no consumer would collect messages for ever. */
   async #readThere(): Promise<Definitions> {
-    const all = await readDefinitions(this.#there, this.#isRescue);
-    const there = this.#holdsBridges ? withoutBridges(all) : all;
+    const there = await readDefinitions(this.#there);
     const vhost = this.#call.given.text('vhost');
     const { vhosts = [], queues = [] } = missingDefinitions(there, {}, vhost) as Record<string, QueueRow[]>;
     if (vhost !== undefined && vhosts.length === 0)
@@ -352,8 +313,7 @@ class Migration {
       if (waiting.size + pending.length + left.length === 0) parts.push('all queues are empty');
       if (movable > 0) parts.push(`${counted(movable)} wait in ${countOf(waiting.size, 'queue')}`);
       if (pending.length > 0) parts.push(`${countOf(pending.length, 'queue')} pending (${pending[0]})`);
-      if (streams.length > 0 && this.#streamsLeft === null)
-        parts.push(`the records of ${countOf(streams.length, 'stream')} stay there`);
+      if (streams.length > 0) parts.push(`the records of ${countOf(streams.length, 'stream')} stay there`);
       if (clients.length > 0)
         parts.push(`${countOf(clients.length, 'client')} still connected there: ${some(clients)}`);
     }
@@ -374,20 +334,13 @@ class Migration {
   };
 
   /** Imports the last definitions, and names all that is left. Throws unless the user's flags accept all of that. */
-  async #finish({ left, streams: records, ready }: Survey, pending: readonly string[], clients: number): Promise<void> {
+  async #finish({ left, streams, ready }: Survey, pending: readonly string[], clients: number): Promise<void> {
     const { given, printer, isJson } = this.#call;
-    // Messages may have expired or become due into streams since the first copy.
-    const late = this.#streamsLeft === null ? [] : ((await rescueStreams(this.#rescue, false)) ?? []);
-    this.#holdsBridges = false;
     const refusal = await this.#tryImport('needed');
-    const places = this.#isRescue ? await rescuePulls(this.#rescue) : [];
-    const shards = this.#isRescue ? await lostShards(this.#rescue) : [];
-    const streams = [...new Set([...records, ...late, ...places])];
-    const [there, here] = await Promise.all([this.#readThere(), readWithVolatile(this.#here, this.#isRescue)]);
+    const [there, here] = await Promise.all([this.#readThere(), readWithVolatile(this.#here)]);
     const { name: login } = await this.#here.read<Whoami>('/api/whoami');
     const different = differentDefinitions(there, here, given.text('vhost'), login);
-    const explain = (line: string) => (this.#isRescue ? line.replace(uncounted, 'that node has no copy of it') : line);
-    const all = [...left, ...pending.map(explain), ...shards, ...streams, ...different];
+    const all = [...left, ...pending, ...streams, ...different];
     if (isJson) printer.json({ moved: this.#moves.moved, waiting: ready, clients, left: all });
     else for (const line of all) printer.line(`left there: ${line}`);
     const deleted = [...this.#target.deleted];
@@ -395,19 +348,15 @@ class Migration {
       deleted.length > 0 && `deleted here after messages were moved: ${deleted.join(', ')}`,
       this.#expired.size > 0 && `expired or deleted there with messages: ${[...this.#expired].join(', ')}`,
       left.length + pending.length > 0 && `${countOf(left.length + pending.length, 'queue')} may still have messages`,
-      shards.length > 0 && `that node lacks ${countOf(shards.length, 'shard')}`,
       streams.length > 0 &&
         !given.has('leave-streams') &&
-        (this.#streamsLeft === null
-          ? 'records of streams are not moved: read them there, then add --leave-streams'
-          : 'not all of the streams has moved: --leave-streams accepts that'),
+        'records of streams are not moved: read them there, then add --leave-streams',
       different.length > 0 &&
         !given.has('skip-unsupported') &&
         'definitions differ: make them equal, or keep those here with --skip-unsupported',
       refusal !== null && `the last import failed: ${refusal}`,
     ].filter((reason) => reason !== false);
     if (reasons.length > 0) throw new CommandError(`not done: ${reasons.join('; ')}`);
-    await this.#endHold?.();
     if (isJson) return;
     const empty = `no message waits there${streams.length > 0 ? ' but the records of streams' : ''}`;
     printer.line(
@@ -418,12 +367,11 @@ class Migration {
   }
 }
 
-const readDefinitions = (api: Api, isRescue: boolean) =>
-  api.read<Definitions>('/api/definitions', isRescue ? wholeExport : {});
+const readDefinitions = (api: Api) => api.read<Definitions>('/api/definitions');
 
 /** Warren exports only durable objects, but RabbitMQ also exports the others. */
-async function readWithVolatile(here: Api, isRescue: boolean): Promise<Definitions> {
-  const definitions = { ...(await readDefinitions(here, isRescue)) };
+async function readWithVolatile(here: Api): Promise<Definitions> {
+  const definitions = { ...(await readDefinitions(here)) };
   const columns =
     'vhost,name,type,durable,auto_delete,internal,exclusive,arguments,source,destination,destination_type,routing_key';
   for (const section of ['queues', 'exchanges', 'bindings']) {

@@ -12,7 +12,7 @@ interface Overview {
   readonly listeners?: readonly { readonly node?: string; readonly protocol: string; readonly port: number }[];
 }
 
-/** Connects to another broker. `at`: the address of its management API. Throws if that belongs to the cluster `here`. */
+/** Connects to another broker. `at`: the address of its management API. Throws if that belongs to the cluster `here`, or to a rescued node. */
 export async function openOther(
   at: string,
   given: Given,
@@ -35,8 +35,12 @@ export async function openOther(
     if (!(error instanceof ApiRefusal) || error.status !== 404) throw error;
     throw new CommandError(`${at} has no management API: name the address of its web page, without /api`);
   });
-  const [targetId, sourceId] = await Promise.all([here, api].map(clusterIdOf));
-  if (targetId !== undefined && targetId === sourceId)
+  const [{ clusterId: targetId }, source] = await Promise.all([clusterOf(here), clusterOf(api)]);
+  if (source.isRescue === true)
+    throw new CommandError(
+      `cannot migrate from ${api.name}, because that node runs with cluster.rescue. Nothing was changed. To recover its data, run 'warren backup FOLDER --http ${at}', then 'warren restore FOLDER --http ${here.name}'`,
+    );
+  if (targetId !== undefined && targetId === source.clusterId)
     throw usageError(`${api.name} and ${here.name} are nodes of one cluster: --http names the one to fill`);
   // Other nodes may have other ports.
   const listeners = [...all.filter((listener) => listener.node === node), ...all];
@@ -52,8 +56,9 @@ export async function openOther(
   return { api, nodes, address: { ...place, authorities, user, password, timeoutMilliseconds, targetId } };
 }
 
-const clusterIdOf = async (api: Api): Promise<string | undefined> =>
-  (Object((await api.answer('/cluster')).value) as { clusterId?: string }).clusterId;
+/** Only Warren has this route, so the fields are missing for another broker. */
+const clusterOf = async (api: Api): Promise<{ readonly clusterId?: string; readonly isRescue?: boolean }> =>
+  Object((await api.answer('/cluster')).value);
 
 function readAmqp(text: string): Pick<SourceAddress, 'host' | 'port' | 'isSecure'> {
   const [, scheme, host, port] = /^(?:(amqps?):\/\/)?(.+):([0-9]{1,5})\/?$/.exec(text) ?? [];

@@ -17,7 +17,7 @@ export interface Survey {
   /** Queues that this run does not empty, each with its reason. */
   readonly left: string[];
   /** Streams that may have records. */
-  streams: string[];
+  readonly streams: string[];
   /** Queues without messages and without consumers. */
   readonly idle: QueueRow[];
   /** The ready messages of all counted queues, also of those that cannot be moved. */
@@ -85,7 +85,7 @@ function holdBack(survey: Survey, later: readonly QueueRow[]): void {
 interface Overview {
   /** The node that answered. */
   readonly node?: string;
-  readonly queue_totals?: { readonly messages?: number; readonly messages_delayed?: number };
+  readonly queue_totals?: { readonly messages_delayed?: number };
 }
 
 type ExchangeRow = QueueRow & { readonly messages_delayed?: number };
@@ -98,11 +98,9 @@ export async function surveyExchanges(
   there: Api,
   nodes: readonly Api[],
   vhost: string | undefined,
-  isRescue: boolean,
 ): Promise<readonly string[]> {
   const { queue_totals: totals = {} } = await there.read<Overview>('/api/overview');
-  const isUncounted = isRescue && totals.messages === undefined;
-  if (!isUncounted && totals.messages_delayed === 0) return [];
+  if (totals.messages_delayed === 0) return [];
   // Warren's definitions lack the exchanges that are not durable.
   const path = vhost === undefined ? pathOf('exchanges') : pathOf('exchanges', vhost);
   const readDelaying = async (api: Api) => {
@@ -112,7 +110,6 @@ export async function surveyExchanges(
   const exchanges = await readDelaying(there);
   const lineOf = (exchange: ExchangeRow, reason: string) =>
     `exchange ${labelOf(exchange)}: may hold delayed messages: ${reason}`;
-  if (isUncounted) return exchanges.map((one) => lineOf(one, 'a shard does not answer, so nothing is counted'));
   if (totals.messages_delayed !== undefined)
     return exchanges.map((one) => lineOf(one, `the cluster has ${totals.messages_delayed}`));
   if (exchanges.length === 0) return [];
@@ -137,7 +134,7 @@ async function nodesLeftOut(there: Api, nodes: readonly Api[]): Promise<string[]
   return all.map(({ name }) => name).filter((name) => !reached.includes(name));
 }
 
-export const uncounted = 'the management API has no count for it: check that the queue is running';
+const uncounted = 'the management API has no count for it: check that the queue is running';
 
 /** A queue with `expires` would delete itself without that. */
 const isAlwaysCounted = (queue: QueueRow): boolean => (queue.messages ?? 0) > 0 || hasExpiry(queue);

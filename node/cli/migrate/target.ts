@@ -43,8 +43,6 @@ type OnRetry = (answer: Answer | null) => void;
 export class MigrateTarget {
   /** The labels of the queues that were deleted here after they got messages. */
   readonly deleted = new Set<string>();
-  /** The cluster lets no queue expire, so none needs to be kept alive. */
-  isExpiryHeld = false;
   readonly #here: Api;
   readonly #signal: AbortSignal;
   readonly #note: (text: string) => void;
@@ -135,7 +133,7 @@ export class MigrateTarget {
   /** Keeps a queue with `expires` from deleting itself, from now until the signal aborts. */
   async keepAlive(queue: QueueRow): Promise<void> {
     const label = labelOf(queue);
-    if (this.isExpiryHeld || this.#keptAlive.has(label)) return;
+    if (this.#keptAlive.has(label)) return;
     const expiry = await this.#use(queue);
     if (expiry === null || !Number.isFinite(expiry) || this.#keptAlive.has(label)) return;
     this.#keptAlive.add(label);

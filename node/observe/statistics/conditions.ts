@@ -304,7 +304,7 @@ function rescueConditions({ name, groups, placements }: ClusterStatus): Conditio
       object: { kind: 'node', name },
       text: `Node ${name} goes on alone: what it holds has a single copy`,
       cause: `it was started with cluster.rescue${missing === 0 ? '' : `; it has no replica of ${count(missing, 'shard')}`}`,
-      hint: 'move its messages to a new cluster with `warren migrate` or `warren backup`, and publish nothing here',
+      hint: 'copy its data to a new cluster with `warren backup` and `warren restore`',
     },
   ];
 }

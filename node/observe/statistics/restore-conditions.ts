@@ -11,7 +11,7 @@ export function restoreConditions(clusterName: string, metadata: Pick<MetadataVi
       kind: 'restore-unfinished',
       object: { kind: 'cluster', name: clusterName },
       text: 'A restore has not ended: messages are missing, and shovels, pushes and federation are paused',
-      cause: '`warren restore`, or `warren migrate` from a rescued node, is running, or was interrupted',
+      cause: '`warren restore` is running, or was interrupted',
       hint: `keep clients away until it ends; after an interruption run the same command again. To give it up, delete the global parameter ${runningRestoreParameter}`,
     },
   ];

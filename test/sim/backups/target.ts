@@ -50,7 +50,6 @@ export function createTarget(context: WorkloadContext): Target {
     running: unused,
     setRunning: unused,
     endRunning: unused,
-    noteOrigin: async () => {},
     ownQueues: unused,
     addKey: unused,
     setMaxAge: unused,

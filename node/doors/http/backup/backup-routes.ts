@@ -86,20 +86,6 @@ export function backupRoutes(context: Context): Route[] {
     ),
     route(
       'POST',
-      'backups/:backup/pass-on',
-      {
-        about: 'lets a rescued node deliver the messages that are on their way between its groups',
-        names,
-        answers: whenDone,
-      },
-      async (request, { backup }) => {
-        audited(request, backup);
-        if (admin.backups.rescuedLogs !== null) await admin.backups.passOn();
-        return done;
-      },
-    ),
-    route(
-      'POST',
       'backups/:backup/cuts',
       {
         about: 'keeps what a Raft group holds now; 204: the group is gone',

@@ -80,7 +80,7 @@ export function readPulls(context: Context): Promise<Pull[]> {
 export async function continuePull(
   context: Context,
   by: Author,
-  { owner, position, started, replaces, ...bridge }: Omit<Pull, 'group'> & { readonly replaces: boolean },
+  { owner, position, started, ...bridge }: Omit<Pull, 'group'>,
 ): Promise<void> {
   const { admin, bridges } = context;
   await asBrokerErrors(admin.backups.catchUp());
@@ -94,5 +94,5 @@ export async function continuePull(
   admin.changes.note(by, { event: 'restore', vhost: bridge.vhost, object: bridge.name, result: 'ok' });
   if (started !== undefined) await admin.restoring.moveCursor(cursor.start, 0, started);
   const present = await admin.restoring.moveCursor(cursor, 0, position ?? 0);
-  if (present > 0 && replaces) await admin.restoring.moveCursor(cursor, present, position ?? 0);
+  if (present > 0) await admin.restoring.moveCursor(cursor, present, position ?? 0);
 }

@@ -5,7 +5,7 @@
 import { isStream, retentionOf, streamBounds } from '../../../../cluster/index.ts';
 import { type KeySealer, keyCommand } from '../../../access/access-keys.ts';
 import type { Author } from '../../../access/changes.ts';
-import { lastRestoreParameter, migrationRun } from '../../../base/backup-parameters.ts';
+import { lastRestoreParameter } from '../../../base/backup-parameters.ts';
 import { shovelComponent, upstreamComponent } from '../../../base/bridge-components.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { asBrokerErrors, holdOf, type RestoreName } from '../../../broker/admin/restoring.ts';
@@ -50,7 +50,6 @@ const pullBody = f.exactObject({
   owner: f.shortText,
   position: f.nullish(f.wholeNumber(), null),
   started: f.optional(f.wholeNumber()),
-  replaces: f.about(f.boolean, 'false: a place that the shovel has stays'),
 });
 const ageBody = f.exactObject({
   vhost: f.shortText,
@@ -138,13 +137,12 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
         if (step.kind !== 'look') audit(request, request.query);
         const { state, position, held, stream } = await restoring.step(request.query, step);
         const age = stream === null ? undefined : metadata.topics.retention(stream)?.age;
-        const run = runIn(metadata);
         return ok({
           state,
           position,
           held,
           stream: stream !== null,
-          run: run === null || run.backup.startsWith(migrationRun) ? null : run.began,
+          run: runIn(metadata)?.began ?? null,
           rival: await rivalOf(request.query, state),
           has_readers: stream !== null && state === 'free' && (await admin.readerSums([stream])).size > 0,
           max_age: age !== undefined && Number.isFinite(age) ? age : null,

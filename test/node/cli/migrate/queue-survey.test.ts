@@ -33,7 +33,7 @@ it("a survey names the exchanges in which RabbitMQ's plugin counts delayed messa
     type: 'x-delayed-message',
     messages_delayed: n,
   }));
-  expect(await surveyExchanges(rabbitNode('a', ['a'], exchanges), [], undefined, false)).toEqual([
+  expect(await surveyExchanges(rabbitNode('a', ['a'], exchanges), [], undefined)).toEqual([
     "exchange 'later2' in '/': may hold delayed messages: it reports 2",
   ]);
 });
@@ -41,7 +41,7 @@ it("a survey names the exchanges in which RabbitMQ's plugin counts delayed messa
 it("a survey needs the count of RabbitMQ's plugin from every node of a cluster", async () => {
   const nodeWith = (name: string, count: number) =>
     rabbitNode(name, ['a', 'b'], [{ vhost: '/', name: 'later', type: 'x-delayed-message', messages_delayed: count }]);
-  const survey = (...nodes: Api[]) => surveyExchanges(nodeWith('a', 0), nodes, undefined, false);
+  const survey = (...nodes: Api[]) => surveyExchanges(nodeWith('a', 0), nodes, undefined);
   expect(await survey()).toEqual([expect.stringMatching(/not counted on a, b: .*--from-nodes/)]);
   expect(await survey(nodeWith('a', 0), nodeWith('a', 0))).toEqual([expect.stringContaining('not counted on b:')]);
   expect(await survey(nodeWith('a', 0), nodeWith('b', 3))).toEqual([expect.stringContaining('it reports 3')]);
