@@ -55,15 +55,6 @@ export type LogEnd = readonly [term: number, index: number];
 export interface Backups {
   /** Where the log of each group ended when this node was rescued. Null: it is part of its cluster. */
   readonly rescuedLogs: ReadonlyMap<number, LogEnd> | null;
-  /**
-   * A rescued node passes no message between its groups until `passOn`. Of several such nodes each has only some of the latest replicas, and a
-   * message that went into another replica would be in none of those.
-   */
-  readonly isHolding: boolean;
-  /** Ends that hold. Resolves once the messages that were on their way have arrived, or no more of them do. */
-  passOn(): Promise<void>;
-  /** True if that hold has ended, also before a restart. */
-  hasPassedOn(): Promise<boolean>;
   /** Resolves once the metadata here has all that was confirmed before the call. */
   catchUp(): Promise<void>;
   /** The cut has all that its group had confirmed before the call. Null: the group is gone. */

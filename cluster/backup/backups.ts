@@ -1,32 +1,27 @@
 // Serves backups on any node: it finds a node with a replica for each cut, passes on its pages, and reads the records of streams.
 //
-// State owned: the write that ends a rescued node's hold; `cuts.ts` has the cuts of this node, and the outbox its hold.
+// State owned: none; `cuts.ts` has the cuts of this node.
 
 import type { Background } from '../background/background.ts';
 import { metadataGroup } from '../machine/groups.ts';
 import type { MetadataView } from '../machine/metadata-types.ts';
 import type { ClusterLimits } from '../options.ts';
-import type { Clock, Disk } from '../ports.ts';
+import type { Clock } from '../ports.ts';
 import type { Questions } from '../questions/questions.ts';
 import type { StreamAnswer, Streams } from '../streams/api.ts';
 import { BlockWriter } from '../streams/segment-format.ts';
 import { BackupError, type Backups, type CutHandle, type CutRequest, type RecordsRead } from './api.ts';
 import type { Cuts, CutsContext } from './cuts.ts';
-import { hasNotedPassingOn, notePassingOn } from './rescued-logs.ts';
 
 export interface BackupsContext extends Pick<Backups, 'rescuedLogs'>, Pick<CutsContext, 'upToDate'> {
   readonly node: number;
   readonly limits: ClusterLimits;
   readonly clock: Clock;
-  readonly disk: Disk;
   readonly background: Background;
   readonly metadata: MetadataView;
   readonly cuts: Cuts;
   readonly questions: Pick<Questions, 'ask' | 'answer'>;
   readonly streams: Pick<Streams, 'readStream'>;
-  readonly outbox: { isHeld: boolean };
-  /** Changes with each entry of a shard that has messages for other groups. 0: there is none. */
-  passingProgress(): number;
 }
 
 type Told<T> = { readonly value: T } | Pick<BackupError, 'code' | 'message'>;
@@ -41,7 +36,6 @@ const answerBytes = 4 * 1024 * 1024;
 export class BackupService implements Backups {
   readonly rescuedLogs: Backups['rescuedLogs'];
   readonly #context: BackupsContext;
-  #noted: Promise<void> | null = null;
 
   constructor(context: BackupsContext) {
     this.#context = context;
@@ -52,26 +46,6 @@ export class BackupService implements Backups {
       told(cuts.page(...(body as [string, number])).then((page) => page.toString('base64'))),
     );
     questions.answer(keepQuestion, (body) => cuts.keep(...(body as [string, boolean])) ?? null);
-  }
-
-  get isHolding(): boolean {
-    return this.#context.outbox.isHeld;
-  }
-
-  async hasPassedOn(): Promise<boolean> {
-    return this.rescuedLogs !== null && (!this.isHolding || (await hasNotedPassingOn(this.#context.disk)));
-  }
-
-  async passOn(): Promise<void> {
-    const { outbox, disk, clock, limits, passingProgress } = this.#context;
-    // A full disk must not keep the messages from their readers.
-    await (this.#noted ??= notePassingOn(disk).catch(() => {}));
-    outbox.isHeld = false;
-    const deadline = clock.now() + limits.backup.idleMilliseconds;
-    for (let seen = -1; passingProgress() !== 0 && passingProgress() !== seen && clock.now() < deadline;) {
-      seen = passingProgress();
-      await new Promise<void>((resolve) => clock.after(limits.feed.queryMilliseconds, resolve));
-    }
   }
 
   async catchUp(): Promise<void> {

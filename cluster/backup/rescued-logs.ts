@@ -2,7 +2,6 @@
 // whose log was latest has all that any of them has confirmed. In the later entries no queue expires.
 //
 // State owned: the file `rescued`, a JSON array of [group, term, index]. The first start as a rescued node writes it, and nothing changes it.
-// The empty file `passed-on` tells that the node has moved messages between its groups since.
 
 import type { RecoveredGroup } from '../log/types.ts';
 import { replaceFile, writeAllDurably } from '../log/whole-files.ts';
@@ -10,7 +9,6 @@ import type { Disk } from '../ports.ts';
 import type { LogEnd } from './api.ts';
 
 const path = 'rescued';
-const passedOnPath = 'passed-on';
 
 /** Returns the end of each log that had entries, by group. */
 export async function noteRescuedLogs(disk: Disk, groups: readonly RecoveredGroup[]): Promise<Map<number, LogEnd>> {
@@ -24,7 +22,3 @@ export async function noteRescuedLogs(disk: Disk, groups: readonly RecoveredGrou
   const rows: [number, ...LogEnd][] = JSON.parse(bytes.toString());
   return new Map(rows.map(([group, ...end]) => [group, end]));
 }
-
-export const notePassingOn = (disk: Disk): Promise<void> => replaceFile(disk, passedOnPath, async () => {});
-
-export const hasNotedPassingOn = async (disk: Disk): Promise<boolean> => (await disk.readFile(passedOnPath)) !== null;

@@ -61,6 +61,7 @@ export function createParts(context: HostContext, host: PartsHost): Parts {
   parts.origin = createOrigin(wiring);
   parts.duties = createDuties(wiring);
   parts.outbox = createOutbox(wiring);
+  // A backup reads each group from only one of the rescued nodes, so it could miss a message that had moved to another group on this node.
   parts.outbox.isHeld = options.isRescue === true;
   parts.transactions = createTransactions(wiring);
   parts.selection = createSelection(wiring);

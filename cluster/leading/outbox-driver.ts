@@ -94,7 +94,7 @@ export type DeadLetterCounts = { [Reason in LetterReason | 'confirmed']: number 
 
 export class OutboxDriver {
   readonly deadLetters: DeadLetterCounts = { rejected: 0, expired: 0, maxlen: 0, delivery_limit: 0, confirmed: 0 };
-  /** Nothing is routed or sent. */
+  /** True on a rescued node: nothing is routed or sent. */
   isHeld = false;
   readonly #context: OutboxContext;
   readonly #router: LetterRouter;

@@ -29,8 +29,6 @@ export interface Source {
   readonly doubtfulGroups?: ReadonlyMap<number, string>;
   /** After a rescue: the uids of the catalog that are unknown to the node which has given their group. */
   readonly youngerQueues?: ReadonlySet<number>;
-  /** After a rescue: nodes that may have moved messages into replicas that are not read. */
-  readonly passingNodes?: readonly string[];
   /** After a rescue: the node of this cut if it routes otherwise than the definitions do, or else null. */
   outdatedNode?(cut: CutHandle): Promise<string | null>;
   cut(request: Omit<CutRequest, 'backup'>): Promise<CutHandle | null>;

@@ -45,7 +45,6 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
     lostGroups,
     doubtfulGroups,
     youngerQueues,
-    passingNodes: all.filter(({ cluster }) => all.length > 1 && cluster.has_passed_on).map(({ name }) => name),
     async outdatedNode(cut) {
       const keeper = all.find((one) => one.source === keepers.get(cut))!;
       const isAlike = keeper === newest || (await routesOf(keeper.source)) === (await routesOf(newest.source));

@@ -171,18 +171,14 @@ function lostOf({ lostGroups = new Set() }: Source, { queues }: BackupCatalog): 
 }
 
 /** What a rescue of several nodes may have lost. */
-function doubtsOf({ doubtfulGroups = new Map(), lostGroups, passingNodes = [] }: Source, { queues }: BackupCatalog) {
-  const ofDamage = [...doubtfulGroups].flatMap(([group, why]) => {
+function doubtsOf({ doubtfulGroups = new Map(), lostGroups }: Source, { queues }: BackupCatalog) {
+  return [...doubtfulGroups].flatMap(([group, why]) => {
     if (lostGroups!.has(group)) return [];
     const things = queues.filter((row) => row.group === group);
     return [`group ${group}`, ...things.map(describeRow)].map(
       (what) => `${what} may lack its latest changes, because ${why}`,
     );
   });
-  const ofClients = passingNodes.map(
-    (node) => `dead letters and messages of shovels may be missing, because ${node} has had a client since its rescue`,
-  );
-  return [...ofDamage, ...ofClients];
 }
 
 /** Returns a test whether the store has the bytes of a piece now. It does not read them. */

@@ -80,6 +80,9 @@ export type { BrokerOptions } from './context.ts';
 /** Longest name that the audit log keeps of a client without a login. */
 const userLengthMax = 255;
 
+const rescuedNodeText =
+  'this node runs with cluster.rescue and serves no clients: copy its data to a new cluster with warren backup and warren restore, and connect there';
+
 export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly cluster: Cluster;
   readonly options: BrokerOptions;
@@ -288,6 +291,9 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   }
 
   openSession(info: SessionInfo, events: SessionEvents): Outcome<BrokerSession> {
+    // The backup of a rescued node could lack what a client changes. Bridges are paused there, and only keep their queues bound.
+    if (this.cluster.backups.rescuedLogs !== null && info.isOfBridge !== true)
+      return { ok: false, error: new BrokerError('connection-forced', rescuedNodeText) };
     if (!this.cluster.isReady)
       return { ok: false, error: new BrokerError('connection-forced', 'this node is not ready to serve clients') };
     const { metadata } = this.cluster;
@@ -308,9 +314,6 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     if (refused !== null) return { ok: false, error: refused };
     if (grant !== undefined && grant.expiresAt <= this.clock.wall())
       return { ok: false, error: tokenExpired('not-allowed', user) };
-    // Only a client of a rescued node ends its hold: a look by HTTP must not.
-    const { backups } = this.cluster;
-    if (backups.isHolding && info.protocol !== 'HTTP' && info.isOfBridge !== true) void backups.passOn();
     this.#sessionsOpened++;
     this.#sessions.add(session);
     if (isOnTrial) this.#uncounted.add(session);

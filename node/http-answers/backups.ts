@@ -12,7 +12,6 @@ export const BackupSource = v.object({
     v.nullable(v.array(v.object({ group: integer, term: integer, index: integer }))),
     'where the logs of this node ended when it was rescued; null: it is part of its cluster',
   ),
-  has_passed_on: about(flag, 'this rescued node has begun to pass messages between its groups'),
   damaged: about(v.array(integer), 'the groups whose replicas on this node are damaged'),
   groups: v.array(v.object({ group: integer, streams: about(flag, 'false: a shard of queues') })),
 });

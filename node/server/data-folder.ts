@@ -323,7 +323,7 @@ function refusal(config: NodeConfig, found: Found): string | null {
     if (refused !== null) return `${at} ${refused}`;
     if (!isRescue && existsSync(join(config.dataFolder, secondClusterFile))) return secondClusterText(config);
     if (identity.isRescued === true && !isRescue)
-      return `${at} its node went on alone, so it can never be part of its cluster again. To get more messages out of it, start it with --cluster.rescue accept-loss. For a new node choose an empty folder`;
+      return `${at} its node went on alone, so it can never be part of its cluster again. To back it up, start it with --cluster.rescue accept-loss. For a new node choose an empty folder`;
   }
   return owner === null ? null : `${at} in use by process ${owner.pid}`;
 }

@@ -69,14 +69,9 @@ export const nodeSettings = {
   'cluster.rescue': choice(
     '',
     ['', 'accept-loss'],
-    'accept-loss: most other nodes are lost for good, and this one goes on alone, so that its messages can be moved to a new cluster; its data can never return to this one',
+    'accept-loss: most other nodes are lost permanently. This node starts alone and rejects clients, so that warren backup can read its data. It can never rejoin its cluster',
   ),
-  'cluster.rescue.process': integer(
-    1,
-    1,
-    64,
-    'with cluster.rescue: which process of a node with several serves its messages',
-  ),
+  'cluster.rescue.process': integer(1, 1, 64, 'with cluster.rescue: the process to start, if the node has several'),
   'cluster.secret': common(
     secret(
       '',

@@ -1,17 +1,22 @@
 // The manual's rescue: what is left of a cluster gives its messages, streams and offsets to a new one.
 
+import { once } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Partitioners } from 'kafkajs';
+import { Kafka, logLevel, Partitioners } from 'kafkajs';
 import { connectAsync } from 'mqtt';
+import rhea from 'rhea';
 import { expect, onTestFinished, test } from 'vitest';
+import { openConnection } from '../../chaos/client.ts';
 import type { LocalClusterOptions } from '../../chaos/local-cluster.ts';
 import { type Site, startSite } from '../golden/backup-scene.ts';
 import { askApi, drain, startMigrate } from '../interop/migration.ts';
 import { runLine } from '../support/command-line.ts';
 import { startHttpProxy } from '../support/http-proxy.ts';
 import { isLong } from '../support/rounds.ts';
+import { type AccessKeyPair, signRequest } from '../support/sign-request.ts';
 import { newFolder, numbers, publish, succeed, valuesOf, warren } from './backup-support.ts';
 
 /** For a further variant of a case that CI runs. */
@@ -170,7 +175,7 @@ test('a backup names the queues and streams of which a rescued node has no copy'
   }
 });
 
-test('a rescued node keeps dead letters in their shard until its first client, and a backup has them', async () => {
+test('a rescued node keeps dead letters in their shard, and a backup has them', async () => {
   const [old, fresh] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 })]);
   await publish(old.amqp, 'work', []);
   const retrying = { 'x-message-ttl': 3_000, 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'work' };
@@ -184,13 +189,67 @@ test('a rescued node keeps dead letters in their shard until its first client, a
   await succeed(old, `backup ${folder}`);
   await succeed(fresh, `restore ${folder}`);
   expect([await count('work'), `${await drain(fresh.amqp, 'work')}`]).toEqual([0, 'letter']);
-  await expect.poll(async () => `${await drain(old.amqp, 'work')}`).toBe('letter');
+});
+
+test('a rescued node rejects the clients of every protocol, so its messages stay as they are', async () => {
+  const [old, fresh] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 })]);
+  await publish(old.amqp, 'orders', ['kept']);
+  const key = (await askApi(old.http, 'POST', 'users/guest/access-keys')).value as unknown as AccessKeyPair;
   await old.nodes[0]!.kill();
   await old.rescue(old.nodes[0]!);
-  expect(await warren(old, `backup ${folder} --survivors ${old.http}`)).toMatchObject({
-    code: 1,
-    errors: expect.stringContaining('has had a client since its rescue'),
+  const reason = 'runs with cluster.rescue';
+
+  await expect(openConnection(old.amqp, 10)).rejects.toThrow();
+  const amqp10 = rhea.create_container().connect({
+    host: '127.0.0.1',
+    port: Number(new URL(old.amqp).port),
+    username: 'guest',
+    password: 'guest',
+    reconnect: false,
   });
+  amqp10.on('disconnected', () => {});
+  const [{ error }] = await once(amqp10, 'connection_error');
+  expect(error.description).toContain(reason);
+  await expect(connectAsync(old.mqtt, { protocolVersion: 5, reconnectPeriod: 0 })).rejects.toThrow(
+    'Server unavailable',
+  );
+  const brokers = [`127.0.0.1:${old.kafkaPort}`];
+  const admin = new Kafka({ brokers, logLevel: logLevel.NOTHING, retry: { retries: 0 } }).admin();
+  await expect(admin.connect().then(() => admin.listTopics())).rejects.toThrow();
+  await admin.disconnect();
+  for (const [port, request] of [
+    [old.stompPort, 'CONNECT\naccept-version:1.2\nlogin:guest\npasscode:guest\n\n\0'],
+    [Number(new URL(old.redis).port), 'AUTH guest guest\r\n'],
+  ] as const) {
+    const socket = connect(port, '127.0.0.1');
+    socket.write(request);
+    expect(`${await once(socket, 'data')}`).toContain(reason);
+    socket.destroy();
+  }
+
+  for (const [method, path, body] of [
+    ['POST', 'exchanges/%2F/amq.default/publish', { routing_key: 'orders', payload: 'late', properties: {} }],
+    ['POST', 'queues/%2F/orders/messages', {}],
+    ['POST', 'queues/%2F/orders/get', { count: 1, ackmode: 'ack_requeue_false', encoding: 'auto' }],
+    ['POST', 'queues/%2F/orders/receive', {}],
+    ['DELETE', 'queues/%2F/orders/contents', undefined],
+    ['DELETE', 'queues/%2F/orders', undefined],
+  ] as const) {
+    const { status, value } = await askApi(old.http, method, path, body);
+    expect([status, JSON.stringify(value)], path).toEqual([503, expect.stringContaining(reason)]);
+  }
+  for (const Action of ['SendMessage', 'ReceiveMessage']) {
+    const fields = { Action, QueueUrl: `${old.http}/000000000000/orders`, MessageBody: 'late', Version: '2012-11-05' };
+    const body = `${new URLSearchParams(fields)}`;
+    const signed = signRequest(key, new URL(old.http).host, body, Date.now(), 'sqs');
+    const headers = { ...signed, 'content-type': 'application/x-www-form-urlencoded' };
+    expect(await (await fetch(old.http, { method: 'POST', headers, body })).text(), Action).toContain(reason);
+  }
+
+  const folder = newFolder();
+  await succeed(old, `backup ${folder}`);
+  await succeed(fresh, `restore ${folder}`);
+  expect(`${await drain(fresh.amqp, 'orders')}`).toBe('kept');
 });
 
 test('a backup names what it takes from an older copy because the latest one is damaged', async () => {

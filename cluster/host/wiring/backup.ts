@@ -3,7 +3,6 @@
 import { BackupService } from '../../backup/backups.ts';
 import { Cuts, type CutsContext } from '../../backup/cuts.ts';
 import { RestoreService } from '../../backup/restores.ts';
-import { owesSomething } from '../../leading/outbox-driver.ts';
 import { routingOf } from './leading.ts';
 import { messagesContextOf } from './sessions.ts';
 import type { Wiring } from './tools.ts';
@@ -49,16 +48,12 @@ export function createBackups(wiring: Wiring): BackupService {
     node,
     limits,
     clock: ports.clock,
-    disk: ports.disk,
     background,
     metadata: replicas.metadata,
     cuts,
     questions,
     streams,
     rescuedLogs,
-    outbox: parts.outbox,
-    passingProgress: () =>
-      [...replicas.shards.values()].reduce((sum, shard) => sum + (owesSomething(shard) ? shard.appliedIndex : 0), 0),
     upToDate: upToDateOf(wiring),
   });
 }

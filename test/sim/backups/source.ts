@@ -18,7 +18,6 @@ export const describeCluster = (context: WorkloadContext): Promise<BackupSource>
     encrypted: false,
     restoring: false,
     rescued_logs: null,
-    has_passed_on: false,
     damaged: [],
     groups: [...metadata.placements()]
       .filter(([group, { state }]) => group !== metadataGroup && state !== 'new')

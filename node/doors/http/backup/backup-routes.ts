@@ -69,7 +69,6 @@ export function backupRoutes(context: Context): Route[] {
           encrypted: encryption.isOn,
           restoring: isRestoreRunning(metadata),
           rescued_logs: rescuedLogs && Array.from(rescuedLogs, ([group, [term, index]]) => ({ group, term, index })),
-          has_passed_on: await admin.backups.hasPassedOn(),
           damaged: replicas.filter(({ damaged }) => damaged).map(({ group }) => group),
           groups,
         });
