@@ -1,11 +1,17 @@
 // Reads the answers of S3: objects, pages of a list, and errors. PURE. The readers throw for an answer that is incomplete or does not fit its request.
 
 import { encode } from '../../base/amazon-signature.ts';
-import type { Answer } from './exchanges.ts';
+import type { Answer, Request } from './exchanges.ts';
 import { isRegion, type Target } from './s3-target.ts';
 import type { ByteRange, StoredObject } from './store.ts';
 
 const entities: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
+
+export function isStored({ status, header }: Answer): boolean {
+  // A web server at a wrong endpoint may answer 200 to anything.
+  if (status < 300 && header('etag') === '') throw new Error('the answer has no ETag, so it is not from S3');
+  return status < 300;
+}
 
 export function readObject({ status, header, body }: Answer, range: ByteRange | undefined): Buffer | null {
   if (status === 404) return null;
@@ -51,7 +57,7 @@ export const isTransient = ({ status, body }: Answer): boolean =>
   /^(SlowDown|RequestTimeout|IncompleteBody|OperationAborted)$/.test(elementOf(`${body}`, 'Code'));
 
 /** Describes an error of the server, and the way out if retries do not help. */
-export function refusalOf({ status, header, body }: Answer, target: Target): { reason: string; advice: string } {
+export function refusalOf({ status, header, body }: Answer, method: Request['method'], target: Target) {
   const xml = body.toString();
   const code = elementOf(xml, 'Code');
   const message = elementOf(xml, 'Message').replace(/\.$/, '');
@@ -59,14 +65,16 @@ export function refusalOf({ status, header, body }: Answer, target: Target): { r
   const region = header('x-amz-bucket-region') || elementOf(xml, 'Region');
   if (isRegion(region) && region !== target.signer.region)
     return { reason, advice: `The bucket is in the region ${region}: set AWS_REGION=${region}` };
-  return { reason, advice: adviceOn(status, code, target.bucket) };
+  return { reason, advice: adviceOn(status, code, method, target.bucket) };
 }
 
-function adviceOn(status: number, code: string, bucket: string): string {
+function adviceOn(status: number, code: string, method: Request['method'], bucket: string): string {
   if (code === 'NoSuchBucket') return `Create the bucket ${bucket}, or correct its name`;
   if (code === 'RequestTimeTooSkewed') return "Set this machine's clock, which differs from the server's";
   if (/Token/.test(code)) return 'Renew the credentials and AWS_SESSION_TOKEN';
   if (/InvalidAccessKeyId|Signature/.test(code)) return 'Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY';
+  if (method === 'DELETE' && [400, 403, 409].includes(status))
+    return `Check that the bucket ${bucket} exists and that the credentials allow s3:DeleteObject. If the bucket forbids deletion during a retention period, prune with a --keep-for that is longer`;
   if (status === 403)
     return `Check that the bucket ${bucket} exists, and that AWS_ACCESS_KEY_ID has s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject there`;
   return 'Check the endpoint, the region and the settings of the bucket';

@@ -2,13 +2,14 @@
 //
 // Invariants: no message has the secret or the session token. No redirect is followed.
 
+import { createHash } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { encode, encodePath, sha256Of, signatureHeaders } from '../../base/amazon-signature.ts';
 import { readRetryAfter } from '../../base/quantities.ts';
 import { printable } from '../../base/text.ts';
 import { type Answer, Exchanges, type Request } from './exchanges.ts';
-import { elementOf, isTransient, readObject, readPage, refusalOf } from './s3-answers.ts';
+import { elementOf, isStored, isTransient, readObject, readPage, refusalOf } from './s3-answers.ts';
 import { readTarget } from './s3-target.ts';
 import { type ObjectStore, type StoredObject, StoreError, type StoreOptions } from './store.ts';
 
@@ -17,6 +18,8 @@ const backoffMillisecondsMax = 20_000;
 /** A page has up to 1,000 objects. */
 const pagesMax = 10_000;
 const reasonLengthMax = 500;
+/** The error codes of S3-compatible servers that reject `x-amz-checksum-sha256`, or that require Content-MD5. */
+const checksumErrors = ['InvalidArgument', 'InvalidRequest', 'MissingContentMD5', 'NotImplemented'];
 
 type Call = Pick<Request, 'method' | 'path'> & Partial<Request> & { readonly sha256?: string | undefined };
 
@@ -27,6 +30,8 @@ export function openBucket(location: string, options: StoreOptions): ObjectStore
   const closing = new AbortController();
   const signal = AbortSignal.any([options.signal, closing.signal]);
   setMaxListeners(0, signal);
+  let needsMd5 = false;
+  let isVersioningReported = false;
   const pathOf = (name: string) => `${url.pathname.replace(/\/$/, '')}/${encodePath(prefix + name)}`;
 
   /** A server can repeat parts of the request in its errors. */
@@ -48,7 +53,7 @@ export function openBucket(location: string, options: StoreOptions): ObjectStore
         const signature = signatureHeaders({ method, url: path, bodySha256 }, headers, signer, Date.now());
         const answer = await exchanges.send({ method, path, headers: { ...headers, ...signature }, pieces }, signal);
         if (answer.status < 300 || expected.includes(elementOf(`${answer.body}`, 'Code'))) return read(answer);
-        const refusal = refusalOf(answer, target);
+        const refusal = refusalOf(answer, method, target);
         if (!isTransient(answer)) throw new StoreError(`${failure(refusal.reason)}. ${refusal.advice}`);
         reason = refusal.reason;
         wait = Math.max(wait, readRetryAfter(answer.header('retry-after'), Date.now()));
@@ -71,11 +76,14 @@ export function openBucket(location: string, options: StoreOptions): ObjectStore
 
   return {
     location,
-    put: (name, pieces, sha256) =>
-      ask(`write ${name}`, { method: 'PUT', path: pathOf(name), pieces, sha256 }, ({ header }) => {
-        // A web server at a wrong endpoint may answer 200 to anything.
-        if (header('etag') === '') throw new Error('the answer has no ETag, so it is not from S3');
-      }),
+    async put(name, pieces, sha256 = sha256Of(pieces)) {
+      const upload = (headers: Request['headers'], expected: string[]) =>
+        ask(`write ${name}`, { method: 'PUT', path: pathOf(name), headers, pieces, sha256 }, isStored, expected);
+      // Object Lock requires a checksum header. SHA-256 is free, because the signature needs the same digest.
+      if (!needsMd5 && (await upload(sha256Headers(sha256), checksumErrors))) return;
+      await upload(md5Headers(pieces), []);
+      needsMd5 = true;
+    },
     get(name, range) {
       // HTTP has no empty range.
       const headers = range ? { range: `bytes=${range.start}-${range.start + Math.max(1, range.length) - 1}` } : {};
@@ -96,10 +104,28 @@ export function openBucket(location: string, options: StoreOptions): ObjectStore
       }
       throw new StoreError(`the list of ${folder} in ${location} has no end. Check that the server has ListObjectsV2`);
     },
-    delete: (name) => ask(`delete ${name}`, { method: 'DELETE', path: pathOf(name) }, () => {}, ['NoSuchKey']),
+    // Deleting the versions too would defeat the purpose of versioning, so the bucket's lifecycle rules decide about them.
+    async delete(name) {
+      const call = { method: 'DELETE', path: pathOf(name) } as const;
+      const marker = await ask(`delete ${name}`, call, ({ header }) => header('x-amz-delete-marker'), ['NoSuchKey']);
+      if (marker !== 'true' || isVersioningReported) return;
+      isVersioningReported = true;
+      options.onNotice?.(
+        `the bucket ${target.bucket} is versioned, so deleting only hides objects and frees no space. To free the space, the bucket needs a lifecycle rule that expires noncurrent versions`,
+      );
+    },
     close() {
       closing.abort(new StoreError(`${location} is closed`));
       return exchanges.closeIdle();
     },
   };
 }
+
+const sha256Headers = (hex: string) => ({
+  'x-amz-sdk-checksum-algorithm': 'SHA256',
+  'x-amz-checksum-sha256': Buffer.from(hex, 'hex').toString('base64'),
+});
+
+const md5Headers = (pieces: readonly Uint8Array[]) => ({
+  'content-md5': pieces.reduce((hash, piece) => hash.update(piece), createHash('md5')).digest('base64'),
+});

@@ -25,7 +25,7 @@ export interface ObjectStore {
   get(name: string, range?: ByteRange): Promise<Buffer | null>;
   /** The objects directly below `folder` (such as `objects`), with full names, in any order. */
   list(folder: string): Promise<StoredObject[]>;
-  /** No error if absent. */
+  /** Succeeds if the object is absent. A versioned bucket only hides the object; `onNotice` then reports that. */
   delete(name: string): Promise<void>;
   close(): Promise<void>;
 }
@@ -41,6 +41,8 @@ export interface StoreOptions {
   readonly timeoutMilliseconds: number;
   readonly retriesMax: number;
   readonly onRetry?: (message: string) => void;
+  /** Reports a fact that the user should know and that is not a failure. */
+  readonly onNotice?: (message: string) => void;
 }
 
 export const objectBytesMax = 64 * 1024 * 1024;

@@ -42,12 +42,13 @@ export async function inSession<T>(call: Call, stopped: string, run: (session: S
   const endpoint = given.text('s3-endpoint');
   const stores: ObjectStore[] = [];
   const reopen = (signal: AbortSignal) => {
-    const limits = {
+    const settings = {
+      onNotice: onRetry,
       timeoutMilliseconds: Math.min(stallMillisecondsMax, milliseconds),
       retriesMax: 1 + Math.ceil(milliseconds / retryMilliseconds),
     };
     stores.push(
-      openStore(words[0]!, { environment, signal, onRetry, ...limits, ...(endpoint !== undefined && { endpoint }) }),
+      openStore(words[0]!, { environment, signal, onRetry, ...settings, ...(endpoint !== undefined && { endpoint }) }),
     );
     return stores.at(-1)!;
   };

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { createServer, type RequestListener } from 'node:http';
+import type { RequestListener } from 'node:http';
 import { type AddressInfo, createServer as createTcpServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,12 +10,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createServer as createTlsServer } from 'node:tls';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { readTarget } from '../../../../node/backup/stores/s3-target.ts';
-import type { StoreOptions } from '../../../../node/backup/stores/store.ts';
 import { encodePath, sha256Of, signatureHeaders } from '../../../../node/base/amazon-signature.ts';
 import { createAuthority } from '../../../support/certificates.ts';
 import { failureOf, namesIn, noise, open } from './contract.ts';
-
-const environment = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'the-secret', AWS_SESSION_TOKEN: 'the-token' };
+import { answer, environment, error, openScripted } from './mock-s3.ts';
 
 describe('an address', () => {
   const targetOf = (location: string, more: object = {}, endpoint = '') =>
@@ -71,24 +69,6 @@ it.each([
   expect(authorization!.split('Signature=')[1]).toBe(signature);
 });
 
-/** Opens a store at a server that gives these answers in turn, and then repeats the last one. */
-async function openScripted(answers: RequestListener[], options: Partial<StoreOptions> = {}) {
-  const requests: Parameters<RequestListener>[0][] = [];
-  const server = createServer((request, response) =>
-    (answers[requests.push(request) - 1] ?? answers.at(-1)!)(request, response),
-  );
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => server.close().closeAllConnections());
-  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  return { store: open('s3://b/p', { environment, endpoint, ...options }), requests };
-}
-
-const answer =
-  (status: number, body: string, headers = {}): RequestListener =>
-  (_, response) =>
-    response.writeHead(status, headers).end(body);
-const error = (status: number, code: string, more = '', headers = {}) =>
-  answer(status, `<Error><Code>${code}</Code>${more}</Error>`, headers);
 const raw =
   (text: string): RequestListener =>
   ({ socket }) =>
