@@ -5,6 +5,7 @@ import { vhost } from './vhost-flags.ts';
 
 const storeFlags: Flags = {
   's3-endpoint': { value: 'URL', about: "the server of s3://, if it is not Amazon's; default: AWS_ENDPOINT_URL" },
+  's3-addressing': { value: 'STYLE', about: 'virtual, path, or auto: virtual for Amazon and path for other servers' },
   patience: {
     value: 'SECONDS',
     about: 'how long a node or the store may fail before the command gives up; default: 120',
@@ -15,7 +16,7 @@ const keyFlag: Flags = {
 };
 const backupFlag: Flags = { backup: { value: 'ID', about: 'default: the latest one' } };
 const where =
-  'FOLDER can be s3://BUCKET/PREFIX, with the variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.';
+  'FOLDER can be s3://BUCKET/PREFIX, with credentials and region as for the AWS CLI: variables, a profile or a role.';
 
 export const backupCommand: Command = {
   group: 'maintain',

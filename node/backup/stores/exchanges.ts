@@ -3,12 +3,13 @@
 // State owned: the idle connections. Invariant: a failed request loses its connection, so no socket still holds pieces of its body.
 
 import { addAbortListener } from 'node:events';
-import type { Client } from 'undici';
+import type { Dispatcher } from 'undici';
 import { loadClient } from '../../base/undici-client.ts';
-import { bytesOf, objectBytesMax } from './store.ts';
+import { type HttpProxy, readProxy } from './proxy.ts';
+import { bytesOf, objectBytesMax, type StoreOptions } from './store.ts';
 
 export interface Request {
-  readonly method: 'GET' | 'PUT' | 'DELETE';
+  readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly pieces: readonly Uint8Array[];
@@ -16,13 +17,14 @@ export interface Request {
 
 export interface Answer {
   readonly status: number;
+  readonly headers: Readonly<Record<string, string | string[] | undefined>>;
   /** Empty for a missing header. */
   header(name: string): string;
   readonly body: Buffer;
 }
 
 interface Connection {
-  readonly client: Client;
+  readonly client: Dispatcher;
   /** Destroys the socket, which the client cannot do while it connects. */
   readonly ending: AbortController;
 }
@@ -32,18 +34,20 @@ const sliceBytes = 256 * 1024;
 const errorBytesMax = 1024 * 1024;
 
 export class Exchanges {
+  readonly proxy: HttpProxy | null;
   readonly #origin: string;
   readonly #timeoutMilliseconds: number;
   readonly #idle: Connection[] = [];
 
-  constructor(origin: string, timeoutMilliseconds: number) {
-    this.#origin = origin;
-    this.#timeoutMilliseconds = timeoutMilliseconds;
+  constructor(url: URL, options: Pick<StoreOptions, 'environment' | 'timeoutMilliseconds'>) {
+    this.proxy = readProxy(url, options.environment);
+    this.#origin = url.origin;
+    this.#timeoutMilliseconds = options.timeoutMilliseconds;
   }
 
   async send(request: Request, signal: AbortSignal): Promise<Answer> {
     signal.throwIfAborted();
-    const connection = this.#idle.pop() ?? this.#createConnection();
+    const connection = this.#idle.pop() ?? (await this.#createConnection());
     let fail: (error: unknown) => void;
     const stall = () => fail(new Error(`no progress for ${this.#timeoutMilliseconds / 1000} s`));
     const timer = setTimeout(stall, this.#timeoutMilliseconds);
@@ -51,7 +55,7 @@ export class Exchanges {
     try {
       const answer = await new Promise<Answer>((resolve, reject) => {
         fail = reject;
-        dispatch(connection.client, request, () => timer.refresh(), resolve, reject);
+        dispatch(connection.client, this.#origin, request, () => timer.refresh(), resolve, reject);
       });
       // An error can come while the upload continues.
       if (answer.status < 300 || request.method !== 'PUT') this.#idle.push(connection);
@@ -70,12 +74,17 @@ export class Exchanges {
     await Promise.all(this.#idle.splice(0).map(end));
   }
 
-  #createConnection(): Connection {
+  async #createConnection(): Promise<Connection> {
     const ending = new AbortController();
-    const connect = { timeout: 0, signal: ending.signal };
     // A connection carries one transfer at a time, so HTTP/2 would add only its flow control.
+    const connect = { timeout: 0, signal: ending.signal, allowH2: false };
     const options = { allowH2: false, headersTimeout: 0, bodyTimeout: 0, connect };
-    return { client: new (loadClient())(this.#origin, options), ending };
+    if (this.proxy === null) return { client: new (loadClient())(this.#origin, options), ending };
+    // Tunnels need the complete package, which is slower to load.
+    const { EnvHttpProxyAgent } = await import('undici');
+    const { url, exceptions } = this.proxy;
+    const route = { httpProxy: url, httpsProxy: url, noProxy: exceptions, proxyTls: connect };
+    return { client: new EnvHttpProxyAgent({ ...options, ...route, connections: 1 }), ending };
   }
 }
 
@@ -86,7 +95,8 @@ async function end({ client, ending }: Connection): Promise<void> {
 }
 
 function dispatch(
-  client: Client,
+  client: Dispatcher,
+  origin: string,
   { method, path, headers, pieces }: Request,
   onProgress: () => void,
   resolve: (answer: Answer) => void,
@@ -100,7 +110,7 @@ function dispatch(
       }
   }
   // The types of undici lack the iterables that it accepts.
-  const upload = method === 'PUT' && {
+  const upload = (method === 'PUT' || method === 'POST') && {
     headers: { ...headers, 'content-length': `${bytesOf(pieces)}` },
     body: slices() as never,
   };
@@ -108,12 +118,12 @@ function dispatch(
   let body = Buffer.alloc(0);
   let filled = 0;
   client.dispatch(
-    { method, path, headers, ...upload },
+    { origin, method, path, headers, ...upload },
     {
       onRequestStart: onProgress,
       onResponseStart(_, status, given) {
         if (status >= 200) onProgress();
-        head = { status, header: (name) => `${given[name] ?? ''}` };
+        head = { status, headers: given, header: (name) => `${given[name] ?? ''}` };
       },
       onResponseData(_, chunk) {
         onProgress();

@@ -5,7 +5,7 @@ import { openFolder } from './folder.ts';
 import { openBucket } from './s3.ts';
 import { bytesOf, isPlainPath, type ObjectStore, objectBytesMax, StoreError, type StoreOptions } from './store.ts';
 
-/** Throws a `StoreError` for an invalid location or missing credentials. Touches neither disk nor network. */
+/** Throws a `StoreError` for an invalid location. Touches neither disk nor network: the first call reads the AWS configuration. */
 export function openStore(location: string, options: StoreOptions): ObjectStore {
   const store = chooseStore(location, options);
   // A name can come from a damaged manifest.

@@ -1,6 +1,8 @@
 // Reads the answers of S3: objects, pages of a list, and errors. PURE. The readers throw for an answer that is incomplete or does not fit its request.
 
 import { encode } from '../../base/amazon-signature.ts';
+import { printable } from '../../base/text.ts';
+import type { Credentials } from './aws-credentials.ts';
 import type { Answer, Request } from './exchanges.ts';
 import { isRegion, type Target } from './s3-target.ts';
 import type { ByteRange, StoredObject } from './store.ts';
@@ -50,38 +52,41 @@ export function readPage({ body }: Answer, prefix: string, folder: string) {
   return { objects, next: `continuation-token=${encode(elementOf(xml, 'NextContinuationToken'))}` };
 }
 
-export const isTransient = ({ status, body }: Answer): boolean =>
-  status >= 500 ||
-  status === 408 ||
-  status === 429 ||
-  /^(SlowDown|RequestTimeout|IncompleteBody|OperationAborted)$/.test(elementOf(`${body}`, 'Code'));
+export const codeOf = ({ body }: Answer): string => elementOf(`${body}`, 'Code');
 
-/** Describes an error of the server, and the way out if retries do not help. */
-export function refusalOf({ status, header, body }: Answer, method: Request['method'], target: Target) {
-  const xml = body.toString();
-  const code = elementOf(xml, 'Code');
-  const message = elementOf(xml, 'Message').replace(/\.$/, '');
-  const reason = `the server answered ${`${status} ${code}`.trim()}${message && ` (${message})`}`;
-  const region = header('x-amz-bucket-region') || elementOf(xml, 'Region');
-  if (isRegion(region) && region !== target.signer.region)
-    return { reason, advice: `The bucket is in the region ${region}: set AWS_REGION=${region}` };
-  return { reason, advice: adviceOn(status, code, method, target.bucket) };
+export const isTransient = (answer: Answer): boolean =>
+  answer.status >= 500 ||
+  answer.status === 408 ||
+  answer.status === 429 ||
+  /^(SlowDown|RequestTimeout|IncompleteBody|OperationAborted)$/.test(codeOf(answer));
+
+export function describeError(answer: Answer): string {
+  const message = elementOf(`${answer.body}`, 'Message').replace(/\.$/, '');
+  return `the server answered ${`${answer.status} ${codeOf(answer)}`.trim()}${message && ` (${message})`}`;
 }
 
-function adviceOn(status: number, code: string, method: Request['method'], bucket: string): string {
+/** Says what the user can do about an error that retries do not fix. */
+export function adviceOn(answer: Answer, method: Request['method'], target: Target, credentials: Credentials): string {
+  const [{ status }, code, { bucket }] = [answer, codeOf(answer), target];
+  const region = answer.header('x-amz-bucket-region') || elementOf(`${answer.body}`, 'Region');
+  const keys = credentials.isFromChain
+    ? `the credentials of the AWS profile or role (access key ${printable(credentials.id)})`
+    : 'AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY';
+  if (isRegion(region) && region !== target.region)
+    return `The bucket is in the region ${region}: set AWS_REGION=${region}`;
   if (code === 'NoSuchBucket') return `Create the bucket ${bucket}, or correct its name`;
   if (code === 'RequestTimeTooSkewed') return "Set this machine's clock, which differs from the server's";
-  if (/Token/.test(code)) return 'Renew the credentials and AWS_SESSION_TOKEN';
-  if (/InvalidAccessKeyId|Signature/.test(code)) return 'Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY';
+  if (/Token/.test(code)) return `Renew ${credentials.isFromChain ? keys : 'the credentials and AWS_SESSION_TOKEN'}`;
+  if (/InvalidAccessKeyId|Signature/.test(code)) return `Check ${keys}`;
   if (method === 'DELETE' && [400, 403, 409].includes(status))
-    return `Check that the bucket ${bucket} exists and that the credentials allow s3:DeleteObject. If the bucket forbids deletion during a retention period, prune with a --keep-for that is longer`;
+    return `Check that the bucket ${bucket} exists, and that ${keys} allow s3:DeleteObject there. If the bucket forbids deletion during a retention period, prune with a longer --keep-for`;
   if (status === 403)
-    return `Check that the bucket ${bucket} exists, and that AWS_ACCESS_KEY_ID has s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject there`;
-  return 'Check the endpoint, the region and the settings of the bucket';
+    return `Check that the bucket ${bucket} exists, and that ${keys} allow s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject there`;
+  return 'Check the endpoint, the region, --s3-addressing and the settings of the bucket';
 }
 
 /** Returns the text of the first element with this name; empty if there is none. */
-export function elementOf(xml: string, name: string): string {
+function elementOf(xml: string, name: string): string {
   const text = new RegExp(`<${name}>([^<]*)</`).exec(xml)?.[1] ?? '';
   return text.replace(/&(?:(amp|lt|gt|quot|apos)|#(\d+|x[\da-fA-F]+));/g, (_, entity, number) =>
     entity === undefined ? String.fromCodePoint(Number(`0${number}`)) : entities[entity]!,

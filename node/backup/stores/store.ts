@@ -36,7 +36,9 @@ export class StoreError extends Error {}
 export interface StoreOptions {
   readonly environment: NodeJS.ProcessEnv;
   readonly signal: AbortSignal;
-  readonly endpoint?: string;
+  readonly endpoint?: string | undefined;
+  /** S3's addressing style: `auto`, `path` or `virtual`. */
+  readonly addressing?: string | undefined;
   /** Longest time without any progress, for each attempt. */
   readonly timeoutMilliseconds: number;
   readonly retriesMax: number;

@@ -39,17 +39,16 @@ export async function inSession<T>(call: Call, stopped: string, run: (session: S
   const stop = () => stopping.abort(new CommandError(stopped));
   const progress = new Progress(printer);
   const onRetry = (problem: string) => progress.note(problem);
-  const endpoint = given.text('s3-endpoint');
   const stores: ObjectStore[] = [];
   const reopen = (signal: AbortSignal) => {
     const settings = {
+      endpoint: given.text('s3-endpoint'),
+      addressing: given.text('s3-addressing'),
       onNotice: onRetry,
       timeoutMilliseconds: Math.min(stallMillisecondsMax, milliseconds),
       retriesMax: 1 + Math.ceil(milliseconds / retryMilliseconds),
     };
-    stores.push(
-      openStore(words[0]!, { environment, signal, onRetry, ...settings, ...(endpoint !== undefined && { endpoint }) }),
-    );
+    stores.push(openStore(words[0]!, { environment, signal, onRetry, ...settings }));
     return stores.at(-1)!;
   };
   for (const signal of signals) process.once(signal, stop);

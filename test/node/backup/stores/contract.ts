@@ -1,6 +1,7 @@
 // The rules that every object store keeps.
 
 import { createCipheriv } from 'node:crypto';
+import { devNull } from 'node:os';
 import { expect, it, onTestFinished } from 'vitest';
 import { openStore } from '../../../../node/backup/stores/open.ts';
 import {
@@ -13,8 +14,10 @@ import { sha256Of } from '../../../../node/base/amazon-signature.ts';
 
 /** Opens a store that is closed after the test. */
 export function open(location: string, options: Partial<StoreOptions> = {}): ObjectStore {
-  const usual = { environment: {}, signal: new AbortController().signal, timeoutMilliseconds: 30_000, retriesMax: 0 };
-  const store = openStore(location, { ...usual, ...options });
+  const usual = { signal: new AbortController().signal, timeoutMilliseconds: 30_000, retriesMax: 0 };
+  // The developer's AWS profile must not change a test.
+  const environment = { AWS_CONFIG_FILE: devNull, AWS_SHARED_CREDENTIALS_FILE: devNull, ...options.environment };
+  const store = openStore(location, { ...usual, ...options, environment });
   onTestFinished(() => store.close());
   return store;
 }

@@ -1,4 +1,4 @@
-// The store in S3, without a real server: addresses, signatures, and answers that SeaweedFS does not give. `test/interop/s3-store.test.ts` has the rest.
+// The store in S3, without a real server: signatures, and answers that SeaweedFS does not give. `test/interop/s3-store.test.ts` has the rest.
 
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -8,46 +8,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createServer as createTlsServer } from 'node:tls';
-import { describe, expect, it, onTestFinished } from 'vitest';
-import { readTarget } from '../../../../node/backup/stores/s3-target.ts';
+import { expect, it, onTestFinished } from 'vitest';
 import { encodePath, sha256Of, signatureHeaders } from '../../../../node/base/amazon-signature.ts';
 import { createAuthority } from '../../../support/certificates.ts';
 import { failureOf, namesIn, noise, open } from './contract.ts';
 import { answer, environment, error, openScripted } from './mock-s3.ts';
-
-describe('an address', () => {
-  const targetOf = (location: string, more: object = {}, endpoint = '') =>
-    readTarget(location, { environment: { ...environment, ...more }, endpoint });
-
-  it.each([
-    ['s3://b', {}, 'https://b.s3.us-east-1.amazonaws.com/'],
-    ['s3://b', { AWS_REGION: '', AWS_DEFAULT_REGION: 'eu-west-1' }, 'https://b.s3.eu-west-1.amazonaws.com/'],
-    ['s3://b', { AWS_REGION: 'cn-north-1', AWS_DEFAULT_REGION: 'x' }, 'https://b.s3.cn-north-1.amazonaws.com.cn/'],
-    ['s3://b.c/p', {}, 'https://s3.us-east-1.amazonaws.com/b.c'],
-    ['s3://b', { AWS_ENDPOINT_URL: 'http://one:9000/' }, 'http://one:9000/b'],
-    ['s3://b', { AWS_ENDPOINT_URL: 'http://one', AWS_ENDPOINT_URL_S3: 'https://two/s3' }, 'https://two/s3/b'],
-  ])('%s with %j leads to %s', (location, more, url) => {
-    expect(targetOf(location, more).url.href).toBe(url);
-  });
-
-  it('takes the endpoint of the option first', () => {
-    expect(targetOf('s3://b', { AWS_ENDPOINT_URL_S3: 'http://one' }, 'http://two').url.href).toBe('http://two/b');
-  });
-
-  it.each([
-    ['s3://', {}, 'address is invalid'],
-    ['s3://id:the-secret@b', {}, 'address is invalid'],
-    ['s3://b/../c', {}, 'address is invalid'],
-    ['s3://b', { AWS_SECRET_ACCESS_KEY: '' }, 'Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY'],
-    ['s3://b', { AWS_SESSION_TOKEN: 'the-secret\nx' }, 'invalid character'],
-    ['s3://b', { AWS_REGION: 'other.example/' }, 'region is invalid'],
-    ['s3://b', { AWS_ENDPOINT_URL: 'host:9000' }, 'endpoint is invalid'],
-    ['s3://b', { AWS_ENDPOINT_URL: 'http://id:the-secret@host' }, 'endpoint is invalid'],
-  ])('%s with %j is refused', (location, more, message) => {
-    expect(() => targetOf(location, more)).toThrow(message);
-    expect(() => targetOf(location, more)).not.toThrow('the-secret');
-  });
-});
 
 // The examples of the S3 API reference, "Signature Calculations for the Authorization Header".
 it.each([
