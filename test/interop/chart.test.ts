@@ -222,6 +222,18 @@ describe.skipIf(isHelmMissing())('the Helm chart', () => {
     for (const { environment } of toS3) expect(environment).toMatchObject(secrets.s3);
   });
 
+  it('backs up to S3 with a service account instead of a Secret', async () => {
+    const documents = await renderChart({
+      backup: { s3: { url: s3.url, addressing: 'path', serviceAccount: 'role' } },
+    });
+    const pod = find(documents, 'CronJob', 'warren-backup').spec.jobTemplate.spec.template.spec;
+    expect(pod.serviceAccountName).toBe('role');
+    for (const { args, envFrom } of [...pod.initContainers, ...pod.containers]) {
+      expect(args.join(' ')).toContain(`${s3.url} --s3-addressing path`);
+      expect(envFrom).toBeUndefined();
+    }
+  });
+
   it.each([
     [{}, 15692],
     [{ 'prometheus.port': 9419 }, 9419],

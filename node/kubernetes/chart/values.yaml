@@ -93,8 +93,12 @@ backup:
     url: ""
     # Default: Amazon's.
     endpoint: ""
-    # Has the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and if needed AWS_REGION and AWS_SESSION_TOKEN.
+    # virtual or path. Default: virtual for Amazon, and path for other servers.
+    addressing: ""
+    # The keys of this Secret become variables: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and if needed AWS_REGION, HTTPS_PROXY and others.
     secret: ""
+    # An existing ServiceAccount with an IAM role (IRSA or EKS Pod Identity), instead of access keys. For the node's instance role, write default.
+    serviceAccount: ""
   # An existing PersistentVolumeClaim. The backups are in the folder that has the name of the Service.
   claim: ""
   # Has the keys user and password of an administrator. Default: `secret`.

@@ -5,6 +5,7 @@
 {{- $login := $backup.loginSecret | default .Values.secret -}}
 {{- $target := list ($backup.s3.url | default (printf "/backup/%s" $name)) -}}
 {{- with $backup.s3.endpoint }}{{ $target = concat $target (list "--s3-endpoint" .) }}{{ end -}}
+{{- with $backup.s3.addressing }}{{ $target = concat $target (list "--s3-addressing" .) }}{{ end -}}
 
 {{- $args := concat (list "backup") $target (list "--http" (printf (empty $tls.secret | ternary "%s:15672" "https://%s.$(POD_NAMESPACE).svc:15671") $name)) -}}
 {{- if $hasAuthority }}{{ $args = concat $args (list "--ca-file" "/etc/warren/tls/ca.crt") }}{{ end -}}
@@ -34,6 +35,10 @@ spec:
           labels: { app.kubernetes.io/name: warren-backup, app.kubernetes.io/instance: {{ quote $name }} }
         spec:
           restartPolicy: Never
+          {{- with $backup.s3.serviceAccount }}
+          # EKS mounts its own token for the role, so the Kubernetes API token stays unmounted.
+          serviceAccountName: {{ quote . }}
+          {{- end }}
           {{- include "warren.pod" . | nindent 10 }}
           # Kubernetes starts `prune` only after `backup` has ended with 0.
           initContainers:
@@ -66,7 +71,7 @@ spec:
               args: {{ toJson $pruneArgs }}
               {{- if $backup.claim }}
               volumeMounts: [{ name: target, mountPath: /backup }]
-              {{- else }}
+              {{- else if $backup.s3.secret }}
               envFrom: [{ secretRef: { name: {{ quote $backup.s3.secret }} } }]
               {{- end }}
               resources: {{ toJson $backup.resources }}

@@ -70,8 +70,8 @@
   {{- if and .s3.url .claim -}}
     {{- fail "a backup has one target: set backup.s3.url or backup.claim" -}}
   {{- end -}}
-  {{- if ne (empty .s3.url) (empty .s3.secret) -}}
-    {{- fail "a backup to S3 needs both backup.s3.url and backup.s3.secret" -}}
+  {{- if ne (empty .s3.url) (empty (or .s3.secret .s3.serviceAccount)) -}}
+    {{- fail "a backup to S3 needs both backup.s3.url and credentials: backup.s3.secret or backup.s3.serviceAccount" -}}
   {{- end -}}
   {{- if and .keySecret .plain -}}
     {{- fail "a backup is encrypted or plain: set backup.keySecret or backup.plain" -}}
