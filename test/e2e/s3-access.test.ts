@@ -185,7 +185,11 @@ it('an instance role comes from IMDSv2', async () => {
 });
 
 it.each<[string, () => object | Promise<object>]>([
-  ['none are configured', () => ({})],
+  ['none were found', () => ({})],
+  [
+    'none were found',
+    () => ({ AWS_EC2_METADATA_SERVICE_ENDPOINT: 'http://127.0.0.1:1', AWS_EC2_METADATA_DISABLED: 'false' }),
+  ],
   [
     'Command failed: echo locked >&2; exit 1 locked',
     () => ({ AWS_CONFIG_FILE: write('config', '[default]\ncredential_process = echo locked >&2; exit 1\n') }),

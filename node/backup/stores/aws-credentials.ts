@@ -22,7 +22,7 @@ type Options = Pick<StoreOptions, 'environment' | 'signal' | 'timeoutMillisecond
 
 /** What a provider logs when it is not configured, as opposed to configured and failing. */
 const notConfigured =
-  /environment variable credentials|AWS_PROFILE is set|Skipping SSO|Could not (resolve|load) credentials|not be found in shared|did not contain credential_process|not specified|access disabled/;
+  /environment variable credentials|AWS_PROFILE is set|Skipping SSO|Could not (resolve|load) credentials|not be found in shared|did not contain credential_process|not specified|not set in env|access disabled/;
 
 /** Keys in the environment take precedence over AWS_PROFILE, as in the AWS CLI. The chain alone would prefer the profile. */
 export function createCredentialSource(region: string, options: Options): CredentialSource {
@@ -57,7 +57,7 @@ function createChainSource(region: string, options: Options): CredentialSource {
       const isExhausted = error.tryNextLink === false && error.message.startsWith('Could not load credentials');
       const causes = isExhausted ? [...failures].join('; ') : error.message;
       failures.clear();
-      const reason = `cannot get AWS credentials: ${causes.replace(/\.$/, '') || 'none are configured'}`;
+      const reason = `cannot get AWS credentials: ${causes.replace(/\.$/, '') || 'none were found'}`;
       // The caller recognizes certificate errors by their code.
       if (hasSucceeded || isOutage(error)) throw Object.assign(new Error(reason), { code: error.code });
       throw new StoreError(
