@@ -61,6 +61,8 @@ export interface Leading {
   peers: Peer[];
   readonly peerOf: Map<ReplicaId, Peer>;
   heartbeatElapsed: number;
+  /** No later entry is committed (`Raft.limitCommit`). */
+  commitMax: LogIndex;
   transferee: ReplicaId;
   transferElapsed: number;
   /** Read requests that are not part of a round yet. */

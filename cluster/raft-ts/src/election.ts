@@ -72,6 +72,7 @@ function becomeLeader<D>(core: Core<D>): void {
     peers: [],
     peerOf: new Map(),
     heartbeatElapsed: 0,
+    commitMax: Number.POSITIVE_INFINITY,
     transferee: 0,
     transferElapsed: 0,
     readsWaiting: [],

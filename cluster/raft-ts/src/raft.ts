@@ -144,6 +144,12 @@ class Replica<D> implements Raft<D> {
     resign(this.#core);
   }
 
+  limitCommit(index: LogIndex): void {
+    if (this.#core.leading === null) return;
+    this.#core.leading.commitMax = index;
+    advanceCommit(this.#core);
+  }
+
   readIndex(context: number): void {
     invariant(Number.isSafeInteger(context) && context > 0, 'a read context is a positive integer');
     requestRead(this.#core, context);

@@ -166,9 +166,10 @@ export function handleHeartbeatReply<D>(core: Core<D>, reply: Received<D, 'heart
 export function advanceCommit<D>(core: Core<D>): void {
   const { leading } = core;
   if (leading === null) return;
-  const index = quorumValue(core.configurations.current, (id) =>
+  const durable = quorumValue(core.configurations.current, (id) =>
     id === core.id ? core.persisted : (leading.peerOf.get(id)?.match ?? 0),
   );
+  const index = Math.min(durable, leading.commitMax);
   if (index <= core.commit || core.log.termAt(index) !== core.term) return;
   raiseCommit(core, index);
   core.sendDue = true;

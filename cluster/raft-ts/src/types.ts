@@ -284,6 +284,8 @@ export interface Raft<D> {
   transferLeadership(to: ReplicaId): boolean;
   /** Leader: gives up leadership, for example because its disk hangs or it shuts down. Asks the best follower to campaign at once. */
   stepDown(): void;
+  /** Leader: commits no entry after this index, until the next call or the end of its leadership. Entries are still replicated. Infinity: no limit. */
+  limitCommit(index: LogIndex): void;
   /** Leader: requests a read point (ReadIndex). `context` > 0, never reused. Answered through `Ready.reads`. */
   readIndex(context: number): void;
   persisted(sequence: number): void;
