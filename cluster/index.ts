@@ -3,11 +3,12 @@
 export {
   BackupError,
   type Backups,
-  type CutHandle,
-  type CutRequest,
+  type Cut,
+  type GroupCut,
   type RecordsRead,
   type Restores,
   type RestoreTarget,
+  type Scope,
 } from './backup/api.ts';
 export { type CutNote, frameBytes, framesIn, messageOf, noteOf, type StreamOutline } from './backup/frames.ts';
 export { crc32, crc32c } from './checksums/sums.ts';
@@ -86,7 +87,7 @@ export { replications } from './machine/metadata/members.ts';
 export { kafkaBytesOf, keyHeader } from './machine/metadata/partitioner.ts';
 export { nodeOfProcess, nodesOf, processName } from './machine/metadata/processes.ts';
 export { Refusal, refusalText } from './machine/metadata/refusals.ts';
-export { heldArgument, holderOf, isRestoreRunning, runningRestoreParameter } from './machine/metadata/restore-hold.ts';
+export { heldArgument, holdIn, isRestoreRunning, runningRestoreParameter } from './machine/metadata/restore-hold.ts';
 export { routingTypeOf } from './machine/metadata/routing-types.ts';
 export { hasSelectors, isSelective, SelectiveArgument } from './machine/metadata/selective.ts';
 export { rateLimits, tenantLimits, userLimits, vhostLimits } from './machine/metadata/tenant-limits.ts';
@@ -110,6 +111,7 @@ export {
   reconcile,
   settingsComponent,
   settingsIn,
+  superStreamArgument,
 } from './machine/metadata/topic-parts.ts';
 export type * from './machine/metadata/topic-types.ts';
 export { partitionBinding, partitionName, topicExchange } from './machine/metadata/topics.ts';
@@ -122,11 +124,13 @@ export type {
   ConnectionId,
   ExchangeRecord,
   ExchangeType,
+  Hold,
   MetadataCommand,
   MetadataView,
   QueueRecord,
   Route,
   RoutingType,
+  StreamTopic,
 } from './machine/metadata-types.ts';
 export { broadcastExchange, broadcastPrefix, isOwnQueue, retainedQueue } from './machine/own-queues.ts';
 export type { ExpiringQueue } from './machine/queue/disuse.ts';
@@ -178,7 +182,7 @@ export {
   readClaim,
   recordsPerByteMax,
 } from './machine/streams/record-batch.ts';
-export type { ReaderState, RestoreAnswer, RestoreStep } from './machine/streams/restoration.ts';
+export type { PublisherState, ReaderState, RestoreAnswer, RestoreStep } from './machine/streams/restoration.ts';
 export type { AbortedRow } from './machine/streams/transactions/aborted.ts';
 export { committedFilter } from './machine/streams/transactions/aborted.ts';
 export {

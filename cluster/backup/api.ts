@@ -1,7 +1,9 @@
-// What a backup and a restore ask of the cluster, through any node. Types, and their error.
+// What a backup and a restore request from the cluster, through any node. Types, and their error.
 //
-// A *cut* is what one Raft group held at one moment, as frames (`frames.ts`). A node with a replica keeps it until it was read, page by page.
+// A *cut* is the state of all Raft groups at one instant (`instant.ts`). Nodes keep copies of that state until the backup has read them.
 
+import type { MetadataView } from '../machine/metadata-types.ts';
+import type { IdRow } from '../machine/queue/repeats.ts';
 import type { RestoreAnswer, RestoreStep } from '../machine/streams/restoration.ts';
 
 /** `unavailable`: the same request may succeed later. `ended`: the cut is gone. `invalid`: the request is wrong. */
@@ -15,32 +17,37 @@ export class BackupError extends Error {
 }
 
 export interface BackupLimits {
-  /** A node gives up the cuts of a backup that is silent for this long. No step of a backup may take longer. */
+  /** A node releases the cut of a backup that is silent for this long. No step of a backup may take longer. */
   readonly idleMilliseconds: number;
-  /** Cuts that a node keeps at a time. */
+  /** The number of copies of groups that a node keeps at a time. */
   readonly cutsMax: number;
 }
 
-export interface CutRequest {
-  /** Names the backup. */
-  readonly backup: string;
-  readonly group: number;
-  /** `messages`: of a shard. `offsets`: the consumer groups that a group of streams keeps. `streams`: its streams, without their records. */
-  readonly subject: 'messages' | 'offsets' | 'streams';
-  /** For `streams`: the uid of the only one. */
-  readonly stream?: number | undefined;
+/** The part of the cluster that a backup saves: a virtual host, or one topic or queue in it. */
+export interface Scope {
+  readonly vhost: string;
+  readonly topic?: string | undefined;
+  readonly queue?: string | undefined;
 }
 
-export interface CutHandle {
-  /** The node that keeps the cut. */
-  readonly node: number;
+/** One group's part of a cut. */
+export interface GroupCut {
   readonly cut: string;
-  /** The cut's moment, in milliseconds since 1970. */
+  readonly group: number;
+  /** The node that keeps the copy. */
+  readonly node: number;
+}
+
+export interface Cut {
+  /** The instant, in milliseconds since 1970. */
   readonly time: number;
+  readonly metadata: GroupCut;
+  readonly shards: readonly GroupCut[];
+  readonly streams: readonly GroupCut[];
 }
 
 export interface RecordsRead {
-  /** Whole records, in blocks as in a segment. */
+  /** Complete records, in blocks as in a segment. */
   readonly blocks: readonly Buffer[];
   /** Where the next read begins. */
   readonly next: number;
@@ -57,14 +64,16 @@ export interface Backups {
   readonly rescuedLogs: ReadonlyMap<number, LogEnd> | null;
   /** Resolves once the metadata here has all that was confirmed before the call. */
   catchUp(): Promise<void>;
-  /** The cut has all that its group had confirmed before the call. Null: the group is gone. */
-  cut(request: CutRequest): Promise<CutHandle | null>;
-  /** Pages count from 0. The next page can be read, or the last one again. An empty page ends the cut. */
-  page(cut: Omit<CutHandle, 'time'>, page: number): Promise<Buffer>;
-  /** Keeps the cuts of a backup on all nodes for `idleMilliseconds` more, or ends them. */
+  /** Cuts the cluster at an instant during the call. A rescued node leaves out the groups of which it has no working replica. */
+  cut(backup: string, scope: Scope | null): Promise<Cut>;
+  /** The metadata at the instant of a cut. */
+  metadata(part: GroupCut): Promise<MetadataView>;
+  /** Returns frames (`frames.ts`). Pages count from 0. The next page can be read, or the last one again. An empty page is the end. */
+  page(part: GroupCut, page: number): Promise<Buffer>;
+  /** Some of the records [from, end) that a stream had at the instant of a cut, also uncommitted ones. */
+  records(part: GroupCut, stream: number, from: number, end: number): Promise<RecordsRead>;
+  /** Keeps the cuts of a backup on all nodes for `idleMilliseconds` more, or releases them. */
   keep(backup: string, isKept: boolean): Promise<void>;
-  /** Some of the records [from, end) of a stream, also uncommitted ones. Null: the stream was deleted. */
-  records(stream: number, from: number, end: number): Promise<RecordsRead | null>;
 }
 
 /** A series brings one queue or stream of one backup into this cluster (`RestoredHead`). */
@@ -83,5 +92,7 @@ export interface Restores {
   position(target: RestoreTarget): Promise<number>;
   /** Adds frames of messages to a queue, or blocks of records to a stream, as far as it lacks them. `after`: its position before them. Returns the one after them. */
   load(target: RestoreTarget, after: number, bytes: Buffer): Promise<number>;
+  /** Adds deduplication ids to a queue that the restore holds. */
+  addIds(target: RestoreTarget, rows: readonly IdRow[]): Promise<void>;
   step(group: number, stream: number, step: RestoreStep): Promise<RestoreAnswer>;
 }

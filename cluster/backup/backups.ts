@@ -1,51 +1,81 @@
-// Serves backups on any node: it finds a node with a replica for each cut, passes on its pages, and reads the records of streams.
+// Serves backups on any node. The node that gets the request for a cut coordinates it: it chooses a replica of each group, finds an instant
+// (`instant.ts`), and has the replicas copied (`copies.ts`). Any node can then pass on what a copy contains (`readers.ts`).
 //
-// State owned: none; `cuts.ts` has the cuts of this node.
+// State owned: for each cut, what the readers on this node need to know of the other groups.
 
-import type { Background } from '../background/background.ts';
 import { metadataGroup } from '../machine/groups.ts';
+import type { MetadataMachine } from '../machine/metadata.ts';
 import type { MetadataView } from '../machine/metadata-types.ts';
-import type { ClusterLimits } from '../options.ts';
-import type { Clock } from '../ports.ts';
-import type { Questions } from '../questions/questions.ts';
-import type { StreamAnswer, Streams } from '../streams/api.ts';
-import { BlockWriter } from '../streams/segment-format.ts';
-import { BackupError, type Backups, type CutHandle, type CutRequest, type RecordsRead } from './api.ts';
-import type { Cuts, CutsContext } from './cuts.ts';
+import type { Random } from '../ports.ts';
+import type { Replica } from '../replica/replica.ts';
+import { isStream } from '../streams/stream-service.ts';
+import { BackupError, type Backups, type Cut, type GroupCut, type RecordsRead, type Scope } from './api.ts';
+import { type Call, defineCall } from './calls.ts';
+import { type Kept, takenOf } from './copies.ts';
+import type { Handoffs } from './handoffs.ts';
+import { type InstantContext, Instants } from './instant.ts';
+import { Readers, type ReadersContext, type Surroundings } from './readers.ts';
 
-export interface BackupsContext extends Pick<Backups, 'rescuedLogs'>, Pick<CutsContext, 'upToDate'> {
-  readonly node: number;
-  readonly limits: ClusterLimits;
-  readonly clock: Clock;
-  readonly background: Background;
+export interface BackupsContext extends Pick<Backups, 'rescuedLogs'>, Omit<InstantContext, 'found'>, ReadersContext {
   readonly metadata: MetadataView;
-  readonly cuts: Cuts;
-  readonly questions: Pick<Questions, 'ask' | 'answer'>;
-  readonly streams: Pick<Streams, 'readStream'>;
+  readonly random: Random;
+  /** 0: not known. */
+  leaderOf(group: number): number;
+  /** False while a replica of a group of streams lacks segments. */
+  hasAllRecords(replica: Replica): boolean;
 }
 
-type Told<T> = { readonly value: T } | Pick<BackupError, 'code' | 'message'>;
+interface Reserve {
+  readonly cut: string;
+  readonly backup: string;
+  readonly coordinator: number;
+  readonly groups: readonly number[];
+}
 
-const cutQuestion = 'backup.cut';
-const pageQuestion = 'backup.page';
+type Slice = readonly [cut: string, start: number];
+type RecordsRequest = Parameters<Backups['records']>;
+
+/** The time for which leaders wait for the coordinator, by attempt. It grows because the coordinator may be overloaded. */
+const waitsMilliseconds = [250, 250, 250, 500, 500, 1_000, 2_000];
+const retryMilliseconds = 50;
 const keepQuestion = 'backup.keep';
-/** Bytes of records between two rests, and in one answer. */
-const readBytes = 512 * 1024;
-const answerBytes = 4 * 1024 * 1024;
 
 export class BackupService implements Backups {
   readonly rescuedLogs: Backups['rescuedLogs'];
   readonly #context: BackupsContext;
+  readonly #instants: Instants;
+  readonly #readers: Readers;
+  /** On the coordinator: `Surroundings` as bytes. */
+  readonly #encoded = new WeakMap<Kept, Buffer>();
+  readonly #surroundings = new WeakMap<Kept, Promise<Surroundings>>();
+  readonly #reserve: Call<Reserve, void>;
+  readonly #handoffs: Call<string, Handoffs[]>;
+  /** These return bytes in base64. */
+  readonly #slice: Call<Slice, string>;
+  readonly #page: Call<Parameters<Backups['page']>, string>;
+  readonly #records: Call<RecordsRequest, Omit<RecordsRead, 'blocks'> & { readonly blocks: string }>;
 
   constructor(context: BackupsContext) {
+    const { copies, questions } = context;
     this.#context = context;
     this.rescuedLogs = context.rescuedLogs;
-    const { questions, cuts } = context;
-    questions.answer(cutQuestion, (request) => told(cuts.take(request as CutRequest)));
-    questions.answer(pageQuestion, (body) =>
-      told(cuts.page(...(body as [string, number])).then((page) => page.toString('base64'))),
+    this.#instants = new Instants({ ...context, found: (cut, indexes) => copies.begin(cut, indexes) });
+    this.#readers = new Readers(context, (cut) => this.#surroundingsOf(cut));
+    this.#reserve = defineCall(context, 'backup.reserve', ({ cut, backup, coordinator, groups }: Reserve) =>
+      copies.reserve(cut, backup, coordinator, groups),
     );
-    questions.answer(keepQuestion, (body) => cuts.keep(...(body as [string, boolean])) ?? null);
+    this.#handoffs = defineCall(context, 'backup.handoffs', (cut: string) => copies.handoffs(cut));
+    this.#slice = defineCall(context, 'backup.slice', ([cut, start]: Slice) =>
+      this.#encodedOf(cut).toString('base64', start, start + context.limits.questions.answerBytesMax / 2),
+    );
+    this.#page = defineCall(context, 'backup.frames', async (request: Parameters<Backups['page']>) =>
+      (await this.#readers.page(...request)).toString('base64'),
+    );
+    this.#records = defineCall(context, 'backup.records', async (request: RecordsRequest) => {
+      const read = await this.#readers.records(...request);
+      return { ...read, blocks: Buffer.concat(read.blocks).toString('base64') };
+    });
+    questions.answer(keepQuestion, (body) => copies.keep(...(body as [string, boolean])) ?? null);
   }
 
   async catchUp(): Promise<void> {
@@ -53,30 +83,96 @@ export class BackupService implements Backups {
       throw new BackupError('unavailable', 'the metadata of this node is not up to date');
   }
 
-  async cut(request: CutRequest): Promise<CutHandle | null> {
-    const { node: self, metadata } = this.#context;
-    const { group } = request;
-    const problems: string[] = [];
-    if (metadata.placement(group) === undefined) await this.catchUp();
-    if (metadata.placement(group) === undefined) return null;
-    // A rescued node also gives a replica that was moving to it, or away from it.
-    const holders = this.rescuedLogs?.has(group) ? [self] : metadata.replicas(group);
-    // The pages of a cut here need no way through the network.
-    for (const node of holders.toSorted((a, b) => Number(b === self) - Number(a === self))) {
+  async cut(backup: string, scope: Scope | null): Promise<Cut> {
+    const { clock, random, questions, limits } = this.#context;
+    const deadline = clock.now() + this.#milliseconds;
+    for (let attempt = 0; ; attempt++) {
+      const cut = random.bytes(12).toString('hex');
       try {
-        return await this.#ask<CutHandle>(node, cutQuestion, request);
+        return await this.#attempt(cut, backup, scope, waitsMilliseconds[attempt]!);
       } catch (error) {
-        if (!(error instanceof BackupError) || error.code === 'invalid') throw error;
-        problems.push(error.message);
+        void questions.ask(keepQuestion, [backup, false, cut], { milliseconds: limits.feed.queryMilliseconds });
+        if (!(error instanceof BackupError)) throw error;
+        if (attempt === waitsMilliseconds.length - 1 || clock.now() > deadline)
+          throw new BackupError('unavailable', `the cluster cannot be backed up at the moment: ${error.message}`);
       }
+      await new Promise<void>((resolve) => clock.after(retryMilliseconds * (1 + attempt), resolve));
     }
-    throw new BackupError('unavailable', `group ${group} cannot be read: ${problems.join('; ')}`);
   }
 
-  async page({ node, cut }: Omit<CutHandle, 'time'>, page: number): Promise<Buffer> {
-    if (node !== this.#context.node)
-      return Buffer.from(await this.#ask<string>(node, pageQuestion, [cut, page]), 'base64');
-    return this.#valueOf(node, await told(this.#context.cuts.page(cut, page)));
+  async #attempt(cut: string, backup: string, scope: Scope | null, waitMilliseconds: number): Promise<Cut> {
+    const { node: self, metadata, groups: replicas, copies, leaderOf, hasAllRecords } = this.#context;
+    await this.catchUp();
+    const groups = this.#groupsIn(metadata);
+    const leaderless = groups.find((group) => leaderOf(group) === 0);
+    if (leaderless !== undefined) throw new BackupError('unavailable', `group ${leaderless} has no leader`);
+    // Reading a copy on this node needs no way through the network.
+    const isUsable = (replica: Replica | undefined) =>
+      replica?.isReadable && replica.hasCaughtUp && hasAllRecords(replica);
+    const holderOf = (group: number) =>
+      group === metadataGroup || isUsable(replicas.get(group)) ? self : leaderOf(group);
+    const parts = groups.map((group) => ({ cut, group, node: holderOf(group) }));
+    const leaders = Map.groupBy(groups, leaderOf);
+    const holders = [...Map.groupBy(parts, ({ node }) => node)];
+    await Promise.all(
+      holders.map(([node, own]) =>
+        this.#reserve(
+          node,
+          { cut, backup, coordinator: self, groups: own.map(({ group }) => group) },
+          this.#milliseconds,
+        ),
+      ),
+    );
+    // A leader that keeps a copy learns the index from its own report.
+    if (parts.some(({ group, node }) => node !== self && !leaders.get(node)?.includes(group)))
+      throw new BackupError('unavailable', 'leaders are changing');
+    await this.#instants.find(cut, leaders, waitMilliseconds);
+    const time = replicas.get(metadataGroup)!.stamp();
+    const found = (await Promise.all(holders.map(([node]) => this.#handoffs(node, cut, this.#milliseconds)))).flat();
+    // Several rescued nodes can disagree about what has happened, so each message is saved where one of them has it.
+    const handoffs = this.rescuedLogs === null ? found : [];
+    if (handoffs.some(({ isMidTransaction }) => isMidTransaction))
+      throw new BackupError('unavailable', 'a large Redis transaction on streams is running');
+    const kept = copies.use(cut);
+    const copy = kept.copies.get(metadataGroup)!;
+    const head = Buffer.from(`${JSON.stringify({ handoffs, scope })}\n`);
+    this.#encoded.set(kept, Buffer.concat([head, ...(await takenOf(copy)).pieces.splice(0)]));
+    copy.keptTo = 0;
+    const { metadata: saved } = await this.#surroundingsOf(cut);
+    const added = this.#groupsIn(saved).find((group) => !groups.includes(group));
+    if (added !== undefined) throw new BackupError('unavailable', `group ${added} is being created`);
+    const others = parts.filter(({ group }) => group !== metadataGroup);
+    return {
+      time,
+      metadata: { cut, group: metadataGroup, node: self },
+      shards: others.filter(({ group }) => !isStream(saved, group)),
+      streams: others.filter(({ group }) => isStream(saved, group)),
+    };
+  }
+
+  #groupsIn(metadata: MetadataView): number[] {
+    const isWorking = (group: number) => this.rescuedLogs!.has(group) && this.#context.groups.get(group)?.isReadable;
+    const placed = [...metadata.placements()].filter(([group, { state }]) =>
+      this.rescuedLogs === null ? state !== 'new' : isWorking(group),
+    );
+    return [metadataGroup, ...placed.map(([group]) => group)];
+  }
+
+  async metadata({ cut, node }: GroupCut): Promise<MetadataView> {
+    const isHere = node === this.#context.node;
+    return (await (isHere ? this.#surroundingsOf(cut) : this.#fetchSurroundings(cut, node))).metadata;
+  }
+
+  async page(part: GroupCut, page: number): Promise<Buffer> {
+    if (part.node === this.#context.node) return this.#readers.page(part, page);
+    return Buffer.from(await this.#page(part.node, [part, page], this.#milliseconds), 'base64');
+  }
+
+  async records(...request: RecordsRequest): Promise<RecordsRead> {
+    const [{ node }] = request;
+    if (node === this.#context.node) return this.#readers.records(...request);
+    const read = await this.#records(node, request, this.#milliseconds);
+    return { ...read, blocks: [Buffer.from(read.blocks, 'base64')] };
   }
 
   async keep(backup: string, isKept: boolean): Promise<void> {
@@ -84,73 +180,38 @@ export class BackupService implements Backups {
     await questions.ask(keepQuestion, [backup, isKept], { milliseconds: limits.feed.queryMilliseconds });
   }
 
-  async records(stream: number, from: number, end: number): Promise<RecordsRead | null> {
-    const work = this.#context.background.begin();
-    // The command may have heard of the stream from another node.
-    if (this.#context.metadata.queueByUid(stream) === undefined) await this.catchUp();
-    const blocks = new BlockWriter(0, answerBytes / 2);
-    let next = from;
-    while (next < end && blocks.bytes < answerBytes) {
-      const answer = await this.#read(stream, next);
-      if (answer === null) return null;
-      if (answer.lostFrom !== undefined) {
-        if (next > from) break;
-        return { blocks: [], next: Math.min(end, answer.next), isLost: true };
-      }
-      for (const { offset, time, message } of answer.records) {
-        if (offset >= end) break;
-        blocks.follow(offset, time);
-        blocks.add(message, time);
-      }
-      answer.giveBack?.();
-      // The replica that has answered may be behind the one that made the cut.
-      if (answer.next <= next) throw new BackupError('unavailable', `a replica lacks record ${next} of a stream`);
-      next = Math.min(end, answer.next);
-      await work.rest();
-    }
-    blocks.endBlock();
-    return { blocks: blocks.take(), next, isLost: false };
+  get #milliseconds(): number {
+    return this.#context.limits.backup.idleMilliseconds / 2;
   }
 
-  #read(uid: number, from: number): Promise<StreamAnswer> {
-    const { metadata, streams, clock, limits } = this.#context;
-    const group = metadata.queueByUid(uid)?.shard;
-    if (group === undefined) return Promise.resolve(null);
-    return new Promise((resolve, reject) => {
-      let isWanted = true;
-      const timer = clock.after(limits.backup.idleMilliseconds / 2, () => {
-        isWanted = false;
-        reject(new BackupError('unavailable', `no replica of group ${group} gives the records of a stream`));
+  #encodedOf(cut: string): Buffer {
+    const encoded = this.#encoded.get(this.#context.copies.use(cut));
+    if (encoded === undefined) throw new BackupError('invalid', 'it has not coordinated this cut');
+    return encoded;
+  }
+
+  async #surroundingsOf(cut: string): Promise<Surroundings> {
+    const kept = this.#context.copies.use(cut);
+    return this.#surroundings
+      .getOrInsertComputed(kept, () => this.#fetchSurroundings(cut, kept.coordinator))
+      .catch((error: unknown) => {
+        this.#surroundings.delete(kept);
+        throw error;
       });
-      const done = (answer: StreamAnswer) => {
-        timer.cancel();
-        resolve(answer);
-      };
-      streams.readStream(group, uid, from, readBytes, () => isWanted, done, { isolation: 'all', borrows: true });
-    });
   }
 
-  async #ask<T>(node: number, question: string, body: unknown): Promise<T> {
-    const { questions, limits } = this.#context;
-    const { answers, missing } = await questions.ask(question, body, {
-      nodes: [node],
-      milliseconds: limits.backup.idleMilliseconds / 2,
-    });
-    const silence = missing[0]?.reason === 'older' ? 'it runs a release without backups' : 'it does not answer';
-    return this.#valueOf(node, (answers[0]?.value as Told<T> | undefined) ?? { code: 'unavailable', message: silence });
+  async #fetchSurroundings(cut: string, coordinator: number): Promise<Surroundings> {
+    const { node, copies } = this.#context;
+    const bytes = coordinator === node ? this.#encodedOf(cut) : await this.#fetchEncoded(cut, coordinator);
+    const headEnd = bytes.indexOf('\n');
+    const metadata = (await copies.spareOf(metadataGroup, [bytes.subarray(headEnd + 1)])) as MetadataMachine;
+    return { ...JSON.parse(bytes.toString('utf8', 0, headEnd)), metadata };
   }
 
-  #valueOf<T>(node: number, answer: Told<T>): T {
-    if ('value' in answer) return answer.value;
-    throw new BackupError(answer.code, `node ${this.#context.metadata.member(node)?.name ?? node}: ${answer.message}`);
+  async #fetchEncoded(cut: string, coordinator: number): Promise<Buffer> {
+    const slices: Buffer[] = [];
+    for (let start = 0; slices.at(-1)?.length !== 0; start += slices.at(-1)!.length)
+      slices.push(Buffer.from(await this.#slice(coordinator, [cut, start], this.#milliseconds), 'base64'));
+    return Buffer.concat(slices);
   }
 }
-
-const told = <T>(work: Promise<T>): Promise<Told<T>> =>
-  work.then(
-    (value) => ({ value }),
-    (error: unknown) => {
-      if (!(error instanceof BackupError)) throw error;
-      return { code: error.code, message: error.message };
-    },
-  );

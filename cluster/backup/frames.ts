@@ -8,7 +8,7 @@
 
 import { bytesOf } from '../machine/batch-builder.ts';
 import type { RestoredOffset } from '../machine/streams/consumer-groups.ts';
-import type { ReaderState } from '../machine/streams/restoration.ts';
+import type { PublisherState, ReaderState } from '../machine/streams/restoration.ts';
 import type { AbortedRow } from '../machine/streams/transactions/aborted.ts';
 
 const FrameKind = { note: 1, message: 2 } as const;
@@ -49,9 +49,12 @@ export interface StreamOutline {
 }
 
 export type CutNote =
-  /** The next messages are in this queue. `isTravelling`: they are on their way to it, or to this stream. */
-  | { readonly kind: 'queue'; readonly uid: number; readonly isTravelling: boolean }
-  /** So many messages on their way were routed by this node's metadata, also to no queue. */
+  /** The next frames have the messages of this queue, or those on their way to this queue or stream. */
+  | { readonly kind: 'queue' | 'travelling'; readonly uid: number }
+  /** What a queue or stream remembers of its publishers. */
+  | { readonly kind: 'publishers'; readonly uid: number; readonly state: PublisherState }
+  | { readonly kind: 'cursors'; readonly rows: readonly (readonly [name: string, value: number])[] }
+  /** The number of messages on their way that were routed by this node's metadata, also to no queue. */
   | { readonly kind: 'routed'; readonly count: number }
   /** The exchanges of this virtual host keep the next messages. */
   | { readonly kind: 'delayed'; readonly vhost: number }

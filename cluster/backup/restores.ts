@@ -9,6 +9,7 @@ import { bytesOf, type NewMessage } from '../machine/batch-builder.ts';
 import { PublishFlag, type RestoredHead, ResultCode } from '../machine/commands.ts';
 import { noExtras } from '../machine/extras.ts';
 import type { MetadataView } from '../machine/metadata-types.ts';
+import type { IdRow } from '../machine/queue/repeats.ts';
 import { restoreCursor } from '../machine/shard/restored.ts';
 import { batchHeadBytes, batchKeyBytes, offsetsOf } from '../machine/streams/record-batch.ts';
 import { parseRestoreStep, type RestoreAnswer, type RestoreStep } from '../machine/streams/restoration.ts';
@@ -60,6 +61,10 @@ export class RestoreService implements Restores {
     return this.#step({}, group, stream, step);
   }
 
+  async addIds({ series, group, uid }: RestoreTarget, rows: readonly IdRow[]): Promise<void> {
+    await this.#send({}, group, uid, { kind: 'ids', series, rows });
+  }
+
   async load(target: RestoreTarget, after: number, bytes: Buffer): Promise<number> {
     const { clock, metadata, pipe } = this.#context;
     const { series, group, uid } = target;
@@ -107,9 +112,12 @@ export class RestoreService implements Restores {
   }
 
   async #step(source: object, group: number, stream: number, step: RestoreStep): Promise<RestoreAnswer> {
+    return JSON.parse((await this.#send(source, group, stream, step)).text!);
+  }
+
+  async #send(source: object, group: number, uid: number, step: RestoreStep) {
     if (parseRestoreStep(JSON.stringify(step)) === null) throw new BackupError('invalid', 'the step is malformed');
-    const { text } = await this.#ask(group, (pipe, reply) => pipe.restoreStep(source, stream, step, reply));
-    return JSON.parse(text!);
+    return this.#ask(group, (pipe, reply) => pipe.restoreStep(source, uid, step, reply));
   }
 
   #ask(

@@ -11,19 +11,20 @@ import { readExtras } from '../machine/extras.ts';
 import type { MessageView } from '../machine/message-view.ts';
 import type { Place } from '../machine/queue/queue.ts';
 import type { QueueContents, ShardContents, TravellingMessage } from '../machine/shard/contents.ts';
+import { chunksOf, shortRowsMax } from './chunks.ts';
 import { messageFrame, noteFrame, type SavedMessage } from './frames.ts';
+import type { Frames } from './pages.ts';
+import type { Selection } from './scope.ts';
 
 export interface ShardReader {
   readonly contents: ShardContents;
   readonly router: LetterRouter;
+  readonly selection: Selection;
   exists(uid: number): boolean;
   rest(): Promise<void>;
   /** Reads some of these messages of an entry, at least the first. Rejects if one is not there. */
   read(entry: number, ordinals: readonly number[]): Promise<readonly MessageView[]>;
 }
-
-/** Frames in pieces. */
-type Frames = AsyncGenerator<readonly Buffer[]>;
 
 /** Entries that are read at a time. */
 const readsMax = 4;
@@ -31,7 +32,9 @@ const readsMax = 4;
 const messagesAtOnce = 512;
 
 export async function* shardFrames(reader: ShardReader): Frames {
-  for (const queue of reader.contents.queues) yield* queueFrames(reader, queue);
+  const { contents, selection } = reader;
+  for (const rows of chunksOf(contents.cursors, messagesAtOnce)) yield [noteFrame({ kind: 'cursors', rows })];
+  for (const queue of contents.queues) if (selection.hasQueue(queue.uid)) yield* queueFrames(reader, queue);
   yield* travellingFrames(reader);
   yield* postponedFrames(reader);
 }
@@ -40,7 +43,7 @@ async function* queueFrames(reader: ShardReader, queue: QueueContents): Frames {
   const { uid, ends, preparation, messages, expiresAt } = queue;
   const { now } = reader.contents;
   for (const _ of preparation) await reader.rest();
-  yield [noteFrame({ kind: 'queue', uid, isTravelling: false })];
+  yield [noteFrame({ kind: 'queue', uid })];
   for await (const some of withViews(reader, messages)) {
     const pieces: Buffer[] = [];
     for (const [listed, view] of some) {
@@ -54,6 +57,8 @@ async function* queueFrames(reader: ShardReader, queue: QueueContents): Frames {
     }
     yield pieces;
   }
+  for (const rows of chunksOf(queue.ids, shortRowsMax))
+    yield [noteFrame({ kind: 'publishers', uid, state: { kind: 'ids', rows } })];
 }
 
 async function* travellingFrames(reader: ShardReader): Frames {
@@ -71,8 +76,8 @@ async function* travellingFrames(reader: ShardReader): Frames {
       const frame = messageFrame(
         returns ? { ...published(view, letter), wasOut: true, lifetime: -1 } : arriving(reader, letter, view),
       );
-      for (const uid of returns ? [letter.uid] : targets) {
-        yield uid === present ? frame : [noteFrame({ kind: 'queue', uid, isTravelling: true }), ...frame];
+      for (const uid of (returns ? [letter.uid] : targets).filter(reader.selection.hasQueue)) {
+        yield uid === present ? frame : [noteFrame({ kind: 'travelling', uid }), ...frame];
         present = uid;
       }
     }
@@ -81,7 +86,8 @@ async function* travellingFrames(reader: ShardReader): Frames {
 
 async function* postponedFrames(reader: ShardReader): Frames {
   let present = 0;
-  for await (const some of withViews(reader, reader.contents.postponed))
+  const rows = Iterator.from(reader.contents.postponed).filter(({ history }) => reader.selection.hasVhost(history));
+  for await (const some of withViews(reader, rows))
     yield some.flatMap(([row, view]) => {
       const note = row.history === present ? [] : [noteFrame({ kind: 'delayed', vhost: row.history })];
       present = row.history;

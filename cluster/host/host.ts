@@ -402,7 +402,7 @@ export class Host {
       this.#parts.selfDescription.drive();
       this.#parts.neighbours.tick();
       this.#parts.streams.drive();
-      this.#parts.cuts.drive();
+      this.#parts.copies.drive();
     }
     if (every(collectMilliseconds)) this.#collect();
     if (every(1_000)) this.#scrub();
@@ -440,7 +440,7 @@ export class Host {
     this.#log.roomChanged(this.room.own === 'ok', !this.room.refusesStreams);
     // An idle group keeps whole entries for slow followers; without this they would keep old files for ever.
     for (const group of this.groups.values()) group.compact();
-    const live = livenessOf(this.groups, (group) => this.#parts.cuts.keptTo(group));
+    const live = livenessOf(this.groups, (group) => this.#parts.copies.keptTo(group));
     this.#log.collect(live).then(
       () => {
         this.#collecting = false;

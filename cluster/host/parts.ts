@@ -2,7 +2,7 @@
 
 import type { Background } from '../background/background.ts';
 import type { Backups, Restores } from '../backup/api.ts';
-import type { Cuts } from '../backup/cuts.ts';
+import type { Copies } from '../backup/copies.ts';
 import type { DeadLetterLists } from '../leading/dead-letter-lists.ts';
 import type { Duties } from '../leading/duties.ts';
 import type { LeaderBatches } from '../leading/leader-batches.ts';
@@ -114,7 +114,7 @@ export interface Parts {
   readonly streams: StreamService;
   readonly firstStreamGroups: FirstGroup;
   /** What this node keeps for running backups. */
-  readonly cuts: Cuts;
+  readonly copies: Copies;
   readonly backups: Backups;
   readonly restores: Restores;
 }

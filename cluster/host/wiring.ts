@@ -17,7 +17,7 @@ import { isStream } from '../streams/stream-service.ts';
 import type { HostContext, Parts, PartsHost } from './parts.ts';
 import { createReplicaEvents } from './replica-events.ts';
 import { Traffic } from './traffic.ts';
-import { createBackups, createCuts, createRestores } from './wiring/backup.ts';
+import { createBackups, createCopies, createRestores } from './wiring/backup.ts';
 import {
   createDeadLetterLists,
   createDuties,
@@ -74,7 +74,7 @@ export function createParts(context: HostContext, host: PartsHost): Parts {
   parts.room = createRoom(wiring);
   parts.streams = createStreams(wiring);
   parts.firstStreamGroups = createFirstStreamGroup(wiring);
-  parts.cuts = createCuts(wiring);
+  parts.copies = createCopies(wiring);
   parts.backups = createBackups(wiring);
   parts.restores = createRestores(wiring);
   log.onDamage = wiring.damaged;

@@ -3,6 +3,7 @@
 
 import type { GroupCommand, GroupRecord } from './metadata/group-types.ts';
 import type { MemberCommand, MemberRecord, NodeCommand, NodeRecord, OriginalFormat } from './metadata/member-types.ts';
+import type { RestoreCommand } from './metadata/restore-commands.ts';
 import type { TenantCommand, TenantsView } from './metadata/tenant-types.ts';
 import type { TopicCommand, TopicsView } from './metadata/topic-types.ts';
 import type {
@@ -18,12 +19,13 @@ import type {
 
 export type * from './metadata/group-types.ts';
 export type * from './metadata/member-types.ts';
+export type { Hold, RestoreCommand, StreamTopic } from './metadata/restore-commands.ts';
 export type * from './metadata/tenant-types.ts';
 export type * from './metadata/topic-types.ts';
 export type * from './metadata/topology-types.ts';
 
 export type MetadataCommand =
-  TopologyCommand | NodeCommand | MemberCommand | GroupCommand | TenantCommand | TopicCommand;
+  TopologyCommand | NodeCommand | MemberCommand | GroupCommand | TenantCommand | TopicCommand | RestoreCommand;
 
 /** Read-only view of a metadata machine's state, on the node's own replica. */
 export interface MetadataView extends TenantsView {
@@ -33,6 +35,9 @@ export interface MetadataView extends TenantsView {
   /** Changes whenever routing may have changed. */
   readonly topologyVersion: number;
   readonly topics: TopicsView;
+  /** The last uids that were given to a queue or topic, and to a virtual host. */
+  readonly lastUid: number;
+  readonly lastVhostUid: number;
   vhostExists(vhost: string): boolean;
   isVhostDeleted(uid: number): boolean;
   vhosts(): Iterable<string>;

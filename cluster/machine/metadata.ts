@@ -42,6 +42,7 @@ import { NodeTable, nodeText } from './metadata/nodes.ts';
 import { parseMetadataCommand } from './metadata/parse.ts';
 import { MemberRefusal, Refusal } from './metadata/refusals.ts';
 import { isRestoreRunning } from './metadata/restore-hold.ts';
+import { executeRestore } from './metadata/restores.ts';
 import { Routes } from './metadata/routes.ts';
 import { type MetadataHead, readSnapshot, type SnapshotBlock, writeSnapshot } from './metadata/snapshot.ts';
 import { type Outcome, Tenants } from './metadata/tenants.ts';
@@ -187,6 +188,7 @@ export class MetadataMachine implements Machine, MetadataView {
     this.#topology.configuresBases = this.#rules.configuresBases === true;
     this.#topology.heedsShards = this.#rules.heedsShards === true;
     this.#topology.groupsRedisStreams = this.#rules.groupsRedisStreams === true;
+    this.#rows.closesHeldQueues = this.#rules.restoresRecords === true;
     this.#members.membersMax = this.#rules.membersMax ?? membersMax;
     this.#members.hasProcesses = this.#rules.hasProcesses === true;
   }
@@ -228,7 +230,8 @@ export class MetadataMachine implements Machine, MetadataView {
   #applyCommand(payload: Buffer, at: number): Outcome {
     if (payload[at] !== CommandKind.metadata) return refused;
     const hasGroups = this.#members.groups.kinds !== null;
-    const command = parseMetadataCommand(readJson(payload, at), this.#hasTenants, hasGroups, this.topics.hasRecords);
+    const [hasTopics, hasRestores] = [this.topics.hasRecords, this.#rules.restoresRecords];
+    const command = parseMetadataCommand(readJson(payload, at), this.#hasTenants, hasGroups, hasTopics, hasRestores);
     if (command === null) return refused;
     const isPlaced = 'vhostUid' in command && command.vhostUid !== undefined;
     if (isPlaced && this.#topology.vhost(command.vhost)?.record.uid !== command.vhostUid) return notFound;
@@ -332,6 +335,15 @@ export class MetadataMachine implements Machine, MetadataView {
       case 'configureTopic':
       case 'deleteTopic':
         return this.#topics.execute(command, this.#rows);
+      case 'restoreVhost':
+      case 'reserveUids':
+      case 'restoreQueue':
+      case 'restoreTopic':
+      case 'restoreBinding':
+      case 'holdQueue': {
+        const parts = { topology: this.#topology, tenants: this.#tenants, topics: this.#topics, rows: this.#rows };
+        return executeRestore(parts, command);
+      }
       default:
         return this.#changeTenants(command);
     }
@@ -644,9 +656,12 @@ export class MetadataMachine implements Machine, MetadataView {
     return this.#topology.queueByUid(uid)?.record;
   }
 
-  /** The last uid that was given to a queue. */
   get lastUid(): number {
     return this.#topology.lastUid;
+  }
+
+  get lastVhostUid(): number {
+    return this.#topology.vhosts.lastUid;
   }
 
   isJustMade(uid: number): boolean {

@@ -65,6 +65,8 @@ export interface MetadataRules {
   readonly heedsShards?: boolean;
   /** The streams of Redis clients in one virtual host share a group, so that a transaction on them takes one entry. Absent: they are spread. */
   readonly groupsRedisStreams?: boolean;
+  /** `RestoreCommand` is known, and a queue is closed to publishers during its restore (`metadata/restore-hold.ts`). */
+  readonly restoresRecords?: boolean;
   /** `setReplication` changes the number of replicas. Absent: it stays as the cluster was formed. */
   readonly changesReplication?: boolean;
 }
@@ -132,7 +134,11 @@ const twentySecondMetadataRules: MetadataRules = { ...eighteenthMetadataRules, c
 const twentyThirdMetadataRules: MetadataRules = { ...twentySecondMetadataRules, heedsShards: true };
 const thirtyFourthMetadataRules: MetadataRules = { ...twentyThirdMetadataRules, changesReplication: true };
 /** Version 36, which is not released yet. New rules go here. */
-const openMetadataRules: MetadataRules = { ...thirtyFourthMetadataRules, groupsRedisStreams: true };
+const openMetadataRules: MetadataRules = {
+  ...thirtyFourthMetadataRules,
+  groupsRedisStreams: true,
+  restoresRecords: true,
+};
 export const metadataVersions: readonly MetadataRules[] = [
   metadataRules,
   metadataRules,
@@ -290,6 +296,8 @@ export const since = {
   twoPhaseCommits: 36,
   /** The operation `clear` of `CommandKind.entries`. */
   clearedStreams: 36,
+  /** `RestoreCommand`, and the steps of a restore that bring a `PublisherState`. */
+  exactRestores: 36,
 } as const;
 export type Novelty = keyof typeof since;
 

@@ -170,8 +170,9 @@ function withPolicies(
 ): MetadataCommand {
   switch (command.kind) {
     case 'declareQueue':
+    case 'restoreQueue':
     case 'declareExchange': {
-      const subject = command.kind === 'declareQueue' ? queueSubject(command.arguments) : 'exchanges';
+      const subject = command.kind === 'declareExchange' ? 'exchanges' : queueSubject(command.arguments);
       const match = matcherOf(policies, command.vhost);
       return match === null ? command : { ...command, policies: match(subject, command.name) };
     }

@@ -28,7 +28,7 @@ import type { Machine, Restoring } from '../machine/machine.ts';
 import type { ClusterLimits } from '../options.ts';
 import type { BatchAnswer } from '../peers/wire.ts';
 import { bytesWhileFullMax, messageBytesOf } from './needs-room.ts';
-import { Snapshots, type StateCopy } from './snapshots.ts';
+import { type CopyPermit, Snapshots } from './snapshots.ts';
 import { StateHashes } from './state-hashes.ts';
 
 /** Bytes read from the disk at a time, ahead of applying. */
@@ -473,6 +473,7 @@ export class Replica {
       }
       this.#applied = entry.index;
       this.#hashes.applied(entry.index, machine);
+      this.#snapshots.applied(entry.index);
       return true;
     } catch (error) {
       this.halt(asError(error));
@@ -545,8 +546,15 @@ export class Replica {
     this.#snapshots.take();
   }
 
-  copyState(pieceBytes: number, pause: () => Promise<void>): Promise<StateCopy | null> {
-    return this.#snapshots.copy(pieceBytes, pause);
+  permitCopy(): Promise<CopyPermit> {
+    return this.#snapshots.permitCopy();
+  }
+
+  /** As `Raft.limitCommit`. */
+  limitCommit(index: number): void {
+    if (this.#closed) return;
+    this.#guardCore(() => this.raft.limitCommit(index));
+    this.#host.dirty(this);
   }
 
   compact(): void {

@@ -36,11 +36,18 @@ export interface SnapshotsHost {
   installed(): void;
 }
 
-/** A snapshot in memory. */
-export interface StateCopy {
-  readonly index: number;
-  readonly pieces: Buffer[];
+/** The right to copy the machine's state into memory. No snapshot is saved until the copy is complete or cancelled. */
+export interface CopyPermit {
+  /**
+   * Copies the state as it is after the entry `index`, with a `pause` after each piece. `onReached` can read the machine in that state. Null: the replica
+   * has passed that index or has closed, or the permit was cancelled.
+   */
+  copyAt(index: number, onReached: () => void, pause: () => Promise<void>): Promise<Buffer[] | null>;
+  cancel(): void;
 }
+
+/** Bytes of a copy between two pauses. */
+const copyPieceBytes = 128 * 1024;
 
 interface Sending {
   readonly reader: Promise<SnapshotReader>;
@@ -65,6 +72,10 @@ export class Snapshots {
   /** While leading: the open stream for each follower. It is kept until the follower no longer needs it, because a lost piece is read again. */
   readonly #sendings = new Map<number, Sending>();
   #closed = false;
+  /** Cancels the latest `CopyPermit`. */
+  #cancelCopy = ignore;
+  /** The index at which a copy is due. `begin` is also called if the replica can no longer reach that index. */
+  #dueCopy: { readonly index: number; begin(): void } | null = null;
 
   constructor(host: SnapshotsHost, index: number) {
     this.#host = host;
@@ -135,29 +146,60 @@ export class Snapshots {
     );
   }
 
-  /** Copies the machine's state into memory, with a `pause` after each piece. No snapshot is saved meanwhile. Null: the replica has no state to give. */
-  async copy(pieceBytes: number, pause: () => Promise<void>): Promise<StateCopy | null> {
+  /** Waits until no snapshot is being saved. */
+  async permitCopy(): Promise<CopyPermit> {
     while (this.#taking !== null) await this.#taking;
-    const index = this.#host.appliedIndex();
-    const source = this.isInstalling || this.#closed || this.#host.isHalted() ? null : this.#pieces();
-    if (source === null) return null;
-    const read = async () => {
-      const pieces: Buffer[] = [];
-      for (let piece = source.next(pieceBytes); piece !== null; piece = source.next(pieceBytes)) {
-        pieces.push(piece);
-        await pause();
-        if (this.#closed) return null;
-      }
-      return { index, pieces };
-    };
-    // A machine that fails has halted the group.
-    const copying = read().catch(() => null);
-    this.#taking = copying.then(() => {
-      source.close();
+    const { promise: ended, resolve: cancel } = Promise.withResolvers<void>();
+    let isOver = false;
+    let opened: PieceSource | null = null;
+    this.#taking = ended.then(() => {
+      isOver = true;
+      opened?.close();
+      this.#beginDueCopy();
       this.#taking = null;
       if (this.#wanted) this.take();
     });
-    return copying;
+    this.#cancelCopy = cancel;
+    const isUsable = () => !isOver && !this.isInstalling && !this.#closed && !this.#host.isHalted();
+    const read = async (index: number, onReached: () => void, pause: () => Promise<void>) => {
+      const source = isUsable() && this.#host.appliedIndex() === index ? this.#pieces() : null;
+      if (source === null) return null;
+      opened = source;
+      onReached();
+      const pieces: Buffer[] = [];
+      for (let piece = source.next(copyPieceBytes); piece !== null; piece = source.next(copyPieceBytes)) {
+        pieces.push(piece);
+        await pause();
+        if (!isUsable()) return null;
+      }
+      return pieces;
+    };
+    return {
+      cancel,
+      copyAt: (index, onReached, pause) =>
+        new Promise((resolve) => {
+          // A machine that fails has halted the group.
+          const begin = () =>
+            resolve(
+              read(index, onReached, pause)
+                .catch(() => null)
+                .finally(cancel),
+            );
+          if (isUsable() && this.#host.appliedIndex() < index) this.#dueCopy = { index, begin };
+          else begin();
+        }),
+    };
+  }
+
+  /** The machine has applied this entry. */
+  applied(index: number): void {
+    if (this.#dueCopy?.index === index) this.#beginDueCopy();
+  }
+
+  #beginDueCopy(): void {
+    const due = this.#dueCopy;
+    this.#dueCopy = null;
+    due?.begin();
   }
 
   /** A volatile group saves no snapshots: drops applied entries, except for live messages. */
@@ -200,6 +242,7 @@ export class Snapshots {
   /** Cancels running tasks. Resolves once nothing touches the group's log any more. */
   async close(): Promise<void> {
     this.#closed = true;
+    this.#cancelCopy();
     for (const to of [...this.#sendings.keys()]) this.#closeReader(to);
     await this.#opening;
     const staging = this.#staging;
@@ -309,6 +352,7 @@ export class Snapshots {
 
   #install(meta: SnapshotMeta, staging: SnapshotStaging, done: (ok: boolean) => void): void {
     this.#staging = null;
+    this.#cancelCopy();
     const { machine } = this.#host;
     // The new state is built beside the machine's own, and replaces it once it is complete and durable.
     const restoring = machine.restoring();

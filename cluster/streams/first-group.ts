@@ -16,7 +16,7 @@ export interface FirstGroupContext {
 }
 
 const pollMilliseconds = 20;
-const declaring: readonly MetadataCommand['kind'][] = ['declareQueue', 'createTopic', 'growTopic'];
+const declaring: readonly MetadataCommand['kind'][] = ['declareQueue', 'restoreQueue', 'createTopic', 'growTopic'];
 
 export class FirstGroup {
   readonly #context: FirstGroupContext;

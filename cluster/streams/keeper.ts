@@ -46,6 +46,8 @@ export interface KeeperContext extends LinkWasteContext {
   replicas(): readonly StreamReplica[];
   /** True if this node has no replica of the group, and gets none. */
   isForeign(group: number): boolean;
+  /** A backup needs the segments of the group up to this range as they are; 0: none. */
+  keptRange(group: number): number;
   /** Other nodes that may have records of the group, the preferred one first; null: this node is not in touch with the cluster. */
   holders(group: number): readonly number[] | null;
   /** Asks whether a node has the segment of a range. Null: it does not answer, or cannot tell. `isChecked`: it reads the segment first. */
@@ -371,10 +373,11 @@ export class Keeper {
 
   /** A segment that no state refers to. Ranges that the state here has not reached yet stay. */
   #obsolete(replicas: readonly StreamReplica[]): Task | null {
-    const { segments, isForeign } = this.#context;
+    const { segments, isForeign, keptRange } = this.#context;
     const isOver = ({ group, range }: SegmentId): boolean => {
       const replica = replicas.find((one) => one.group.id === group);
       if (replica === undefined) return isForeign(group);
+      if (range <= keptRange(group)) return false;
       const { machine } = replica;
       const isComing = range > machine.ranges.last || mayBeOffered(replica, range) || machine.isWaiting(range);
       return !isComing && machine.ranges.get(range) === undefined;
@@ -401,11 +404,11 @@ export class Keeper {
 
   /** A segment that is mostly records of deleted streams, or that retention has removed. */
   #sparse(replicas: readonly StreamReplica[]): Task | null {
-    const { segments } = this.#context;
+    const { segments, keptRange } = this.#context;
     for (const { group, machine } of replicas)
       for (const range of machine.ranges.values()) {
         const segment = { group: group.id, range: range.number };
-        if (range.live === range.length || !segments.has(segment)) continue;
+        if (range.live === range.length || !segments.has(segment) || range.number <= keptRange(group.id)) continue;
         const name = `${group.id}/${range.number}`;
         const parts = machine.neededParts(range);
         const left = bytesOf(parts.values());
@@ -446,9 +449,9 @@ export class Keeper {
     return { work: 'packing', segment: null, run: () => this.#waste.packNext() };
   }
 
-  /** What the segment of a range must have. Undefined: no state here has the range. */
+  /** What the segment of a range must have. Undefined: no state here has the range, or a backup needs all of the segment. */
   #partsOf({ group, range }: SegmentId): ReadonlyMap<number, RangePart> | undefined {
-    const machine = this.#machineOf(group);
+    const machine = range <= this.#context.keptRange(group) ? undefined : this.#machineOf(group);
     const found = machine?.ranges.get(range);
     return found === undefined ? undefined : machine!.neededParts(found);
   }

@@ -70,7 +70,7 @@ export interface StreamServiceContext {
     Pick<KeeperContext, 'log'>;
   readonly asker: Pick<AskerContext, 'sources' | 'send'>;
   readonly answerer: Pick<AnswererContext, 'send' | 'bufferedBytes'>;
-  readonly keeper: Pick<KeeperContext, 'disk' | 'report' | 'failed' | 'fatal' | 'isForeign' | 'holders'>;
+  readonly keeper: Pick<KeeperContext, 'disk' | 'report' | 'failed' | 'fatal' | 'isForeign' | 'holders' | 'keptRange'>;
   readonly questions: Pick<Questions, 'ask' | 'answer'>;
   /** Null: no stream is compacted, and the time of a record is that of its storing. */
   readonly format: RecordFormat | null;
@@ -133,14 +133,7 @@ export class StreamService implements Streams {
     // The metadata here may be older than the stream.
     const exists = (uid: number) => uid > context.metadata.lastUid || context.metadata.queueByUid(uid) !== undefined;
     const now = () => clock.now();
-    this.#reader = new LocalReader({
-      ...reader,
-      report: keeper.report,
-      segments,
-      machine,
-      exists,
-      isLost: (id) => this.#keeper.isLost(id),
-    });
+    this.#reader = this.#createReader({ machine, exists });
     this.#asker = new Asker({ ...context.asker, limits: limits.feed, now });
     this.#answerer = new Answerer({ ...context.answerer, limits: limits.feed });
     this.#waiters = new Waiters({
@@ -224,6 +217,24 @@ export class StreamService implements Streams {
       readStream: this.readStream.bind(this),
       stretch: (question) => this.#stretch(question),
     });
+  }
+
+  #createReader(own: Pick<LocalReaderContext, 'machine' | 'exists'> & Partial<LocalReaderContext>): LocalReader {
+    const { reader, keeper, segments } = this.#context;
+    return new LocalReader({
+      ...reader,
+      report: keeper.report,
+      segments,
+      isLost: (id) => this.#keeper.isLost(id),
+      ...own,
+    });
+  }
+
+  /** Returns a function that reads all records, also uncommitted ones, by the state of a backup's copy. The answer may have borrowed memory. */
+  readerOfCopy(copy: StreamMachine, readMessages: LocalReaderContext['readMessages']) {
+    const reader = this.#createReader({ machine: () => copy, exists: () => false, readMessages });
+    return (uid: number, from: number, bytesMax: number, done: (answer: StreamAnswer | 'unknown') => void): void =>
+      reader.read(copy.group, { kind: 'readAll', uid, from, bytesMax }, done, this.#context.buffers.lend());
   }
 
   // ---- what the broker calls ----

@@ -1,29 +1,29 @@
-// Reads the cuts of a backup (`cluster/backup/api.ts`): it stores the messages of shards, and gathers what groups of streams tell. No state beyond one cut.
+// Reads the groups of a cut (`cluster/backup/api.ts`): stores the messages of shards, and gathers what else the groups contain.
+//
+// State owned: what was read of one cut.
 
 import {
   type AbortedRow,
-  type CutHandle,
   type CutNote,
   frameBytes,
   framesIn,
+  type GroupCut,
   noteOf,
+  type PublisherState,
   type ReaderState,
   type StreamOutline,
 } from '../../cluster/index.ts';
-import type { BackupCatalog, BackupSource } from '../http-answers/index.ts';
 import type { MessageRun, SavedStream } from './manifest.ts';
-import type { PieceWriter } from './pieces.ts';
-import { ahead, BackupProblem, inParallel, type Source } from './site.ts';
+import type { Blob, PieceWriter } from './pieces.ts';
+import { ahead, BackupProblem, type Source } from './site.ts';
 
-/** Groups that are cut at a time: so many that the moments lie close together. */
-export const cutsAtOnce = 64;
 /** Messages that a restore sends in one request. */
 const runBytes = 2 * 1024 * 1024;
 /** Messages of all queues that wait to be stored. */
 const waitingBytesMax = 4 * runBytes;
 
-/** Yields the whole frames of each page. */
-async function* framesOf(source: Source, cut: CutHandle): AsyncGenerator<Buffer[]> {
+/** Yields the complete frames of each page. */
+async function* framesOf(source: Source, cut: GroupCut): AsyncGenerator<Buffer[]> {
   let [rest, bytes, needed] = [[] as Buffer[], 0, 0];
   for (let [number, reading] = [1, source.page(cut, 0)]; ; number++) {
     const page = await reading;
@@ -42,104 +42,111 @@ async function* framesOf(source: Source, cut: CutHandle): AsyncGenerator<Buffer[
   if (bytes > 0) throw new BackupProblem('a node has ended a cut within a frame: run the command again');
 }
 
-export async function* notesOf(source: Source, cut: CutHandle): AsyncGenerator<CutNote> {
+export async function* notesOf(source: Source, cut: GroupCut): AsyncGenerator<CutNote> {
   for await (const frames of framesOf(source, cut)) for (const frame of frames) yield noteOf(frame)!;
 }
 
-/** The messages of all shards, by `sectionKey`. */
-export type Sections = Map<string, MessageRun[]>;
-
-export const sectionKey = (kind: 'queue' | 'travelling' | 'delayed', uid: number): string => `${kind} ${uid}`;
-
-/** Returns the number of messages that the node has routed. */
-export async function storeMessages(
-  source: Source,
-  cut: CutHandle,
-  writer: PieceWriter,
-  sections: Sections,
-): Promise<number> {
-  const waiting = new Map<string, { readonly frames: Buffer[]; bytes: number }>();
-  let [key, waitingBytes, routed] = ['', 0, 0];
-  const store = async (section: string) => {
-    const { frames, bytes } = waiting.get(section)!;
-    waiting.delete(section);
-    waitingBytes -= bytes;
-    if (!sections.has(section)) sections.set(section, []);
-    sections.get(section)!.push({ count: frames.length, blob: await writer.add(Buffer.concat(frames)) });
-  };
-  for await (const frames of framesOf(source, cut)) {
-    for (const frame of frames) {
-      const note = noteOf(frame);
-      if (note?.kind === 'queue') key = sectionKey(note.isTravelling ? 'travelling' : 'queue', note.uid);
-      else if (note?.kind === 'delayed') key = sectionKey('delayed', note.vhost);
-      else if (note?.kind === 'routed') routed = note.count;
-      if (note !== null) continue;
-      if (!waiting.has(key)) waiting.set(key, { frames: [], bytes: 0 });
-      const run = waiting.get(key)!;
-      run.frames.push(frame);
-      waitingBytes += frame.length;
-      if ((run.bytes += frame.length) >= runBytes) await store(key);
-    }
-    if (waitingBytes >= waitingBytesMax) for (const section of [...waiting.keys()]) await store(section);
-  }
-  for (const section of [...waiting.keys()]) await store(section);
-  return routed;
-}
-
-/** A stream at the moment of a cut, without its records. */
+/** A stream at the instant of a cut, without its records. */
 export interface StreamCut extends StreamOutline {
-  readonly group: number;
-  readonly time: number;
+  readonly part: GroupCut;
   readonly aborted: AbortedRow[];
   readonly readers: ReaderState[];
 }
 
-/** `stream`: the uid of the only one. */
-export async function cutStreams(source: Source, group: number, stream?: number): Promise<StreamCut[]> {
-  const cut = await source.cut({ group, subject: 'streams', stream });
-  const streams: StreamCut[] = [];
-  if (cut === null) return streams;
-  for await (const note of notesOf(source, cut))
-    if (note.kind === 'stream') streams.push({ ...note.stream, group, time: cut.time, aborted: [], readers: [] });
-    else if (note.kind === 'aborted') streams.at(-1)!.aborted.push(...note.rows);
-    else if (note.kind === 'readers') streams.at(-1)!.readers.push(note.state);
-  return streams;
-}
+type Section = 'queue' | 'travelling' | 'delayed';
 
-/** By the uid of the stream. */
-export type Offsets = Map<number, SavedStream['offsets'][number][]>;
+/** Rows about publishers in one blob: about a MiB. */
+const publisherRowsMax = 16_384;
 
-export async function readOffsets(source: Source, cluster: BackupSource): Promise<Offsets> {
-  const offsets: Offsets = new Map();
-  await inParallel(
-    cluster.groups.filter(({ streams }) => streams),
-    cutsAtOnce,
-    async ({ group }) => {
-      const cut = await source.cut({ group, subject: 'offsets' });
-      if (cut === null) return;
-      for await (const note of notesOf(source, cut))
-        if (note.kind === 'offsets')
-          for (const [stream, offset, text] of note.rows) {
-            if (!offsets.has(stream)) offsets.set(stream, []);
-            offsets.get(stream)!.push([note.group, note.protocolType, offset, text]);
-          }
-    },
-  );
-  return offsets;
-}
+export class CutReader {
+  readonly streams: StreamCut[] = [];
+  /** The counters of shovels, by their names. */
+  readonly cursors = new Map<string, number>();
+  /** The number of messages on their way that each shard's node has routed. */
+  readonly routed = new Map<GroupCut, number>();
+  readonly #source: Source;
+  readonly #writer: PieceWriter;
+  readonly #groups = new Set<number>();
+  readonly #sections = new Map<string, MessageRun[]>();
+  /** By uid. */
+  readonly #offsets = new Map<number, SavedStream['offsets'][number][]>();
+  readonly #publishers = new Map<number, Blob[]>();
 
-/** The stream's readers, with the shovels that have not begun. Of two places of one name the later row counts. */
-export const readersOf = ({ uid, readers }: StreamCut, { shovel_starts: starts }: BackupCatalog): ReaderState[] => [
-  ...starts
-    .filter(({ stream }) => stream === uid)
-    .map(({ reader, offset }): ReaderState => ({ kind: 'places', rows: [[reader, offset]] })),
-  ...readers,
-];
+  constructor(source: Source, writer: PieceWriter) {
+    this.#source = source;
+    this.#writer = writer;
+  }
 
-/** For a rescue, where the decision of a transaction may be lost, or on another node. A cut lists the open ones as aborted at its end. */
-export function undecidedOf({ aborted, next }: StreamCut, what: string): string[] {
-  const open = aborted.filter(([, , last]) => last === next).length;
-  return open === 0
-    ? []
-    : [`open transactions in ${what} are left out, though their commits may be confirmed: ${open}`];
+  /** `uid`: of a queue, or for `delayed` of a virtual host. */
+  section(kind: Section, uid: number): MessageRun[] {
+    return this.#sections.get(`${kind} ${uid}`) ?? [];
+  }
+
+  /** Messages that were on their way to the queue or stream come last. */
+  contentsOf(uid: number): Pick<SavedStream, 'messages' | 'publishers'> {
+    const messages = [...this.section('queue', uid), ...this.section('travelling', uid)];
+    return { messages, publishers: this.#publishers.get(uid) ?? [] };
+  }
+
+  offsetsOf(uid: number): SavedStream['offsets'] {
+    return this.#offsets.get(uid) ?? [];
+  }
+
+  hasRead(group: number): boolean {
+    return this.#groups.has(group);
+  }
+
+  async read(part: GroupCut): Promise<void> {
+    this.#groups.add(part.group);
+    const waiting = new Map<string, { readonly frames: Buffer[]; bytes: number }>();
+    let [key, waitingBytes] = ['', 0];
+    let stream: StreamCut | undefined;
+    let publishers = { uid: 0, states: [] as PublisherState[], rows: 0 };
+    const store = async (section: string) => {
+      const { frames, bytes } = waiting.get(section)!;
+      waiting.delete(section);
+      waitingBytes -= bytes;
+      const blob = await this.#writer.add(Buffer.concat(frames));
+      this.#sections.getOrInsert(section, []).push({ count: frames.length, blob });
+    };
+    const storePublishers = async (next: number) => {
+      const { uid, states } = publishers;
+      publishers = { uid: next, states: [], rows: 0 };
+      if (states.length > 0)
+        this.#publishers.getOrInsert(uid, []).push(await this.#writer.add(Buffer.from(JSON.stringify(states))));
+    };
+    for await (const frames of framesOf(this.#source, part)) {
+      for (const frame of frames) {
+        const note = noteOf(frame);
+        if (note === null) {
+          const run = waiting.getOrInsertComputed(key, () => ({ frames: [], bytes: 0 }));
+          run.frames.push(frame);
+          waitingBytes += frame.length;
+          if ((run.bytes += frame.length) >= runBytes) await store(key);
+        } else if (note.kind === 'queue' || note.kind === 'travelling') key = `${note.kind} ${note.uid}`;
+        else if (note.kind === 'delayed') key = `delayed ${note.vhost}`;
+        else if (note.kind === 'stream')
+          this.streams.push((stream = { ...note.stream, part, aborted: [], readers: [] }));
+        else if (note.kind === 'publishers') {
+          if (note.uid !== publishers.uid || publishers.rows >= publisherRowsMax) await storePublishers(note.uid);
+          publishers.states.push(note.state);
+          publishers.rows += note.state.rows.length;
+        } else this.#gather(note, part, stream!);
+      }
+      if (waitingBytes >= waitingBytesMax) for (const section of [...waiting.keys()]) await store(section);
+    }
+    for (const section of [...waiting.keys()]) await store(section);
+    await storePublishers(0);
+  }
+
+  /** `stream`: the one that the notes are about at present. */
+  #gather(note: CutNote, part: GroupCut, stream: StreamCut): void {
+    if (note.kind === 'aborted') stream.aborted.push(...note.rows);
+    else if (note.kind === 'readers') stream.readers.push(note.state);
+    else if (note.kind === 'routed') this.routed.set(part, note.count);
+    else if (note.kind === 'cursors') for (const [name, value] of note.rows) this.cursors.set(name, value);
+    else if (note.kind === 'offsets')
+      for (const [uid, offset, text] of note.rows)
+        this.#offsets.getOrInsert(uid, []).push([note.group, note.protocolType, offset, text]);
+  }
 }

@@ -1,61 +1,105 @@
-// Finds an empty queue or topic that a cluster has already, with other settings than those of the backup. Its limits could drop what is restored. PURE.
+// Finds what a cluster has already, and what would make a restored object differ from the one in the backup. PURE.
 
 import { isDeepStrictEqual } from 'node:util';
-import { idleArgument } from '../../cluster/index.ts';
-import type { Definitions } from '../http-answers/index.ts';
-import type { Choice } from './choice.ts';
+import { type Arguments, idleArgument } from '../../cluster/index.ts';
+import type { MetadataRow, QueueRow, RowOf } from '../base/saved-metadata.ts';
+import { rowsOf } from './scopes.ts';
 import { describe } from './site.ts';
 
-interface Row {
-  readonly vhost?: string | undefined;
+interface Named {
+  readonly vhost: string | null;
   readonly name: string;
-  readonly arguments?: object | undefined;
 }
 
-const keyOf = ({ vhost = '/', name }: Row): string => JSON.stringify([vhost, name]);
+const keyOf = ({ vhost, name }: Named): string => JSON.stringify([vhost, name]);
+const byName = <Row extends Named>(rows: readonly Row[]) => new Map(rows.map((row) => [keyOf(row), row]));
 
-function byName<Of extends Row>(rows: readonly Of[] = []): Map<string, Of[]> {
-  const found = new Map<string, Of[]>();
-  for (const row of rows) found.set(keyOf(row), [...(found.get(keyOf(row)) ?? []), row]);
-  return found;
-}
+/** What a declaration adds, or what only says where a list lives or that Redis created a stream. */
+const isIncidental = (name: string, value: unknown): boolean =>
+  name === 'x-queue-type'
+    ? value === 'classic' || value === 'quorum'
+    : ['x-redis-list', 'x-redis-stream', idleArgument].includes(name);
 
-/** Without what a declaration adds, or what only says where a list lives or that Redis created a stream. */
-const termsOf = ({ arguments: table = {} }: Row): object =>
+/** Each cluster has its own accounts for the ARNs in the attributes of an SQS queue. */
+const termsOf = (table: Arguments): object =>
   Object.fromEntries(
-    Object.entries(table).filter(([name, value]) =>
-      name === 'x-queue-type'
-        ? value === 'jms'
-        : name !== 'x-redis-list' && name !== 'x-redis-stream' && name !== idleArgument,
-    ),
+    Object.entries(table)
+      .filter(([name, value]) => !isIncidental(name, value))
+      .map(([name, value]) => [name, name === 'x-sqs' ? `${value}`.replace(/:\d{12}:/g, '') : value]),
   );
 
-/** False for a plain topic without settings, which is no more than its stream. */
-const saysMore = ({ name, settings = {}, streams }: NonNullable<Definitions['topics']>[number]): boolean =>
-  streams?.[0]?.name !== name || Object.keys(settings).length > 0;
+const isSameQueue = (left: QueueRow, right: QueueRow): boolean =>
+  isDeepStrictEqual(termsOf(left.configured ?? left.arguments), termsOf(right.configured ?? right.arguments));
 
-/** Names the first one; null: there is none. */
-export function findDifferent({ definitions, queues, streams }: Choice, here: Definitions): string | null {
-  const [topicsHere, topics] = [here, definitions].map(({ topics = [] }) => byName(topics.filter(saysMore)));
-  const [queuesHere, saved] = [byName(here.queues), byName(streams)];
-  for (const stream of streams) {
-    const topic = { vhost: stream.vhost, name: stream.topic };
-    const exists = topicsHere!.has(keyOf(topic)) || queuesHere.has(keyOf(stream));
-    if (exists && !isDeepStrictEqual(topicsHere!.get(keyOf(topic)), topics!.get(keyOf(topic))))
-      return describe('topic', topic);
+const shapeOf = (rows: readonly RowOf<'topic'>[]) =>
+  new Set(
+    rows.map(({ stream, partition, settings, defaults }) => ({
+      stream,
+      number: partition?.number,
+      settings,
+      defaults,
+    })),
+  );
+
+const exchangeTerms = ({ type, durable, autoDelete, internal, arguments: table }: RowOf<'exchange'>) => [
+  ...[type, durable, autoDelete, internal],
+  ...[table['alternate-exchange'], table['x-delayed-type'], table['x-super-stream']],
+];
+
+/**
+ * Names the first queue, topic or exchange that exists with other settings; null: there is none. `joinsTopic`: the rows are those of one partition,
+ * which follows the topic that the cluster has.
+ */
+export function findDifferent(
+  wanted: readonly MetadataRow[],
+  here: readonly MetadataRow[],
+  joinsTopic: boolean,
+): string | null {
+  const [topics, topicsHere] = [wanted, here].map((rows) =>
+    Map.groupBy(rowsOf(rows, 'topic'), (row) => `${row.partition !== null} ${keyOf(row)}`),
+  );
+  const streamsHere = byName(rowsOf(here, 'topic').map((row) => ({ ...row, name: row.stream, topic: row.name })));
+  for (const [key, rows] of joinsTopic ? [] : topics!) {
+    const [own, first] = [topicsHere!.get(key), rows[0]!];
+    const isElsewhere = ({ vhost, stream }: RowOf<'topic'>) => {
+      const found = streamsHere.get(keyOf({ vhost, name: stream }));
+      return Boolean(found?.partition) && found!.topic !== first.name;
+    };
+    // A plain stream would hide a topic in partitions, or be hidden by it.
+    const isHidden =
+      topicsHere!.has(`${first.partition === null} ${keyOf(first)}`) &&
+      !topics!.has(`${first.partition === null} ${keyOf(first)}`);
+    if (own === undefined ? isHidden || rows.some(isElsewhere) : !isDeepStrictEqual(shapeOf(own), shapeOf(rows)))
+      return describe('topic', first);
   }
-  const declared = byName<Row>(definitions.queues);
-  // An import replaces later attributes of SQS, but removes none.
-  const [changedHere, changed] = [here, definitions].map(({ parameters = [] }) =>
-    byName(parameters.filter(({ component }) => component === 'sqs') as Row[]),
+  const exchangesHere = byName(rowsOf(here, 'exchange'));
+  for (const row of rowsOf(wanted, 'exchange')) {
+    const own = exchangesHere.get(keyOf(row));
+    if (own !== undefined && !isDeepStrictEqual(exchangeTerms(own), exchangeTerms(row)))
+      return describe('exchange', row);
+  }
+  const queuesHere = byName(rowsOf(here, 'queue'));
+  const [changed, changedHere] = [wanted, here].map((rows) =>
+    byName(rowsOf(rows, 'parameter').filter(({ accounts }) => accounts)),
   );
-  for (const queue of [...(definitions.queues ?? []), ...queues.filter((one) => !declared.has(keyOf(one)))]) {
-    const [own] = queuesHere.get(keyOf(queue)) ?? [];
-    const hasOthers = changedHere!.has(keyOf(queue)) && !changed!.has(keyOf(queue));
-    // A partition that has not joined its topic yet lacks the settings.
-    const isAlike = (row: Row) => isDeepStrictEqual(termsOf(own!), termsOf(row));
-    if (own !== undefined && (hasOthers || ![queue, ...(saved.get(keyOf(queue)) ?? [])].some(isAlike)))
-      return describe('queue', { vhost: queue.vhost ?? '/', name: queue.name });
+  const notesOf = (row?: RowOf<'parameter'>) => termsOf({ 'x-sqs': JSON.stringify(Object(row?.value).notes) });
+  for (const row of rowsOf(wanted, 'queue')) {
+    const [own, notes] = [queuesHere.get(keyOf(row)), changedHere!.get(keyOf(row))];
+    const hasOtherNotes = notes !== undefined && !isDeepStrictEqual(notesOf(notes), notesOf(changed!.get(keyOf(row))));
+    if (own !== undefined && (hasOtherNotes || !isSameQueue(own, row))) return describe('queue', row);
   }
   return null;
+}
+
+/** A virtual host's uid is its account in the URLs and ARNs of SQS. Names one that would take the account of another; null: there is none. */
+export function findMisnumbered(wanted: readonly MetadataRow[], here: readonly MetadataRow[]): string | null {
+  const vhosts = rowsOf(wanted, 'vhost');
+  const [{ lastVhostUid = 0 } = {}] = rowsOf(wanted, 'uids');
+  const isMisnumbered = ({ name, uid }: RowOf<'vhost'>) => {
+    // The account of '/' is always 0.
+    if (name === '/') return vhosts.some((saved) => saved.uid === uid && saved.name !== name);
+    const saved = vhosts.find((one) => one.name === name);
+    return saved === undefined ? uid <= lastVhostUid : saved.uid !== uid;
+  };
+  return rowsOf(here, 'vhost').find(isMisnumbered)?.name ?? null;
 }

@@ -7,13 +7,16 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import type { AbortedRow, ReaderState, StreamOutline } from '../../cluster/index.ts';
-import type { BackupCatalog, Definitions, Pull } from '../http-answers/index.ts';
+import type { AbortedRow, ReaderState, Scope, StreamOutline } from '../../cluster/index.ts';
+import type { MetadataRow, QueueRow } from '../base/saved-metadata.ts';
+import { fromFormat1 } from './format-1.ts';
 import { type Blob, Damage, keyIdOf, type PieceWriter, readBlob } from './pieces.ts';
+import { covers, describeScope } from './scopes.ts';
 import { BackupProblem } from './site.ts';
 import type { ObjectStore } from './stores/store.ts';
 
-const format = 1;
+/** Release 0.3 wrote format 1 (`format-1.ts`). */
+const format = 2;
 const manifestsFolder = 'backups';
 
 export interface Manifest {
@@ -22,6 +25,8 @@ export interface Manifest {
   /** Milliseconds since 1970. */
   readonly began: number;
   readonly ended: number;
+  /** Absent: the backup is of the entire cluster. */
+  readonly scope?: Scope | undefined;
   /** False: `Contents.missing` names something. */
   readonly isWhole: boolean;
   /** Null: the backup is not encrypted. */
@@ -51,10 +56,10 @@ export interface RecordRun {
   readonly blob: Blob;
 }
 
-export type CatalogRow = BackupCatalog['queues'][number];
-
-export interface SavedQueue extends CatalogRow {
+export interface SavedQueue extends Pick<QueueRow, 'uid' | 'vhost' | 'name' | 'topic'> {
   readonly messages: readonly MessageRun[];
+  /** Each blob is a list of `PublisherState` in JSON. */
+  readonly publishers: readonly Blob[];
 }
 
 export interface SavedStream extends SavedQueue, Pick<StreamOutline, 'first' | 'next' | 'lastTime' | 'last'> {
@@ -70,17 +75,12 @@ export interface SavedStream extends SavedQueue, Pick<StreamOutline, 'first' | '
 
 export interface Contents {
   readonly id: string;
-  /** The moment of each Raft group, and of each stream that compaction has made later. */
-  readonly moments: Readonly<Record<string, number>>;
   /** What the backup lacks, for people. */
   readonly missing: readonly string[];
   /** True: the node that was read is what a rescue has left. */
   readonly isOfRescue: boolean;
-  readonly definitions: Definitions;
-  readonly accessKeys: BackupCatalog['access_keys'];
-  readonly ownQueues: BackupCatalog['own_queues'];
-  readonly pulls: readonly Pull[];
-  /** Only those with messages. */
+  readonly metadata: readonly MetadataRow[];
+  /** Only those with messages or deduplication ids. */
   readonly queues: readonly SavedQueue[];
   readonly streams: readonly SavedStream[];
   /** What exchanges keep until it is due. */
@@ -90,7 +90,8 @@ export interface Contents {
 export const blobsOf = (saved: {
   readonly messages: readonly MessageRun[];
   readonly records?: readonly RecordRun[];
-}): Blob[] => [...(saved.records ?? []), ...saved.messages].map(({ blob }) => blob);
+  readonly publishers?: readonly Blob[];
+}): Blob[] => [...[...(saved.records ?? []), ...saved.messages].map(({ blob }) => blob), ...(saved.publishers ?? [])];
 
 /** Ids sort by their times. */
 export const newBackupId = (now: number): string =>
@@ -138,23 +139,29 @@ function parseManifest(id: string, bytes: Buffer): Manifest | string {
   try {
     const file = JSON.parse(bytes.toString());
     if (file.format > format) return 'is of a later release of Warren: use that one';
-    if (file.format === format && file.sha256 === sumOf(file.manifest) && file.manifest.id === id) return file.manifest;
+    if (file.format >= 1 && file.sha256 === sumOf(file.manifest) && file.manifest.id === id) return file.manifest;
   } catch {}
   return 'is damaged';
 }
 
-/** Returns the backup with this id, or else the latest one. Never passes over a later one in silence, and never chooses among clusters. */
-export async function findBackup(store: ObjectStore, id: string | undefined): Promise<Manifest> {
+/**
+ * Returns the backup with this id, or else the latest one that has all of `wanted`. Null: the entire cluster; undefined: anything. Never passes over a
+ * later one in silence, and never chooses among clusters.
+ */
+export async function findBackup(store: ObjectStore, id: string | undefined, wanted?: Scope | null): Promise<Manifest> {
   const { manifests, unreadable } = await listBackups(store);
   const choose = `"warren backup list ${store.location}" shows the backups, and --backup chooses one`;
-  const found = id === undefined ? manifests.at(-1) : manifests.find((one) => one.id === id);
+  const fitting = manifests.filter(({ scope }) => wanted === undefined || covers(scope, wanted));
+  const found = id === undefined ? fitting.at(-1) : manifests.find((one) => one.id === id);
   const bad = unreadable.find((one) => (id === undefined ? one.id > (found?.id ?? '') : one.id === id));
   if (bad !== undefined) throw new BackupProblem(`${bad.problem}. ${choose}`);
   if (found === undefined && id !== undefined)
     throw new BackupProblem(`${store.location} has no backup ${id}. ${choose}`);
+  if (found === undefined && manifests.length > 0)
+    throw new BackupProblem(`${store.location} has no backup of ${describeScope(wanted)}. ${choose}`);
   if (found === undefined)
     throw new BackupProblem(`${store.location} has no backup: it has no manifest in ${manifestsFolder}/`);
-  if (id === undefined && manifests.some(({ cluster }) => cluster.id !== found.cluster.id))
+  if (id === undefined && fitting.some(({ cluster }) => cluster.id !== found.cluster.id))
     throw new BackupProblem(`${store.location} has backups of several clusters. ${choose}`);
   return found;
 }
@@ -169,7 +176,7 @@ export async function readContents(store: ObjectStore, key: Buffer | null, manif
       `backup ${id} is encrypted${key === null ? '' : ' with another key'}: --key-file names the file with its key`,
     );
   }
-  const contents: Contents = JSON.parse(`${gunzipSync(await readBlob(store, key, manifest.contents))}`);
+  const contents = JSON.parse(`${gunzipSync(await readBlob(store, key, manifest.contents))}`);
   if (contents.id !== id) throw new Damage(`${manifestName(id)} names the contents of another backup`);
-  return contents;
+  return 'definitions' in contents ? fromFormat1(contents) : contents;
 }

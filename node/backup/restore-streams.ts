@@ -1,18 +1,16 @@
-// Restores streams: claim → offsets of groups, which must have no consumers → records, readers → offsets again → open. Each step can be repeated. No state.
+// Restores streams: claim → offsets of groups, which must have no consumers → records, readers, publishers → offsets again → open. Each step can be repeated. No state.
 
 import type { RestoreState } from '../http-answers/index.ts';
-import { losesRecords, needsMaxAge } from './ages.ts';
 import type { SavedStream } from './manifest.ts';
 import { BackupProblem, describe, type GroupOffset, inParallel } from './site.ts';
-import { findOrDeclare, look, nameOf, stepsAtOnce, type TargetJob, targetsAtOnce } from './targets.ts';
+import { blocksOf } from './stream-records.ts';
+import { look, nameOf, restorePublishers, stepAt, stepsAtOnce, type TargetJob, targetsAtOnce } from './targets.ts';
 
 export interface StreamsJob extends TargetJob {
   /** The age limit for topics that would lose records at once, in milliseconds; -1: none. Null: their limits stay. */
   readonly maxAge: number | null;
   /** The restore goes on though the cluster seems to be in use. */
   readonly isForced: boolean;
-  /** The stream's records from this offset on, in blocks. */
-  blocks(stream: SavedStream, position: number): AsyncIterator<Buffer>;
   now(): number;
 }
 
@@ -20,16 +18,12 @@ export interface StreamsJob extends TargetJob {
 const offsetsAtOnce = 64;
 const charactersAtOnce = 16_000;
 
-/** `whenClaimed`: runs while the streams take no records, and remove none. */
-export async function restoreStreams(
-  job: StreamsJob,
-  streams: readonly SavedStream[],
-  whenClaimed?: () => Promise<void>,
-): Promise<void> {
+/** Returns the function that opens the streams. Until then they take no other records, and remove none. */
+export async function fillStreams(job: StreamsJob, streams: readonly SavedStream[]): Promise<() => Promise<void>> {
   const { target, id, reporter } = job;
   const states = new Map<SavedStream, RestoreState>();
   await inParallel(streams, stepsAtOnce, async (stream) => {
-    if ((await findOrDeclare(job, stream)).has_readers && stream.next > 0 && !job.isForced)
+    if ((await stepAt(job, stream, look)).has_readers && stream.next > 0 && !job.isForced)
       throw new BackupProblem(
         `${describe('stream', stream)} has readers, which would not get their places: stop them, pause its shovels and pushes, and run the command again`,
       );
@@ -41,7 +35,6 @@ export async function restoreStreams(
       );
   });
   const begun = streams.filter((stream) => states.has(stream));
-  await whenClaimed?.();
   const told = new Set<string>();
   await keepOldRecords(job, begun, told);
   const ends = new Map(begun.map((stream) => [stream, stream.next]));
@@ -52,9 +45,15 @@ export async function restoreStreams(
     void ends.set(stream, await loadRecords(job, stream, states.get(stream)!.position));
   await inParallel(begun, targetsAtOnce, load, (done) => reporter.progress('streams', done, begun.length));
   await restoreOffsets(job, ends);
-  // The records may have taken hours.
-  await keepOldRecords(job, begun, told);
-  await inParallel(begun, stepsAtOnce, async (stream) => {
+  return async () => {
+    // The restore may have taken hours.
+    await keepOldRecords(job, begun, told);
+    await openStreams(job, begun);
+  };
+}
+
+async function openStreams({ target, id }: StreamsJob, streams: readonly SavedStream[]): Promise<void> {
+  await inParallel(streams, stepsAtOnce, async (stream) => {
     const { first, next, lastTime, last } = stream;
     // The first request may only end the range of the last records.
     for (let state = 'restoring'; state !== 'open';) {
@@ -87,6 +86,10 @@ export async function checkGroups(
   });
 }
 
+/** `age`: the stream's limit in milliseconds; null: none. */
+const losesRecords = ({ records: [oldest] }: SavedStream, age: number | null, now: number): boolean =>
+  age !== null && oldest !== undefined && oldest.firstTime + age < now;
+
 /** Records keep their age, so a limit by age may remove them as soon as their stream is open. `told`: the warnings so far. */
 async function keepOldRecords(job: StreamsJob, streams: readonly SavedStream[], told: Set<string>): Promise<void> {
   const { target, id, maxAge, reporter } = job;
@@ -98,8 +101,8 @@ async function keepOldRecords(job: StreamsJob, streams: readonly SavedStream[], 
   });
   for (const stream of losing) {
     let age = await ageOf(stream);
-    if (needsMaxAge(stream, age, maxAge, job.now())) {
-      await target.setMaxAge(stream.vhost, stream.name, maxAge!);
+    if (losesRecords(stream, age, job.now()) && maxAge !== null && (maxAge < 0 || maxAge > age!)) {
+      await target.setMaxAge(stream.vhost, stream.name, maxAge);
       age = await ageOf(stream);
     }
     if (!losesRecords(stream, age, job.now())) continue;
@@ -118,7 +121,7 @@ async function keepOldRecords(job: StreamsJob, streams: readonly SavedStream[], 
 async function loadRecords(job: StreamsJob, stream: SavedStream, begun: number): Promise<number> {
   const { target, id, reporter } = job;
   const name = nameOf(id, stream);
-  const blocks = job.blocks(stream, begun);
+  const blocks = blocksOf(stream, begun, job.read);
   let position = begun;
   for (let next = await blocks.next(); next.done !== true;) {
     const { length } = next.value;
@@ -127,6 +130,7 @@ async function loadRecords(job: StreamsJob, stream: SavedStream, begun: number):
     reporter.moved(length);
   }
   for (const state of stream.readers) await target.step(name, state);
+  await restorePublishers(job, stream);
   return position === 0 ? stream.next : position;
 }
 

@@ -1,43 +1,35 @@
 // The cluster, as a backup and a restore ask it. `../cli/backup/http-site.ts` does so by HTTP. Types, and the error of both.
 
 import {
-  type CutHandle,
-  type CutRequest,
+  type Cut,
+  type GroupCut,
+  type PublisherState,
   type ReaderState,
   type RecordsRead,
   type RestoreStep,
   runningRestoreParameter,
+  type Scope,
 } from '../../cluster/index.ts';
-import type {
-  BackupCatalog,
-  Definitions,
-  OwnQueues,
-  Pull,
-  RestoreSite,
-  RestoreState,
-  RunningRestore,
-} from '../http-answers/index.ts';
+import type { MetadataBatch, MetadataRow } from '../base/saved-metadata.ts';
+import type { RestoreSite, RestoreState, RunningRestore } from '../http-answers/index.ts';
 
 /** The message is for the user: what happened, to which thing, and the way out. */
 export class BackupProblem extends Error {}
 
-/** For one backup. Each call is repeated while its failure may pass. */
+/** A node has lost or released its part of a cut. A new cut may succeed. */
+export class CutEnded extends BackupProblem {}
+
+/** For one backup. Each call is repeated while its failure may pass. The calls are those of `Backups`. */
 export interface Source {
-  /** After a rescue: the groups whose cuts were null, because no node has them. */
-  readonly lostGroups?: ReadonlySet<number>;
-  /** After a rescue: the groups that may be read from an older replica, each with the reason. */
-  readonly doubtfulGroups?: ReadonlyMap<number, string>;
-  /** After a rescue: the uids of the catalog that are unknown to the node which has given their group. */
-  readonly youngerQueues?: ReadonlySet<number>;
-  /** After a rescue: the node of this cut if it routes otherwise than the definitions do, or else null. */
-  outdatedNode?(cut: CutHandle): Promise<string | null>;
-  cut(request: Omit<CutRequest, 'backup'>): Promise<CutHandle | null>;
-  page(cut: CutHandle, page: number): Promise<Buffer>;
-  records(stream: number, from: number, end: number): Promise<RecordsRead | null>;
-  /** The bridges from other brokers. */
-  pulls(): Promise<readonly Pull[]>;
-  catalog(): Promise<BackupCatalog>;
-  definitions(): Promise<Definitions>;
+  cut(scope: Scope | null): Promise<Cut>;
+  /** `vhost` undefined: of the cluster. */
+  metadata(part: GroupCut, vhost: string | undefined): Promise<MetadataRow[]>;
+  page(part: GroupCut, page: number): Promise<Buffer>;
+  records(part: GroupCut, stream: number, from: number, end: number): Promise<RecordsRead>;
+  /** Releases the cuts of this backup. */
+  release(): Promise<void>;
+  /** After a rescue: says what the last cut may lack. `routed`: the number of messages on their way that each shard's node has routed. */
+  doubts?(rows: readonly MetadataRow[], routed: ReadonlyMap<GroupCut, number>): Promise<string[]>;
 }
 
 /** `queue` undefined: the delayed messages that the exchanges of the virtual host keep. */
@@ -49,12 +41,10 @@ export interface TargetName {
 
 export type StreamStep =
   | { readonly kind: 'look' | 'claim' }
-  /** A held queue does not go by itself, and takes no other restore. One that is `taken` is not held. */
-  | { readonly kind: 'hold'; readonly backup: string }
-  | { readonly kind: 'release' }
-  /** Makes a list of Redis's clients, which goes when it is empty. */
-  | { readonly kind: 'list'; readonly arguments: object }
+  /** A held queue takes no publisher and no other restore. One that is `taken`, or has got all its `messages`, is not held. */
+  | { readonly kind: 'hold'; readonly backup: string; readonly messages: number }
   | ReaderState
+  | PublisherState
   | Omit<Extract<RestoreStep, { readonly kind: 'open' }>, 'series'>;
 
 export interface GroupOffset {
@@ -67,29 +57,23 @@ export interface GroupOffset {
 export interface Target {
   /** The user who restores. */
   user(): Promise<string>;
-  describe(): Promise<RestoreSite>;
+  describe(vhost?: string): Promise<RestoreSite>;
   running(): Promise<RunningRestore | null>;
   /** Never replaces another run. Returns the one that the cluster has then. */
   setRunning(restore: RunningRestore): Promise<RunningRestore | null>;
   /** `restored`: the backup that the cluster has now; undefined: the restore is given up. */
   endRunning(restored?: string): Promise<void>;
-  definitions(): Promise<Definitions>;
-  /** Returns what was left out, and warnings. */
-  define(definitions: Definitions): Promise<readonly string[]>;
-  has(kind: 'queue' | 'exchange' | 'topic', vhost: string, name: string): Promise<boolean>;
-  ownQueues(): Promise<OwnQueues>;
-  /** Only changes a paused bridge. */
-  continuePull(pull: Pull): Promise<void>;
-  /** False: the cluster lacks the secret that has sealed the key. */
-  addKey(key: BackupCatalog['access_keys'][number]): Promise<boolean>;
+  /** What the cluster has now, without users and bridges. `vhost` undefined: in all virtual hosts. */
+  metadata(vhost: string | undefined): Promise<MetadataRow[]>;
+  /** Returns what was left out. */
+  addMetadata(batch: MetadataBatch): Promise<readonly string[]>;
   step(name: TargetName, step: StreamStep): Promise<RestoreState>;
   /** Returns the position after the messages or records. */
   load(name: TargetName, after: number, bytes: Buffer): Promise<number>;
   setOffsets(vhost: string, group: string, protocolType: string, offsets: readonly GroupOffset[]): Promise<void>;
   /** The topics that the members of a consumer group read. */
   subscriptions(vhost: string, group: string): Promise<readonly string[]>;
-  /** `milliseconds` -1: for ever. */
-  /** For the stream's topic. It never shortens a limit. */
+  /** For the stream's topic. It never shortens a limit. `milliseconds` -1: for ever. */
   setMaxAge(vhost: string, stream: string, milliseconds: number): Promise<void>;
 }
 
@@ -105,8 +89,11 @@ export interface Reporter {
 export const describe = (kind: string, { vhost, name }: { readonly vhost: string; readonly name: string }): string =>
   `${kind} '${name}'${vhost === '/' ? '' : ` in vhost '${vhost}'`}`;
 
-export const lostPlace = (pull: Pull): string =>
-  `no node has the place of ${describe(pull.component, pull)} in the other broker's stream: set its x-stream-offset before you resume it`;
+export const describeQueue = (row: {
+  readonly vhost: string;
+  readonly name: string;
+  readonly topic?: string | undefined;
+}): string => describe(row.topic === undefined ? 'queue' : 'stream', row);
 
 /** For work that begins before it is needed: its failure counts only when it is awaited. */
 export function ahead<T>(work: Promise<T>): Promise<T> {

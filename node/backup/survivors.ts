@@ -1,12 +1,21 @@
 // The nodes that a rescue has left, as one source. Each Raft group is read from the node whose log was latest, so no message comes twice. The others fill in
 // records that it has lost to damage.
 //
-// State owned: which node has served each group and each cut.
+// State owned: the cut of each node, and which node serves each group.
 
-import { type CutHandle, metadataGroup } from '../../cluster/index.ts';
-import type { BackupSource, Pull } from '../http-answers/index.ts';
-import { cutStreams } from './cut-reader.ts';
-import { BackupProblem, type Reporter, type Source } from './site.ts';
+import {
+  type Cut,
+  type GroupCut,
+  metadataGroup,
+  type RecordsRead,
+  type Scope,
+  type StreamOutline,
+} from '../../cluster/index.ts';
+import type { MetadataRow } from '../base/saved-metadata.ts';
+import type { BackupSource } from '../http-answers/index.ts';
+import { notesOf } from './cut-reader.ts';
+import { rowsOf } from './scopes.ts';
+import { BackupProblem, describe, describeQueue, type Reporter, type Source } from './site.ts';
 
 export interface Survivor {
   /** The node's address. */
@@ -29,101 +38,157 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
       throw new BackupProblem(`${name} and ${first.name} are of different clusters: back up each alone`);
   }
   const newest = holdersOf(all, metadataGroup)[0] ?? first;
-  const chosen = new Map<number, Source>();
-  const keepers = new WeakMap<CutHandle, Source>();
-  const lostGroups = new Set<number>();
-  const routes = new Map<Source, Promise<string>>();
-  const routesOf = (one: Source) => routes.get(one) ?? routes.set(one, readRoutes(one)).get(one)!;
-  const youngerQueues = new Set<number>();
-  let groupOfStream = new Map<number, number>();
-  const doubtfulGroups = new Map<number, string>(
-    all.flatMap(({ name, cluster }) =>
-      cluster.damaged.map((group) => [group, `the copy on ${name} is damaged`] as const),
-    ),
-  );
-  const source: Source = {
-    lostGroups,
-    doubtfulGroups,
-    youngerQueues,
-    async outdatedNode(cut) {
-      const keeper = all.find((one) => one.source === keepers.get(cut))!;
-      const isAlike = keeper === newest || (await routesOf(keeper.source)) === (await routesOf(newest.source));
-      return isAlike ? null : keeper.name;
-    },
-    async cut(request) {
-      const { group } = request;
-      const known = chosen.get(group);
-      const cutAt = async (one: Source) => {
-        const cut = await one.cut(request);
-        if (cut !== null) keepers.set(cut, one);
-        return cut;
-      };
-      if (known !== undefined) return cutAt(known);
-      for (const { name, source: one } of lostGroups.has(group) ? [] : holdersOf(all, group)) {
-        const cut = await cutAt(one).catch((error: Error) => error);
-        if (cut === null || cut instanceof Error) {
-          reporter.note(`${name} cannot give group ${group}: ${cut?.message ?? 'its metadata is too old'}`);
-          if (!doubtfulGroups.has(group))
-            doubtfulGroups.set(group, `${name} has not given its copy: keep that node, and run the command again`);
-          continue;
-        }
-        chosen.set(group, one);
-        return cut;
+  const cluster = { ...newest.cluster, encrypted: all.some((one) => one.cluster.encrypted) };
+  return { source: new JoinedSource(all, newest, reporter), cluster };
+}
+
+class JoinedSource implements Source {
+  readonly #all: readonly Survivor[];
+  /** Its metadata counts. */
+  readonly #newest: Survivor;
+  readonly #reporter: Reporter;
+  #scope: Scope | null = null;
+  /** Without the nodes that could not be cut. */
+  readonly #cuts = new Map<Survivor, Cut>();
+  readonly #chosen = new Map<number, Survivor>();
+  /** The groups that may be read from an older replica, each with the reason. */
+  readonly #doubtful = new Map<number, string>();
+  readonly #outlines = new WeakMap<GroupCut, Promise<Map<number, StreamOutline>>>();
+  readonly #rows = new WeakMap<Cut, Promise<MetadataRow[]>>();
+
+  constructor(all: readonly Survivor[], newest: Survivor, reporter: Reporter) {
+    this.#all = all;
+    this.#newest = newest;
+    this.#reporter = reporter;
+  }
+
+  async cut(scope: Scope | null): Promise<Cut> {
+    this.#scope = scope;
+    for (const map of [this.#cuts, this.#chosen, this.#doubtful]) map.clear();
+    for (const one of this.#all) {
+      for (const group of one.cluster.damaged) this.#doubtful.set(group, `the copy on ${one.name} is damaged`);
+      try {
+        this.#cuts.set(one, await one.source.cut(scope));
+      } catch (error) {
+        if (one === this.#newest) throw error;
+        this.#reporter.note(`${one.name} cannot give its groups: ${(error as Error).message}`);
       }
-      lostGroups.add(group);
-      return null;
-    },
-    page: (cut, page) => keepers.get(cut)!.page(cut, page),
-    async records(stream, from, end) {
-      const group = groupOfStream.get(stream)!;
-      // Nothing is deleted during a rescue, so with null this node's metadata is too old for the stream.
-      const read = (await chosen.get(group)!.records(stream, from, end)) ?? { blocks: [], next: end, isLost: true };
-      if (!read.isLost) return read;
-      let lostEnd = read.next;
-      // Only a log that ends in the same term is a prefix of the chosen one. Another may have records that were never confirmed.
-      const termOf = ({ cluster }: Survivor) => cluster.rescued_logs!.find((log) => log.group === group)!.term;
-      const term = termOf(all.find((one) => one.source === chosen.get(group))!);
-      for (const { source: other } of holdersOf(all, group).filter((one) => termOf(one) === term)) {
-        const [cut] = other === chosen.get(group) ? [] : await cutStreams(other, group, stream);
-        if (cut === undefined || from >= cut.next) continue;
-        const spare = from < cut.first ? null : await other.records(stream, from, Math.min(read.next, cut.next));
-        if (spare?.isLost === false) return spare;
-        // The next read asks again from where this node may have records.
-        lostEnd = Math.min(lostEnd, from < cut.first ? cut.first : (spare?.next ?? lostEnd));
+    }
+    const parts = this.#newest.cluster.groups.flatMap((group) => this.#choose(group) ?? []);
+    const ofStreams = new Set([...this.#cuts.values()].flatMap(({ streams }) => streams));
+    const { time, metadata } = this.#cuts.get(this.#newest)!;
+    return {
+      time,
+      metadata,
+      shards: parts.filter((part) => !ofStreams.has(part)),
+      streams: parts.filter((part) => ofStreams.has(part)),
+    };
+  }
+
+  #choose(group: number): GroupCut | undefined {
+    for (const one of holdersOf(this.#all, group)) {
+      const part = this.#partAt(one, group);
+      if (part !== undefined) {
+        this.#chosen.set(group, one);
+        return part;
       }
-      return { ...read, next: lostEnd };
-    },
-    async pulls() {
-      const told = new Map(await Promise.all(all.map(async (one) => [one, await one.source.pulls()] as const)));
-      return told.get(newest)!.map((pull) => {
-        const [holder] = pull.group === null ? [] : holdersOf(all, pull.group);
-        const isSame = ({ vhost, name, group }: Pull) =>
-          vhost === pull.vhost && name === pull.name && group === pull.group;
-        return { ...pull, position: (holder && told.get(holder)!.find(isSame)?.position) ?? pull.position };
-      });
-    },
-    async catalog() {
-      const catalog = await newest.source.catalog();
-      groupOfStream = new Map(catalog.queues.map(({ uid, group }) => [uid, group]));
-      for (const other of new Set(chosen.values())) {
-        if (other === newest.source) continue;
-        const known = new Set((await other.catalog()).queues.map(({ uid }) => uid));
-        for (const { uid, group } of catalog.queues)
-          if (chosen.get(group) === other && !known.has(uid)) youngerQueues.add(uid);
+      this.#doubtful.getOrInsert(
+        group,
+        `${one.name} has not given its copy: keep that node, and run the command again`,
+      );
+    }
+    return undefined;
+  }
+
+  #partAt(one: Survivor, group: number): GroupCut | undefined {
+    const { shards = [], streams = [] } = this.#cuts.get(one) ?? {};
+    return [...shards, ...streams].find((part) => part.group === group);
+  }
+
+  metadata(): Promise<MetadataRow[]> {
+    return this.#rowsOf(this.#newest);
+  }
+
+  #rowsOf(one: Survivor): Promise<MetadataRow[]> {
+    return this.#rows.getOrInsertComputed(this.#cuts.get(one)!, ({ metadata }) =>
+      one.source.metadata(metadata, this.#scope?.vhost),
+    );
+  }
+
+  page(part: GroupCut, page: number): Promise<Buffer> {
+    return this.#chosen.get(part.group)!.source.page(part, page);
+  }
+
+  async records(part: GroupCut, stream: number, from: number, end: number): Promise<RecordsRead> {
+    const { group } = part;
+    const chosen = this.#chosen.get(group)!;
+    const read = await chosen.source.records(part, stream, from, end);
+    if (!read.isLost) return read;
+    let lostEnd = read.next;
+    // Only a log that ends in the same term is a prefix of the chosen one. Another may have records that were never confirmed.
+    const termOf = ({ cluster }: Survivor) => cluster.rescued_logs!.find((log) => log.group === group)!.term;
+    for (const other of holdersOf(this.#all, group).filter((one) => one !== chosen && termOf(one) === termOf(chosen))) {
+      const own = this.#partAt(other, group);
+      const outline =
+        own && (await this.#outlines.getOrInsertComputed(own, () => outlinesOf(other.source, own))).get(stream);
+      if (outline === undefined || from >= outline.next) continue;
+      const spare =
+        from < outline.first ? null : await other.source.records(own!, stream, from, Math.min(read.next, outline.next));
+      if (spare?.isLost === false) return spare;
+      // The next read asks again from where this node may have records.
+      lostEnd = Math.min(lostEnd, spare?.next ?? outline.first);
+    }
+    return { ...read, next: lostEnd };
+  }
+
+  async release(): Promise<void> {
+    await Promise.all(this.#all.map(({ source }) => source.release()));
+  }
+
+  async doubts(rows: readonly MetadataRow[], routed: ReadonlyMap<GroupCut, number>): Promise<string[]> {
+    const doubts: string[] = [];
+    const queuesIn = Map.groupBy(rowsOf(rows, 'queue'), ({ group }) => group);
+    for (const group of this.#newest.cluster.groups) {
+      const [chosen, why, queues = []] = [this.#chosen.get(group), this.#doubtful.get(group), queuesIn.get(group)];
+      if (chosen === undefined) {
+        doubts.push(...queues.map((row) => `no node has a copy of ${describeQueue(row)}`));
+        doubts.push(`no node has group ${group}, with any offsets, delayed messages and dead letters that it kept`);
+        continue;
       }
-      return catalog;
-    },
-    definitions: () => newest.source.definitions(),
-  };
-  return { source, cluster: { ...newest.cluster, encrypted: all.some(({ cluster }) => cluster.encrypted) } };
+      for (const what of why === undefined ? [] : [`group ${group}`, ...queues.map(describeQueue)])
+        doubts.push(`${what} may lack its latest changes, because ${why}`);
+      const known = new Set(rowsOf(await this.#rowsOf(chosen), 'queue').map(({ uid }) => uid));
+      for (const row of queues)
+        if (row.topic === undefined && !known.has(row.uid))
+          doubts.push(`${describeQueue(row)} is younger than the latest copy of its shard, and may lack its messages`);
+    }
+    for (const row of rowsOf(rows, 'bridge'))
+      if (row.cursors?.remoteOffset && !this.#chosen.has(row.cursors.remoteOffset.shard))
+        doubts.push(
+          `no node has the offset of ${describe(row.component, row)}: if it reads a stream at the other broker, set its x-stream-offset before you resume it`,
+        );
+    for (const [one, parts] of Map.groupBy(routed, ([{ group }]) => this.#chosen.get(group)!)) {
+      const count = parts.reduce((sum, [, some]) => sum + some, 0);
+      if (count > 0 && routesOf(await this.#rowsOf(one)) !== routesOf(await this.#rowsOf(this.#newest)))
+        doubts.push(
+          `dead letters and delayed messages that were routed by the older bindings of ${one.name} may be missing: ${count}. A backup of that node alone has them in the queues that it knows`,
+        );
+    }
+    return doubts;
+  }
+}
+
+async function outlinesOf(source: Source, part: GroupCut): Promise<Map<number, StreamOutline>> {
+  const outlines = new Map<number, StreamOutline>();
+  for await (const note of notesOf(source, part))
+    if (note.kind === 'stream') outlines.set(note.stream.uid, note.stream);
+  return outlines;
 }
 
 /** Returns a text that two nodes share if they route alike. */
-async function readRoutes(source: Source): Promise<string> {
-  const { exchanges = [], bindings = [], policies = [] } = await source.definitions();
-  const queues = (await source.catalog()).queues.map(({ uid }) => uid);
-  const rows = [...exchanges, ...bindings, ...policies, ...queues];
-  return `${rows.map((row) => JSON.stringify(row)).sort()}`;
+function routesOf(rows: readonly MetadataRow[]): string {
+  const routing = rows.filter(({ kind }) => ['exchange', 'binding', 'policy', 'queue'].includes(kind));
+  return `${routing.map((row) => (row.kind === 'queue' ? row.uid : JSON.stringify(row))).sort()}`;
 }
 
 /** Latest log first, as Raft compares them. */

@@ -1,48 +1,40 @@
-// Takes one backup of a running cluster.
+// Takes one backup of a running cluster, or of a part of it.
 //
-//   places at other brokers, offsets of groups → the cuts of all shards and streams, at once → definitions → messages, shard by shard → new records → contents → the manifest
+//   cut all groups at one instant → metadata → messages, shard by shard → new records of streams → contents → the manifest
 //
-// Invariants: offsets and places are read before the cuts, so a restored group or shovel repeats and never skips. Definitions are read after the cuts,
-// so they have every queue that still exists. The manifest is written last, and only if the store has every object that it names.
+// Invariant: the manifest is written last, and only if the store has every object that it names.
 
-import type { CutHandle } from '../../cluster/index.ts';
-import type { BackupCatalog, BackupSource } from '../http-answers/index.ts';
-import {
-  cutStreams,
-  cutsAtOnce,
-  type Offsets,
-  readersOf,
-  readOffsets,
-  type Sections,
-  type StreamCut,
-  sectionKey,
-  storeMessages,
-  undecidedOf,
-} from './cut-reader.ts';
+import type { Cut, Scope } from '../../cluster/index.ts';
+import type { BridgeRow, MetadataRow, QueueRow } from '../base/saved-metadata.ts';
+import type { BackupSource } from '../http-answers/index.ts';
+import { CutReader, type StreamCut } from './cut-reader.ts';
 import {
   backupOfObject,
   blobsOf,
-  type CatalogRow,
   type Contents,
   listBackups,
   type Manifest,
   manifestName,
   type RecordRun,
   readContents,
+  type SavedQueue,
   type SavedStream,
   writeContents,
   writeManifest,
 } from './manifest.ts';
 import { type Blob, Damage, keyIdOf, objectsFolder, type Piece, type PieceWriter, storedBytesOf } from './pieces.ts';
-import { BackupProblem, describe, inParallel, lostPlace, type Reporter, type Source } from './site.ts';
+import { covers, describeScope, guess, rowsIn, rowsOf } from './scopes.ts';
+import { BackupProblem, CutEnded, describeQueue, inParallel, type Reporter, type Source } from './site.ts';
 import type { ObjectStore } from './stores/store.ts';
-import { copyStream, lostRecords } from './stream-copy.ts';
+import { copyStream } from './stream-copy.ts';
 
 export interface BackupJob {
   readonly id: string;
   readonly began: number;
   readonly source: Source;
   readonly cluster: BackupSource;
+  /** Null: the entire cluster. */
+  readonly scope: Scope | null;
   readonly store: ObjectStore;
   readonly writer: PieceWriter;
   readonly key: Buffer | null;
@@ -52,65 +44,18 @@ export interface BackupJob {
   now(): number;
 }
 
+const groupsAtOnce = 2;
 const streamsAtOnce = 4;
+/** A cut ends if a node restarts, or if a replica moves. */
+const cutsMax = 3;
 const emptyStream = { first: 0, next: 0, lastTime: 0, last: null, records: [], aborted: [], readers: [], offsets: [] };
 
 /** `missing`: what the backup lacks, though the cluster should have it. */
 export async function takeBackup(job: BackupJob): Promise<{ manifest: Manifest; missing: readonly string[] }> {
-  const { id, began, source, cluster, store, writer, key, reporter } = job;
-  const isOfRescue = cluster.rescued_logs !== null;
-  const { base, earlier, saved } = job.isFull && !isOfRescue ? noBase : await earlierRecords(job);
-  const pulls = await source.pulls();
-  const offsets = await readOffsets(source, cluster);
-  const { shards, streamCuts, moments } = await cutAll(job);
-  const catalog = await source.catalog();
-  const definitions = await source.definitions();
-  const sections: Sections = new Map();
-  const told = (done: number) => reporter.progress('shards of queues', done, shards.length);
-  const misrouted = new Map<string, number>();
-  const storeShard = async (cut: CutHandle) => {
-    const routed = await storeMessages(source, cut, writer, sections);
-    const node = routed > 0 && (await source.outdatedNode?.(cut));
-    if (node) misrouted.set(node, (misrouted.get(node) ?? 0) + routed);
-  };
-  await inParallel(shards, 1, storeShard, told);
-  const messagesOf = (uid: number) =>
-    (['queue', 'travelling'] as const).flatMap((kind) => sections.get(sectionKey(kind, uid)) ?? []);
-  const missing = [...lostOf(source, catalog), ...doubtsOf(source, catalog)];
-  for (const row of isOfRescue ? youngerThan(catalog, saved) : [])
-    missing.push(`only backup ${base} has ${describeRow(row)}: restore it from there, unless it was deleted since`);
-  for (const row of catalog.queues)
-    if (row.topic === undefined && source.youngerQueues?.has(row.uid))
-      missing.push(`${describe('queue', row)} is younger than the latest copy of its shard, and may lack its messages`);
-  for (const [node, count] of misrouted)
-    missing.push(
-      `dead letters and delayed messages that were routed by the older bindings of ${node} may be missing: ${count}. A backup of that node alone has them in the queues that it knows`,
-    );
-  for (const row of catalog.queues)
-    if (row.restoring) missing.push(`the restore of ${describe('queue', row)} has not ended: run its command again`);
-  for (const pull of pulls) if (pull.position === null) missing.push(lostPlace(pull));
-  if (cluster.restoring) missing.push('a restore into this cluster has not ended: run its command again');
-  const streams = await copyStreams(job, streamCuts, { catalog, base, earlier, offsets, messagesOf, moments, missing });
-  const queues = catalog.queues
-    .map((row) => ({ ...row, messages: messagesOf(row.uid) }))
-    .filter(({ topic, messages }) => topic === undefined && messages.length > 0);
-  const delayed = catalog.vhosts
-    .map(({ uid, name }) => ({ vhost: name, messages: sections.get(sectionKey('delayed', uid)) ?? [] }))
-    .filter(({ messages }) => messages.length > 0);
-  const accessKeys = catalog.access_keys;
-  const contents: Contents = {
-    id,
-    moments,
-    missing,
-    isOfRescue,
-    definitions,
-    accessKeys,
-    ownQueues: catalog.own_queues,
-    pulls,
-    queues,
-    streams,
-    delayed,
-  };
+  const { id, began, cluster, scope, store, writer, key } = job;
+  const base = job.isFull && cluster.rescued_logs === null ? noBase : await findBase(job);
+  const contents = await copyCluster(job, base);
+  const { queues, streams, delayed, missing } = contents;
   const all = [...queues, ...streams, ...delayed];
   const contentsBlob = await writeContents(writer, contents);
   const pieces = [contentsBlob, ...all.flatMap(blobsOf)].flat();
@@ -126,10 +71,11 @@ export async function takeBackup(job: BackupJob): Promise<{ manifest: Manifest; 
     cluster: { id: cluster.cluster_id, name: cluster.cluster_name },
     began,
     ended: job.now(),
+    ...(scope !== null && { scope }),
     isWhole: missing.length === 0,
     key: keyIdOf(key),
     counts: {
-      queues: queues.length,
+      queues: queues.filter(({ messages }) => messages.length > 0).length,
       messages: all.flatMap(({ messages }) => messages).reduce((sum, { count }) => sum + count, 0),
       streams: streams.length,
     },
@@ -141,44 +87,13 @@ export async function takeBackup(job: BackupJob): Promise<{ manifest: Manifest; 
   await writeManifest(store, manifest);
   // A prune removes manifests, and then looks which objects the others need. So it has seen this manifest, or has left the base so far.
   const isShared = manifest.objects.some((object) => backupOfObject(object) !== id);
-  if (isShared && (await store.get(manifestName(base!))) === null) {
+  if (isShared && (await store.get(manifestName(base.id!))) === null) {
     await store.delete(manifestName(id));
     throw new BackupProblem(
-      `backup ${base}, whose records this one shares, was removed meanwhile: run the command again`,
+      `backup ${base.id}, whose records this one shares, was removed meanwhile: run the command again`,
     );
   }
   return { manifest, missing };
-}
-
-const describeRow = (row: CatalogRow): string => describe(row.topic === undefined ? 'queue' : 'stream', row);
-
-/** Uids ascend, so a catalog that lacks a lower one than its highest has seen that one deleted. */
-function youngerThan({ queues }: BackupCatalog, rows: readonly CatalogRow[]): CatalogRow[] {
-  const highest = queues.reduce((most, { uid }) => Math.max(most, uid), 0);
-  return rows.filter(({ uid }) => uid > highest);
-}
-
-/** What lay in the groups that a rescue has lost. */
-function lostOf({ lostGroups = new Set() }: Source, { queues }: BackupCatalog): string[] {
-  const things = queues.filter(({ group }) => lostGroups.has(group));
-  return [
-    ...things.map((row) => `no node has a copy of ${describeRow(row)}`),
-    ...Array.from(
-      lostGroups,
-      (group) => `no node has group ${group}, with any offsets, delayed messages and dead letters that it kept`,
-    ),
-  ];
-}
-
-/** What a rescue of several nodes may have lost. */
-function doubtsOf({ doubtfulGroups = new Map(), lostGroups }: Source, { queues }: BackupCatalog) {
-  return [...doubtfulGroups].flatMap(([group, why]) => {
-    if (lostGroups!.has(group)) return [];
-    const things = queues.filter((row) => row.group === group);
-    return [`group ${group}`, ...things.map(describeRow)].map(
-      (what) => `${what} may lack its latest changes, because ${why}`,
-    );
-  });
 }
 
 /** Returns a test whether the store has the bytes of a piece now. It does not read them. */
@@ -187,28 +102,30 @@ async function storedTest(store: ObjectStore): Promise<(piece: Piece) => boolean
   return ([object, start, length]) => start + length <= (sizes.get(`${objectsFolder}/${object}`) ?? -1);
 }
 
+/** The last backup of this cluster with this key that has all of the scope. */
 interface Base {
-  /** The id of the last backup of this cluster with this key. */
-  readonly base: string | null;
-  /** The records of that backup, by the uid of their stream. */
-  readonly earlier: ReadonlyMap<number, readonly RecordRun[]>;
-  /** The streams of that backup, and its queues with messages. */
-  readonly saved: readonly CatalogRow[];
+  readonly id: string | null;
+  /** Its records, by the uid of their stream. */
+  readonly records: ReadonlyMap<number, readonly RecordRun[]>;
+  /** Its streams, and its queues with messages. */
+  readonly saved: readonly SavedQueue[];
 }
-const noBase: Base = { base: null, earlier: new Map(), saved: [] };
+const noBase: Base = { id: null, records: new Map(), saved: [] };
 
-async function earlierRecords({ store, key, cluster, reporter }: BackupJob): Promise<Base> {
+async function findBase({ store, key, cluster, scope, reporter }: BackupJob): Promise<Base> {
   const { manifests } = await listBackups(store);
-  const own = manifests.filter((one) => one.cluster.id === cluster.cluster_id && one.key === keyIdOf(key));
+  const own = manifests.filter(
+    (one) => one.cluster.id === cluster.cluster_id && one.key === keyIdOf(key) && covers(one.scope, scope),
+  );
   for (const last of own.reverse())
     try {
       const { streams, queues, isOfRescue } = await readContents(store, key, last);
       // A rescued node may have records that its cluster never confirmed, and has given their offsets to others.
       if (isOfRescue) continue;
       const isStored = await storedTest(store);
-      const isWhole = ({ blob }: { readonly blob: Blob }) => blob.every(isStored);
-      const earlier = new Map(streams.map(({ uid, records }) => [uid, records.filter(isWhole)]));
-      return { base: last.id, earlier, saved: [...streams, ...queues] };
+      const isComplete = ({ blob }: { readonly blob: Blob }) => blob.every(isStored);
+      const records = new Map(streams.map((stream) => [stream.uid, stream.records.filter(isComplete)]));
+      return { id: last.id, records, saved: [...streams, ...queues] };
     } catch (error) {
       if (!(error instanceof Damage)) throw error;
       reporter.note(`backup ${last.id} is damaged (${error.message}), so all records are copied again`);
@@ -217,70 +134,120 @@ async function earlierRecords({ store, key, cluster, reporter }: BackupJob): Pro
   return noBase;
 }
 
-async function cutAll({ source, cluster }: BackupJob) {
-  const shards: CutHandle[] = [];
-  const streamCuts: StreamCut[] = [];
-  const moments: Record<string, number> = {};
-  await inParallel(cluster.groups, cutsAtOnce, async ({ group, streams }) => {
-    const cut = streams ? null : await source.cut({ group, subject: 'messages' });
-    const found = streams ? await cutStreams(source, group) : [];
-    if (cut !== null) shards.push(cut);
-    for (const stream of found) streamCuts.push(stream);
-    const time = (cut ?? found[0])?.time;
-    if (time !== undefined) moments[`group ${group}`] = time;
-  });
-  return { shards, streamCuts, moments };
+/** Starts over with a new cut if one ends early. The records that were copied by then count. */
+async function copyCluster(job: BackupJob, base: Base): Promise<Contents> {
+  const { source, scope, cluster, reporter } = job;
+  // A rescued node may have unconfirmed records, whose offsets its cluster gave to others.
+  const stored = new Map(
+    Array.from(cluster.rescued_logs === null ? base.records : [], ([uid, runs]) => [uid, [...runs]]),
+  );
+  for (let cuts = 1; ; cuts++)
+    try {
+      return await copyCut(job, await source.cut(scope), base, stored);
+    } catch (error) {
+      if (!(error instanceof CutEnded) || cuts === cutsMax) throw error;
+      reporter.note(`the backup starts over: ${error.message}`);
+      await source.release();
+    }
 }
 
-interface Gathered extends Omit<Base, 'saved'> {
-  readonly catalog: BackupCatalog;
-  readonly offsets: Offsets;
-  messagesOf(uid: number): SavedStream['messages'];
-  readonly moments: Record<string, number>;
+async function copyCut(job: BackupJob, cut: Cut, base: Base, stored: Map<number, RecordRun[]>): Promise<Contents> {
+  const { id, source, cluster, scope, writer, reporter } = job;
+  const isOfRescue = cluster.rescued_logs !== null;
+  const found = await source.metadata(cut.metadata, scope?.vhost);
+  const rows = scope === null ? found : rowsIn(found, scope);
+  if (scope !== null && rows.length === 0)
+    throw new BackupProblem(
+      `the cluster has no ${describeScope(scope)}: ${guess(found, scope) ?? 'check its name, and that it is durable'}`,
+    );
+  const reader = new CutReader(source, writer);
+  const parts = [...cut.shards, ...cut.streams];
+  await inParallel(
+    parts,
+    groupsAtOnce,
+    (part) => reader.read(part),
+    (done) => reporter.progress('Raft groups', done, parts.length),
+  );
+  const queueRows = rowsOf(rows, 'queue');
+  const missing = (await source.doubts?.(rows, reader.routed)) ?? [];
+  for (const row of isOfRescue && scope === null ? youngerThan(rows, base.saved) : [])
+    missing.push(
+      `only backup ${base.id} has ${describeQueue(row)}: restore it from there, unless it was deleted since`,
+    );
+  for (const row of queueRows)
+    if (row.hold) missing.push(`the restore of ${describeQueue(row)} has not ended: run its command again`);
+  if (cluster.restoring) missing.push('a restore into this cluster has not ended: run its command again');
+  const streams = await copyStreams(job, reader, queueRows, { base, stored, missing });
+  const queues = queueRows
+    .filter(({ topic }) => topic === undefined)
+    .map(({ uid, vhost, name }) => ({ uid, vhost, name, ...reader.contentsOf(uid) }))
+    .filter(({ messages, publishers }) => messages.length + publishers.length > 0);
+  const delayed = rowsOf(rows, 'vhost')
+    .map(({ uid, name }) => ({ vhost: name, messages: reader.section('delayed', uid) }))
+    .filter(({ messages }) => messages.length > 0);
+  const metadata = rows.map((row) => (row.kind === 'bridge' ? withPositions(row, reader.cursors) : row));
+  return { id, missing, isOfRescue, metadata, queues, streams, delayed };
+}
+
+function withPositions({ cursors = {}, ...row }: BridgeRow, values: ReadonlyMap<string, number>): BridgeRow {
+  const positions = Object.entries(cursors).map(([role, { name }]) => [role, values.get(name) ?? 0]);
+  return { ...row, positions: Object.fromEntries(positions) };
+}
+
+/** What was created after the metadata of a rescued node. */
+function youngerThan(rows: readonly MetadataRow[], saved: readonly SavedQueue[]): SavedQueue[] {
+  const { lastUid } = rowsOf(rows, 'uids')[0]!;
+  return saved.filter(({ uid }) => uid > lastUid);
+}
+
+interface Progress {
+  readonly base: Base;
+  /** The records that the store has, by the uid of their stream. */
+  readonly stored: Map<number, RecordRun[]>;
   readonly missing: string[];
 }
 
 async function copyStreams(
   { source, cluster, writer, isFull, reporter }: BackupJob,
-  cuts: readonly StreamCut[],
-  gathered: Gathered,
+  reader: CutReader,
+  rows: readonly QueueRow[],
+  { base, stored, missing }: Progress,
 ): Promise<SavedStream[]> {
-  const { catalog, base, earlier, offsets, messagesOf, moments, missing } = gathered;
-  const rows = new Map(catalog.queues.map((row) => [row.uid, row]));
-  const wanted = cuts.filter(({ uid }) => rows.has(uid));
+  const isOfRescue = cluster.rescued_logs !== null;
+  const cuts = new Map(reader.streams.map((cut) => [cut.uid, cut]));
+  const wanted = rows.filter(({ topic }) => topic !== undefined);
   const streams: SavedStream[] = [];
-  const copyOne = async (begun: StreamCut) => {
-    const { uid } = begun;
-    const row = rows.get(uid)!;
-    const what = describe('stream', row);
-    if (begun.isRestoring) return void missing.push(`${what} is being restored, and its records are left out`);
-    const runs = earlier.get(uid) ?? [];
-    // A rescued node may have unconfirmed records, whose offsets its cluster gave to others.
-    const stored = cluster.rescued_logs === null ? { runs, spare: [] } : { runs: [], spare: isFull ? [] : runs };
-    const copy = await copyStream(source, writer, begun, stored, what);
-    if (copy === null) return reporter.note(`${what} was deleted meanwhile: the backup has none of its records`);
-    const { first, next, lastTime, last, aborted, time } = copy.cut;
-    // The queues that shovels fill are as old as the first cut.
-    const readers = readersOf(begun, catalog);
-    if (time !== begun.time) moments[`stream ${uid}`] = time;
-    for (const lost of copy.lost) missing.push(lostRecords(lost, what));
-    if (cluster.rescued_logs !== null) missing.push(...undecidedOf(copy.cut, what));
-    const savedEnd = runs.at(-1)?.end ?? 0;
-    if (cluster.rescued_logs !== null && savedEnd > next)
+  const copyOne = async (row: QueueRow) => {
+    const { uid, vhost, name, group } = row;
+    const [what, cut] = [describeQueue(row), cuts.get(uid)];
+    const named = { uid, vhost, name, topic: row.topic!, ...reader.contentsOf(uid) };
+    if (cut === undefined) {
+      // Its group has not heard of the stream yet. But other groups may keep messages for it.
+      if (isOfRescue && reader.hasRead(group)) missing.push(`no node has a copy of ${what}`);
+      return void streams.push({ ...named, ...emptyStream });
+    }
+    if (cut.isRestoring) return void missing.push(`${what} is being restored, and its records are left out`);
+    const earlier = base.records.get(uid) ?? [];
+    const spare = isOfRescue && !isFull ? earlier : [];
+    const { records, lost } = await copyStream(source, writer, cut, { runs: stored.getOrInsert(uid, []), spare });
+    const { first, next, lastTime, last, aborted, readers } = cut;
+    for (const span of lost) missing.push(`no node has the records ${span.first} to ${span.end - 1} of ${what}`);
+    if (isOfRescue) missing.push(...undecidedOf(cut, what));
+    const savedEnd = earlier.at(-1)?.end ?? 0;
+    if (isOfRescue && savedEnd > next)
       missing.push(
-        `${what} ends before offset ${next}, and in backup ${base} before ${savedEnd}: restore it from there`,
+        `${what} ends before offset ${next}, and in backup ${base.id} before ${savedEnd}: restore it from there`,
       );
-    const own = { first, next, lastTime, last, records: copy.records, aborted, readers };
-    streams.push({ ...row, topic: row.topic!, ...own, offsets: offsets.get(uid) ?? [], messages: messagesOf(uid) });
+    streams.push({ ...named, first, next, lastTime, last, records, aborted, readers, offsets: reader.offsetsOf(uid) });
   };
   await inParallel(wanted, streamsAtOnce, copyOne, (done) => reporter.progress('streams', done, wanted.length));
-  // No node that a rescue has left has these, but other groups may keep messages for them.
-  const cut = new Set(cuts.map(({ uid }) => uid));
-  for (const { topic, ...row } of cluster.rescued_logs === null ? [] : catalog.queues) {
-    if (topic === undefined || cut.has(row.uid)) continue;
-    if (!source.lostGroups?.has(row.group)) missing.push(`no node has a copy of ${describe('stream', row)}`);
-    const messages = messagesOf(row.uid);
-    if (messages.length > 0) streams.push({ ...row, topic, ...emptyStream, messages });
-  }
   return streams.sort((a, b) => a.uid - b.uid);
+}
+
+/** After a rescue the decision of a transaction may be lost, or on another node. A cut lists the open ones as aborted at its end. */
+function undecidedOf({ aborted, next }: StreamCut, what: string): string[] {
+  const open = aborted.filter(([, , last]) => last === next).length;
+  return open === 0
+    ? []
+    : [`open transactions in ${what} are left out, though their commits may be confirmed: ${open}`];
 }

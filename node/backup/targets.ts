@@ -1,24 +1,31 @@
-// Names, finds and declares the queues and streams that a restore fills. No state.
+// Names and creates the queues and streams that a restore fills, and sends its other metadata. No state.
 
 import { createHash } from 'node:crypto';
-import type { Definitions, RestoreState } from '../http-answers/index.ts';
-import { declarationOf, isList } from './choice.ts';
+import type { PublisherState } from '../../cluster/index.ts';
+import type { MetadataBatch } from '../base/saved-metadata.ts';
+import type { RestoreState } from '../http-answers/index.ts';
 import type { SavedQueue } from './manifest.ts';
-import { BackupProblem, type Reporter, type Target, type TargetName } from './site.ts';
+import type { Blob } from './pieces.ts';
+import { BackupProblem, describeQueue, type Reporter, type StreamStep, type Target, type TargetName } from './site.ts';
 
 export interface TargetJob {
-  /** Tells this restore from those of other data: the id of its backup. */
+  /** Tells this restore from those of other data: the id of its backup, and for a full restore also `run`. */
   readonly id: string;
-  /** For a whole restore: `RunningRestore.began`. */
+  /** For a full restore: `RunningRestore.began`. */
   readonly run?: number;
   readonly target: Target;
   readonly reporter: Reporter;
+  read(blob: Blob): Promise<Buffer>;
 }
 
 export const targetsAtOnce = 4;
 /** Requests without data. */
 export const stepsAtOnce = 16;
 export const look = { kind: 'look' } as const;
+
+/** Bounds of one request with metadata. It has at least one row. */
+const batchRowsMax = 500;
+const batchCharactersMax = 256 * 1024;
 
 export const runIsOver = () => new BackupProblem('another command has ended this restore, or has given it up');
 
@@ -37,27 +44,31 @@ export const nameOf = (id: string, { vhost, name, uid }: SavedQueue): TargetName
   series: seriesOf(id, uid),
 });
 
-export async function define({ target, reporter }: TargetJob, definitions: Definitions): Promise<void> {
-  if (Object.values(definitions).some((section) => Array.isArray(section) && section.length > 0))
-    for (const remark of await target.define(definitions)) reporter.note(remark);
+export async function addMetadata({ target, reporter, run }: TargetJob, all: MetadataBatch['rows']): Promise<void> {
+  const told = new Set<string>();
+  for (let start = 0, end = 0; start < all.length; start = end) {
+    for (let characters = 0; end < all.length && end - start < batchRowsMax && characters < batchCharactersMax; end++)
+      characters += JSON.stringify(all[end]).length;
+    for (const note of await target.addMetadata({ run, rows: all.slice(start, end) }))
+      if (told.size < told.add(note).size) reporter.note(note);
+    reporter.progress('metadata', end, all.length);
+  }
 }
 
-/** Lists are in no definitions, and a queue may have been deleted since those were imported. */
-export async function findOrDeclare(
-  job: TargetJob,
-  saved: SavedQueue,
-  bindings: Definitions['bindings'] = [],
-): Promise<RestoreState> {
-  const name = nameOf(job.id, saved);
-  const found = await job.target.step(name, look);
+/** Takes a step at a queue or stream that the restore has created. */
+export async function stepAt(job: TargetJob, saved: SavedQueue, step: StreamStep): Promise<RestoreState> {
+  const found = await job.target.step(nameOf(job.id, saved), step);
   // Clients may have emptied the queue since another command has ended the run, and then it forgets what it had.
   if (job.run !== undefined && found.run !== job.run && (await job.target.running())?.began !== job.run)
     throw runIsOver();
-  if (found.state !== 'absent') return found;
-  if (isList(saved)) return job.target.step(name, { kind: 'list', arguments: saved.arguments });
-  const own = bindings.filter(
-    (one) => one.vhost === saved.vhost && one.destination_type === 'queue' && one.destination === saved.name,
-  );
-  await define(job, { queues: [declarationOf(saved)], bindings: own });
-  return job.target.step(name, look);
+  if (found.state === 'absent')
+    throw new BackupProblem(`${describeQueue(saved)} was deleted meanwhile: run the command again`);
+  return found;
+}
+
+export async function restorePublishers(job: TargetJob, saved: SavedQueue): Promise<void> {
+  for (const blob of saved.publishers) {
+    const states: PublisherState[] = JSON.parse(`${await job.read(blob)}`);
+    for (const state of states) await job.target.step(nameOf(job.id, saved), state);
+  }
 }

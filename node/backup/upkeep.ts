@@ -1,5 +1,6 @@
 // Checks backups and removes old ones. Neither needs a cluster. No state.
 
+import { isDeepStrictEqual } from 'node:util';
 import { backupOfObject, blobsOf, listBackups, type Manifest, type MessageRun, manifestName } from './manifest.ts';
 import { checkPiece, Damage, objectsFolder } from './pieces.ts';
 import { BackupProblem, inParallel, type Reporter } from './site.ts';
@@ -32,7 +33,7 @@ export async function findDamage(
 }
 
 export interface PruneRule {
-  /** The latest backups of each cluster that stay, however old they are; at least one. One that is not whole displaces no whole one. */
+  /** The latest backups of each cluster and scope that stay, however old they are; at least one. An incomplete one displaces no complete one. */
   readonly keep: number;
   /** Backups that began after this time stay too. */
   readonly since: number;
@@ -60,7 +61,8 @@ export async function prune(store: ObjectStore, { keep, since, now, isDryRun }: 
   const stays = (one: Manifest) =>
     one.began > since ||
     manifests
-      .filter(({ cluster, isWhole }) => cluster.id === one.cluster.id && (isWhole || !one.isWhole))
+      .filter(({ cluster, scope }) => cluster.id === one.cluster.id && isDeepStrictEqual(scope, one.scope))
+      .filter(({ isWhole }) => isWhole || !one.isWhole)
       .slice(-keep)
       .includes(one);
   const [kept, removed] = [manifests.filter(stays), manifests.filter((one) => !stays(one))];

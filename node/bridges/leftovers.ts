@@ -3,7 +3,7 @@
 //
 // State owned: the names that definitions have, the queues without one, and the times of the next looks.
 
-import { metadataGroup, type QueueRecord, RemoveFlag } from '../../cluster/index.ts';
+import { holdIn, metadataGroup, type QueueRecord, RemoveFlag } from '../../cluster/index.ts';
 import { isBridgeQueue } from '../broker/names.ts';
 import type { BridgeNode } from './ports.ts';
 
@@ -46,9 +46,12 @@ export class Leftovers {
     for (const queue of this.#left) this.#remove(queue);
   }
 
-  #remove({ vhost, name, shard, uid }: QueueRecord): void {
+  #remove(queue: QueueRecord): void {
+    const { vhost, name, shard, uid } = queue;
     const { cluster } = this.#node;
     if (this.#owned.has(name) || cluster.metadata.queueByUid(uid) === undefined) return;
+    // A restore defines the bridge once the queue has its messages.
+    if (holdIn(queue, cluster.metadata.ownArguments(uid)) !== null) return;
     const [binding] = cluster.metadata.bindingsTo(vhost, 'queue', name);
     if (binding !== undefined) return cluster.changeMetadata({ kind: 'unbind', ...binding }, nothing);
     cluster.queueStatus(shard, uid, (status) => {

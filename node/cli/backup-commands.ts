@@ -1,7 +1,6 @@
 // The entries of `warren backup` and `warren restore` in the table of commands.
 
 import type { Command, Flags } from './command.ts';
-import { vhost } from './vhost-flags.ts';
 
 const storeFlags: Flags = {
   's3-endpoint': { value: 'URL', about: "the server of s3://, if it is not Amazon's; default: AWS_ENDPOINT_URL" },
@@ -15,6 +14,7 @@ const keyFlag: Flags = {
   'key-file': { value: 'FILE', about: 'a file with the key of the backup, as "openssl rand -hex 32" prints one' },
 };
 const backupFlag: Flags = { backup: { value: 'ID', about: 'default: the latest one' } };
+const vhost = { value: 'VHOST', about: 'only this virtual host. With --topic or --queue: theirs; default: /' };
 const where =
   'FOLDER can be s3://BUCKET/PREFIX, with credentials and region as for the AWS CLI: variables, a profile or a role.';
 
@@ -27,6 +27,9 @@ export const backupCommand: Command = {
       words: 'FOLDER',
       about: 'adds a backup to the folder. Of streams it copies only the records that the folder lacks',
       flags: {
+        topic: { value: 'TOPIC', about: 'only this topic or stream, with the offsets of its readers' },
+        queue: { value: 'QUEUE', about: 'only this queue or list' },
+        vhost,
         ...keyFlag,
         plain: { about: 'does not encrypt the backup of a cluster that encrypts its disks' },
         survivors: {
@@ -40,14 +43,14 @@ export const backupCommand: Command = {
     list: { words: 'FOLDER', about: 'shows the backups; needs no cluster', flags: storeFlags },
     verify: {
       words: 'FOLDER',
-      about: 'reads a whole backup, and ends with 1 if it is damaged; needs no cluster',
+      about: 'reads all of a backup, and ends with 1 if it is damaged; needs no cluster',
       flags: { ...backupFlag, ...keyFlag, ...storeFlags },
     },
     prune: {
       words: 'FOLDER',
       about: 'removes old backups, and the objects that no other one needs; needs no cluster and no key',
       flags: {
-        keep: { value: 'COUNT', about: 'keeps so many of the latest whole backups of each cluster' },
+        keep: { value: 'COUNT', about: 'keeps so many of the latest complete backups of each cluster and scope' },
         'keep-for': { value: 'AGE', about: 'keeps the backups of this time, such as 30d, and always the latest one' },
         'dry-run': { about: 'only tells what would go' },
         ...storeFlags,
@@ -57,6 +60,7 @@ export const backupCommand: Command = {
   examples: [
     ['backup /backups/warren', ''],
     ['backup s3://backups/warren --key-file backup.key', 'encrypted'],
+    ['backup /backups/warren --vhost shop', 'one virtual host'],
     ['backup prune /backups/warren --keep 7', ''],
   ],
   notes: [where],
@@ -65,7 +69,7 @@ export const backupCommand: Command = {
 
 export const restoreCommand: Command = {
   group: 'maintain',
-  about: 'brings a backup into a new cluster, or one of its topics or queues into any cluster',
+  about: 'brings a backup into a new cluster, or one of its virtual hosts, topics or queues into any cluster',
   asksNode: true,
   actions: {
     '': {

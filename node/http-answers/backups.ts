@@ -1,75 +1,29 @@
 // What the routes of `warren backup` and `warren restore` answer.
 
 import * as v from 'valibot';
-import { about, flag, integer, type Shape, table, text, time } from './parts.ts';
+import { about, flag, integer, type Shape, text, time } from './parts.ts';
 
 export const BackupSource = v.object({
   cluster_id: text,
   cluster_name: text,
   encrypted: about(flag, 'this node encrypts its disk'),
-  restoring: about(flag, 'a whole restore into this cluster has not ended'),
+  restoring: about(flag, 'a full restore into this cluster has not ended'),
   rescued_logs: about(
     v.nullable(v.array(v.object({ group: integer, term: integer, index: integer }))),
     'where the logs of this node ended when it was rescued; null: it is part of its cluster',
   ),
   damaged: about(v.array(integer), 'the groups whose replicas on this node are damaged'),
-  groups: v.array(v.object({ group: integer, streams: about(flag, 'false: a shard of queues') })),
+  groups: about(v.array(integer), 'the groups of queues and of streams'),
 });
 export type BackupSource = Shape<typeof BackupSource>;
 
-export const BackupCut = v.object({ node: integer, cut: text, time });
+const GroupCut = v.object({ cut: text, group: integer, node: about(integer, 'the node that keeps the copy') });
+
+export const BackupCut = v.object({ time, metadata: GroupCut, shards: v.array(GroupCut), streams: v.array(GroupCut) });
 export type BackupCut = Shape<typeof BackupCut>;
 
-export const OwnQueues = v.array(
-  v.object({
-    bridge: about(text, 'the same text in each cluster that has this shovel or push'),
-    vhost: text,
-    name: text,
-    ready: about(flag, 'the queue exists, and gets the messages for its bridge'),
-  }),
-);
-export type OwnQueues = Shape<typeof OwnQueues>;
-
-export const BackupCatalog = v.object({
-  vhosts: v.array(v.object({ uid: integer, name: text })),
-  queues: v.array(
-    v.object({
-      uid: integer,
-      group: integer,
-      vhost: text,
-      name: text,
-      auto_delete: flag,
-      arguments: table,
-      restoring: v.optional(about(flag, 'the restore of this queue has not ended')),
-      topic: v.optional(about(text, 'for a stream: the topic that it is, or is a partition of')),
-    }),
-  ),
-  own_queues: OwnQueues,
-  shovel_starts: v.array(v.object({ stream: integer, reader: text, offset: integer })),
-  access_keys: v.array(v.object({ user: text, id: text, sealed: about(text, 'encrypted by `cluster.secret`') })),
-});
-export type BackupCatalog = Shape<typeof BackupCatalog>;
-
-export const BackupPulls = v.object({
-  pulls: v.array(
-    v.object({
-      vhost: text,
-      component: text,
-      name: text,
-      owner: about(text, 'the id of the cluster after which its queues at the other broker are named'),
-      group: about(v.nullable(integer), 'the shard that keeps `position`; null: it reads no stream'),
-      position: about(v.nullable(integer), 'its place in the stream there; 0: none; null: a rescue has lost it'),
-      started: v.optional(
-        about(integer, 'without a position: when it first read the stream, in milliseconds since 1970'),
-      ),
-    }),
-  ),
-});
-export type BackupPulls = Shape<typeof BackupPulls>;
-export type Pull = BackupPulls['pulls'][number];
-
-export const RestoreBridges = v.object({ own_queues: OwnQueues });
-export type RestoreBridges = Shape<typeof RestoreBridges>;
+export const RestoreNotes = v.object({ notes: about(v.array(text), 'what was left out, and why') });
+export type RestoreNotes = Shape<typeof RestoreNotes>;
 
 export const RestoreRun = v.object({
   running: about(
@@ -77,11 +31,11 @@ export const RestoreRun = v.object({
       v.object({
         backup: text,
         began: about(integer, 'tells it from other restores of this backup, which bring the messages again'),
-        hasDefinitions: flag,
+        isAlone: about(flag, 'it has found the cluster empty, and may have changed it since'),
         queuesDone: about(v.optional(integer), 'so many queues have their messages, and are not looked at again'),
       }),
     ),
-    'the whole restore that has not ended',
+    'the full restore that has not ended',
   ),
 });
 export type RestoreRun = Shape<typeof RestoreRun>;
@@ -92,7 +46,7 @@ export type RestoreSubscriptions = Shape<typeof RestoreSubscriptions>;
 
 export const RestoreSite = v.object({
   cluster_id: text,
-  restored: about(v.nullable(text), 'the backup whose whole restore has ended last'),
+  restored: about(v.nullable(text), 'the backup whose full restore has ended last'),
   consumed: about(v.nullable(text), 'names a queue that has a consumer'),
   occupied: about(v.nullable(text), 'names a queue or stream that has messages; null: the cluster has none'),
 });
@@ -106,7 +60,7 @@ export const RestoreState = v.object({
   position: about(integer, 'the messages that a queue has taken of this series, or the next offset of a stream'),
   held: about(integer, 'the messages that a queue has now'),
   stream: flag,
-  run: about(v.nullable(integer), 'when the whole restore began that has not ended'),
+  run: about(v.nullable(integer), 'when the full restore began that has not ended'),
   rival: about(
     v.nullable(text),
     'another restore of it has not ended: the backup of that one, or for a stream an empty text',
@@ -118,6 +72,3 @@ export type RestoreState = Shape<typeof RestoreState>;
 
 export const RestorePosition = v.object({ position: integer });
 export type RestorePosition = Shape<typeof RestorePosition>;
-
-export const RestoredKey = v.object({ usable: about(flag, 'false: another `cluster.secret` has sealed it') });
-export type RestoredKey = Shape<typeof RestoredKey>;

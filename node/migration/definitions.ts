@@ -137,7 +137,7 @@ export const withRivalsPaused = (definitions: Definitions): Definitions => ({
   ),
 });
 
-/** Tells why a bridge of a lost cluster has not started in the new one; null: `withRivalsPaused` leaves it as it was. */
+/** Tells why a bridge of a lost cluster has not started in the new one; null: it may run, or was paused before. */
 export function whyPaused(bridge: Item): string | null {
   const { component, name, vhost = '/', value } = bridge;
   const what = `${component} '${name}'${vhost === '/' ? '' : ` in vhost '${vhost}'`} stays paused`;

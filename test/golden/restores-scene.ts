@@ -2,7 +2,14 @@
 // first messages. The originals stay, so that a later version can continue from them.
 
 import { deepStrictEqual } from 'node:assert';
-import { framesIn, isInForce, noteOf, type RestoreStep, type StreamAnswer } from '../../cluster/index.ts';
+import {
+  framesIn,
+  type GroupCut,
+  isInForce,
+  noteOf,
+  type RestoreStep,
+  type StreamAnswer,
+} from '../../cluster/index.ts';
 import { type DoorWorld, foreign } from '../support/door-world.ts';
 import { numbers } from '../support/push-world.ts';
 import { stream } from '../support/shovel-world.ts';
@@ -29,20 +36,32 @@ function toolsOf(world: DoorWorld, place: Place) {
   };
   const load = (name: string, after: number, bytes: readonly Buffer[]) =>
     settle(world, restores.load(targetOf(name), after, Buffer.concat(bytes)));
+  /** Reads the group of this queue or stream in a new cut. */
+  const read = async <T>(name: string, act: (part: GroupCut) => Promise<T>) => {
+    const { shards, streams } = await settle(world, backups.cut(place, null));
+    const result = await settle(
+      world,
+      act([...shards, ...streams].find(({ group }) => group === targetOf(name).group)!),
+    );
+    await settle(world, backups.keep(place, false));
+    return result;
+  };
   return {
     step: (name: string, step: object) =>
       settle(world, restores.step(targetOf(name).group, targetOf(name).uid, { series, ...step } as RestoreStep)),
     async loadRecords(name: string, after: number, from: number, end: number) {
-      await load(name, after, (await settle(world, backups.records(targetOf('stream').uid, from, end)))!.blocks);
+      await load(
+        name,
+        after,
+        (await read('stream', (part) => backups.records(part, targetOf('stream').uid, from, end))).blocks,
+      );
     },
     /** Sends the first messages of the original queue. */
     async loadMessages(count: number) {
-      const { group, uid } = targetOf('queue');
-      const cut = (await settle(world, backups.cut({ backup: place, group, subject: 'messages' })))!;
-      const frames = [...framesIn(await settle(world, backups.page(cut, 0)))];
+      const { uid } = targetOf('queue');
+      const frames = [...framesIn(await read('queue', (part) => backups.page(part, 0)))];
       const first = frames.findIndex((frame) => Object(noteOf(frame)).uid === uid) + 1;
       await load('copy', 0, frames.slice(first, first + count));
-      await settle(world, backups.keep(place, false));
     },
     async offsetsIn(name: string) {
       const { group, uid } = targetOf(name);

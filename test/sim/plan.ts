@@ -32,6 +32,7 @@ import { rebalancing } from './workloads/rebalancing.ts';
 import { moving, redriving } from './workloads/redriving.ts';
 import { refusedDeadLetters } from './workloads/refused-dead-letters.ts';
 import { repeating } from './workloads/repeating.ts';
+import { restoringAll } from './workloads/restoring-all.ts';
 import { searching } from './workloads/searching.ts';
 import { selecting } from './workloads/selecting.ts';
 import { sequencing } from './workloads/sequencing.ts';
@@ -231,6 +232,7 @@ export function planOf(options: SeedOptions): Plan {
     if (versions.streams === undefined) versions = withStreams(versions, forBackups);
     // Its check comes first, and deletes its queues: other workloads expect empty shards.
     chosen.unshift(backingUp);
+    if (forBackups.integer(3) === 0) chosen.splice(0, chosen.length, restoringAll);
   }
   return {
     upgradeMilliseconds: hasTopics ? forTopics.integer(Math.floor(busyMilliseconds / 2)) : null,

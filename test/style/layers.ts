@@ -37,7 +37,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   // Each protocol may use the two kits, and no other protocol.
   'node/doors': ['listener http-kit', '*'],
   'node/doors/amqp': ['amqp10'],
-  'node/doors/http': ['api ui', 'backup messages definitions'],
+  'node/doors/http': ['api ui', 'messages definitions', 'backup'],
   'node/doors/http/ui': ['pages'],
   'node/doors/kafka': ['wire', 'schemas groups transactions', 'requests'],
   'node/doors/kafka/groups': ['consumer'],

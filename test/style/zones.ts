@@ -411,8 +411,9 @@ const zones: readonly Zone[] = [
   {
     name: 'plain',
     files:
-      /^node\/base\/(amazon-signature|backup-parameters|keys|undici-client|exit-codes|networks|pattern-size|quantities|bridge-components|topic-names|text|nearest)\.ts$/,
+      /^node\/base\/(amazon-signature|backup-parameters|saved-metadata|keys|undici-client|exit-codes|networks|pattern-size|quantities|bridge-components|topic-names|text|nearest)\.ts$/,
     imports: ['plain'],
+    types: ['cluster/index'],
     modules: 'all',
     globals: 'all',
   },

@@ -1,13 +1,14 @@
 // Makes the parts that serve backups and restores.
 
 import { BackupService } from '../../backup/backups.ts';
-import { Cuts, type CutsContext } from '../../backup/cuts.ts';
+import { Copies } from '../../backup/copies.ts';
+import type { InstantContext } from '../../backup/instant.ts';
 import { RestoreService } from '../../backup/restores.ts';
 import { routingOf } from './leading.ts';
 import { messagesContextOf } from './sessions.ts';
 import type { Wiring } from './tools.ts';
 
-function upToDateOf({ context, parts: { origin, replicas } }: Wiring): CutsContext['upToDate'] {
+function upToDateOf({ context, parts: { origin, replicas } }: Wiring): InstantContext['upToDate'] {
   const { node } = context.options;
   return async (group) => {
     if (replicas.groups.get(group)?.isReadable !== true) return undefined;
@@ -20,19 +21,13 @@ function upToDateOf({ context, parts: { origin, replicas } }: Wiring): CutsConte
   };
 }
 
-export function createCuts(wiring: Wiring): Cuts {
-  const { context, parts } = wiring;
+export function createCopies({ context, parts }: Wiring): Copies {
   const { options, ports, log, background } = context;
-  const { node, limits } = options;
-  return new Cuts({
-    node,
-    limits,
+  return new Copies({
+    limits: options.limits,
     clock: ports.clock,
-    random: ports.random,
     background,
-    routing: routingOf(wiring),
-    messages: messagesContextOf(wiring),
-    upToDate: upToDateOf(wiring),
+    groups: parts.replicas.groups,
     createMachine: (group) => parts.replicas.createMachine(group),
     isShortOfRoom: () => parts.room.refusesStreams,
     written: () => log.appendedBytes,
@@ -42,19 +37,19 @@ export function createCuts(wiring: Wiring): Cuts {
 export function createBackups(wiring: Wiring): BackupService {
   const { context, parts } = wiring;
   const { options, ports, background, rescuedLogs } = context;
-  const { cuts, questions, streams, replicas } = parts;
+  const { copies, questions, streams, replicas, leaders } = parts;
   const { node, limits } = options;
   return new BackupService({
-    node,
-    limits,
+    ...{ node, limits, background, copies, questions, streams, rescuedLogs },
     clock: ports.clock,
-    background,
+    random: ports.random,
     metadata: replicas.metadata,
-    cuts,
-    questions,
-    streams,
-    rescuedLogs,
+    groups: replicas.groups,
+    routing: routingOf(wiring),
+    messages: messagesContextOf(wiring),
     upToDate: upToDateOf(wiring),
+    leaderOf: (group) => leaders.leaderOf(group),
+    hasAllRecords: (replica) => streams.isWhole(replica),
   });
 }
 

@@ -60,6 +60,7 @@ export function createStreams(wiring: Wiring): StreamService {
         const all = new Set([leaders.leaderOf(group), ...voters, ...(target ?? [])]);
         return lease.isFresh ? [...all].filter((other) => other !== 0 && other !== node && !hasLeft(other)) : null;
       },
+      keptRange: (group) => parts.copies.keptRange(group),
       isForeign: (group) => {
         const { voters, target } = metadata.placement(group) ?? {};
         const isHere = groups.has(group) || voters?.includes(node) === true || target?.includes(node) === true;

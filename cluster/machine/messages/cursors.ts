@@ -16,6 +16,10 @@ export class Cursors {
     return this.#values.get(name) ?? 0;
   }
 
+  all(): Iterable<readonly [name: string, value: number]> {
+    return this.#values;
+  }
+
   set(name: string, value: number): void {
     this.#values.delete(name);
     if (value > 0) this.#values.set(name, value);

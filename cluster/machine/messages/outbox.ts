@@ -232,6 +232,9 @@ interface Source {
   readonly refused: Map<number, Refusal>;
 }
 
+/** A group has applied the rows of a source up to `last`. The source keeps the messages of the `rejected` ones. */
+export type TakenRows = readonly [source: number, last: number, rejected: readonly number[]];
+
 export class Inbox {
   readonly #sources = new Map<number, Source>();
 
@@ -257,6 +260,10 @@ export class Inbox {
   /** The recorded refusal of a row, if it was refused. */
   refusalOf(source: number, row: number): Refusal | null {
     return this.#sources.get(source)?.refused.get(row) ?? null;
+  }
+
+  taken(): TakenRows[] {
+    return Array.from(this.#sources, ([source, { last, refused }]) => [source, last, [...refused.keys()]]);
   }
 
   /** All groups in this table. */

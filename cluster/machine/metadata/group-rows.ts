@@ -5,6 +5,7 @@
 // PURE.
 
 import { foldHash } from '../bytes.ts';
+import { heldTerm } from '../queue/terms.ts';
 import { argumentOf } from './arguments.ts';
 import { letterVhost, live, type QueueNode } from './graph.ts';
 import { holderOf, isRestoreRunning, mayGo, withoutGoing } from './restore-hold.ts';
@@ -16,6 +17,8 @@ import type { Arguments, QueueRecord } from './topology-types.ts';
 export class GroupRows {
   /** The version of new rows: the index of the entry that is being applied. */
   version = 0;
+  /** As `MetadataRules.restoresRecords`. */
+  closesHeldQueues = false;
   readonly byGroup: Map<number, ShardRows>;
   readonly #tenants: Tenants;
   readonly #topics: TopicTable;
@@ -33,10 +36,12 @@ export class GroupRows {
     return rows;
   }
 
-  created(queue: QueueNode): void {
+  /** `series`: the restore that claims a new stream. */
+  created(queue: QueueNode, series?: number): void {
     const { shard, uid, name, autoDelete } = queue.record;
-    const [{ version }, vhost, table] = [this, letterVhost(queue.vhost), this.#argumentsOf(queue)];
-    this.of(shard).push({ kind: 'create', version, uid, vhost, name, autoDelete, arguments: this.#held(queue, table) });
+    const [{ version }, vhost, own] = [this, letterVhost(queue.vhost), this.#argumentsOf(queue)];
+    const table = series === undefined ? this.#held(queue, own) : { ...own, [heldTerm]: series };
+    this.of(shard).push({ kind: 'create', version, uid, vhost, name, autoDelete, arguments: table });
   }
 
   readonly configured = (queue: QueueNode, table = this.#argumentsOf(queue)): void => {
@@ -63,8 +68,10 @@ export class GroupRows {
   }
 
   #held({ record }: QueueNode, table: Arguments): Arguments {
+    const isHeld = record.home === null && holderOf(record, table) !== undefined;
+    if (this.closesHeldQueues && (isHeld || heldTerm in table)) table = { ...table, [heldTerm]: isHeld };
     if (record.home !== null || !mayGo(table)) return table;
-    return isRestoreRunning(this.#tenants) || holderOf(record, table) !== undefined ? withoutGoing(table) : table;
+    return isHeld || isRestoreRunning(this.#tenants) ? withoutGoing(table) : table;
   }
 
   /** The row of a stream has only what its group reads, because one entry can add thousands of rows. */

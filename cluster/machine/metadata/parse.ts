@@ -9,19 +9,21 @@ import type { MetadataCommand } from '../metadata-types.ts';
 import { type Fields, isCount, isNode, isObject } from './checks.ts';
 import { parseGroupCommand } from './group-parse.ts';
 import { parseMemberCommand } from './member-parse.ts';
+import { parseRestoreCommand } from './restore-commands.ts';
 import { parseTenantCommand } from './tenant-parse.ts';
 import { parseTopicCommand } from './topic-parse.ts';
 import { parseTopologyCommand } from './topology-parse.ts';
 
 /**
  * `hasTenants`: true from machine version 6 on, which added virtual hosts, users, policies and parameters. `hasGroups`: from version 9 on, which added
- * groups that come and go. `hasTopics`: from version 14 on.
+ * groups that come and go. `hasTopics`: from version 14 on. `hasRestores`: from version 36 on.
  */
 export function parseMetadataCommand(
   text: string,
   hasTenants: boolean,
   hasGroups: boolean,
   hasTopics = false,
+  hasRestores = false,
 ): MetadataCommand | null {
   let value: unknown;
   try {
@@ -30,7 +32,8 @@ export function parseMetadataCommand(
     return null;
   }
   if (!isObject(value)) return null;
-  const command = parseFields(value, hasTenants, hasGroups, hasTopics);
+  const command =
+    parseFields(value, hasTenants, hasGroups, hasTopics) ?? (hasRestores ? parseRestoreCommand(value) : null);
   const { policiesVersion } = value;
   const setsLimits = command?.kind === 'bind' || command?.kind === 'configureTopic';
   return setsLimits && isCount(policiesVersion) ? { ...command, policiesVersion } : command;

@@ -1,6 +1,8 @@
-// No durable queue goes by itself during its restore: what it had got would be forgotten with it, and would come again. PURE, without state.
+// A restore holds each queue that it fills, so that nothing acts on a part of the messages (`QueueTerms.isHeld`). During a full restore no durable queue
+// expires. PURE, without state.
 
 import { idleArgument } from '../queue/terms.ts';
+import type { Hold } from './restore-commands.ts';
 import type { ParametersView } from './tenant-types.ts';
 import type { Arguments, QueueRecord } from './topology-types.ts';
 
@@ -11,12 +13,21 @@ export const runningRestoreParameter = 'running_restore';
 export const isRestoreRunning = ({ parameters }: { readonly parameters: ParametersView }): boolean =>
   parameters.parameter(null, '', runningRestoreParameter)?.isChecked === true;
 
-/** Among the arguments of `configureQueue`: names the restore of this one queue, until `false` ends it. */
+/** Among the arguments that replace the declared ones: names the restore of this queue. In the logs of release 0.3, `false` ends it. */
 export const heldArgument = 'x-restoring';
 
 /** `table`: the arguments that apply. A client's own argument of that name means nothing. */
 export const holderOf = (record: QueueRecord, table: Arguments | undefined): unknown =>
   heldArgument in record.arguments ? undefined : table?.[heldArgument];
+
+export const holdText = ({ series, backup }: Hold): string => `${series} ${backup}`;
+
+/** Returns the restore of this queue that has not ended, or null. */
+export function holdIn(record: QueueRecord, table: Arguments | undefined): Hold | null {
+  const holder = holderOf(record, table);
+  const [series, backup = ''] = `${holder}`.split(' ');
+  return holder === undefined ? null : { series: Number(series), backup };
+}
 
 /** Returns the arguments that replace `earlier`. A hold outlasts the changes of clients, and of two restores at once the first keeps the queue. */
 export function withHold(record: QueueRecord, earlier: Arguments | undefined, given: Arguments): Arguments {

@@ -67,5 +67,5 @@ const areValues = (value: unknown): value is Readonly<Record<string, string | nu
 const areChanges = (value: unknown): value is Readonly<Record<string, string | null>> =>
   areValues(value) && Object.entries(value).every(([name, text]) => text === null || isReadable(name, text));
 
-const areSettings = (value: unknown): value is TopicSettings =>
+export const areSettings = (value: unknown): value is TopicSettings =>
   areChanges(value) && !Object.values(value).includes(null);

@@ -17,6 +17,7 @@ import { isName } from './checks.ts';
 import { type Binding, bindingsOf, type ExchangeNode, live, type QueueNode, type Vhost } from './graph.ts';
 import type { GroupRows } from './group-rows.ts';
 import { Refusal } from './refusals.ts';
+import type { RestoreCommand } from './restore-commands.ts';
 import type { Outcome } from './tenants.ts';
 import {
   isSameRetention,
@@ -214,6 +215,31 @@ export class Topics implements TopologyWatcher {
     for (const [at, queue] of streams.entries())
       if (!isSameRetention(before[at]!, retention(queue))) rows.configured(queue);
     this.#context.topology.touch();
+  }
+
+  restore(command: Extract<RestoreCommand, { readonly kind: 'restoreTopic' }>, rows: GroupRows): Outcome {
+    const { topology } = this.#context;
+    const { name, partition, settings, defaults, id: wanted = 0 } = command;
+    const queue = topology.vhost(command.vhost)?.queues.get(command.stream);
+    if (queue === undefined || !this.table.isTopic(queue)) return notFound;
+    if (!this.#isPlain(queue)) return done;
+    const { uid } = queue.record;
+    const exchange = queue.vhost.exchanges.get(name);
+    if (partition === null || exchange === undefined || !isSuperStream(exchange)) {
+      const plain = { id: uid, name: command.stream, isPartitioned: false, settings, defaults };
+      if (this.table.record(uid) === undefined) this.#changing([queue], rows, () => this.table.put(plain));
+      return done;
+    }
+    const topic = this.table.topicOf(exchange);
+    if (this.table.hasPartition(topic?.id ?? 0, partition.number)) return refusedFor(Refusal.partitionExists);
+    if (!topology.hasUids(1)) return refusedFor(Refusal.tooManyTopics);
+    const isTaken = (this.table.record(wanted) ?? topology.queueEvenIfGone(wanted)) !== undefined;
+    const id = topic?.id ?? (wanted > 0 && wanted <= topology.lastUid && !isTaken ? wanted : topology.takeUid());
+    this.#changing([queue], rows, () => {
+      if (topic === undefined) this.table.put({ id, name, isPartitioned: true, settings, defaults });
+      this.table.addPartition(id, exchange, { number: partition.number, uid, isOwn: partition.isOwn });
+    });
+    return done;
   }
 
   // ---- commands about the parts ----

@@ -1,6 +1,7 @@
 // Parses commands that declare, bind and delete, and checks the type and bound of each field. PURE.
 
 import type { PipeId } from '../machine.ts';
+import type { BindCommand } from './arguments.ts';
 import { type Fields, isCount, isFullName, isName, isNode, isObject, parseArguments } from './checks.ts';
 import { isRoutingType, routingTypeOf } from './routing-types.ts';
 import { parsePolicyMatch } from './tenant-parse.ts';
@@ -95,7 +96,7 @@ function parseDeclareExchange(value: Fields, hasTenants: boolean): TopologyComma
   };
 }
 
-function parseBinding(value: Fields, kind: 'bind' | 'unbind'): TopologyCommand | null {
+export function parseBinding(value: Fields, kind: BindCommand['kind']): BindCommand | null {
   const { vhost, source, destination, routingKey } = value;
   if (!isName(vhost) || !isName(source) || !isName(routingKey) || !isObject(destination)) return null;
   const { kind: target, name } = destination;

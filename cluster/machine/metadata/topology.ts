@@ -117,6 +117,7 @@ export class Topology {
   /** The policies of queues and exchanges. */
   readonly applied = new AppliedTable();
   readonly #queues = new Map<number, QueueNode>();
+  readonly #firstShards: number;
   /** By shard, ascending. */
   readonly #queuesPerShard: Map<number, number>;
   /** The shards that take new queues, ascending. */
@@ -139,6 +140,7 @@ export class Topology {
   #sum = 0;
 
   constructor(shards: number) {
+    this.#firstShards = shards;
     this.#openShards = Array.from({ length: shards }, (_, i) => i + 1);
     this.#queuesPerShard = new Map(this.#openShards.map((shard) => [shard, 0]));
     this.#predeclare(this.vhosts.put(firstVhost, false));
@@ -203,6 +205,17 @@ export class Topology {
     if (known === undefined) this.#predeclare(vhost);
     this.vhosts.change(vhost, command);
     return vhost;
+  }
+
+  /** Creates a virtual host of a backup. The uid must be free. */
+  insertVhost(name: string, uid: number): void {
+    this.#predeclare(this.vhosts.insert({ ...firstVhost, uid, name }));
+  }
+
+  /** Returns the open shard at this distance from the one with the virtual host's Redis lists. The first shards never close, so they keep their position. */
+  shardAt({ record }: Vhost, offset: number): number {
+    const open = this.#openShards;
+    return open.at(((record.uid % this.#firstShards) + offset) % open.length)!;
   }
 
   /** Hides a virtual host and its contents. `workOff` removes them. */

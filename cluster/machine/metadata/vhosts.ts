@@ -4,7 +4,7 @@
 //
 // State owned: all virtual hosts in order of their uids, including leaving ones; the last assigned uid.
 //
-// Invariants: a uid is never reused; no two virtual hosts have the same name, not counting leaving ones.
+// Invariants: only a restore reuses a uid; no two virtual hosts have the same name, not counting leaving ones.
 //
 // PURE.
 
@@ -70,6 +70,26 @@ export class VhostTable {
 
   create({ name }: SetVhost): Vhost {
     return this.put({ ...firstVhost, uid: this.#lastUid + 1, name }, false);
+  }
+
+  /** True also for a virtual host that is leaving. */
+  has(uid: number): boolean {
+    return this.#all.has(uid);
+  }
+
+  /** Like `put`, for any free uid. Both maps stay in the order of the uids, as a snapshot restores them. */
+  insert(record: VhostRecord): Vhost {
+    const lastUid = Math.max(this.#lastUid, record.uid);
+    const later = record.uid === lastUid ? [] : [...this.#all.values()].filter((one) => one.record.uid > record.uid);
+    this.#lastUid = 0;
+    const vhost = this.put(record, false);
+    this.#lastUid = lastUid;
+    for (const one of later) {
+      const { uid, name } = one.record;
+      if (this.#all.delete(uid)) this.#all.set(uid, one);
+      if (!one.isLeaving && this.#byName.delete(name)) this.#byName.set(name, one);
+    }
+    return vhost;
   }
 
   /** Uids must ascend. */

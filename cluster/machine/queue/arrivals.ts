@@ -67,7 +67,8 @@ export class Arrivals {
       !this.takesAll &&
       !this.isCommitted &&
       queue.refuses(bytes) &&
-      !this.#takesOversized(queue, bytes)
+      !this.#takesOversized(queue, bytes) &&
+      !(this.isReleased && queue.terms.isHeld)
     ) {
       this.#refuse(queue, index, ordinal, bytes);
       return false;

@@ -199,7 +199,8 @@ export class Consumers {
     queue.consumers--;
     if (consumer.priority !== 0) queue.prioritised--;
     if (queue.fillsReserve) this.#host.markDirty(queue);
-    const isAbandoned = (queue.autoDelete || isOutage) && this.#keepsQueue(consumer) && !queue.hasSubscribers;
+    const mayGo = (queue.autoDelete || isOutage) && !queue.terms.isHeld;
+    const isAbandoned = mayGo && this.#keepsQueue(consumer) && !queue.hasSubscribers;
     const waits = isAbandoned && isOutage && this.#host.disuse.beginGrace(queue);
     this.#host.expiry.noteUse(queue);
     if (consumer.leases.unsettled === 0) this.forget(consumer);

@@ -124,6 +124,7 @@ export class Expiry {
 
   /** When the first ready message expires, or with groups: the first one of any of them; Infinity: never. There must be one. */
   firstDue(queue: Queue): number {
+    if (queue.terms.isHeld) return never;
     const { groups } = queue;
     if (groups === null) return this.#dueOf(queue, queue.ungroupedFront);
     const due = Math.min(groups.expires, this.#dueByAge(queue, groups));

@@ -10,6 +10,7 @@
 
 import { type ByteReader, type ByteWriter, readU32, type Steps } from '../bytes.ts';
 import { ChunkImage, type Rows, type Sections, type WriteRows, writtenAtOnceMax } from '../images.ts';
+import { isCount, isListOf } from '../metadata/checks.ts';
 import { Places } from './places.ts';
 
 const wordsPerRow = 6;
@@ -31,6 +32,18 @@ interface Chunk extends Rows {
   end: number;
   next: Chunk | null;
 }
+
+/** A deduplication id in a backup: its hash in hexadecimal, the message that had it, and when that arrived. */
+export type IdRow = readonly [hash: string, index: number, ordinal: number, time: number];
+
+export const isIdRow = (row: unknown): row is IdRow =>
+  isListOf(row, (value) => typeof value === 'string' || isCount(value)) &&
+  row.length === 4 &&
+  /^[0-9a-f]{32}$/.test(`${row[0]}`) &&
+  typeof row[0] === 'string' &&
+  row.slice(1).every(isCount) &&
+  (row[1] as number) < 2 ** 48 &&
+  (row[2] as number) <= 0xffff;
 
 export class Repeats {
   /** Chunks by their number; freed numbers are used again. */
@@ -108,6 +121,32 @@ export class Repeats {
     this.#next++;
     this.#places.add(words[at]!, chunk.place * rowsPerChunk + at / wordsPerRow);
     for (let left = removalsPerRow; left > 0 && this.#removeOld(); left--);
+  }
+
+  /** The ids that count, oldest first. Nothing may be added meanwhile. */
+  *rows(): Generator<IdRow> {
+    const hash = Buffer.alloc(16);
+    let [chunk, serial] = [this.#head!, this.#first];
+    for (const [at, count] of this.#counts.entries())
+      for (let left = count; left > 0; left--, serial++) {
+        while (chunk.next !== null && serial >= chunk.next.serial) chunk = chunk.next;
+        const row = chunk.words.subarray((serial - chunk.serial) * wordsPerRow);
+        for (let word = 0; word < 4; word++) hash.writeUInt32LE(row[word]!, 4 * word);
+        yield [
+          hash.toString('hex'),
+          row[4]! + (row[5]! >>> 16) * 0x1_0000_0000,
+          row[5]! & 0xffff,
+          this.#seconds[at]! * 1000,
+        ];
+      }
+  }
+
+  /** Adds the ids of a backup that are new here, up to `countMax` ids in all. They keep their age. */
+  addRows(rows: readonly IdRow[], now: number, countMax: number): void {
+    for (const [text, index, ordinal, time] of rows) {
+      const hash = Buffer.from(text, 'hex');
+      if (this.length < countMax && !this.has(hash)) this.add(hash, index, ordinal, Math.min(time, now));
+    }
   }
 
   /** Drops the ids that are older than the window. */

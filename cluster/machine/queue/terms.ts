@@ -51,6 +51,8 @@ export interface QueueTerms {
   readonly ranksUngrouped: boolean;
   /** SQS has created the queue, so `messageTtl` is its retention period. */
   readonly isOfSqs: boolean;
+  /** A restore is filling the queue. It rejects publishers, and neither it nor its messages are removed by a limit or for lack of consumers. */
+  readonly isHeld: boolean;
 }
 export type Overflow = 'drop-head' | 'reject-publish' | 'reject-publish-dlx';
 
@@ -58,6 +60,9 @@ export type Overflow = 'drop-head' | 'reject-publish' | 'reject-publish-dlx';
 export const idleArgument = 'x-redis-idle';
 /** `true`: the stream belongs to Redis clients, so their commands list and delete it. */
 export const redisStreamArgument = 'x-redis-stream';
+
+/** Only in the rows of the metadata: marks a queue or stream that a restore is filling (`metadata/restore-hold.ts`). */
+export const heldTerm = 'x-held-by-restore';
 
 /** Five minutes, as in Amazon SQS. */
 export const repeatWindowUsual = 300_000;
@@ -83,9 +88,12 @@ const noTerms: QueueTerms = {
   hasGroups: false,
   ranksUngrouped: false,
   isOfSqs: false,
+  isHeld: false,
 };
+/** A limit of 0 closes the queue. */
+const heldTerms = { isHeld: true, isLimited: true, lengthMax: 0, bytesMax: -1, overflow: 'reject-publish' } as const;
 const understood =
-  /"x-(queue-type|dead-letter-exchange|message-ttl|expires|max-(length|length-bytes|priority)|delivery-limit|single-active-consumer|deduplication-window|delayed-retry-type|message-groups|redis-idle)"/;
+  /"x-(queue-type|dead-letter-exchange|message-ttl|expires|max-(length|length-bytes|priority)|delivery-limit|single-active-consumer|deduplication-window|delayed-retry-type|message-groups|redis-idle|held-by-restore)"/;
 
 /** A queue's arguments, as JSON made by `keptArguments`, and their meaning. */
 export interface ParsedArguments {
@@ -147,5 +155,6 @@ function termsOf(argumentsJson: string): QueueTerms {
     ),
     hasGroups: (all.get('x-message-groups') ?? isJms) === true && !singleActive && priorityMax === 0,
     ranksUngrouped: isJms,
+    ...(all.get(heldTerm) === true ? heldTerms : { isHeld: false }),
   };
 }

@@ -8,7 +8,9 @@ import { isKept, type Letter } from '../messages/letters.ts';
 import type { MessageStore } from '../messages/store.ts';
 import { arrivalMark } from '../queue/expiry.ts';
 import type { WaitingMessage } from '../queue/fifo.ts';
+import type { TransactionId } from '../queue/prepared.ts';
 import { isEarlier, type Place, type Queue } from '../queue/queue.ts';
+import type { IdRow } from '../queue/repeats.ts';
 import type { ScheduledRow } from '../queue/schedule.ts';
 import { priorityIn, redeliveredBit } from '../queue/standing.ts';
 import type { QueueStore } from '../queue/store.ts';
@@ -27,6 +29,7 @@ export interface QueueContents {
   /** Steps of a few milliseconds, which must be done before `messages` is read. */
   readonly preparation: Iterable<void>;
   readonly messages: Iterable<ListedMessage>;
+  readonly ids: Iterable<IdRow>;
   /** The stamp at which the message's own time to live ends; Infinity: it has none. */
   expiresAt(message: Place): number;
 }
@@ -42,6 +45,15 @@ export interface ShardContents {
   readonly travelling: Iterable<TravellingMessage>;
   /** What exchanges keep. The `history` of a row is the uid of its virtual host. */
   readonly postponed: Iterable<ScheduledRow>;
+  readonly cursors: Iterable<readonly [name: string, value: number]>;
+}
+
+/** What the other groups know at the same instant. */
+export interface OtherGroups {
+  /** Transactions that their home shards have committed. */
+  readonly committed: readonly TransactionId[];
+  /** True if the target has stored the message of this row of the outbox. */
+  hasArrived(target: number, row: number): boolean;
 }
 
 /** The unsettled or delayed messages of a queue by priority, in runs that ascend by their places. */
@@ -52,11 +64,22 @@ const pageRows = 1_024;
 /** Messages that are sorted at a time. */
 const runRows = 4_096;
 
-export function contentsOf(store: QueueStore, isGone: (group: number) => boolean): ShardContents {
+export function contentsOf(store: QueueStore, isGone: (group: number) => boolean, others: OtherGroups): ShardContents {
   const { now, messages, prepared } = store;
+  for (const id of others.committed) {
+    const transaction = prepared.get(id);
+    if (transaction !== undefined) prepared.resolve(transaction, true);
+  }
   // The staged messages of committed transactions are listed as rows of the outbox.
   while (prepared.hasWork) prepared.workOff(isGone);
-  return { now, queues: queuesOf(store), travelling: travellingOf(messages), postponed: messages.postponed.rows() };
+  const travelling = travellingOf(messages, others.hasArrived);
+  return {
+    now,
+    queues: queuesOf(store),
+    travelling,
+    postponed: messages.postponed.rows(),
+    cursors: messages.cursors.all(),
+  };
 }
 
 function* queuesOf({ queues, lists }: QueueStore): Generator<QueueContents> {
@@ -78,6 +101,7 @@ function* queuesOf({ queues, lists }: QueueStore): Generator<QueueContents> {
       ends: frontEnd | (usualFrontEnd << 2),
       preparation: sortUnready(queue, unready),
       messages: messagesOf(queue, unready, front!, back!.reverse()),
+      ids: queue.repeats?.rows() ?? [],
       expiresAt({ index, ordinal }) {
         const due = expirations?.due(index, ordinal) ?? arrivalMark;
         return due < arrivalMark ? due : Number.POSITIVE_INFINITY;
@@ -168,7 +192,7 @@ function* merged(first: Iterable<ListedMessage>, second: Iterable<ListedMessage>
 }
 
 /** Oldest first: rows that are being sent, dead letters that wait for their targets, and those without a route. */
-function* travellingOf(messages: MessageStore): Generator<TravellingMessage> {
+function* travellingOf(messages: MessageStore, hasArrived: OtherGroups['hasArrived']): Generator<TravellingMessage> {
   const { outbox, letters, kept } = messages;
   // A refused row becomes a held dead letter when it is released.
   while (messages.workOff(pageRows) > 0);
@@ -186,7 +210,7 @@ function* travellingOf(messages: MessageStore): Generator<TravellingMessage> {
       rows.length > 0;
       rows = outbox.rows(target, pageRows, rows.at(-1)!.row)
     )
-      for (const row of rows) yield letterOf(row, row.uids);
+      for (const row of rows) if (!hasArrived(target, row.row)) yield letterOf(row, row.uids);
   for (const [key, letter] of kept.held.waiting())
     if (!letters.isPurged(letter.mark)) yield letterOf(letter, key > 0 ? [key] : []);
   for (let at = 0; at < letters.length; at += pageRows)

@@ -38,7 +38,7 @@ import { mustGetWait, mustPurgeWait } from '../queue/reserves.ts';
 import { parseSelect } from '../queue/selections.ts';
 import type { NodeCommand } from './command-types.ts';
 import { publish } from './publishes.ts';
-import { applyRestored } from './restored.ts';
+import { applyRestored, applyRestoredIds } from './restored.ts';
 import { applySessionCommand } from './sessions.ts';
 import { transfer } from './transfers.ts';
 
@@ -70,6 +70,8 @@ export function applyNodeCommand(command: NodeCommand): ResultCode {
       return value(command);
     case CommandKind.restored:
       return applyRestored(command);
+    case CommandKind.restoreStep:
+      return applyRestoredIds(command);
     case CommandKind.list:
       return list(command);
     case CommandKind.part:

@@ -10,12 +10,17 @@ import {
   publishOffset,
   type RestoredHead,
   ResultCode,
+  readGroupStream,
+  readJson,
   readRestored,
 } from '../commands.ts';
 import { readExtras } from '../extras.ts';
 import { ListEnd } from '../lists/command.ts';
 import { viewPublish } from '../message-view.ts';
 import { dueTime } from '../queue/delays.ts';
+import { repeatsMaxOf } from '../queue/features.ts';
+import { Repeats } from '../queue/repeats.ts';
+import { parseRestoreStep } from '../streams/restoration.ts';
 import type { NodeCommand } from './command-types.ts';
 import { publish, retain } from './publishes.ts';
 
@@ -37,6 +42,19 @@ export function applyRestored(command: NodeCommand): ResultCode {
   const code = publish(command, publishAt, (_, __, bytesBefore) => add(command, publishAt, bytesBefore, head));
   if (code === ResultCode.ok) cursors.set(cursor, head.after + 1);
   return code;
+}
+
+/** Adds the deduplication ids of a backup to a queue that its restore holds. No queue is held before machine version 36. */
+export function applyRestoredIds({ store, payload, at }: NodeCommand): ResultCode {
+  const queue = store.openQueue(readGroupStream(payload, at));
+  const step = parseRestoreStep(readJson(payload, at));
+  if (queue?.terms.isHeld !== true || step?.kind !== 'ids') return ResultCode.refused;
+  store.touch(queue);
+  store.fold(queue.uid);
+  (queue.repeats ??= new Repeats()).addRows(step.rows, store.now, repeatsMaxOf(store));
+  if (queue.repeats.length === 0) queue.repeats = null;
+  store.expiry.updateDue(queue);
+  return ResultCode.ok;
 }
 
 function add(command: NodeCommand, at: number, bytesBefore: number, { time, wasOut, ends }: RestoredHead): ResultCode {

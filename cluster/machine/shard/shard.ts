@@ -45,7 +45,7 @@ import type {
   SnapshotPieces,
 } from '../machine.ts';
 import type { Letter, LetterPolicy, LetterReason, Letters } from '../messages/letters.ts';
-import type { OutboxView } from '../messages/outbox.ts';
+import type { Inbox, OutboxView } from '../messages/outbox.ts';
 import type { PartPlace } from '../messages/parts.ts';
 import type { Postponed } from '../messages/postponed.ts';
 import { isOwnQueue } from '../own-queues.ts';
@@ -73,7 +73,7 @@ import { restoreAtOnce, restoreInSteps } from '../restoring.ts';
 import { rulesOf, shardVersions } from '../versions.ts';
 import { Watchers } from '../watchers.ts';
 import { applyCommit, type Committed, relay, relayByRoute } from './commits.ts';
-import { contentsOf, type ShardContents } from './contents.ts';
+import { contentsOf, type OtherGroups, type ShardContents } from './contents.ts';
 import { applyFanOut } from './fan-outs.ts';
 import { applyForward } from './forwards.ts';
 import { isGone, LeaderCommands } from './leader-commands.ts';
@@ -287,8 +287,8 @@ export class ShardMachine implements Machine {
   }
 
   /** All messages, for a backup. Only for a copy of a replica's machine: reading changes the state. */
-  contents(): ShardContents {
-    return contentsOf(this.#store, this.isGone);
+  contents(others: OtherGroups): ShardContents {
+    return contentsOf(this.#store, this.isGone, others);
   }
 
   /** The earlier parts of a message, in order; empty for a message without parts. */
@@ -329,6 +329,10 @@ export class ShardMachine implements Machine {
   /** Messages owed to other groups, and how far each group has applied them. The leader must send them. */
   get outbox(): OutboxView {
     return this.#store.messages.outbox;
+  }
+
+  get inbox(): Pick<Inbox, 'taken'> {
+    return this.#store.messages.inbox;
   }
 
   /** The delayed messages that exchanges keep. The leader must drop those of deleted virtual hosts. */

@@ -40,6 +40,13 @@ export interface KnownProducer {
   readonly lastTime: number;
 }
 
+/** True for a row in base64, as a backup has it. */
+export function isProducerRow(text: unknown): boolean {
+  const bytes = Buffer.from(typeof text === 'string' ? text : '', 'base64');
+  const count = bytes[layout.count] ?? 0;
+  return count >= 1 && count <= batchesKept && bytes.length === layout.batches + count * batchBytes;
+}
+
 export class Producers {
   /** Rows by id. */
   readonly #known = new Map<string, string>();
@@ -120,6 +127,22 @@ export class Producers {
 
   forgetFirst(): void {
     this.#known.delete(this.#firstId());
+  }
+
+  /** Yields the rows in base64, the oldest first. */
+  *rows(): Generator<string> {
+    for (const known of this.#known.values()) yield Buffer.from(known, 'latin1').toString('base64');
+  }
+
+  /** Adds the producers of a backup. Leaves out those whose last batch is not before the offset `end`: their repeat must be stored. */
+  addRows(rows: readonly string[], now: number, end: number): void {
+    for (const text of rows) {
+      const length = row.write(text, 'base64');
+      if (readU64(row, length - 8) >= end) continue;
+      writeU64(row, Math.min(readU64(row, layout.time), now), layout.time);
+      this.#known.set(row.toString('latin1', 0, layout.epoch), row.toString('latin1', 0, length));
+    }
+    this.#timeMin = 0;
   }
 
   serialise(writer: ByteWriter): void {

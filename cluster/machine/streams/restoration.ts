@@ -10,6 +10,8 @@
 import type { ByteReader, ByteWriter } from '../bytes.ts';
 import { type RestoredHead, ResultCode } from '../commands.ts';
 import { isCount, isListOf, isName } from '../metadata/checks.ts';
+import { repeatsMax } from '../queue/features.ts';
+import { type IdRow, isIdRow, Repeats } from '../queue/repeats.ts';
 import { parseByKind, shaped, type Test } from '../shapes.ts';
 import { isInForce } from '../versions.ts';
 import { ConsumerGroups, isOffset, type RestoredOffset } from './consumer-groups.ts';
@@ -17,6 +19,7 @@ import type { EntryId } from './entries/command.ts';
 import { RedisGroup } from './entries/group.ts';
 import { evictionLimit } from './named-readers.ts';
 import type { BodyStart } from './parts.ts';
+import { isProducerRow, Producers } from './producers.ts';
 import { batchHeadBytes, batchKeyBytes, offsetsOf } from './record-batch.ts';
 import type { RecordHead } from './record-sum.ts';
 import type { State } from './state.ts';
@@ -33,9 +36,15 @@ export type ReaderState =
   | { readonly kind: 'consumers'; readonly group: string; readonly rows: readonly string[] }
   | { readonly kind: 'pending'; readonly group: string; readonly rows: readonly PendingRow[] };
 
+/** What a stream remembers in order to drop repeated publishes. A queue has `ids` too. Since machine version 36. */
+export type PublisherState =
+  | { readonly kind: 'ids'; readonly rows: readonly IdRow[] }
+  | { readonly kind: 'producers'; readonly rows: readonly string[] };
+
 export type RestoreStep = { readonly series: number } & (
   | { readonly kind: 'look' | 'claim' }
   | ReaderState
+  | PublisherState
   /** For a stream that keeps consumer groups, which need not be claimed. */
   | {
       readonly kind: 'offsets';
@@ -114,7 +123,13 @@ export function applyRestoreStep(
     stream.restored = { series, isOpen: false, hasGaps: false };
   if (stateOf(stream, series) === 'restoring') {
     if (step.kind === 'open') open(state, stream, step, now);
-    else if (step.kind === 'places')
+    else if (step.kind === 'ids') {
+      (stream.repeats ??= new Repeats()).addRows(step.rows, now, repeatsMax);
+      state.retention.begin();
+    } else if (step.kind === 'producers') {
+      (stream.producers ??= new Producers()).addRows(step.rows, now, stream.next || Number.POSITIVE_INFINITY);
+      state.producerPlaces.restored([stream]);
+    } else if (step.kind === 'places')
       for (const [name, next] of step.rows)
         stream.storePlace(name, next, evictionLimit(version, state.bounds.placesMax));
     else if ('group' in step) {
@@ -196,6 +211,8 @@ const shapes: Readonly<Record<RestoreStep['kind'], Test>> = {
   look: step(),
   claim: step(),
   places: step({ rows: rowsOf(row(isName, isCount)) }),
+  ids: step({ rows: rowsOf(isIdRow) }),
+  producers: step({ rows: rowsOf(isProducerRow) }),
   group: step({ group: isText, last: isId, next: isCount }),
   consumers: step({ group: isText, rows: rowsOf(isText) }),
   pending: step({ group: isText, rows: rowsOf(row(isText, isId, isCount, isCount)) }),

@@ -48,9 +48,11 @@ import type {
   Restoring,
   SnapshotPieces,
 } from '../machine.ts';
-import type { Refusal } from '../messages/outbox.ts';
+import type { Inbox, Refusal } from '../messages/outbox.ts';
 import type { PartPlace } from '../messages/parts.ts';
+import { isCount } from '../metadata/checks.ts';
 import type { ShardChange } from '../metadata-types.ts';
+import { heldTerm } from '../queue/terms.ts';
 import { restoreAtOnce, restoreInSteps } from '../restoring.ts';
 import { eachChange } from '../shard/changes.ts';
 import type { ShardTotals } from '../shard/shard.ts';
@@ -74,6 +76,7 @@ import { restoreTables, snapshotOf } from './snapshot.ts';
 import { State } from './state.ts';
 import { type OpenPart, Stream } from './stream.ts';
 import { parseTransactionCommand } from './transactions/command.ts';
+import type { Marker } from './transactions/marker.ts';
 import type { Transactions } from './transactions/transactions.ts';
 
 const snapshotMagic = 0x54535257;
@@ -206,6 +209,16 @@ export class StreamMachine implements Machine {
   }
   get transactions(): Pick<Transactions, 'open' | 'ending' | 'streams'> {
     return this.#state.transactions;
+  }
+
+  get inbox(): Pick<Inbox, 'taken'> {
+    return this.#state.inbox;
+  }
+
+  /** Commits a Kafka transaction in a stream that has not got its marker yet. Only for a copy of a replica's machine. */
+  anticipate(uid: number, marker: Marker): void {
+    const stream = this.#state.streams.get(uid);
+    if (stream !== undefined) this.#state.transactions.mark(stream, marker, this.#now);
   }
 
   /** The transactions of Redis clients that hold locks. The leader must finish them if their node does not. */
@@ -552,7 +565,12 @@ export class StreamMachine implements Machine {
       forgetCompacted(this.#state, uid);
       if (stream.isAwaited) range.awaited.push(stream);
     } else if (stream !== undefined) stream.limits = limitsOf(change.arguments);
-    else if (change.kind === 'create') streams.set(uid, new Stream(uid, limitsOf(change.arguments)));
+    else if (change.kind === 'create') {
+      const created = new Stream(uid, limitsOf(change.arguments));
+      const series = change.arguments[heldTerm];
+      if (isCount(series)) created.restored = { series, isOpen: false, hasGaps: false };
+      streams.set(uid, created);
+    }
     if (change.kind === 'configure') retention.begin();
   }
 
@@ -620,7 +638,9 @@ export class StreamMachine implements Machine {
       case CommandKind.restoreStep: {
         const stream = streams.get(readGroupStream(payload, at));
         const step = isInForce('restores', this.#version) ? parseRestoreStep(readJson(payload, at)) : null;
-        if (step === null) return ResultCode.refused;
+        const isTooNew =
+          (step?.kind === 'ids' || step?.kind === 'producers') && !isInForce('exactRestores', this.#version);
+        if (step === null || isTooNew) return ResultCode.refused;
         return stream === undefined
           ? ResultCode.noQueue
           : JSON.stringify(applyRestoreStep(this.#state, stream, step, this.#now, this.#version));

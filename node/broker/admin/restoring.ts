@@ -4,28 +4,23 @@ import {
   BackupError,
   type Cluster,
   type CommandReply,
-  heldArgument,
-  holderOf,
-  idleArgument,
+  holdIn,
   isInForce,
   isStream,
+  type MetadataCommand,
   type MetadataView,
   notYetInForce,
   type QueueRecord,
   type QueueStatus,
+  Refusal,
   type RestoreAnswer,
   type RestoreStep,
   type RestoreTarget,
   ResultCode,
-  retainedQueue,
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { GroupSlot, GroupStore } from '../consumer-groups/api.ts';
-import { isHidden } from '../hidden-queues.ts';
-import { declareRetained } from '../subscriptions/retained.ts';
-import { listArgument } from '../topology/list-queues.ts';
-import { refusedDeclaration } from '../topology/topology.ts';
-import { withTrueLife } from '../topology/true-life.ts';
+import { keepsGroups } from '../names.ts';
 import { alarmed, metadataUnavailable, shardUnavailable } from '../unavailable.ts';
 
 /** `queue` undefined: the delayed messages that the exchanges of the virtual host keep. */
@@ -42,6 +37,13 @@ export interface TargetState {
   readonly held: number;
   /** The uid of a stream; null: the target is none. */
   readonly stream: number | null;
+  /** The backup whose restore holds this queue, if that is another restore. */
+  readonly rival: string | null;
+}
+
+interface Cursor {
+  readonly name: string;
+  readonly shard: number;
 }
 
 const errorCodes = { unavailable: 'unavailable', ended: 'records-lost', invalid: 'precondition-failed' } as const;
@@ -55,12 +57,7 @@ export const asBrokerErrors = <T>(work: Promise<T>, what = ''): Promise<T> =>
 const describe = ({ vhost, queue }: Omit<RestoreName, 'series'>): string =>
   `${queue === undefined ? 'the delayed messages' : `'${queue}'`} in vhost '${vhost}'`;
 
-/** The restore of this one queue that has not ended, or null. */
-export function holdOf(metadata: MetadataView, queue: QueueRecord): { series: number; backup: string } | null {
-  const holder = holderOf(queue, metadata.ownArguments(queue.uid));
-  const [series, backup = ''] = `${holder}`.split(' ');
-  return holder === undefined ? null : { series: Number(series), backup };
-}
+const holdOf = (metadata: MetadataView, queue: QueueRecord) => holdIn(queue, metadata.ownArguments(queue.uid));
 
 export class Restoring {
   readonly #cluster: Cluster;
@@ -71,21 +68,30 @@ export class Restoring {
     this.#groups = groups;
   }
 
-  /** Throws if the cluster cannot restore yet. */
-  checkVersion(): void {
-    const { metadata } = this.#cluster;
-    if (!isInForce('restores', metadata.machineVersion))
-      throw new BrokerError('precondition-failed', notYetInForce('restores', 'a restore', metadata));
+  /** Throws if the cluster cannot restore yet. Resolves once this node has all metadata that earlier requests have added. */
+  async begin(): Promise<void> {
+    const { metadata, backups } = this.#cluster;
+    await asBrokerErrors(backups.catchUp());
+    if (!isInForce('exactRestores', metadata.machineVersion))
+      throw new BrokerError('precondition-failed', notYetInForce('exactRestores', 'a restore', metadata));
+  }
+
+  async change(command: MetadataCommand): Promise<NonNullable<Parameters<CommandReply>[0]>> {
+    const result = await new Promise<Parameters<CommandReply>[0]>((done) =>
+      this.#cluster.changeMetadata(command, done),
+    );
+    const mustWait = result?.code === ResultCode.refused && result.value === Refusal.noStreamGroup;
+    if (result === null || mustWait) throw metadataUnavailable();
+    return result;
   }
 
   /** Names a queue or stream that has messages or an unfinished restore, and a queue that has a consumer; null: none was found. */
-  async findUse(): Promise<{ occupied: string | null; consumed: string | null }> {
+  async findUse(vhost?: string): Promise<{ occupied: string | null; consumed: string | null }> {
     const { metadata } = this.#cluster;
-    this.checkVersion();
-    await asBrokerErrors(this.#cluster.backups.catchUp());
+    await this.begin();
     let consumed: string | null = null;
     for (const record of [...metadata.queues()]) {
-      if (record.home !== null || (isHidden(record) && record.name !== retainedQueue)) continue;
+      if (record.home !== null || keepsGroups(record) || record.vhost !== (vhost ?? record.vhost)) continue;
       const { messages, consumers } = await this.#countsOf(record);
       const what = describe({ vhost: record.vhost, queue: record.name });
       if (messages > 0 || holdOf(metadata, record) !== null) return { occupied: what, consumed };
@@ -94,32 +100,50 @@ export class Restoring {
     return { occupied: null, consumed };
   }
 
-  /** For a queue every step but `list`, `hold` and `release` only looks. */
+  /** For a queue every step but `hold` and `ids` only looks. */
   async step(name: RestoreName, step: Readonly<Record<string, unknown>>): Promise<TargetState> {
     const { restores, metadata } = this.#cluster;
-    if (step.kind === 'list') await this.#makeList(name, Object(step.arguments));
     await this.#learnOf(name);
-    const record = name.queue === undefined ? undefined : this.#cluster.metadata.queue(name.vhost, name.queue);
-    if (name.queue !== undefined && record === undefined)
-      return { state: name.queue === retainedQueue ? 'free' : 'absent', position: 0, held: 0, stream: null };
+    const record = name.queue === undefined ? undefined : metadata.queue(name.vhost, name.queue);
+    const isAbsent = name.queue === undefined ? !metadata.vhostExists(name.vhost) : record === undefined;
+    if (isAbsent) return { state: 'absent', position: 0, held: 0, stream: null, rival: null };
     const what = `${describe(name)}: `;
+    const full = { ...step, series: name.series } as RestoreStep;
     if (record !== undefined && isStream(metadata, record.shard)) {
-      const whole = { ...step, series: name.series } as RestoreStep;
-      if (whole.kind === 'offsets') throw new BrokerError('precondition-failed', 'offsets have a route of their own');
-      const { state, position } = await asBrokerErrors(restores.step(record.shard, record.uid, whole), what);
-      return { state: state as TargetState['state'], position, held: 0, stream: record.uid };
+      if (full.kind === 'offsets') throw new BrokerError('precondition-failed', 'offsets have a route of their own');
+      const { state, position } = await asBrokerErrors(restores.step(record.shard, record.uid, full), what);
+      return { state: state as TargetState['state'], position, held: 0, stream: record.uid, rival: null };
     }
-    if (record !== undefined && step.kind === 'release') await this.#hold(record, name.series, null);
-    const readPosition = () => asBrokerErrors(restores.position(this.#targetOf(name, record)), what);
-    let position = await readPosition();
+    const target = this.#targetOf(name, record);
+    // Another command may have ended the hold, after it had added the ids.
+    if (full.kind === 'ids' && record !== undefined && holdOf(metadata, record)?.series === name.series)
+      await asBrokerErrors(restores.addIds(target, full.rows), what);
+    const found = await this.#stateOf(target, record, what);
+    const isNeedless = found.state === 'taken' || (found.position > 0 && found.position === step.messages);
+    if (step.kind !== 'hold' || record === undefined || isNeedless || holdOf(metadata, record) !== null) return found;
+    const hold = {
+      kind: 'holdQueue',
+      uid: record.uid,
+      series: name.series,
+      backup: `${step.backup}`.slice(0, 64),
+    } as const;
+    await this.change({ ...hold, isEnd: false });
+    const held = await this.#stateOf(target, record, what);
+    if (held.position > 0 || held.held === 0) return held;
+    // A publisher was faster than the hold.
+    await this.change({ ...hold, isEnd: true });
+    return { ...held, state: 'taken' };
+  }
+
+  async #stateOf(target: RestoreTarget, record: QueueRecord | undefined, what: string): Promise<TargetState> {
+    const { restores, metadata } = this.#cluster;
+    // The position is read last, because the messages may be those of an interrupted command that were still on their way.
     const held = record === undefined ? 0 : (await this.#countsOf(record)).messages;
-    // The messages may be those of an interrupted command, which were still on their way.
-    if (position === 0 && held > 0) position = await readPosition();
-    const hasBegun = position > 0 || (record !== undefined && holdOf(metadata, record)?.series === name.series);
-    const state = hasBegun ? 'restoring' : held > 0 ? 'taken' : 'free';
-    if (record !== undefined && step.kind === 'hold' && state !== 'taken')
-      await this.#hold(record, name.series, `${step.backup}`.slice(0, 64));
-    return { state, position, held, stream: null };
+    const position = await asBrokerErrors(restores.position(target), what);
+    const hold = record === undefined ? null : holdOf(metadata, record);
+    const isOwn = hold?.series === target.series;
+    const state = position > 0 || isOwn ? 'restoring' : held > 0 ? 'taken' : 'free';
+    return { state, position, held, stream: null, rival: hold === null || isOwn ? null : hold.backup };
   }
 
   /** As `Restores.load`. */
@@ -127,8 +151,6 @@ export class Restoring {
     const cluster = this.#cluster;
     const { vhost, queue } = name;
     await this.#learnOf(name);
-    if (queue === retainedQueue && this.#cluster.metadata.queue(vhost, queue) === undefined)
-      await new Promise<void>((done) => declareRetained(cluster, vhost, done));
     const target = this.#targetOf(name, queue === undefined ? undefined : this.#known(vhost, queue));
     const alarm = cluster.alarm ?? cluster.streamsAlarm(target.group);
     if (alarm !== null) throw alarmed(alarm);
@@ -157,12 +179,14 @@ export class Restoring {
       throw new BrokerError('limit-reached', `${what}there are too many groups or offsets: delete some`);
   }
 
-  /** Moves a shovel's cursor if it is at `from`, and returns where it was. */
-  async moveCursor(
-    { name, shard }: { readonly name: string; readonly shard: number },
-    from: number,
-    to: number,
-  ): Promise<number> {
+  /** Sets a counter of a shovel. */
+  async setCursor(cursor: Cursor, to: number): Promise<void> {
+    const present = await this.#moveCursor(cursor, 0, to);
+    if (present !== 0 && present !== to) await this.#moveCursor(cursor, present, to);
+  }
+
+  /** Moves a cursor if it is at `from`, and returns where it was. */
+  async #moveCursor({ name, shard }: Cursor, from: number, to: number): Promise<number> {
     const command = { cursor: name, from, to, consumer: 0, leases: [], runs: [], ticket: 0 };
     const result = await new Promise<Parameters<CommandReply>[0]>((done) =>
       this.#cluster.pipe(shard).forward(this, command, [], done),
@@ -175,42 +199,6 @@ export class Restoring {
   async #learnOf({ vhost, queue }: RestoreName): Promise<void> {
     if (queue !== undefined && this.#cluster.metadata.queue(vhost, queue) === undefined)
       await asBrokerErrors(this.#cluster.backups.catchUp());
-  }
-
-  /** Names a queue's restore in its arguments, unless it has another. `backup` null: ends that hold. */
-  async #hold(record: QueueRecord, series: number, backup: string | null): Promise<void> {
-    const { metadata } = this.#cluster;
-    const hold = holdOf(metadata, record);
-    if (backup === null ? hold?.series !== series : hold !== null) return;
-    const holder = backup !== null && `${series} ${backup}`;
-    const table = { ...withTrueLife(metadata, record).arguments, [heldArgument]: holder };
-    const result = await new Promise<Parameters<CommandReply>[0]>((done) =>
-      this.#cluster.changeMetadata({ kind: 'configureQueue', uid: record.uid, arguments: table }, done),
-    );
-    if (result === null) throw metadataUnavailable();
-    await asBrokerErrors(this.#cluster.backups.catchUp());
-  }
-
-  /** Declares a queue as a push does: an import would make one that stays. */
-  async #makeList(target: RestoreName, saved: Readonly<Record<string, unknown>>): Promise<void> {
-    const cluster = this.#cluster;
-    const { vhost, queue: name = '' } = target;
-    const idle = saved[idleArgument];
-    if (name === '' || name.startsWith('amq.') || !Number.isSafeInteger(idle) || Number(idle) < 1)
-      throw new BrokerError('precondition-failed', `${describe(target)} is no list`);
-    const table = {
-      [listArgument]: true,
-      [idleArgument]: Number(idle),
-      ...('x-queue-type' in saved && { 'x-queue-type': 'classic' }),
-    };
-    const declaration = { vhost, name, durable: true, autoDelete: false, exclusive: null, arguments: table, near: [] };
-    const home = { node: cluster.node, incarnation: cluster.incarnation };
-    const shard = this.#targetOf(target, undefined).group;
-    const result = await new Promise<Parameters<CommandReply>[0]>((done) =>
-      cluster.changeMetadata({ kind: 'declareQueue', ...declaration, shard, home }, done),
-    );
-    if (result === null) throw metadataUnavailable();
-    if (result.code === ResultCode.refused) throw refusedDeclaration(describe(target), result.value);
   }
 
   #known(vhost: string, name: string): QueueRecord {
@@ -228,8 +216,9 @@ export class Restoring {
         'precondition-failed',
         `queue '${record.name}' is not durable: delete it, or choose another name`,
       );
-    // The first shards stay for ever.
-    return { series, vhost, group: record?.shard ?? (vhost % metadata.firstShards) + 1, uid: record?.uid ?? 0 };
+    if (record !== undefined) return { series, vhost, group: record.shard, uid: record.uid };
+    // The first shards stay for ever. A later virtual host of the same name counts anew.
+    return { series: series + vhost, vhost, group: (vhost % metadata.firstShards) + 1, uid: 0 };
   }
 
   /** A stream counts as one message unless it is free for a restore. */

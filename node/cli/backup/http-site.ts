@@ -3,18 +3,14 @@
 // State owned: none.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Source, Target } from '../../backup/site.ts';
+import { CutEnded, type Source, type Target } from '../../backup/site.ts';
 import type { Survivor } from '../../backup/survivors.ts';
 import { backupHeader, bytesHeader, lastBackupParameter, lastRestoreParameter } from '../../base/backup-parameters.ts';
+import type { MetadataRow } from '../../base/saved-metadata.ts';
 import type {
-  BackupCatalog,
   BackupCut,
-  BackupPulls,
   BackupSource,
-  Definitions,
-  Imported,
-  RestoreBridges,
-  RestoredKey,
+  RestoreNotes,
   RestorePosition,
   RestoreRun,
   RestoreSite,
@@ -35,10 +31,12 @@ export interface Patience {
 type Ask = (path: string, question?: Question) => Promise<Answer>;
 
 const requestMilliseconds = 120_000;
-const importMilliseconds = 600_000;
+const releaseMilliseconds = 10_000;
 const pauseMillisecondsMax = 2_000;
 const noContent = 204;
+const gone = 410;
 const tooManyRequests = 429;
+const ignore = () => {};
 
 function patient(api: Api, { milliseconds, signal, onRetry }: Patience): Ask {
   return async (path, question = {}) => {
@@ -59,16 +57,9 @@ function patient(api: Api, { milliseconds, signal, onRetry }: Patience): Ask {
   };
 }
 
-/** Null if the node answers that there is no such thing. */
-const unlessAbsent = <T>(asked: Promise<T>): Promise<T | null> =>
-  asked.catch((error: unknown) => {
-    if (error instanceof ApiRefusal && error.status === 404) return null;
-    throw error;
-  });
-
 interface HttpSource extends Source {
-  /** Tells the cluster when its last whole backup began. */
-  noteWhole(began: number): Promise<void>;
+  /** Tells the cluster when its last complete backup of everything began. */
+  noteComplete(began: number): Promise<void>;
 }
 
 export interface Reached extends Survivor {
@@ -91,13 +82,15 @@ const fromNode =
     return answer;
   };
 
-/** The query for the definitions of a cluster that another one is to replace. */
-const wholeExport = { secrets: 'true', whole: 'true' };
+const binary = { 'content-type': 'application/octet-stream' };
 
-async function readDefinitions(api: Api, ask: Ask, query = {}): Promise<Definitions> {
-  const { value } = await ask(pathOf('definitions'), { query });
-  if (!Array.isArray(Object(value).queues)) throw foreign(api);
-  return value as Definitions;
+function rowsIn({ bytes }: Answer): MetadataRow[] {
+  const rows: MetadataRow[] = [];
+  for (let start = 0, end = 0; start < bytes.length; start = end + 1) {
+    end = bytes.indexOf('\n', start);
+    rows.push(JSON.parse(bytes.toString('utf8', start, end)));
+  }
+  return rows;
 }
 
 /** For the first request of a command: a wrong address fails at once, but a node that cannot answer now is asked again. */
@@ -118,20 +111,24 @@ export async function reach(api: Api, patience: Patience, backup: string): Promi
 
 function httpSource(api: Api, patience: Patience, backup: string): HttpSource {
   const ask = patient(api, patience);
-  const askOwn = (route: string, question: Question = {}) =>
-    fromNode(api, ask)(pathOf('backups', backup, route), question);
+  const askOwn = (route: string, question: Question) =>
+    fromNode(api, ask)(pathOf('backups', backup, route), question).catch((error: unknown) => {
+      throw error instanceof ApiRefusal && error.status === gone ? new CutEnded(error.message) : error;
+    });
   return {
-    cut: async (body) => (await askOwn('cuts', { method: 'POST', body })).value as BackupCut | null,
-    page: async ({ node, cut }, page) => (await askOwn('pages', { query: { node, cut, page } })).bytes,
-    async records(stream, from, end) {
-      const { status, bytes, headers } = await askOwn('records', { query: { stream, from, end } });
-      if (status === noContent) return null;
+    cut: async (scope) => (await askOwn('cuts', { method: 'POST', body: scope ?? {} })).value as BackupCut,
+    metadata: async (part, vhost) => rowsIn(await askOwn('metadata', { query: { ...part, vhost } })),
+    page: async (part, page) => (await askOwn('pages', { query: { ...part, page } })).bytes,
+    async records(part, stream, from, end) {
+      const { bytes, headers } = await askOwn('records', { query: { ...part, stream, from, end } });
       return { blocks: [bytes], next: Number(headers['warren-next']), isLost: 'warren-lost' in headers };
     },
-    pulls: async () => ((await askOwn('pulls')).value as BackupPulls).pulls,
-    catalog: async () => (await askOwn('catalog')).value as BackupCatalog,
-    definitions: () => readDefinitions(api, ask, wholeExport),
-    async noteWhole(began) {
+    // The nodes release the cuts anyway after `backup.idle.seconds`.
+    release: () =>
+      api
+        .answer(pathOf('backups', backup), { method: 'DELETE', milliseconds: releaseMilliseconds })
+        .then(ignore, ignore),
+    async noteComplete(began) {
       await ask(pathOf('global-parameters', lastBackupParameter), {
         method: 'PUT',
         body: { value: { id: backup, time: began } },
@@ -153,37 +150,19 @@ export function httpTarget(api: Api, patience: Patience): Target {
       if (typeof name !== 'string') throw foreign(api);
       return name;
     },
-    describe: () => askOwn<RestoreSite>(''),
+    describe: (vhost) => askOwn<RestoreSite>('', { query: { vhost } }),
     running: async () => (await askOwn<RestoreRun>('/run')).running,
     setRunning: async (body) => (await askOwn<RestoreRun>('/run', { method: 'PUT', body })).running,
     async endRunning(restored) {
       if (restored !== undefined) await note(lastRestoreParameter, restored);
       await askOwn('/run', { method: 'DELETE' });
     },
-    definitions: () => readDefinitions(api, ask),
-    async define(body) {
-      const { value } = await ask(pathOf('definitions'), {
-        method: 'POST',
-        query: { spare: 'true' },
-        body,
-        milliseconds: importMilliseconds,
-      }).catch((error: unknown) => {
-        // A restore cannot follow the node's advice to skip items.
-        if (error instanceof ApiRefusal) error.message = error.message.replace(/; \?skip=unsupported .*$/, '');
-        throw error;
-      });
-      const { skipped, warnings = [] }: Imported = Object(value);
-      if (!Array.isArray(skipped)) throw foreign(api);
-      return [...skipped.map((one) => `left out: ${one}`), ...warnings];
-    },
-    has: async (kind, vhost, name) => (await unlessAbsent(ask(pathOf(`${kind}s`, vhost, name)))) !== null,
-    ownQueues: async () => (await askOwn<RestoreBridges>('/bridges')).own_queues,
-    continuePull: ({ group: _, ...body }) => post('pulls', { body }),
-    addKey: async (body) => (await post<RestoredKey>('access-keys', { body })).usable,
+    metadata: async (vhost) => rowsIn(await fromNode(api, ask)('/api/restore/metadata', { query: { vhost } })),
+    addMetadata: async (batch) =>
+      (await post<RestoreNotes>('metadata', { body: Buffer.from(JSON.stringify(batch)), headers: binary })).notes,
     step: (name, body) => post<RestoreState>('steps', { query: { ...name }, body }),
     async load(name, after, body) {
-      const headers = { 'content-type': 'application/octet-stream' };
-      return (await post<RestorePosition>('data', { query: { ...name, after }, body, headers })).position;
+      return (await post<RestorePosition>('data', { query: { ...name, after }, body, headers: binary })).position;
     },
     setOffsets: (vhost, group, protocolType, offsets) =>
       post('offsets', { body: { vhost, group, protocol_type: protocolType, offsets } }),

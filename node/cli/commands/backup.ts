@@ -10,6 +10,7 @@ import {
   readContents,
 } from '../../backup/manifest.ts';
 import { Damage, objectsFolder, PieceWriter } from '../../backup/pieces.ts';
+import { describeScope } from '../../backup/scopes.ts';
 import { joinSurvivors } from '../../backup/survivors.ts';
 import { takeBackup } from '../../backup/take.ts';
 import { findDamage, prune } from '../../backup/upkeep.ts';
@@ -18,6 +19,7 @@ import { agesAllowed, readAge } from '../../base/quantities.ts';
 import { printable } from '../../base/text.ts';
 import { type Api, pathOf, readAddress } from '../api.ts';
 import { type Reached, reach } from '../backup/http-site.ts';
+import { scopeOf } from '../backup/scope-flags.ts';
 import { inSession, type Session } from '../backup/session.ts';
 import type { Call, Programs } from '../command.ts';
 import { ApiRefusal, CommandError, usageError } from '../errors.ts';
@@ -30,10 +32,11 @@ const cleanupMilliseconds = 10_000;
 const summaryOf = ({ counts, bytes }: Manifest): string =>
   `${countOf(counts.messages, 'message')} in ${countOf(counts.queues, 'queue')}, ${countOf(counts.streams, 'stream')}, ${bytesText(bytes)}`;
 
-const rowOf = ({ id, cluster, began, ended, isWhole, key, counts, bytes, newBytes }: Manifest) => ({
+const rowOf = ({ id, cluster, scope, began, ended, isWhole, key, counts, bytes, newBytes }: Manifest) => ({
   id,
   cluster: cluster.name,
   cluster_id: cluster.id,
+  scope: scope ?? null,
   began: new Date(began).toISOString(),
   ended: new Date(ended).toISOString(),
   whole: isWhole,
@@ -58,7 +61,7 @@ export const backup: Programs = {
       printer.line(
         `backup ${id}: ${summaryOf(manifest)}; wrote ${bytesText(newBytes)} in ${durationText((ended - began) / 1000)}`,
       );
-    for (const one of missing) printer.note(`warren: the backup is not whole: ${printable(one)}`);
+    for (const one of missing) printer.note(`warren: the backup is incomplete: ${printable(one)}`);
     return missing.length === 0 ? CommandExit.done : CommandExit.no;
   },
 
@@ -71,9 +74,10 @@ export const backup: Programs = {
         [
           { title: 'backup', of: ({ id }) => id },
           { title: 'cluster', of: ({ cluster }) => `${cluster.name} ${cluster.id.slice(0, 8)}` },
+          { title: 'of', of: ({ scope }) => (scope === undefined ? 'everything' : describeScope(scope)) },
           { title: 'holds', of: summaryOf },
           { title: 'wrote', of: ({ newBytes }) => bytesText(newBytes) },
-          { title: 'whole', of: ({ isWhole }) => (isWhole ? 'yes' : 'no') },
+          { title: 'complete', of: ({ isWhole }) => (isWhole ? 'yes' : 'no') },
           { title: 'encrypted', of: ({ key }) => (key === null ? 'no' : 'yes') },
         ],
         manifests,
@@ -107,7 +111,7 @@ export const backup: Programs = {
         ...damage,
       ])
         printer.line(printable(line));
-    for (const one of isJson ? [] : missing) printer.line(`it was not whole: ${printable(one)}`);
+    for (const one of isJson ? [] : missing) printer.line(`it was incomplete: ${printable(one)}`);
     return damage.length + missing.length === 0 ? CommandExit.done : CommandExit.no;
   },
 
@@ -128,14 +132,16 @@ export const backup: Programs = {
     else {
       for (const id of idsOf(removed)) printer.line(`${isDryRun ? 'would remove' : 'removed'} ${id}`);
       printer.line(
-        `${countOf(kept.length, 'backup')} kept, ${bytesText(bytes)} ${isDryRun ? 'would be freed' : 'freed'}`,
+        `${countOf(kept.length, 'backup')} kept, ${bytesText(bytes)} ${isDryRun ? 'would be deleted' : 'deleted'}`,
       );
     }
     return CommandExit.done;
   },
 };
 
-async function take({ api: find, given }: Call, session: Session) {
+async function take(call: Call, session: Session) {
+  const { api: find, given } = call;
+  const scope = scopeOf(call);
   const { store, key, patience, reporter } = session;
   const first = await find();
   const others = given.text('survivors')?.split(',') ?? [];
@@ -162,6 +168,7 @@ async function take({ api: find, given }: Call, session: Session) {
       began,
       source,
       cluster,
+      scope,
       store,
       writer,
       key,
@@ -172,22 +179,18 @@ async function take({ api: find, given }: Call, session: Session) {
       await removeWritten(session, id, writer);
       throw error;
     });
-    if (taken.missing.length === 0)
+    if (taken.missing.length === 0 && scope === null)
       await asked.source
-        .noteWhole(began)
+        .noteComplete(began)
         .catch((error: Error) =>
-          reporter.note(`the backup is whole, but the cluster's metric does not have it: ${error.message}`),
+          reporter.note(`the backup is complete, but the cluster's metric does not have it: ${error.message}`),
         );
     return taken;
   } finally {
     clearInterval(keeping);
-    await Promise.all(apis.map((api) => endCuts(api, id)));
+    await source.release();
   }
 }
-
-/** The nodes end them anyway after `backup.idle.seconds`. */
-const endCuts = (api: Api, id: string): Promise<unknown> =>
-  api.answer(pathOf('backups', id), { method: 'DELETE', milliseconds: cleanupMilliseconds }).catch(() => {});
 
 /** Removes what a failed backup has written, as far as that is quick. `warren backup prune` removes the rest. */
 async function removeWritten({ reopen }: Session, id: string, writer: PieceWriter): Promise<void> {

@@ -4,10 +4,13 @@ import type { Wish } from '../../backup/choice.ts';
 import { findBackup, readContents } from '../../backup/manifest.ts';
 import { Damage } from '../../backup/pieces.ts';
 import { restore as run } from '../../backup/restore.ts';
+import { isVhost, rowsIn, rowsOf } from '../../backup/scopes.ts';
 import { CommandExit } from '../../base/exit-codes.ts';
-import { whyPaused, withRivalsPaused } from '../../migration/definitions.ts';
+import type { BridgeRow, MetadataRow } from '../../base/saved-metadata.ts';
+import { whyPaused } from '../../migration/definitions.ts';
 import { pathOf } from '../api.ts';
 import { askFirst, httpTarget } from '../backup/http-site.ts';
+import { scopeOf } from '../backup/scope-flags.ts';
 import { inSession } from '../backup/session.ts';
 import type { Call, Programs } from '../command.ts';
 import { CommandError, usageError } from '../errors.ts';
@@ -17,14 +20,15 @@ import { readAgeLimit } from './topics.ts';
 export const restore: Programs = {
   '': async (call) => {
     const { printer, given, isJson } = call;
-    const wish = wishOf(call);
+    const asked = wishOf(call);
     const age = given.text('max-age');
     const maxAge = age === undefined ? null : readAgeLimit(age);
     const done = await inSession(
       call,
       'stopped: the same command continues the restore',
       async ({ store, key, patience, reporter }) => {
-        const manifest = await findBackup(store, given.text('backup'));
+        const manifest = await findBackup(store, given.text('backup'), asked);
+        const wish: Wish | null = asked ?? manifest.scope ?? null;
         const contents = await readContents(store, key, manifest).catch((error: unknown) => {
           throw error instanceof Damage
             ? new CommandError(
@@ -32,34 +36,32 @@ export const restore: Programs = {
               )
             : error;
         });
-        for (const one of contents.missing) reporter.note(`the backup was not whole: ${one}`);
-        const definitions = withRivalsPaused(contents.definitions) as typeof contents.definitions;
+        for (const one of contents.missing) reporter.note(`the backup was incomplete: ${one}`);
         const api = await call.api();
         await askFirst(api, patience, pathOf('whoami'));
         const restored = await run({
-          id: contents.id,
           cluster: manifest.cluster.id,
           isForced: given.has('force'),
           store,
           key,
-          contents: { ...contents, definitions },
+          contents: { ...contents, metadata: contents.metadata.map(withRivalPaused) },
           target: httpTarget(api, patience),
           wish,
           maxAge,
           reporter,
           now: Date.now,
         });
-        const paused = (contents.definitions.parameters ?? []).flatMap((one) => whyPaused(one) ?? []);
-        for (const why of wish === null ? paused : []) reporter.note(why);
-        return { ...restored, manifest };
+        const bridges = rowsOf(wish === null ? contents.metadata : rowsIn(contents.metadata, wish), 'bridge');
+        for (const why of bridges.flatMap((row) => pauseReason(row) ?? [])) reporter.note(why);
+        return { ...restored, manifest, wish };
       },
     );
-    const { manifest, streams, queues, messages, isRepeated } = done;
+    const { manifest, wish, streams, queues, messages, isRepeated } = done;
     const from = `backup ${manifest.id}`;
     if (isJson) printer.json({ backup: manifest.id, streams, queues, messages, repeated: isRepeated });
     else if (isRepeated)
       printer.line(
-        `${wish!.kind} '${wish!.as}' was restored from ${from} before, and got nothing again. For another copy use --as, or delete it first`,
+        `${wish!.topic === undefined ? 'queue' : 'topic'} '${wish!.as ?? wish!.topic ?? wish!.queue}' was restored from ${from} before, and got nothing again. For another copy use --as, or delete it first`,
       );
     else
       printer.line(
@@ -69,14 +71,22 @@ export const restore: Programs = {
   },
 };
 
-function wishOf({ given, vhost }: Call): Wish | null {
-  const [topic, queue, as] = [given.text('topic'), given.text('queue'), given.text('as')];
-  if (topic !== undefined && queue !== undefined) throw usageError('--topic and --queue: give one of them');
-  const name = topic ?? queue;
-  if (name === '' || as === '') throw usageError('a name is empty: is a variable unset?');
-  if (as?.startsWith('amq.')) throw usageError(`--as ${as}: names that begin with amq. are the broker's own`);
-  if (name !== undefined) return { kind: topic === undefined ? 'queue' : 'topic', vhost, name, as: as ?? name };
-  if (as !== undefined || given.has('vhost'))
-    throw usageError(`--${as === undefined ? 'vhost' : 'as'} needs --topic or --queue`);
-  return null;
+function wishOf(call: Call): Wish | null {
+  const [scope, as] = [scopeOf(call), call.given.text('as')];
+  if (as === undefined) return scope;
+  if (as === '') throw usageError('a name is empty: is a variable unset?');
+  if (as.startsWith('amq.')) throw usageError(`--as ${as}: names that begin with amq. are the broker's own`);
+  if (scope === null || isVhost(scope)) throw usageError('--as needs --topic or --queue');
+  return { ...scope, as };
 }
+
+/** Returns why a bridge must not start in the new cluster, or null. A shovel that ends after some messages continues if the backup has its count. */
+function pauseReason({ definition, positions, ...bridge }: BridgeRow): string | null {
+  const counted = positions?.position === undefined ? {} : { 'src-delete-after': 'never' };
+  return definition && whyPaused({ ...bridge, value: { ...definition, ...counted } });
+}
+
+const withRivalPaused = (row: MetadataRow): MetadataRow =>
+  row.kind === 'bridge' && pauseReason(row) !== null
+    ? { ...row, definition: { ...row.definition, paused: true } }
+    : row;

@@ -10,18 +10,21 @@ const reporter = { progress() {}, moved() {}, note() {} };
 /** Has the records [first, 100) of one stream, but not those of `lost`. Each block is the node's name. */
 function survivor(name: string, [term, index]: number[], first: number, [lostFrom, lostEnd] = [0, 0]) {
   const source = {
-    cut: async () => ({ node: 1, cut: name, time: 0 }),
+    cut: async () => ({ shards: [], streams: [{ node: 1, cut: name, group }] }),
     page: async (_: unknown, page: number) =>
       page > 0 ? Buffer.alloc(0) : noteFrame({ kind: 'stream', stream: { uid, first, next: 100 } as StreamOutline }),
-    catalog: async () => ({ queues: [{ uid, group }] }),
-    async records(_: number, from: number, end: number) {
+    async records(_part: unknown, _uid: number, from: number, end: number) {
       const isLost = from >= lostFrom && from < lostEnd;
       const next = Math.min(end, isLost ? lostEnd : from < lostFrom ? lostFrom : end);
       return { blocks: isLost ? [] : [Buffer.from(name)], next, isLost };
     },
   };
   const rescued_logs = [0, group].map((one) => ({ group: one, term, index }));
-  return { name, source, cluster: { cluster_id: 'c', rescued_logs, damaged: [] } } as unknown as Survivor;
+  return {
+    name,
+    source,
+    cluster: { cluster_id: 'c', rescued_logs, damaged: [], groups: [group] },
+  } as unknown as Survivor;
 }
 
 test.each([
@@ -30,11 +33,10 @@ test.each([
 ])('records come from the latest log, beside one of %s', async (_, end, expected) => {
   const all = [survivor('older', end, 20, [30, 40]), survivor('latest', [2, 9], 0, [10, 50])];
   const { source } = joinSurvivors(all, reporter);
-  await source.cut({ group, subject: 'streams' });
-  await source.catalog();
+  const [part] = (await source.cut(null)).streams;
   const reads: string[] = [];
   for (let from = 0; from < 100;) {
-    const { blocks, next } = (await source.records(uid, from, 100))!;
+    const { blocks, next } = await source.records(part!, uid, from, 100);
     reads.push(`${from} ${blocks[0] ?? 'lost'}`);
     from = next;
   }

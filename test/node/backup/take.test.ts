@@ -1,11 +1,11 @@
-// One backup of one stream, while compaction or a prune runs beside it.
+// One backup of one stream, while its cut ends or a prune runs beside it.
 
 import { expect, test } from 'vitest';
 import { noteFrame } from '../../../cluster/backup/frames.ts';
 import { BlockWriter } from '../../../cluster/index.ts';
 import { listBackups, newBackupId, readContents } from '../../../node/backup/manifest.ts';
 import { PieceWriter } from '../../../node/backup/pieces.ts';
-import type { Source } from '../../../node/backup/site.ts';
+import { CutEnded, type Source } from '../../../node/backup/site.ts';
 import { openFolder } from '../../../node/backup/stores/folder.ts';
 import type { ObjectStore } from '../../../node/backup/stores/store.ts';
 import { type BackupJob, takeBackup } from '../../../node/backup/take.ts';
@@ -16,48 +16,81 @@ const [group, uid] = [5, 9];
 const reporter = { progress() {}, moved() {}, note() {} };
 const newStore = () => openFolder(newFolder(), new AbortController().signal);
 
-/** A stream of one record. With `isCompacted` every cut after the first has it rewritten, and its reader has moved on. */
-function sourceOf(isCompacted = false): Source {
-  let cuts = 0;
-  const ends = { uid, first: 0, next: 1, lastTime: 1, last: null, isRestoring: false };
-  const notesOf = (isLater: boolean) => [
-    noteFrame({
-      kind: 'stream',
-      stream: { ...ends, cleanParts: isLater ? [[0, 1, 7]] : [], originalsFirst: +isLater },
-    }),
-    noteFrame({ kind: 'readers', state: { kind: 'places', rows: [['shovel.copy', +isLater]] } }),
-  ];
-  const row = { uid, group, vhost: '/', name: 'log', topic: 'log', auto_delete: false, arguments: {} };
+const part = { node: 1, cut: 'cut', group };
+
+/** A stream of two records, which are read one by one. */
+function sourceOf(): Source {
+  const stream = {
+    uid,
+    first: 0,
+    next: 2,
+    lastTime: 1,
+    last: null,
+    isRestoring: false,
+    cleanParts: [],
+    originalsFirst: 0,
+  };
+  const row = {
+    kind: 'queue',
+    uid,
+    group,
+    vhost: '/',
+    name: 'log',
+    topic: 'log',
+    autoDelete: false,
+    arguments: {},
+  } as const;
   return {
-    cut: async ({ subject }) => (subject === 'streams' ? { node: 1, cut: `${cuts++}`, time: 0 } : null),
-    page: async ({ cut }, page) => Buffer.concat(page > 0 ? [] : notesOf(isCompacted && cut !== '0')),
-    async records() {
-      const blocks = new BlockWriter(0);
+    cut: async () => ({ time: 0, metadata: part, shards: [], streams: [part] }),
+    metadata: async () => [row],
+    page: async (_, page) => (page > 0 ? Buffer.alloc(0) : noteFrame({ kind: 'stream', stream })),
+    async records(_part, _uid, from) {
+      const blocks = new BlockWriter(from);
       const message = { payload: Buffer.alloc(4), flags: 0, keyStart: 0, propertiesStart: 2, bodyStart: 4, bodyEnd: 4 };
       blocks.add({ ...message, before: [] }, 1);
       blocks.endBlock();
-      return { blocks: blocks.take(), next: 1, isLost: false };
+      return { blocks: blocks.take(), next: from + 1, isLost: false };
     },
-    pulls: async () => [],
-    catalog: async () => ({ vhosts: [], queues: [row], own_queues: [], shovel_starts: [], access_keys: [] }),
-    definitions: async () => ({}),
+    release: async () => {},
   };
 }
 
 function backUp(store: ObjectStore, began: number, more: Partial<BackupJob> = {}) {
   const [id, { key = null }] = [newBackupId(began), more];
-  const cluster = { cluster_id: 'c', rescued_logs: null, groups: [{ group, streams: true }] } as never;
+  const cluster = { cluster_id: 'c', rescued_logs: null, groups: [group] } as never;
   const writer = new PieceWriter(store, key, id, () => {});
-  const job = { id, began, source: sourceOf(), cluster, store, writer, key, isFull: false, reporter, now: Date.now };
+  const job = {
+    id,
+    began,
+    source: sourceOf(),
+    cluster,
+    scope: null,
+    store,
+    writer,
+    key,
+    isFull: false,
+    reporter,
+    now: Date.now,
+  };
   return takeBackup({ ...job, ...more });
 }
 
-test('readers keep the places of the first cut when compaction makes a second one count', async () => {
-  const store = newStore();
-  const { manifest } = await backUp(store, 1_000, { source: sourceOf(true) });
+test('a backup starts over if its cut ends, and keeps the records that it has copied', async () => {
+  const [store, source, reads] = [newStore(), sourceOf(), [] as number[]];
+  const records: Source['records'] = async (one, stream, from, end) => {
+    if (reads.push(from) === 2) throw new CutEnded('the node has restarted');
+    return source.records(one, stream, from, end);
+  };
+  const { manifest } = await backUp(store, 1_000, { source: { ...source, records } });
+  expect(reads).toEqual([0, 1, 1]);
   expect((await readContents(store, null, manifest)).streams).toMatchObject([
-    { records: [{ clean: '0-1-7' }], readers: [{ rows: [['shovel.copy', 0]] }] },
+    { records: [{ first: 0 }, { first: 1 }] },
   ]);
+});
+
+test('a backup gives up if each of its cuts ends', async () => {
+  const records = () => Promise.reject(new CutEnded('the node has restarted'));
+  await expect(backUp(newStore(), 1_000, { source: { ...sourceOf(), records } })).rejects.toThrow('has restarted');
 });
 
 test.each([

@@ -13,7 +13,7 @@ import { ask, askLeader, askOnce, type Request, sleep } from './requests.ts';
 const holdMillisecondsMax = 2_000;
 
 /** -1: the body is damaged. */
-function numberOf({
+export function numberOf({
   payload,
   bodyStart,
   bodyEnd,
@@ -113,7 +113,7 @@ export class OriginalQueue implements Original {
   }
 }
 
-const inSession =
+export const inSession =
   <T>(run: (session: BrokerSession, reply: Reply<T>) => void): Request<T> =>
   (_, broker) =>
     new Promise((done) => {

@@ -1,72 +1,111 @@
-// The cluster as one backup reads it, in place of `node/doors/http/backup/backup-routes.ts`. The command is slow at times, so that logs and streams
-// change after their cuts. A cut may end only for a reason that the manual names.
+// Takes a backup of the simulated cluster, in place of `node/doors/http/backup/backup-routes.ts`. The command is slow at times, so that logs and
+// streams change after the cut. A cut may end only for a reason that the manual names.
 //
-// State owned: for each cut, the replica that it was made of.
+// State owned: for each cut, the replicas that it was made of.
 
-import { BackupError, defaultLimits, isStream, metadataGroup, type QueueRecord } from '../../../cluster/index.ts';
-import { declarationOf } from '../../../node/backup/choice.ts';
-import type { Source } from '../../../node/backup/site.ts';
-import type { BackupSource } from '../../../node/http-answers/index.ts';
+import { BackupError, defaultLimits, type GroupCut, metadataGroup } from '../../../cluster/index.ts';
+import { type Manifest, newBackupId } from '../../../node/backup/manifest.ts';
+import { PieceWriter } from '../../../node/backup/pieces.ts';
+import { CutEnded, type Reporter, type Source } from '../../../node/backup/site.ts';
+import type { ObjectStore } from '../../../node/backup/stores/store.ts';
+import { takeBackup } from '../../../node/backup/take.ts';
+import type { MetadataRow } from '../../../node/base/saved-metadata.ts';
+import { metadataRows } from '../../../node/doors/http/backup/save-metadata.ts';
 import type { ClientWorld } from '../actor.ts';
 import type { WorkloadContext } from '../workload.ts';
-import { askPatiently, fail, Interruption, type Request, sleep } from './requests.ts';
+import { askOnce, askPatiently, fail, type Request, sleep } from './requests.ts';
 
-export const describeCluster = (context: WorkloadContext): Promise<BackupSource> =>
-  askPatiently(context, ({ clusterId, metadata }) => ({
-    cluster_id: clusterId,
-    cluster_name: 'simulated',
-    encrypted: false,
-    restoring: false,
-    rescued_logs: null,
-    damaged: [],
-    groups: [...metadata.placements()]
-      .filter(([group, { state }]) => group !== metadataGroup && state !== 'new')
-      .map(([group]) => ({ group, streams: isStream(metadata, group) })),
-  }));
+const keepMilliseconds = 6_000;
 
-/** The catalog has only `records`, and without their limits, so that a copy stays as it was restored. */
-export function createSource(context: WorkloadContext, backup: string, records: readonly QueueRecord[]): Source {
+export const silent: Reporter = { progress() {}, moved() {}, note() {} };
+
+/** `edit`: changes the metadata that the backup gets. */
+export async function backUp(
+  context: WorkloadContext,
+  store: ObjectStore,
+  edit = (rows: MetadataRow[]) => rows,
+): Promise<Manifest> {
+  const now = () => context.world.clock.wall();
+  const began = now();
+  const id = newBackupId(began).replace(/\w+$/, context.random.bytes(4).toString('hex'));
+  let isRunning = true;
+  const keep = () => void askOnce(context, ({ backups }) => backups.keep(id, isRunning));
+  context.repeat(() => (isRunning ? keepMilliseconds : null), keep);
+  try {
+    const source = createSource(context, id, edit);
+    const cluster_id = await askPatiently(context, ({ clusterId }) => clusterId);
+    const cluster = {
+      cluster_id,
+      cluster_name: '',
+      encrypted: false,
+      restoring: false,
+      rescued_logs: null,
+      damaged: [],
+      groups: [],
+    };
+    const writer = new PieceWriter(store, null, id, () => {});
+    const job = {
+      id,
+      began,
+      source,
+      cluster,
+      scope: null,
+      store,
+      writer,
+      key: null,
+      isFull: false,
+      reporter: silent,
+      now,
+    };
+    const { manifest, missing } = await takeBackup(job);
+    return missing.length === 0 ? manifest : fail(`backup ${id} is incomplete: ${missing.join('; ')}`);
+  } finally {
+    isRunning = false;
+    keep();
+  }
+}
+
+function createSource(context: WorkloadContext, backup: string, edit: (rows: MetadataRow[]) => MetadataRow[]): Source {
   const { world } = context;
-  const queues = records.map(({ uid, shard, vhost, name, arguments: terms }) => ({
-    uid,
-    group: shard,
-    vhost,
-    name,
-    auto_delete: false,
-    arguments: {},
-    ...('x-queue-type' in terms && { topic: name, arguments: { 'x-queue-type': 'stream' } }),
-  }));
-  const mayHaveEnded = new Map<string, (problem: string) => boolean>();
+  const mayHaveEnded = new Map<string, (part: GroupCut, problem: string) => boolean>();
   const ask = async <T>(request: Request<T>) => {
     await sleep(context, context.between(0, context.oneIn(20) ? 1_000 : 20));
     return askPatiently(context, request);
   };
+  const read = <T>(part: GroupCut, request: Request<T>) =>
+    ask(request).catch((error: unknown) => {
+      if (!(error instanceof BackupError) || error.code !== 'ended') throw error;
+      if (mayHaveEnded.get(part.cut)!(part, error.message)) throw new CutEnded(error.message);
+      return fail(`a backup fails, though node ${part.node} has kept its replica: ${error.message}`);
+    });
   return {
-    cut: (request) =>
-      ask(async ({ backups }) => {
-        const watched = new Map(world.nodesToTry().map((node) => [node, watch(world, node, request.group)]));
-        const cut = await backups.cut({ ...request, backup });
-        if (cut !== null) mayHaveEnded.set(cut.cut, watched.get(cut.node) ?? watch(world, cut.node, request.group));
+    cut: (scope) =>
+      ask(async ({ backups, metadata, node: coordinator }) => {
+        const groups = [metadataGroup, ...Array.from(metadata.placements(), ([group]) => group)];
+        const watched = new Map(
+          world.nodesToTry().flatMap((node) => groups.map((group) => [`${node} ${group}`, watch(world, node, group)])),
+        );
+        const cut = await backups.cut(backup, scope);
+        mayHaveEnded.set(cut.metadata.cut, ({ node, group }, problem) =>
+          [`${node} ${group}`, `${coordinator} ${metadataGroup}`].some((key) => watched.get(key)?.(problem) ?? true),
+        );
         return cut;
       }),
-    page: (cut, page) =>
-      ask(({ backups }) => backups.page(cut, page)).catch((error: unknown) => {
-        if (!(error instanceof BackupError) || error.code !== 'ended') throw error;
-        if (mayHaveEnded.get(cut.cut)!(error.message)) throw new Interruption(error.message);
-        return fail(`a backup fails, though node ${cut.node} has kept its replica: ${error.message}`);
-      }),
-    records: (stream, from, end) => ask(({ backups }) => backups.records(stream, from, end)),
-    pulls: async () => [],
-    async catalog() {
-      // All cuts exist now, and no message of them is read yet.
+    async metadata(part, vhost = undefined) {
+      const rows = await read(part, async ({ backups }) => [
+        ...metadataRows(await backups.metadata(part), vhost ?? null, null),
+      ]);
+      // No message is read yet.
       await sleep(context, context.between(0, context.oneIn(2) ? 6_000 : 20));
-      return { vhosts: [], queues, own_queues: [], shovel_starts: [], access_keys: [] };
+      return edit(JSON.parse(JSON.stringify(rows)));
     },
-    definitions: async () => ({ queues: queues.map((row) => declarationOf({ ...row, messages: [] })) }),
+    page: (part, page) => read(part, ({ backups }) => backups.page(part, page)),
+    records: (part, stream, from, end) => read(part, ({ backups }) => backups.records(part, stream, from, end)),
+    release: async () => void (await askOnce(context, ({ backups }) => backups.keep(backup, false).then(() => null))),
   };
 }
 
-/** Returns a test whether a cut that this node makes now has a reason to end with this problem. */
+/** Returns a test whether a copy that this node makes now has a reason to end with this problem. */
 function watch(world: ClientWorld, node: number, group: number): (problem: string) => boolean {
   const replica = world.replicaAt(node, group);
   const installations = replica?.installations;

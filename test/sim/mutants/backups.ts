@@ -8,14 +8,6 @@ const take = 'node/backup/take.ts';
 
 const rows: readonly Row[] = [
   {
-    name: 'offsets-are-read-after-the-cut',
-    mistake: 'a backup reads the offsets of groups after it has cut the streams',
-    file: take,
-    find: 'const offsets = await readOffsets(source, cluster); const { shards, streamCuts, moments } = await cutAll(job);',
-    replace:
-      'const { shards, streamCuts, moments } = await cutAll(job); const offsets = await readOffsets(source, cluster);',
-  },
-  {
     name: 'manifest-comes-before-its-objects',
     mistake: 'a backup writes its manifest before its last object',
     file: take,
@@ -40,9 +32,9 @@ const rows: readonly Row[] = [
   {
     name: 'cut-releases-the-log-early',
     mistake: 'the log keeps the messages of a cut only until the machine is copied',
-    file: 'cluster/backup/cuts.ts',
-    find: 'cut.keptTo = copy.index;',
-    replace: 'cut.keptTo = 0;',
+    file: 'cluster/backup/copies.ts',
+    find: 'copy.keptTo = index;',
+    replace: '',
   },
   {
     name: 'restored-message-is-taken-twice',
@@ -60,11 +52,64 @@ const rows: readonly Row[] = [
   },
 ];
 
-export const backupMutants: readonly Mutant[] = rows.map((row) => ({
-  ...row,
-  pitfall: 'backups',
-  simulation: 'cluster',
-  nodes: 3,
-  workloads: ['backing-up'],
-  seedsMax: 600,
-}));
+/** These need messages that move between shards, or the restore of everything. */
+const rowsOfAll: readonly Row[] = [
+  {
+    name: 'leaders-commit-during-the-cut',
+    mistake: 'each group is copied at the last index that its leader had when it was asked',
+    file: 'cluster/backup/instant.ts',
+    find: 'setLimits(replicas, indexes); const led',
+    replace: 'const led',
+    also: [
+      {
+        file: 'cluster/backup/instant.ts',
+        find: 'raise(state.indexes, indexes); return null;',
+        replace: 'return indexes;',
+      },
+    ],
+  },
+  {
+    name: 'arrived-dead-letter-is-saved-twice',
+    mistake: 'a backup saves the rows of an outbox that their target has taken',
+    file: 'cluster/machine/shard/contents.ts',
+    find: '!hasArrived(target, row.row)',
+    replace: 'true',
+  },
+  {
+    name: 'outbox-is-not-saved',
+    mistake: 'a backup leaves out the rows of an outbox that their target lacks',
+    file: 'cluster/machine/shard/contents.ts',
+    find: '!hasArrived(target, row.row)',
+    replace: 'false',
+  },
+  {
+    name: 'vhost-gets-a-new-account',
+    mistake: 'a full restore gives a virtual host the next uid',
+    file: 'cluster/machine/metadata/restores.ts',
+    find: 'topology.insertVhost(command.name, command.uid);',
+    replace: '',
+  },
+  {
+    name: 'restored-queue-stays-held',
+    mistake: 'a restore never ends the hold of a queue',
+    file: 'cluster/machine/metadata/restores.ts',
+    find: 'command.isEnd ? undefined : command',
+    replace: 'command',
+  },
+];
+
+const hunted =
+  (workload: string) =>
+  (row: Row): Mutant => ({
+    ...row,
+    pitfall: 'backups',
+    simulation: 'cluster',
+    nodes: 3,
+    workloads: [workload],
+    seedsMax: 1_500,
+  });
+
+export const backupMutants: readonly Mutant[] = [
+  ...rows.map(hunted('backing-up')),
+  ...rowsOfAll.map(hunted('restoring-all')),
+];

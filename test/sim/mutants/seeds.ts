@@ -247,7 +247,6 @@ export const seeds: Readonly<Record<string, number>> = {
   'search-misses-a-freed-group': 30,
   'hand-over-ignores-expiry': 42,
   'drain-does-not-await-its-search': 30,
-  'offsets-are-read-after-the-cut': 51,
   'manifest-comes-before-its-objects': 51,
   'backup-keeps-a-replaced-part': 175,
   'cut-releases-the-log-early': 67,

@@ -254,6 +254,13 @@ export class BridgeStore {
     );
   }
 
+  /** Stores the definition of a backup, which was checked when it was first stored. Its user must exist. */
+  async restore(by: Author, bridge: BridgeName, definition: BridgeDefinition): Promise<void> {
+    const { access, parameters } = this.#admin.metadata;
+    const present = parameters.parameter(bridge.vhost, bridge.component, bridge.name);
+    await this.#write(by, bridge, { definition, userUid: access.user(definition.user)!.uid }, 'define', present);
+  }
+
   /** Keeps the user and the secrets, and undoes no change or deletion of the same moment. */
   async control(by: Author, bridge: BridgeName, verb: Control): Promise<void> {
     const present = this.get(by.principal, bridge);

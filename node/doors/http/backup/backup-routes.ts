@@ -2,37 +2,24 @@
 //
 // State owned: the name of the backup that the audit log has last.
 
-import {
-  isRestoreRunning,
-  isStream,
-  type MetadataView,
-  metadataGroup,
-  type QueueRecord,
-} from '../../../../cluster/index.ts';
+import { type GroupCut, isRestoreRunning, metadataGroup } from '../../../../cluster/index.ts';
 import type { Author } from '../../../access/changes.ts';
-import { bytesHeader } from '../../../base/backup-parameters.ts';
-import { collect } from '../../../base/turns.ts';
-import { asBrokerErrors, holdOf } from '../../../broker/admin/restoring.ts';
-import { keepsGroups } from '../../../broker/names.ts';
-import { withTrueLife } from '../../../broker/topology/true-life.ts';
-import { BackupCatalog, BackupCut, BackupPulls, BackupSource } from '../../../http-answers/index.ts';
+import { asBrokerErrors } from '../../../broker/admin/restoring.ts';
+import { BackupCut, BackupSource } from '../../../http-answers/index.ts';
 import * as f from '../../http-kit/fields.ts';
-import { described, Rows } from '../../http-kit/lists.ts';
 import { done, ok, type Route, route, whenDone } from '../../http-kit/routes.ts';
 import type { Context } from '../api/context.ts';
-import { queueDefinition } from '../api/objects.ts';
-import { ownQueues, readPulls, shovelStarts } from './bridge-rows.ts';
-import { marked } from './marked.ts';
+import { saveBridge } from './bridge-rows.ts';
+import { answersBytes, bytes, jsonLines, marked } from './marked.ts';
+import { metadataRows } from './save-metadata.ts';
 
-const binary = 'application/octet-stream';
 const names = { backup: 'names the backup; the command chooses it' };
-const sized = { [bytesHeader]: 'the length of the body' };
 const backupName = f.matching(/^[\w-]{1,64}$/, 'must be up to 64 letters, digits and dashes');
-const cutBody = f.exactObject({
-  group: f.wholeNumber(1),
-  subject: f.oneOf('messages', 'offsets', 'streams'),
-  stream: f.optional(f.about(f.wholeNumber(1), 'the uid of the only stream')),
-});
+const onlyVhost = f.optional(f.about(f.shortText, 'only this virtual host'));
+const cutBody = f.exactObject({ vhost: onlyVhost, topic: f.optional(f.shortText), queue: f.optional(f.shortText) });
+const part = { cut: f.shortText, group: f.digits(15), node: f.digits(9) };
+
+const partOf = ({ cut, group, node }: GroupCut): GroupCut => ({ cut, group, node });
 
 export function backupRoutes(context: Context): Route[] {
   const { admin, turns } = context;
@@ -62,7 +49,7 @@ export function backupRoutes(context: Context): Route[] {
         const { rescuedLogs } = admin.backups;
         const groups = [...metadata.placements()]
           .filter(([group, { state }]) => group !== metadataGroup && state !== 'new')
-          .map(([group]) => ({ group, streams: isStream(metadata, group) }));
+          .map(([group]) => group);
         return ok({
           cluster_id: clusterId,
           cluster_name: clusterName,
@@ -86,47 +73,58 @@ export function backupRoutes(context: Context): Route[] {
     route(
       'POST',
       'backups/:backup/cuts',
+      { about: 'keeps a copy of all Raft groups at one instant', names, body: cutBody, answers: { 200: BackupCut } },
+      async (request, { backup }) => {
+        const { vhost, ...within } = await request.body();
+        const scope = vhost === undefined ? null : { vhost, ...within };
+        return ok(await asBrokerErrors(admin.backups.cut(audited(request, backup), scope)));
+      },
+    ),
+    route(
+      'GET',
+      'backups/:backup/metadata',
       {
-        about: 'keeps what a Raft group holds now; 204: the group is gone',
+        about: 'the metadata of a cut with all secrets, as lines of JSON',
         names,
-        body: cutBody,
-        answers: { 200: BackupCut, 204: null },
+        query: { ...part, vhost: onlyVhost },
+        ...answersBytes,
       },
       async (request, { backup }) => {
-        const cut = await asBrokerErrors(
-          admin.backups.cut({ ...(await request.body()), backup: audited(request, backup) }),
+        audited(request, backup);
+        const { vhost = null } = request.query;
+        const saved = await asBrokerErrors(admin.backups.metadata(partOf(request.query)));
+        return bytes(
+          await jsonLines(
+            metadataRows(saved, vhost, (parameter) => saveBridge(context, saved, parameter)),
+            turns,
+          ),
         );
-        return cut === null ? done : ok(cut);
       },
     ),
     route(
       'GET',
       'backups/:backup/pages',
       {
-        about: 'the next page of a cut, or the last one again; an empty one is the end',
+        about: 'the next page of a group in a cut, or the last one again; an empty one is the end',
         names,
-        query: { node: f.digits(9), cut: f.shortText, page: f.digits(12) },
-        answers: { 200: null },
-        otherType: binary,
-        answerHeaders: sized,
+        query: { ...part, page: f.digits(12) },
+        ...answersBytes,
       },
       async (request, { backup }) => {
         audited(request, backup);
-        const body = await asBrokerErrors(admin.backups.page(request.query, request.query.page));
-        return bytes(body);
+        return bytes(await asBrokerErrors(admin.backups.page(partOf(request.query), request.query.page)));
       },
     ),
     route(
       'GET',
       'backups/:backup/records',
       {
-        about: 'some records of a stream, as they are stored; 204: the stream was deleted',
+        about: 'some records of a stream in a cut, as they are stored',
         names,
-        query: { stream: f.about(f.digits(10), 'its uid'), from: f.digits(15), end: f.digits(15) },
-        answers: { 200: null, 204: null },
-        otherType: binary,
+        query: { ...part, stream: f.about(f.digits(10), 'its uid'), from: f.digits(15), end: f.digits(15) },
+        ...answersBytes,
         answerHeaders: {
-          ...sized,
+          ...answersBytes.answerHeaders,
           'warren-next': 'where the next request begins',
           'warren-lost': 'no node has the records up to there',
         },
@@ -134,58 +132,12 @@ export function backupRoutes(context: Context): Route[] {
       async (request, { backup }) => {
         audited(request, backup);
         const { stream, from, end } = request.query;
-        const read = await asBrokerErrors(admin.backups.records(stream, from, end));
-        if (read === null) return done;
+        const read = await asBrokerErrors(admin.backups.records(partOf(request.query), stream, from, end));
         return bytes(Buffer.concat(read.blocks), {
           'warren-next': `${read.next}`,
           ...(read.isLost && { 'warren-lost': 'true' }),
         });
       },
     ),
-    route(
-      'GET',
-      'backups/:backup/pulls',
-      {
-        about: 'the bridges from other brokers, with their queues and places there',
-        names,
-        answers: { 200: BackupPulls },
-      },
-      async (request, { backup }) => {
-        audited(request, backup);
-        await asBrokerErrors(admin.backups.catchUp());
-        return ok({ pulls: await readPulls(context) });
-      },
-    ),
-    route(
-      'GET',
-      'backups/:backup/catalog',
-      { about: 'the names behind the uids of cuts, and the access keys', names, answers: { 200: BackupCatalog } },
-      async (request, { backup }) => {
-        audited(request, backup);
-        await asBrokerErrors(admin.backups.catchUp());
-        const queues = await collect(metadata.queues(), (queue) => queue.home === null && !keepsGroups(queue), turns);
-        const describe = (queue: QueueRecord) => catalogRow(metadata, queue);
-        return ok({
-          vhosts: Array.from(metadata.vhostRecords(), ({ uid, name }) => ({ uid, name })),
-          queues: new Rows(() => described(queues, { nameOf: () => null, describe }, null, turns)),
-          own_queues: ownQueues(context),
-          shovel_starts: shovelStarts(context),
-          access_keys: [...metadata.access.users()].flatMap(({ name, accessKeys }) =>
-            accessKeys.map((key) => ({ user: name, ...key })),
-          ),
-        });
-      },
-    ),
   ].map(marked);
-}
-
-const bytes = (body: Buffer, headers = {}) =>
-  ({ status: 200, body, headers: { 'content-type': binary, [bytesHeader]: `${body.length}`, ...headers } }) as const;
-
-function catalogRow(metadata: MetadataView, queue: QueueRecord) {
-  const { uid, vhost, shard } = queue;
-  const { name, auto_delete, arguments: declared } = queueDefinition(withTrueLife(metadata, queue));
-  const topic = isStream(metadata, shard) && { topic: metadata.topics.partitionOf(uid)?.topic ?? name };
-  const held = holdOf(metadata, queue) !== null && { restoring: true };
-  return { uid, group: shard, vhost, name, auto_delete, arguments: declared, ...topic, ...held };
 }

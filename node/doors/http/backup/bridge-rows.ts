@@ -1,98 +1,79 @@
-// What bridges have beside their definitions, which an import chooses anew: own queues, here and at other brokers, and the places of shovels in
-// streams. No state.
+// Saves and restores pushes, shovels and upstreams: their definitions as they are stored, and the counters of shovels. No state.
 
+import type { JsonObject, MetadataView, ParameterRecord } from '../../../../cluster/index.ts';
 import type { Author } from '../../../access/changes.ts';
-import { upstreamComponent } from '../../../base/bridge-components.ts';
-import { fieldsOf, ownerOf, ownQueueIn } from '../../../bridges/sealed.ts';
+import { shovelComponent, upstreamComponent } from '../../../base/bridge-components.ts';
+import type { BridgeRow } from '../../../base/saved-metadata.ts';
+import { ownerOf } from '../../../bridges/sealed.ts';
 import { besideCursor, locateCursor, startedName } from '../../../bridges/shovels/cursor.ts';
-import { ownBinding } from '../../../bridges/shovels/declarations.ts';
-import { consumerOf } from '../../../bridges/shovels/definition.ts';
+import { type ShovelTerms, type StoredShovel, shovelTerms } from '../../../bridges/shovels/definition.ts';
 import { shovelFeed } from '../../../bridges/shovels/feed.ts';
-import { readsStream, sourceOf } from '../../../bridges/shovels/remote-source.ts';
-import { offsetBefore } from '../../../bridges/shovels/span.ts';
-import { asBrokerErrors } from '../../../broker/admin/restoring.ts';
-import type { BackupCatalog, OwnQueues, Pull } from '../../../http-answers/index.ts';
+import { sourceOf } from '../../../bridges/shovels/remote-source.ts';
+import type { BridgeDefinition } from '../api/bridge-kind.ts';
 import type { Context } from '../api/context.ts';
 
-type Parameter = ReturnType<Context['bridges']['all']>[number];
+/** No stream has this uid, so the shovel takes each stream of its source's name for a later one. */
+const deletedStream = 0xffff_ffff;
 
-export function ownQueues(context: Context): OwnQueues {
-  const { metadata } = context.admin;
-  return context.bridges.all().flatMap((parameter) => {
-    const name = ownQueueIn(fieldsOf(parameter) ?? {});
-    if (typeof name !== 'string') return [];
-    const shovel = context.bridges.shovelTerms(parameter);
-    const [vhost, binding] = [shovel?.source.vhost ?? parameter.vhost!, shovel && ownBinding(shovel)];
-    const ready = metadata.queue(vhost, name) !== undefined && (binding === null || metadata.isBound(binding));
-    return { bridge: JSON.stringify([parameter.vhost, parameter.component, parameter.name]), vhost, name, ready };
-  });
+const termsOf = (component: string, definition: object): ShovelTerms | null =>
+  component === shovelComponent ? shovelTerms(definition as StoredShovel) : null;
+
+const localSource = (metadata: MetadataView, terms: ShovelTerms | null) =>
+  terms?.from === null ? metadata.queue(terms.source.vhost, terms.source.name) : undefined;
+
+/** Locates the counters that a shovel needs in order to continue, by their roles. */
+function cursorsOf(metadata: MetadataView, parameter: ParameterRecord, terms: ShovelTerms | null, clusterId: string) {
+  const cursors: Record<string, { readonly name: string; readonly shard: number }> = {};
+  if (terms === null) return cursors;
+  const add = (role: string, besideRole: string, beside: string, source: unknown, group?: number) => {
+    const { name, shard } = locateCursor(metadata, parameter, source, group);
+    cursors[role] = { name, shard };
+    cursors[besideRole] = { name: besideCursor(name, beside), shard };
+  };
+  const { serial } = terms.definition;
+  const queue = localSource(metadata, terms);
+  if (queue !== undefined) add('position', 'end', serial, queue.uid, queue.shard);
+  if (terms.from === null) return cursors;
+  const feed = shovelFeed(parameter, terms, clusterId);
+  add('remoteOffset', 'started', startedName, sourceOf(parameter, terms, feed, true));
+  if (terms.limit !== 'never') add('position', 'end', serial, sourceOf(parameter, terms, feed, false));
+  return cursors;
 }
 
-/** Where shovels begin that have no place in their stream yet. A later import would take the end that the stream has then. */
-export function shovelStarts(context: Context): BackupCatalog['shovel_starts'] {
-  return context.bridges.all().flatMap((parameter) => {
-    const shovel = context.bridges.shovelTerms(parameter);
-    const stream =
-      shovel?.from === null ? context.admin.metadata.queue(shovel.source.vhost, shovel.source.name) : undefined;
-    if (stream === undefined) return [];
-    const { 'stream-uid': meant = stream.uid, 'stream-next': end } = shovel!.definition;
-    const offset = meant !== stream.uid ? 0 : end === undefined ? null : offsetBefore(shovel!.offset, end);
-    return typeof offset === 'number'
-      ? { stream: stream.uid, reader: consumerOf(parameter, stream.vhost), offset }
-      : [];
-  });
-}
-
-/** Null: the bridge is not a shovel from another broker. `isCertain` false: the source may be a queue, and then the cursor stays 0. */
-function cursorOf({ admin, bridges }: Context, parameter: Parameter, clusterId: string) {
-  const terms = bridges.shovelTerms(parameter);
-  if (!terms?.from) return null;
-  const source = sourceOf(parameter, terms, shovelFeed(parameter, terms, clusterId), true);
-  const cursor = locateCursor(admin.metadata, parameter, source);
+/** `metadata`: at the instant of the backup. */
+export function saveBridge({ admin, bridges }: Context, metadata: MetadataView, parameter: ParameterRecord): BridgeRow {
+  const { component, name } = parameter;
+  const row = { kind: 'bridge', vhost: parameter.vhost!, component, name } as const;
+  const opened = bridges.open(parameter);
+  // A later user of the same name must not inherit the bridge.
+  if (opened === null || metadata.access.user(opened.definition.user)?.uid !== opened.userUid)
+    return { ...row, definition: null };
+  const { clusterId } = admin.status();
+  const terms = termsOf(component, opened.definition);
+  // The queues at the other broker are named after the cluster that has declared them.
+  const owner = (terms?.from || component === upstreamComponent) && {
+    'queue-owner': ownerOf(opened.definition, clusterId),
+  };
   return {
-    ...cursor,
-    start: { ...cursor, name: besideCursor(cursor.name, startedName) },
-    isCertain: readsStream(terms),
+    ...row,
+    definition: { ...opened.definition, ...owner } as JsonObject,
+    sourceUid: localSource(metadata, terms)?.uid,
+    cursors: cursorsOf(metadata, parameter, terms, clusterId),
   };
 }
 
-export function readPulls(context: Context): Promise<Pull[]> {
-  const { admin, bridges } = context;
-  const { clusterId } = admin.status();
-  const read = async (parameter: Parameter) => {
-    const { vhost, component, name } = parameter;
-    const owner = ownerOf(bridges.open(parameter)!.definition, clusterId);
-    const cursor = cursorOf(context, parameter, clusterId);
-    const isLost = cursor !== null && admin.backups.rescuedLogs?.has(cursor.shard) === false;
-    const position = isLost ? null : cursor === null ? 0 : await admin.restoring.moveCursor(cursor, 0, 0);
-    // Until its first record, a shovel with the offset `next` continues from the time of its first run.
-    const started = cursor !== null && position === 0 ? await admin.restoring.moveCursor(cursor.start, 0, 0) : 0;
-    const isOfStream = cursor !== null && (cursor.isCertain || Boolean(position) || started > 0);
-    const place = isOfStream ? { group: cursor.shard, position } : { group: null, position: 0 };
-    return { vhost: vhost!, component, name, owner, ...place, ...(started > 0 && { started }) };
-  };
-  const isPull = (one: Parameter) =>
-    one.component === upstreamComponent ? bridges.open(one) !== null : Boolean(bridges.shovelTerms(one)?.from);
-  return Promise.all(bridges.all().filter(isPull).map(read));
-}
-
-/** Leaves a bridge alone that is missing, or is not paused: that one may have a queue of its own there. */
-export async function continuePull(
-  context: Context,
-  by: Author,
-  { owner, position, started, ...bridge }: Omit<Pull, 'group'>,
-): Promise<void> {
-  const { admin, bridges } = context;
-  await asBrokerErrors(admin.backups.catchUp());
-  const definition = bridges.open(bridges.find(bridge))?.definition;
-  if (definition?.paused !== true) return;
-  const { clusterId } = admin.status();
-  if (ownerOf(definition, clusterId) !== owner) await bridges.amend(by, bridge, { 'queue-owner': owner });
-  const parameter = bridges.find(bridge);
-  const cursor = parameter && cursorOf(context, parameter, clusterId);
-  if (!cursor || !(cursor.isCertain || position || started)) return;
-  admin.changes.note(by, { event: 'restore', vhost: bridge.vhost, object: bridge.name, result: 'ok' });
-  if (started !== undefined) await admin.restoring.moveCursor(cursor.start, 0, started);
-  const present = await admin.restoring.moveCursor(cursor, 0, position ?? 0);
-  if (present > 0) await admin.restoring.moveCursor(cursor, present, position ?? 0);
+/** Sets the counters first, because the bridge can start at once. Returns why the bridge is left out, or null. */
+export async function restoreBridge({ admin, bridges }: Context, by: Author, row: BridgeRow): Promise<string | null> {
+  const { metadata, restoring } = admin;
+  const { vhost, component, name, definition: saved, positions = {} } = row;
+  if (saved === null) return 'its user was deleted, or another cluster secret had sealed it';
+  if (metadata.access.user(`${saved.user}`) === undefined) return `there is no user '${saved.user}'`;
+  const source = localSource(metadata, termsOf(component, saved));
+  const streamUid = saved['stream-uid'] === row.sourceUid ? source?.uid : undefined;
+  const definition = { ...saved, ...(Boolean(saved['stream-uid']) && { 'stream-uid': streamUid ?? deletedStream }) };
+  const parameter = { vhost, component, name, value: null };
+  const cursors = cursorsOf(metadata, parameter, termsOf(component, definition), admin.status().clusterId);
+  for (const [role, cursor] of Object.entries(cursors)) await restoring.setCursor(cursor, positions[role] ?? 0);
+  await bridges.restore(by, { vhost, component, name }, definition as unknown as BridgeDefinition);
+  return null;
 }

@@ -2,16 +2,16 @@
 //
 // State owned: the number of bytes that bodies of running requests take; the series that the audit log has last.
 
-import { isStream, retentionOf, streamBounds } from '../../../../cluster/index.ts';
-import { type KeySealer, keyCommand } from '../../../access/access-keys.ts';
+import { type ExchangeRecord, retentionOf, streamBounds } from '../../../../cluster/index.ts';
+import type { KeySealer } from '../../../access/access-keys.ts';
 import type { Author } from '../../../access/changes.ts';
 import { lastRestoreParameter } from '../../../base/backup-parameters.ts';
-import { shovelComponent, upstreamComponent } from '../../../base/bridge-components.ts';
 import { BrokerError } from '../../../base/errors.ts';
-import { asBrokerErrors, holdOf, type RestoreName } from '../../../broker/admin/restoring.ts';
+import type { MetadataBatch } from '../../../base/saved-metadata.ts';
+import { asBrokerErrors, type RestoreName } from '../../../broker/admin/restoring.ts';
+import { parseJson } from '../../../broker/topology/redrive-policy.ts';
 import {
-  RestoreBridges,
-  RestoredKey,
+  RestoreNotes,
   RestorePosition,
   RestoreSite,
   RestoreState,
@@ -20,11 +20,14 @@ import {
 import { BodyMemory } from '../../http-kit/body.ts';
 import * as f from '../../http-kit/fields.ts';
 import { done, ok, type Route, route, whenDone } from '../../http-kit/routes.ts';
+import { badRequest, isObject } from '../../http-kit/values.ts';
 import type { Context } from '../api/context.ts';
 import { readChanges } from '../api/topic-definitions.ts';
-import { continuePull, ownQueues } from './bridge-rows.ts';
-import { marked } from './marked.ts';
+import { restoreBridge } from './bridge-rows.ts';
+import { answersBytes, bytes, jsonLines, marked } from './marked.ts';
+import { type MetadataTarget, restoreMetadata } from './restore-metadata.ts';
 import { runIn, runRoutes } from './run-routes.ts';
+import { metadataRows } from './save-metadata.ts';
 
 /** A request has some MiB of messages, and then one of any size. */
 const slackBytes = 16 * 1024 * 1024;
@@ -36,6 +39,7 @@ const target = {
   queue: f.optional(f.about(f.shortText, 'a queue or stream; without it: the delayed messages of exchanges')),
   series: f.about(f.digits(15), 'tells one queue or stream of one backup from all others'),
 };
+const onlyVhost = f.optional(f.about(f.shortText, 'only this virtual host'));
 const offsetsBody = f.exactObject({
   vhost: f.shortText,
   group: f.text,
@@ -43,24 +47,17 @@ const offsetsBody = f.exactObject({
   offsets: f.list(f.exactObject({ stream: f.shortText, offset: f.wholeNumber(), note: f.text }), 1, 1_024, 'offsets'),
 });
 const groupBody = f.exactObject({ vhost: f.shortText, group: f.text });
-const pullBody = f.exactObject({
-  vhost: f.shortText,
-  component: f.oneOf(shovelComponent, upstreamComponent),
-  name: f.shortText,
-  owner: f.shortText,
-  position: f.nullish(f.wholeNumber(), null),
-  started: f.optional(f.wholeNumber()),
-});
 const ageBody = f.exactObject({
   vhost: f.shortText,
   stream: f.about(f.shortText, 'any stream of the topic'),
   milliseconds: f.about(f.wholeNumber(-1), '-1: for ever'),
 });
-const keyBody = f.exactObject({ user: f.shortText, id: f.shortText, sealed: f.shortText });
 
 /** Exchanges keep delayed messages apart from all queues, and only the figures of shards count those. */
-async function findDelaying({ admin: { metadata }, statistics }: Context): Promise<string | null> {
-  if (![...metadata.exchanges()].some(({ type }) => type === 'x-delayed-message')) return null;
+async function findDelaying({ admin: { metadata }, statistics }: Context, vhost?: string): Promise<string | null> {
+  const delays = (exchange: ExchangeRecord) =>
+    exchange.type === 'x-delayed-message' && exchange.vhost === (vhost ?? exchange.vhost);
+  if (![...metadata.exchanges()].some(delays)) return null;
   const { groups, hasAllShards } = await statistics.figures();
   if (!hasAllShards) throw new BrokerError('unavailable', 'a shard has no leader at the moment');
   return [...groups.values()].some(({ delayed = 0 }) => delayed > 0) ? 'an exchange that delays' : null;
@@ -72,21 +69,20 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
   const bytesMax = Math.max(messageBytesMax, streamBounds.bodyBytesMax) + slackBytes;
   const memory = new BodyMemory(bytesMax);
   const noted = new Set<string>();
-  const audit = (by: Author, { vhost, queue, series }: RestoreName) => {
+  const audit = (by: Author, { vhost, queue, series }: Partial<RestoreName>) => {
     const key = JSON.stringify([by.principal.user, vhost, queue, series]);
     if (noted.has(key)) return;
     if (noted.add(key).size > notedMax) noted.delete(noted.values().next().value!);
-    admin.changes.note(by, { event: 'restore', vhost, ...(queue !== undefined && { object: queue }), result: 'ok' });
+    admin.changes.note(by, {
+      event: 'restore',
+      ...(vhost !== undefined && { vhost }),
+      ...(queue !== undefined && { object: queue }),
+      result: 'ok',
+    });
   };
-  const rivalOf = async ({ vhost, queue: name = '', series }: RestoreName, state: RestoreState['state']) => {
-    const queue = metadata.queue(vhost, name);
-    if (queue === undefined) return null;
-    if (isStream(metadata, queue.shard))
-      return state !== 'restoring' && state !== 'open' && (await admin.streamStatus(queue))?.isRestoring === true
-        ? ''
-        : null;
-    const hold = holdOf(metadata, queue);
-    return hold === null || hold.series === series ? null : hold.backup;
+  const isClaimed = async (uid: number | null) => {
+    const stream = metadata.queueByUid(uid ?? 0);
+    return stream !== undefined && (await admin.streamStatus(stream))?.isRestoring === true;
   };
   return [
     ...runRoutes(context),
@@ -94,33 +90,52 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       'GET',
       'restore',
       {
-        about: 'whether the cluster is empty, as a whole [restore](backup.md#restore) needs it',
+        about: 'whether the cluster is empty, as a full [restore](backup.md#restore) needs it',
+        query: { vhost: onlyVhost },
         answers: { 200: RestoreSite },
       },
-      async () => {
-        const use = await restoring.findUse();
-        use.occupied ??= await findDelaying(context);
+      async ({ query: { vhost } }) => {
+        const use = await restoring.findUse(vhost);
+        use.occupied ??= await findDelaying(context, vhost);
         const last = metadata.parameters.parameter(null, '', lastRestoreParameter)?.value;
         return ok({ cluster_id: admin.status().clusterId, restored: typeof last === 'string' ? last : null, ...use });
       },
     ),
     route(
       'GET',
-      'restore/bridges',
-      { about: 'the queues that shovels and pushes have for themselves', answers: { 200: RestoreBridges } },
-      () => ok({ own_queues: ownQueues(context) }),
+      'restore/metadata',
+      {
+        about: 'the metadata that this cluster has, without users and bridges, as lines of JSON',
+        query: { vhost: onlyVhost },
+        ...answersBytes,
+      },
+      async ({ query: { vhost = null } }) => {
+        await restoring.begin();
+        const rows = metadataRows(metadata, vhost, null).filter(({ kind }) => kind !== 'user');
+        return bytes(await jsonLines(rows, context.turns));
+      },
     ),
     route(
       'POST',
-      'restore/pulls',
+      'restore/metadata',
       {
-        about: 'gives a paused bridge from another broker the queue and the place that it had there',
-        body: pullBody,
-        answers: whenDone,
+        about: 'adds metadata of a backup',
+        content: { 'application/octet-stream': null },
+        answers: { 200: RestoreNotes },
       },
       async (request) => {
-        await continuePull(context, request, await request.body());
-        return done;
+        const body = await request.bytes(memory, slackBytes);
+        memory.free(body.length);
+        const batch: MetadataBatch = Object(parseJson(body.toString()));
+        if (!Array.isArray(batch.rows) || !batch.rows.every(isObject))
+          throw badRequest('the body is no metadata of a backup');
+        audit(request, { series: 0 });
+        const target: MetadataTarget = {
+          ...{ metadata, restoring, sealer },
+          audit: (command) => admin.changes.add(request, command),
+          restoreBridge: (row) => restoreBridge(context, request, row),
+        };
+        return ok({ notes: await restoreMetadata(target, batch) });
       },
     ),
     route(
@@ -135,16 +150,14 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       async (request) => {
         const step = await request.body();
         if (step.kind !== 'look') audit(request, request.query);
-        const { state, position, held, stream } = await restoring.step(request.query, step);
+        const { stream, ...state } = await restoring.step(request.query, step);
         const age = stream === null ? undefined : metadata.topics.retention(stream)?.age;
         return ok({
-          state,
-          position,
-          held,
+          ...state,
           stream: stream !== null,
           run: runIn(metadata)?.began ?? null,
-          rival: await rivalOf(request.query, state),
-          has_readers: stream !== null && state === 'free' && (await admin.readerSums([stream])).size > 0,
+          rival: state.rival ?? (!['restoring', 'open'].includes(state.state) && (await isClaimed(stream)) ? '' : null),
+          has_readers: stream !== null && state.position === 0 && (await admin.readerSums([stream])).size > 0,
           max_age: age !== undefined && Number.isFinite(age) ? age : null,
         });
       },
@@ -234,21 +247,6 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
           true,
         );
         return done;
-      },
-    ),
-    route(
-      'POST',
-      'restore/access-keys',
-      { about: 'gives a user an access key of a backup', body: keyBody, answers: { 200: RestoredKey } },
-      async (request) => {
-        const { user, ...sealed } = await request.body();
-        const record = metadata.access.user(user);
-        if (record === undefined) throw new BrokerError('not-found', `no user '${user}'`);
-        await admin.change(
-          request,
-          keyCommand(record, { kind: 'add', ...sealer.renew(sealed) }, metadata.machineVersion),
-        );
-        return ok({ usable: sealer.stateOf(sealed) !== 'lost' });
       },
     ),
   ].map(marked);

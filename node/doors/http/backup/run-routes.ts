@@ -1,8 +1,7 @@
-// The routes by which a cluster remembers a whole restore until that has ended. Of commands that begin at once, all get the run of the first. No state.
+// The routes by which a cluster remembers a full restore until that has ended. Of commands that begin at once, all get the run of the first. No state.
 
 import { isRestoreRunning, type MetadataView, runningRestoreParameter } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
-import { asBrokerErrors } from '../../../broker/admin/restoring.ts';
 import { RestoreRun, type RunningRestore } from '../../../http-answers/index.ts';
 import * as f from '../../http-kit/fields.ts';
 import { done, ok, type Route, route, whenDone } from '../../http-kit/routes.ts';
@@ -12,7 +11,7 @@ const place = { vhost: null, component: '', name: runningRestoreParameter };
 const runBody = f.exactObject({
   backup: f.shortText,
   began: f.wholeNumber(),
-  hasDefinitions: f.boolean,
+  isAlone: f.boolean,
   queuesDone: f.nullish(f.wholeNumber(0), 0),
 });
 
@@ -29,22 +28,21 @@ export const runIn = (metadata: MetadataView): RunningRestore | null =>
 export function runRoutes({ admin }: Context): Route[] {
   const { metadata } = admin;
   const read = async () => {
-    admin.restoring.checkVersion();
-    await asBrokerErrors(admin.backups.catchUp());
+    await admin.restoring.begin();
     return runIn(metadata);
   };
   return [
     route(
       'GET',
       'restore/run',
-      { about: 'the whole restore that has not ended', answers: { 200: RestoreRun } },
+      { about: 'the full restore that has not ended', answers: { 200: RestoreRun } },
       async () => ok({ running: await read() }),
     ),
     route(
       'PUT',
       'restore/run',
       {
-        about: 'begins a whole restore unless one runs, or notes how far the running one has come',
+        about: 'begins a full restore unless one runs, or notes how far the running one has come',
         body: runBody,
         answers: { 200: RestoreRun },
       },
@@ -52,14 +50,14 @@ export function runRoutes({ admin }: Context): Route[] {
         const value = await request.body();
         const running = await read();
         const isFurther = running?.began === value.began && value.queuesDone >= (running.queuesDone ?? 0);
-        if (value.hasDefinitions ? isFurther : running === null)
+        if (value.isAlone ? isFurther : running === null)
           await admin
             .change(request, { kind: 'setParameter', ...place, value, isChecked: true, expects: storedIn(metadata) })
             .catch(ignoreRival);
         return ok({ running: await read() });
       },
     ),
-    route('DELETE', 'restore/run', { about: 'ends a whole restore', answers: whenDone }, async (request) => {
+    route('DELETE', 'restore/run', { about: 'ends a full restore', answers: whenDone }, async (request) => {
       await admin.change(request, { kind: 'clearParameter', ...place }).catch(ignoreRival);
       return done;
     }),

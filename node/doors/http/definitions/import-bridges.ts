@@ -25,7 +25,7 @@ import type { TenantChange, TenantPlan } from './import-tenants.ts';
 type PlannedBridge = Item<BridgeDefinition> & BridgeName & { readonly needsUser: boolean };
 
 export class BridgePlan {
-  /** About stored bridges that do not fit the cluster, invalid filters, and users that were chosen. */
+  /** About stored bridges that do not fit the cluster, and users that were chosen. */
   readonly #warnings: string[];
   readonly #context: Context;
   readonly #tenants: TenantPlan;
@@ -82,8 +82,8 @@ export class BridgePlan {
     return null;
   }
 
-  /** Throws if the binding is an SNS subscription with an invalid filter. A restore keeps such a subscription, with a warning. */
-  checkSubscription({ vhost, what, wanted }: Item<Binding>, isOfRestore: boolean): void {
+  /** Throws if the binding is an SNS subscription with an invalid filter. */
+  checkSubscription({ vhost, what, wanted }: Item<Binding>): void {
     const notes = notesIn({ ...wanted, vhost });
     if (notes === null) return;
     try {
@@ -93,9 +93,7 @@ export class BridgePlan {
       filterOf(attributesIn(attributes));
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
-      const problem = `${what}.arguments.${snsArgument}.${error.detail}`;
-      if (!isOfRestore) throw new Unsupported(problem);
-      this.#warnings.push(`check the filter of the subscription of '${wanted.destination.name}': ${problem}`);
+      throw new Unsupported(`${what}.arguments.${snsArgument}.${error.detail}`);
     }
   }
 

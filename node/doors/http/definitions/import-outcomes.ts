@@ -34,8 +34,6 @@ interface PlannedStreams extends Planned {
   /** The arguments in the section `queues`, where an export has the stream's limits. */
   argumentsOf(vhost: string, stream: string): Arguments | undefined;
   policiesAfter(vhost: string): PolicyFinder;
-  /** True if a restore sends the file, and the stream is empty or being filled. */
-  isToBeRestored(stream: QueueRecord): Promise<boolean>;
 }
 
 /** A topic that gets settings or partitions, or whose policies may change. */
@@ -97,9 +95,6 @@ export async function outcomeProblems(metadata: MetadataView, plan: PlannedStrea
       const after = limitsBy(merged, changed(terms), stream.arguments);
       const setting = stricterSetting(after, before, meant);
       if (setting === undefined) continue;
-      // A restore binds a partition before its records come, and warns of those that are too old.
-      const joins = topic.joining.some(({ item }) => item.wanted.destination.name === stream.name);
-      if (joins && (await plan.isToBeRestored(stream))) continue;
       const advice = isForeign
         ? `In the file it is no partition of topic '${name}': unbind it first`
         : `That is by a policy, or a setting or default of topic '${name}', that the file lacks: add it to the file, or change it first`;

@@ -12,7 +12,6 @@ import {
   type PolicyFinder,
   partitionName,
   predeclaredExchanges,
-  type QueueRecord,
   type RoutingType,
   retentionOf,
   routingTypeOf,
@@ -137,7 +136,6 @@ export class ImportPlan {
   /** True if the check stopped early, because there were too many problems. */
   #isCut = false;
   readonly #context: Context;
-  #isOfRestore = false;
   readonly #metadata: MetadataView;
   readonly #tenants: TenantPlan;
   readonly #topics: TopicPlan;
@@ -173,10 +171,8 @@ export class ImportPlan {
     sources: readonly Source[],
     vhost: string | null,
     author: Principal,
-    isOfRestore = false,
   ): Promise<ImportPlan> {
     const plan = new ImportPlan(context, vhost, author);
-    plan.#isOfRestore = isOfRestore;
     const readers: Record<string, Reader> = {};
     for (const kind of Object.keys(TenantPlan.readers))
       readers[kind] = (item, what) => plan.#tenants.read(kind, item, what);
@@ -190,7 +186,7 @@ export class ImportPlan {
     for (const [kind, reader] of Object.entries(readers))
       for (const { prefix, document } of sources) {
         const section = document.get(kind);
-        plan.#tenants.exporter = isOfRestore ? 'Warren' : exporterOf(document);
+        plan.#tenants.exporter = exporterOf(document);
         if (section !== undefined) await plan.#readEach(`${prefix}${kind}`, section, new FieldNames(kind), reader);
       }
     for (const warning of plan.#tenants.warnings) plan.warnings.push(warning);
@@ -238,14 +234,6 @@ export class ImportPlan {
   /** True if no item is wrong. Some may be unsupported. */
   get isValid(): boolean {
     return this.#wrong.length === 0;
-  }
-
-  async isToBeRestored(stream: QueueRecord): Promise<boolean> {
-    if (!this.#isOfRestore) return false;
-    const { admin } = this.#context;
-    await admin.whenUpToDate(stream);
-    const status = await admin.streamStatus(stream);
-    return status?.isRestoring === true || status?.next === 0;
   }
 
   #checkSections({ prefix, document }: Source, known: readonly string[]): void {
@@ -495,7 +483,7 @@ export class ImportPlan {
     const routingType = routingTypeOf(from.type, from.arguments);
     throwIfAny(invalidBinding(wanted, routingType, this.#context.options));
     this.#checkSelector(vhost, wanted, routingType);
-    this.bridges.checkSubscription(binding, this.#isOfRestore);
+    this.bridges.checkSubscription(binding);
     if (isPartition) {
       this.#topics.checkJoining(vhost, source, destination.name);
       this.#assembled.add(keyOf(vhost, source));

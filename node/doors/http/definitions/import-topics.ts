@@ -7,8 +7,10 @@ import {
   type Arguments,
   type MetadataView,
   partitionName,
+  retentionOf,
   settingsIn,
   type TopicSettings,
+  type TopicState,
   topicBounds,
 } from '../../../../cluster/index.ts';
 import type { Turns } from '../../../base/turns.ts';
@@ -95,7 +97,7 @@ export class TopicPlan {
     }
   }
 
-  /** A backup must restore also if its topics have settings that this cluster would reject. Those settings have no effect, so they are left out. */
+  /** An export of an earlier release must import also if its topics have settings that this cluster would reject. Those settings have no effect, so they are left out. */
   #withoutUnmet(settings: TopicSettings, leaveOut?: (problem: string) => void): TopicSettings {
     const isMet = ([name, value]: [string, string]) => {
       const problem = unmetPromise(this.#metadata, name, value);
@@ -246,7 +248,9 @@ export class TopicPlan {
     // The section `bindings` says which existing partitions are bound.
     const declaration = { kind: 'declare', ...wanted, settings: isThere ? {} : settings, keepsUnbound: true } as const;
     this.declarations.push({ vhost, what, wanted: declaration });
-    if (isThere) this.#configure(vhost, what, name, settings, false);
+    if (!isThere) return;
+    const declared = item.arguments === undefined ? {} : readDeclared(item.arguments, what);
+    this.#configure(vhost, what, name, { ...longerLimits(existing, wanted, declared), ...settings }, false);
   }
 
   #readAssembled(vhost: string, streams: unknown, what: string, name: string, settings: TopicSettings): void {
@@ -290,6 +294,16 @@ export class TopicPlan {
       wanted: { kind: 'configure', name, changes, replacesAll, ...(isPlain === undefined ? {} : { isPlain }) },
     });
   }
+}
+
+/** A topic that a producer has created has Kafka's defaults. Returns the settings that keep records for as long as the topic of the file does. */
+function longerLimits(existing: TopicState, { settings = {}, defaults }: NewTopic, declared: Arguments): TopicSettings {
+  const wanted = retentionOf({ settings, defaults: defaults ?? null }, declared);
+  const present = retentionOf(existing, existing.partitions[0]!.stream.arguments);
+  const isDefault = existing.defaults !== null && !Object.hasOwn(existing.settings, 'retention.ms');
+  return isDefault && present.age < wanted.age
+    ? { 'retention.ms': Number.isFinite(wanted.age) ? `${wanted.age}` : '-1' }
+    : {};
 }
 
 const readDeclared = (given: unknown, what: string): Arguments =>

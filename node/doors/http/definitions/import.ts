@@ -44,18 +44,12 @@ interface Step {
 
 export async function importDefinitions(
   context: Context,
-  request: ApiRequest<{ readonly skip?: 'unsupported' | undefined; readonly spare?: boolean }>,
+  request: ApiRequest<{ readonly skip?: 'unsupported' | undefined }>,
   document: Document,
   vhost: string | null,
 ): Promise<Imported> {
   const skips = request.query.skip !== undefined;
-  const plan = await ImportPlan.read(
-    context,
-    [{ prefix: '', document }],
-    vhost,
-    request.principal,
-    request.query.spare,
-  );
+  const plan = await ImportPlan.read(context, [{ prefix: '', document }], vhost, request.principal);
   const refusal = plan.refusal(skips);
   if (refusal !== null) {
     const hint = !skips && plan.isValid ? '; ?skip=unsupported takes the rest, without what is listed here' : '';

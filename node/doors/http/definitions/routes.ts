@@ -8,13 +8,12 @@ import type { Context } from '../api/context.ts';
 import { secretsQuery } from '../api/policy-routes.ts';
 import { exportDefinitions } from './definitions.ts';
 import { importDefinitions } from './import.ts';
-import { withoutUsedStreams } from './used-streams.ts';
 
 const exportQuery = {
   ...secretsQuery,
   whole: f.about(
     f.queryFlag,
-    "for a backup: also exchanges that are not durable, and MQTT's queues with the expiry that they have now",
+    "also exchanges that are not durable, and MQTT's queues with the expiry that they have now",
   ),
 };
 
@@ -24,9 +23,6 @@ const importing = (about: string) => ({
   content: { 'application/json': Definitions },
   answers: { 200: Imported },
 });
-
-const ofAll = importing('imports definitions, as JSON or as the file of a form');
-const spare = f.about(f.queryFlag, 'for a restore: streams that have had records, and their topics, stay as they are');
 
 export function definitionRoutes(context: Context): Route[] {
   const { product, version } = context.options;
@@ -63,11 +59,9 @@ export function definitionRoutes(context: Context): Route[] {
       },
       async (request, { vhost }) => exported(request, context.admin.vhost(vhost)),
     ),
-    route('POST', 'definitions', { ...ofAll, query: { ...ofAll.query, spare } }, async (request) => {
-      const given = await request.document();
-      const document = request.query.spare ? await withoutUsedStreams(context, given) : given;
-      return ok(await importDefinitions(context, request, document, null));
-    }),
+    route('POST', 'definitions', importing('imports definitions, as JSON or as the file of a form'), async (request) =>
+      ok(await importDefinitions(context, request, await request.document(), null)),
+    ),
     route(
       'POST',
       'definitions/:vhost',

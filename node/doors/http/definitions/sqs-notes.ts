@@ -78,10 +78,13 @@ export class NotesImport {
   }
 
   declaration(vhost: string, { accounts, ...wanted }: QueueDeclaration & WithAccounts): QueueDeclaration {
-    const text = wanted.arguments[notesArgument];
-    if (accounts === undefined || typeof text !== 'string') return wanted;
-    const notes = this.#renumber({ vhost, name: wanted.name }, text, accounts);
-    return { ...wanted, arguments: { ...wanted.arguments, [notesArgument]: notes } };
+    if (accounts === undefined) return wanted;
+    return { ...wanted, arguments: this.arguments({ vhost, name: wanted.name }, wanted.arguments, accounts) };
+  }
+
+  arguments(queue: QueueName, table: Arguments, accounts: Required<WithAccounts>['accounts']): Arguments {
+    const text = table[notesArgument];
+    return typeof text === 'string' ? { ...table, [notesArgument]: this.#renumber(queue, text, accounts) } : table;
   }
 
   /** For any command. Null: it is left out. */

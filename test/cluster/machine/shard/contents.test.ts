@@ -12,7 +12,7 @@ it('the leases of several consumers come in the order of their publishes, and ar
   script.send(nodeOrigin(1), consumers);
   for (let entries = 0; entries < 20; entries++) script.publish(7, 1_000);
   expect(script.machine.queueStatus(7)).toMatchObject({ ready: 5_000, unsettled: 15_000 });
-  const [queue] = script.machine.contents().queues;
+  const [queue] = script.machine.contents({ committed: [], hasArrived: () => false }).queues;
   expect([...queue!.preparation]).toHaveLength(3);
   const listed = Array.from(queue!.messages, ({ index, ordinal, wasOut }) => `${index}.${ordinal} ${wasOut}`);
   const published = Array.from({ length: 20_000 }, (_, n) => `${3 + Math.floor(n / 1_000)}.${n % 1_000} ${n < 15_000}`);

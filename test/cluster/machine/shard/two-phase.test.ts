@@ -160,7 +160,7 @@ describe('a home shard', () => {
     send(decide);
     fence();
     expect([isAborted(), state().rows]).toEqual([false, 2]);
-    expect([...machine.contents().travelling].length).toBe(6);
+    expect([...machine.contents({ committed: [], hasArrived: () => false }).travelling].length).toBe(6);
     lead(outcome('informed'));
     expect(state()).toMatchObject({ ready: 1, held: 0, rows: 6, prepared: 0 });
   });

@@ -1,0 +1,127 @@
+// Checks that a restore would neither mix with other messages nor get other settings than those of its backup. No state.
+
+import type { MetadataRow } from '../base/saved-metadata.ts';
+import type { RunningRestore } from '../http-answers/index.ts';
+import { type Choice, emptyQueue, type Wish } from './choice.ts';
+import { findDifferent, findMisnumbered } from './differences.ts';
+import type { MessageRun, SavedQueue } from './manifest.ts';
+import type { StreamsJob } from './restore-streams.ts';
+import { isVhost, rowsOf } from './scopes.ts';
+import { BackupProblem, describe, describeQueue, givingUp, inParallel, otherRun } from './site.ts';
+import { look, nameOf, runIsOver, seriesOf, stepsAtOnce } from './targets.ts';
+
+export interface CheckedJob extends StreamsJob {
+  /** The id of the cluster that the backup is of. */
+  readonly cluster: string;
+}
+
+export const countOf = (messages: readonly MessageRun[]): number => messages.reduce((sum, { count }) => sum + count, 0);
+
+export const rivalRestore = (saved: SavedQueue, backup: string) =>
+  new BackupProblem(
+    `another restore into ${describeQueue(saved)} has not ended: --backup ${backup || 'with its id'} continues it, unless that was a full restore. To start over, delete it`,
+  );
+
+export const fullRestoreRuns = () =>
+  new BackupProblem(
+    `a full restore into this cluster has not ended, and would bring the messages again: run its command again first. To give it up, ${givingUp}`,
+  );
+
+const notEmpty = (occupied: string) =>
+  new BackupProblem(
+    `${occupied} has messages, or is being restored, and a full restore needs a cluster without any: restore into a new cluster, or a part with --vhost, --topic or --queue`,
+  );
+
+/** A full restore and that of a part each set a mark, and then look for the other's. So at least one of them gives way. */
+export async function checkAlone({ target, run }: CheckedJob): Promise<void> {
+  const { occupied } = await target.describe();
+  if (occupied === null) return;
+  const running = await target.running();
+  if (running === null || running.began !== run) throw runIsOver();
+  // The messages are those of another command of this run.
+  if (running.isAlone) return;
+  await target.endRunning();
+  throw notEmpty(occupied);
+}
+
+/** For a full restore. Returns the restore of this backup that the cluster has begun, or null. */
+export async function checkEmpty(
+  job: CheckedJob,
+  choice: Choice,
+  here: readonly MetadataRow[],
+): Promise<RunningRestore | null> {
+  const { target, id, cluster, isForced } = job;
+  const running = await target.running();
+  if (running?.backup === id) return running;
+  if (running !== null) throw new BackupProblem(otherRun(running));
+  const { occupied, consumed, restored, cluster_id: own } = await target.describe();
+  if (occupied !== null) throw notEmpty(occupied);
+  const sign = [
+    own === cluster && 'this is the cluster that the backup is of',
+    restored === id && 'this cluster has got all of this backup already',
+    consumed !== null && `${consumed} has a consumer`,
+  ].find(Boolean);
+  if (sign && !isForced)
+    throw new BackupProblem(
+      `${sign}. A full restore would bring old messages, users and passwords back: check --http, or add --force`,
+    );
+  const misnumbered = findMisnumbered(choice.early, here);
+  if (misnumbered !== null)
+    throw new BackupProblem(
+      `vhost '${misnumbered}' has an account number that means another vhost in the backup, so SQS URLs would reach the wrong queues: delete it first`,
+    );
+  checkSettings(findDifferent(choice.early, here, false), 'delete it first');
+  return null;
+}
+
+function checkSettings(different: string | null, way: string): void {
+  if (different !== null)
+    throw new BackupProblem(
+      `${different} exists with other settings than in the backup, which could drop messages: ${way}`,
+    );
+}
+
+/** For the restore of a part. True: the cluster has all of it. */
+export async function checkTargets(
+  job: CheckedJob,
+  choice: Choice,
+  wish: Wish,
+  here: readonly MetadataRow[],
+): Promise<boolean> {
+  const [{ target, id }, { streams, queues, delayed, early }] = [job, choice];
+  const kind = wish.topic === undefined ? 'queue' : 'topic';
+  const way = isVhost(wish) ? 'delete it first' : `restore under another name with --as, or delete the ${kind} first`;
+  if (!isVhost(wish) && rowsOf(here, 'vhost').length === 0)
+    throw new BackupProblem(
+      `this cluster has no vhost '${wish.vhost}': add it first, or restore all of it with --vhost alone`,
+    );
+  const filled: SavedQueue[] = [...streams, ...queues];
+  const targets = filled.length > 0 ? filled : rowsOf(early, 'queue').slice(0, 1).map(emptyQueue);
+  let [begun, complete] = [0, 0];
+  await inParallel(targets, stepsAtOnce, async (saved) => {
+    const { state, position, stream, rival, run } = await target.step(nameOf(id, saved), look);
+    if (run !== null) throw fullRestoreRuns();
+    if (rival !== null) throw rivalRestore(saved, rival);
+    const what = describe(stream ? 'stream' : 'queue', saved);
+    if (state !== 'absent' && stream !== (saved.topic !== undefined))
+      throw new BackupProblem(`${what} exists, and is of another kind: ${way}`);
+    if (state === 'taken')
+      throw new BackupProblem(
+        `${what} ${stream ? 'has had records' : 'has messages'}, and a restore needs an empty one: ${way}`,
+      );
+    if (state === 'restoring' || state === 'open') begun++;
+    if (state === 'open' || (state === 'restoring' && !stream && position === countOf(saved.messages))) complete++;
+  });
+  for (const { vhost } of delayed)
+    if ((await target.step({ vhost, series: seriesOf(id, vhost) }, look)).position > 0) begun++;
+  if (begun > 0) return complete === targets.length && !isVhost(wish);
+  const { occupied = null } =
+    isVhost(wish) && rowsOf(here, 'vhost').length > 0 ? await target.describe(wish.vhost) : {};
+  if (occupied !== null)
+    throw new BackupProblem(
+      `${occupied} has messages, and the restore of a vhost needs one without any: delete the vhost first, or restore parts with --topic or --queue`,
+    );
+  const joinsTopic = wish.queue !== undefined && rowsOf(early, 'topic').some(({ partition }) => partition !== null);
+  checkSettings(findDifferent(early, here, joinsTopic), way);
+  return false;
+}
