@@ -1,6 +1,6 @@
 // The global parameters that `warren backup` and `warren restore` set, and the headers of the answers to them.
 
-/** `{ id, time }`: the last whole backup, and when it began, in milliseconds since 1970. */
+/** `{ id, time }`: the last complete backup, and when it began, in milliseconds since 1970. */
 export const lastBackupParameter = 'last_backup';
 
 /** The id of the backup whose whole restore has ended last. */

@@ -14,7 +14,7 @@ export const backupSettings = {
     4096,
     16,
     1_000_000,
-    'views of Raft groups that a node keeps for running backups; a backup takes one or two for each group',
+    'copies of Raft groups that a node keeps for running backups; a backup takes one of each group',
   ),
 } as const satisfies Table;
 

@@ -75,8 +75,12 @@ test('after a restore each shovel gets its own messages, also those that became 
   await publish(old.amqp, 'stream', ['too early'], 'stream');
   await shovel(old, 'read', { 'src-queue': 'stream', 'dest-queue': 'read', paused: true });
   await publish(old.amqp, 'stream', numbers(0, 3), 'stream');
-  const isReady = async () => (await askApi(old.http, 'GET', 'restore/bridges')).value.own_queues;
-  await expect.poll(isReady).toMatchObject(Array(4).fill({ ready: true }));
+  const ownQueues = async ({ http }: Site) =>
+    (Object((await askApi(http, 'GET', 'bindings')).value) as { source: string; destination: string }[]).filter(
+      ({ source, destination }) => source !== '' && destination.startsWith('amq.shovel.'),
+    );
+  await expect.poll(() => ownQueues(old)).toHaveLength(4);
+  const leftover = (await ownQueues(old)).find(({ destination }) => destination.endsWith('.moved'))!.destination;
   for (const key of ['a', 'b', 'before']) await send(old, 'amq.direct', key, [key]);
   await shovel(old, 'moved', { ...paused('after', 'moved'), paused: false });
   await send(old, 'timer', '', numbers(0, 5), { 'x-delay': 10_000 });
@@ -91,7 +95,7 @@ test('after a restore each shovel gets its own messages, also those that became 
   await expectBodies(fresh, 'due', numbers(0, 5));
   await expectBodies(fresh, 'read', numbers(0, 3));
   for (const key of ['a', 'b']) await expectBodies(fresh, key, [key]);
-  await expectBodies(fresh, /they are in '(old\.shovel\.\w+\.moved)'/.exec(errors)![1]!, ['before']);
+  await expectBodies(fresh, leftover, ['before']);
 });
 
 test('after a rescue a shovel that was behind passes on each record of its stream once, and in order', async () => {

@@ -118,7 +118,7 @@ test.each([
   ['/pages', 'cut'],
   ['/cuts', { status: 200 }],
   ['/cuts', 'cut'],
-  ['/definitions', { status: 200 }],
+  ['/metadata', { status: 200 }],
 ] as const)('if a proxy answers %s with %j, there is no backup', async (route, fate) => {
   const folder = newFolder();
   const way = await wayWith((url) => (url.includes(route) ? fate : 'pass'));

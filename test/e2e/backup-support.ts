@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { openConnection } from '../../chaos/client.ts';
 import { readTopic, type Site } from '../golden/backup-scene.ts';
+import { askApi } from '../interop/migration.ts';
 import { runLine } from '../support/command-line.ts';
 
 export const numbers = (from: number, end: number) => Array.from({ length: end - from }, (_, n) => `${from + n}`);
@@ -37,4 +38,10 @@ export async function succeed(site: Pick<Site, 'http'>, line: string, environmen
   const { code, out, errors } = await warren(site, `${line} --json`, environment);
   expect(code, `${line}: ${out}${errors}`).toBe(0);
   return JSON.parse(out);
+}
+
+/** The arguments of a queue, with the expiry that its MQTT client has set last. */
+export async function argumentsInForce({ http }: Pick<Site, 'http'>, queue: string) {
+  const { queues } = Object((await askApi(http, 'GET', 'definitions?whole=true')).value);
+  return queues.find(({ name }: { name: string }) => name === queue).arguments;
 }

@@ -17,7 +17,7 @@ import { runLine } from '../support/command-line.ts';
 import { startHttpProxy } from '../support/http-proxy.ts';
 import { isLong } from '../support/rounds.ts';
 import { type AccessKeyPair, signRequest } from '../support/sign-request.ts';
-import { newFolder, numbers, publish, succeed, valuesOf, warren } from './backup-support.ts';
+import { argumentsInForce, newFolder, numbers, publish, succeed, valuesOf, warren } from './backup-support.ts';
 
 /** For a further variant of a case that CI runs. */
 const longTest = test.runIf(isLong);
@@ -116,8 +116,10 @@ test('a rescued node keeps queues and MQTT sessions that expire, and a backup ha
   await succeed(old, `backup ${folder}`);
   await succeed(fresh, `restore ${folder}`);
   for (const queue of queues) {
-    const { value } = await askApi(fresh.http, 'GET', `queues/%2F/${queue}`);
-    expect([value.arguments, `${await drain(fresh.amqp, queue)}`]).toMatchObject([{ 'x-expires': 5_000 }, 'kept']);
+    expect([await argumentsInForce(fresh, queue), `${await drain(fresh.amqp, queue)}`]).toMatchObject([
+      { 'x-expires': 5_000 },
+      'kept',
+    ]);
   }
 });
 

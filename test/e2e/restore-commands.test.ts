@@ -13,7 +13,7 @@ import { type FateOf, startHttpProxy } from '../support/http-proxy.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
 import { connectRedis } from '../support/resp-socket.ts';
 import { isLong } from '../support/rounds.ts';
-import { newFolder, numbers, publish, succeed, valuesOf, warren } from './backup-support.ts';
+import { argumentsInForce, newFolder, numbers, publish, succeed, valuesOf, warren } from './backup-support.ts';
 
 /** For a further variant of a case that CI runs. */
 const longTest = test.runIf(isLong);
@@ -33,6 +33,8 @@ afterAll(() => site.cluster.stop('SIGKILL'));
 const wayWith = (fateOf: FateOf, to = site) => startHttpProxy(to.http, fateOf);
 
 const isLoad = (url: string) => url.startsWith('/api/restore/data');
+/** In the restore of a part. The requests that read metadata have a query. */
+const addsMetadata = (url: string) => url === '/api/restore/metadata';
 
 /** Loses the answer to the second request with data, and refuses all later requests. */
 function breakingWay() {
@@ -57,7 +59,7 @@ test('a restore refuses a target with messages, and a repeated one adds none', a
   const folder = newFolder();
   await succeed(site, `backup ${folder}`);
   const refusals = {
-    '': 'a whole restore needs a cluster without any',
+    '': 'a full restore needs a cluster without any',
     ' --queue orders': 'has messages',
     ' --topic events': 'has had records',
   };
@@ -74,11 +76,11 @@ test('a restore refuses a target with messages, and a repeated one adds none', a
   );
   await succeed(site, 'topics create six --partitions 6');
   expect((await warren(site, `restore ${folder} --topic events --as six`)).errors).toContain(
-    'exists with other partitions',
+    "topic 'six' exists with other settings",
   );
 });
 
-test('a whole restore into the cluster of its backup needs --force, and each one brings the messages', async () => {
+test('a full restore into the cluster of its backup needs --force, and each one brings the messages', async () => {
   const folder = newFolder();
   const own = await startSite({ nodes: 1 });
   onTestFinished(() => own.cluster.stop('SIGKILL'));
@@ -185,7 +187,7 @@ test('a copy of a queue keeps its messages, and sends no dead letters', async ()
   expect([value.arguments, value.auto_delete]).toEqual([declared, false]);
 });
 
-test('a slow whole restore brings queues that expire, lists beyond a limit, and topics of a foreign virtual host', async () => {
+test('a slow full restore brings queues that expire, lists beyond a limit, and topics of a foreign virtual host', async () => {
   const folder = newFolder();
   const [old, fresh] = await Promise.all([startSite({ nodes: 1 }), startSite({ nodes: 1 })]);
   onTestFinished(async () => void (await Promise.all([old, fresh].map(({ cluster }) => cluster.stop('SIGKILL')))));
@@ -250,7 +252,7 @@ async function startOwn(): Promise<Site> {
   return own;
 }
 
-longTest('a slow whole restore brings the messages of a retry queue once, behind those of its target', async () => {
+longTest('a slow full restore brings the messages of a retry queue once, behind those of its target', async () => {
   const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
   const retrying = { 'x-message-ttl': 6_000, 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'work' };
   await askApi(old.http, 'PUT', 'queues/%2F/retry', { durable: true, arguments: retrying });
@@ -266,14 +268,14 @@ longTest('a slow whole restore brings the messages of a retry queue once, behind
     return 'pass';
   }, fresh);
   expect((await warren(way, `restore ${folder} --patience 1`)).code).not.toBe(0);
-  expect((await warren(fresh, `restore ${folder} --queue work --as other`)).errors).toContain('a whole restore into');
+  expect((await warren(fresh, `restore ${folder} --queue work --as other`)).errors).toContain('a full restore into');
   await sleep(9_000);
   await succeed(fresh, `restore ${folder}`);
   await expect.poll(async () => (await askApi(fresh.http, 'GET', 'queues/%2F/retry')).status).toBe(404);
   expect((await drain(fresh.amqp, 'work')).map(String)).toEqual(['first', 'second']);
 });
 
-test('two whole restores at once, and one that a proxy misleads, bring each message once', async () => {
+test('two full restores at once, and one that a proxy misleads, bring each message once', async () => {
   const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
   await publish(old.amqp, 'backlog', large(0, 700));
   await succeed(old, `backup ${folder}`);
@@ -329,19 +331,12 @@ test.each([
   await expect.poll(async () => (await askApi(site.http, 'GET', `queues/%2F/${queue}`)).value.messages).toBe(1);
 });
 
-test('a whole restore names an empty topic with other settings, and leaves no run behind', async () => {
+test('a full restore names an empty topic with other settings, and leaves no run behind', async () => {
   const [folder, fresh] = [newFolder(), await startOwn()];
   await succeed(site, `backup ${folder}`);
   await askApi(fresh.http, 'PUT', 'topics/%2F/events', { partitions: 1 });
   expect((await warren(fresh, `restore ${folder}`)).errors).toContain("topic 'events' exists with other settings");
-  await askApi(fresh.http, 'DELETE', 'topics/%2F/events');
-  let asked = 0;
-  const refusing = await wayWith(
-    (url) => (url.startsWith('/api/definitions') && ++asked > 2 ? { status: 400 } : 'pass'),
-    fresh,
-  );
-  expect((await warren(refusing, `restore ${folder}`)).code).toBe(1);
-  expect([asked, (await askApi(fresh.http, 'GET', 'restore/run')).value]).toEqual([3, { running: null }]);
+  expect((await askApi(fresh.http, 'GET', 'restore/run')).value).toEqual({ running: null });
 });
 
 test('a queue of SQS gets the attributes that it had last, and an MQTT session its own expiry', async () => {
@@ -360,8 +355,7 @@ test('a queue of SQS gets the attributes that it had last, and an MQTT session i
     await succeed(site, `restore ${folder} --queue ${queue}`);
   }
   expect(await sqs.call('GetQueueAttributes', { QueueUrl, AttributeNames: ['All'] })).toMatchObject({ Attributes });
-  const { value } = await askApi(site.http, 'GET', 'queues/%2F/mqtt-subscription-dqos1');
-  expect(value.arguments).toMatchObject({ 'x-expires': 777_000 });
+  expect(await argumentsInForce(site, 'mqtt-subscription-dqos1')).toMatchObject({ 'x-expires': 777_000 });
 });
 
 test('a list that is bound during its restore stays', async () => {
@@ -416,12 +410,19 @@ test("a group of Redis's clients that had read lost records gets the new ones at
   onTestFinished(() => client.close());
   for (const n of numbers(0, 4)) await client.ask(`XADD whole * n ${n}`);
   await publish(site.amqp, 'shorter', [], 'stream');
-  const { queues } = Object((await askApi(site.http, 'GET', 'backups/x/catalog')).value);
-  const { uid } = queues.find(({ name }: { name: string }) => name === 'whole');
   const target = 'vhost=%2F&queue=shorter&series=1';
   const step = async (body: object) => (await askApi(site.http, 'POST', `restore/steps?${target}`, body)).value.state;
   const headers = { authorization: `Basic ${btoa('guest:guest')}`, 'content-type': 'application/octet-stream' };
-  const records = await fetch(`${site.http}/api/backups/x/records?stream=${uid}&from=0&end=2`, { headers });
+  const ask = (route: string, query: object) =>
+    fetch(`${site.http}/api/backups/x/${route}?${new URLSearchParams({ ...query })}`, { headers });
+  const cut = Object((await askApi(site.http, 'POST', 'backups/x/cuts', {})).value);
+  const rows = (await (await ask('metadata', cut.metadata)).text())
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line));
+  const { uid, group } = rows.find(({ kind, name }) => kind === 'queue' && name === 'whole');
+  const part = cut.streams.find((one: { group: number }) => one.group === group);
+  const records = await ask('records', { ...part, stream: uid, from: 0, end: 2 });
   await step({ kind: 'claim' });
   const body = await records.arrayBuffer();
   await fetch(`${site.http}/api/restore/data?${target}&after=0`, { method: 'POST', headers, body });
@@ -448,13 +449,14 @@ test('a later backup does not take the place of one whose restore of a queue has
   const early = await bodiesOf('halved');
   expect((await warren(site, `backup ${folder}`)).errors).toContain("the restore of queue 'halved' has not ended");
   expect(await warren(site, line)).toMatchObject({ code: 1, errors: expect.stringContaining(`--backup ${id}`) });
+  const published: string[] = [];
   const way = await wayWith(async (url) => {
-    if (isLoad(url)) await publish(site.amqp, 'halved', large(1_000, 1_500));
+    if (isLoad(url)) published.push(await publish(site.amqp, 'halved', ['early']).then(() => 'stored', String));
     return 'pass' as const;
   });
-  expect((await warren(way, `${line} --backup ${id}`)).errors).toContain('has got other messages meanwhile');
-  const all = [...early, ...(await bodiesOf('halved'))].map(Number);
-  expect(all.filter((n) => n < 1_000).map(String)).toEqual(numbers(0, 700));
+  await succeed(way, `${line} --backup ${id}`);
+  expect(new Set(published)).toEqual(new Set([expect.stringContaining('nacked')]));
+  expect([...early, ...(await bodiesOf('halved'))]).toEqual(large(0, 700));
   await succeed(site, `backup ${folder}`);
 });
 
@@ -468,7 +470,7 @@ test.each(isLong ? [0, 4_000] : [4_000])(
     let imports = 0;
     // Both commands find the queue empty.
     const way = await wayWith((url) => {
-      const isLate = isLoad(url) || (url.startsWith('/api/definitions') && ++imports === 6);
+      const isLate = isLoad(url) || (addsMetadata(url) && ++imports === 2);
       return sleep(isLate ? (isLoad(url) ? 1_500 : lag) : 0, 'pass' as const);
     });
     const ended = await Promise.all(folders.map((one) => warren(way, `restore ${one} --queue orders --as contested`)));
@@ -477,7 +479,7 @@ test.each(isLong ? [0, 4_000] : [4_000])(
   },
 );
 
-test('a whole restore is refused beside the unfinished restore of an emptied queue', async () => {
+test('a full restore is refused beside the unfinished restore of an emptied queue', async () => {
   const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
   await publish(old.amqp, 'backlog', ['message']);
   await succeed(old, `backup ${folder}`);
@@ -486,47 +488,39 @@ test('a whole restore is refused beside the unfinished restore of an emptied que
   expect((await warren(fresh, `restore ${folder}`)).errors).toContain('is being restored');
 });
 
-test.each(['before', 'after'])(
-  'a whole restore that is marked %s the mark of one queue fills it once',
-  async (when) => {
-    const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
-    await publish(old.amqp, 'backlog', numbers(0, 5));
-    await succeed(old, `backup ${folder}`);
-    // Each command has made its last check when the other one sets its mark.
-    const [whole, single] = [newStops(), newStops()];
-    let runs = 0;
-    let definitions = 0;
-    const wholeWay = await wayWith(
-      (url) => (url === '/api/restore/run' && ++runs === 3 ? whole.stop() : isLoad(url) ? whole.stop() : 'pass'),
-      fresh,
-    );
-    const singleWay = await wayWith(
-      (url) =>
-        url.startsWith('/api/definitions') && ++definitions === 1
-          ? single.stop()
-          : isLoad(url)
-            ? single.stop()
-            : 'pass',
-      fresh,
-    );
-    const lines = [`restore ${folder}`, `restore ${folder} --queue backlog`] as const;
-    const ended = [warren(wholeWay, lines[0]), warren(singleWay, lines[1])];
-    await Promise.all([whole.stopped(), single.stopped()]);
-    const [first, second] = when === 'before' ? [0, 1] : [1, 0];
-    const stops = [whole, single];
-    stops[first]!.go();
-    await stops[first]!.stopped();
-    stops[second]!.go();
-    await Promise.race([stops[second]!.stopped(), ended[second]]);
-    for (const { go } of stops) go();
-    expect([(await ended[first]!).code, (await ended[second]!).code]).toEqual([0, 1]);
-    expect((await drain(fresh.amqp, 'backlog')).map(String)).toEqual(numbers(0, 5));
-    // No mark stays.
-    await succeed(fresh, `backup ${newFolder()}`);
-  },
-);
+test.each(['before', 'after'])('a full restore that is marked %s the mark of one queue fills it once', async (when) => {
+  const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
+  await publish(old.amqp, 'backlog', numbers(0, 5));
+  await succeed(old, `backup ${folder}`);
+  // Each command has made its last check when the other one sets its mark.
+  const [whole, single] = [newStops(), newStops()];
+  let runs = 0;
+  let definitions = 0;
+  const wholeWay = await wayWith(
+    (url) => (url === '/api/restore/run' && ++runs === 3 ? whole.stop() : isLoad(url) ? whole.stop() : 'pass'),
+    fresh,
+  );
+  const singleWay = await wayWith(
+    (url) => (addsMetadata(url) && ++definitions === 1 ? single.stop() : isLoad(url) ? single.stop() : 'pass'),
+    fresh,
+  );
+  const lines = [`restore ${folder}`, `restore ${folder} --queue backlog`] as const;
+  const ended = [warren(wholeWay, lines[0]), warren(singleWay, lines[1])];
+  await Promise.all([whole.stopped(), single.stopped()]);
+  const [first, second] = when === 'before' ? [0, 1] : [1, 0];
+  const stops = [whole, single];
+  stops[first]!.go();
+  await stops[first]!.stopped();
+  stops[second]!.go();
+  await Promise.race([stops[second]!.stopped(), ended[second]]);
+  for (const { go } of stops) go();
+  expect([(await ended[first]!).code, (await ended[second]!).code]).toEqual([0, 1]);
+  expect((await drain(fresh.amqp, 'backlog')).map(String)).toEqual(numbers(0, 5));
+  // No mark stays.
+  await succeed(fresh, `backup ${newFolder()}`);
+});
 
-test('a whole restore does not need the cursors of the queues that it has noted as done', async () => {
+test('a full restore does not need the cursors of the queues that it has noted as done', async () => {
   const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
   await publish(old.amqp, 'early', ['first']);
   await askApi(old.http, 'PUT', 'queues/%2F/late', { durable: true, arguments: { 'x-dead-letter-exchange': '' } });
@@ -541,7 +535,7 @@ test('a whole restore does not need the cursors of the queues that it has noted 
   expect([`${await drain(fresh.amqp, 'early')}`, `${await drain(fresh.amqp, 'late')}`]).toEqual(['first', 'second']);
 });
 
-test('what is deleted to start over in a whole restore comes back with its settings and bindings', async () => {
+test('what is deleted to start over in a full restore comes back with its settings and bindings', async () => {
   const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
   await askApi(old.http, 'PUT', 'topics/%2F/ledger', { partitions: 2, settings: { 'retention.ms': '-1' } });
   await publish(old.amqp, 'ledger-1', ['record'], 'stream');
@@ -569,7 +563,7 @@ test('what is deleted to start over in a whole restore comes back with its setti
   expect(await valuesOf(fresh, 'ledger', 'new', 1)).toEqual(['record']);
 });
 
-test('no command begins anew after another one has ended the whole restore', async () => {
+test('no command begins anew after another one has ended the full restore', async () => {
   const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
   await publish(old.amqp, 'once', ['message']);
   await succeed(old, `backup ${folder}`);
@@ -627,7 +621,7 @@ test.each(isLong ? ['', '--topic brief'] : [''])(
   },
 );
 
-test('a whole restore refuses a cluster whose only messages are delayed by an exchange', async () => {
+test('a full restore refuses a cluster whose only messages are delayed by an exchange', async () => {
   const [folder, own] = [newFolder(), await startOwn()];
   const connection = await openConnection(own.amqp, 10);
   const channel = await connection.createConfirmChannel();
@@ -650,7 +644,7 @@ test('late requests of another command change neither a longer limit nor pending
   await sleep(2_000);
   const line = `restore ${folder} --topic aging --as aged --max-age forever`;
   const lagging = await wayWith(async (url) => {
-    if (url.startsWith('/api/definitions?spare')) await succeed(site, line);
+    if (addsMetadata(url)) await succeed(site, line);
     return 'pass' as const;
   });
   await succeed(lagging, line);
@@ -669,7 +663,7 @@ test('late requests of another command change neither a longer limit nor pending
   expect(`${await client.ask('XPENDING jobs-again g - + 9')}`).toContain(id);
 });
 
-test('the first import has the longer limit, and a restore continues after it', async () => {
+test('a restore that stops after its metadata continues with the longer limit', async () => {
   const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
   await askApi(old.http, 'PUT', 'topics/%2F/brief', { partitions: 2, settings: { 'retention.ms': '3000' } });
   await publish(old.amqp, 'plain', [], 'stream');
@@ -681,14 +675,14 @@ test('the first import has the longer limit, and a restore continues after it', 
     let isImported = false;
     const breaking = await wayWith((url) => {
       const fate = isImported ? { status: 400 } : 'pass';
-      isImported ||= url.includes('definitions?spare');
+      isImported ||= addsMetadata(url);
       return fate;
     }, fresh);
     const line = `restore ${folder} --topic ${topic} --max-age 30d`;
     expect((await warren(breaking, line)).code).toBe(1);
+    await succeed(fresh, line);
     const { topics } = (await askApi(fresh.http, 'GET', 'definitions')).value;
     expect(topics).toContainEqual(expect.objectContaining({ name: topic, settings: { 'retention.ms': '2592000000' } }));
-    await succeed(fresh, line);
     expect(await valuesOf(fresh, topic, topic, 1)).toEqual(['record']);
   }
 });

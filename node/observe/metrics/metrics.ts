@@ -213,7 +213,7 @@ function writeNode(out: Exposition, { status, elections, backedUpAt }: ClusterPa
   if (backedUpAt !== undefined)
     out.gauge(
       'warren_backup_last_timestamp_seconds',
-      'When the last whole backup of the cluster began. Absent before the first one.',
+      'When the last complete backup of the cluster began. Absent before the first one.',
       [[{}, backedUpAt / 1000]],
     );
   const peers = nodes.filter((other) => other.node !== node);

@@ -24,7 +24,7 @@ export interface Measures {
   readonly cluster:
     | (ClusterMeasures & {
         readonly status: ClusterStatus;
-        /** When the last whole backup began, in milliseconds since 1970. */
+        /** When the last complete backup began, in milliseconds since 1970. */
         readonly backedUpAt?: number | undefined;
       })
     | null;
