@@ -44,7 +44,7 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
 
 class JoinedSource implements Source {
   readonly #all: readonly Survivor[];
-  /** Its metadata counts. */
+  /** The node whose metadata counts. */
   readonly #newest: Survivor;
   readonly #reporter: Reporter;
   #scope: Scope | null = null;

@@ -105,9 +105,9 @@ async function storedTest(store: ObjectStore): Promise<(piece: Piece) => boolean
 /** The last backup of this cluster with this key that has all of the scope. */
 interface Base {
   readonly id: string | null;
-  /** Its records, by the uid of their stream. */
+  /** The saved records, by the uid of their stream. */
   readonly records: ReadonlyMap<number, readonly RecordRun[]>;
-  /** Its streams, and its queues with messages. */
+  /** The saved streams, and the queues with messages. */
   readonly saved: readonly SavedQueue[];
 }
 const noBase: Base = { id: null, records: new Map(), saved: [] };
@@ -222,7 +222,7 @@ async function copyStreams(
     const [what, cut] = [describeQueue(row), cuts.get(uid)];
     const named = { uid, vhost, name, topic: row.topic!, ...reader.contentsOf(uid) };
     if (cut === undefined) {
-      // Its group has not heard of the stream yet. But other groups may keep messages for it.
+      // The stream's group has not heard of it yet. But other groups may keep messages for it.
       if (isOfRescue && reader.hasRead(group)) missing.push(`no node has a copy of ${what}`);
       return void streams.push({ ...named, ...emptyStream });
     }

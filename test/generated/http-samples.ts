@@ -199,12 +199,8 @@ const variants: readonly (readonly [RegExp, ...Variant[]])[] = [
   [/\/receive$/, () => ({}), () => ({ body: { count: 1, encoding: 'raw' } })],
   [/\/(ack|nack|extend)$/, withHandles],
   [/\/restore$/, () => ({ query: { batch: `${++made}` }, body: moved({ headers: { a: 1 }, expiration: '600000' }) })],
-  // With definitions it begins no restore, which would pause the bridges.
+  // With `isAlone` it begins no restore, which would pause the bridges.
   [/^PUT .*restore\/run$/, () => ({ body: { backup: 'known', began: 1, isAlone: true } })],
-  [
-    /restore\/pulls$/,
-    () => ({ body: { vhost: '/', component: 'shovel', name: 'known', owner: 'c', position: 1, replaces: false } }),
-  ],
   [/restore\/subscriptions$/, () => ({ body: { vhost: '/', group: 'known' } })],
   [/\/redrive$/, () => ({ names: { queue: 'spare' } })],
   [/\/e\/:name/, toExchange],

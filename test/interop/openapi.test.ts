@@ -137,8 +137,8 @@ describe('an answer has the fields of its schema, and no others', () => {
     allRoutes.find((one) => one.method === method && one.path === path)!;
 
   const isEmpty = (path: string) => /deprecated|extensions/.test(path);
-  // A backup's pages and records are bytes, without a schema.
-  const apart = /^\/(metrics|cluster$)|redrive$|:backup\/(pages|records)$/;
+  // The metadata, pages and records of backups are bytes, without a schema.
+  const apart = /^\/(metrics|cluster$)|redrive$|:backup\/(pages|records|metadata)$|restore\/metadata$/;
   const reads = allRoutes.filter(({ method, path }) => method === 'GET' && !apart.test(path));
   test.each(reads.map((route) => [route.path, route] as const))('GET %s', async (path, route) => {
     const body = await expectDescribed(route, pathOf(path));

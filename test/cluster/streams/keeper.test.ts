@@ -15,6 +15,7 @@ const timed = (clock = createMemoryClock()) => ({
   clock,
   background: new Background(clock, defaultLimits.background),
   links: defaultLimits.streams.links,
+  keptRange: () => 0,
   disk: createMemoryDisk(),
   log: { fileKeys: () => [] },
 });

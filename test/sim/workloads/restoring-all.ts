@@ -38,7 +38,7 @@ class Operator {
   readonly #store: ObjectStore;
   /** The numbers of the messages that the cluster must have. */
   #confirmed = new Set<number>();
-  /** Those that the client has begun to move. */
+  /** The messages that the client has begun to move. */
   readonly #moved = new Set<number>();
   #sent = 0;
 

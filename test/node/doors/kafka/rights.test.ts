@@ -403,7 +403,6 @@ test('a limit of messages also holds for a producer that connects anew for each 
   const records = writeBatch(Array(50).fill({ time: 0, key: null, value: null, headers: [] }), 0);
   const topicData = [{ name: 'rated', partitionData: [{ index: 0, records }] }];
   const reader = await logIn('all');
-  const hastyBegan = world.cluster.clock.now();
   for (let connection = 0; connection < 4; connection++) {
     const hasty = await logIn('rated');
     for (const number of [1, 2])
@@ -411,5 +410,6 @@ test('a limit of messages also holds for a producer that connects anew for each 
     hasty.end();
   }
   await expect.poll(async () => (await fetchFrom(reader, 'rated')).highWatermark, { timeout: 20_000 }).toBe(900);
-  expect(world.cluster.clock.now() - hastyBegan).toBeGreaterThanOrEqual(3_000);
+  // The allowance also grows between the two parts, so the time counts from the first message.
+  expect(world.cluster.clock.now() - began).toBeGreaterThanOrEqual(7_000);
 });
