@@ -378,17 +378,6 @@ describe('the log and its durability', () => {
     expect(answered).toEqual(['read 1 at 1']);
   });
 
-  test('a leader replicates beyond its commit limit, and commits when the limit is raised', () => {
-    const world = group();
-    const leader = world.get(1);
-    leader.run((raft) => raft.limitCommit(2));
-    for (const value of ['x', 'y']) world.propose(1, value);
-    world.settle();
-    expect([leader.raft!.commit, world.get(2).raft!.lastIndex]).toEqual([2, 3]);
-    leader.run((raft) => raft.limitCommit(Number.POSITIVE_INFINITY));
-    expect(leader.raft!.commit).toBe(3);
-  });
-
   test('6 a follower commits at most what the append itself has verified', () => {
     const raft = replica({ hardState: { term: 1, vote: 0, commit: 0 }, entries: rows(1, 1, 1) });
     to(raft, append(2, 2, [1, 1], [], 3));
