@@ -13,12 +13,23 @@ export const runningRestoreParameter = 'running_restore';
 export const isRestoreRunning = ({ parameters }: { readonly parameters: ParametersView }): boolean =>
   parameters.parameter(null, '', runningRestoreParameter)?.isChecked === true;
 
-/** Among the arguments that replace the declared ones: names the restore of this queue. In the logs of release 0.3, `false` ends it. */
-export const heldArgument = 'x-restoring';
+/**
+ * Returns the argument that names the restore of this queue, among those that replace the declared ones. It is never one that the client has declared.
+ * In the logs of release 0.3 the value `false` ends the hold.
+ */
+export function holdArgument({ arguments: declared }: QueueRecord): string {
+  let name = 'x-restoring';
+  for (let number = 1; name in declared; number++) name = `x-restoring-${number}`;
+  return name;
+}
 
-/** `table`: the arguments that apply. A client's own argument of that name means nothing. */
-export const holderOf = (record: QueueRecord, table: Arguments | undefined): unknown =>
-  heldArgument in record.arguments ? undefined : table?.[heldArgument];
+/** `table`: the arguments that apply. */
+export const holderOf = (record: QueueRecord, table: Arguments | undefined): unknown => table?.[holdArgument(record)];
+
+export function withoutHold(record: QueueRecord, table: Arguments): Arguments {
+  const { [holdArgument(record)]: _, ...others } = table;
+  return others;
+}
 
 export const holdText = ({ series, backup }: Hold): string => `${series} ${backup}`;
 
@@ -31,11 +42,9 @@ export function holdIn(record: QueueRecord, table: Arguments | undefined): Hold 
 
 /** Returns the arguments that replace `earlier`. A hold outlasts the changes of clients, and of two restores at once the first keeps the queue. */
 export function withHold(record: QueueRecord, earlier: Arguments | undefined, given: Arguments): Arguments {
-  if (holderOf(record, given) === false) {
-    const { [heldArgument]: _, ...others } = given;
-    return others;
-  }
-  return holderOf(record, earlier) === undefined ? given : { ...given, [heldArgument]: earlier![heldArgument]! };
+  if (holderOf(record, given) === false) return withoutHold(record, given);
+  const name = holdArgument(record);
+  return earlier?.[name] === undefined ? given : { ...given, [name]: earlier[name] };
 }
 
 export const mayGo = (table: Arguments): boolean =>

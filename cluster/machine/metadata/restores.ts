@@ -6,7 +6,7 @@ import type { QueueNode } from './graph.ts';
 import type { GroupRows } from './group-rows.ts';
 import { Refusal } from './refusals.ts';
 import type { Hold, RestoreCommand } from './restore-commands.ts';
-import { heldArgument, holdIn, holdText } from './restore-hold.ts';
+import { holdArgument, holdIn, holdText, withoutHold } from './restore-hold.ts';
 import type { Outcome, Tenants } from './tenants.ts';
 import type { Topics } from './topics.ts';
 import type { Topology } from './topology.ts';
@@ -79,9 +79,7 @@ function holdQueue({ topology, topics, rows }: RestoredParts, command: CommandOf
 
 /** Sets the arguments that the queue's group applies, with this hold or with none. */
 function configure(topology: Topology, { record }: QueueNode, given: Arguments, hold: Hold | undefined): void {
-  const { [heldArgument]: _, ...others } = given;
-  const table =
-    heldArgument in record.arguments ? given : { ...others, ...(hold && { [heldArgument]: holdText(hold) }) };
+  const table = { ...withoutHold(record, given), ...(hold && { [holdArgument(record)]: holdText(hold) }) };
   topology.forgetConfigured(record.uid);
   if (canonicalArguments(table) !== canonicalArguments(record.arguments)) topology.putConfigured(record.uid, table);
 }

@@ -263,7 +263,8 @@ function remove(command: NodeCommand): ResultCode {
   const isEmpty = waiting === 0 && queue.leaving === null && !command.store.disuse.hasWaiting(queue);
   if ((flags & RemoveFlag.ifEmpty) !== 0 && !isEmpty) return ResultCode.notEmpty;
   if (((flags & RemoveFlag.ifUnused) !== 0 && queue.consumers > 0) || queue.wills !== null) return ResultCode.inUse;
-  if ((flags & RemoveFlag.automatic) !== 0 && command.store.disuse.hasWaiting(queue)) return ResultCode.inUse;
+  const mustStay = queue.terms.isHeld || command.store.disuse.hasWaiting(queue);
+  if ((flags & RemoveFlag.automatic) !== 0 && mustStay) return ResultCode.inUse;
   const mustBeIdle = (flags & RemoveFlag.ifIdle) !== 0 && hasLists(command.store.bounds);
   if (
     mustBeIdle &&

@@ -11,7 +11,6 @@ import {
   type Cluster,
   type ClusterStatus,
   type CommandReply,
-  heldArgument,
   isInForce,
   type MetadataView,
   notYetInForce,
@@ -23,6 +22,7 @@ import {
   type StreamStatus,
   type TenantCommand,
   tenantCommandProblem,
+  withoutHold,
 } from '../../../cluster/index.ts';
 import type { Author, Changes } from '../../access/changes.ts';
 import { hasTag } from '../../access/roles.ts';
@@ -214,9 +214,10 @@ export class Administration {
   }
 
   /** Replaces the message TTL that a queue applies, without changing its declared arguments. `milliseconds` null removes the TTL. */
-  async setMessageTtl({ uid }: QueueRecord, milliseconds: number | null): Promise<void> {
+  async setMessageTtl(queue: QueueRecord, milliseconds: number | null): Promise<void> {
+    const { uid } = queue;
     // The state machine keeps the marker of a running restore by itself. Sending it could mark the queue again after the restore has ended.
-    const { 'x-message-ttl': _ttl, [heldArgument]: _held, ...others } = this.metadata.ownArguments(uid) ?? {};
+    const { 'x-message-ttl': _ttl, ...others } = withoutHold(queue, this.metadata.ownArguments(uid) ?? {});
     const table = milliseconds === null ? others : { ...others, 'x-message-ttl': milliseconds };
     const result = await new Promise<Parameters<CommandReply>[0]>((resolve) =>
       this.#cluster.changeMetadata({ kind: 'configureQueue', uid, arguments: table }, resolve),

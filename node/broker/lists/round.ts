@@ -274,7 +274,10 @@ const tooMuch =
   'nothing was done, because it would take too long: search long lists less often in one transaction, or consume a million returned or urgent messages by AMQP first';
 
 const full = (key: string): BrokerError =>
-  new BrokerError('limit-reached', `the list '${key}' is full (max-length or max-length-bytes): nothing was done`);
+  new BrokerError(
+    'limit-reached',
+    `the list '${key}' is full (max-length or max-length-bytes), or is being restored: nothing was done`,
+  );
 
 const tooLong = (elementsMax: number): BrokerError =>
   new BrokerError(

@@ -1,7 +1,6 @@
 // Describes the metadata as the rows of a backup (`base/saved-metadata.ts`). No state.
 
 import {
-  heldArgument,
   holdIn,
   isOwnQueue,
   isStream,
@@ -9,6 +8,7 @@ import {
   type ParameterRecord,
   type QueueRecord,
   settingsComponent,
+  withoutHold,
 } from '../../../../cluster/index.ts';
 import { isBridgeComponent } from '../../../base/bridge-components.ts';
 import type { BridgeRow, MetadataRow, QueueRow } from '../../../base/saved-metadata.ts';
@@ -68,11 +68,10 @@ function queueRow(metadata: MetadataView, queue: QueueRecord): QueueRow {
   if (isStream(metadata, group)) return { ...row, topic: metadata.topics.partitionOf(uid)?.topic ?? name };
   const own = metadata.ownArguments(uid) ?? declared;
   const hold = holdIn(queue, own) ?? undefined;
-  const { [heldArgument]: _, ...unheld } = own;
   const listsShard = ((metadata.vhost(vhost)?.uid ?? 0) % metadata.firstShards) + 1;
   return {
     ...row,
-    configured: own === declared ? undefined : hold === undefined ? own : unheld,
+    configured: own === declared ? undefined : withoutHold(queue, own),
     shardOffset: isOwnQueue(name) ? undefined : shardRank(metadata, group) - listsShard,
     hold,
     ...(notesArgument in declared && exportedAccounts(metadata, vhost, parseJson(declared[notesArgument]))),
