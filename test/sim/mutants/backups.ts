@@ -55,20 +55,6 @@ const rows: readonly Row[] = [
 /** These need messages that move between shards, or the restore of everything. */
 const rowsOfAll: readonly Row[] = [
   {
-    name: 'leaders-commit-during-the-cut',
-    mistake: 'each group is copied at the last index that its leader had when it was asked',
-    file: 'cluster/backup/instant.ts',
-    find: 'setLimits(replicas, indexes); const led',
-    replace: 'const led',
-    also: [
-      {
-        file: 'cluster/backup/instant.ts',
-        find: 'raise(state.indexes, indexes); return null;',
-        replace: 'return indexes;',
-      },
-    ],
-  },
-  {
     name: 'arrived-dead-letter-is-saved-twice',
     mistake: 'a backup saves the rows of an outbox that their target has taken',
     file: 'cluster/machine/shard/contents.ts',

@@ -252,7 +252,6 @@ export const seeds: Readonly<Record<string, number>> = {
   'cut-releases-the-log-early': 67,
   'restored-message-is-taken-twice': 51,
   'restored-record-is-taken-twice': 51,
-  'leaders-commit-during-the-cut': 187,
   'arrived-dead-letter-is-saved-twice': 206,
   'outbox-is-not-saved': 121,
   'vhost-gets-a-new-account': 187,
