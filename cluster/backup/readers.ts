@@ -83,7 +83,8 @@ export class Readers {
       throw new BackupError('invalid', `group ${part.group} had no stream ${uid}`);
     const reader = streams.readerOfCopy(machine, this.#messageReader(copy, machine));
     const work = background.begin();
-    const blocks = new BlockWriter(0, this.#bytesMax);
+    // The last read usually still fits, so that the answer is one buffer.
+    const blocks = new BlockWriter(0, this.#bytesMax + 2 * readBytes);
     let next = from;
     while (next < end && blocks.bytes < this.#bytesMax) {
       const answer = await new Promise<StreamAnswer | 'unknown'>((done) => reader(uid, next, readBytes, done));

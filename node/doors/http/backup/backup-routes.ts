@@ -133,7 +133,7 @@ export function backupRoutes(context: Context): Route[] {
         audited(request, backup);
         const { stream, from, end } = request.query;
         const read = await asBrokerErrors(admin.backups.records(partOf(request.query), stream, from, end));
-        return bytes(Buffer.concat(read.blocks), {
+        return bytes(read.blocks.length === 1 ? read.blocks[0]! : Buffer.concat(read.blocks), {
           'warren-next': `${read.next}`,
           ...(read.isLost && { 'warren-lost': 'true' }),
         });
