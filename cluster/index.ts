@@ -87,7 +87,7 @@ export { replications } from './machine/metadata/members.ts';
 export { kafkaBytesOf, keyHeader } from './machine/metadata/partitioner.ts';
 export { nodeOfProcess, nodesOf, processName } from './machine/metadata/processes.ts';
 export { Refusal, refusalText } from './machine/metadata/refusals.ts';
-export { holdIn, isRestoreRunning, runningRestoreParameter, withoutHold } from './machine/metadata/restore-hold.ts';
+export { isRestoreRunning, runningRestoreParameter, withoutHold } from './machine/metadata/restore-hold.ts';
 export { routingTypeOf } from './machine/metadata/routing-types.ts';
 export { hasSelectors, isSelective, SelectiveArgument } from './machine/metadata/selective.ts';
 export { rateLimits, tenantLimits, userLimits, vhostLimits } from './machine/metadata/tenant-limits.ts';

@@ -3,7 +3,7 @@
 
 import type { GroupCommand, GroupRecord } from './metadata/group-types.ts';
 import type { MemberCommand, MemberRecord, NodeCommand, NodeRecord, OriginalFormat } from './metadata/member-types.ts';
-import type { RestoreCommand } from './metadata/restore-commands.ts';
+import type { Hold, RestoreCommand } from './metadata/restore-commands.ts';
 import type { TenantCommand, TenantsView } from './metadata/tenant-types.ts';
 import type { TopicCommand, TopicsView } from './metadata/topic-types.ts';
 import type {
@@ -49,6 +49,9 @@ export interface MetadataView extends TenantsView {
   effectiveArguments(uid: number): Arguments | undefined;
   /** As `effectiveArguments`, without policies. */
   ownArguments(uid: number): Arguments | undefined;
+  /** The restore that is filling this queue or stream, or null. */
+  holdOf(uid: number): Hold | null;
+  heldQueues(): Iterable<QueueRecord>;
   exchange(vhost: string, name: string): ExchangeRecord | undefined;
   queues(): Iterable<QueueRecord>;
   exchanges(): Iterable<ExchangeRecord>;

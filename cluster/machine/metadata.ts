@@ -41,7 +41,7 @@ import { MemberTable, membersMax } from './metadata/members.ts';
 import { NodeTable, nodeText } from './metadata/nodes.ts';
 import { parseMetadataCommand } from './metadata/parse.ts';
 import { MemberRefusal, Refusal } from './metadata/refusals.ts';
-import { isRestoreRunning } from './metadata/restore-hold.ts';
+import { holdIn, isRestoreRunning } from './metadata/restore-hold.ts';
 import { executeRestore } from './metadata/restores.ts';
 import { Routes } from './metadata/routes.ts';
 import { type MetadataHead, readSnapshot, type SnapshotBlock, writeSnapshot } from './metadata/snapshot.ts';
@@ -56,6 +56,7 @@ import type {
   ExchangeRecord,
   GroupRecord,
   HeaderLookup,
+  Hold,
   MemberRecord,
   MetadataCommand,
   MetadataView,
@@ -666,6 +667,16 @@ export class MetadataMachine implements Machine, MetadataView {
 
   isJustMade(uid: number): boolean {
     return uid > this.#uidBefore && this.queueByUid(uid) !== undefined;
+  }
+
+  holdOf(uid: number): Hold | null {
+    const table = this.#topology.configured.get(uid);
+    const record = table && this.queueByUid(uid);
+    return record === undefined ? null : holdIn(record, table);
+  }
+
+  *heldQueues(): Generator<QueueRecord> {
+    for (const uid of this.#topology.configured.keys()) if (this.holdOf(uid) !== null) yield this.queueByUid(uid)!;
   }
 
   ownArguments(uid: number): Arguments | undefined {

@@ -25,6 +25,24 @@ export interface Choice extends Pick<Contents, 'queues' | 'streams' | 'delayed'>
 /** A copy under another name lacks these arguments: it must keep its messages, and not feed the queues of the original. */
 const passingOn = /^x-(dead-letter-|delivery-limit$|message-ttl$|expires$)/;
 
+function withoutPassingOn(table: Arguments): Arguments {
+  const kept = Object.fromEntries(Object.entries(table).filter(([name]) => !passingOn.test(name)));
+  try {
+    const text = table['x-sqs'];
+    if (typeof text === 'string' && text.includes('RedrivePolicy'))
+      kept['x-sqs'] = JSON.stringify(withoutRedrive(JSON.parse(text)));
+  } catch {
+    // SQS ignores an argument that is no JSON.
+  }
+  return kept;
+}
+
+/** `notes`: the attributes and tags of an SQS queue. */
+function withoutRedrive(notes: object): object {
+  const { RedrivePolicy: _, ...attributes } = Object(Object(notes).attributes);
+  return { ...notes, attributes };
+}
+
 const isLate = ({ kind }: MetadataRow): boolean => kind === 'bridge' || kind === 'limits';
 const isOfBridge = ({ name }: QueueRow): boolean => /^amq\.(shovel|sns)\./.test(name);
 
@@ -69,8 +87,7 @@ function chooseOne(contents: Contents, rows: readonly MetadataRow[], wish: Wish,
   const isPartitioned = rowsOf(rows, 'exchange').length > 0;
   const renamed = (old: string) => (old === name || old.startsWith(`${name}-`) ? as + old.slice(name.length) : old);
   const topicOf = (row: { readonly topic?: string | undefined }) => row.topic && (isCopy ? as : row.topic);
-  const lasting = (table: Arguments) =>
-    Object.fromEntries(Object.entries(table).filter(([key]) => !isCopy || !passingOn.test(key)));
+  const lasting = (table: Arguments) => (isCopy ? withoutPassingOn(table) : table);
   const isInner = (row: MetadataRow) =>
     row.kind !== 'binding' ||
     (isPartitioned && row.source === name && row.destination.kind === 'queue' && names.has(row.destination.name));
@@ -98,6 +115,14 @@ function chooseOne(contents: Contents, rows: readonly MetadataRow[], wish: Wish,
         };
       case 'binding':
         return { ...row, source: as, destination: { kind: 'queue', name: renamed(row.destination.name) } };
+      case 'parameter': {
+        const value = Object(row.value);
+        return {
+          ...row,
+          name: as,
+          value: isCopy && value.notes ? { ...value, notes: withoutRedrive(value.notes) } : value,
+        };
+      }
       default:
         return { ...row, name: as } as MetadataRow;
     }

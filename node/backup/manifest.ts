@@ -11,7 +11,6 @@ import type { AbortedRow, ReaderState, Scope, StreamOutline } from '../../cluste
 import type { MetadataRow, QueueRow } from '../base/saved-metadata.ts';
 import { fromFormat1 } from './format-1.ts';
 import { type Blob, Damage, keyIdOf, type PieceWriter, readBlob } from './pieces.ts';
-import { covers, describeScope } from './scopes.ts';
 import { BackupProblem } from './site.ts';
 import type { ObjectStore } from './stores/store.ts';
 
@@ -145,25 +144,28 @@ function parseManifest(id: string, bytes: Buffer): Manifest | string {
 }
 
 /**
- * Returns the backup with this id, or else the latest one that has all of `wanted`. Null: the entire cluster; undefined: anything. Never passes over a
- * later one in silence, and never chooses among clusters.
+ * Returns the backup with this id, or else the latest one that `fits`. `what`: names what is wanted in errors. Never passes over an unreadable one
+ * in silence, and never chooses among clusters.
  */
-export async function findBackup(store: ObjectStore, id: string | undefined, wanted?: Scope | null): Promise<Manifest> {
+export async function findBackup(
+  store: ObjectStore,
+  id: string | undefined,
+  fits: (manifest: Manifest) => Promise<boolean> | boolean = () => true,
+  what = () => '',
+): Promise<Manifest> {
   const { manifests, unreadable } = await listBackups(store);
   const choose = `"warren backup list ${store.location}" shows the backups, and --backup chooses one`;
-  const fitting = manifests.filter(({ scope }) => wanted === undefined || covers(scope, wanted));
-  const found = id === undefined ? fitting.at(-1) : manifests.find((one) => one.id === id);
+  if (id === undefined && manifests.some(({ cluster }) => cluster.id !== manifests[0]!.cluster.id))
+    throw new BackupProblem(`${store.location} has backups of several clusters. ${choose}`);
+  let found: Manifest | undefined;
+  for (const one of manifests.toReversed())
+    if (found === undefined && (id === undefined ? await fits(one) : one.id === id)) found = one;
   const bad = unreadable.find((one) => (id === undefined ? one.id > (found?.id ?? '') : one.id === id));
   if (bad !== undefined) throw new BackupProblem(`${bad.problem}. ${choose}`);
-  if (found === undefined && id !== undefined)
-    throw new BackupProblem(`${store.location} has no backup ${id}. ${choose}`);
-  if (found === undefined && manifests.length > 0)
-    throw new BackupProblem(`${store.location} has no backup of ${describeScope(wanted)}. ${choose}`);
-  if (found === undefined)
-    throw new BackupProblem(`${store.location} has no backup: it has no manifest in ${manifestsFolder}/`);
-  if (id === undefined && fitting.some(({ cluster }) => cluster.id !== found.cluster.id))
-    throw new BackupProblem(`${store.location} has backups of several clusters. ${choose}`);
-  return found;
+  if (found !== undefined) return found;
+  if (id !== undefined) throw new BackupProblem(`${store.location} has no backup ${id}. ${choose}`);
+  if (manifests.length > 0) throw new BackupProblem(`${store.location} has no backup of ${what()}. ${choose}`);
+  throw new BackupProblem(`${store.location} has no backup: it has no manifest in ${manifestsFolder}/`);
 }
 
 export async function readContents(store: ObjectStore, key: Buffer | null, manifest: Manifest): Promise<Contents> {

@@ -18,8 +18,7 @@ export interface StreamsJob extends TargetJob {
 const offsetsAtOnce = 64;
 const charactersAtOnce = 16_000;
 
-/** Returns the function that opens the streams. Until then they take no other records, and remove none. */
-export async function fillStreams(job: StreamsJob, streams: readonly SavedStream[]): Promise<() => Promise<void>> {
+export async function restoreStreams(job: StreamsJob, streams: readonly SavedStream[]): Promise<void> {
   const { target, id, reporter } = job;
   const states = new Map<SavedStream, RestoreState>();
   await inParallel(streams, stepsAtOnce, async (stream) => {
@@ -27,7 +26,7 @@ export async function fillStreams(job: StreamsJob, streams: readonly SavedStream
       throw new BackupProblem(
         `${describe('stream', stream)} has readers, which would not get their places: stop them, pause its shovels and pushes, and run the command again`,
       );
-    const claimed = await target.step(nameOf(id, stream), { kind: 'claim' });
+    const claimed = await target.step(nameOf(id, stream), { kind: 'claim', backup: job.backup, run: job.run });
     if (claimed.state === 'restoring') states.set(stream, claimed);
     else if (claimed.state !== 'open')
       throw new BackupProblem(
@@ -45,15 +44,9 @@ export async function fillStreams(job: StreamsJob, streams: readonly SavedStream
     void ends.set(stream, await loadRecords(job, stream, states.get(stream)!.position));
   await inParallel(begun, targetsAtOnce, load, (done) => reporter.progress('streams', done, begun.length));
   await restoreOffsets(job, ends);
-  return async () => {
-    // The restore may have taken hours.
-    await keepOldRecords(job, begun, told);
-    await openStreams(job, begun);
-  };
-}
-
-async function openStreams({ target, id }: StreamsJob, streams: readonly SavedStream[]): Promise<void> {
-  await inParallel(streams, stepsAtOnce, async (stream) => {
+  // The records may have taken hours.
+  await keepOldRecords(job, begun, told);
+  await inParallel(begun, stepsAtOnce, async (stream) => {
     const { first, next, lastTime, last } = stream;
     // The first request may only end the range of the last records.
     for (let state = 'restoring'; state !== 'open';) {

@@ -1,9 +1,9 @@
 // Restores a backup, or one virtual host, topic or queue of it.
 //
-//   check the cluster and every piece → metadata → streams → queues → delayed messages → open the streams → bridges → release the queues
+//   check the cluster and every piece → metadata → streams → queues → delayed messages → bridges → release the holds
 //
 // Each queue and stream is held from its creation until all messages are there, so nothing acts on a part of them. The cluster counts what it has taken
-// of each one, so the same command continues after an interruption.
+// of each one, so the same command continues after an interruption. Streams come first: one that is not open would drop dead letters and delayed messages.
 //
 // Invariant: nothing changes before all that is needed was read once, and found sound.
 
@@ -22,8 +22,8 @@ import {
   fullRestoreRuns,
   rivalRestore,
 } from './restore-checks.ts';
-import { checkGroups, fillStreams } from './restore-streams.ts';
-import { rowsOf } from './scopes.ts';
+import { checkGroups, restoreStreams } from './restore-streams.ts';
+import { isVhost, rowsOf } from './scopes.ts';
 import { BackupProblem, describeQueue, inParallel, otherRun, type TargetName } from './site.ts';
 import type { ObjectStore } from './stores/store.ts';
 import { addMetadata, look, nameOf, restorePublishers, runIsOver, seriesOf, stepAt, targetsAtOnce } from './targets.ts';
@@ -50,9 +50,14 @@ const shownProblemsMax = 10;
 /** A shard forgets its oldest cursors, so a run notes the queues that are this far behind. */
 const queuesPerNote = cursorsMax / 4;
 
-export async function restore(given: Omit<RestoreJob, 'read' | 'id'>): Promise<Restored> {
+export async function restore(given: Omit<RestoreJob, 'read' | 'id' | 'backup'>): Promise<Restored> {
   const { contents, store, key, target, wish } = given;
-  const job: RestoreJob = { ...given, id: contents.id, read: (blob) => readBlob(store, key, blob) };
+  const job: RestoreJob = {
+    ...given,
+    id: contents.id,
+    backup: contents.id,
+    read: (blob) => readBlob(store, key, blob),
+  };
   const here = await target.metadata(wish?.vhost);
   const choice = choose(contents, wish, here);
   const isRepeated = wish === null ? await restoreAll(job, choice, here) : await restorePart(job, choice, wish, here);
@@ -85,6 +90,9 @@ async function restoreAll(given: RestoreJob, choice: Choice, before: readonly Me
   await addMetadata(job, inUidOrder(await withoutOwnUser(job, heldRows(job, choice)), here));
   await fill(job, choice, running);
   await target.endRunning(contents.id);
+  // A second command of this run may have held these again. It holds no queue that has got its messages.
+  const unfilled = choice.queues.filter(({ messages }) => messages.length === 0);
+  await addMetadata(given, releasesOf(job, [...choice.streams, ...unfilled]));
   const expires = ({ configured, arguments: declared, hold }: (typeof queues)[number]) =>
     hold && 'x-expires' in (configured ?? declared);
   const queues = rowsOf(heldRows(job, choice), 'queue');
@@ -103,9 +111,38 @@ async function restorePart(
   if (!(await checkTargets(job, choice, wish, before))) await checkGroups(job, choice.streams);
   await checkPieces(job, choice);
   const isComplete = await checkTargets(job, choice, wish, await job.target.metadata(wish.vhost));
-  if (!isComplete) await addMetadata(job, heldRows(job, choice));
-  await fill(job, choice, null);
+  const trusted = isVhost(wish) ? await withKnownUsers(job, choice, wish, before) : choice;
+  if (!isComplete) await addMetadata(job, heldRows(job, trusted));
+  await fill(job, trusted, null);
   return isComplete;
+}
+
+/**
+ * The restore of a virtual host brings no users, and a user of the same name may be another person. Uids tell users apart only within one cluster. A
+ * virtual host that exists keeps its permissions, because some may have been revoked.
+ */
+async function withKnownUsers(
+  { target, cluster, reporter }: RestoreJob,
+  choice: Choice,
+  { vhost }: Wish,
+  here: readonly MetadataRow[],
+): Promise<Choice> {
+  const isSameCluster = (await target.describe(vhost)).cluster_id === cluster;
+  const late = choice.late.map((row) =>
+    row.kind === 'bridge' && !isSameCluster ? { ...row, userUid: undefined } : row,
+  );
+  if (isSameCluster && rowsOf(here, 'vhost').length === 0) return { ...choice, late };
+  const granted = new Set(rowsOf(here, 'permission').map(({ user }) => user));
+  const lacking = rowsOf(choice.early, 'permission').filter(({ user }) => !granted.has(user));
+  if (lacking.length > 0)
+    reporter.note(
+      `these users had permissions in vhost '${vhost}', and get none from this restore: ${lacking.map(({ user }) => user).join(', ')}`,
+    );
+  return {
+    ...choice,
+    late,
+    early: choice.early.filter(({ kind }) => kind !== 'permission' && kind !== 'topicPermission'),
+  };
 }
 
 /** Returns the rows that come before the messages. Each queue or stream that gets messages is held. */
@@ -146,25 +183,17 @@ async function checkPieces({ store, contents, reporter }: RestoreJob, choice: Ch
 }
 
 async function fill(job: RestoreJob, choice: Choice, run: RunningRestore | null): Promise<void> {
-  const { id, contents } = job;
-  const openStreams = await fillStreams(job, choice.streams);
+  await restoreStreams(job, choice.streams);
   await fillQueues(job, choice.queues, run);
   for (const { vhost, messages } of choice.delayed) {
-    const name = { vhost, series: seriesOf(id, vhost) };
+    const name = { vhost, series: seriesOf(job.id, vhost) };
     await loadMessages(job, name, messages, (await job.target.step(name, look)).position);
   }
-  await openStreams();
-  await addMetadata(job, [
-    ...choice.late,
-    ...choice.queues.map((queue) => releaseOf(id, contents.id, queue)),
-    ...choice.last,
-  ]);
+  await addMetadata(job, [...choice.late, ...releasesOf(job, [...choice.streams, ...choice.queues]), ...choice.last]);
 }
 
-const releaseOf = (id: string, backup: string, { vhost, name, uid }: SavedQueue): ReleaseRow => ({
-  ...{ kind: 'release', vhost, name },
-  ...{ series: seriesOf(id, uid), backup },
-});
+const releasesOf = ({ id, backup }: RestoreJob, held: readonly SavedQueue[]): ReleaseRow[] =>
+  held.map(({ vhost, name, uid }) => ({ kind: 'release', vhost, name, series: seriesOf(id, uid), backup }));
 
 async function fillQueues(job: RestoreJob, queues: readonly SavedQueue[], run: RunningRestore | null): Promise<void> {
   let done = run?.queuesDone ?? 0;
@@ -182,14 +211,15 @@ async function fillQueues(job: RestoreJob, queues: readonly SavedQueue[], run: R
 }
 
 async function fillQueue(job: RestoreJob, queue: SavedQueue): Promise<void> {
-  const { id, contents, reporter } = job;
+  const { id, backup, reporter } = job;
   const { state, position, held, rival, run } = await stepAt(job, queue, {
     kind: 'hold',
-    backup: contents.id,
+    backup,
+    run: job.run,
     messages: countOf(queue.messages),
   });
   if (job.run === undefined && run !== null) {
-    if (position === 0) await addMetadata(job, [releaseOf(id, contents.id, queue)]);
+    if (position === 0) await addMetadata(job, releasesOf(job, [queue]));
     throw fullRestoreRuns();
   }
   if (rival !== null) throw rivalRestore(queue, rival);

@@ -39,10 +39,17 @@ export interface TargetName {
   readonly series: number;
 }
 
+/** `run`: of a full restore. */
+type Holder = {
+  readonly backup: string;
+  readonly run: number | undefined;
+};
+
 export type StreamStep =
-  | { readonly kind: 'look' | 'claim' }
+  | { readonly kind: 'look' }
+  | ({ readonly kind: 'claim' } & Holder)
   /** A held queue takes no publisher and no other restore. One that is `taken`, or has got all its `messages`, is not held. */
-  | { readonly kind: 'hold'; readonly backup: string; readonly messages: number }
+  | ({ readonly kind: 'hold'; readonly messages: number } & Holder)
   | ReaderState
   | PublisherState
   | Omit<Extract<RestoreStep, { readonly kind: 'open' }>, 'series'>;

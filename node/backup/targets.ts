@@ -11,6 +11,8 @@ import { BackupProblem, describeQueue, type Reporter, type StreamStep, type Targ
 export interface TargetJob {
   /** Tells this restore from those of other data: the id of its backup, and for a full restore also `run`. */
   readonly id: string;
+  /** The id of the backup. */
+  readonly backup: string;
   /** For a full restore: `RunningRestore.began`. */
   readonly run?: number;
   readonly target: Target;

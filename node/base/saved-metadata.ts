@@ -26,6 +26,11 @@ interface WithAccounts {
   readonly accounts?: Readonly<Record<string, string | null>> | undefined;
 }
 
+/** Tells the row's user from a later one of that name in the same cluster. */
+interface OfUser {
+  readonly userUid?: number | undefined;
+}
+
 /** A durable queue or stream. */
 export interface QueueRow extends Named, WithAccounts {
   readonly kind: 'queue';
@@ -45,7 +50,7 @@ export interface QueueRow extends Named, WithAccounts {
 }
 
 /** A push, a shovel or an upstream of federation. */
-export interface BridgeRow extends Named {
+export interface BridgeRow extends Named, OfUser {
   readonly kind: 'bridge';
   readonly component: string;
   /** As it is stored, with its secrets. Null: the bridge was inactive, because its user was deleted or another cluster secret had sealed it. */
@@ -63,8 +68,8 @@ export type MetadataRow =
   | ({ readonly kind: 'vhost' } & Omit<VhostRecord, 'limits'>)
   /** A restore leaves out the password, the tags and the limits of the user who runs it. */
   | ({ readonly kind: 'user' } & Pick<UserRecord, 'name' | 'accessKeys'> & Partial<Omit<UserRecord, 'uid'>>)
-  | ({ readonly kind: 'permission' } & PermissionRecord)
-  | ({ readonly kind: 'topicPermission' } & TopicPermissionRecord)
+  | ({ readonly kind: 'permission' } & PermissionRecord & OfUser)
+  | ({ readonly kind: 'topicPermission' } & TopicPermissionRecord & OfUser)
   | ({ readonly kind: 'policy' } & Omit<PolicyRecord, 'version'>)
   | ({ readonly kind: 'exchange' } & Omit<ExchangeRecord, 'predeclared'>)
   | QueueRow

@@ -3,7 +3,7 @@
 //
 // State owned: the names that definitions have, the queues without one, and the times of the next looks.
 
-import { holdIn, metadataGroup, type QueueRecord, RemoveFlag } from '../../cluster/index.ts';
+import { metadataGroup, type QueueRecord, RemoveFlag } from '../../cluster/index.ts';
 import { isBridgeQueue } from '../broker/names.ts';
 import type { BridgeNode } from './ports.ts';
 
@@ -46,12 +46,11 @@ export class Leftovers {
     for (const queue of this.#left) this.#remove(queue);
   }
 
-  #remove(queue: QueueRecord): void {
-    const { vhost, name, shard, uid } = queue;
+  #remove({ vhost, name, shard, uid }: QueueRecord): void {
     const { cluster } = this.#node;
     if (this.#owned.has(name) || cluster.metadata.queueByUid(uid) === undefined) return;
     // A restore defines the bridge once the queue has its messages.
-    if (holdIn(queue, cluster.metadata.ownArguments(uid)) !== null) return;
+    if (cluster.metadata.holdOf(uid) !== null) return;
     const [binding] = cluster.metadata.bindingsTo(vhost, 'queue', name);
     if (binding !== undefined) return cluster.changeMetadata({ kind: 'unbind', ...binding }, nothing);
     cluster.queueStatus(shard, uid, (status) => {

@@ -47,9 +47,18 @@ export const notReturned = ({ name, vhost }: QueueRecord) =>
 /** The error for a publish during an alarm, which makes publishers wait. */
 export const alarmed = (alarm: string) => new BrokerError('resource-error', `publishers have to wait: ${alarm}`);
 
+export const beingRestored = ({ name, vhost }: QueueRecord) =>
+  new BrokerError(
+    'unavailable',
+    `queue '${name}' in vhost '${vhost}' is being restored: try again when the restore has ended`,
+  );
+
 /** The error for a publish without a result: the message may be stored all the same. */
 export const notStored = () =>
-  new BrokerError('unavailable', 'the message was refused, or its queue has no majority of its replicas at the moment');
+  new BrokerError(
+    'unavailable',
+    'the message was rejected: its queue is full, is being restored, or has no majority of its replicas at the moment',
+  );
 
 export const sessionLost = (): BrokerError =>
   new BrokerError('connection-forced', 'the session was deleted, or another connection has taken it over');

@@ -61,10 +61,7 @@ export const RestoreState = v.object({
   held: about(integer, 'the messages that a queue has now'),
   stream: flag,
   run: about(v.nullable(integer), 'when the full restore began that has not ended'),
-  rival: about(
-    v.nullable(text),
-    'another restore of it has not ended: the backup of that one, or for a stream an empty text',
-  ),
+  rival: about(v.nullable(text), 'another restore of it has not ended: the backup of that one'),
   has_readers: about(flag, 'a `free` stream has readers, other than those of Kafka or Redis'),
   max_age: about(v.nullable(integer), 'milliseconds for which a stream keeps records; null: no limit'),
 });

@@ -209,7 +209,13 @@ function ofNodes(): Condition[] {
   return [
     ...conditionsWith({ disk: { room: 'low' } }),
     ...conditionsWith({ drained: true }),
-    ...restoreConditions('warren', partly({ parameters: { parameter: () => ({ isChecked: true }) } })),
+    ...restoreConditions(
+      'warren',
+      partly({
+        parameters: { parameter: () => ({ isChecked: true }) },
+        heldQueues: () => [{ vhost: '/', name: 'orders' }],
+      }),
+    ),
     ...errorConditions('n1', new Map([['amqp', { count: 1, lastAt: 1, lastKind: 'TypeError' }]]), 0),
     ...fileConditions('n1', ['definitions.file']),
     ...[false, true].flatMap((isForNodes) =>

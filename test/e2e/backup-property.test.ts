@@ -30,6 +30,11 @@ function comparableRow(row: MetadataRow, hasEqualShards: boolean): object {
     case 'uids':
       // The internal streams that store consumer groups are created again, with new uids.
       return { ...row, lastUid: undefined };
+    case 'permission':
+    case 'topicPermission':
+    case 'bridge':
+      // Each cluster numbers its users.
+      return { ...row, userUid: undefined };
     case 'user':
       // The user who restores keeps the password of the new cluster.
       return row.name === 'guest' ? { ...row, password: undefined } : row;

@@ -8,11 +8,14 @@ import { foldHash } from '../bytes.ts';
 import { heldTerm } from '../queue/terms.ts';
 import { argumentOf } from './arguments.ts';
 import { letterVhost, live, type QueueNode } from './graph.ts';
-import { holderOf, isRestoreRunning, mayGo, withoutGoing } from './restore-hold.ts';
+import type { Hold } from './restore-commands.ts';
+import { holdIn, isRestoreRunning, mayGo, withoutGoing } from './restore-hold.ts';
 import { ShardRows } from './rows.ts';
 import type { Tenants } from './tenants.ts';
 import type { TopicTable } from './topic-table.ts';
 import type { Arguments, QueueRecord } from './topology-types.ts';
+
+const withHeldTerm = (table: Arguments, { series }: Hold): Arguments => ({ ...table, [heldTerm]: { series } as never });
 
 export class GroupRows {
   /** The version of new rows: the index of the entry that is being applied. */
@@ -36,11 +39,11 @@ export class GroupRows {
     return rows;
   }
 
-  /** `series`: the restore that claims a new stream. */
-  created(queue: QueueNode, series?: number): void {
+  /** `hold`: the restore that claims a new stream. */
+  created(queue: QueueNode, hold?: Hold): void {
     const { shard, uid, name, autoDelete } = queue.record;
     const [{ version }, vhost, own] = [this, letterVhost(queue.vhost), this.#argumentsOf(queue)];
-    const table = series === undefined ? this.#held(queue, own) : { ...own, [heldTerm]: series };
+    const table = hold === undefined ? this.#held(queue, own) : withHeldTerm(own, hold);
     this.of(shard).push({ kind: 'create', version, uid, vhost, name, autoDelete, arguments: table });
   }
 
@@ -68,10 +71,10 @@ export class GroupRows {
   }
 
   #held({ record }: QueueNode, table: Arguments): Arguments {
-    const isHeld = record.home === null && holderOf(record, table) !== undefined;
-    if (this.closesHeldQueues && (isHeld || heldTerm in table)) table = { ...table, [heldTerm]: isHeld };
-    if (record.home !== null || !mayGo(table)) return table;
-    return isHeld || isRestoreRunning(this.#tenants) ? withoutGoing(table) : table;
+    const hold = record.home === null ? holdIn(record, table) : null;
+    const marked = hold !== null && this.closesHeldQueues ? withHeldTerm(table, hold) : table;
+    if (record.home !== null || !mayGo(table)) return marked;
+    return hold !== null || isRestoreRunning(this.#tenants) ? withoutGoing(marked) : marked;
   }
 
   /** The row of a stream has only what its group reads, because one entry can add thousands of rows. */

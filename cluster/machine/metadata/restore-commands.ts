@@ -50,7 +50,7 @@ export type RestoreCommand =
   | ({ readonly kind: 'restoreTopic'; readonly vhost: string; readonly stream: string } & StreamTopic)
   /** Unlike `bind`, it never makes a stream a partition. */
   | ({ readonly kind: 'restoreBinding' } & BindingRecord)
-  /** Holds a queue, unless another restore does. With `isEnd` it ends the hold of this series. */
+  /** Holds a queue or stream, unless another restore does. With `isEnd` it ends the hold of this series. */
   | ({ readonly kind: 'holdQueue'; readonly uid: number; readonly isEnd: boolean } & Hold);
 
 const isAbsentOr = <T>(value: unknown, test: (value: unknown) => value is T): value is T | undefined =>

@@ -24,7 +24,7 @@ export function holdArgument({ arguments: declared }: QueueRecord): string {
 }
 
 /** `table`: the arguments that apply. */
-export const holderOf = (record: QueueRecord, table: Arguments | undefined): unknown => table?.[holdArgument(record)];
+const holderOf = (record: QueueRecord, table: Arguments | undefined): unknown => table?.[holdArgument(record)];
 
 export function withoutHold(record: QueueRecord, table: Arguments): Arguments {
   const { [holdArgument(record)]: _, ...others } = table;

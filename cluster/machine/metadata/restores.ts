@@ -61,19 +61,20 @@ function restoreQueue({ topology, tenants, topics, rows }: RestoredParts, comman
   if (created === null) return outcomeOf(code, uid);
   if (policies !== undefined) tenants.policies.assign(created, policies);
   const isStream = topics.table.isStream(created);
-  if (!isStream) configure(topology, created, command.configured ?? table, hold);
-  rows.created(created, isStream ? hold?.series : undefined);
+  configure(topology, created, (isStream ? undefined : command.configured) ?? table, hold);
+  rows.created(created, isStream ? hold : undefined);
   return outcomeOf(code, uid);
 }
 
 function holdQueue({ topology, topics, rows }: RestoredParts, command: CommandOf<'holdQueue'>): Outcome {
   const queue = topology.queueByUid(command.uid);
-  if (queue === undefined || topics.table.isStream(queue)) return outcomeOf(ResultCode.notFound);
+  if (queue === undefined) return outcomeOf(ResultCode.notFound);
   const table = topology.baseArguments(queue);
   const present = holdIn(queue.record, table);
   if (command.isEnd ? present?.series !== command.series : present !== null) return outcomeOf(ResultCode.ok);
   configure(topology, queue, table, command.isEnd ? undefined : command);
-  rows.configured(queue);
+  // The group of a stream has its own record of the restore. The hold here only tells the nodes.
+  if (!topics.table.isStream(queue)) rows.configured(queue);
   return outcomeOf(ResultCode.ok);
 }
 

@@ -61,8 +61,11 @@ export const idleArgument = 'x-redis-idle';
 /** `true`: the stream belongs to Redis clients, so their commands list and delete it. */
 export const redisStreamArgument = 'x-redis-stream';
 
-/** Only in the rows of the metadata: marks a queue or stream that a restore is filling (`metadata/restore-hold.ts`). */
+/** Only in the rows of the metadata: marks a queue or stream that a restore is filling (`metadata/restore-hold.ts`). No client's argument can have a value such as `{ series }`. */
 export const heldTerm = 'x-held-by-restore';
+
+/** Returns the series of the restore, if this is the value of a `heldTerm` that the metadata has written. */
+export const heldSeriesOf = (value: unknown): number | undefined => Object(value).series;
 
 /** Five minutes, as in Amazon SQS. */
 export const repeatWindowUsual = 300_000;
@@ -155,6 +158,6 @@ function termsOf(argumentsJson: string): QueueTerms {
     ),
     hasGroups: (all.get('x-message-groups') ?? isJms) === true && !singleActive && priorityMax === 0,
     ranksUngrouped: isJms,
-    ...(all.get(heldTerm) === true ? heldTerms : { isHeld: false }),
+    ...(heldSeriesOf(all.get(heldTerm)) !== undefined ? heldTerms : { isHeld: false }),
   };
 }

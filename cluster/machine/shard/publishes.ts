@@ -35,9 +35,10 @@ function enqueue(command: NodeCommand, at: number, bytesBefore: number): ResultC
   if (extras.receipt !== undefined || extras.will !== undefined || extras.lastValuesMax !== undefined) {
     const bytes = bytesBefore + view.getUint32(at + publishLayout.bodyBytes, true);
     if (extras.receipt !== undefined) return publishOnce(command, bytes, extras.receipt);
-    return extras.will !== undefined
-      ? keepWill(command, at, bytes, extras)
-      : retain(command, at, bytes, extras.lastValuesMax!);
+    if (extras.will !== undefined) return keepWill(command, at, bytes, extras);
+    // The restore would replace the value with an older one.
+    if (store.openQueue(view.getUint32(at + publishLayout.queues, true))?.terms.isHeld) return ResultCode.restoring;
+    return retain(command, at, bytes, extras.lastValuesMax!);
   }
   if (extras.keptIn > 0) return postpone(command, at, bytesBefore, extras);
   const offer: Offer = { extras, isTaken: false, repeatOf: null };

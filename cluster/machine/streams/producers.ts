@@ -19,6 +19,8 @@ const sequences = 2 ** 31;
 
 const layout = { epoch: 8, time: 12, count: 20, batches: 21 } as const;
 const batchBytes = 16;
+/** Beside the count: the row is from a backup. The producer may have gone on since, so its next batch can have any sequence. Since machine version 36. */
+const restoredBit = 0x80;
 /** The row that is being read or written. */
 const row = Buffer.alloc(layout.batches + (batchesKept + 1) * batchBytes);
 
@@ -43,7 +45,7 @@ export interface KnownProducer {
 /** True for a row in base64, as a backup has it. */
 export function isProducerRow(text: unknown): boolean {
   const bytes = Buffer.from(typeof text === 'string' ? text : '', 'base64');
-  const count = bytes[layout.count] ?? 0;
+  const count = (bytes[layout.count] ?? 0) & ~restoredBit;
   return count >= 1 && count <= batchesKept && bytes.length === layout.batches + count * batchBytes;
 }
 
@@ -81,12 +83,13 @@ export class Producers {
     if (end === 0) return Verdict.append;
     const knownEpoch = row.readInt32LE(layout.epoch);
     if (epoch < knownEpoch) return Verdict.oldEpoch;
-    if (epoch > knownEpoch) return sequence === 0 ? Verdict.append : Verdict.outOfOrder;
+    const isRestored = row[layout.count]! >= restoredBit;
+    if (epoch > knownEpoch) return sequence === 0 || isRestored ? Verdict.append : Verdict.outOfOrder;
     for (let at: number = layout.batches; at < end; at += batchBytes)
       if (row.readInt32LE(at) === sequence && readU32(row, at + 4) === records) return readU64(row, at + 8);
     const last = end - batchBytes;
     const next = (row.readInt32LE(last) + readU32(row, last + 4)) % sequences;
-    return sequence === next ? Verdict.append : Verdict.outOfOrder;
+    return sequence === next || isRestored ? Verdict.append : Verdict.outOfOrder;
   }
 
   /** The batch was stored at this offset. Producers that were silent for a day are forgotten. */
@@ -98,7 +101,7 @@ export class Producers {
   ): void {
     if (producer === null) return;
     const isContinued = this.#load(producer) > 0 && row.readInt32LE(layout.epoch) === epoch;
-    const before = isContinued ? row[layout.count]! : 0;
+    const before = isContinued ? row[layout.count]! & ~restoredBit : 0;
     const at = layout.batches + before * batchBytes;
     row.writeInt32LE(sequence, at);
     row.writeUInt32LE(records, at + 4);
@@ -139,6 +142,7 @@ export class Producers {
     for (const text of rows) {
       const length = row.write(text, 'base64');
       if (readU64(row, length - 8) >= end) continue;
+      row[layout.count]! |= restoredBit;
       writeU64(row, Math.min(readU64(row, layout.time), now), layout.time);
       this.#known.set(row.toString('latin1', 0, layout.epoch), row.toString('latin1', 0, length));
     }
@@ -154,7 +158,8 @@ export class Producers {
     for (let left = reader.u32(); left > 0; left--) {
       if (reader.isTired) yield;
       reader.take(layout.batches).copy(row);
-      const end = layout.batches + reader.take(row[layout.count]! * batchBytes).copy(row, layout.batches);
+      const end =
+        layout.batches + reader.take((row[layout.count]! & ~restoredBit) * batchBytes).copy(row, layout.batches);
       this.#known.set(row.toString('latin1', 0, layout.epoch), row.toString('latin1', 0, end));
     }
   }

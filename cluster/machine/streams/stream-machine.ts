@@ -50,9 +50,8 @@ import type {
 } from '../machine.ts';
 import type { Inbox, Refusal } from '../messages/outbox.ts';
 import type { PartPlace } from '../messages/parts.ts';
-import { isCount } from '../metadata/checks.ts';
 import type { ShardChange } from '../metadata-types.ts';
-import { heldTerm } from '../queue/terms.ts';
+import { heldSeriesOf, heldTerm } from '../queue/terms.ts';
 import { restoreAtOnce, restoreInSteps } from '../restoring.ts';
 import { eachChange } from '../shard/changes.ts';
 import type { ShardTotals } from '../shard/shard.ts';
@@ -567,8 +566,8 @@ export class StreamMachine implements Machine {
     } else if (stream !== undefined) stream.limits = limitsOf(change.arguments);
     else if (change.kind === 'create') {
       const created = new Stream(uid, limitsOf(change.arguments));
-      const series = change.arguments[heldTerm];
-      if (isCount(series)) created.restored = { series, isOpen: false, hasGaps: false };
+      const series = heldSeriesOf(change.arguments[heldTerm]);
+      if (series !== undefined) created.restored = { series, isOpen: false, hasGaps: false };
       streams.set(uid, created);
     }
     if (change.kind === 'configure') retention.begin();

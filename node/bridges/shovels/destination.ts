@@ -15,7 +15,7 @@ import { BrokerError } from '../../base/errors.ts';
 import type { BrokerChannel, Publication, PublishRequest } from '../../broker/api.ts';
 import type { Forward, Routed } from '../../broker/consume/api.ts';
 import { dropLimits } from '../../broker/consume/room.ts';
-import { type Limited, limitsOf, roomIn } from '../../broker/publish/room.ts';
+import { heldAmong, type Limited, limitsOf, roomIn } from '../../broker/publish/room.ts';
 import { metadataUnavailable } from '../../broker/unavailable.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
@@ -159,6 +159,8 @@ export class Destination {
         'later shovels lead to more queues than bridges.shovel.circle.queues.max, so it cannot tell whether its next message would go round',
         'raise that setting, or pause a later shovel',
       );
+    const held = heldAmong(metadata, route.shards);
+    if (held !== undefined) return blocked('time', `'${held.name}' is being restored`, byItself);
     const way = { routed, copies: copiesOf(routed), limited: [] as Limited[], stream: null as QueueRecord | null };
     for (const { shard, queues } of route.shards) {
       const alarm = cluster.streamsAlarm(shard);

@@ -4,11 +4,9 @@ import {
   BackupError,
   type Cluster,
   type CommandReply,
-  holdIn,
   isInForce,
   isStream,
   type MetadataCommand,
-  type MetadataView,
   notYetInForce,
   type QueueRecord,
   type QueueStatus,
@@ -17,6 +15,7 @@ import {
   type RestoreStep,
   type RestoreTarget,
   ResultCode,
+  runningRestoreParameter,
 } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { GroupSlot, GroupStore } from '../consumer-groups/api.ts';
@@ -57,8 +56,6 @@ export const asBrokerErrors = <T>(work: Promise<T>, what = ''): Promise<T> =>
 const describe = ({ vhost, queue }: Omit<RestoreName, 'series'>): string =>
   `${queue === undefined ? 'the delayed messages' : `'${queue}'`} in vhost '${vhost}'`;
 
-const holdOf = (metadata: MetadataView, queue: QueueRecord) => holdIn(queue, metadata.ownArguments(queue.uid));
-
 export class Restoring {
   readonly #cluster: Cluster;
   readonly #groups: () => GroupStore;
@@ -94,7 +91,7 @@ export class Restoring {
       if (record.home !== null || keepsGroups(record) || record.vhost !== (vhost ?? record.vhost)) continue;
       const { messages, consumers } = await this.#countsOf(record);
       const what = describe({ vhost: record.vhost, queue: record.name });
-      if (messages > 0 || holdOf(metadata, record) !== null) return { occupied: what, consumed };
+      if (messages > 0 || metadata.holdOf(record.uid) !== null) return { occupied: what, consumed };
       if (consumers > 0) consumed = what;
     }
     return { occupied: null, consumed };
@@ -112,26 +109,29 @@ export class Restoring {
     if (record !== undefined && isStream(metadata, record.shard)) {
       if (full.kind === 'offsets') throw new BrokerError('precondition-failed', 'offsets have a route of their own');
       const { state, position } = await asBrokerErrors(restores.step(record.shard, record.uid, full), what);
-      return { state: state as TargetState['state'], position, held: 0, stream: record.uid, rival: null };
+      if (full.kind === 'claim' && state === 'restoring' && metadata.holdOf(record.uid) === null)
+        await this.#hold(record, name, step);
+      return {
+        state: state as TargetState['state'],
+        position,
+        held: 0,
+        stream: record.uid,
+        rival: this.#rivalOf(record, name),
+      };
     }
     const target = this.#targetOf(name, record);
     // Another command may have ended the hold, after it had added the ids.
-    if (full.kind === 'ids' && record !== undefined && holdOf(metadata, record)?.series === name.series)
+    if (full.kind === 'ids' && record !== undefined && metadata.holdOf(record.uid)?.series === name.series)
       await asBrokerErrors(restores.addIds(target, full.rows), what);
     const found = await this.#stateOf(target, record, what);
     const isNeedless = found.state === 'taken' || (found.position > 0 && found.position === step.messages);
-    if (step.kind !== 'hold' || record === undefined || isNeedless || holdOf(metadata, record) !== null) return found;
-    const hold = {
-      kind: 'holdQueue',
-      uid: record.uid,
-      series: name.series,
-      backup: `${step.backup}`.slice(0, 64),
-    } as const;
-    await this.change({ ...hold, isEnd: false });
+    if (step.kind !== 'hold' || record === undefined || isNeedless || metadata.holdOf(record.uid) !== null)
+      return found;
+    const release = await this.#hold(record, name, step);
     const held = await this.#stateOf(target, record, what);
     if (held.position > 0 || held.held === 0) return held;
     // A publisher was faster than the hold.
-    await this.change({ ...hold, isEnd: true });
+    await release();
     return { ...held, state: 'taken' };
   }
 
@@ -140,10 +140,26 @@ export class Restoring {
     // The position is read last, because the messages may be those of an interrupted command that were still on their way.
     const held = record === undefined ? 0 : (await this.#countsOf(record)).messages;
     const position = await asBrokerErrors(restores.position(target), what);
-    const hold = record === undefined ? null : holdOf(metadata, record);
+    const hold = record === undefined ? null : metadata.holdOf(record.uid);
     const isOwn = hold?.series === target.series;
     const state = position > 0 || isOwn ? 'restoring' : held > 0 ? 'taken' : 'free';
-    return { state, position, held, stream: null, rival: hold === null || isOwn ? null : hold.backup };
+    return { state, position, held, stream: null, rival: record === undefined ? null : this.#rivalOf(record, target) };
+  }
+
+  #rivalOf({ uid }: QueueRecord, { series }: { readonly series: number }): string | null {
+    const hold = this.#cluster.metadata.holdOf(uid);
+    return hold === null || hold.series === series ? null : hold.backup;
+  }
+
+  /** Returns the function that ends the hold. `run`: of a full restore. If another command has ended that, nobody would end the hold. */
+  async #hold({ uid }: QueueRecord, { series }: RestoreName, { backup = '', run }: Readonly<Record<string, unknown>>) {
+    const hold = { kind: 'holdQueue', uid, series, backup: `${backup}`.slice(0, 64) } as const;
+    const release = () => this.change({ ...hold, isEnd: true });
+    await this.change({ ...hold, isEnd: false });
+    await this.begin();
+    const running = this.#cluster.metadata.parameters.parameter(null, '', runningRestoreParameter)?.value;
+    if (run !== undefined && Object(running).began !== run) await release();
+    return release;
   }
 
   /** As `Restores.load`. */

@@ -13,9 +13,10 @@ import { BrokerError } from '../../base/errors.ts';
 import { composeMessage } from '../../message/outgoing.ts';
 import type { Reply } from '../api.ts';
 import type { CommitContext } from '../context.ts';
-import { notStored, shardUnavailable } from '../unavailable.ts';
+import { beingRestored, notStored, shardUnavailable } from '../unavailable.ts';
 import type { Copy, FanOutRequest } from './api.ts';
 import { newMessage, steadyShard, type Targets } from './publishing.ts';
+import { heldAmong } from './room.ts';
 
 /** Copies of this size together need no heads, each of which costs an entry. */
 const inlineBytesMax = 128 * 1024;
@@ -79,6 +80,8 @@ const busiestOf = (metadata: MetadataView, targets: Targets): number | undefined
 
 function obstacleTo({ broker, session }: CommitContext, targets: Targets, home: number): BrokerError | null {
   if (targets.length > 0 && broker.cluster.pipe(home).isStalled) return shardUnavailable(home);
+  const held = heldAmong(broker.cluster.metadata, targets);
+  if (held !== undefined) return beingRestored(held);
   const stop = session.stopByAlarm(targets, 0);
   return stop === 'held' ? notStored() : stop;
 }

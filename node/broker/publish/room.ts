@@ -17,6 +17,16 @@ export function limitsOf(metadata: MetadataView, uid: number): Limited | null {
   return Number.isFinite(Math.min(messages, bytes)) ? { queue: metadata.queueByUid(uid)!, messages, bytes } : null;
 }
 
+/** Returns one of these queues and streams that a restore is filling. It must get no forward or fan-out. */
+export function heldAmong(
+  metadata: MetadataView,
+  targets: readonly { readonly queues: readonly number[] }[],
+): QueueRecord | undefined {
+  for (const { queues } of targets)
+    for (const uid of queues) if (metadata.holdOf(uid) !== null) return metadata.queueByUid(uid);
+  return undefined;
+}
+
 export const roomIn = (limits: Limited, { ready, delayed = 0, departing = 0, bytes }: QueueStatus) => ({
   messages: limits.messages - ready - delayed - departing,
   bytes: limits.bytes - bytes,

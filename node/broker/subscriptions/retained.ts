@@ -24,7 +24,7 @@ import { whenFresh } from '../fresh.ts';
 import { noCutoff } from '../names.ts';
 import { newMessage } from '../publish/publishing.ts';
 import { unavailable } from '../topology/topology.ts';
-import { metadataUnavailable } from '../unavailable.ts';
+import { beingRestored, metadataUnavailable } from '../unavailable.ts';
 import type { RetainedPage } from './api.ts';
 
 const question = 'last values';
@@ -72,6 +72,7 @@ export class Retained {
     const target: ConfirmTarget = {
       refused: (_tag, code) => {
         if (code === ResultCode.rejected) error = tooManyRetained(queue.vhost, lastValuesMax);
+        if (code === ResultCode.restoring) error = beingRestored(queue);
       },
       unroutable: () => {
         error = new BrokerError('unavailable', `the retained messages of vhost '${queue.vhost}' are being deleted`);

@@ -1,10 +1,11 @@
 // `warren restore`: brings a backup, or a part of it, into a cluster.
 
 import type { Wish } from '../../backup/choice.ts';
-import { findBackup, readContents } from '../../backup/manifest.ts';
+import { type Contents, findBackup, type Manifest, readContents } from '../../backup/manifest.ts';
 import { Damage } from '../../backup/pieces.ts';
 import { restore as run } from '../../backup/restore.ts';
-import { isVhost, rowsIn, rowsOf } from '../../backup/scopes.ts';
+import { covers, describeScope, guess, isVhost, rowsIn, rowsOf } from '../../backup/scopes.ts';
+import type { ObjectStore } from '../../backup/stores/store.ts';
 import { CommandExit } from '../../base/exit-codes.ts';
 import type { BridgeRow, MetadataRow } from '../../base/saved-metadata.ts';
 import { whyPaused } from '../../migration/definitions.ts';
@@ -27,15 +28,8 @@ export const restore: Programs = {
       call,
       'stopped: the same command continues the restore',
       async ({ store, key, patience, reporter }) => {
-        const manifest = await findBackup(store, given.text('backup'), asked);
+        const { manifest, contents } = await chooseBackup(store, key, given.text('backup'), asked);
         const wish: Wish | null = asked ?? manifest.scope ?? null;
-        const contents = await readContents(store, key, manifest).catch((error: unknown) => {
-          throw error instanceof Damage
-            ? new CommandError(
-                `backup ${manifest.id} is damaged, and nothing was changed: ${error.message}. Choose another backup with --backup`,
-              )
-            : error;
-        });
         for (const one of contents.missing) reporter.note(`the backup was incomplete: ${one}`);
         const api = await call.api();
         await askFirst(api, patience, pathOf('whoami'));
@@ -70,6 +64,37 @@ export const restore: Programs = {
     return CommandExit.done;
   },
 };
+
+/** Without an id: the latest backup that has what is asked for. */
+async function chooseBackup(store: ObjectStore, key: Buffer | null, id: string | undefined, asked: Wish | null) {
+  let last: Contents | undefined;
+  let hint: string | null = null;
+  const read = async (manifest: Manifest) => {
+    if (last?.id === manifest.id) return last;
+    return (last = await readContents(store, key, manifest).catch((error: unknown) => {
+      if (!(error instanceof Damage)) throw error;
+      throw new CommandError(
+        `backup ${manifest.id} is damaged, and nothing was changed: ${error.message}. Choose another backup with --backup`,
+      );
+    }));
+  };
+  const fits = async (manifest: Manifest) => {
+    // The backup of a topic has its partitions.
+    const mayHaveIt =
+      covers(manifest.scope, asked) || (asked?.queue !== undefined && manifest.scope?.topic !== undefined);
+    if (asked === null || !mayHaveIt) return mayHaveIt;
+    const { metadata } = await read(manifest);
+    hint ??= guess(metadata, asked);
+    return rowsIn(metadata, asked).length > 0;
+  };
+  const manifest = await findBackup(
+    store,
+    id,
+    fits,
+    () => `${describeScope(asked)}${hint === null ? '' : ` (${hint})`}`,
+  );
+  return { manifest, contents: await read(manifest) };
+}
 
 function wishOf(call: Call): Wish | null {
   const [scope, as] = [scopeOf(call), call.given.text('as')];

@@ -57,6 +57,7 @@ export function saveBridge({ admin, bridges }: Context, metadata: MetadataView, 
   return {
     ...row,
     definition: { ...opened.definition, ...owner } as JsonObject,
+    userUid: opened.userUid,
     sourceUid: localSource(metadata, terms)?.uid,
     cursors: cursorsOf(metadata, parameter, terms, clusterId),
   };

@@ -77,9 +77,9 @@ class Restorer {
       case 'permission':
       case 'topicPermission': {
         const { user, vhost } = row;
-        if (access.user(user) === undefined)
+        if (!this.#isSameUser(user, row.userUid))
           return void this.notes.push(
-            `user '${user}' does not exist here, and gets no permissions in vhost '${vhost}'`,
+            `user '${user}' was deleted since the backup, and gets no permissions in vhost '${vhost}'`,
           );
         if (row.kind === 'permission')
           return this.#set({ ...row, kind: 'setPermission' }, access.permission(user, vhost));
@@ -104,7 +104,16 @@ class Restorer {
         return this.#parameter(row);
       case 'bridge': {
         if (!this.#isFull && parameters.parameter(row.vhost, row.component, row.name) !== undefined) return;
-        const problem = await this.#target.restoreBridge(row);
+        const user = `${row.definition?.user}`;
+        const isDoubtful =
+          access.user(user) !== undefined && !this.#isSameUser(user, row.userUid) && row.definition?.paused !== true;
+        const problem = await this.#target.restoreBridge(
+          isDoubtful ? { ...row, definition: { ...row.definition, paused: true } } : row,
+        );
+        if (isDoubtful)
+          this.notes.push(
+            `${describe(row.component, row.name, row.vhost)} stays paused: resume it if it may act as this cluster's user '${user}'`,
+          );
         if (problem !== null)
           this.notes.push(`${describe(row.component, row.name, row.vhost)} is left out: ${problem}`);
         return;
@@ -126,6 +135,12 @@ class Restorer {
       default:
         throw badRequest('a row is of a kind that this release does not know');
     }
+  }
+
+  /** A full restore has brought the users itself. */
+  #isSameUser(name: string, uid: number | undefined): boolean {
+    const user = this.#metadata.access.user(name);
+    return user !== undefined && (this.#isFull || user.uid === uid);
   }
 
   async #vhost({ uid, ...row }: RowOf<'vhost'>): Promise<void> {

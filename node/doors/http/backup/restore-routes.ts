@@ -80,10 +80,6 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
       result: 'ok',
     });
   };
-  const isClaimed = async (uid: number | null) => {
-    const stream = metadata.queueByUid(uid ?? 0);
-    return stream !== undefined && (await admin.streamStatus(stream))?.isRestoring === true;
-  };
   return [
     ...runRoutes(context),
     route(
@@ -156,7 +152,6 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
           ...state,
           stream: stream !== null,
           run: runIn(metadata)?.began ?? null,
-          rival: state.rival ?? (!['restoring', 'open'].includes(state.state) && (await isClaimed(stream)) ? '' : null),
           has_readers: stream !== null && state.position === 0 && (await admin.readerSums([stream])).size > 0,
           max_age: age !== undefined && Number.isFinite(age) ? age : null,
         });

@@ -1,7 +1,6 @@
 // Describes the metadata as the rows of a backup (`base/saved-metadata.ts`). No state.
 
 import {
-  holdIn,
   isOwnQueue,
   isStream,
   type MetadataView,
@@ -29,8 +28,10 @@ export function* metadataRows(
   const vhosts = [...metadata.vhostRecords()].filter(({ name }) => isWanted({ vhost: name }));
   for (const { limits: _, ...record } of vhosts) yield { kind: 'vhost', ...record };
   for (const { uid: _, ...record } of vhost === null ? access.users() : []) yield { kind: 'user', ...record };
-  for (const record of access.permissions()) if (isWanted(record)) yield { kind: 'permission', ...record };
-  for (const record of access.topicPermissions()) if (isWanted(record)) yield { kind: 'topicPermission', ...record };
+  for (const record of access.permissions())
+    if (isWanted(record)) yield { kind: 'permission', ...record, userUid: access.user(record.user)?.uid };
+  for (const record of access.topicPermissions())
+    if (isWanted(record)) yield { kind: 'topicPermission', ...record, userUid: access.user(record.user)?.uid };
   for (const isOperator of [false, true])
     for (const { version: _, ...record } of policies.policies(isOperator, only)) yield { kind: 'policy', ...record };
   for (const { predeclared, ...record } of metadata.exchanges())
@@ -67,13 +68,12 @@ function queueRow(metadata: MetadataView, queue: QueueRecord): QueueRow {
   const row = { kind: 'queue', uid, group, vhost, name, autoDelete, arguments: declared } as const;
   if (isStream(metadata, group)) return { ...row, topic: metadata.topics.partitionOf(uid)?.topic ?? name };
   const own = metadata.ownArguments(uid) ?? declared;
-  const hold = holdIn(queue, own) ?? undefined;
   const listsShard = ((metadata.vhost(vhost)?.uid ?? 0) % metadata.firstShards) + 1;
   return {
     ...row,
     configured: own === declared ? undefined : withoutHold(queue, own),
     shardOffset: isOwnQueue(name) ? undefined : shardRank(metadata, group) - listsShard,
-    hold,
+    hold: metadata.holdOf(uid) ?? undefined,
     ...(notesArgument in declared && exportedAccounts(metadata, vhost, parseJson(declared[notesArgument]))),
   };
 }

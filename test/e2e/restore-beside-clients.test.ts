@@ -1,0 +1,192 @@
+// Restores beside what else goes on in a cluster: publishers, delayed messages, shovels, changed users, and a second command.
+
+import { connectAsync } from 'mqtt';
+import { expect, onTestFinished, test } from 'vitest';
+import type { Site } from '../golden/backup-scene.ts';
+import { askApi, drain } from '../interop/migration.ts';
+import { startHttpProxy } from '../support/http-proxy.ts';
+import { callSns } from '../support/sns-client.ts';
+import { callApi, openChannel, openSqs, sns, startCluster } from './backup-clients.ts';
+import { newFolder, numbers, publish, succeed, valuesOf, warren } from './backup-support.ts';
+
+const all = { configure: '.*', write: '.*', read: '.*' };
+const isLoad = (url: string) => url.startsWith('/api/restore/data');
+const bodiesOf = async ({ amqp }: Site, queue: string) => (await drain(amqp, queue)).map(String);
+
+/** Returns the address of a proxy that runs `act` once, before the first request that `matches`. */
+function before(site: Site, matches: (url: string) => boolean, act: () => Promise<unknown>) {
+  let acting: Promise<unknown> | undefined;
+  return startHttpProxy(site.http, async (url) => {
+    if (matches(url)) await (acting ??= act());
+    return 'pass' as const;
+  });
+}
+
+test('a stream gets the delayed messages that are due when they are restored', async () => {
+  const [old, fresh, folder] = [await startCluster(1), await startCluster(1), newFolder()];
+  const { channel, publish: send } = await openChannel(old);
+  await publish(old.amqp, 'log', [], 'stream');
+  await channel.assertExchange('timer', 'x-delayed-message', { arguments: { 'x-delayed-type': 'fanout' } });
+  await channel.bindQueue('log', 'timer', '');
+  await send('timer', '', 'due', { headers: { 'x-delay': 5_000 } });
+  expect(await succeed(old, `backup ${folder}`)).toMatchObject({ messages: 1 });
+  // The restore goes on only when the message has left the exchange.
+  let hasLoaded = false;
+  const isAfterLoad = (url: string) => {
+    const isAfter = hasLoaded;
+    hasLoaded ||= isLoad(url);
+    return isAfter;
+  };
+  const late = await before(fresh, isAfterLoad, () => valuesOf(fresh, 'log', 'early', 1));
+  await succeed(late, `restore ${folder}`);
+  expect(await valuesOf(fresh, 'log', 'new', 1)).toEqual(['due']);
+});
+
+test('retained messages and SNS publishes are rejected while their queue is restored, and a finding names it', async () => {
+  const [old, fresh, folder] = [await startCluster(1), await startCluster(1), newFolder()];
+  const retain = async ({ mqtt }: Site, value: string) => {
+    const client = await connectAsync(mqtt, { protocolVersion: 5, reconnectPeriod: 0 });
+    onTestFinished(() => client.endAsync(true));
+    const closed = new Promise((_, reject) => client.once('close', () => reject(new Error('closed'))));
+    await Promise.race([client.publishAsync('lamp', value, { qos: 1, retain: true }), closed]);
+  };
+  await retain(old, 'old');
+  await openSqs(old).call('CreateQueue', { QueueName: 'jobs' });
+  const [TopicArn] = (await sns(old, 'CreateTopic', { Name: 'news' })).all('TopicArn');
+  await sns(old, 'Subscribe', { TopicArn, Protocol: 'sqs', Endpoint: 'arn:aws:sqs:us-east-1:000000000000:jobs' });
+  await sns(old, 'Publish', { TopicArn, Message: 'first' });
+  await succeed(old, `backup ${folder}`);
+  const seen: unknown[] = [];
+  const proxy = await before(fresh, isLoad, async () => {
+    seen.push(
+      await retain(fresh, 'new').then(
+        () => 'stored',
+        () => 'rejected',
+      ),
+    );
+    seen.push(`${(await callSns(fresh.http, 'Publish', { TopicArn, Message: 'early' })).all('Message')}`);
+    const findings = async () => JSON.stringify(await callApi(fresh, 'GET', 'findings'));
+    await expect.poll(findings).toContain("'jobs' in vhost '/'");
+  });
+  await succeed(proxy, `restore ${folder}`);
+  expect(seen).toEqual(['rejected', expect.stringContaining("queue 'jobs' in vhost '/' is being restored")]);
+  await retain(fresh, 'new');
+  expect(await bodiesOf(fresh, 'jobs')).toEqual([expect.stringContaining('first')]);
+});
+
+test('a shovel waits until its stream is restored, and a stream that an exchange feeds is not restored', async () => {
+  const [site, folder] = [await startCluster(1), newFolder()];
+  await publish(site.amqp, 'log', ['first'], 'stream');
+  await succeed(site, `backup ${folder}`);
+  await callApi(site, 'DELETE', 'queues/%2F/log');
+  await publish(site.amqp, 'log', [], 'stream');
+  await callApi(site, 'POST', 'bindings/%2F/e/amq.fanout/q/log', {});
+  expect((await warren(site, `restore ${folder} --topic log`)).errors).toContain(
+    "exchange 'amq.fanout' is bound to 'log'",
+  );
+  await callApi(site, 'DELETE', 'queues/%2F/log');
+  await publish(site.amqp, 'source', ['second']);
+  const value = {
+    'src-uri': 'amqp://',
+    'dest-uri': 'amqp://',
+    'src-queue': 'source',
+    'dest-queue': 'log',
+    'dest-predeclared': true,
+  };
+  const proxy = await before(site, isLoad, async () => {
+    await callApi(site, 'PUT', 'parameters/shovel/%2F/feeder', { value });
+    await expect.poll(async () => JSON.stringify(await callApi(site, 'GET', 'shovels'))).toContain('is being restored');
+  });
+  await succeed(proxy, `restore ${folder} --topic log`);
+  expect(await valuesOf(site, 'log', 'new', 2)).toEqual(['first', 'second']);
+});
+
+test('an idempotent producer that went on after the backup can write to the restored topic', async () => {
+  const [site, folder] = [await startCluster(1), newFolder()];
+  await succeed(site, 'topics create orders --partitions 1');
+  const producer = site.kafka.producer({ idempotent: true });
+  await producer.connect();
+  onTestFinished(() => producer.disconnect());
+  const send = (value: string) => producer.send({ topic: 'orders', messages: [{ value }] });
+  await send('saved');
+  await succeed(site, `backup ${folder}`);
+  await send('lost');
+  await callApi(site, 'DELETE', 'topics/%2F/orders');
+  await succeed(site, `restore ${folder} --topic orders`);
+  for (const value of numbers(0, 2)) await send(value);
+  expect(await valuesOf(site, 'orders', 'new', 3)).toEqual(['saved', '0', '1']);
+});
+
+test('the restore of a virtual host grants nothing that was revoked, and nothing to a later user of the same name', async () => {
+  const [site, folder] = [await startCluster(1), newFolder()];
+  const addUser = (name: string) => callApi(site, 'PUT', `users/${name}`, { password: 'a long password', tags: '' });
+  await callApi(site, 'PUT', 'vhosts/shop');
+  for (const name of ['clerk', 'replaced']) {
+    await addUser(name);
+    await callApi(site, 'PUT', `permissions/shop/${name}`, all);
+  }
+  const value = {
+    'src-uri': 'amqp:///shop',
+    'dest-uri': 'amqp:///shop',
+    'src-queue': 'a',
+    'dest-queue': 'b',
+    user: 'replaced',
+  };
+  await callApi(site, 'PUT', 'parameters/shovel/shop/mover', { value });
+  await succeed(site, `backup ${folder}`);
+  await callApi(site, 'DELETE', 'permissions/shop/clerk');
+  await callApi(site, 'DELETE', 'users/replaced');
+  await addUser('replaced');
+  const statusOf = async (user: string) => (await askApi(site.http, 'GET', `permissions/shop/${user}`)).status;
+  const restore = async () => [
+    (await warren(site, `restore ${folder} --vhost shop`)).code,
+    await statusOf('clerk'),
+    await statusOf('replaced'),
+  ];
+  expect(await restore()).toEqual([0, 404, 404]);
+  await callApi(site, 'DELETE', 'vhosts/shop');
+  expect(await restore()).toEqual([0, 200, 404]);
+  expect(await callApi(site, 'GET', 'shovels/vhost/shop/mover')).toMatchObject({ paused: true });
+});
+
+test('a second command leaves no queue held after the first one has ended the restore', async () => {
+  const [old, fresh, folder] = [await startCluster(1), await startCluster(1), newFolder()];
+  const { QueueUrl } = await openSqs(old).call('CreateQueue', {
+    QueueName: 'jobs.fifo',
+    Attributes: { FifoQueue: 'true' },
+  });
+  const send = (site: Site, id: string) =>
+    openSqs(site).call('SendMessage', { QueueUrl, MessageBody: id, MessageGroupId: 'g', MessageDeduplicationId: id });
+  await send(old, 'consumed');
+  await drain(old.amqp, 'jobs.fifo');
+  await succeed(old, `backup ${folder}`);
+  const slow = await before(
+    fresh,
+    (url) => url.includes('/steps'),
+    () => succeed(fresh, `restore ${folder}`),
+  );
+  expect((await warren(slow, `restore ${folder}`)).errors).toContain('another command has ended this restore');
+  for (const id of ['consumed', 'new']) await send(fresh, id);
+  expect(await bodiesOf(fresh, 'jobs.fifo')).toEqual(['new']);
+});
+
+test('a deleted queue comes from the latest backup that has it, and its copy has no redrive policy', async () => {
+  const [site, folder] = [await startCluster(1), newFolder()];
+  const sqs = openSqs(site);
+  const RedrivePolicy = JSON.stringify({
+    deadLetterTargetArn: 'arn:aws:sqs:us-east-1:000000000000:dead',
+    maxReceiveCount: 1,
+  });
+  await sqs.call('CreateQueue', { QueueName: 'dead' });
+  const { QueueUrl } = await sqs.call('CreateQueue', { QueueName: 'jobs', Attributes: { RedrivePolicy } });
+  await sqs.call('SetQueueAttributes', { QueueUrl, Attributes: { VisibilityTimeout: '600' } });
+  const { id } = await succeed(site, `backup ${folder}`);
+  await sqs.call('DeleteQueue', { QueueUrl });
+  await succeed(site, `backup ${folder}`);
+  expect(await succeed(site, `restore ${folder} --queue jobs --as copy`)).toMatchObject({ backup: id });
+  const request = {
+    QueueUrl: `${QueueUrl}`.replace(/jobs$/, 'copy'),
+    AttributeNames: ['VisibilityTimeout', 'RedrivePolicy'],
+  };
+  expect(await sqs.call('GetQueueAttributes', request)).toEqual({ Attributes: { VisibilityTimeout: '600' } });
+});
