@@ -237,7 +237,7 @@ export {
   unsupportedKey,
 } from './policies/applicability.ts';
 export { compilePattern, createPattern, matches, type Pattern } from './policies/patterns.ts';
-export { PolicyFinder } from './policies/policies.ts';
+export { PolicyFinder, queueSubject } from './policies/policies.ts';
 export type {
   Address,
   CertifiedName,

@@ -23,25 +23,10 @@ export interface Choice extends Pick<Contents, 'queues' | 'streams' | 'delayed'>
 }
 
 /** A copy under another name lacks these arguments: it must keep its messages, and not feed the queues of the original. */
-const passingOn = /^x-(dead-letter-|delivery-limit$|message-ttl$|expires$)/;
+const passingOn = /^x-(dead-letter-|delivery-limit$|message-ttl$|expires$|max-length(-bytes)?$|sqs$)/;
 
-function withoutPassingOn(table: Arguments): Arguments {
-  const kept = Object.fromEntries(Object.entries(table).filter(([name]) => !passingOn.test(name)));
-  try {
-    const text = table['x-sqs'];
-    if (typeof text === 'string' && text.includes('RedrivePolicy'))
-      kept['x-sqs'] = JSON.stringify(withoutRedrive(JSON.parse(text)));
-  } catch {
-    // SQS ignores an argument that is no JSON.
-  }
-  return kept;
-}
-
-/** `notes`: the attributes and tags of an SQS queue. */
-function withoutRedrive(notes: object): object {
-  const { RedrivePolicy: _, ...attributes } = Object(Object(notes).attributes);
-  return { ...notes, attributes };
-}
+const withoutPassingOn = (table: Arguments): Arguments =>
+  Object.fromEntries(Object.entries(table).filter(([name]) => !passingOn.test(name)));
 
 const isLate = ({ kind }: MetadataRow): boolean => kind === 'bridge' || kind === 'limits';
 const isOfBridge = ({ name }: QueueRow): boolean => /^amq\.(shovel|sns)\./.test(name);
@@ -92,41 +77,36 @@ function chooseOne(contents: Contents, rows: readonly MetadataRow[], wish: Wish,
     row.kind !== 'binding' ||
     (isPartitioned && row.source === name && row.destination.kind === 'queue' && names.has(row.destination.name));
   const names = new Set(rowsOf(rows, 'queue').map((row) => row.name));
-  const early = rows.filter(isInner).map((row): MetadataRow => {
-    switch (row.kind) {
-      case 'queue': {
-        const table =
-          (isCopy || isPartitioned ? null : joiningArguments(contents.metadata, row, here)) ?? row.arguments;
-        const tables = { arguments: lasting(table), configured: row.configured && lasting(row.configured) };
-        return {
-          ...row,
-          name: renamed(row.name),
-          topic: topicOf(row),
-          autoDelete: row.autoDelete && !isCopy,
-          ...tables,
-        };
+  // The only parameter has the later attributes of an SQS queue, with its retention and its redrive policy.
+  const early = rows
+    .filter((row) => isInner(row) && row.kind !== 'policy' && !(isCopy && row.kind === 'parameter'))
+    .map((row): MetadataRow => {
+      switch (row.kind) {
+        case 'queue': {
+          const table =
+            (isCopy || isPartitioned ? null : joiningArguments(contents.metadata, row, here)) ?? row.arguments;
+          const tables = { arguments: lasting(table), configured: row.configured && lasting(row.configured) };
+          return {
+            ...row,
+            name: renamed(row.name),
+            topic: topicOf(row),
+            autoDelete: row.autoDelete && !isCopy,
+            ...tables,
+          };
+        }
+        case 'topic':
+          return {
+            ...row,
+            stream: renamed(row.stream),
+            name: isCopy ? as : row.name,
+            partition: isCopy && !isPartitioned ? null : row.partition,
+          };
+        case 'binding':
+          return { ...row, source: as, destination: { kind: 'queue', name: renamed(row.destination.name) } };
+        default:
+          return { ...row, name: as } as MetadataRow;
       }
-      case 'topic':
-        return {
-          ...row,
-          stream: renamed(row.stream),
-          name: isCopy ? as : row.name,
-          partition: isCopy && !isPartitioned ? null : row.partition,
-        };
-      case 'binding':
-        return { ...row, source: as, destination: { kind: 'queue', name: renamed(row.destination.name) } };
-      case 'parameter': {
-        const value = Object(row.value);
-        return {
-          ...row,
-          name: as,
-          value: isCopy && value.notes ? { ...value, notes: withoutRedrive(value.notes) } : value,
-        };
-      }
-      default:
-        return { ...row, name: as } as MetadataRow;
-    }
-  });
+    });
   const chosen = <Saved extends SavedQueue>(all: readonly Saved[]) =>
     all
       .filter((one) => one.vhost === wish.vhost && names.has(one.name))

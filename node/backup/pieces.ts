@@ -94,20 +94,20 @@ function seal(bytes: Buffer, key: Buffer | null): Buffer[] {
 /** A piece is missing, or not as it was written. */
 export class Damage extends BackupProblem {}
 
-/** Returns the stored bytes. */
-export async function checkPiece(store: ObjectStore, [object, start, length, sha256]: Piece): Promise<Buffer> {
+/** `bytes`: what the store has from the start of the piece on; null: no such object. Returns the stored bytes of the piece. */
+export function checkPiece(bytes: Buffer | null, [object, , length, sha256]: Piece): Buffer {
   const name = `${objectsFolder}/${object}`;
-  const bytes = await store.get(name, { start, length });
   if (bytes === null) throw new Damage(`${name} is missing`);
   if (bytes.length < length) throw new Damage(`${name} is too short`);
-  if (hashOf([bytes]) !== sha256) throw new Damage(`${name} has changed`);
-  return bytes;
+  if (hashOf([bytes.subarray(0, length)]) !== sha256) throw new Damage(`${name} has changed`);
+  return bytes.subarray(0, length);
 }
 
 export async function readBlob(store: ObjectStore, key: Buffer | null, blob: Blob): Promise<Buffer> {
   const parts: Buffer[] = [];
   for (const piece of blob) {
-    const stored = await checkPiece(store, piece);
+    const [object, start, length] = piece;
+    const stored = checkPiece(await store.get(`${objectsFolder}/${object}`, { start, length }), piece);
     parts.push(key === null ? stored : unseal(stored, key, piece));
   }
   return parts.length === 1 ? parts[0]! : Buffer.concat(parts);

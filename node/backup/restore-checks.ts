@@ -19,7 +19,7 @@ export const countOf = (messages: readonly MessageRun[]): number => messages.red
 
 export const rivalRestore = (saved: SavedQueue, backup: string) =>
   new BackupProblem(
-    `another restore into ${describeQueue(saved)} has not ended: --backup ${backup || 'with its id'} continues it, unless that was a full restore. To start over, delete it`,
+    `another restore into ${describeQueue(saved)} has not ended: continue it with --backup ${backup}, or delete the ${saved.topic === undefined ? 'queue' : 'stream'} to start over`,
   );
 
 export const fullRestoreRuns = () =>

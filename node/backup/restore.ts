@@ -11,8 +11,9 @@ import { cursorsMax } from '../../cluster/index.ts';
 import type { MetadataRow, ReleaseRow } from '../base/saved-metadata.ts';
 import type { RunningRestore } from '../http-answers/index.ts';
 import { type Choice, choose, thingsOf, type Wish } from './choice.ts';
-import type { Contents, MessageRun, SavedQueue } from './manifest.ts';
-import { readBlob } from './pieces.ts';
+import { blobsOf, type Contents, type MessageRun, type SavedQueue } from './manifest.ts';
+import { readBlob, storedBytesOf } from './pieces.ts';
+import { findLimitingPolicy } from './policy-limits.ts';
 import {
   type CheckedJob,
   checkAlone,
@@ -46,6 +47,9 @@ export interface Restored {
 }
 
 const shownProblemsMax = 10;
+/** Small queues mostly wait for commits, which they share if many are filled at a time. */
+const smallQueueBytes = 128 * 1024;
+const smallQueuesAtOnce = 32;
 
 /** A shard forgets its oldest cursors, so a run notes the queues that are this far behind. */
 const queuesPerNote = cursorsMax / 4;
@@ -60,6 +64,11 @@ export async function restore(given: Omit<RestoreJob, 'read' | 'id' | 'backup'>)
   };
   const here = await target.metadata(wish?.vhost);
   const choice = choose(contents, wish, here);
+  const limiting = given.isForced ? null : findLimitingPolicy(contents.metadata, choice, wish, here);
+  if (limiting !== null) {
+    const rename = wish === null || isVhost(wish) ? '' : 'choose a name that it does not match with --as, ';
+    throw new BackupProblem(`${limiting}: change the policy, ${rename}or add --force`);
+  }
   const isRepeated = wish === null ? await restoreAll(job, choice, here) : await restorePart(job, choice, wish, here);
   const { streams, queues, delayed } = choice;
   const messages = countOf([...queues, ...delayed].flatMap((one) => one.messages));
@@ -195,6 +204,8 @@ async function fill(job: RestoreJob, choice: Choice, run: RunningRestore | null)
 const releasesOf = ({ id, backup }: RestoreJob, held: readonly SavedQueue[]): ReleaseRow[] =>
   held.map(({ vhost, name, uid }) => ({ kind: 'release', vhost, name, series: seriesOf(id, uid), backup }));
 
+const sizeOf = (queue: SavedQueue) => (storedBytesOf(blobsOf(queue).flat()) > smallQueueBytes ? 'large' : 'small');
+
 async function fillQueues(job: RestoreJob, queues: readonly SavedQueue[], run: RunningRestore | null): Promise<void> {
   let done = run?.queuesDone ?? 0;
   const fillOne = async (queue: SavedQueue) => {
@@ -202,7 +213,9 @@ async function fillQueues(job: RestoreJob, queues: readonly SavedQueue[], run: R
     job.reporter.progress('queues', ++done, queues.length);
   };
   while (done < queues.length) {
-    await inParallel(queues.slice(done, done + queuesPerNote), targetsAtOnce, fillOne);
+    const { small = [], large = [] } = Object.groupBy(queues.slice(done, done + queuesPerNote), sizeOf);
+    await inParallel(large, targetsAtOnce, fillOne);
+    await inParallel(small, smallQueuesAtOnce, fillOne);
     if (run === null || done <= queuesPerNote) continue;
     const noted = await job.target.setRunning({ ...run, isAlone: true, queuesDone: done - queuesPerNote });
     if (noted?.began !== run.began) throw runIsOver();
@@ -229,7 +242,7 @@ async function fillQueue(job: RestoreJob, queue: SavedQueue): Promise<void> {
     );
   if (held < position && !queue.name.startsWith('amq.'))
     reporter.note(
-      `${describeQueue(queue)} got ${position} of these messages before, and has ${held} now. Those do not come again, unless you delete it first`,
+      `${describeQueue(queue)} got ${position} of these messages before, and has ${held} now. To get them all again, delete the queue first`,
     );
   await loadMessages(job, nameOf(id, queue), queue.messages, position);
   await restorePublishers(job, queue);

@@ -36,7 +36,7 @@ export function streamsOfTopic(rows: readonly MetadataRow[], vhost: string, name
   return partitions.length > 0 ? partitions : named;
 }
 
-/** Returns no rows if the metadata has no such thing. A topic or queue comes with the bindings that lead to it. */
+/** Returns no rows if the metadata has no such thing. A topic or queue comes with the bindings that lead to it, and with the policies of its virtual host. */
 export function rowsIn(all: readonly MetadataRow[], scope: Scope): MetadataRow[] {
   const { vhost, topic, queue } = scope;
   const rows = all.filter((row) => (row.kind === 'vhost' ? row.name : 'vhost' in row && row.vhost) === vhost);
@@ -47,6 +47,8 @@ export function rowsIn(all: readonly MetadataRow[], scope: Scope): MetadataRow[]
   if (!rowsOf(rows, 'queue').some(({ name }) => names.has(name))) return [];
   return rows.filter((row) => {
     switch (row.kind) {
+      case 'policy':
+        return true;
       case 'exchange':
         return row.name === exchange;
       case 'queue':
@@ -70,6 +72,7 @@ export function guess(all: readonly MetadataRow[], { vhost, topic, queue }: Scop
   const namesOf = (kind: 'queue' | 'topic') =>
     rowsOf(all, kind).flatMap((row) => (row.vhost === vhost ? row.name : []));
   if (topic !== undefined && namesOf('queue').includes(topic)) return '--queue takes a queue or a partition';
+  if (queue !== undefined && namesOf('topic').includes(queue)) return '--topic takes a topic';
   const name = topic ?? queue;
   const known =
     name === undefined ? rowsOf(all, 'vhost').map((row) => row.name) : namesOf(topic === undefined ? 'queue' : 'topic');

@@ -23,7 +23,7 @@ import {
   writeManifest,
 } from './manifest.ts';
 import { type Blob, Damage, keyIdOf, objectsFolder, type Piece, type PieceWriter, storedBytesOf } from './pieces.ts';
-import { covers, describeScope, guess, rowsIn, rowsOf } from './scopes.ts';
+import { covers, describeScope, guess, isVhost, rowsIn, rowsOf } from './scopes.ts';
 import { BackupProblem, CutEnded, describeQueue, inParallel, type Reporter, type Source } from './site.ts';
 import type { ObjectStore } from './stores/store.ts';
 import { copyStream } from './stream-copy.ts';
@@ -158,7 +158,7 @@ async function copyCut(job: BackupJob, cut: Cut, base: Base, stored: Map<number,
   const rows = scope === null ? found : rowsIn(found, scope);
   if (scope !== null && rows.length === 0)
     throw new BackupProblem(
-      `the cluster has no ${describeScope(scope)}: ${guess(found, scope) ?? 'check its name, and that it is durable'}`,
+      `the cluster has no ${describeScope(scope)}: ${guess(found, scope) ?? (isVhost(scope) ? 'check its name' : 'check its name, and that it is durable')}`,
     );
   const reader = new CutReader(source, writer);
   const parts = [...cut.shards, ...cut.streams];
@@ -174,9 +174,8 @@ async function copyCut(job: BackupJob, cut: Cut, base: Base, stored: Map<number,
     missing.push(
       `only backup ${base.id} has ${describeQueue(row)}: restore it from there, unless it was deleted since`,
     );
-  for (const row of queueRows)
-    if (row.hold) missing.push(`the restore of ${describeQueue(row)} has not ended: run its command again`);
-  if (cluster.restoring) missing.push('a restore into this cluster has not ended: run its command again');
+  for (const row of queueRows) if (row.hold) missing.push(`the restore of ${describeQueue(row)} had not ended`);
+  if (cluster.restoring) missing.push('a full restore into the cluster had not ended');
   const streams = await copyStreams(job, reader, queueRows, { base, stored, missing });
   const queues = queueRows
     .filter(({ topic }) => topic === undefined)

@@ -6,7 +6,8 @@ import { checkPiece, Damage, objectsFolder } from './pieces.ts';
 import { BackupProblem, inParallel, type Reporter } from './site.ts';
 import type { ObjectStore } from './stores/store.ts';
 
-const readsAtOnce = 4;
+const checksAtOnce = 2;
+const deletionsAtOnce = 4;
 /** An object without a manifest may be one of a running backup, until that has written nothing for this long. */
 const abandonedMilliseconds = 24 * 3600 * 1000;
 
@@ -20,15 +21,21 @@ export async function findDamage(
     blobsOf(saved).flatMap((blob) => blob.map((piece) => ({ what, piece }))),
   );
   const problems = new Set<string>();
-  const check = async ({ what, piece }: (typeof pieces)[number]) => {
-    try {
-      reporter.moved((await checkPiece(store, piece)).length);
-    } catch (error) {
-      if (!(error instanceof Damage)) throw error;
-      problems.add(`${what}: ${error.message}`);
-    }
+  const objects = [...Map.groupBy(pieces, ({ piece: [object] }) => object)];
+  // One read for each object: a backup of many small queues has as many pieces.
+  const check = async ([object, own]: (typeof objects)[number]) => {
+    const start = own.reduce((least, { piece }) => Math.min(least, piece[1]), Number.POSITIVE_INFINITY);
+    const end = own.reduce((most, { piece }) => Math.max(most, piece[1] + piece[2]), 0);
+    const bytes = await store.get(`${objectsFolder}/${object}`, { start, length: end - start });
+    for (const { what, piece } of own)
+      try {
+        reporter.moved(checkPiece(bytes?.subarray(piece[1] - start) ?? null, piece).length);
+      } catch (error) {
+        if (!(error instanceof Damage)) throw error;
+        problems.add(`${what}: ${error.message}`);
+      }
   };
-  await inParallel(pieces, readsAtOnce, check, (done) => reporter.progress('pieces checked', done, pieces.length));
+  await inParallel(objects, checksAtOnce, check, (done) => reporter.progress('objects checked', done, objects.length));
   return [...problems].sort();
 }
 
@@ -79,6 +86,6 @@ export async function prune(store: ObjectStore, { keep, since, now, isDryRun }: 
     const backup = backupOfObject(short);
     return backup !== null && !needed.has(short) && (ended.has(backup) || !running.has(backup));
   });
-  if (!isDryRun) await inParallel(unneeded, readsAtOnce, ({ name }) => store.delete(name));
+  if (!isDryRun) await inParallel(unneeded, deletionsAtOnce, ({ name }) => store.delete(name));
   return { removed, kept, bytes: unneeded.reduce((sum, { bytes }) => sum + bytes, 0) };
 }

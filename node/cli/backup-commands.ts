@@ -13,10 +13,12 @@ const storeFlags: Flags = {
 const keyFlag: Flags = {
   'key-file': { value: 'FILE', about: 'a file with the key of the backup, as "openssl rand -hex 32" prints one' },
 };
-const backupFlag: Flags = { backup: { value: 'ID', about: 'default: the latest one' } };
-const vhost = { value: 'VHOST', about: 'only this virtual host. With --topic or --queue: theirs; default: /' };
-const where =
-  'FOLDER can be s3://BUCKET/PREFIX, with credentials and region as for the AWS CLI: variables, a profile or a role.';
+const backupFlag: Flags = { backup: { value: 'ID', about: 'the backup to use; default: the latest one that fits' } };
+const vhost = {
+  value: 'VHOST',
+  about: 'only this virtual host. With --topic or --queue: the virtual host of that one; default: /',
+};
+const where = 'FOLDER can be s3://BUCKET/PREFIX, with credentials and region from AWS variables, a profile or a role.';
 
 export const backupCommand: Command = {
   group: 'maintain',
@@ -43,16 +45,16 @@ export const backupCommand: Command = {
     list: { words: 'FOLDER', about: 'shows the backups; needs no cluster', flags: storeFlags },
     verify: {
       words: 'FOLDER',
-      about: 'reads all of a backup, and ends with 1 if it is damaged; needs no cluster',
+      about: 'reads the latest backup of each scope, and exits with 1 if one is damaged; needs no cluster',
       flags: { ...backupFlag, ...keyFlag, ...storeFlags },
     },
     prune: {
       words: 'FOLDER',
       about: 'removes old backups, and the objects that no other one needs; needs no cluster and no key',
       flags: {
-        keep: { value: 'COUNT', about: 'keeps so many of the latest complete backups of each cluster and scope' },
+        keep: { value: 'COUNT', about: 'the number of complete backups to keep for each cluster and scope' },
         'keep-for': { value: 'AGE', about: 'keeps the backups of this time, such as 30d, and always the latest one' },
-        'dry-run': { about: 'only tells what would go' },
+        'dry-run': { about: 'only shows what would be deleted' },
         ...storeFlags,
       },
     },
@@ -82,7 +84,9 @@ export const restoreCommand: Command = {
         queue: { value: 'QUEUE', about: 'only this queue or list' },
         vhost,
         as: { value: 'NAME', about: 'the name that the topic or queue gets' },
-        force: { about: 'restores also beside consumers, and everything into the cluster that the backup is of' },
+        force: {
+          about: 'restores despite consumers or stricter policies, and allows a full restore into the original cluster',
+        },
         'max-age': {
           value: 'AGE',
           about: 'a longer limit for topics that would remove old records at once: 30d, or forever',

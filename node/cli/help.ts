@@ -35,7 +35,7 @@ export function commandHelp(name: string, command: Command, isShort = false): st
         ]
       : [
           [`usage: warren ${name} [ACTION] [FLAGS]`],
-          wrapped(`${sentence(about)} Without an action: ${first}.`),
+          wrapped(`${sentence(about)}${first === '' ? '' : ` Without an action: ${first}.`}`),
           ...all.map(([action, { words, about: what, flags }]) => [
             usageOf(action, words),
             ...wrapped(sentence(what)).map((line) => `  ${line}`),

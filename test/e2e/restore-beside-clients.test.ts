@@ -1,5 +1,7 @@
 // Restores beside what else goes on in a cluster: publishers, delayed messages, shovels, changed users, and a second command.
 
+import { truncateSync } from 'node:fs';
+import { join } from 'node:path';
 import { connectAsync } from 'mqtt';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Site } from '../golden/backup-scene.ts';
@@ -184,9 +186,61 @@ test('a deleted queue comes from the latest backup that has it, and its copy has
   await sqs.call('DeleteQueue', { QueueUrl });
   await succeed(site, `backup ${folder}`);
   expect(await succeed(site, `restore ${folder} --queue jobs --as copy`)).toMatchObject({ backup: id });
-  const request = {
-    QueueUrl: `${QueueUrl}`.replace(/jobs$/, 'copy'),
-    AttributeNames: ['VisibilityTimeout', 'RedrivePolicy'],
+  const request = { QueueUrl: `${QueueUrl}`.replace(/jobs$/, 'copy'), AttributeNames: ['All'] };
+  expect((await sqs.call('GetQueueAttributes', request)).Attributes).not.toHaveProperty('RedrivePolicy');
+  expect(await callApi(site, 'GET', 'queues/%2F/copy')).not.toHaveProperty('arguments.x-sqs');
+});
+
+test('after a full restore no receipt handle or message id of the old cluster means another message', async () => {
+  const [old, fresh, folder] = [await startCluster(1), await startCluster(1), newFolder()];
+  const { QueueUrl } = await openSqs(old).call('CreateQueue', { QueueName: 'jobs' });
+  await succeed(old, `backup ${folder}`);
+  await succeed(fresh, `restore ${folder}`);
+  const fill = async (site: Site) => {
+    const [sqs, messages] = [openSqs(site), [] as { MessageId: string; ReceiptHandle: string }[]];
+    for (const MessageBody of numbers(0, 10)) {
+      await sqs.call('SendMessage', { QueueUrl, MessageBody });
+      messages.push(...Object(await sqs.call('ReceiveMessage', { QueueUrl })).Messages);
+    }
+    return messages;
   };
-  expect(await sqs.call('GetQueueAttributes', request)).toEqual({ Attributes: { VisibilityTimeout: '600' } });
+  const [earlier, later] = [await fill(old), await fill(fresh)];
+  expect(new Set([...earlier, ...later].map(({ MessageId }) => MessageId)).size).toBe(20);
+  const remove = ({ ReceiptHandle }: (typeof later)[number]) =>
+    openSqs(fresh).call('DeleteMessage', { QueueUrl, ReceiptHandle });
+  await expect(remove(earlier[5]!)).rejects.toThrow('ReceiptHandleIsInvalid');
+  await remove(later[5]!);
+  await expect.poll(() => callApi(fresh, 'GET', 'queues/%2F/jobs')).toMatchObject({ messages: 9 });
+});
+
+test('a policy that would remove restored messages stops the restore, also that of a copy', async () => {
+  const [old, fresh, folder] = [await startCluster(1), await startCluster(1), newFolder()];
+  await callApi(old, 'PUT', 'policies/%2F/brief', { pattern: '^jobs', definition: { 'message-ttl': 600_000 } });
+  await publish(old.amqp, 'jobs', numbers(0, 20));
+  await succeed(old, `backup ${folder} --queue jobs`);
+  expect((await warren(old, `restore ${folder} --queue jobs --as jobs-old`)).errors).toContain(
+    "policy 'brief' would give",
+  );
+  await succeed(old, `backup ${folder}`);
+  await callApi(fresh, 'PUT', 'operator-policies/%2F/short', { pattern: '^jobs', definition: { 'max-length': 10 } });
+  for (const flags of ['', ' --vhost /', ' --queue jobs'])
+    expect((await warren(fresh, `restore ${folder}${flags}`)).errors).toContain(
+      "policy 'short' would give queue 'jobs' a max-length",
+    );
+  await callApi(fresh, 'DELETE', 'operator-policies/%2F/short');
+  await succeed(fresh, `restore ${folder}`);
+  expect(await bodiesOf(fresh, 'jobs')).toEqual(numbers(0, 20));
+});
+
+test('verify finds damage in the backup of everything behind a later scoped one', async () => {
+  const [site, folder] = [await startCluster(1), newFolder()];
+  await publish(site.amqp, 'jobs', ['message']);
+  const { id } = await succeed(site, `backup ${folder}`);
+  await succeed(site, `backup ${folder} --queue jobs`);
+  expect(await succeed(site, `backup verify ${folder}`)).toMatchObject({ id, others: [{ scope: { queue: 'jobs' } }] });
+  truncateSync(join(folder, 'objects', `${id}.0`), 10);
+  expect(await warren(site, `backup verify ${folder}`)).toMatchObject({
+    code: 1,
+    out: expect.stringContaining(`${id} is damaged`),
+  });
 });

@@ -174,8 +174,13 @@ test.each([
 
 test('a copy of a queue keeps its messages, and sends no dead letters', async () => {
   const folder = newFolder();
-  const declared = { 'x-queue-type': 'classic', 'x-max-length': 9 };
-  const passing = { 'x-message-ttl': 600_000, 'x-expires': 600_000, 'x-dead-letter-exchange': 'amq.direct' };
+  const declared = { 'x-queue-type': 'classic', 'x-max-priority': 9 };
+  const passing = {
+    'x-max-length': 9,
+    'x-message-ttl': 600_000,
+    'x-expires': 600_000,
+    'x-dead-letter-exchange': 'amq.direct',
+  };
   await askApi(site.http, 'PUT', 'queues/%2F/retries', {
     durable: true,
     auto_delete: true,
@@ -447,14 +452,16 @@ test('a later backup does not take the place of one whose restore of a queue has
   const line = `restore ${folder} --queue halved`;
   expect((await warren(await breakingWay(), `${line} --patience 1`)).code).not.toBe(0);
   const early = await bodiesOf('halved');
-  expect((await warren(site, `backup ${folder}`)).errors).toContain("the restore of queue 'halved' has not ended");
-  expect(await warren(site, line)).toMatchObject({ code: 1, errors: expect.stringContaining(`--backup ${id}`) });
+  expect((await warren(site, `backup ${folder}`)).errors).toContain("the restore of queue 'halved' had not ended");
+  const later = (await succeed(site, `backup list ${folder}`)).at(-1).id;
+  const rival = await warren(site, `${line} --backup ${later}`);
+  expect(rival).toMatchObject({ code: 1, errors: expect.stringContaining(`--backup ${id}`) });
   const published: string[] = [];
   const way = await wayWith(async (url) => {
     if (isLoad(url)) published.push(await publish(site.amqp, 'halved', ['early']).then(() => 'stored', String));
     return 'pass' as const;
   });
-  await succeed(way, `${line} --backup ${id}`);
+  expect(await succeed(way, line)).toMatchObject({ backup: id });
   expect(new Set(published)).toEqual(new Set([expect.stringContaining('nacked')]));
   expect([...early, ...(await bodiesOf('halved'))]).toEqual(large(0, 700));
   await succeed(site, `backup ${folder}`);

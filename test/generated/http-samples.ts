@@ -201,6 +201,7 @@ const variants: readonly (readonly [RegExp, ...Variant[]])[] = [
   [/\/restore$/, () => ({ query: { batch: `${++made}` }, body: moved({ headers: { a: 1 }, expiration: '600000' }) })],
   // With `isAlone` it begins no restore, which would pause the bridges.
   [/^PUT .*restore\/run$/, () => ({ body: { backup: 'known', began: 1, isAlone: true } })],
+  [/backups\/:backup\/cuts$/, () => ({ body: { vhost: '/' } })],
   [/restore\/subscriptions$/, () => ({ body: { vhost: '/', group: 'known' } })],
   [/\/redrive$/, () => ({ names: { queue: 'spare' } })],
   [/\/e\/:name/, toExchange],

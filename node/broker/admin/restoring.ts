@@ -68,6 +68,8 @@ export class Restoring {
   /** Throws if the cluster cannot restore yet. Resolves once this node has all metadata that earlier requests have added. */
   async begin(): Promise<void> {
     const { metadata, backups } = this.#cluster;
+    if (backups.rescuedLogs !== null)
+      throw new BrokerError('precondition-failed', 'this node runs with cluster.rescue: restore into a new cluster');
     await asBrokerErrors(backups.catchUp());
     if (!isInForce('exactRestores', metadata.machineVersion))
       throw new BrokerError('precondition-failed', notYetInForce('exactRestores', 'a restore', metadata));

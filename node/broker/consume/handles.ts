@@ -6,7 +6,7 @@
 import { crc32 } from '../../../cluster/index.ts';
 
 export interface Handle {
-  /** Uid of the queue. */
+  /** The queue's `queueTag`. */
   readonly queue: number;
   /** Index of the message's entry. */
   readonly index: number;

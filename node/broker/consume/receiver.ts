@@ -11,6 +11,7 @@
 // message is given to one request, or released.
 
 import { type NewLease, type QueueRecord, ResultCode, SettleOperation, type Timer } from '../../../cluster/index.ts';
+import { queueTag } from '../../base/backup-parameters.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { bodyBytesOf, storedBytesOf } from '../../message/stored.ts';
 import type { LeasedMessage, ReceiveRequest, Reply } from '../api.ts';
@@ -343,13 +344,17 @@ export class Receiver {
     }
   }
 
+  get #tag(): number {
+    return queueTag(this.#broker.cluster.metadata, this.queue.uid);
+  }
+
   /** Adds a message that was read; null: it was deleted meanwhile. */
   #take(receive: Receive, view: Parameters<typeof shownMessage>[0] | null): void {
     if (receive.bytes >= receive.bytesMax) return;
     const { entryIndex: index, ordinal, redelivered, failures, receives } = receive.leases[receive.read++]!;
     if (view === null) return;
     const message = shownMessage(view);
-    const handle = writeHandle({ queue: this.queue.uid, index, ordinal, receives });
+    const handle = writeHandle({ queue: this.#tag, index, ordinal, receives });
     receive.bytes += this.clients.size > 0 ? storedBytesOf(message) : bodyBytesOf(message);
     receive.messages.push({ handle, place: { index, ordinal }, message, redelivered, failures, receives });
   }

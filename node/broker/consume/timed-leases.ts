@@ -10,6 +10,7 @@ import {
   SettleOperation,
 } from '../../../cluster/index.ts';
 import type { QueueOperation } from '../../access/operations.ts';
+import { queueTag } from '../../base/backup-parameters.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type {
   LeasedMessage,
@@ -186,9 +187,9 @@ function change(
   whenFresh(session, reply, () => {
     const queue = leasingQueue(session, 'settle received messages', lease.queue);
     if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
-    const handle = handleOf(lease, queue);
+    const handle = handleOf(lease, queue, queueTag(session.broker.cluster.metadata, queue.uid));
     if (handle instanceof BrokerError) return reply({ ok: false, error: handle });
-    const { queue: uid, index, ordinal, receives } = handle;
+    const [{ uid }, { index, ordinal, receives }] = [queue, handle];
     const allFlags = flags | (lease.isAnyReceive === true ? ReceivedFlag.any : 0);
     const command = { flags: allFlags, operation, queue: uid, index, ordinal, receives, milliseconds };
     session.broker.cluster.pipe(queue.shard).received(session, command, (result) => {
@@ -207,11 +208,11 @@ const outcomes = new Map<ResultCode, LeaseOutcome>([
   [ResultCode.gone, 'gone'],
 ]);
 
-function handleOf({ handle: text }: LeaseName, { uid, vhost, name }: QueueRecord): Handle | BrokerError {
+function handleOf({ handle: text }: LeaseName, { vhost, name }: QueueRecord, tag: number): Handle | BrokerError {
   const handle = readHandle(text);
   if (handle === null)
     return new BrokerError('precondition-failed', 'this is no handle of a received message, or it was damaged');
-  if (handle.queue === uid) return handle;
+  if (handle.queue === tag) return handle;
   return new BrokerError(
     'precondition-failed',
     `the handle is of a message of another queue than '${name}' in vhost '${vhost}'`,

@@ -19,7 +19,7 @@ import { ListCounts } from '../lists/counts.ts';
 import { namesStream } from '../lists/keys.ts';
 import { LockProbe } from '../lists/probe.ts';
 import { unavailable } from '../topology/topology.ts';
-import { alarmed } from '../unavailable.ts';
+import { alarmed, beingRestored } from '../unavailable.ts';
 import type { EntryUse, NewEntry, Steps } from './api.ts';
 import { findStream, makeStream, refusalOf } from './keys.ts';
 
@@ -191,8 +191,10 @@ export class Rounds {
           oneEnded();
         };
         if (stream === null || stream instanceof BrokerError) return end(stream);
-        const reply: CommandReply = (result) =>
-          end(result === null || result.code === ResultCode.restoring ? unavailable(stream) : { stream, result });
+        const reply: CommandReply = (result) => {
+          if (result === null) end(unavailable(stream));
+          else end(result.code === ResultCode.restoring ? beingRestored(stream) : { stream, result });
+        };
         const pipe = session.broker.cluster.pipe(stream.shard);
         if (job.entry !== undefined) this.#publish(pipe, stream, job.entry, reply);
         else if (job.operation !== undefined) pipe.entries(session, stream.uid, job.operation, reply);

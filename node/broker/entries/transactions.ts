@@ -7,6 +7,7 @@ import { publicationOf } from '../../message/outgoing.ts';
 import { noted } from '../auditing.ts';
 import type { SessionContext } from '../context.ts';
 import { unavailable } from '../topology/topology.ts';
+import { beingRestored } from '../unavailable.ts';
 import type { Planned, Steps } from './api.ts';
 import { fitsOneWrite, type PlacedStep, type Result } from './commits.ts';
 import { type PlannedDelivery, planDeliveries, type StreamReader } from './deliveries.ts';
@@ -91,7 +92,8 @@ export async function commitTransaction(
         const result = results.get(job) ?? null;
         if (job.entry !== undefined && result?.code !== ResultCode.noQueue)
           rounds.countAdded(stream, job.entry, result);
-        if (result === null || result.code === ResultCode.restoring) throw unavailable(stream);
+        if (result === null) throw unavailable(stream);
+        if (result.code === ResultCode.restoring) throw beingRestored(stream);
         // The stream was deleted during the commit. The command then tries again, as if it came after the deletion.
         if (result.code !== ResultCode.noQueue) planned.results.push({ job, done: { stream, result } });
       }

@@ -11,6 +11,7 @@ import {
 } from '../../backup/manifest.ts';
 import { Damage, objectsFolder, PieceWriter } from '../../backup/pieces.ts';
 import { describeScope } from '../../backup/scopes.ts';
+import type { ObjectStore } from '../../backup/stores/store.ts';
 import { joinSurvivors } from '../../backup/survivors.ts';
 import { takeBackup } from '../../backup/take.ts';
 import { findDamage, prune } from '../../backup/upkeep.ts';
@@ -89,30 +90,26 @@ export const backup: Programs = {
 
   verify: async (call) => {
     const { printer, given, isJson } = call;
-    const { manifest, damage, missing } = await inSession(call, 'stopped', async ({ store, key, reporter }) => {
-      const found = await findBackup(store, given.text('backup'));
-      try {
-        const contents = await readContents(store, key, found);
-        return {
-          manifest: found,
-          damage: await findDamage(store, thingsOf(contents), reporter),
-          missing: contents.missing,
-        };
-      } catch (error) {
-        if (!(error instanceof Damage)) throw error;
-        return { manifest: found, damage: [`the list of its contents: ${error.message}`], missing: [] };
-      }
+    const results = await inSession(call, 'stopped', async (session) => {
+      const results = [];
+      for (const manifest of await backupsToVerify(session.store, given.text('backup')))
+        results.push(await verify(session, manifest));
+      return results;
     });
-    if (isJson) printer.json({ ...rowOf(manifest), damage, missing });
-    else if (damage.length === 0) printer.line(`backup ${manifest.id} is as it was written: ${summaryOf(manifest)}`);
-    else
-      for (const line of [
-        `backup ${manifest.id} is damaged. "warren backup --full" makes one that shares nothing with it`,
-        ...damage,
-      ])
+    const [first, ...others] = results.map(({ manifest, ...found }) => ({ ...rowOf(manifest), ...found }));
+    if (isJson) printer.json({ ...first, others });
+    for (const { manifest, damage, missing } of isJson ? [] : results) {
+      const what = `backup ${manifest.id}${manifest.scope === undefined ? '' : ` of ${describeScope(manifest.scope)}`}`;
+      const verdict =
+        damage.length === 0
+          ? `${what} is as it was written: ${summaryOf(manifest)}`
+          : `${what} is damaged. "warren backup --full" makes one that shares nothing with it`;
+      for (const line of [verdict, ...damage, ...missing.map((one) => `it is incomplete: ${one}`)])
         printer.line(printable(line));
-    for (const one of isJson ? [] : missing) printer.line(`it was incomplete: ${printable(one)}`);
-    return damage.length + missing.length === 0 ? CommandExit.done : CommandExit.no;
+    }
+    return results.every(({ damage, missing }) => damage.length + missing.length === 0)
+      ? CommandExit.done
+      : CommandExit.no;
   },
 
   prune: async (call) => {
@@ -138,6 +135,29 @@ export const backup: Programs = {
     return CommandExit.done;
   },
 };
+
+/** Without an id: the latest backup of each cluster and scope, because a restore may take any of them. The latest one of everything comes first. */
+async function backupsToVerify(store: ObjectStore, id: string | undefined): Promise<Manifest[]> {
+  const { manifests, unreadable } = await listBackups(store);
+  const latest = new Map(manifests.map((one) => [JSON.stringify([one.cluster.id, one.scope]), one]));
+  const oldest = [...latest.values()].map((one) => one.id).sort()[0] ?? '';
+  // These fail with the right error if the backup is missing or unreadable.
+  const named = id ?? unreadable.find((one) => one.id > oldest)?.id;
+  if (named !== undefined || manifests.length === 0) return [await findBackup(store, named)];
+  return [...latest.values()].sort(
+    (a, b) => Number(a.scope !== undefined) - Number(b.scope !== undefined) || b.began - a.began,
+  );
+}
+
+async function verify({ store, key, reporter }: Session, manifest: Manifest) {
+  try {
+    const contents = await readContents(store, key, manifest);
+    return { manifest, damage: await findDamage(store, thingsOf(contents), reporter), missing: contents.missing };
+  } catch (error) {
+    if (!(error instanceof Damage)) throw error;
+    return { manifest, damage: [`the list of its contents: ${error.message}`], missing: [] };
+  }
+}
 
 async function take(call: Call, session: Session) {
   const { api: find, given } = call;

@@ -7,7 +7,7 @@ import { restore as run } from '../../backup/restore.ts';
 import { covers, describeScope, guess, isVhost, rowsIn, rowsOf } from '../../backup/scopes.ts';
 import type { ObjectStore } from '../../backup/stores/store.ts';
 import { CommandExit } from '../../base/exit-codes.ts';
-import type { BridgeRow, MetadataRow } from '../../base/saved-metadata.ts';
+import type { BridgeRow, MetadataRow, QueueRow } from '../../base/saved-metadata.ts';
 import { whyPaused } from '../../migration/definitions.ts';
 import { pathOf } from '../api.ts';
 import { askFirst, httpTarget } from '../backup/http-site.ts';
@@ -83,9 +83,13 @@ async function chooseBackup(store: ObjectStore, key: Buffer | null, id: string |
     const mayHaveIt =
       covers(manifest.scope, asked) || (asked?.queue !== undefined && manifest.scope?.topic !== undefined);
     if (asked === null || !mayHaveIt) return mayHaveIt;
-    const { metadata } = await read(manifest);
+    const { metadata, streams } = await read(manifest);
     hint ??= guess(metadata, asked);
-    return rowsIn(metadata, asked).length > 0;
+    const rows = rowsIn(metadata, asked);
+    // A backup that was taken during a restore lacks the messages of what was being restored.
+    const saved = new Set(streams.map(({ uid }) => uid));
+    const isSaved = ({ uid, topic, hold }: QueueRow) => (topic === undefined ? hold === undefined : saved.has(uid));
+    return rows.length > 0 && rowsOf(rows, 'queue').every(isSaved);
   };
   const manifest = await findBackup(
     store,

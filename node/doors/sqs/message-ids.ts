@@ -10,10 +10,10 @@ type PlaceInLog = Pick<Place, 'index' | 'ordinal'>;
 export const idHeader = 'x-death-message-id';
 
 /** The id that SQS gives a message at this place. */
-export function idOf({ record }: SqsQueue, { index, ordinal }: PlaceInLog): string {
+export function idOf({ tag }: SqsQueue, { index, ordinal }: PlaceInLog): string {
   const hex = (value: number, digits: number) => value.toString(16).padStart(digits, '0');
   const entry = hex(index, 12);
-  return `${hex(record.uid, 8)}-${entry.slice(0, 4)}-4${entry.slice(4, 7)}-8${entry.slice(7, 10)}-${entry.slice(10)}${hex(ordinal, 10)}`;
+  return `${hex(tag, 8)}-${entry.slice(0, 4)}-4${entry.slice(4, 7)}-8${entry.slice(7, 10)}-${entry.slice(10)}${hex(ordinal, 10)}`;
 }
 
 /** The id of a received message. */

@@ -4,6 +4,7 @@
 // The argument `x-sqs` of a queue has the attributes and tags that only SQS uses. Later changes are stored in a parameter of the component `sqs`.
 
 import { isStream, type QueueRecord } from '../../../cluster/index.ts';
+import { queueTag } from '../../base/backup-parameters.ts';
 import type { Administration } from '../../broker/admin/administration.ts';
 import { isHidden } from '../../broker/hidden-queues.ts';
 import { isBridgeQueue } from '../../broker/names.ts';
@@ -29,6 +30,8 @@ export type QueueField = 'QueueUrl' | 'QueueName' | 'SourceArn';
 
 export interface SqsQueue {
   readonly record: QueueRecord;
+  /** Names the queue in message ids. */
+  readonly tag: number;
   readonly isFifo: boolean;
   readonly notes: QueueNotes;
   /** The `expiration` property for new messages. Usually undefined: see `retention.ts`. */
@@ -104,7 +107,7 @@ export class Queues {
   describe(record: QueueRecord): SqsQueue {
     const notes = this.#notesOf(record);
     const expiration = expirationFor(this.#admin.metadata, { record, notes });
-    return { record, isFifo: isFifoQueue(record), notes, expiration };
+    return { record, tag: queueTag(this.#admin.metadata, record.uid), isFifo: isFifoQueue(record), notes, expiration };
   }
 
   *list(vhost: string, prefix: string): Generator<SqsQueue> {

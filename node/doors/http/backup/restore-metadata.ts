@@ -2,6 +2,7 @@
 // No state beyond one request.
 
 import {
+  crc32,
   type Hold,
   type MetadataCommand,
   type MetadataView,
@@ -10,6 +11,7 @@ import {
   type TenantCommand,
 } from '../../../../cluster/index.ts';
 import type { KeySealer } from '../../../access/access-keys.ts';
+import { restoreSaltParameter } from '../../../base/backup-parameters.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { BridgeRow, MetadataBatch, QueueRow, RowOf } from '../../../base/saved-metadata.ts';
 import type { Restoring } from '../../../broker/admin/restoring.ts';
@@ -37,7 +39,7 @@ export async function restoreMetadata(target: MetadataTarget, { run, rows }: Met
   await target.restoring.begin();
   if (run !== undefined && runIn(target.metadata)?.began !== run)
     throw new BrokerError('precondition-failed', 'another command has ended this restore, or has given it up');
-  const restorer = new Restorer(target, run !== undefined);
+  const restorer = new Restorer(target, run);
   let running: Promise<void>[] = [];
   let hasStream = false;
   for (const [at, row] of rows.entries()) {
@@ -56,13 +58,15 @@ class Restorer {
   readonly notes: string[] = [];
   readonly #target: MetadataTarget;
   readonly #metadata: MetadataView;
+  readonly #run: number | undefined;
   readonly #isFull: boolean;
   readonly #sqsNotes: NotesImport;
 
-  constructor(target: MetadataTarget, isFull: boolean) {
+  constructor(target: MetadataTarget, run: number | undefined) {
     this.#target = target;
     this.#metadata = target.metadata;
-    this.#isFull = isFull;
+    this.#run = run;
+    this.#isFull = run !== undefined;
     this.#sqsNotes = new NotesImport(target, this.notes);
   }
 
@@ -92,8 +96,17 @@ class Restorer {
         return this.#change({ ...row, kind: 'declareExchange' }, describe('exchange', row.name, row.vhost));
       case 'queue':
         return this.#queue(row);
-      case 'uids':
-        return this.#isFull ? this.#change({ ...row, kind: 'reserveUids' }, 'the uids') : undefined;
+      case 'uids': {
+        if (this.#run === undefined) return;
+        const salt = {
+          vhost: null,
+          component: '',
+          name: restoreSaltParameter,
+          value: crc32(Buffer.from(`${this.#run}`)),
+        };
+        await this.#change({ kind: 'setParameter', ...salt }, 'the uids');
+        return this.#change({ ...row, kind: 'reserveUids' }, 'the uids');
+      }
       case 'topic': {
         const id = this.#isFull ? row.id : undefined;
         return this.#change({ ...row, kind: 'restoreTopic', id }, describe('stream', row.stream, row.vhost));

@@ -13,7 +13,7 @@ import {
   type VhostRecord,
 } from '../../../../cluster/index.ts';
 import { signOutsParameter } from '../../../access/sign-outs.ts';
-import { lastBackupParameter, lastRestoreParameter } from '../../../base/backup-parameters.ts';
+import { lastBackupParameter, lastRestoreParameter, restoreSaltParameter } from '../../../base/backup-parameters.ts';
 import { collect, flatMapInTurns, type Turns } from '../../../base/turns.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
 import { isBridgeQueue } from '../../../broker/names.ts';
@@ -67,6 +67,7 @@ export const ownParameters: readonly string[] = [
   ...holdParameters,
   lastBackupParameter,
   lastRestoreParameter,
+  restoreSaltParameter,
   // A restore by release 0.3 has stored this parameter.
   'restored_from',
   runningRestoreParameter,

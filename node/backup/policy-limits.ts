@@ -1,0 +1,65 @@
+// Finds a policy of the cluster that would remove restored messages which the backed-up cluster kept. PURE.
+
+import { numberOf, PolicyFinder, queueSubject } from '../../cluster/index.ts';
+import type { MetadataRow, QueueRow, RowOf } from '../base/saved-metadata.ts';
+import type { Choice, Wish } from './choice.ts';
+import { rowsOf } from './scopes.ts';
+import { describeQueue } from './site.ts';
+
+type PolicyRow = RowOf<'policy'>;
+
+const queueLimits = ['max-length', 'max-length-bytes', 'message-ttl', 'expires', 'delivery-limit'];
+/** A restore warns about a limit by age when the stream is open. */
+const streamLimits = ['max-length-bytes'];
+
+/** Returns a function that finds the policy and the operator policy of a queue. */
+function matcherOf(policies: readonly PolicyRow[]) {
+  const finders = new Map<string, PolicyFinder>();
+  const view = {
+    versionOf: () => 0,
+    policies: (isOperator: boolean, vhost?: string) =>
+      policies
+        .filter((one) => one.vhost === vhost && one.isOperator === isOperator)
+        .map((one) => ({ ...one, version: 0 })),
+  };
+  return ({ vhost, name, arguments: table }: QueueRow) =>
+    Object.values(
+      finders.getOrInsertComputed(vhost, () => new PolicyFinder(view, vhost)).find(queueSubject(table), name),
+    );
+}
+
+/** A negative delivery limit means none. */
+const limitOf = (value: unknown): number =>
+  typeof value === 'number' && value >= 0 ? value : Number.POSITIVE_INFINITY;
+
+/** `saved`: the metadata of the backup. `here`: that of the cluster. Returns the problem, or null. */
+export function findLimitingPolicy(
+  saved: readonly MetadataRow[],
+  choice: Choice,
+  wish: Wish | null,
+  here: readonly MetadataRow[],
+): string | null {
+  // Of two policies with one name the later counts. Only a full restore replaces policies.
+  const sources = wish === null ? [here, choice.early] : [choice.early, here];
+  const merged = new Map(
+    sources
+      .flatMap((rows) => rowsOf(rows, 'policy'))
+      .map((one) => [JSON.stringify([one.vhost, one.name, one.isOperator]), one]),
+  );
+  const [matchAfter, matchBefore] = [matcherOf([...merged.values()]), matcherOf(rowsOf(saved, 'policy'))];
+  const isCopy = wish?.as !== undefined && wish.as !== (wish.topic ?? wish.queue);
+  const filled = new Set([...choice.queues, ...choice.streams].map(({ uid }) => uid));
+  for (const row of rowsOf(choice.early, 'queue').filter(({ uid }) => filled.has(uid))) {
+    const before = isCopy ? [] : matchBefore(row).map(({ definition }) => definition);
+    for (const policy of matchAfter(row))
+      for (const key of row.topic === undefined ? queueLimits : streamLimits) {
+        const own = numberOf((row.configured ?? row.arguments)[`x-${key}`]);
+        if (
+          limitOf(policy.definition[key]) <
+          Math.min(limitOf(own), ...before.map((definition) => limitOf(definition[key])))
+        )
+          return `policy '${policy.name}' would give ${describeQueue(row)} a ${key} that can remove the restored messages`;
+      }
+  }
+  return null;
+}
