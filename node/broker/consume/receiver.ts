@@ -11,12 +11,12 @@
 // message is given to one request, or released.
 
 import { type NewLease, type QueueRecord, ResultCode, SettleOperation, type Timer } from '../../../cluster/index.ts';
-import { queueTag } from '../../base/backup-parameters.ts';
 import { BrokerError } from '../../base/errors.ts';
 import { bodyBytesOf, storedBytesOf } from '../../message/stored.ts';
 import type { LeasedMessage, ReceiveRequest, Reply } from '../api.ts';
 import type { BrokerContext } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
+import { queueTag } from '../queue-tag.ts';
 import { notReceived } from '../topology/stream-refusals.ts';
 import { noQueue, unavailable } from '../topology/topology.ts';
 import { writeHandle } from './handles.ts';

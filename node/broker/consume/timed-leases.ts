@@ -10,7 +10,6 @@ import {
   SettleOperation,
 } from '../../../cluster/index.ts';
 import type { QueueOperation } from '../../access/operations.ts';
-import { queueTag } from '../../base/backup-parameters.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type {
   LeasedMessage,
@@ -24,6 +23,7 @@ import type {
 import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { shownMessage } from '../hidden-headers.ts';
+import { queueTag } from '../queue-tag.ts';
 import { noQueue, queueFor, unavailable } from '../topology/topology.ts';
 import { type Handle, readHandle } from './handles.ts';
 

@@ -4,10 +4,10 @@
 // The argument `x-sqs` of a queue has the attributes and tags that only SQS uses. Later changes are stored in a parameter of the component `sqs`.
 
 import { isStream, type QueueRecord } from '../../../cluster/index.ts';
-import { queueTag } from '../../base/backup-parameters.ts';
 import type { Administration } from '../../broker/admin/administration.ts';
 import { isHidden } from '../../broker/hidden-queues.ts';
 import { isBridgeQueue } from '../../broker/names.ts';
+import { queueTag } from '../../broker/queue-tag.ts';
 import { subscriptionKind } from '../../broker/subscription-queues.ts';
 import {
   accountOf,

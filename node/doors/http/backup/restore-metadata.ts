@@ -11,10 +11,10 @@ import {
   type TenantCommand,
 } from '../../../../cluster/index.ts';
 import type { KeySealer } from '../../../access/access-keys.ts';
-import { restoreSaltParameter } from '../../../base/backup-parameters.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { BridgeRow, MetadataBatch, QueueRow, RowOf } from '../../../base/saved-metadata.ts';
 import type { Restoring } from '../../../broker/admin/restoring.ts';
+import { restoreSaltParameter } from '../../../broker/queue-tag.ts';
 import { firstVhost } from '../../../broker/topology/redrive-policy.ts';
 import { badRequest } from '../../http-kit/values.ts';
 import { NotesImport } from '../definitions/sqs-notes.ts';

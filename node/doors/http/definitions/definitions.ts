@@ -13,10 +13,11 @@ import {
   type VhostRecord,
 } from '../../../../cluster/index.ts';
 import { signOutsParameter } from '../../../access/sign-outs.ts';
-import { lastBackupParameter, lastRestoreParameter, restoreSaltParameter } from '../../../base/backup-parameters.ts';
+import { lastBackupParameter, lastRestoreParameter } from '../../../base/backup-parameters.ts';
 import { collect, flatMapInTurns, type Turns } from '../../../base/turns.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
 import { isBridgeQueue } from '../../../broker/names.ts';
+import { restoreSaltParameter } from '../../../broker/queue-tag.ts';
 import { isPassing, withTrueIdle } from '../../../broker/topology/list-queues.ts';
 import {
   changedNotes,
