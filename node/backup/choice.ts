@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Arguments, Scope } from '../../cluster/index.ts';
 import type { MetadataRow, QueueRow } from '../base/saved-metadata.ts';
-import type { Contents, SavedQueue } from './manifest.ts';
+import type { Contents, SavedQueue } from './contents.ts';
 import { describeScope, guess, isVhost, rowsIn, rowsOf } from './scopes.ts';
 import { BackupProblem, describeQueue } from './site.ts';
 
@@ -29,7 +29,6 @@ const withoutPassingOn = (table: Arguments): Arguments =>
   Object.fromEntries(Object.entries(table).filter(([name]) => !passingOn.test(name)));
 
 const isLate = ({ kind }: MetadataRow): boolean => kind === 'bridge' || kind === 'limits';
-const isOfBridge = ({ name }: QueueRow): boolean => /^amq\.(shovel|sns)\./.test(name);
 
 /** `here`: what the cluster has now. */
 export function choose(contents: Contents, wish: Wish | null, here: readonly MetadataRow[]): Choice {
@@ -40,14 +39,8 @@ export function choose(contents: Contents, wish: Wish | null, here: readonly Met
   }
   if (wish !== null && !isVhost(wish)) return chooseOne(contents, rows, wish, here);
   const isWanted = ({ vhost }: { readonly vhost: string }) => vhost === (wish?.vhost ?? vhost);
-  const queues = contents.queues.filter(isWanted);
-  // The queue of a bridge is held even if it is empty: it would be deleted, because its bridge comes later.
-  const filled = new Set(queues.map(({ vhost, name }) => JSON.stringify([vhost, name])));
-  const empty = rowsOf(rows, 'queue').filter(
-    (row) => isOfBridge(row) && !filled.has(JSON.stringify([row.vhost, row.name])),
-  );
   return {
-    queues: [...queues, ...empty.map(emptyQueue)],
+    queues: contents.queues.filter(isWanted),
     streams: contents.streams.filter(isWanted),
     delayed: contents.delayed.filter(isWanted),
     early: rows.filter((row) => !isLate(row)),
@@ -107,10 +100,14 @@ function chooseOne(contents: Contents, rows: readonly MetadataRow[], wish: Wish,
           return { ...row, name: as } as MetadataRow;
       }
     });
+  // A producer numbers its records anew for another topic. The copy would drop them as repeats.
   const chosen = <Saved extends SavedQueue>(all: readonly Saved[]) =>
     all
       .filter((one) => one.vhost === wish.vhost && names.has(one.name))
-      .map((one) => ({ ...one, name: renamed(one.name), topic: topicOf(one) }) as Saved);
+      .map(
+        (one) =>
+          ({ ...one, name: renamed(one.name), topic: topicOf(one), publishers: isCopy ? [] : one.publishers }) as Saved,
+      );
   // A copy under another name must get no new messages.
   const last = isCopy ? [] : rows.filter((row) => !isInner(row));
   return { queues: chosen(contents.queues), streams: chosen(contents.streams), delayed: [], early, late: [], last };

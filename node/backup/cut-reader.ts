@@ -13,7 +13,7 @@ import {
   type ReaderState,
   type StreamOutline,
 } from '../../cluster/index.ts';
-import type { MessageRun, SavedStream } from './manifest.ts';
+import type { MessageRun, SavedStream } from './contents.ts';
 import type { Blob, PieceWriter } from './pieces.ts';
 import { ahead, BackupProblem, type Source } from './site.ts';
 

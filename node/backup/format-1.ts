@@ -16,7 +16,7 @@ import {
 import { isBridgeComponent } from '../base/bridge-components.ts';
 import type { BridgeRow, MetadataRow, QueueRow, RowOf } from '../base/saved-metadata.ts';
 import type { Definitions } from '../http-answers/index.ts';
-import type { Contents, SavedQueue, SavedStream } from './manifest.ts';
+import type { Contents, SavedQueue, SavedStream } from './contents.ts';
 
 type Table = Readonly<Record<string, unknown>>;
 type Section<Name extends keyof Definitions> =
@@ -62,8 +62,8 @@ export function fromFormat1(old: Format1): Contents {
   const metadata = [
     ...vhosts,
     ...userRows(old),
-    ...permissions.map((one) => ({ kind: 'permission', ...one })),
     ...topicPermissions.map((one) => ({ kind: 'topicPermission', ...one })),
+    ...permissions.map((one) => ({ kind: 'permission', ...one })),
     ...policies.map((one) => policyRow(one, false)),
     ...parametersOf((component) => component === 'operator_policy').map((one) =>
       policyRow({ ...one, ...Object(one.value) }, true),

@@ -7,8 +7,8 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import type { AbortedRow, ReaderState, Scope, StreamOutline } from '../../cluster/index.ts';
-import type { MetadataRow, QueueRow } from '../base/saved-metadata.ts';
+import type { Scope } from '../../cluster/index.ts';
+import type { Contents } from './contents.ts';
 import { fromFormat1 } from './format-1.ts';
 import { type Blob, Damage, keyIdOf, type PieceWriter, readBlob } from './pieces.ts';
 import { BackupProblem } from './site.ts';
@@ -38,59 +38,6 @@ export interface Manifest {
   readonly objects: readonly string[];
   readonly contents: Blob;
 }
-
-export interface MessageRun {
-  readonly count: number;
-  readonly blob: Blob;
-}
-
-/** The records of the offsets [first, end). The blob may have others before and after them. */
-export interface RecordRun {
-  readonly first: number;
-  readonly end: number;
-  /** Names the part that compaction has written, with its checksum. Absent: the records are as they were published. */
-  readonly clean?: string;
-  /** The time of the blob's first record. */
-  readonly firstTime: number;
-  readonly blob: Blob;
-}
-
-export interface SavedQueue extends Pick<QueueRow, 'uid' | 'vhost' | 'name' | 'topic'> {
-  readonly messages: readonly MessageRun[];
-  /** Each blob is a list of `PublisherState` in JSON. */
-  readonly publishers: readonly Blob[];
-}
-
-export interface SavedStream extends SavedQueue, Pick<StreamOutline, 'first' | 'next' | 'lastTime' | 'last'> {
-  readonly topic: string;
-  /** Ascending. `messages` were on their way to the stream, and follow them. */
-  readonly records: readonly RecordRun[];
-  /** The transactions that a restore leaves out. */
-  readonly aborted: readonly AbortedRow[];
-  readonly readers: readonly ReaderState[];
-  /** Where the consumer groups of Kafka's clients stand. */
-  readonly offsets: readonly (readonly [group: string, protocolType: string, offset: number, note: string])[];
-}
-
-export interface Contents {
-  readonly id: string;
-  /** What the backup lacks, for people. */
-  readonly missing: readonly string[];
-  /** True: the node that was read is what a rescue has left. */
-  readonly isOfRescue: boolean;
-  readonly metadata: readonly MetadataRow[];
-  /** Only those with messages or deduplication ids. */
-  readonly queues: readonly SavedQueue[];
-  readonly streams: readonly SavedStream[];
-  /** What exchanges keep until it is due. */
-  readonly delayed: readonly { readonly vhost: string; readonly messages: readonly MessageRun[] }[];
-}
-
-export const blobsOf = (saved: {
-  readonly messages: readonly MessageRun[];
-  readonly records?: readonly RecordRun[];
-  readonly publishers?: readonly Blob[];
-}): Blob[] => [...[...(saved.records ?? []), ...saved.messages].map(({ blob }) => blob), ...(saved.publishers ?? [])];
 
 /** Ids sort by their times. */
 export const newBackupId = (now: number): string =>

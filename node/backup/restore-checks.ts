@@ -3,8 +3,8 @@
 import type { MetadataRow } from '../base/saved-metadata.ts';
 import type { RunningRestore } from '../http-answers/index.ts';
 import { type Choice, emptyQueue, type Wish } from './choice.ts';
+import type { MessageRun, SavedQueue } from './contents.ts';
 import { findDifferent, findMisnumbered } from './differences.ts';
-import type { MessageRun, SavedQueue } from './manifest.ts';
 import type { StreamsJob } from './restore-streams.ts';
 import { isVhost, rowsOf } from './scopes.ts';
 import { BackupProblem, describe, describeQueue, givingUp, inParallel, otherRun } from './site.ts';
@@ -114,6 +114,7 @@ export async function checkTargets(
   });
   for (const { vhost } of delayed)
     if ((await target.step({ vhost, series: seriesOf(id, vhost) }, look)).position > 0) begun++;
+  begun += rowsOf(here, 'queue').filter(({ hold }) => isVhost(wish) && hold?.backup === job.backup).length;
   if (begun > 0) return complete === targets.length && !isVhost(wish);
   const { occupied = null } =
     isVhost(wish) && rowsOf(here, 'vhost').length > 0 ? await target.describe(wish.vhost) : {};

@@ -1,7 +1,7 @@
 // Restores streams: claim → offsets of groups, which must have no consumers → records, readers, publishers → offsets again → open. Each step can be repeated. No state.
 
 import type { RestoreState } from '../http-answers/index.ts';
-import type { SavedStream } from './manifest.ts';
+import type { SavedStream } from './contents.ts';
 import { BackupProblem, describe, type GroupOffset, inParallel } from './site.ts';
 import { blocksOf } from './stream-records.ts';
 import { look, nameOf, restorePublishers, stepAt, stepsAtOnce, type TargetJob, targetsAtOnce } from './targets.ts';

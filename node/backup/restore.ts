@@ -8,10 +8,10 @@
 // Invariant: nothing changes before all that is needed was read once, and found sound.
 
 import { cursorsMax } from '../../cluster/index.ts';
-import type { MetadataRow, ReleaseRow } from '../base/saved-metadata.ts';
+import type { MetadataRow, QueueRow, ReleaseRow } from '../base/saved-metadata.ts';
 import type { RunningRestore } from '../http-answers/index.ts';
 import { type Choice, choose, thingsOf, type Wish } from './choice.ts';
-import { blobsOf, type Contents, type MessageRun, type SavedQueue } from './manifest.ts';
+import { blobsOf, type Contents, type MessageRun, type SavedQueue } from './contents.ts';
 import { readBlob, storedBytesOf } from './pieces.ts';
 import { findLimitingPolicy } from './policy-limits.ts';
 import {
@@ -64,7 +64,7 @@ export async function restore(given: Omit<RestoreJob, 'read' | 'id' | 'backup'>)
   };
   const here = await target.metadata(wish?.vhost);
   const choice = choose(contents, wish, here);
-  const limiting = given.isForced ? null : findLimitingPolicy(contents.metadata, choice, wish, here);
+  const limiting = given.isForced ? null : findLimitingPolicy(contents.metadata, choice, wish, here, given.now());
   if (limiting !== null) {
     const rename = wish === null || isVhost(wish) ? '' : 'choose a name that it does not match with --as, ';
     throw new BackupProblem(`${limiting}: change the policy, ${rename}or add --force`);
@@ -102,10 +102,9 @@ async function restoreAll(given: RestoreJob, choice: Choice, before: readonly Me
   // A second command of this run may have held these again. It holds no queue that has got its messages.
   const unfilled = choice.queues.filter(({ messages }) => messages.length === 0);
   await addMetadata(given, releasesOf(job, [...choice.streams, ...unfilled]));
-  const expires = ({ configured, arguments: declared, hold }: (typeof queues)[number]) =>
-    hold && 'x-expires' in (configured ?? declared);
-  const queues = rowsOf(heldRows(job, choice), 'queue');
-  const expiring = queues.filter(expires).length;
+  const filled = new Set(choice.queues.map(({ uid }) => uid));
+  const expires = (row: QueueRow) => filled.has(row.uid) && 'x-expires' in (row.configured ?? row.arguments);
+  const expiring = rowsOf(choice.early, 'queue').filter(expires).length;
   if (expiring > 0) job.reporter.note(`queues with messages that expire unless their clients come soon: ${expiring}`);
   return false;
 }
@@ -154,15 +153,9 @@ async function withKnownUsers(
   };
 }
 
-/** Returns the rows that come before the messages. Each queue or stream that gets messages is held. */
-function heldRows({ id, contents }: RestoreJob, { early, queues, streams }: Choice): MetadataRow[] {
-  const filled = new Map([...queues, ...streams].map((saved) => [JSON.stringify([saved.vhost, saved.name]), saved]));
-  return early.map((row) => {
-    if (row.kind !== 'queue') return row;
-    const saved = filled.get(JSON.stringify([row.vhost, row.name]));
-    return { ...row, hold: saved && { series: seriesOf(id, saved.uid), backup: contents.id } };
-  });
-}
+/** Returns the rows that come before the messages. Empty queues are held too: their dead letters could reach a stream that is not open yet. */
+const heldRows = ({ id, backup }: RestoreJob, { early }: Choice): MetadataRow[] =>
+  early.map((row) => (row.kind === 'queue' ? { ...row, hold: { series: seriesOf(id, row.uid), backup } } : row));
 
 /** Uids ascend. So a queue whose uid the cluster has given out already comes after the others, and gets a new one. */
 function inUidOrder(rows: readonly MetadataRow[], here: readonly MetadataRow[]): MetadataRow[] {
@@ -198,10 +191,13 @@ async function fill(job: RestoreJob, choice: Choice, run: RunningRestore | null)
     const name = { vhost, series: seriesOf(job.id, vhost) };
     await loadMessages(job, name, messages, (await job.target.step(name, look)).position);
   }
-  await addMetadata(job, [...choice.late, ...releasesOf(job, [...choice.streams, ...choice.queues]), ...choice.last]);
+  await addMetadata(job, [...choice.late, ...releasesOf(job, rowsOf(choice.early, 'queue')), ...choice.last]);
 }
 
-const releasesOf = ({ id, backup }: RestoreJob, held: readonly SavedQueue[]): ReleaseRow[] =>
+const releasesOf = (
+  { id, backup }: RestoreJob,
+  held: readonly Pick<SavedQueue, 'vhost' | 'name' | 'uid'>[],
+): ReleaseRow[] =>
   held.map(({ vhost, name, uid }) => ({ kind: 'release', vhost, name, series: seriesOf(id, uid), backup }));
 
 const sizeOf = (queue: SavedQueue) => (storedBytesOf(blobsOf(queue).flat()) > smallQueueBytes ? 'large' : 'small');

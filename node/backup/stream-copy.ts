@@ -3,8 +3,8 @@
 // A record that is as it was published never changes, so it is known by its offset. What compaction has written is known by its part's checksum.
 
 import { readBlock, type StreamOutline } from '../../cluster/index.ts';
+import type { RecordRun } from './contents.ts';
 import type { StreamCut } from './cut-reader.ts';
-import type { RecordRun } from './manifest.ts';
 import type { PieceWriter } from './pieces.ts';
 import { ahead, type Source } from './site.ts';
 

@@ -10,7 +10,7 @@ import {
   readBlock,
   type StreamRecord,
 } from '../../cluster/index.ts';
-import type { SavedStream } from './manifest.ts';
+import type { SavedStream } from './contents.ts';
 import type { Blob } from './pieces.ts';
 
 /** Blocks of records in the order of their offsets, beginning with the run that holds `position`. */

@@ -7,18 +7,14 @@
 import type { Cut, Scope } from '../../cluster/index.ts';
 import type { BridgeRow, MetadataRow, QueueRow } from '../base/saved-metadata.ts';
 import type { BackupSource } from '../http-answers/index.ts';
+import { blobsOf, type Contents, type RecordRun, type SavedQueue, type SavedStream } from './contents.ts';
 import { CutReader, type StreamCut } from './cut-reader.ts';
 import {
   backupOfObject,
-  blobsOf,
-  type Contents,
   listBackups,
   type Manifest,
   manifestName,
-  type RecordRun,
   readContents,
-  type SavedQueue,
-  type SavedStream,
   writeContents,
   writeManifest,
 } from './manifest.ts';
@@ -174,7 +170,8 @@ async function copyCut(job: BackupJob, cut: Cut, base: Base, stored: Map<number,
     missing.push(
       `only backup ${base.id} has ${describeQueue(row)}: restore it from there, unless it was deleted since`,
     );
-  for (const row of queueRows) if (row.hold) missing.push(`the restore of ${describeQueue(row)} had not ended`);
+  for (const row of queueRows)
+    if (row.hold && row.topic === undefined) missing.push(`the restore of ${describeQueue(row)} had not ended`);
   if (cluster.restoring) missing.push('a full restore into the cluster had not ended');
   const streams = await copyStreams(job, reader, queueRows, { base, stored, missing });
   const queues = queueRows

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import type { PublisherState } from '../../cluster/index.ts';
 import type { MetadataBatch } from '../base/saved-metadata.ts';
 import type { RestoreState } from '../http-answers/index.ts';
-import type { SavedQueue } from './manifest.ts';
+import type { SavedQueue } from './contents.ts';
 import type { Blob } from './pieces.ts';
 import { BackupProblem, describeQueue, type Reporter, type StreamStep, type Target, type TargetName } from './site.ts';
 

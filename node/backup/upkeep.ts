@@ -1,7 +1,8 @@
 // Checks backups and removes old ones. Neither needs a cluster. No state.
 
 import { isDeepStrictEqual } from 'node:util';
-import { backupOfObject, blobsOf, listBackups, type Manifest, type MessageRun, manifestName } from './manifest.ts';
+import { blobsOf, type MessageRun } from './contents.ts';
+import { backupOfObject, listBackups, type Manifest, manifestName } from './manifest.ts';
 import { checkPiece, Damage, objectsFolder } from './pieces.ts';
 import { BackupProblem, inParallel, type Reporter } from './site.ts';
 import type { ObjectStore } from './stores/store.ts';

@@ -68,8 +68,8 @@ export type MetadataRow =
   | ({ readonly kind: 'vhost' } & Omit<VhostRecord, 'limits'>)
   /** A restore leaves out the password, the tags and the limits of the user who runs it. */
   | ({ readonly kind: 'user' } & Pick<UserRecord, 'name' | 'accessKeys'> & Partial<Omit<UserRecord, 'uid'>>)
-  | ({ readonly kind: 'permission' } & PermissionRecord & OfUser)
   | ({ readonly kind: 'topicPermission' } & TopicPermissionRecord & OfUser)
+  | ({ readonly kind: 'permission' } & PermissionRecord & OfUser)
   | ({ readonly kind: 'policy' } & Omit<PolicyRecord, 'version'>)
   | ({ readonly kind: 'exchange' } & Omit<ExchangeRecord, 'predeclared'>)
   | QueueRow

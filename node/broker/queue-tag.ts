@@ -2,7 +2,7 @@
 
 import type { MetadataView } from '../../cluster/index.ts';
 
-/** The global parameter with a number that differs for each full restore. */
+/** The global parameter with a number that differs for each restored cluster. */
 export const restoreSaltParameter = 'restore_salt';
 
 /**

@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest';
 import type { ReaderState } from '../../cluster/index.ts';
-import type { Contents, MessageRun } from '../../node/backup/manifest.ts';
+import type { Contents, MessageRun } from '../../node/backup/contents.ts';
 import { rowsOf } from '../../node/backup/scopes.ts';
 import type { MetadataRow } from '../../node/base/saved-metadata.ts';
 import type { Site } from '../golden/backup-scene.ts';

@@ -2,6 +2,7 @@
 
 import { truncateSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connectAsync } from 'mqtt';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Site } from '../golden/backup-scene.ts';
@@ -191,27 +192,30 @@ test('a deleted queue comes from the latest backup that has it, and its copy has
   expect(await callApi(site, 'GET', 'queues/%2F/copy')).not.toHaveProperty('arguments.x-sqs');
 });
 
-test('after a full restore no receipt handle or message id of the old cluster means another message', async () => {
-  const [old, fresh, folder] = [await startCluster(1), await startCluster(1), newFolder()];
-  const { QueueUrl } = await openSqs(old).call('CreateQueue', { QueueName: 'jobs' });
-  await succeed(old, `backup ${folder}`);
-  await succeed(fresh, `restore ${folder}`);
-  const fill = async (site: Site) => {
-    const [sqs, messages] = [openSqs(site), [] as { MessageId: string; ReceiptHandle: string }[]];
-    for (const MessageBody of numbers(0, 10)) {
-      await sqs.call('SendMessage', { QueueUrl, MessageBody });
-      messages.push(...Object(await sqs.call('ReceiveMessage', { QueueUrl })).Messages);
-    }
-    return messages;
-  };
-  const [earlier, later] = [await fill(old), await fill(fresh)];
-  expect(new Set([...earlier, ...later].map(({ MessageId }) => MessageId)).size).toBe(20);
-  const remove = ({ ReceiptHandle }: (typeof later)[number]) =>
-    openSqs(fresh).call('DeleteMessage', { QueueUrl, ReceiptHandle });
-  await expect(remove(earlier[5]!)).rejects.toThrow('ReceiptHandleIsInvalid');
-  await remove(later[5]!);
-  await expect.poll(() => callApi(fresh, 'GET', 'queues/%2F/jobs')).toMatchObject({ messages: 9 });
-});
+test.each(['', ' --vhost /'])(
+  'after a restore%s no old receipt handle or message id means another message',
+  async (flags) => {
+    const [old, fresh, folder] = [await startCluster(1), await startCluster(1), newFolder()];
+    const { QueueUrl } = await openSqs(old).call('CreateQueue', { QueueName: 'jobs' });
+    await succeed(old, `backup ${folder}`);
+    await succeed(fresh, `restore ${folder}${flags}`);
+    const fill = async (site: Site) => {
+      const [sqs, messages] = [openSqs(site), [] as { MessageId: string; ReceiptHandle: string }[]];
+      for (const MessageBody of numbers(0, 10)) {
+        await sqs.call('SendMessage', { QueueUrl, MessageBody });
+        messages.push(...Object(await sqs.call('ReceiveMessage', { QueueUrl })).Messages);
+      }
+      return messages;
+    };
+    const [earlier, later] = [await fill(old), await fill(fresh)];
+    expect(new Set([...earlier, ...later].map(({ MessageId }) => MessageId)).size).toBe(20);
+    const remove = ({ ReceiptHandle }: (typeof later)[number]) =>
+      openSqs(fresh).call('DeleteMessage', { QueueUrl, ReceiptHandle });
+    await expect(remove(earlier[5]!)).rejects.toThrow('ReceiptHandleIsInvalid');
+    await remove(later[5]!);
+    await expect.poll(() => callApi(fresh, 'GET', 'queues/%2F/jobs')).toMatchObject({ messages: 9 });
+  },
+);
 
 test('a policy that would remove restored messages stops the restore, also that of a copy', async () => {
   const [old, fresh, folder] = [await startCluster(1), await startCluster(1), newFolder()];
@@ -243,4 +247,67 @@ test('verify finds damage in the backup of everything behind a later scoped one'
     code: 1,
     out: expect.stringContaining(`${id} is damaged`),
   });
+});
+
+test('a copy of a topic takes the records of a producer of the original', async () => {
+  const [site, folder] = [await startCluster(1), newFolder()];
+  await succeed(site, 'topics create orders --partitions 1');
+  const producer = site.kafka.producer({ idempotent: true });
+  await producer.connect();
+  onTestFinished(() => producer.disconnect());
+  await producer.send({ topic: 'orders', messages: [{ value: 'old' }] });
+  await succeed(site, `backup ${folder}`);
+  await succeed(site, `restore ${folder} --topic orders --as copy`);
+  expect(await producer.send({ topic: 'copy', messages: [{ value: 'new' }] })).toMatchObject([{ baseOffset: '1' }]);
+});
+
+test('an empty queue is held too, and a will outlasts the older retained message', async () => {
+  const [old, fresh, folder] = [await startCluster(1), await startCluster(1), newFolder()];
+  await publish(old.amqp, 'empty', []);
+  const device = await connectAsync(old.mqtt);
+  await device.publishAsync('status', 'online', { qos: 1, retain: true });
+  await device.endAsync();
+  await succeed(old, `backup ${folder}`);
+  const nextStatus = async (act = () => {}) => {
+    const watcher = await connectAsync(fresh.mqtt);
+    const received = new Promise((done) => watcher.once('message', (_, payload) => done(`${payload}`)));
+    await watcher.subscribeAsync('status');
+    act();
+    return received.finally(() => watcher.endAsync());
+  };
+  const seen: unknown[] = [];
+  const proxy = await before(fresh, isLoad, async () => {
+    seen.push(await publish(fresh.amqp, 'empty', ['early']).catch(String));
+    const will = { topic: 'status', payload: Buffer.from('offline'), qos: 1, retain: true } as const;
+    const dying = await connectAsync(fresh.mqtt, { will, reconnectPeriod: 0 });
+    seen.push(await nextStatus(() => void dying.stream.destroy()));
+  });
+  await succeed(proxy, `restore ${folder}`);
+  expect([...seen, await nextStatus()]).toEqual([expect.stringContaining('nacked'), 'offline', 'offline']);
+  await publish(fresh.amqp, 'empty', ['late']);
+});
+
+test('a policy stops a restore only if its limit is below what was saved', async () => {
+  const [site, folder] = [await startCluster(1), newFolder()];
+  await publish(site.amqp, 'log', ['record'], 'stream');
+  await publish(site.amqp, 'jobs', ['message']);
+  await succeed(site, `backup ${folder}`);
+  await callApi(site, 'PUT', 'policies/%2F/ample', { pattern: '^jobs', definition: { 'max-length': 1 } });
+  await callApi(site, 'PUT', 'policies/%2F/young', { pattern: '^log', definition: { 'max-age': '1s' } });
+  await succeed(site, `restore ${folder} --queue jobs --as jobs-old`);
+  await sleep(1_000);
+  expect((await warren(site, `restore ${folder} --topic log --as log-old`)).errors).toContain(
+    'a max-age that can remove',
+  );
+});
+
+test('the restore of a virtual host takes the latest backup, though a queue in it was being restored', async () => {
+  const [site, folder] = [await startCluster(1), newFolder()];
+  await publish(site.amqp, 'jobs', ['message']);
+  await succeed(site, `backup ${folder}`);
+  const broken = await startHttpProxy(site.http, (url) => (isLoad(url) ? { status: 400 } : 'pass'));
+  await warren(broken, `restore ${folder} --queue jobs --as peek`);
+  const { id } = JSON.parse((await warren(site, `backup ${folder} --json`)).out);
+  await callApi(site, 'DELETE', 'vhosts/%2F');
+  expect(await succeed(site, `restore ${folder} --vhost /`)).toMatchObject({ backup: id });
 });

@@ -9,7 +9,7 @@ import type { MetadataCommand } from '../metadata-types.ts';
 import { type Fields, isCount, isNode, isObject } from './checks.ts';
 import { parseGroupCommand } from './group-parse.ts';
 import { parseMemberCommand } from './member-parse.ts';
-import { parseRestoreCommand } from './restore-commands.ts';
+import { parseRestoreCommand } from './restore-parse.ts';
 import { parseTenantCommand } from './tenant-parse.ts';
 import { parseTopicCommand } from './topic-parse.ts';
 import { parseTopologyCommand } from './topology-parse.ts';

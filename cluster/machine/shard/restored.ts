@@ -16,7 +16,7 @@ import {
 } from '../commands.ts';
 import { readExtras } from '../extras.ts';
 import { ListEnd } from '../lists/command.ts';
-import { viewPublish } from '../message-view.ts';
+import { routingKeyOf, viewPublish } from '../message-view.ts';
 import { dueTime } from '../queue/delays.ts';
 import { repeatsMaxOf } from '../queue/features.ts';
 import { Repeats } from '../queue/repeats.ts';
@@ -63,12 +63,16 @@ function add(command: NodeCommand, at: number, bytesBefore: number, { time, wasO
   const bytes = bytesBefore + bodyEnd - bodyStart;
   const delay = Math.max(0, time - store.now);
   const extras = { ...readExtras(payload, bodyEnd, view.getUint8(at + publishLayout.extras)), delay };
-  if (extras.lastValuesMax !== undefined) return retain(command, at, bytes, extras.lastValuesMax);
+  const queue = store.openQueue(view.getUint32(at + publishLayout.queues, true));
+  if (extras.lastValuesMax !== undefined) {
+    // A will that was published during the restore is newer.
+    const isOutdated = queue?.terms.isHeld && queue.lastValues?.has(routingKeyOf(viewPublish(payload, at)));
+    return isOutdated ? ResultCode.ok : retain(command, at, bytes, extras.lastValuesMax);
+  }
   if (extras.keptIn > 0) {
     store.messages.postpone(dueTime(store.now, delay), index, ordinal, bytes, extras.keptIn);
     return ResultCode.ok;
   }
-  const queue = store.openQueue(view.getUint32(at + publishLayout.queues, true));
   if (queue === undefined) return ResultCode.noQueue;
   const expiration = lifetimeOf(flags, view.getUint32(at + publishLayout.expiration, true));
   const priority = namedPriority(flags, view.getUint8(at + publishLayout.priority));

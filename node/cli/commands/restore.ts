@@ -1,7 +1,8 @@
 // `warren restore`: brings a backup, or a part of it, into a cluster.
 
 import type { Wish } from '../../backup/choice.ts';
-import { type Contents, findBackup, type Manifest, readContents } from '../../backup/manifest.ts';
+import type { Contents } from '../../backup/contents.ts';
+import { findBackup, type Manifest, readContents } from '../../backup/manifest.ts';
 import { Damage } from '../../backup/pieces.ts';
 import { restore as run } from '../../backup/restore.ts';
 import { covers, describeScope, guess, isVhost, rowsIn, rowsOf } from '../../backup/scopes.ts';
@@ -28,7 +29,9 @@ export const restore: Programs = {
       call,
       'stopped: the same command continues the restore',
       async ({ store, key, patience, reporter }) => {
-        const { manifest, contents } = await chooseBackup(store, key, given.text('backup'), asked);
+        const { manifest, contents, skipped } = await chooseBackup(store, key, given.text('backup'), asked);
+        if (skipped !== undefined)
+          reporter.note(`the newer backup ${skipped} lacks ${describeScope(asked)}, so this is an earlier one`);
         const wish: Wish | null = asked ?? manifest.scope ?? null;
         for (const one of contents.missing) reporter.note(`the backup was incomplete: ${one}`);
         const api = await call.api();
@@ -69,6 +72,7 @@ export const restore: Programs = {
 async function chooseBackup(store: ObjectStore, key: Buffer | null, id: string | undefined, asked: Wish | null) {
   let last: Contents | undefined;
   let hint: string | null = null;
+  let skipped: string | undefined;
   const read = async (manifest: Manifest) => {
     if (last?.id === manifest.id) return last;
     return (last = await readContents(store, key, manifest).catch((error: unknown) => {
@@ -89,7 +93,9 @@ async function chooseBackup(store: ObjectStore, key: Buffer | null, id: string |
     // A backup that was taken during a restore lacks the messages of what was being restored.
     const saved = new Set(streams.map(({ uid }) => uid));
     const isSaved = ({ uid, topic, hold }: QueueRow) => (topic === undefined ? hold === undefined : saved.has(uid));
-    return rows.length > 0 && rowsOf(rows, 'queue').every(isSaved);
+    const hasIt = rows.length > 0 && (isVhost(asked) || rowsOf(rows, 'queue').every(isSaved));
+    if (!hasIt && covers(manifest.scope, asked)) skipped ??= manifest.id;
+    return hasIt;
   };
   const manifest = await findBackup(
     store,
@@ -97,7 +103,7 @@ async function chooseBackup(store: ObjectStore, key: Buffer | null, id: string |
     fits,
     () => `${describeScope(asked)}${hint === null ? '' : ` (${hint})`}`,
   );
-  return { manifest, contents: await read(manifest) };
+  return { manifest, contents: await read(manifest), skipped };
 }
 
 function wishOf(call: Call): Wish | null {

@@ -3,7 +3,7 @@
 
 import { type Cluster, runningRestoreParameter } from '../../../cluster/index.ts';
 import type { Wish } from '../../../node/backup/choice.ts';
-import type { Contents } from '../../../node/backup/manifest.ts';
+import type { Contents } from '../../../node/backup/contents.ts';
 import { restore } from '../../../node/backup/restore.ts';
 import type { Reporter, Target } from '../../../node/backup/site.ts';
 import type { ObjectStore } from '../../../node/backup/stores/store.ts';
@@ -78,9 +78,9 @@ function createTarget(context: WorkloadContext): Target {
     metadata: (vhost) =>
       ask((restoring, { metadata }) => restoring.begin().then(() => [...metadataRows(metadata, vhost ?? null, null)])),
     addMetadata: (batch) =>
-      ask((restoring, { metadata }) => {
+      ask((restoring, { metadata, clusterId }) => {
         const sealer = { renew: unused, stateOf: unused };
-        return restoreMetadata({ metadata, restoring, sealer, audit() {}, restoreBridge: unused }, batch);
+        return restoreMetadata({ clusterId, metadata, restoring, sealer, audit() {}, restoreBridge: unused }, batch);
       }),
     step: (name, step) =>
       ask(async (restoring, { metadata }) => {

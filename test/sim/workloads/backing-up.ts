@@ -1,7 +1,8 @@
 // Backs up a queue, a compacted stream and a stream with a limit while clients use them, again and again. Each backup is restored under other names,
 // and each copy must show its original at one moment of that backup (`node/docs/backup.md`).
 
-import { type Contents, readContents } from '../../../node/backup/manifest.ts';
+import type { Contents } from '../../../node/backup/contents.ts';
+import { readContents } from '../../../node/backup/manifest.ts';
 import { CutEnded } from '../../../node/backup/site.ts';
 import type { ObjectStore } from '../../../node/backup/stores/store.ts';
 import { prune } from '../../../node/backup/upkeep.ts';

@@ -7,7 +7,8 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { framesIn, type MetadataCommand, messageOf, type QueueRecord, ResultCode } from '../../../cluster/index.ts';
-import { type Contents, readContents } from '../../../node/backup/manifest.ts';
+import type { Contents } from '../../../node/backup/contents.ts';
+import { readContents } from '../../../node/backup/manifest.ts';
 import { readBlob } from '../../../node/backup/pieces.ts';
 import { CutEnded } from '../../../node/backup/site.ts';
 import type { ObjectStore } from '../../../node/backup/stores/store.ts';

@@ -21,6 +21,7 @@ import { NotesImport } from '../definitions/sqs-notes.ts';
 import { runIn } from './run-routes.ts';
 
 export interface MetadataTarget {
+  readonly clusterId: string;
   readonly metadata: MetadataView;
   readonly restoring: Pick<Restoring, 'begin' | 'change'>;
   readonly sealer: Pick<KeySealer, 'renew' | 'stateOf'>;
@@ -39,7 +40,8 @@ export async function restoreMetadata(target: MetadataTarget, { run, rows }: Met
   await target.restoring.begin();
   if (run !== undefined && runIn(target.metadata)?.began !== run)
     throw new BrokerError('precondition-failed', 'another command has ended this restore, or has given it up');
-  const restorer = new Restorer(target, run);
+  await setSalt(target, run !== undefined);
+  const restorer = new Restorer(target, run !== undefined);
   let running: Promise<void>[] = [];
   let hasStream = false;
   for (const [at, row] of rows.entries()) {
@@ -54,19 +56,25 @@ export async function restoreMetadata(target: MetadataTarget, { run, rows }: Met
   return restorer.notes;
 }
 
+/** A new salt makes all receipt handles invalid. None exists in a cluster without queues, or before a full restore. */
+async function setSalt({ metadata, restoring, clusterId }: MetadataTarget, isFull: boolean): Promise<void> {
+  if (metadata.parameters.parameter(null, '', restoreSaltParameter) !== undefined) return;
+  if (!isFull && Iterator.from(metadata.queues()).some(({ home }) => home === null)) return;
+  const value = crc32(Buffer.from(clusterId));
+  await restoring.change({ kind: 'setParameter', vhost: null, component: '', name: restoreSaltParameter, value });
+}
+
 class Restorer {
   readonly notes: string[] = [];
   readonly #target: MetadataTarget;
   readonly #metadata: MetadataView;
-  readonly #run: number | undefined;
   readonly #isFull: boolean;
   readonly #sqsNotes: NotesImport;
 
-  constructor(target: MetadataTarget, run: number | undefined) {
+  constructor(target: MetadataTarget, isFull: boolean) {
     this.#target = target;
     this.#metadata = target.metadata;
-    this.#run = run;
-    this.#isFull = run !== undefined;
+    this.#isFull = isFull;
     this.#sqsNotes = new NotesImport(target, this.notes);
   }
 
@@ -96,17 +104,8 @@ class Restorer {
         return this.#change({ ...row, kind: 'declareExchange' }, describe('exchange', row.name, row.vhost));
       case 'queue':
         return this.#queue(row);
-      case 'uids': {
-        if (this.#run === undefined) return;
-        const salt = {
-          vhost: null,
-          component: '',
-          name: restoreSaltParameter,
-          value: crc32(Buffer.from(`${this.#run}`)),
-        };
-        await this.#change({ kind: 'setParameter', ...salt }, 'the uids');
-        return this.#change({ ...row, kind: 'reserveUids' }, 'the uids');
-      }
+      case 'uids':
+        return this.#isFull ? this.#change({ ...row, kind: 'reserveUids' }, 'the uids') : undefined;
       case 'topic': {
         const id = this.#isFull ? row.id : undefined;
         return this.#change({ ...row, kind: 'restoreTopic', id }, describe('stream', row.stream, row.vhost));

@@ -28,10 +28,11 @@ export function* metadataRows(
   const vhosts = [...metadata.vhostRecords()].filter(({ name }) => isWanted({ vhost: name }));
   for (const { limits: _, ...record } of vhosts) yield { kind: 'vhost', ...record };
   for (const { uid: _, ...record } of vhost === null ? access.users() : []) yield { kind: 'user', ...record };
-  for (const record of access.permissions())
-    if (isWanted(record)) yield { kind: 'permission', ...record, userUid: access.user(record.user)?.uid };
+  // Topic permissions restrict a user, so an interrupted restore must not have granted permissions without them.
   for (const record of access.topicPermissions())
     if (isWanted(record)) yield { kind: 'topicPermission', ...record, userUid: access.user(record.user)?.uid };
+  for (const record of access.permissions())
+    if (isWanted(record)) yield { kind: 'permission', ...record, userUid: access.user(record.user)?.uid };
   for (const isOperator of [false, true])
     for (const { version: _, ...record } of policies.policies(isOperator, only)) yield { kind: 'policy', ...record };
   for (const { predeclared, ...record } of metadata.exchanges())
@@ -65,7 +66,8 @@ const isSaved = (queue: QueueRecord): boolean => queue.home === null && !keepsGr
 
 function queueRow(metadata: MetadataView, queue: QueueRecord): QueueRow {
   const { uid, vhost, name, shard: group, autoDelete, arguments: declared } = queue;
-  const row = { kind: 'queue', uid, group, vhost, name, autoDelete, arguments: declared } as const;
+  const hold = metadata.holdOf(uid) ?? undefined;
+  const row = { kind: 'queue', uid, group, vhost, name, autoDelete, arguments: declared, hold } as const;
   if (isStream(metadata, group)) return { ...row, topic: metadata.topics.partitionOf(uid)?.topic ?? name };
   const own = metadata.ownArguments(uid) ?? declared;
   const listsShard = ((metadata.vhost(vhost)?.uid ?? 0) % metadata.firstShards) + 1;
@@ -73,7 +75,6 @@ function queueRow(metadata: MetadataView, queue: QueueRecord): QueueRow {
     ...row,
     configured: own === declared ? undefined : withoutHold(queue, own),
     shardOffset: isOwnQueue(name) ? undefined : shardRank(metadata, group) - listsShard,
-    hold: metadata.holdOf(uid) ?? undefined,
     ...(notesArgument in declared && exportedAccounts(metadata, vhost, parseJson(declared[notesArgument]))),
   };
 }
