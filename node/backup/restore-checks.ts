@@ -19,7 +19,7 @@ export const countOf = (messages: readonly MessageRun[]): number => messages.red
 
 export const rivalRestore = (saved: SavedQueue, backup: string) =>
   new BackupProblem(
-    `another restore into ${describeQueue(saved)} has not ended: continue it with --backup ${backup}, or delete the ${saved.topic === undefined ? 'queue' : 'stream'} to start over`,
+    `another restore into ${describeQueue(saved)} has not ended: continue it with --backup ${backup}, and delete the ${saved.topic === undefined ? 'queue' : 'stream'} first if you want to start over`,
   );
 
 export const fullRestoreRuns = () =>
@@ -55,7 +55,10 @@ export async function checkEmpty(
   if (running?.backup === id) return running;
   if (running !== null) throw new BackupProblem(otherRun(running));
   const { occupied, consumed, restored, cluster_id: own } = await target.describe();
-  if (occupied !== null) throw notEmpty(occupied);
+  if (occupied !== null)
+    throw restored === id
+      ? new BackupProblem(`this cluster has got all of this backup already, and ${occupied} has messages`)
+      : notEmpty(occupied);
   const sign = [
     own === cluster && 'this is the cluster that the backup is of',
     restored === id && 'this cluster has got all of this backup already',
@@ -114,7 +117,10 @@ export async function checkTargets(
   });
   for (const { vhost } of delayed)
     if ((await target.step({ vhost, series: seriesOf(id, vhost) }, look)).position > 0) begun++;
-  begun += rowsOf(here, 'queue').filter(({ hold }) => isVhost(wish) && hold?.backup === job.backup).length;
+  const series = new Map(rowsOf(early, 'queue').map(({ name, uid }) => [name, seriesOf(id, uid)]));
+  begun += rowsOf(here, 'queue').filter(
+    ({ name, hold }) => hold !== undefined && hold.series === series.get(name),
+  ).length;
   if (begun > 0) return complete === targets.length && !isVhost(wish);
   const { occupied = null } =
     isVhost(wish) && rowsOf(here, 'vhost').length > 0 ? await target.describe(wish.vhost) : {};

@@ -192,10 +192,12 @@ test('a deleted queue comes from the latest backup that has it, and its copy has
   expect(await callApi(site, 'GET', 'queues/%2F/copy')).not.toHaveProperty('arguments.x-sqs');
 });
 
-test.each(['', ' --vhost /'])(
+test.each(['', ' --vhost /', ' --queue jobs'])(
   'after a restore%s no old receipt handle or message id means another message',
   async (flags) => {
     const [old, fresh, folder] = [await startCluster(1), await startCluster(1), newFolder()];
+    // With a queue, the new cluster could have valid receipt handles already.
+    for (const { amqp } of flags.includes('queue') ? [old, fresh] : []) await publish(amqp, 'mail', []);
     const { QueueUrl } = await openSqs(old).call('CreateQueue', { QueueName: 'jobs' });
     await succeed(old, `backup ${folder}`);
     await succeed(fresh, `restore ${folder}${flags}`);

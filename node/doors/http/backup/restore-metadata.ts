@@ -186,7 +186,8 @@ class Restorer {
     const renumbered = (table: QueueRow['arguments']) =>
       accounts === undefined ? table : this.#sqsNotes.arguments({ vhost, name }, table, accounts);
     const tables = { arguments: renumbered(row.arguments), configured: row.configured && renumbered(row.configured) };
-    const uid = this.#isFull ? row.uid : undefined;
+    // A cluster without a salt must not give the queue its old uid by chance: the old receipt handles would be valid.
+    const uid = this.#isFull ? row.uid : row.uid + 1;
     const command = { kind: 'restoreQueue', vhost, name, autoDelete, ...tables, uid, shardOffset, hold } as const;
     return this.#change(command, describe(row.topic === undefined ? 'queue' : 'stream', name, vhost));
   }
