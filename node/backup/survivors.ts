@@ -42,10 +42,13 @@ export function joinSurvivors(all: readonly Survivor[], reporter: Reporter): Sur
   return { source: new JoinedSource(all, newest, reporter), cluster };
 }
 
+const notGiven = ({ name }: Survivor): string =>
+  `${name} has not given its copy: keep that node, and run the command again`;
+
 class JoinedSource implements Source {
   readonly #all: readonly Survivor[];
   /** The node whose metadata counts. */
-  readonly #newest: Survivor;
+  #newest: Survivor;
   readonly #reporter: Reporter;
   #scope: Scope | null = null;
   /** Without the nodes that could not be cut. */
@@ -70,10 +73,13 @@ class JoinedSource implements Source {
       try {
         this.#cuts.set(one, await one.source.cut(scope));
       } catch (error) {
-        if (one === this.#newest) throw error;
+        if (this.#cuts.size === 0 && one === this.#all.at(-1)) throw error;
         this.#reporter.note(`${one.name} cannot give its groups: ${(error as Error).message}`);
       }
     }
+    const holders = [...holdersOf(this.#all, metadataGroup), ...this.#all];
+    this.#newest = holders.find((one) => this.#cuts.has(one))!;
+    if (this.#newest !== holders[0]) this.#doubtful.set(metadataGroup, notGiven(holders[0]!));
     const parts = this.#newest.cluster.groups.flatMap((group) => this.#choose(group) ?? []);
     const ofStreams = new Set([...this.#cuts.values()].flatMap(({ streams }) => streams));
     const { time, metadata } = this.#cuts.get(this.#newest)!;
@@ -92,10 +98,7 @@ class JoinedSource implements Source {
         this.#chosen.set(group, one);
         return part;
       }
-      this.#doubtful.getOrInsert(
-        group,
-        `${one.name} has not given its copy: keep that node, and run the command again`,
-      );
+      this.#doubtful.getOrInsert(group, notGiven(one));
     }
     return undefined;
   }
@@ -146,7 +149,8 @@ class JoinedSource implements Source {
   }
 
   async doubts(rows: readonly MetadataRow[], routed: ReadonlyMap<GroupCut, number>): Promise<string[]> {
-    const doubts: string[] = [];
+    const ofMetadata = this.#doubtful.get(metadataGroup);
+    const doubts = ofMetadata === undefined ? [] : [`the metadata may lack its latest changes, because ${ofMetadata}`];
     const queuesIn = Map.groupBy(rowsOf(rows, 'queue'), ({ group }) => group);
     for (const group of this.#newest.cluster.groups) {
       const [chosen, why, queues = []] = [this.#chosen.get(group), this.#doubtful.get(group), queuesIn.get(group)];
