@@ -201,7 +201,8 @@ const variants: readonly (readonly [RegExp, ...Variant[]])[] = [
   [/\/restore$/, () => ({ query: { batch: `${++made}` }, body: moved({ headers: { a: 1 }, expiration: '600000' }) })],
   // With `isAlone` it begins no restore, which would pause the bridges.
   [/^PUT .*restore\/run$/, () => ({ body: { backup: 'known', began: 1, isAlone: true } })],
-  [/backups\/:backup\/cuts$/, () => ({ body: { vhost: '/' } })],
+  [/backups\/:backup\/cuts$/, () => ({ body: { vhost: '/', queue: 'jobs', topic: undefined } })],
+  [/restore\/steps$/, () => ({ query: { vhost: '/', queue: 'jobs', series: 1 }, body: { kind: 'look' } })],
   [/restore\/subscriptions$/, () => ({ body: { vhost: '/', group: 'known' } })],
   [/\/redrive$/, () => ({ names: { queue: 'spare' } })],
   [/\/e\/:name/, toExchange],
