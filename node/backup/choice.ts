@@ -65,7 +65,7 @@ function chooseOne(contents: Contents, rows: readonly MetadataRow[], wish: Wish,
   const isPartitioned = rowsOf(rows, 'exchange').length > 0;
   const renamed = (old: string) => (old === name || old.startsWith(`${name}-`) ? as + old.slice(name.length) : old);
   const topicOf = (row: { readonly topic?: string | undefined }) => row.topic && (isCopy ? as : row.topic);
-  const lasting = (table: Arguments) => (isCopy ? withoutPassingOn(table) : table);
+  const keptArguments = (table: Arguments) => (isCopy ? withoutPassingOn(table) : table);
   const isInner = (row: MetadataRow) =>
     row.kind !== 'binding' ||
     (isPartitioned && row.source === name && row.destination.kind === 'queue' && names.has(row.destination.name));
@@ -78,7 +78,10 @@ function chooseOne(contents: Contents, rows: readonly MetadataRow[], wish: Wish,
         case 'queue': {
           const table =
             (isCopy || isPartitioned ? null : joiningArguments(contents.metadata, row, here)) ?? row.arguments;
-          const tables = { arguments: lasting(table), configured: row.configured && lasting(row.configured) };
+          const tables = {
+            arguments: keptArguments(table),
+            configured: row.configured && keptArguments(row.configured),
+          };
           return {
             ...row,
             name: renamed(row.name),
@@ -100,7 +103,7 @@ function chooseOne(contents: Contents, rows: readonly MetadataRow[], wish: Wish,
           return { ...row, name: as } as MetadataRow;
       }
     });
-  // A producer numbers its records anew for another topic. The copy would drop them as repeats.
+  // A producer starts a new sequence for another topic. The copy would drop its records as duplicates.
   const chosen = <Saved extends SavedQueue>(all: readonly Saved[]) =>
     all
       .filter((one) => one.vhost === wish.vhost && names.has(one.name))
@@ -113,7 +116,7 @@ function chooseOne(contents: Contents, rows: readonly MetadataRow[], wish: Wish,
   return { queues: chosen(contents.queues), streams: chosen(contents.streams), delayed: [], early, late: [], last };
 }
 
-/** A partition that was declared like the others is so again: its topic may have been created anew, with other limits. Null: it keeps its arguments. */
+/** A partition that was declared like the others is so again: its topic may have been recreated with other limits. Null: it keeps its arguments. */
 function joiningArguments(
   saved: readonly MetadataRow[],
   row: QueueRow,

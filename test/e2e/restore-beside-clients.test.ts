@@ -1,4 +1,4 @@
-// Restores beside what else goes on in a cluster: publishers, delayed messages, shovels, changed users, and a second command.
+// Restores during other activity in a cluster: publishers, delayed messages, shovels, changed users, and a second command.
 
 import { truncateSync } from 'node:fs';
 import { join } from 'node:path';
@@ -33,7 +33,7 @@ test('a stream gets the delayed messages that are due when they are restored', a
   await channel.bindQueue('log', 'timer', '');
   await send('timer', '', 'due', { headers: { 'x-delay': 5_000 } });
   expect(await succeed(old, `backup ${folder}`)).toMatchObject({ messages: 1 });
-  // The restore goes on only when the message has left the exchange.
+  // The restore continues only when the message has left the exchange.
   let hasLoaded = false;
   const isAfterLoad = (url: string) => {
     const isAfter = hasLoaded;

@@ -570,7 +570,7 @@ test('what is deleted to start over in a full restore comes back with its settin
   expect(await valuesOf(fresh, 'ledger', 'new', 1)).toEqual(['record']);
 });
 
-test('no command begins anew after another one has ended the full restore', async () => {
+test('no command starts over after another one has ended the full restore', async () => {
   const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
   await publish(old.amqp, 'once', ['message']);
   await succeed(old, `backup ${folder}`);

@@ -235,7 +235,7 @@ export class Restoring {
         `queue '${record.name}' is not durable: delete it, or choose another name`,
       );
     if (record !== undefined) return { series, vhost, group: record.shard, uid: record.uid };
-    // The first shards stay for ever. A later virtual host of the same name counts anew.
+    // The first shards stay for ever. A later virtual host of the same name starts its own count.
     return { series: series + vhost, vhost, group: (vhost % metadata.firstShards) + 1, uid: 0 };
   }
 

@@ -81,7 +81,8 @@ class Operator {
     const restored = await this.#backUp();
     if (!isDeepStrictEqual(await this.#numbersIn(restored), numbers))
       fail(`the restore of ${saved.id} has other messages`);
-    if (!isDeepStrictEqual(lasting(restored), lasting(saved))) fail(`the restore of ${saved.id} has other metadata`);
+    if (!isDeepStrictEqual(comparable(restored), comparable(saved)))
+      fail(`the restore of ${saved.id} has other metadata`);
     context.world.trace.line(context.name, `${saved.id} is restored, with ${numbers.length} messages`);
     this.#confirmed = new Set(numbers);
   }
@@ -172,8 +173,8 @@ class Operator {
   }
 }
 
-/** The metadata without what this cluster gives out anew: the uids of queues and of '/', and the shards. */
-const lasting = ({ metadata }: Contents) =>
+/** The metadata without what this cluster assigns itself: the uids of queues and of '/', and the shards. */
+const comparable = ({ metadata }: Contents) =>
   new Set(
     metadata.flatMap((row): object[] => {
       if (row.kind === 'queue') return [{ ...row, uid: 0, group: 0, shardOffset: 0 }];
