@@ -84,6 +84,8 @@ interface Driven {
   isRouting: boolean;
   /** The entry with the last route. */
   routedWith: number;
+  /** The last entry that resumes deferred rows. */
+  resumedWith: number;
   /** What a route had read when it was put off. With another read it would come too late again. */
   unrouted: Read | null;
   readonly flows: Map<number, Flow>;
@@ -116,7 +118,8 @@ export class OutboxDriver {
   /** Entries of the group were applied, or the fate of a transfer became known. */
   applied(group: Replica): void {
     const shard = this.#context.shards.get(group.id);
-    if (shard === undefined || !group.leads || !owesSomething(shard) || this.isHeld) return;
+    if (shard === undefined || !group.leads || this.isHeld) return;
+    if (!owesSomething(shard) && shard.deferred.isEmpty) return;
     this.#dirty.add(group);
     this.#context.schedule();
   }
@@ -139,6 +142,7 @@ export class OutboxDriver {
   #drive(group: Replica, shard: ShardMachine): void {
     const driven = this.#drivenAs(group);
     this.#route(group, shard, driven);
+    if (!shard.deferred.isEmpty) this.#resume(group, shard, driven);
     for (const target of shard.outbox.targets()) {
       const flow = this.#flowTo(shard, driven, target);
       if (this.#context.metadata.isDropped(target)) this.#letGo(shard, target, flow);
@@ -151,7 +155,7 @@ export class OutboxDriver {
     const { term } = group.raft;
     const known = this.#driven.get(group.id);
     if (known !== undefined && known.term === term) return known;
-    const driven: Driven = { term, isRouting: false, routedWith: 0, unrouted: null, flows: new Map() };
+    const driven: Driven = { term, isRouting: false, routedWith: 0, resumedWith: 0, unrouted: null, flows: new Map() };
     this.#driven.set(group.id, driven);
     return driven;
   }
@@ -211,9 +215,8 @@ export class OutboxDriver {
       if (!haveCopiesArrived || this.#driven.get(group.id) !== driven) return;
       driven.unrouted = routes.length === 0 ? last : null;
       if (routes.length === 0) return void this.#putOff.add(group);
-      const { appliedIndex: version } = this.#context.metadata;
-      const json = JSON.stringify({ first, version, letters: routes } satisfies LetterRoutes);
-      if (!this.#context.batches.append(group, (batch) => void batch.addRoute(json))) return;
+      const held = new Set(routes.flat().flatMap(([, uids]) => uids.filter(this.#isRestoring)));
+      if (!this.#append(group, { first, letters: routes, held: held.size > 0 ? [...held] : undefined })) return;
       driven.routedWith = group.raft.lastIndex;
       for (const { kind, reason } of letters.slice(0, routes.length)) if (kind === 'dead') this.deadLetters[reason]++;
     };
@@ -239,6 +242,21 @@ export class OutboxDriver {
         else propose();
       }),
     );
+  }
+
+  /** Moves deferred rows to the outbox once their restore has ended. Outdated metadata might not show the hold yet. */
+  #resume(group: Replica, shard: ShardMachine, driven: Driven): void {
+    if (group.appliedIndex < driven.resumedWith || this.#context.metadata.appliedIndex < shard.lettersRoutedBy) return;
+    const resumed = shard.deferred.targets().filter((uid) => !this.#isRestoring(uid));
+    if (resumed.length > 0 && this.#append(group, { first: shard.lettersRouted, letters: [], resumed }))
+      driven.resumedWith = group.raft.lastIndex;
+  }
+
+  readonly #isRestoring = (uid: number): boolean => this.#context.metadata.holdOf(uid) !== null;
+
+  #append(group: Replica, routes: Omit<LetterRoutes, 'version'>): boolean {
+    const json = JSON.stringify({ ...routes, version: this.#context.metadata.appliedIndex });
+    return this.#context.batches.append(group, (batch) => void batch.addRoute(json));
   }
 
   // ---- rows ----

@@ -128,15 +128,6 @@ export async function checkTargets(
     throw new BackupProblem(
       `${occupied} has messages, and the restore of a vhost needs one without any: delete the vhost first, or restore parts with --topic or --queue`,
     );
-  // A stream drops the dead letters and delayed messages that reach it during its restore.
-  const own = new Set(streams.flatMap(({ name, topic }) => [name, topic]));
-  const feeding = rowsOf(here, 'binding').find(
-    ({ source, destination }) => own.has(destination.name) && !own.has(source),
-  );
-  if (feeding !== undefined && !isVhost(wish))
-    throw new BackupProblem(
-      `exchange '${feeding.source}' is bound to '${feeding.destination.name}', which takes no messages during its restore: ${way}`,
-    );
   const joinsTopic = wish.queue !== undefined && rowsOf(early, 'topic').some(({ partition }) => partition !== null);
   checkSettings(findDifferent(early, here, joinsTopic), way);
   return false;

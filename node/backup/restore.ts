@@ -3,7 +3,7 @@
 //   check the cluster and every piece → metadata → streams → queues → delayed messages → bridges → release the holds
 //
 // Each queue and stream is held from its creation until all messages are there, so nothing acts on a part of them. The cluster counts what it has taken
-// of each one, so the same command continues after an interruption. Streams come first: one that is not open would drop dead letters and delayed messages.
+// of each one, so the same command continues after an interruption.
 //
 // Invariant: nothing changes before all that is needed was read once, and found sound.
 
@@ -153,7 +153,7 @@ async function withKnownUsers(
   };
 }
 
-/** Returns the rows that come before the messages. Empty queues are held too: their dead letters could reach a stream that is not open yet. */
+/** Returns the rows that come before the messages. Empty queues are held too, so no publisher acts on a half-restored cluster. */
 const heldRows = ({ id, backup }: RestoreJob, { early }: Choice): MetadataRow[] =>
   early.map((row) => (row.kind === 'queue' ? { ...row, hold: { series: seriesOf(id, row.uid), backup } } : row));
 

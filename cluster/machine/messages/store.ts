@@ -3,7 +3,7 @@
 //   publish → a queue refers to it (`retain`) → it is settled (`release`)
 //                                            → it becomes a dead letter → `route` → an outbox row per target → `release`
 //
-// State owned: live counts, parts, dead letters, outbox, inbox, tickets, awaited messages, cursors.
+// State owned: live counts, parts, dead letters, outbox, deferred rows, inbox, tickets, awaited messages, cursors.
 //
 // Invariant: a message is counted in `live` once per reference, from `retain` to `release`; so are its parts.
 
@@ -13,6 +13,7 @@ import type { Sections } from '../images.ts';
 import { letterVhostOf } from '../metadata/graph.ts';
 import { Awaited } from './awaited.ts';
 import { Cursors } from './cursors.ts';
+import { DeferredRows } from './deferred.ts';
 import type { HeldLetter } from './held-letters.ts';
 import { type DepartureLedger, KeptLetters, type KeptLettersHost } from './kept-letters.ts';
 import {
@@ -38,13 +39,17 @@ export interface LetterRoutes {
   readonly version: number;
   /** The destinations of each dead letter, in order. */
   readonly letters: readonly (readonly Destination[])[];
+  /** The targets of these dead letters that a restore holds. */
+  readonly held?: readonly number[] | undefined;
+  /** Targets of deferred rows whose hold has ended. */
+  readonly resumed?: readonly number[];
 }
 
 /** The rest of a shard's state, as far as its messages need it. */
 export interface MessageHost {
   /** Milliseconds since 1970: the highest stamp of an entry so far. */
   readonly now: number;
-  readonly bounds: KeptLettersHost['bounds'];
+  readonly bounds: KeptLettersHost['bounds'] & { readonly defersRows?: boolean };
   readonly ledger: DepartureLedger & {
     removeRouted(policy: LetterPolicy, reason: LetterReason, hasTarget: boolean): void;
   };
@@ -59,11 +64,20 @@ export interface MessageHost {
 
 const isInMemory = ([group]: Destination): boolean => isVolatileGroup(group);
 
+/** Gives each target that must wait a destination of its own. */
+const setApart = (destinations: readonly Destination[], mustWait: (uid: number) => boolean): Destination[] =>
+  destinations.flatMap(([group, uids]) =>
+    [uids.filter((uid) => !mustWait(uid)), ...uids.filter(mustWait).map((uid) => [uid])]
+      .filter((some) => some.length > 0)
+      .map((some): Destination => [group, some]),
+  );
+
 export class MessageStore implements KeptLettersHost {
   readonly live = new LiveCounts();
   readonly parts = new Parts(this.live);
   readonly letters = new Letters((source) => this.ledger.deferMove(source));
   readonly outbox = new Outbox();
+  readonly deferred = new DeferredRows();
   readonly inbox = new Inbox();
   readonly tickets = new Tickets();
   readonly postponed = new Postponed();
@@ -165,15 +179,19 @@ export class MessageStore implements KeptLettersHost {
    * Turns each dead letter into one row per destination group, except groups that have ended. False if earlier dead letters are not routed yet, or if
    * there are fewer of them.
    */
-  route({ first, version, letters: routes }: LetterRoutes, isGone: (group: number) => boolean): boolean {
-    const { letters } = this;
+  route({ first, version, letters: routes, held, resumed }: LetterRoutes, isGone: (group: number) => boolean): boolean {
+    const { letters, deferred } = this;
     if (first > letters.routed || first + routes.length > letters.routed + letters.length) return false;
     letters.routedBy = Math.max(letters.routedBy, version);
+    if (resumed !== undefined) this.fold(deferred.resume(resumed, this.outbox));
+    const heldUids = new Set(this.#host.bounds.defersRows ? held : []);
+    const mustWait = (uid: number) => heldUids.has(uid) || deferred.has(uid);
     for (let i = letters.routed - first; i < routes.length; i++) {
       const { index, ordinal, mark } = letters;
       const wasBroadcast = routes[i]![0]?.[0] === toSubscribers[0];
       let destinations = wasBroadcast ? [] : routes[i]!.filter(([group]) => !isGone(group));
       const isFirstTry = letters.heldFor < 0;
+      if (!isKept(mark) && (heldUids.size > 0 || !deferred.isEmpty)) destinations = setApart(destinations, mustWait);
       if (letters.terms(mark).kind === 'awaited') {
         // Queues in the memory of a node may be those of a dead one.
         if (isFirstTry) this.#send(destinations.filter(isInMemory), index, ordinal, spareMarkOf(mark));
@@ -183,7 +201,7 @@ export class MessageStore implements KeptLettersHost {
       if (letters.isAtMostOnce(mark))
         this.#host.ledger.removeRouted(letters.terms(mark), letters.reason(mark), destinations.length > 0);
       if (isKept(mark)) this.kept.route(destinations, wasBroadcast);
-      else this.#send(destinations, index, ordinal, mark);
+      else this.#send(destinations, index, ordinal, mark, mustWait);
       if (isFirstTry) this.awaited.change(index, ordinal, -1);
       letters.shift();
       this.release(index, ordinal);
@@ -197,12 +215,22 @@ export class MessageStore implements KeptLettersHost {
     this.underway(mark, index, destinations.length - 1);
   }
 
-  #send(destinations: readonly Destination[], index: number, ordinal: number, mark: number): void {
+  /** A target that must wait is alone in its destination. */
+  #send(
+    destinations: readonly Destination[],
+    index: number,
+    ordinal: number,
+    mark: number,
+    mustWait?: (uid: number) => boolean,
+  ): void {
     for (const [group, uids] of destinations) {
       this.retain(index, ordinal);
       this.letters.retain(mark);
       this.letters.depart(mark, 1);
-      this.fold(this.outbox.push(group, index, ordinal, mark, uids));
+      if (mustWait?.(uids[0]!)) {
+        this.deferred.push(group, index, ordinal, mark, uids[0]!);
+        this.fold(uids[0]!);
+      } else this.fold(this.outbox.push(group, index, ordinal, mark, uids));
     }
   }
 
@@ -233,6 +261,7 @@ export class MessageStore implements KeptLettersHost {
   captureReferences(sections: Sections): void {
     this.letters.captureReferences(sections);
     this.outbox.captureReferences(sections);
+    this.deferred.captureReferences(sections);
     this.kept.held.captureReferences(sections);
     this.postponed.captureReferences(sections);
     this.parts.writeReferences(sections.bytes);
@@ -258,6 +287,14 @@ export class MessageStore implements KeptLettersHost {
     });
     yield* this.inbox.restore(reader, keepsLetters);
     yield* this.parts.restore(reader);
+  }
+
+  restoreDeferred(reader: ByteReader): Steps {
+    return this.deferred.restore(reader, (index, mark) => {
+      this.live.add(index);
+      this.letters.retain(mark);
+      this.letters.depart(mark, 1);
+    });
   }
 
   restorePostponed(reader: ByteReader): Steps {

@@ -90,6 +90,8 @@ export interface StoreBounds {
   readonly hasSelectors?: boolean;
   /** Queues take the messages of backups (`shard/restored.ts`). Absent: `CommandKind.restored` is refused. */
   readonly takesRestored?: boolean;
+  /** Rows for a target that a restore holds wait in their source (`../messages/deferred.ts`). */
+  readonly defersRows?: boolean;
   /** Snapshots include the message balances (`ledger.ts`). Absent: the counters are no part of the replicated state. */
   readonly countsMessages?: boolean;
   /** No durable queue is deleted because of an outage (`disuse.ts`). Absent: an outage counts as if the clients had left. */
@@ -190,6 +192,7 @@ export const openStoreBounds: StoreBounds = {
   keepsUndeliverable: true,
   hasTwoPhaseCommits: true,
   followsTtlChanges: true,
+  defersRows: true,
 };
 
 export const hasLists = ({ listWorkPerEntry }: StoreBounds): boolean => listWorkPerEntry !== undefined;

@@ -168,6 +168,7 @@ export class StoreSnapshot implements SnapshotPieces {
     if (store.bounds.countsMessages) store.ledger.serialise(sections.bytes);
     if (store.bounds.survivesOutages) sections.bytes.u64(store.disuse.downtime);
     if (store.bounds.hasTwoPhaseCommits) store.prepared.capture(sections);
+    if (store.bounds.defersRows) store.messages.deferred.capture(sections);
     sections.close();
     return sections;
   }
@@ -207,6 +208,7 @@ export function* restoreStore(reader: ByteReader, store: QueueStore): Steps {
   if (bounds.countsMessages) yield* store.ledger.restore(reader);
   if (bounds.survivesOutages) store.disuse.downtime = reader.u64();
   if (bounds.hasTwoPhaseCommits) yield* store.prepared.restore(reader);
+  if (bounds.defersRows) yield* messages.restoreDeferred(reader);
 }
 
 function* restoreNumbers(reader: ByteReader): Steps<number[]> {

@@ -193,7 +193,7 @@ function* merged(first: Iterable<ListedMessage>, second: Iterable<ListedMessage>
 
 /** Oldest first: rows that are being sent, dead letters that wait for their targets, and those without a route. */
 function* travellingOf(messages: MessageStore, hasArrived: OtherGroups['hasArrived']): Generator<TravellingMessage> {
-  const { outbox, letters, kept } = messages;
+  const { outbox, deferred, letters, kept } = messages;
   // A refused row becomes a held dead letter when it is released.
   while (messages.workOff(pageRows) > 0);
   const letterOf = ({ index, ordinal, mark }: Place & { readonly mark: number }, targets: readonly number[]) => ({
@@ -211,6 +211,7 @@ function* travellingOf(messages: MessageStore, hasArrived: OtherGroups['hasArriv
       rows = outbox.rows(target, pageRows, rows.at(-1)!.row)
     )
       for (const row of rows) if (!hasArrived(target, row.row)) yield letterOf(row, row.uids);
+  for (const [uid, row] of deferred.rows()) yield letterOf(row, [uid]);
   for (const [key, letter] of kept.held.waiting())
     if (!letters.isPurged(letter.mark)) yield letterOf(letter, key > 0 ? [key] : []);
   for (let at = 0; at < letters.length; at += pageRows)

@@ -119,9 +119,10 @@ function parseRoutes(json: string): LetterRoutes | null {
     return null;
   }
   if (typeof value !== 'object' || value === null) return null;
-  const { first, version, letters } = value as Record<keyof LetterRoutes, unknown>;
+  const { first, version, letters, held = [], resumed = [] } = value as Record<keyof LetterRoutes, unknown>;
   const areCounts = [first, version].every((count) => isCount(count, Number.MAX_SAFE_INTEGER));
-  const isWhole = areCounts && isListOf(letters, (to) => isListOf(to, isDestination));
+  const areUids = [held, resumed].every((uids) => isListOf(uids, (uid) => isCount(uid, 0xffff_ffff)));
+  const isWhole = areCounts && areUids && isListOf(letters, (to) => isListOf(to, isDestination));
   return isWhole ? (value as LetterRoutes) : null;
 }
 

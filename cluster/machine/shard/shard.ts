@@ -69,6 +69,7 @@ import { operationOf } from '../queue/undeliverable.ts';
 import { validateQueues } from '../queue/validate.ts';
 import { type WaitingPage, waitingPage } from '../queue/waiting-pages.ts';
 import type { Will } from '../queue/wills.ts';
+import type { DeferredRows } from '../messages/deferred.ts';
 import { restoreAtOnce, restoreInSteps } from '../restoring.ts';
 import { rulesOf, shardVersions } from '../versions.ts';
 import { Watchers } from '../watchers.ts';
@@ -324,6 +325,11 @@ export class ShardMachine implements Machine {
   /** Dead letters that wait because their target is full or missing. */
   get heldLetters(): number {
     return this.#store.messages.kept.held.length;
+  }
+
+  /** Rows that wait for the end of a restore. The leader must resume them. */
+  get deferred(): Pick<DeferredRows, 'isEmpty' | 'targets'> {
+    return this.#store.messages.deferred;
   }
 
   /** Messages owed to other groups, and how far each group has applied them. The leader must send them. */

@@ -110,9 +110,13 @@ export class Restoring {
     const full = { ...step, series: name.series } as RestoreStep;
     if (record !== undefined && isStream(metadata, record.shard)) {
       if (full.kind === 'offsets') throw new BrokerError('precondition-failed', 'offsets have a route of their own');
-      const { state, position } = await asBrokerErrors(restores.step(record.shard, record.uid, full), what);
-      if (full.kind === 'claim' && state === 'restoring' && metadata.holdOf(record.uid) === null)
-        await this.#hold(record, name, step);
+      const send = (one: RestoreStep) => asBrokerErrors(restores.step(record.shard, record.uid, one), what);
+      // The hold comes before the claim, because a claimed stream drops the dead letters that no hold has deferred.
+      const isUnheld = full.kind === 'claim' && metadata.holdOf(record.uid) === null;
+      const found = isUnheld ? (await send({ ...full, kind: 'look' })).state : null;
+      const release = found === 'free' || found === 'restoring' ? await this.#hold(record, name, step) : null;
+      const { state, position } = await send(full);
+      if (state !== 'restoring') await release?.();
       return {
         state: state as TargetState['state'],
         position,
