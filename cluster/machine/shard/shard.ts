@@ -44,6 +44,7 @@ import type {
   Restoring,
   SnapshotPieces,
 } from '../machine.ts';
+import type { DeferredRows } from '../messages/deferred.ts';
 import type { Letter, LetterPolicy, LetterReason, Letters } from '../messages/letters.ts';
 import type { Inbox, OutboxView } from '../messages/outbox.ts';
 import type { PartPlace } from '../messages/parts.ts';
@@ -69,7 +70,6 @@ import { operationOf } from '../queue/undeliverable.ts';
 import { validateQueues } from '../queue/validate.ts';
 import { type WaitingPage, waitingPage } from '../queue/waiting-pages.ts';
 import type { Will } from '../queue/wills.ts';
-import type { DeferredRows } from '../messages/deferred.ts';
 import { restoreAtOnce, restoreInSteps } from '../restoring.ts';
 import { rulesOf, shardVersions } from '../versions.ts';
 import { Watchers } from '../watchers.ts';
