@@ -56,3 +56,5 @@ export const blobsOf = (saved: {
   readonly records?: readonly RecordRun[];
   readonly publishers?: readonly Blob[];
 }): Blob[] => [...[...(saved.records ?? []), ...saved.messages].map(({ blob }) => blob), ...(saved.publishers ?? [])];
+
+export const countOf = (messages: readonly MessageRun[]): number => messages.reduce((sum, { count }) => sum + count, 0);

@@ -3,9 +3,8 @@
 import { type ArgumentValue, numberOf, PolicyFinder, parseMaxAge, queueSubject } from '../../cluster/index.ts';
 import type { MetadataRow, QueueRow, RowOf } from '../base/saved-metadata.ts';
 import type { Choice, Wish } from './choice.ts';
-import { blobsOf, type SavedQueue, type SavedStream } from './contents.ts';
+import { blobsOf, countOf, type SavedQueue, type SavedStream } from './contents.ts';
 import { storedBytesOf } from './pieces.ts';
-import { countOf } from './restore-checks.ts';
 import { rowsOf } from './scopes.ts';
 import { describeQueue } from './site.ts';
 

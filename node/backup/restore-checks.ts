@@ -3,7 +3,7 @@
 import type { MetadataRow } from '../base/saved-metadata.ts';
 import type { RunningRestore } from '../http-answers/index.ts';
 import { type Choice, emptyQueue, type Wish } from './choice.ts';
-import type { MessageRun, SavedQueue } from './contents.ts';
+import { countOf, type SavedQueue } from './contents.ts';
 import { findDifferent, findMisnumbered } from './differences.ts';
 import type { StreamsJob } from './restore-streams.ts';
 import { isVhost, rowsOf } from './scopes.ts';
@@ -14,8 +14,6 @@ export interface CheckedJob extends StreamsJob {
   /** The id of the cluster that the backup is of. */
   readonly cluster: string;
 }
-
-export const countOf = (messages: readonly MessageRun[]): number => messages.reduce((sum, { count }) => sum + count, 0);
 
 export const rivalRestore = (saved: SavedQueue, backup: string) =>
   new BackupProblem(

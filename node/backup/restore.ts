@@ -11,7 +11,7 @@ import { cursorsMax } from '../../cluster/index.ts';
 import type { MetadataRow, QueueRow, ReleaseRow } from '../base/saved-metadata.ts';
 import type { RunningRestore } from '../http-answers/index.ts';
 import { type Choice, choose, thingsOf, type Wish } from './choice.ts';
-import { blobsOf, type Contents, type MessageRun, type SavedQueue } from './contents.ts';
+import { blobsOf, type Contents, countOf, type MessageRun, type SavedQueue } from './contents.ts';
 import { readBlob, storedBytesOf } from './pieces.ts';
 import { findLimitingPolicy } from './policy-limits.ts';
 import {
@@ -19,7 +19,6 @@ import {
   checkAlone,
   checkEmpty,
   checkTargets,
-  countOf,
   fullRestoreRuns,
   rivalRestore,
 } from './restore-checks.ts';

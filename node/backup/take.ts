@@ -7,7 +7,7 @@
 import type { Cut, Scope } from '../../cluster/index.ts';
 import type { BridgeRow, MetadataRow, QueueRow } from '../base/saved-metadata.ts';
 import type { BackupSource } from '../http-answers/index.ts';
-import { blobsOf, type Contents, type RecordRun, type SavedQueue, type SavedStream } from './contents.ts';
+import { blobsOf, type Contents, countOf, type RecordRun, type SavedQueue, type SavedStream } from './contents.ts';
 import { CutReader, type StreamCut } from './cut-reader.ts';
 import {
   backupOfObject,
@@ -72,7 +72,7 @@ export async function takeBackup(job: BackupJob): Promise<{ manifest: Manifest; 
     key: keyIdOf(key),
     counts: {
       queues: queues.filter(({ messages }) => messages.length > 0).length,
-      messages: all.flatMap(({ messages }) => messages).reduce((sum, { count }) => sum + count, 0),
+      messages: countOf(all.flatMap(({ messages }) => messages)),
       streams: streams.length,
     },
     bytes: storedBytesOf(pieces),
