@@ -4,6 +4,7 @@ import { Background } from './background/background.ts';
 import { steadyDisk } from './background/steady-disk.ts';
 import type { Backups, Restores } from './backup/api.ts';
 import { noteRescuedLogs } from './backup/rescued-logs.ts';
+import { crc32 } from './checksums/sums.ts';
 import { Conversion } from './encryption/conversion.ts';
 import { openEncryption } from './encryption/node-key.ts';
 import { Host } from './host/host.ts';
@@ -78,6 +79,11 @@ export interface Cluster extends Streams {
   readonly node: number;
   readonly incarnation: number;
   readonly metadata: MetadataView;
+  /**
+   * Returns the 32 bits that name a queue in receipt handles and SQS message ids. They are salted, because a cluster that replaces another one gives
+   * out the same uids and log indexes. The tags of queues from earlier releases have no salt, since clients may hold their handles.
+   */
+  queueTag(uid: number): number;
   /** True if this node may serve sessions: the metadata knows its incarnation. */
   readonly isReady: boolean;
   /** Text for paused publishers if a disk of the cluster is low; otherwise null. */
@@ -322,6 +328,7 @@ class NodeCluster implements Cluster {
   readonly #log: Log;
   /** Null: nothing here is encrypted. */
   readonly #conversion: Conversion | null;
+  readonly #salt: number;
   #ready = false;
 
   constructor(
@@ -332,6 +339,7 @@ class NodeCluster implements Cluster {
     open: (cluster: Cluster) => Door,
   ) {
     this.clusterId = options.clusterId;
+    this.#salt = crc32(Buffer.from(options.clusterId));
     this.node = options.node;
     this.#options = options;
     this.#host = host;
@@ -410,6 +418,10 @@ class NodeCluster implements Cluster {
     const { appliedSequence: sequence } = this.pipe(shard);
     const question = { group: shard, node: this.node, incarnation: origin.incarnation, consumer, sequence };
     whenSelected({ questions, clock, leader }, question, isWanted, done);
+  }
+
+  queueTag(uid: number): number {
+    return uid > (this.metadata.lastUnsaltedUid ?? uid) ? (uid ^ this.#salt) >>> 0 : uid;
   }
 
   owesLetters(shard: number): boolean {

@@ -38,6 +38,8 @@ export interface MetadataView extends TenantsView {
   /** The last uids that were given to a queue or topic, and to a virtual host. */
   readonly lastUid: number;
   readonly lastVhostUid: number;
+  /** The last uid that was given out before machine version 36 (`Cluster.queueTag`); undefined until then. */
+  readonly lastUnsaltedUid: number | undefined;
   vhostExists(vhost: string): boolean;
   isVhostDeleted(uid: number): boolean;
   vhosts(): Iterable<string>;

@@ -116,6 +116,7 @@ export class MetadataMachine implements Machine, MetadataView {
   #version = 1;
   #rules: MetadataRules;
   #machineVersion = 1;
+  lastUnsaltedUid: number | undefined;
   /** The last assigned uid before the last applied entry. Not part of the replicated state. */
   #uidBefore = 0;
   /** Number of malformed batches, shown in the status. Not part of the replicated state. */
@@ -167,6 +168,7 @@ export class MetadataMachine implements Machine, MetadataView {
     if (entry.machineVersion > this.#version) {
       this.#version = entry.machineVersion;
       if (this.#rules.dropsScramKeys === true) this.#tenants.access.dropScramKeys();
+      if (this.#rules.saltsHandles === true) this.lastUnsaltedUid ??= this.#topology.lastUid;
       this.#beginGroups();
     }
     this.#appliedIndex = entry.index;
@@ -443,6 +445,7 @@ export class MetadataMachine implements Machine, MetadataView {
       machineVersion: this.#machineVersion,
       shards: this.#options.shards,
       lastUid: this.#topology.lastUid,
+      lastUnsaltedUid: this.lastUnsaltedUid,
       vhosts: this.#hasTenants ? [] : Array.from(this.vhosts()),
       nodes: Array.from(this.#nodes.values()),
       members: this.#members.state(),
@@ -522,6 +525,7 @@ export class MetadataMachine implements Machine, MetadataView {
     this.#appliedIndex = restored.#appliedIndex;
     this.#version = restored.#version;
     this.#machineVersion = restored.#machineVersion;
+    this.lastUnsaltedUid = restored.lastUnsaltedUid;
     this.#uidBefore = restored.#topology.lastUid;
   }
 
@@ -574,6 +578,7 @@ export class MetadataMachine implements Machine, MetadataView {
     this.#members.groups.kinds = this.#rules.groupKinds ?? null;
     this.#topics.table.hasRecords = this.#rules.hasTopics === true;
     this.#machineVersion = head.machineVersion;
+    this.lastUnsaltedUid = head.lastUnsaltedUid;
     this.#appliedIndex = head.appliedIndex;
     if (head.tenants !== undefined) this.#topology.forgetVhosts();
     for (const node of head.nodes) {
@@ -620,6 +625,7 @@ export class MetadataMachine implements Machine, MetadataView {
     hash = foldHash(foldHash(hash, this.#rows.hash()), this.#pipes.hash());
     if (this.#members.groups.kinds !== null) hash = foldHash(hash, this.#members.groups.hash());
     if (this.topics.hasRecords) hash = foldHash(hash, this.#topics.table.hash());
+    if (this.lastUnsaltedUid !== undefined) hash = foldHash(hash, this.lastUnsaltedUid);
     return this.#hasTenants ? foldHash(hash, this.#tenants.hash()) : hash;
   }
 

@@ -67,6 +67,8 @@ export interface MetadataRules {
   readonly groupsRedisStreams?: boolean;
   /** `RestoreCommand` is known, and a queue is closed to publishers during its restore (`metadata/restore-hold.ts`). */
   readonly restoresRecords?: boolean;
+  /** The state has `lastUnsaltedUid`. */
+  readonly saltsHandles?: boolean;
   /** `setReplication` changes the number of replicas. Absent: it stays as the cluster was formed. */
   readonly changesReplication?: boolean;
 }
@@ -138,6 +140,7 @@ const openMetadataRules: MetadataRules = {
   ...thirtyFourthMetadataRules,
   groupsRedisStreams: true,
   restoresRecords: true,
+  saltsHandles: true,
 };
 export const metadataVersions: readonly MetadataRules[] = [
   metadataRules,

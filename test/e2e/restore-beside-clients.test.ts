@@ -77,16 +77,10 @@ test('retained messages and SNS publishes are rejected while their queue is rest
   expect(await bodiesOf(fresh, 'jobs')).toEqual([expect.stringContaining('first')]);
 });
 
-test('a shovel waits until its stream is restored, and a stream that an exchange feeds is not restored', async () => {
+test('a shovel waits until its stream is restored', async () => {
   const [site, folder] = [await startCluster(1), newFolder()];
   await publish(site.amqp, 'log', ['first'], 'stream');
   await succeed(site, `backup ${folder}`);
-  await callApi(site, 'DELETE', 'queues/%2F/log');
-  await publish(site.amqp, 'log', [], 'stream');
-  await callApi(site, 'POST', 'bindings/%2F/e/amq.fanout/q/log', {});
-  expect((await warren(site, `restore ${folder} --topic log`)).errors).toContain(
-    "exchange 'amq.fanout' is bound to 'log'",
-  );
   await callApi(site, 'DELETE', 'queues/%2F/log');
   await publish(site.amqp, 'source', ['second']);
   const value = {
@@ -104,7 +98,37 @@ test('a shovel waits until its stream is restored, and a stream that an exchange
   expect(await valuesOf(site, 'log', 'new', 2)).toEqual(['first', 'second']);
 });
 
-test('an idempotent producer that went on after the backup can write to the restored topic', async () => {
+test('dead letters wait until their queue and stream are restored, and do not delay other queues', async () => {
+  const [site, folder] = [await startCluster(1), newFolder()];
+  const { channel, publish: send } = await openChannel(site);
+  await channel.assertQueue('source', { messageTtl: 0, deadLetterExchange: 'amq.fanout' });
+  await channel.assertQueue('other');
+  await channel.bindQueue('other', 'amq.fanout', '');
+  await publish(site.amqp, 'log', ['first'], 'stream');
+  await publish(site.amqp, 'dead', ['first']);
+  await succeed(site, `backup ${folder}`);
+  const letters = numbers(0, 1_500);
+  const restore = async (flag: string, name: string, type?: 'stream') => {
+    await channel.deleteQueue(name);
+    await publish(site.amqp, name, [], type);
+    await channel.bindQueue(name, 'amq.fanout', '');
+    const proxy = await before(site, isLoad, async () => {
+      await Promise.all(letters.map((body) => send('', 'source', body)));
+      await expect.poll(() => channel.checkQueue('other')).toMatchObject({ messageCount: letters.length });
+    });
+    await succeed(proxy, `restore ${folder} ${flag} ${name}`);
+    await expect.poll(() => callApi(site, 'GET', 'queues/%2F/source')).toMatchObject({ messages_dlx: 0 });
+    await channel.unbindQueue(name, 'amq.fanout', '');
+    expect(await bodiesOf(site, 'other')).toEqual(letters);
+  };
+  await restore('--topic', 'log', 'stream');
+  expect(await valuesOf(site, 'log', 'new', letters.length + 1)).toEqual(['first', ...letters]);
+  await restore('--queue', 'dead');
+  await expect.poll(() => channel.checkQueue('dead')).toMatchObject({ messageCount: letters.length + 1 });
+  expect(await bodiesOf(site, 'dead')).toEqual(['first', ...letters]);
+});
+
+test('an idempotent producer that continued after the backup can write to the restored topic', async () => {
   const [site, folder] = [await startCluster(1), newFolder()];
   await succeed(site, 'topics create orders --partitions 1');
   const producer = site.kafka.producer({ idempotent: true });
@@ -196,9 +220,9 @@ test.each(['', ' --vhost /', ' --queue jobs'])(
   'after a restore%s no old receipt handle or message id means another message',
   async (flags) => {
     const [old, fresh, folder] = [await startCluster(1), await startCluster(1), newFolder()];
-    // With a queue, the new cluster could have valid receipt handles already.
-    for (const { amqp } of flags.includes('queue') ? [old, fresh] : []) await publish(amqp, 'mail', []);
     const { QueueUrl } = await openSqs(old).call('CreateQueue', { QueueName: 'jobs' });
+    // An application that starts before the restore creates its queue with the same uid.
+    if (flags.includes('queue')) await openSqs(fresh).call('CreateQueue', { QueueName: 'jobs' });
     await succeed(old, `backup ${folder}`);
     await succeed(fresh, `restore ${folder}${flags}`);
     const fill = async (site: Site) => {

@@ -13,10 +13,12 @@ import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, type LocalNode, packageFolder } from '../../chaos/local-cluster.ts';
 import { Workload } from '../../chaos/workload.ts';
 import { shardVersions } from '../../cluster/machine/versions.ts';
+import type { Site } from '../golden/backup-scene.ts';
 import { fetchLines } from '../golden/streams-scene.ts';
 import { checkHistory, History } from '../history.ts';
 import { runLine } from '../support/command-line.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
+import { openSqs } from './backup-clients.ts';
 import { buildReleased, isReleaseMissing, releases } from './released.ts';
 import { expectClean, expectConfirms } from './support.ts';
 
@@ -205,6 +207,11 @@ describe.skipIf(isSkipped).each(earlierReleases)('a held upgrade from $release',
     const workload = await Workload.start({ ...names, ...load, features }, history);
     topicLoad = new TopicLoad(kafka);
 
+    const sqs = openSqs({ http: first.http } as Site);
+    const queue = await sqs.call('CreateQueue', { QueueName: 'jobs' });
+    await sqs.call('SendMessage', { ...queue, MessageBody: 'job' });
+    const received = await sqs.call('ReceiveMessage', { ...queue, VisibilityTimeout: 3_600 });
+
     expect(await stateOf(first)).toMatchObject({ state: 'none', hold: null });
     expect(await warren(first, 'upgrade hold --hours 2')).toContain('the next upgrade is held');
     await replace(first);
@@ -240,6 +247,8 @@ describe.skipIf(isSkipped).each(earlierReleases)('a held upgrade from $release',
     await waitForNewFiles();
     await topicLoad.stop();
     await expectTopics();
+    await sqs.call('DeleteMessage', { ...queue, ReceiptHandle: Object(received).Messages[0].ReceiptHandle });
+    await expect.poll(async () => JSON.parse(await api(first, 'queues/%2F/jobs'))).toMatchObject({ messages: 0 });
 
     await expectConfirms(history, 100);
     history.calm();

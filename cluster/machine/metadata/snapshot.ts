@@ -65,6 +65,8 @@ export interface MetadataHead {
   readonly machineVersion: number;
   readonly shards: number;
   readonly lastUid: number;
+  /** Present from machine version 36 on. */
+  readonly lastUnsaltedUid?: number | undefined;
   /** Names of the virtual hosts before machine version 6. Empty since then: each virtual host has a block, followed by its exchanges. */
   readonly vhosts: readonly string[];
   /** Present from machine version 6 on. */

@@ -80,6 +80,9 @@ export class Administration {
   get alarm(): string | null {
     return this.#cluster.alarm;
   }
+  queueTag(uid: number): number {
+    return this.#cluster.queueTag(uid);
+  }
   status(): ClusterStatus {
     return this.#cluster.status();
   }

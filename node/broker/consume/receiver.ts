@@ -16,7 +16,6 @@ import { bodyBytesOf, storedBytesOf } from '../../message/stored.ts';
 import type { LeasedMessage, ReceiveRequest, Reply } from '../api.ts';
 import type { BrokerContext } from '../context.ts';
 import { shownMessage } from '../hidden-headers.ts';
-import { queueTag } from '../queue-tag.ts';
 import { notReceived } from '../topology/stream-refusals.ts';
 import { noQueue, unavailable } from '../topology/topology.ts';
 import { writeHandle } from './handles.ts';
@@ -345,7 +344,7 @@ export class Receiver {
   }
 
   get #tag(): number {
-    return queueTag(this.#broker.cluster.metadata, this.queue.uid);
+    return this.#broker.cluster.queueTag(this.queue.uid);
   }
 
   /** Adds a message that was read; null: it was deleted meanwhile. */

@@ -23,7 +23,6 @@ import type {
 import type { SessionContext } from '../context.ts';
 import { whenFresh } from '../fresh.ts';
 import { shownMessage } from '../hidden-headers.ts';
-import { queueTag } from '../queue-tag.ts';
 import { noQueue, queueFor, unavailable } from '../topology/topology.ts';
 import { type Handle, readHandle } from './handles.ts';
 
@@ -187,7 +186,7 @@ function change(
   whenFresh(session, reply, () => {
     const queue = leasingQueue(session, 'settle received messages', lease.queue);
     if (queue instanceof BrokerError) return reply({ ok: false, error: queue });
-    const handle = handleOf(lease, queue, queueTag(session.broker.cluster.metadata, queue.uid));
+    const handle = handleOf(lease, queue, session.broker.cluster.queueTag(queue.uid));
     if (handle instanceof BrokerError) return reply({ ok: false, error: handle });
     const [{ uid }, { index, ordinal, receives }] = [queue, handle];
     const allFlags = flags | (lease.isAnyReceive === true ? ReceivedFlag.any : 0);

@@ -15,7 +15,7 @@ import { systemAttributes } from './receiving.ts';
 import { signPost } from './signature.ts';
 
 export function sqsDialect(
-  admin: Pick<Administration, 'metadata'>,
+  admin: Pick<Administration, 'metadata' | 'queueTag'>,
   { clients, wall }: Pick<SqsContext, 'clients' | 'wall'>,
 ): Omit<Dialects, 'rawHeaders'> {
   const queues = new Queues(admin);

@@ -7,7 +7,6 @@ import { isStream, type QueueRecord } from '../../../cluster/index.ts';
 import type { Administration } from '../../broker/admin/administration.ts';
 import { isHidden } from '../../broker/hidden-queues.ts';
 import { isBridgeQueue } from '../../broker/names.ts';
-import { queueTag } from '../../broker/queue-tag.ts';
 import { subscriptionKind } from '../../broker/subscription-queues.ts';
 import {
   accountOf,
@@ -39,11 +38,11 @@ export interface SqsQueue {
 }
 
 export class Queues {
-  readonly #admin: Pick<Administration, 'metadata'>;
+  readonly #admin: Pick<Administration, 'metadata' | 'queueTag'>;
   /** Notes by the arguments or the parameter that they were read from. */
   readonly #notes = new WeakMap<object, QueueNotes>();
 
-  constructor(admin: Pick<Administration, 'metadata'>) {
+  constructor(admin: Pick<Administration, 'metadata' | 'queueTag'>) {
     this.#admin = admin;
   }
 
@@ -107,7 +106,7 @@ export class Queues {
   describe(record: QueueRecord): SqsQueue {
     const notes = this.#notesOf(record);
     const expiration = expirationFor(this.#admin.metadata, { record, notes });
-    return { record, tag: queueTag(this.#admin.metadata, record.uid), isFifo: isFifoQueue(record), notes, expiration };
+    return { record, tag: this.#admin.queueTag(record.uid), isFifo: isFifoQueue(record), notes, expiration };
   }
 
   *list(vhost: string, prefix: string): Generator<SqsQueue> {

@@ -78,9 +78,9 @@ function createTarget(context: WorkloadContext): Target {
     metadata: (vhost) =>
       ask((restoring, { metadata }) => restoring.begin().then(() => [...metadataRows(metadata, vhost ?? null, null)])),
     addMetadata: (batch) =>
-      ask((restoring, { metadata, clusterId }) => {
+      ask((restoring, { metadata }) => {
         const sealer = { renew: unused, stateOf: unused };
-        return restoreMetadata({ clusterId, metadata, restoring, sealer, audit() {}, restoreBridge: unused }, batch);
+        return restoreMetadata({ metadata, restoring, sealer, audit() {}, restoreBridge: unused }, batch);
       }),
     step: (name, step) =>
       ask(async (restoring, { metadata }) => {

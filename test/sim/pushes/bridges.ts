@@ -80,6 +80,7 @@ export function startBridges(
     get metadata() {
       return cluster.metadata;
     },
+    queueTag: (uid: number) => cluster.queueTag(uid),
   };
   const clients = new SharedClients(broker, cluster, clock, { waitMilliseconds: options.stopMilliseconds });
   const dialects = createDialects(admin, { clients, wall: () => clock.wall() });

@@ -2,7 +2,6 @@
 // No state beyond one request.
 
 import {
-  crc32,
   type Hold,
   type MetadataCommand,
   type MetadataView,
@@ -14,14 +13,12 @@ import type { KeySealer } from '../../../access/access-keys.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { BridgeRow, MetadataBatch, QueueRow, RowOf } from '../../../base/saved-metadata.ts';
 import type { Restoring } from '../../../broker/admin/restoring.ts';
-import { restoreSaltParameter } from '../../../broker/queue-tag.ts';
 import { firstVhost } from '../../../broker/topology/redrive-policy.ts';
 import { badRequest } from '../../http-kit/values.ts';
 import { NotesImport } from '../definitions/sqs-notes.ts';
 import { runIn } from './run-routes.ts';
 
 export interface MetadataTarget {
-  readonly clusterId: string;
   readonly metadata: MetadataView;
   readonly restoring: Pick<Restoring, 'begin' | 'change'>;
   readonly sealer: Pick<KeySealer, 'renew' | 'stateOf'>;
@@ -40,7 +37,6 @@ export async function restoreMetadata(target: MetadataTarget, { run, rows }: Met
   await target.restoring.begin();
   if (run !== undefined && runIn(target.metadata)?.began !== run)
     throw new BrokerError('precondition-failed', 'another command has ended this restore, or has given it up');
-  await setSalt(target, run !== undefined);
   const restorer = new Restorer(target, run !== undefined);
   let running: Promise<void>[] = [];
   let hasStream = false;
@@ -54,14 +50,6 @@ export async function restoreMetadata(target: MetadataTarget, { run, rows }: Met
     running = [];
   }
   return restorer.notes;
-}
-
-/** A new salt makes all receipt handles invalid. None exists in a cluster without queues, or before a full restore. */
-async function setSalt({ metadata, restoring, clusterId }: MetadataTarget, isFull: boolean): Promise<void> {
-  if (metadata.parameters.parameter(null, '', restoreSaltParameter) !== undefined) return;
-  if (!isFull && Iterator.from(metadata.queues()).some(({ home }) => home === null)) return;
-  const value = crc32(Buffer.from(clusterId));
-  await restoring.change({ kind: 'setParameter', vhost: null, component: '', name: restoreSaltParameter, value });
 }
 
 class Restorer {
@@ -186,8 +174,7 @@ class Restorer {
     const renumbered = (table: QueueRow['arguments']) =>
       accounts === undefined ? table : this.#sqsNotes.arguments({ vhost, name }, table, accounts);
     const tables = { arguments: renumbered(row.arguments), configured: row.configured && renumbered(row.configured) };
-    // A cluster without a salt must not give the queue its old uid by chance: the old receipt handles would be valid.
-    const uid = this.#isFull ? row.uid : row.uid + 1;
+    const uid = this.#isFull ? row.uid : undefined;
     const command = { kind: 'restoreQueue', vhost, name, autoDelete, ...tables, uid, shardOffset, hold } as const;
     return this.#change(command, describe(row.topic === undefined ? 'queue' : 'stream', name, vhost));
   }

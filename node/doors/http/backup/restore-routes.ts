@@ -127,7 +127,7 @@ export function backupRestoreRoutes(context: Context, sealer: KeySealer, message
           throw badRequest('the body is no metadata of a backup');
         audit(request, { series: 0 });
         const target: MetadataTarget = {
-          ...{ metadata, restoring, sealer, clusterId: admin.status().clusterId },
+          ...{ metadata, restoring, sealer },
           audit: (command) => admin.changes.add(request, command),
           restoreBridge: (row) => restoreBridge(context, request, row),
         };

@@ -17,7 +17,6 @@ import { lastBackupParameter, lastRestoreParameter } from '../../../base/backup-
 import { collect, flatMapInTurns, type Turns } from '../../../base/turns.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
 import { isBridgeQueue } from '../../../broker/names.ts';
-import { restoreSaltParameter } from '../../../broker/queue-tag.ts';
 import { isPassing, withTrueIdle } from '../../../broker/topology/list-queues.ts';
 import {
   changedNotes,
@@ -68,7 +67,6 @@ export const ownParameters: readonly string[] = [
   ...holdParameters,
   lastBackupParameter,
   lastRestoreParameter,
-  restoreSaltParameter,
   // A restore by release 0.3 has stored this parameter.
   'restored_from',
   runningRestoreParameter,
