@@ -20,12 +20,14 @@ const isIncidental = (name: string, value: unknown): boolean =>
     ? value === 'classic' || value === 'quorum'
     : ['x-redis-list', 'x-redis-stream', idleArgument].includes(name);
 
-/** Each cluster has its own accounts for the ARNs in the attributes of an SQS queue. */
+/** The notes of equal SQS queues differ in their times, and in the accounts of their ARNs. */
+const incidentalNotes = /:\d{12}:|"(created|changed)At":\d+/g;
+
 const termsOf = (table: Arguments): object =>
   Object.fromEntries(
     Object.entries(table)
       .filter(([name, value]) => !isIncidental(name, value))
-      .map(([name, value]) => [name, name === 'x-sqs' ? `${value}`.replace(/:\d{12}:/g, '') : value]),
+      .map(([name, value]) => [name, name === 'x-sqs' ? `${value}`.replace(incidentalNotes, '') : value]),
   );
 
 const isSameQueue = (left: QueueRow, right: QueueRow): boolean =>

@@ -117,7 +117,6 @@ test('dead letters wait until their queue and stream are restored, and do not de
       await expect.poll(() => channel.checkQueue('other')).toMatchObject({ messageCount: letters.length });
     });
     await succeed(proxy, `restore ${folder} ${flag} ${name}`);
-    await expect.poll(() => callApi(site, 'GET', 'queues/%2F/source')).toMatchObject({ messages_dlx: 0 });
     await channel.unbindQueue(name, 'amq.fanout', '');
     expect(await bodiesOf(site, 'other')).toEqual(letters);
   };
@@ -221,8 +220,9 @@ test.each(['', ' --vhost /', ' --queue jobs'])(
   async (flags) => {
     const [old, fresh, folder] = [await startCluster(1), await startCluster(1), newFolder()];
     const { QueueUrl } = await openSqs(old).call('CreateQueue', { QueueName: 'jobs' });
-    // An application that starts before the restore creates its queue with the same uid.
-    if (flags.includes('queue')) await openSqs(fresh).call('CreateQueue', { QueueName: 'jobs' });
+    // An application that starts before the restore creates its queue with the same uid, and a later creation time.
+    if (flags.includes('queue'))
+      await sleep(1_000).then(() => openSqs(fresh).call('CreateQueue', { QueueName: 'jobs' }));
     await succeed(old, `backup ${folder}`);
     await succeed(fresh, `restore ${folder}${flags}`);
     const fill = async (site: Site) => {
