@@ -38,7 +38,7 @@ export interface MetadataView extends TenantsView {
   /** The last uids that were given to a queue or topic, and to a virtual host. */
   readonly lastUid: number;
   readonly lastVhostUid: number;
-  /** The last uid that was given out before machine version 36 (`Cluster.queueTag`); undefined until then. */
+  /** The last uid that an earlier release gave out (`Cluster.queueTag`). Undefined until machine version 36 is in force. */
   readonly lastUnsaltedUid: number | undefined;
   vhostExists(vhost: string): boolean;
   isVhostDeleted(uid: number): boolean;

@@ -166,9 +166,10 @@ export class MetadataMachine implements Machine, MetadataView {
       throw new Error(`entry ${entry.index} comes after ${this.#appliedIndex} was applied`);
     this.#setRules(Math.max(entry.machineVersion, this.#version), 'an entry');
     if (entry.machineVersion > this.#version) {
+      // Only a new cluster has version 1, which gives out no handles.
+      if (this.#rules.saltsHandles === true) this.lastUnsaltedUid ??= this.#version === 1 ? 0 : this.#topology.lastUid;
       this.#version = entry.machineVersion;
       if (this.#rules.dropsScramKeys === true) this.#tenants.access.dropScramKeys();
-      if (this.#rules.saltsHandles === true) this.lastUnsaltedUid ??= this.#topology.lastUid;
       this.#beginGroups();
     }
     this.#appliedIndex = entry.index;
