@@ -5,6 +5,7 @@ import { BrokerError } from '../../base/errors.ts';
 import type { ChannelEvents, HeldSettlement, Move, MoveOutcome, Reply } from '../api.ts';
 import type { BrokerContext, CommitContext } from '../context.ts';
 import { commitInHome, homeOf, isTooLargeForStream, type RoutedPublish } from '../publish/home-commit.ts';
+import { heldAmong } from '../publish/room.ts';
 import { commitAtomically } from '../publish/two-phase-commit.ts';
 import type { RouteTally } from '../tallies.ts';
 import { alarmed, notStored, shardUnavailable } from '../unavailable.ts';
@@ -59,7 +60,7 @@ function commit(
     if (tally instanceof BrokerError) return reply({ ok: false, error: tally });
     const { shards } = tally.route;
     if (shards.length === 0) return answer('no queue');
-    if (isTooLargeForStream(cluster, held, shards)) return answer('full');
+    if (isTooLargeForStream(cluster, held, shards) || heldAmong(cluster.metadata, shards)) return answer('full');
     const alarm = cluster.streamsAlarm(shards[0]!.shard);
     if (alarm !== null) return reply({ ok: false, error: alarmed(alarm) });
     const source = channel.shardOf(consumer);

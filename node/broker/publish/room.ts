@@ -17,7 +17,7 @@ export function limitsOf(metadata: MetadataView, uid: number): Limited | null {
   return Number.isFinite(Math.min(messages, bytes)) ? { queue: metadata.queueByUid(uid)!, messages, bytes } : null;
 }
 
-/** Returns one of these queues and streams that a restore is filling. It must get no forward or fan-out. */
+/** Returns one of these queues and streams that a restore is filling. It must get no forward, fan-out or transaction. */
 export function heldAmong(
   metadata: MetadataView,
   targets: readonly { readonly queues: readonly number[] }[],

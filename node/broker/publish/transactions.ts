@@ -11,10 +11,11 @@ import type { CommitContext } from '../context.ts';
 import { generatedPrefix } from '../names.ts';
 import type { RouteTally } from '../tallies.ts';
 import { noQueue } from '../topology/topology.ts';
-import { shardUnavailable } from '../unavailable.ts';
+import { beingRestored, shardUnavailable } from '../unavailable.ts';
 import { commitDirectly, needsNoCommit, type Share } from './direct-commit.ts';
 import { carriedRoutes, commitInHome, homeOf, isTooLargeForStream, type RoutedPublish } from './home-commit.ts';
 import { isPostponed, newMessage, type Targets, targetsOf } from './publishing.ts';
+import { heldAmong } from './room.ts';
 import type { TransactionRouter } from './transaction-routes.ts';
 import { commitAtomically } from './two-phase-commit.ts';
 
@@ -61,6 +62,8 @@ export function commit(
     if (tally === 'held') return hold();
     if (tally instanceof BrokerError) return reply({ ok: false, error: tally });
     if (isTooLargeForStream(cluster, held, tally.route.shards)) return reply({ ok: false, error: tooLargeForStream() });
+    const restored = heldAmong(cluster.metadata, tally.route.shards);
+    if (restored !== undefined) return reply({ ok: false, error: beingRestored(restored) });
     for (const { queues } of tally.route.shards) copyCount += queues.length;
     if (copyCount > copiesMax) return reply({ ok: false, error: tooManyCopies() });
     const stop = channel.session.stopByAlarm(tally.route.shards, bytes);
