@@ -7,18 +7,13 @@ import { countOf, type SavedQueue } from './contents.ts';
 import { findDifferent, findMisnumbered } from './differences.ts';
 import type { StreamsJob } from './restore-streams.ts';
 import { isVhost, rowsOf } from './scopes.ts';
-import { BackupProblem, describe, describeQueue, givingUp, inParallel, otherRun } from './site.ts';
-import { look, nameOf, runIsOver, seriesOf, stepsAtOnce } from './targets.ts';
+import { BackupProblem, describe, givingUp, inParallel, otherRun } from './site.ts';
+import { look, nameOf, rivalRestore, runIsOver, seriesOf, stepsAtOnce } from './targets.ts';
 
 export interface CheckedJob extends StreamsJob {
   /** The id of the cluster that the backup is of. */
   readonly cluster: string;
 }
-
-export const rivalRestore = (saved: SavedQueue, backup: string) =>
-  new BackupProblem(
-    `another restore into ${describeQueue(saved)} has not ended: continue it with --backup ${backup}, and delete the ${saved.topic === undefined ? 'queue' : 'stream'} first if you want to start over`,
-  );
 
 export const fullRestoreRuns = () =>
   new BackupProblem(

@@ -4,7 +4,16 @@ import type { RestoreState } from '../http-answers/index.ts';
 import type { SavedStream } from './contents.ts';
 import { BackupProblem, describe, type GroupOffset, inParallel } from './site.ts';
 import { blocksOf } from './stream-records.ts';
-import { look, nameOf, restorePublishers, stepAt, stepsAtOnce, type TargetJob, targetsAtOnce } from './targets.ts';
+import {
+  look,
+  nameOf,
+  restorePublishers,
+  rivalRestore,
+  stepAt,
+  stepsAtOnce,
+  type TargetJob,
+  targetsAtOnce,
+} from './targets.ts';
 
 export interface StreamsJob extends TargetJob {
   /** The age limit for topics that would lose records at once, in milliseconds; -1: none. Null: their limits stay. */
@@ -27,6 +36,7 @@ export async function restoreStreams(job: StreamsJob, streams: readonly SavedStr
         `${describe('stream', stream)} has readers, which would not get their places: stop them, pause its shovels and pushes, and run the command again`,
       );
     const claimed = await target.step(nameOf(id, stream), { kind: 'claim', backup: job.backup, run: job.run });
+    if (claimed.rival !== null) throw rivalRestore(stream, claimed.rival);
     if (claimed.state === 'restoring') states.set(stream, claimed);
     else if (claimed.state !== 'open')
       throw new BackupProblem(

@@ -14,19 +14,22 @@ import { type Choice, choose, thingsOf, type Wish } from './choice.ts';
 import { blobsOf, type Contents, countOf, type MessageRun, type SavedQueue } from './contents.ts';
 import { readBlob, storedBytesOf } from './pieces.ts';
 import { findLimitingPolicy } from './policy-limits.ts';
-import {
-  type CheckedJob,
-  checkAlone,
-  checkEmpty,
-  checkTargets,
-  fullRestoreRuns,
-  rivalRestore,
-} from './restore-checks.ts';
+import { type CheckedJob, checkAlone, checkEmpty, checkTargets, fullRestoreRuns } from './restore-checks.ts';
 import { checkGroups, restoreStreams } from './restore-streams.ts';
 import { isVhost, rowsOf } from './scopes.ts';
 import { BackupProblem, describeQueue, inParallel, otherRun, type TargetName } from './site.ts';
 import type { ObjectStore } from './stores/store.ts';
-import { addMetadata, look, nameOf, restorePublishers, runIsOver, seriesOf, stepAt, targetsAtOnce } from './targets.ts';
+import {
+  addMetadata,
+  look,
+  nameOf,
+  restorePublishers,
+  rivalRestore,
+  runIsOver,
+  seriesOf,
+  stepAt,
+  targetsAtOnce,
+} from './targets.ts';
 import { findDamage } from './upkeep.ts';
 
 interface RestoreJob extends CheckedJob {

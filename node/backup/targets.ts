@@ -31,6 +31,11 @@ const batchCharactersMax = 256 * 1024;
 
 export const runIsOver = () => new BackupProblem('another command has ended this restore, or has given it up');
 
+export const rivalRestore = (saved: SavedQueue, backup: string) =>
+  new BackupProblem(
+    `another restore into ${describeQueue(saved)} has not ended: continue it with --backup ${backup}, and delete the ${saved.topic === undefined ? 'queue' : 'stream'} first if you want to start over`,
+  );
+
 export function seriesOf(id: string, source: number | string): number {
   return (
     createHash('sha256')

@@ -111,19 +111,9 @@ export class Restoring {
     if (record !== undefined && isStream(metadata, record.shard)) {
       if (full.kind === 'offsets') throw new BrokerError('precondition-failed', 'offsets have a route of their own');
       const send = (one: RestoreStep) => asBrokerErrors(restores.step(record.shard, record.uid, one), what);
-      // The hold comes before the claim, because a claimed stream drops the dead letters that no hold has deferred.
-      const isUnheld = full.kind === 'claim' && metadata.holdOf(record.uid) === null;
-      const found = isUnheld ? (await send({ ...full, kind: 'look' })).state : null;
-      const release = found === 'free' || found === 'restoring' ? await this.#hold(record, name, step) : null;
-      const { state, position } = await send(full);
-      if (state !== 'restoring') await release?.();
-      return {
-        state: state as TargetState['state'],
-        position,
-        held: 0,
-        stream: record.uid,
-        rival: this.#rivalOf(record, name),
-      };
+      const { state, position } = await (full.kind === 'claim' ? this.#claim(record, name, step, send) : send(full));
+      const rival = this.#rivalOf(record, name);
+      return { state: state as TargetState['state'], position, held: 0, stream: record.uid, rival };
     }
     const target = this.#targetOf(name, record);
     // Another command may have ended the hold, after it had added the ids.
@@ -139,6 +129,24 @@ export class Restoring {
     // A publisher was faster than the hold.
     await release();
     return { ...held, state: 'taken' };
+  }
+
+  /** Only the restore that holds a stream may claim it, because a claim replaces that of another restore until the first record. */
+  async #claim(
+    record: QueueRecord,
+    name: RestoreName,
+    step: Readonly<Record<string, unknown>>,
+    send: (step: RestoreStep) => Promise<RestoreAnswer>,
+  ): Promise<RestoreAnswer> {
+    const { series } = name;
+    if (this.#cluster.metadata.holdOf(record.uid)?.series === series) return send({ kind: 'claim', series });
+    const found = await send({ kind: 'look', series });
+    if (found.state !== 'free' && found.state !== 'restoring') return found;
+    const release = await this.#hold(record, name, step);
+    if (this.#rivalOf(record, name) !== null) return found;
+    const claimed = await send({ kind: 'claim', series });
+    if (claimed.state !== 'restoring') await release();
+    return claimed;
   }
 
   async #stateOf(target: RestoreTarget, record: QueueRecord | undefined, what: string): Promise<TargetState> {
