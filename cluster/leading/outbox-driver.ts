@@ -84,7 +84,7 @@ interface Driven {
   isRouting: boolean;
   /** The entry with the last route. */
   routedWith: number;
-  /** The last entry that resumes deferred rows. */
+  /** Index of the last entry that resumes deferred rows. */
   resumedWith: number;
   /** What a route had read when it was put off. With another read it would come too late again. */
   unrouted: Read | null;
@@ -244,10 +244,15 @@ export class OutboxDriver {
     );
   }
 
-  /** Moves deferred rows to the outbox once their restore has ended. Outdated metadata might not show the hold yet. */
+  /** Moves deferred rows to the outbox once their restore has ended, no faster than they are sent. So rows for other queues do not wait long. */
   #resume(group: Replica, shard: ShardMachine, driven: Driven): void {
-    if (group.appliedIndex < driven.resumedWith || this.#context.metadata.appliedIndex < shard.lettersRoutedBy) return;
-    const resumed = shard.deferred.targets().filter((uid) => !this.#isRestoring(uid));
+    const { metadata, limits } = this.#context;
+    // Metadata that is older than the routes might not show the hold.
+    if (group.appliedIndex < driven.resumedWith || metadata.appliedIndex < shard.lettersRoutedBy) return;
+    const isBusy = (target = 0) =>
+      shard.outbox.rows(target, 1, shard.outbox.lastDone(target) + limits.rowsInFlightMax).length > 0;
+    const mayResume = (uid: number) => !this.#isRestoring(uid) && !isBusy(metadata.queueByUid(uid)?.shard);
+    const resumed = shard.deferred.targets().filter(mayResume);
     if (resumed.length > 0 && this.#append(group, { first: shard.lettersRouted, letters: [], resumed }))
       driven.resumedWith = group.raft.lastIndex;
   }
@@ -306,12 +311,15 @@ export class OutboxDriver {
     if (pipe.isStalled || pipe.isFull || pipe.isCongestedFor()) return;
     // The target remembers refusals for this many rows only.
     const ahead = shard.outbox.lastDone(target) + rowsAheadMax - flow.sentTo;
+    const pending = shard.outbox.rows(target, Math.min(rowsInFlightMax - flow.rows, ahead), flow.sentTo);
+    const isToStreams = isStream(metadata, target);
+    // A held stream would refuse a row that was routed before its hold, and all later rows with it.
+    const blocked = isToStreams
+      ? pending.findIndex(({ mark, uids }) => !isKept(mark) && uids.some(this.#isRestoring))
+      : -1;
+    if (blocked >= 0) [pending.length, flow.isPaused] = [blocked, blocked === 0];
     // Each stream stores its own copy.
-    const mayJoin = isInForce('joinedRows', metadata.machineVersion) && !isStream(metadata, target);
-    const rows = joinRows(
-      shard.outbox.rows(target, Math.min(rowsInFlightMax - flow.rows, ahead), flow.sentTo),
-      mayJoin,
-    );
+    const rows = joinRows(pending, isInForce('joinedRows', metadata.machineVersion) && !isToStreams);
     if (rows.length === 0) return;
     const { attempt } = flow;
     flow.isReading = true;
@@ -365,7 +373,8 @@ export class OutboxDriver {
       if (flow.attempt !== attempt) return;
       flow.rows -= count;
       flow.bytes -= bytes;
-      // `refused` means that the target misses an earlier row. Any other result is final, also that the queue is full or deleted.
+      // `refused` means that the target misses an earlier row, or is a stream that is being restored.
+      // Any other result is final, also that the queue is full or deleted.
       if (result !== null && result.code !== ResultCode.refused) {
         const refused = refusedRows(row, result);
         if (policy.kind === 'dead') this.deadLetters.confirmed += count - refused.length;

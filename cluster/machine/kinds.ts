@@ -28,7 +28,8 @@ export const groupKinds: GroupKinds = {
 
 function holdsNothing(shard: ShardMachine): boolean {
   const { queues, departing, delayed } = shard.totals();
-  const owes = shard.letters(1).length > 0 || shard.outbox.targets().length > 0 || shard.heldLetters > 0;
+  const isWaiting = shard.heldLetters > 0 || !shard.deferred.isEmpty;
+  const owes = shard.letters(1).length > 0 || shard.outbox.targets().length > 0 || isWaiting;
   return queues === 0 && departing === 0 && delayed === 0 && shard.debt === 0 && !owes && !isCommitting(shard);
 }
 

@@ -1,15 +1,17 @@
 // Outbox rows that wait because a restore holds their queue or stream. The target would drop them, or put them before the restored messages. In the
 // outbox they would block the rows of other queues. Since machine version 36. PURE.
 //
-// State owned: the rows, by the uid of their target. A row has the same references as in the outbox.
+// State owned: the rows, by the uid of their target. A row refers to its message and its mark, but does not count as departing: its source queue
+// neither shows it nor can purge it.
 
 import type { ByteReader, Steps } from '../bytes.ts';
 import type { Sections } from '../images.ts';
-import type { Outbox } from './outbox.ts';
 import { RowFifo } from './rows.ts';
 
 /** The maximum number of rows that one command moves to the outbox. */
 const resumedRowsMax = 1_024;
+
+type SendRow = (group: number, index: number, ordinal: number, mark: number, uids: readonly number[]) => void;
 
 export class DeferredRows {
   /** No list is empty. The values of a row are its mark and the group of its target. */
@@ -31,19 +33,18 @@ export class DeferredRows {
     this.#byTarget.getOrInsertComputed(uid, () => new RowFifo()).push(index, ordinal, [mark, group]);
   }
 
-  /** Moves the oldest rows of these targets to the outbox, and returns their number. */
-  resume(uids: readonly number[], outbox: Outbox): number {
+  /** Removes the oldest rows of these targets, and passes each to `send`. */
+  resume(uids: readonly number[], send: SendRow): void {
     let count = 0;
     for (const uid of uids) {
       const rows = this.#byTarget.get(uid);
       if (rows === undefined) continue;
       for (; rows.length > 0 && count < resumedRowsMax; count++) {
-        outbox.push(rows.values[1]!, rows.index, rows.ordinal, rows.value, [uid]);
+        send(rows.values[1]!, rows.index, rows.ordinal, rows.value, [uid]);
         rows.shift();
       }
       if (rows.length === 0) this.#byTarget.delete(uid);
     }
-    return count;
   }
 
   /** Nothing may change during the iteration. */

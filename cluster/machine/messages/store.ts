@@ -183,7 +183,7 @@ export class MessageStore implements KeptLettersHost {
     const { letters, deferred } = this;
     if (first > letters.routed || first + routes.length > letters.routed + letters.length) return false;
     letters.routedBy = Math.max(letters.routedBy, version);
-    if (resumed !== undefined) this.fold(deferred.resume(resumed, this.outbox));
+    if (resumed !== undefined) deferred.resume(resumed, this.#depart);
     const heldUids = new Set(this.#host.bounds.defersRows ? held : []);
     const mustWait = (uid: number) => heldUids.has(uid) || deferred.has(uid);
     for (let i = letters.routed - first; i < routes.length; i++) {
@@ -215,7 +215,7 @@ export class MessageStore implements KeptLettersHost {
     this.underway(mark, index, destinations.length - 1);
   }
 
-  /** A target that must wait is alone in its destination. */
+  /** With `mustWait`, the destinations must come from `setApart`. */
   #send(
     destinations: readonly Destination[],
     index: number,
@@ -226,13 +226,17 @@ export class MessageStore implements KeptLettersHost {
     for (const [group, uids] of destinations) {
       this.retain(index, ordinal);
       this.letters.retain(mark);
-      this.letters.depart(mark, 1);
       if (mustWait?.(uids[0]!)) {
         this.deferred.push(group, index, ordinal, mark, uids[0]!);
         this.fold(uids[0]!);
-      } else this.fold(this.outbox.push(group, index, ordinal, mark, uids));
+      } else this.#depart(group, index, ordinal, mark, uids);
     }
   }
+
+  readonly #depart = (group: number, index: number, ordinal: number, mark: number, uids: readonly number[]): void => {
+    this.letters.depart(mark, 1);
+    this.fold(this.outbox.push(group, index, ordinal, mark, uids));
+  };
 
   /** Releases up to `max` outbox rows that are done. Returns their number. */
   workOff(max: number): number {
@@ -293,7 +297,6 @@ export class MessageStore implements KeptLettersHost {
     return this.deferred.restore(reader, (index, mark) => {
       this.live.add(index);
       this.letters.retain(mark);
-      this.letters.depart(mark, 1);
     });
   }
 

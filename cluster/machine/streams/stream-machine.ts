@@ -720,8 +720,10 @@ export class StreamMachine implements Machine {
   #transfer(batch: NodeBatch, ordinal: number, at: number): ResultCode {
     const { inbox, parts, range } = this.#state;
     const { flags, source, after, row } = readTransfer(batch.payload, at);
+    const isKept = (flags & TransferFlag.kept) !== 0;
     const verdict = inbox.judge(source, after, row);
-    if (verdict !== 'apply') {
+    // Only a kept message survives a rejection. So another row stays in the outbox until its streams are restored.
+    if (verdict !== 'apply' || (!isKept && this.#namesRestoring(batch, publishOffset(batch.payload, at)))) {
       if (hasParts(batch.payload, at) || !isInForce('sparedParts', this.#version)) parts.drop(batch.node);
       range.refusals++;
       return verdict === 'repeat' ? (inbox.refusalOf(source, row) ?? ResultCode.ok) : ResultCode.refused;
@@ -729,10 +731,16 @@ export class StreamMachine implements Machine {
     const result = this.#publish(batch, ordinal, publishOffset(batch.payload, at));
     const code = typeof result === 'number' ? result : ResultCode.ok;
     if (code === ResultCode.refused) return code;
-    const isKept = (flags & TransferFlag.kept) !== 0;
     inbox.take(source, row, isKept && code !== ResultCode.ok ? (code as Refusal) : null);
     this.#fold(row);
     return isKept ? code : ResultCode.ok;
+  }
+
+  #namesRestoring({ view }: NodeBatch, at: number): boolean {
+    if (!isInForce('exactRestores', this.#version)) return false;
+    for (let i = view.getUint16(at + publishLayout.queueCount, true) - 1; i >= 0; i--)
+      if (this.#state.streams.get(view.getUint32(at + publishLayout.queues + 4 * i, true))?.isRestoring) return true;
+    return false;
   }
 
   /** Appends the message of the publish at `at` to its streams. */
