@@ -63,7 +63,7 @@ export function commit(
     if (tally instanceof BrokerError) return reply({ ok: false, error: tally });
     if (isTooLargeForStream(cluster, held, tally.route.shards)) return reply({ ok: false, error: tooLargeForStream() });
     const restored = heldAmong(cluster.metadata, tally.route.shards);
-    if (restored !== undefined) return reply({ ok: false, error: beingRestored(restored) });
+    if (restored !== undefined) return reply({ ok: false, error: notCommitted(beingRestored(restored).message) });
     for (const { queues } of tally.route.shards) copyCount += queues.length;
     if (copyCount > copiesMax) return reply({ ok: false, error: tooManyCopies() });
     const stop = channel.session.stopByAlarm(tally.route.shards, bytes);

@@ -72,7 +72,7 @@ test.each([
   const replies = await client.send({ kind: 'tx.commit' });
   await world.run(1_000);
   expect([...replies, ...client.methods()]).toMatchObject([
-    { replyText: expect.stringContaining('is being restored') },
+    { kind: 'channel.close', replyText: expect.stringContaining('is being restored') },
   ]);
   await hold(true);
   expect([status('other').ready, status('target').ready]).toEqual([0, 0]);
