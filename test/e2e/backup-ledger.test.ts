@@ -52,6 +52,9 @@ async function readUntilSettled(site: Site, queue: string, exchange: string, key
   const { channel, publish } = await openChannel(site);
   const bodies: string[] = [];
   await channel.consume(queue, (message) => bodies.push(`${message!.content}`), { noAck: true });
+  // A delayed message that became due during the hold waits for a retry, possibly in another shard than the last message.
+  const metrics = async () => (await fetch(`${site.http}/metrics`)).text();
+  await expect.poll(metrics).not.toMatch(/^warren_messages_(delayed|departing)\S* [1-9]/m);
   await publish(exchange, key, 'last', options);
   await expect.poll(() => bodies.at(-1), { message: `the last message in ${queue}` }).toBe('last');
   return bodies.slice(0, -1);
