@@ -12,16 +12,21 @@ import { filesWith, seededFiles, shortenedFiles } from './support/test-files.ts'
 /** Slow files with a simulated clock or none: no delay changes their results. They run with the simulator, so none may have a time limit of its own. */
 const simulated = [
   'test/cluster/{declarations,five-nodes,follower-faults,hardships,large-snapshot,processes,relay,three-nodes}.test.ts',
+  'test/cluster/{catching-up,compaction,damage,peers/disk-space,process-death}.test.ts',
   'test/cluster/{leading/searches,leading/version-raiser,membership/membership,remote-reads/liveness}.test.ts',
+  'test/cluster/log/{crash,damage,faults,reusable-files,store}.test.ts',
   'test/cluster/machine/{metadata/topics,streams/entries,streams/streams}.test.ts',
-  'test/cluster/machine/shard/{hand-overs,lists,locks,model,picks,snapshot}.test.ts',
-  'test/golden/{features,golden}.test.ts',
-  'test/node/bridges/{remote/damage,shovels/caution,shovels/inflow,shovels/remote}.test.ts',
-  'test/node/broker/publish/{relayed-routes,transactions,two-phase-commits,wide-relays}.test.ts',
-  'test/node/broker/{consume/moving,streams/disk-alarm,streams/streams}.test.ts',
-  'test/node/doors/amqp/amqp10/{jms,selecting,subscriptions}.test.ts',
-  'test/node/doors/mqtt/{connection,faults}.test.ts',
-  'test/node/doors/redis/{channels,lists,queues,stream-transactions,streams}.test.ts',
+  'test/cluster/machine/shard/{further,hand-overs,lists,locks,model,picks,postponed,snapshot}.test.ts',
+  'test/cluster/streams/{first-group,linked-segments,segments,time-search}.test.ts',
+  'test/golden/{features,golden,hashes}.test.ts',
+  'test/node/bridges/{queue-push,runner,stream-push}.test.ts',
+  'test/node/bridges/{remote/damage,shovels/caution,shovels/inflow,shovels/obstacles,shovels/once,shovels/remote}.test.ts',
+  'test/node/broker/publish/{divided-commits,relayed-routes,transactions,two-phase-commits,wide-relays}.test.ts',
+  'test/node/broker/{consume/moving,streams/disk-alarm,streams/streams,topology/pending-deletion}.test.ts',
+  'test/node/doors/amqp/amqp10/{consuming,jms,selecting,subscriptions}.test.ts',
+  'test/node/doors/mqtt/{broadcasts,connection,faults,retained,sessions,wills}.test.ts',
+  'test/node/doors/redis/{channels,half-close,lists,locks,queues,stream-transactions,streams}.test.ts',
+  'test/node/doors/stomp/{faults,subscriptions}.test.ts',
 ];
 
 /** Single slow files, with what they repeat. Each has quick neighbours that test the same rules with fewer cases. */
@@ -32,7 +37,7 @@ const thorough = [
   // Structures of millions of messages, compared with a naive twin.
   'test/cluster/machine/shard/structures.test.ts',
   // Many seeds and faults.
-  'test/cluster/log/{compaction,crash,damage,faults,reusable-files,store}.test.ts',
+  'test/cluster/log/compaction.test.ts',
   'test/cluster/streams.test.ts',
   // Hashes of passwords, to compare the times of refusals.
   'test/node/access/accounts.test.ts',
@@ -41,10 +46,11 @@ const thorough = [
 /** Files like those of "quick" that take more than about seven seconds. */
 const slow = [
   'test/cluster/checksums/sums.test.ts',
-  'test/cluster/streams/{linking,segments,time-search}.test.ts',
-  'test/node/bridges/{queue-push,shovels/once}.test.ts',
+  'test/cluster/streams/{compaction,linking}.test.ts',
+  'test/node/dev-cluster/{keys,launch}.test.ts',
   'test/node/doors/http/api/shovels.test.ts',
-  'test/node/broker/transactions/questions.test.ts',
+  'test/node/doors/{http/messages/publishing,sqs/queues,sqs/sns/publishing}.test.ts',
+  'test/node/broker/transactions/{questions,transactions}.test.ts',
   'test/node/{cli/commands/cluster,client/http-client}.test.ts',
   'test/node/doors/{amqp/send-timeout,amqp/tls,redis/many-readers}.test.ts',
   'test/node/doors/kafka/{groups/consumer-protocol,requests/reused-memory,requests/transactions}.test.ts',
@@ -119,7 +125,6 @@ export default defineConfig({
         [
           'test/{history,history-delays,history-features}.test.ts',
           'test/{cluster,node,support}/**/*.test.ts',
-          'test/golden/hashes.test.ts',
           'test/soak/{soak,suites}.test.ts',
           'test/sim/{faults,invariants,membership,mutants}.test.ts',
         ],

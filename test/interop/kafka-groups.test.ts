@@ -10,7 +10,7 @@ import { listGroups, offsetFetch } from '../../node/doors/kafka/schemas/groups.t
 import { createTopics } from '../../node/doors/kafka/schemas/topics.ts';
 import { describeGroup } from '../generated/kafka/members.ts';
 import { speak } from '../generated/kafka/scene.ts';
-import { rounds } from '../support/rounds.ts';
+import { isLong, rounds } from '../support/rounds.ts';
 import { classPathOf, kafkaMembers } from './kafka-clients.ts';
 import { feedDuring } from './kafka-feed.ts';
 import { type Command, linesAfter, type Program, source, useHarness } from './programs.ts';
@@ -217,7 +217,7 @@ async function expectToolShows(group: Group): Promise<void> {
   expect(Array.from(rows, ([, number, id]) => `${id} orders-${number}`).sort(), printed).toEqual(group.holdings);
 }
 
-test.skipIf(isAbsent)('a group changes its protocol member by member, and back', async () => {
+test.skipIf(isAbsent || !isLong)('a group changes its protocol member by member, and back', async () => {
   const clients = kafkaMembers
     .filter(({ name }) => name === 'Java 4.4' || name === 'librdkafka')
     .map(({ name, prepare }) => ({ id: name.replace(/\W/g, ''), command: prepare() }));

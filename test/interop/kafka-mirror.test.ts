@@ -30,14 +30,14 @@ const administrator = { username: 'admin', password: 'of-the-administrator' };
 const patiently = { timeout: 90_000, interval: 500 };
 const stockSettings = { 'cleanup.policy': 'compact', 'delete.retention.ms': '172800000' };
 
-describe.skipIf(isAbsent)('MirrorMaker 2', () => {
+describe.skipIf(isAbsent || !isLong)('MirrorMaker 2', () => {
   // Without the user guest every client needs a login.
   const cluster = useCluster({
     settings: { 'default.user': administrator.username, 'default.password': administrator.password },
     settingsOf: (node) => ({ 'kafka.port': `${ports[node - 1]}` }),
   });
 
-  test('moves topics, records and groups as the manual says, though a node is killed, and in the soak MirrorMaker', async () => {
+  test('moves topics, records and groups as the manual says, though a node and MirrorMaker are killed', async () => {
     const kafka = await startKafka();
     const page = openPage(cluster(), kafka.address);
     const [there, here] = [`-b ${kafka.address}`, '-F warren.kcat'];
@@ -69,12 +69,10 @@ describe.skipIf(isAbsent)('MirrorMaker 2', () => {
     const { leader } = (await warren.fetchTopicMetadata({ topics: ['orders'] })).topics[0]!.partitions[0]!;
     await writeAround(() => cluster().nodes[leader - 1]!.kill('SIGKILL'));
     await catchUp();
-    if (isLong) {
-      await writeAround(() => stopMirror('SIGKILL'));
-      await expect(compare()).rejects.toMatchObject({ code: 1, stdout: expect.stringContaining('< orders 0') });
-      stopMirror = page.startMirror();
-      await catchUp();
-    }
+    await writeAround(() => stopMirror('SIGKILL'));
+    await expect(compare()).rejects.toMatchObject({ code: 1, stdout: expect.stringContaining('< orders 0') });
+    stopMirror = page.startMirror();
+    await catchUp();
 
     const billedHere = ordersIn(await page.run('4. Move consumers'));
     const repeated = billedHere.filter((order) => billedThere.includes(order));

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import kafkajs from 'kafkajs';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
+import { isLong } from '../support/rounds.ts';
 import { uniqueName } from './brokers.ts';
 import { classPathOf, hasClass, kafkaClients, kafkaRoundLines } from './kafka-clients.ts';
 import { sendAfterMixup } from './kafkajs-mixup.ts';
@@ -111,7 +112,7 @@ describe.skipIf(isMissing("Kafka's programs", hasClass('kafka-jvm', 'org.apache.
       expect(printed).toEqual(['counted', 'continued']);
     });
 
-    test('Connect continues where its connectors stopped', async () => {
+    test.runIf(isLong)('Connect continues where its connectors stopped', async () => {
       // Connect loads the connectors by their names, so they are compiled first.
       execFileSync('javac', ['-cp', classPath, '-d', folder, source('kafka-jvm/Connect.java')]);
       const printed = await run(`${classPath}:${folder}`, 'Connect', servers, uniqueName('connect'), folder);

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
+import { isLong } from '../support/rounds.ts';
 import { hasNoBrowser, useBrowser } from '../ui/browser.ts';
 import { cacheFolder, isMissing, manualExample, source, useHarness } from './programs.ts';
 import { hasNoSerializers, serializers } from './schemas/serializers.ts';
@@ -24,7 +25,7 @@ const register = async (type: string) =>
   (await askRegistry('subjects/later/versions', 'POST', { schema: JSON.stringify({ type }) })).status;
 const listSubjects = async () => ((await (await askRegistry('subjects')).json()) as string[]).sort();
 
-describe.skipIf(hasNoRegistry || hasNoSerializers || hasNoBrowser)('a schema registry beside Warren', () => {
+describe.skipIf(hasNoRegistry || hasNoSerializers || hasNoBrowser || !isLong)('a schema registry beside Warren', () => {
   const harness = useHarness({
     ports: free.slice(5),
     settingsOf: (node) => ({ 'kafka.port': `${free[node - 1]}`, [setting]: url }),
