@@ -97,6 +97,8 @@ class World {
         },
         machineVersion: 1,
         isDropped: (group: number) => metadata.dropped.includes(group),
+        holdOf: () => null,
+        placement: () => undefined,
         routeLetter: () => {
           this.lookUps++;
           return { shards: metadata.shards, selective: metadata.selective };
