@@ -22,6 +22,7 @@ import {
 import { askApi, drain } from '../interop/migration.ts';
 import { connectRedis } from '../support/resp-socket.ts';
 import { root } from '../support/root.ts';
+import { isLong } from '../support/rounds.ts';
 import { newFolder, numbers, succeed, valuesOf } from './backup-support.ts';
 
 async function start(nodes: number, environment: Record<string, string>): Promise<Site> {
@@ -123,50 +124,54 @@ async function startLoad(site: Site, facts: Facts) {
   return { ledger: () => ({ confirmed: { ...confirmed }, ...progress }), stop };
 }
 
-test('five nodes under load are backed up twice, and three new ones have all that the clients of each door were told', async () => {
-  const [folder, largeBytes] = [newFolder(), 20_000_000];
-  const old = await start(5, { WARREN_CLUSTER_SECRET: sceneSecret });
-  const { facts, end } = await fillScene(old, largeBytes);
-  const load = await startLoad(old, facts);
-  await expect
-    .poll(() => Math.min(...Object.values(load.ledger().confirmed), load.ledger().committed))
-    .toBeGreaterThan(10);
-  await succeed(old, `backup ${folder}`);
-  await sleep(500);
-  const before = load.ledger();
-  const { began } = await succeed(old, `backup ${folder}`);
-  const after = load.ledger();
-  const metrics = async () => (await fetch(`${old.cluster.nodes[4]!.http}/metrics`)).text();
-  await expect.poll(metrics).toContain(`warren_backup_last_timestamp_seconds ${Date.parse(began) / 1000}\n`);
-  await load.stop();
-  await end();
-  await old.cluster.stop('SIGKILL');
+test.runIf(isLong)(
+  'five nodes under load are backed up twice, and three new ones have all that the clients of each door were told',
+  async () => {
+    const [folder, largeBytes] = [newFolder(), 20_000_000];
+    const old = await start(5, { WARREN_CLUSTER_SECRET: sceneSecret });
+    const { facts, end } = await fillScene(old, largeBytes);
+    const load = await startLoad(old, facts);
+    await expect
+      .poll(() => Math.min(...Object.values(load.ledger().confirmed), load.ledger().committed))
+      .toBeGreaterThan(10);
+    await succeed(old, `backup ${folder}`);
+    await sleep(500);
+    const before = load.ledger();
+    const { began } = await succeed(old, `backup ${folder}`);
+    const after = load.ledger();
+    const metrics = async () => (await fetch(`${old.cluster.nodes[4]!.http}/metrics`)).text();
+    await expect.poll(metrics).toContain(`warren_backup_last_timestamp_seconds ${Date.parse(began) / 1000}\n`);
+    await load.stop();
+    await end();
+    await old.cluster.stop('SIGKILL');
 
-  const fresh = await start(3, { WARREN_CLUSTER_SECRET_PREVIOUS: sceneSecret });
-  await succeed(fresh, `restore ${folder}`);
-  await expectScene(fresh, facts, largeBytes);
-  const admin = fresh.kafka.admin();
-  const [records] = await admin.fetchTopicOffsets('by-kafka');
-  const [group] = await admin.fetchOffsets({ groupId: 'follower', topics: ['by-kafka'] });
-  await admin.disconnect();
-  expect(Number(group!.partitions[0]!.offset)).toBeGreaterThanOrEqual(before.committed);
-  expect(Number(group!.partitions[0]!.offset)).toBeLessThanOrEqual(Number(records!.high));
-  const lists = await connectRedis(fresh.redis);
-  for (const [door, confirmed] of Object.entries(before.confirmed)) {
-    const found =
-      door === 'kafka'
-        ? await valuesOf(fresh, 'by-kafka', 'new', Number(records!.high))
-        : door === 'redis'
-          ? `${await lists.ask('LRANGE by-redis 0 -1')}`.split(',')
-          : (await drain(fresh.amqp, `by-${door}`)).map(String);
-    const first = door === 'worked' ? Number(found[0]) : 0;
-    expect(found, door).toEqual(numbers(first, first + found.length));
-    expect(first, door).toBeLessThanOrEqual(after.acknowledged);
-    expect(first + found.length, door).toBeGreaterThanOrEqual(confirmed);
-    expect(first + found.length, door).toBeLessThanOrEqual(after.confirmed[door]! + 1);
-  }
-  lists.close();
-}, 180_000);
+    const fresh = await start(3, { WARREN_CLUSTER_SECRET_PREVIOUS: sceneSecret });
+    await succeed(fresh, `restore ${folder}`);
+    await expectScene(fresh, facts, largeBytes);
+    const admin = fresh.kafka.admin();
+    const [records] = await admin.fetchTopicOffsets('by-kafka');
+    const [group] = await admin.fetchOffsets({ groupId: 'follower', topics: ['by-kafka'] });
+    await admin.disconnect();
+    expect(Number(group!.partitions[0]!.offset)).toBeGreaterThanOrEqual(before.committed);
+    expect(Number(group!.partitions[0]!.offset)).toBeLessThanOrEqual(Number(records!.high));
+    const lists = await connectRedis(fresh.redis);
+    for (const [door, confirmed] of Object.entries(before.confirmed)) {
+      const found =
+        door === 'kafka'
+          ? await valuesOf(fresh, 'by-kafka', 'new', Number(records!.high))
+          : door === 'redis'
+            ? `${await lists.ask('LRANGE by-redis 0 -1')}`.split(',')
+            : (await drain(fresh.amqp, `by-${door}`)).map(String);
+      const first = door === 'worked' ? Number(found[0]) : 0;
+      expect(found, door).toEqual(numbers(first, first + found.length));
+      expect(first, door).toBeLessThanOrEqual(after.acknowledged);
+      expect(first + found.length, door).toBeGreaterThanOrEqual(confirmed);
+      expect(first + found.length, door).toBeLessThanOrEqual(after.confirmed[door]! + 1);
+    }
+    lists.close();
+  },
+  180_000,
+);
 
 test.each(['backups/1', '0.3/backup'])('the golden backup %s is restored', async (name) => {
   const golden = join(root, 'test/golden', name);

@@ -7,6 +7,7 @@ import { Asker } from '../../../cluster/streams/asker.ts';
 import { BrokerClient, createBroker } from '../../support/broker-client.ts';
 import { MemoryCluster, type MemoryNode } from '../../support/memory-cluster.ts';
 import { consume, declareQueue } from '../../support/messages.ts';
+import { rounds } from '../../support/rounds.ts';
 
 /** No body of the tests fits into the cache. */
 const log = { ...defaultLimits.log, cacheBytesMax: 4096, scrubBytesPerSecond: 0 };
@@ -66,7 +67,7 @@ async function remote(kind: 'queue' | 'stream', replication: number, nodes = 4, 
 describe.each(['queue', 'stream'] as const)('a node without a replica reads a %s', (kind) => {
   test.each([
     [3, 100, 100],
-    [1, 1_100, 3],
+    [1, kind === 'queue' ? 1_100 : rounds(300, 1_100), 3],
     [3, 2, 3_000],
   ])('from %i slow disks: %i readers keep getting answers, a read takes %i ms', async (replication, readers, lag) => {
     const { cluster, replicas, readSteadily } = await remote(kind, replication);
