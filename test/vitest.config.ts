@@ -61,7 +61,7 @@ const slow = [
 /** Files that measure their own process: its memory, processor time, open files, timers, event loop. Each gets a process. */
 const measuring = [
   'test/cluster/os/event-loop.test.ts',
-  // Its two days of fake time would also run the timers that other files have left.
+  // This file skips two days of fake time, which would also run the timers that other files have left.
   'test/node/server/revoked.test.ts',
   ...filesWith(/process\.(cpuUsage|memoryUsage)\(|\/dev\/fd|getTimerCount/).filter((path) =>
     /^test\/(cluster|node|history)/.test(path),
