@@ -77,7 +77,7 @@ test('a backup has the queues, topics and offsets of a node that was not the fir
   expect(await valuesOf(fresh, 'events', 'new', 5)).toEqual(numbers(0, 5));
 });
 
-test.runIf(isLong)('a rescued node keeps records that have grown too old meanwhile', async () => {
+longTest('a rescued node keeps records that have grown too old meanwhile', async () => {
   const old = await start({
     nodes: 1,
     settings: { 'streams.close.milliseconds': '1000', 'streams.close.bytes.min': '1KiB' },
@@ -396,7 +396,7 @@ longTest('exchanges that are not durable come along, and with them their delayed
   expect((await askApi(fresh.http, 'GET', 'exchanges/%2F/hub')).value).toMatchObject({ durable: false });
 });
 
-test.runIf(isLong)('a backup names the dead letters that a node has routed by outdated bindings', async () => {
+longTest('a backup names the dead letters that a node has routed by outdated bindings', async () => {
   const [old, fresh] = await Promise.all([startUnreplicated(), start({ nodes: 1 })]);
   const [stale, latest, lost] = old.nodes as [Node, Node, Node];
   const bind = async (queue: string) => {
