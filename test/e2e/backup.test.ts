@@ -1,4 +1,4 @@
-// A cluster under load is backed up twice, destroyed and restored. The ledger is what the clients of each door were told.
+// A cluster under load is backed up twice, destroyed and restored. The ledger is what the clients of each protocol were told.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -31,7 +31,7 @@ async function start(nodes: number, environment: Record<string, string>): Promis
   return site;
 }
 
-/** For each door a function that resolves once its message is confirmed. Each fills the queue, list or topic `by-DOOR`. */
+/** For each protocol a function that resolves once its message is confirmed. Each fills the queue, list or topic `by-DOOR`. */
 async function openSenders({ amqp, http, kafka, mqtt, redis, stompPort, cluster }: Site, { key }: Facts) {
   const connection = await openConnection(amqp, 10);
   const channel = await connection.createConfirmChannel();
@@ -87,18 +87,18 @@ async function openSenders({ amqp, http, kafka, mqtt, redis, stompPort, cluster 
   return { senders, channel, admin, close };
 }
 
-/** Publishes by every door. A consumer works on `by-worked`, and a group follows `by-kafka`. */
+/** Publishes by every protocol. A consumer works on `by-worked`, and a group follows `by-kafka`. */
 async function startLoad(site: Site, facts: Facts) {
   const { senders, channel, admin, close } = await openSenders(site, facts);
-  const confirmed: Record<string, number> = Object.fromEntries(Object.keys(senders).map((door) => [door, 0]));
+  const confirmed: Record<string, number> = Object.fromEntries(Object.keys(senders).map((protocol) => [protocol, 0]));
   const progress = { acknowledged: 0, committed: 0 };
   let isRunning = true;
   const repeat = async (step: () => Promise<unknown>, pause: number) => {
     for (; isRunning; await sleep(pause)) await step();
   };
   const loops = [
-    ...Object.entries(senders).map(([door, send]) =>
-      repeat(() => send(`${confirmed[door]}`).then(() => confirmed[door]!++), 5),
+    ...Object.entries(senders).map(([protocol, send]) =>
+      repeat(() => send(`${confirmed[protocol]}`).then(() => confirmed[protocol]!++), 5),
     ),
     repeat(async () => {
       const message = await channel.get('by-worked');
@@ -125,7 +125,7 @@ async function startLoad(site: Site, facts: Facts) {
 }
 
 test.runIf(isLong)(
-  'five nodes under load are backed up twice, and three new ones have all that the clients of each door were told',
+  'five nodes under load are backed up twice, and three new ones have all that the clients of each protocol were told',
   async () => {
     const [folder, largeBytes] = [newFolder(), 20_000_000];
     const old = await start(5, { WARREN_CLUSTER_SECRET: sceneSecret });
@@ -155,18 +155,18 @@ test.runIf(isLong)(
     expect(Number(group!.partitions[0]!.offset)).toBeGreaterThanOrEqual(before.committed);
     expect(Number(group!.partitions[0]!.offset)).toBeLessThanOrEqual(Number(records!.high));
     const lists = await connectRedis(fresh.redis);
-    for (const [door, confirmed] of Object.entries(before.confirmed)) {
+    for (const [protocol, confirmed] of Object.entries(before.confirmed)) {
       const found =
-        door === 'kafka'
+        protocol === 'kafka'
           ? await valuesOf(fresh, 'by-kafka', 'new', Number(records!.high))
-          : door === 'redis'
+          : protocol === 'redis'
             ? `${await lists.ask('LRANGE by-redis 0 -1')}`.split(',')
-            : (await drain(fresh.amqp, `by-${door}`)).map(String);
-      const first = door === 'worked' ? Number(found[0]) : 0;
-      expect(found, door).toEqual(numbers(first, first + found.length));
-      expect(first, door).toBeLessThanOrEqual(after.acknowledged);
-      expect(first + found.length, door).toBeGreaterThanOrEqual(confirmed);
-      expect(first + found.length, door).toBeLessThanOrEqual(after.confirmed[door]! + 1);
+            : (await drain(fresh.amqp, `by-${protocol}`)).map(String);
+      const first = protocol === 'worked' ? Number(found[0]) : 0;
+      expect(found, protocol).toEqual(numbers(first, first + found.length));
+      expect(first, protocol).toBeLessThanOrEqual(after.acknowledged);
+      expect(first + found.length, protocol).toBeGreaterThanOrEqual(confirmed);
+      expect(first + found.length, protocol).toBeLessThanOrEqual(after.confirmed[protocol]! + 1);
     }
     lists.close();
   },
