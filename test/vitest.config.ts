@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 import { compiledFiles, compiledImports } from './compiled-imports.ts';
 import { root } from './support/root.ts';
-import { filesWith, seededFiles, shortenedFiles } from './support/test-files.ts';
+import { filesWith, longFiles, seededFiles } from './support/test-files.ts';
 
 /** Slow files with a simulated clock or none: no delay changes their results. They run with the simulator, so none may have a time limit of its own. */
 const simulated = [
@@ -159,7 +159,7 @@ export default defineConfig({
       project('full ui', ['test/ui/**/*.test.ts'], { ...processes, maxWorkers: 2, sequence: { groupOrder: 1 } }),
       // The files with random input once more, for other seeds: `SEED=N npm run test:random`.
       project('random', [...seededFiles], { ...processes, testTimeout: 300_000, env: { TEST_ROUNDS: 'all' } }),
-      project('long', ['test/long/**/*.test.ts', ...shortenedFiles], {
+      project('long', [...longFiles], {
         ...alone,
         testTimeout: 1_800_000,
         env: { ...shortJava, TEST_ROUNDS: 'all' },

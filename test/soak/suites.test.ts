@@ -1,5 +1,7 @@
 // The commands of the suites are valid, take fresh seeds, and leave nothing out. The options of the soak choose among the suites.
 
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parseChaosFlags } from '../../chaos/options.ts';
 import { scenarios } from '../../chaos/scenarios/index.ts';
@@ -7,6 +9,7 @@ import { profiles } from '../sim/faults.ts';
 import { mutants } from '../sim/mutants/all.ts';
 import { parseOptions as parseSimulatorOptions } from '../sim/options.ts';
 import { createMemoryRandom } from '../support/memory-random.ts';
+import { root } from '../support/root.ts';
 import { filesWith, seededFiles } from '../support/test-files.ts';
 import { parseOptions } from './options.ts';
 import { createSuites } from './suites.ts';
@@ -45,10 +48,12 @@ describe('the suites', () => {
     expect(seededFiles).toEqual(expect.arrayContaining(filesWith(/^ +(await )?fc\.assert\(/m)));
   });
 
-  it('run every test file once of which CI runs a part', () => {
+  it('run every test file once that CI leaves out, completely or in part', () => {
     const commands = trialsOf('long', 1_000).map(({ command }) => command);
-    const files = filesWith(/support\/rounds\.ts/);
+    const inLongFolder = readdirSync(join(root, 'test/long')).map((name) => `test/long/${name}`);
+    const files = [...new Set([...filesWith(/support\/rounds\.ts/), ...inLongFolder])];
     expect(files).toContain('test/cluster/log/crash.test.ts');
+    expect(files).toContain('test/long/kill-thirty.test.ts');
     expect(commands.sort()).toEqual(files.map((file) => `npm run test:long -- ${file}`).sort());
   });
 

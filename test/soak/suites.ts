@@ -7,7 +7,7 @@ import { features } from '../../chaos/workload.ts';
 import type { Draw } from '../cluster/raft-ts/random.ts';
 import { profiles } from '../sim/faults.ts';
 import { mutants } from '../sim/mutants/all.ts';
-import { seededFiles, shortenedFiles } from '../support/test-files.ts';
+import { longFiles, seededFiles } from '../support/test-files.ts';
 
 /** One command, which takes seconds or a few minutes. */
 export interface Trial {
@@ -40,7 +40,7 @@ export function createSuites(draw: Draw): Suite[] {
     { name: 'sim', unit: 'seeds', share: 2, total: null, trials: simulatorTrials(draw) },
     { name: 'tests', unit: 'test files', share: 1, total: null, trials: testTrials(draw) },
     { name: 'chaos', unit: 'scenarios', share: 1, total: null, trials: chaosTrials(draw) },
-    { name: 'long', unit: 'test files', share: 6, total: shortenedFiles.length, trials: longTrials(draw) },
+    { name: 'long', unit: 'test files', share: 6, total: longFiles.length, trials: longTrials(draw) },
   ];
 }
 
@@ -68,7 +68,7 @@ function* testTrials(draw: Draw): Generator<Trial, void> {
 
 /** What CI leaves out, with the fixed seeds. */
 function* longTrials(draw: Draw): Generator<Trial, void> {
-  for (const file of shuffled(shortenedFiles, draw)) yield { command: `npm run test:long -- ${file}`, count: 1 };
+  for (const file of shuffled(longFiles, draw)) yield { command: `npm run test:long -- ${file}`, count: 1 };
 }
 
 function* chaosTrials(draw: Draw): Generator<Trial, void> {

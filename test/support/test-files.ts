@@ -16,5 +16,9 @@ export const filesWith = (pattern: RegExp): string[] =>
 /** The test files whose input follows from `SEED`. */
 export const seededFiles: readonly string[] = filesWith(/^import .* from '[./]+support\/(seed|fast-check)\.ts';$/m);
 
-/** The test files that have more rounds or cases than CI runs. */
-export const shortenedFiles: readonly string[] = filesWith(/^import .* from '[./]+support\/rounds\.ts';$/m);
+/** The test files that CI leaves out, and the files that have more rounds or cases than CI runs. */
+export const longFiles: readonly string[] = sources
+  .filter(
+    ({ path, text }) => path.startsWith('test/long/') || /^import .* from '[./]+support\/rounds\.ts';$/m.test(text),
+  )
+  .map(({ path }) => path);
