@@ -1,6 +1,6 @@
 // Which tests run when. `npm test` runs the projects whose names begin with "quick", and the style test: under five minutes on two cores, including
 // real nodes and a `kill -9`. `npm run test:all` adds the simulator, the containers and the "full" ones: slow files, clients in ten languages, chaos,
-// the installed package. CI runs these; "long" and "random" are for longer searches.
+// the installed package. CI runs these. The soak runs "long" (`test/long/`, and what `isLong` adds to other files) and "random".
 // A new test file is quick unless it, or its folder, is listed below "full".
 
 import { fileURLToPath } from 'node:url';
@@ -77,18 +77,14 @@ const quickProcesses = [
 
 /** Tests with real nodes that judge how long something takes. */
 const judgingTimes = [
-  'test/e2e/{bad-input,command-line,failover,log,management-load,node-death,node-process,pause,upgrade}.test.ts',
+  'test/e2e/{bad-input,command-line,failover,log,management-load,node-death,node-process,pause}.test.ts',
   'test/interop/connections-api.test.ts',
+  // These files restart their nodes many times under load, which would delay the nodes of other tests.
+  'test/e2e/{secure-cluster,upgrade-hold}.test.ts',
 ];
 
-/** Tests with nine or more processes, or as many restarts, under load. Beside them a node of another test takes ten times as long to start. */
-const crowding = ['test/e2e/{all-cores,growth,secure-cluster,upgrade-hold}.test.ts'];
-
-/** This file judges times, and mostly waits: CI runs it first, with only the simulator and `restores` beside it. */
+/** This file judges times, and mostly waits: CI runs it with only the simulator beside it. */
 const containers = ['test/chaos/compose.test.ts'];
-
-/** This file takes as long as `containers`, and needs little CPU time. */
-const restores = ['test/e2e/restore-commands.test.ts'];
 
 /** A client in Java ends before the optimizing compiler has paid off. */
 const shortJava = { JAVA_TOOL_OPTIONS: '-XX:TieredStopAtLevel=1' };
@@ -147,14 +143,12 @@ export default defineConfig({
       project('full clusters', ['test/{interop,chaos,e2e,generated}/**/*.test.ts'], {
         ...processes,
         env: shortJava,
-        exclude: [...quickProcesses, ...judgingTimes, ...crowding, ...containers, ...restores],
+        exclude: [...quickProcesses, ...judgingTimes, ...containers],
       }),
       project('full package', ['test/package/**/*.test.ts'], processes),
       project('containers', containers, processes),
-      // CI runs "full *" beside the simulator; the hyphen keeps these two projects out.
-      project('full-restores', restores, processes),
+      // CI runs "full *" beside the simulator; the hyphen keeps this project out.
       project('full-times', judgingTimes, alone),
-      project('full crowds', crowding, alone),
       // A real browser. These files mostly wait for pages, so two run at a time, with no other file beside them.
       project('full ui', ['test/ui/**/*.test.ts'], { ...processes, maxWorkers: 2, sequence: { groupOrder: 1 } }),
       // The files with random input once more, for other seeds: `SEED=N npm run test:random`.

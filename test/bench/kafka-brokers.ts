@@ -1,4 +1,4 @@
-// Real brokers of Kafka on this machine: the other side of `kafka.ts`, and of `test/interop/kafka-answers.test.ts`.
+// Real brokers of Kafka on this machine: the other side of `kafka.ts`, and of `test/long/kafka-answers.test.ts`.
 //
 // State owned: their processes and their folder. Ends only what it started.
 

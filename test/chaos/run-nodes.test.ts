@@ -18,7 +18,7 @@ test(
   scenarioMilliseconds,
 );
 
-test(
+test.runIf(isLong)(
   'an interrupted run ends although its clients wait for dead nodes',
   async () => {
     const program = fileURLToPath(new URL('../../dist/test/chaos/interrupted-program.js', import.meta.url));
@@ -32,7 +32,7 @@ test(
 describe.runIf(process.env.CI || isLong)('at length', () => {
   test('failing-disk', () => expectCleanRun('failing-disk'), scenarioMilliseconds);
 
-  test(
+  test.runIf(isLong)(
     'pushes and shovels of queues and a stream, bridges to a second broker, and topics of SNS, while leaders and targets die',
     () => expectCleanRun('kill-leader', { features: ['pushes', 'shovels', 'remote', 'sns'] }),
     scenarioMilliseconds,

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { type Site, startSite } from '../golden/backup-scene.ts';
 import { askApi, drain } from '../interop/migration.ts';
 import { type FateOf, startHttpProxy } from '../support/http-proxy.ts';
+import { isLong } from '../support/rounds.ts';
 import { startS3Proxy } from '../support/s3-proxy.ts';
 import { isS3Missing, startS3 } from '../support/s3-server.ts';
 import { newFolder, numbers, publish, succeed, valuesOf, warren } from './backup-support.ts';
@@ -44,7 +45,7 @@ test('a later backup copies only new records, and is whole after the earlier one
   await askApi(site.http, 'DELETE', 'queues/%2F/grown');
 });
 
-test('what compaction has removed between two backups does not return', async () => {
+test.runIf(isLong)('what compaction has removed between two backups does not return', async () => {
   const folder = newFolder();
   await askApi(site.http, 'PUT', 'topics/%2F/accounts', { settings: { 'cleanup.policy': 'compact' } });
   const producer = site.kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner });

@@ -77,7 +77,7 @@ function expectEqualViews(restored: View, original: View) {
     expect.soft(restored[key], key).toEqual(original[key]);
 }
 
-test.each(testSeeds(rounds(3, 30)))('a verified backup restores the state of seed %i', async (seed) => {
+test.each(testSeeds(rounds(1, 30)))('a verified backup restores the state of seed %i', async (seed) => {
   const settings = { 'bridges.allow': 'loopback' };
   const original = await startCluster(1, { ...settings, shards: '4' });
   const made = await generateState(original, seed);

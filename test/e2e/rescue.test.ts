@@ -50,7 +50,7 @@ async function startUnreplicated(settings = {}) {
   return site;
 }
 
-test('a backup has the queues, topics and offsets of a node that was not the first of its cluster', async () => {
+longTest('a backup has the queues, topics and offsets of a node that was not the first of its cluster', async () => {
   const [old, fresh] = await Promise.all([start({}), start({ nodes: 1 })]);
   const [first, survivor, third] = old.nodes as [Node, Node, Node];
   const [admin, producer] = [
@@ -96,7 +96,7 @@ longTest('a rescued node keeps records that have grown too old meanwhile', async
   expect(await valuesOf(fresh, 'brief', 'new', 300)).toEqual(bodies);
 });
 
-test('a rescued node keeps queues and MQTT sessions that expire, and a backup has their last expiry', async () => {
+longTest('a rescued node keeps queues and MQTT sessions that expire, and a backup has their last expiry', async () => {
   const old = await start({ nodes: 1, settings: { 'mqtt.session.expiry.seconds': '600' } });
   const fresh = await start({ nodes: 1 });
   const properties = { sessionExpiryInterval: 5 };
@@ -123,7 +123,7 @@ test('a rescued node keeps queues and MQTT sessions that expire, and a backup ha
   }
 });
 
-test('of several nodes that are left, each queue and stream comes once, from the latest copy', async () => {
+longTest('of several nodes that are left, each queue and stream comes once, from the latest copy', async () => {
   const [old, fresh] = await Promise.all([start({}), start({ nodes: 1 })]);
   const [stale, latest, lost] = old.nodes as [Node, Node, Node];
   const fill = async (bodies: string[]) => {
@@ -254,7 +254,7 @@ test('a rescued node rejects the clients of every protocol, so its messages stay
   expect(`${await drain(fresh.amqp, 'orders')}`).toBe('kept');
 });
 
-test('a backup names what it takes from an older copy because the latest one is damaged', async () => {
+longTest('a backup names what it takes from an older copy because the latest one is damaged', async () => {
   const old = await start({});
   const [latest, stale, lost] = old.nodes as [Node, Node, Node];
   await publish(latest.url, 'events', ['early'], 'stream');
@@ -321,7 +321,7 @@ test.each([
   expect(`${await drain(fresh.amqp, 'orders')}`).toBe('once');
 });
 
-test('a backup keeps the dead letters for lost streams, and names open transactions', async () => {
+longTest('a backup keeps the dead letters for lost streams, and names open transactions', async () => {
   const [old, fresh] = await Promise.all([startUnreplicated(), start({ nodes: 1 })]);
   const names = numbers(0, 6);
   const keeping = {
@@ -420,7 +420,7 @@ longTest('a backup names the dead letters that a node has routed by outdated bin
   expect(`${await drain(fresh.amqp, 'found')}`).toBe('letter');
 });
 
-test('a backup is not whole if it takes an older copy because the latest one is not given', async () => {
+longTest('a backup is not whole if it takes an older copy because the latest one is not given', async () => {
   const old = await start({});
   const [stale, latest, lost] = old.nodes as [Node, Node, Node];
   await publish(stale.url, 'events', ['early'], 'stream');
@@ -454,7 +454,7 @@ test('a redrive stands still on a rescued node', async () => {
   expect([left.length, [...moved, ...left].map(String)]).toEqual([before, numbers(0, 200)]);
 });
 
-test('a backup names what an earlier backup has beyond the survivor', async () => {
+longTest('a backup names what an earlier backup has beyond the survivor', async () => {
   const old = await start({});
   const [stale, latest, lost] = old.nodes as [Node, Node, Node];
   await publish(stale.url, 'events', ['early'], 'stream');

@@ -18,14 +18,16 @@ import { fetchLines } from '../golden/streams-scene.ts';
 import { checkHistory, History } from '../history.ts';
 import { runLine } from '../support/command-line.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
+import { isLong } from '../support/rounds.ts';
 import { openSqs } from './backup-clients.ts';
 import { buildReleased, isReleaseMissing, releases } from './released.ts';
 import { expectClean, expectConfirms } from './support.ts';
 
-const earlierReleases = [
+const allReleases = [
   { release: '0.2', version: 11 },
   { release: '0.3', version: 35 },
 ] as const;
+const earlierReleases = isLong ? allReleases : allReleases.slice(-1);
 const startMillisecondsMax = 90_000;
 const keys = 7;
 /** Release 0.2 halts a replica with these words if a snapshot overtakes a read of its log. A restart ends that, as the upgrade page says. */

@@ -98,7 +98,7 @@ async function judge(topic: string, program: Program, count: number): Promise<vo
 
 const transformers = kafkaTransformers.filter(({ isAbsent }) => !isAbsent);
 
-test.skipIf(transformers.length === 0)(
+test.skipIf(!isLong || transformers.length === 0)(
   'clients transform each input once while nodes die',
   { timeout: 400_000 },
   async () => {
@@ -122,7 +122,7 @@ test.skipIf(transformers.length === 0)(
 
     let count = await feedDuring(harness().urls[0]!, inputs, 0, (next) => until(() => next() > 0));
     await awaitOutput(0);
-    for (const victim of isLong ? [0, 1, 2, 0] : [0])
+    for (const victim of [0, 1, 2, 0])
       count = await feedDuring(harness().urls[(victim + 1) % 3]!, inputs, count, async (next) => {
         await awaitOutput(next());
         await harness().kill(victim);

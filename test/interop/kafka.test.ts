@@ -79,7 +79,11 @@ test('kafkajs reports no success for records that it has not sent, once it takes
   expect(outcomes).not.toContain('unsent');
 });
 
-for (const { name, isAbsent, prepare } of kafkaClients) test.skipIf(isAbsent)(name, () => round(prepare()));
+/** CI has another client of each of these languages. */
+const longClients = ['Sarama', 'Java 3.9'];
+
+for (const { name, isAbsent, prepare } of kafkaClients)
+  test.skipIf(isAbsent || (longClients.includes(name) && !isLong))(name, () => round(prepare()));
 
 describe.skipIf(isMissing("Kafka's programs", hasClass('kafka-jvm', 'org.apache.kafka.tools.TopicCommand')))(
   "Kafka's own programs",
@@ -99,7 +103,7 @@ describe.skipIf(isMissing("Kafka's programs", hasClass('kafka-jvm', 'org.apache.
         .finished();
     };
 
-    test('its tools print what they print of Kafka', async () => {
+    test.runIf(isLong)('its tools print what they print of Kafka', async () => {
       const expected = readFileSync(source('kafka-jvm/tools.txt'), 'utf8').trimEnd().split('\n');
       const script = source('kafka-jvm/tools.txt');
       const printed = await run(classPath, source('kafka-jvm/Tools.java'), script, servers);

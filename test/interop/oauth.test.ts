@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster } from '../../chaos/local-cluster.ts';
 import { type OidcServer, shortLived, startOidcProvider } from '../support/oidc-provider.ts';
+import { isLong } from '../support/rounds.ts';
 import { createSigner, cluster as resource, TokenProvider } from '../support/token-provider.ts';
 import { cacheFolder, isMissing, source } from './programs.ts';
 
@@ -100,7 +101,7 @@ describe('a cluster with oidc-provider', () => {
   );
 
   const java = ['-cp', join(cacheFolder, 'java', '*')];
-  test.skipIf(isMissing('Java', { command: 'javap', args: [...java, 'com.rabbitmq.client.Connection'] }))(
+  test.skipIf(!isLong || isMissing('Java', { command: 'javap', args: [...java, 'com.rabbitmq.client.Connection'] }))(
     "Java's client gets its tokens from the provider itself, and outlives the first if it renews it",
     async () => {
       const args = [

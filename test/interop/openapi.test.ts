@@ -14,7 +14,7 @@ import { freePorts } from '../../chaos/free-ports.ts';
 import type { DescribedRoute } from '../../node/doors/http-kit/routes.ts';
 import { useCluster } from '../e2e/support.ts';
 import { allRoutes } from '../support/http-routes.ts';
-import { rounds } from '../support/rounds.ts';
+import { isLong } from '../support/rounds.ts';
 import { testSeed } from '../support/seed.ts';
 import { cacheFolder, isMissing, source } from './programs.ts';
 
@@ -212,17 +212,23 @@ describe.skipIf(isMissing('Python', imports))('programs that read the document',
     ]);
   });
 
-  const examples = Number(process.env.OPENAPI_EXAMPLES ?? rounds(2, 8));
-  test('Schemathesis finds no status 500, and no answer that differs from the document', {
-    timeout: Math.max(240_000, examples * 30_000),
-  }, async () => {
-    const encoded = Object.fromEntries(Object.entries(names).map(([name, value]) => [name, encodeURIComponent(value)]));
-    const words = [cluster().nodes[0]!.http, `${examples}`, `${testSeed}`, JSON.stringify(encoded)];
-    const { stdout } = await run(source('python/schemathesis_round.py'), ...words);
-    const { operations, requests, successes } = JSON.parse(stdout);
-    console.log(stdout);
-    // Schemathesis leaves out the route of the document.
-    expect(operations).toBe(allRoutes.length - 1);
-    expect(successes).toBeGreaterThan(requests / 4);
-  });
+  const examples = Number(process.env.OPENAPI_EXAMPLES ?? 8);
+  test.runIf(isLong)(
+    'Schemathesis finds no status 500, and no answer that differs from the document',
+    {
+      timeout: Math.max(240_000, examples * 30_000),
+    },
+    async () => {
+      const encoded = Object.fromEntries(
+        Object.entries(names).map(([name, value]) => [name, encodeURIComponent(value)]),
+      );
+      const words = [cluster().nodes[0]!.http, `${examples}`, `${testSeed}`, JSON.stringify(encoded)];
+      const { stdout } = await run(source('python/schemathesis_round.py'), ...words);
+      const { operations, requests, successes } = JSON.parse(stdout);
+      console.log(stdout);
+      // Schemathesis leaves out the route of the document.
+      expect(operations).toBe(allRoutes.length - 1);
+      expect(successes).toBeGreaterThan(requests / 4);
+    },
+  );
 });

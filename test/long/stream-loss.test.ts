@@ -1,4 +1,4 @@
-// The long form of e2e/stream-loss.test.ts: 2 GB of 1 KiB records.
+// A node is lost for good and replaced while readers at every node replay a stream.
 
 import { expect, test } from 'vitest';
 import { useCluster } from '../e2e/support.ts';

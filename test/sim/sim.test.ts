@@ -127,10 +127,10 @@ describe('a run', () => {
 });
 
 describe('a series', () => {
-  it('gives the same result in several processes', async () => {
+  it.runIf(isLong)('gives the same result in several processes', async () => {
     const run = promisify(execFile);
     const main = fileURLToPath(new URL('../../dist/test/sim/main.js', import.meta.url));
-    const args = [main, '--seeds', '3', '--first', isLong ? '11' : '34', '--profile', 'network', '--nodes', '1'];
+    const args = [main, '--seeds', '3', '--first', '11', '--profile', 'network', '--nodes', '1'];
     const totals = [];
     for (const jobs of ['1', '2']) {
       const { stdout } = await run(process.execPath, [...args, '--jobs', jobs]);

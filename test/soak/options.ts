@@ -16,7 +16,7 @@ const jobsMax = 256;
 
 export const usage = `warren soak: searches for bugs with fresh seeds, and checks that the simulator finds every planted bug
 
-  npm run soak                               90 minutes, on all processors
+  npm run soak                               four hours, on all CPUs
   npm run soak -- --minutes 480              a night
   npm run soak -- --only museum              the planted bugs alone; ends when all were tried
 
@@ -28,7 +28,7 @@ Suites
   long     the rounds and cases that CI leaves out, each test file once
 
 Options
-  --minutes M    starts no further command after M minutes (default 90); most commands take less than a minute. Ctrl-C stops them at once
+  --minutes M    starts no further command after M minutes (default 240); most commands take less than a minute. Ctrl-C stops them at once
   --only LIST    suites, separated by commas (default all)
   --jobs N       commands at a time (default: the number of processors)
 
@@ -40,7 +40,7 @@ export function parseOptions(args: readonly string[], suites: readonly Suite[]):
   const { values } = parseArgs({
     args: [...args],
     options: {
-      minutes: { type: 'string', default: '90' },
+      minutes: { type: 'string', default: '240' },
       only: { type: 'string', multiple: true },
       jobs: { type: 'string', default: String(Math.min(availableParallelism(), jobsMax)) },
       help: { type: 'boolean', short: 'h', default: false },

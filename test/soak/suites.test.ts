@@ -74,8 +74,8 @@ describe('the suites', () => {
 describe('the command line', () => {
   const namesOf = (...args: string[]) => parseOptions(args, suites())!.suites.map(({ name }) => name);
 
-  it('runs all suites for 90 minutes, unless told otherwise', () => {
-    expect(parseOptions([], suites())!.minutes).toBe(90);
+  it('runs all suites for four hours, unless told otherwise', () => {
+    expect(parseOptions([], suites())!.minutes).toBe(240);
     expect(namesOf()).toEqual(['museum', 'sim', 'tests', 'chaos', 'long']);
     expect(namesOf('--only', 'chaos,sim', '--only', 'sim')).toEqual(['sim', 'chaos']);
     expect(parseOptions(['--minutes', '0.5', '--jobs', '3'], suites())).toMatchObject({ minutes: 0.5, jobs: 3 });

@@ -3,6 +3,7 @@
 
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { isLong } from '../../support/rounds.ts';
 import { uniqueName } from '../brokers.ts';
 import { cacheFolder, isMissing, source, useHarness } from '../programs.ts';
 
@@ -16,7 +17,7 @@ describe.skipIf(isMissing('Python', imports))('Python', () => {
     await harness().round({ command: python, args: [source(`python/${client}_round.py`)] });
   });
 
-  test.each(['classic', 'quorum'])(
+  test.each(isLong ? ['classic', 'quorum'] : ['classic'])(
     'a Celery worker with %s queues retries, answers, and survives the death of its node',
     async (type) => {
       const environment = {

@@ -1,4 +1,4 @@
-// Requests to S3 through an HTTP proxy. `test/e2e/s3-access.test.ts` covers tunnels with TLS.
+// Requests to S3 through an HTTP proxy. `test/long/s3-access.test.ts` covers tunnels with TLS.
 
 import { once } from 'node:events';
 import type { Socket } from 'node:net';

@@ -5,9 +5,9 @@ import { expect, test } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import type { LocalNode } from '../../chaos/local-cluster.ts';
 import { Workload } from '../../chaos/workload.ts';
+import { expectClean, expectConfirms, publishTo, useCluster } from '../e2e/support.ts';
 import { checkHistory, History } from '../history.ts';
 import { runLine } from '../support/command-line.ts';
-import { expectClean, expectConfirms, publishTo, useCluster } from './support.ts';
 
 const [kafkaPort] = await freePorts(1);
 /** What the operator has written into the settings since the cluster was formed. */

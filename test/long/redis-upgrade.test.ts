@@ -9,9 +9,8 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { openConnection } from '../../chaos/client.ts';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, type LocalNode, packageFolder } from '../../chaos/local-cluster.ts';
+import { buildReleased, isReleaseMissing, releases } from '../e2e/released.ts';
 import { connectRedis, type RedisSocket } from '../support/resp-socket.ts';
-import { isLong } from '../support/rounds.ts';
-import { buildReleased, isReleaseMissing, releases } from './released.ts';
 
 type Entries = [id: string, fields: string[]][];
 
@@ -118,7 +117,7 @@ describe.skipIf(isReleaseMissing(releases['0.2']))('an upgrade node by node', { 
     expect(entries.map(([, fields]) => fields)).toEqual([...'abc'].map((body) => ['body', body]));
   });
 
-  it.runIf(isLong)('ends no work of the clients of other nodes, and keeps all that was answered', async () => {
+  it('ends no work of the clients of other nodes, and keeps all that was answered', async () => {
     for (const node of cluster.nodes) if (!upgraded.has(node.number)) await replace(node);
     const all: Worker[] = [];
     const begin = async (node: number) => all[all.push(new Worker(`worker-${all.length}`, await connect(node))) - 1]!;

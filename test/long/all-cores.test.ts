@@ -10,10 +10,10 @@ import { openConnection } from '../../chaos/client.ts';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, type LocalNode, packageFolder } from '../../chaos/local-cluster.ts';
 import { Workload } from '../../chaos/workload.ts';
+import { buildReleased, isReleaseMissing, releases } from '../e2e/released.ts';
+import { expectClean, expectConfirms, publishTo } from '../e2e/support.ts';
+import { killWholeNode, missingProcesses, statusOf } from '../e2e/whole-nodes.ts';
 import { checkHistory, History } from '../history.ts';
-import { buildReleased, isReleaseMissing, releases } from './released.ts';
-import { expectClean, expectConfirms, publishTo } from './support.ts';
-import { killWholeNode, missingProcesses, statusOf } from './whole-nodes.ts';
 
 const processesPerNode = 4;
 const shards = 4;

@@ -7,16 +7,14 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { openConnection } from '../../chaos/client.ts';
 import { joinGroup, leaveGroup } from '../../node/doors/kafka/schemas/groups.ts';
 import { SqsClient } from '../bench/sqs-client.ts';
+import { argumentsInForce, newFolder, numbers, publish, succeed, valuesOf, warren } from '../e2e/backup-support.ts';
 import { type Site, startSite } from '../golden/backup-scene.ts';
 import { askApi, drain } from '../interop/migration.ts';
 import { type FateOf, startHttpProxy } from '../support/http-proxy.ts';
 import { KafkaSpeaker } from '../support/kafka-world.ts';
 import { connectRedis } from '../support/resp-socket.ts';
-import { isLong } from '../support/rounds.ts';
-import { argumentsInForce, newFolder, numbers, publish, succeed, valuesOf, warren } from './backup-support.ts';
 
 /** For a further variant of a case that CI runs. */
-const longTest = test.runIf(isLong);
 
 let site: Site;
 const large = (from: number, end: number) => numbers(from, end).map((n) => n.padEnd(10_000));
@@ -257,7 +255,7 @@ async function startOwn(): Promise<Site> {
   return own;
 }
 
-longTest('a slow full restore brings the messages of a retry queue once, behind those of its target', async () => {
+test('a slow full restore brings the messages of a retry queue once, behind those of its target', async () => {
   const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];
   const retrying = { 'x-message-ttl': 6_000, 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'work' };
   await askApi(old.http, 'PUT', 'queues/%2F/retry', { durable: true, arguments: retrying });
@@ -467,7 +465,7 @@ test('a later backup does not take the place of one whose restore of a queue has
   await succeed(site, `backup ${folder}`);
 });
 
-test.each(isLong ? [0, 4_000] : [4_000])(
+test.each([0, 4_000])(
   'of two backups that go into one queue, one is refused, also if it lags by %i ms',
   async (lag) => {
     const folders = [newFolder(), newFolder()];
@@ -607,7 +605,7 @@ test('a command that lags behind another one leaves the offsets of an open topic
   ]);
 });
 
-test.each(isLong ? ['', '--topic brief'] : [''])(
+test.each(['', '--topic brief'])(
   'a repeated restore %s keeps the longer limit of a topic that is open already',
   async (flag) => {
     const [folder, old, fresh] = [newFolder(), await startOwn(), await startOwn()];

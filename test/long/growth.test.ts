@@ -8,9 +8,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { LocalCluster, type LocalNode, packageFolder } from '../../chaos/local-cluster.ts';
 import { Workload } from '../../chaos/workload.ts';
+import { buildReleased, isReleaseMissing, releases } from '../e2e/released.ts';
+import { expectClean, expectConfirms, publishTo } from '../e2e/support.ts';
 import { checkHistory, History } from '../history.ts';
-import { buildReleased, isReleaseMissing, releases } from './released.ts';
-import { expectClean, expectConfirms, publishTo } from './support.ts';
 
 const nodesMax = 9;
 /** For machines that other programs use too. */

@@ -7,10 +7,10 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { openConnection } from '../../chaos/client.ts';
+import { newFolder, numbers, publish, succeed, warren } from '../e2e/backup-support.ts';
 import { type Site, startSite } from '../golden/backup-scene.ts';
 import { askApi, drain } from '../interop/migration.ts';
 import { type AccessKeyPair, signRequest } from '../support/sign-request.ts';
-import { newFolder, numbers, publish, succeed, warren } from './backup-support.ts';
 
 async function start(environment = () => ({})): Promise<Site> {
   const launchOf = () => ({ flags: [], environment: environment() });

@@ -15,12 +15,12 @@ import { awaitPartitions, describeGroup, type GroupState, withMembers } from '..
 import { generate } from '../generated/kafka/requests.ts';
 import { type Scene, setScene, speak } from '../generated/kafka/scene.ts';
 import { describeId, protocolOf, states, withProducer } from '../generated/kafka/transactions.ts';
+import { type Case, plainCases, rules } from '../interop/kafka-brokers/cases.ts';
+import { memberCases } from '../interop/kafka-brokers/member-cases.ts';
+import { transactionCases } from '../interop/kafka-brokers/transaction-cases.ts';
+import { isMissing, source, useHarness } from '../interop/programs.ts';
 import { rawBatch, rawRecord, splitBatches, threeRecords } from '../support/batches.ts';
 import { GroupMember } from '../support/group-member.ts';
-import { type Case, plainCases, rules } from './kafka-brokers/cases.ts';
-import { memberCases } from './kafka-brokers/member-cases.ts';
-import { transactionCases } from './kafka-brokers/transaction-cases.ts';
-import { isMissing, source, useHarness } from './programs.ts';
 
 /** The first cell of a row in the manual, and the differences that it stands for: `CASE PATH: WARREN, KAFKA`. */
 const differences: readonly (readonly [row: string, pattern: RegExp])[] = [

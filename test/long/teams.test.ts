@@ -4,8 +4,8 @@
 import { join } from 'node:path';
 import process from 'node:process';
 import { expect, test } from 'vitest';
-import { uniqueName } from './brokers.ts';
-import { cacheFolder, type Harness, isMissing, source, useHarness } from './programs.ts';
+import { uniqueName } from '../interop/brokers.ts';
+import { cacheFolder, type Harness, isMissing, source, useHarness } from '../interop/programs.ts';
 
 const harness = useHarness();
 const everything = { configure: '.*', write: '.*', read: '.*' };

@@ -5,10 +5,10 @@ import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { connect, type Message } from 'amqplib';
 import { describe, test } from 'vitest';
-import { until } from './brokers.ts';
-import { numbers, quorum, shortTimeout, useMigration } from './migrate-hosts.ts';
-import { askApi, drain, startMigrate } from './migration.ts';
-import { isRabbitMissing } from './rabbitmq.ts';
+import { until } from '../interop/brokers.ts';
+import { numbers, quorum, shortTimeout, useMigration } from '../interop/migrate-hosts.ts';
+import { askApi, drain, startMigrate } from '../interop/migration.ts';
+import { isRabbitMissing } from '../interop/rabbitmq.ts';
 
 describe.skipIf(isRabbitMissing())('warren migrate', () => {
   const { rabbit, prepare } = useMigration();

@@ -1,10 +1,10 @@
 // `warren restore` of single partitions: they are declared as before, and get their limits from a topic's settings.
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { newFolder, publish, succeed, valuesOf, warren } from '../e2e/backup-support.ts';
 import { type Site, startSite } from '../golden/backup-scene.ts';
 import { askApi } from '../interop/migration.ts';
 import { startHttpProxy } from '../support/http-proxy.ts';
-import { newFolder, publish, succeed, valuesOf, warren } from './backup-support.ts';
 
 let site: Site;
 const day = 86_400_000;

@@ -9,11 +9,11 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openConnection } from '../../chaos/client.ts';
 import { LocalCluster, type LocalNode, packageFolder } from '../../chaos/local-cluster.ts';
 import { Workload } from '../../chaos/workload.ts';
+import { Guest } from '../e2e/guest.ts';
+import { buildReleased, isReleaseMissing, releases } from '../e2e/released.ts';
+import { expectClean, expectConfirms } from '../e2e/support.ts';
 import { checkHistory, History } from '../history.ts';
 import { until } from '../interop/brokers.ts';
-import { Guest } from './guest.ts';
-import { buildReleased, isReleaseMissing, releases } from './released.ts';
-import { expectClean, expectConfirms } from './support.ts';
 
 /** After this many entries diverging replicas have noticed it: each compares the state of every 64th entry, some entries later. */
 const noticedEntries = 1_100;
