@@ -56,6 +56,8 @@ async function openFailingApi(upstream: string, paths: readonly string[], status
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, stop: () => void server.close() };
 }
 
+const longTest = test.runIf(isLong).concurrent;
+
 describe.skipIf(isRabbitMissing())('warren migrate', () => {
   const { rabbit, cluster, prepare } = useMigration();
   const other = useCluster({ nodes: 1 });
@@ -76,7 +78,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       context.expect([queue, await countThere(queue), await textsHere(queue)]).toEqual([queue, 0, numbers(50)]);
   });
 
-  test.runIf(isLong).concurrent(
+  longTest(
     'gives up no queue before its turn, however long those before it take',
     {
       timeout: 300_000,
@@ -93,20 +95,18 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     },
   );
 
-  test
-    .runIf(isLong)
-    .concurrent('reads nothing from its target, also if that has the address of the other broker', async (context) => {
-      const { fill, http, urlHere, countThere, textsHere } = await prepare('circle', context);
-      await fill('jobs', {}, numbers(7));
-      context
-        .expect(await startMigrate(rabbit(), http, ['--vhost', 'circle', '--once']).ended)
-        .toMatchObject({ code: 0 });
-      await fill('jobs', {}, ['late']);
-      const flags = ['--vhost', 'circle', '--once', '--from-amqp', new URL(urlHere).host, ...shortTimeout];
-      const out = context.expect.stringContaining('is a node of the cluster to fill');
-      context.expect(await startMigrate(rabbit(), http, flags).ended).toMatchObject({ code: 1, out });
-      context.expect([await countThere('jobs'), await textsHere('jobs')]).toEqual([1, numbers(7)]);
-    });
+  longTest('reads nothing from its target, also if that has the address of the other broker', async (context) => {
+    const { fill, http, urlHere, countThere, textsHere } = await prepare('circle', context);
+    await fill('jobs', {}, numbers(7));
+    context
+      .expect(await startMigrate(rabbit(), http, ['--vhost', 'circle', '--once']).ended)
+      .toMatchObject({ code: 0 });
+    await fill('jobs', {}, ['late']);
+    const flags = ['--vhost', 'circle', '--once', '--from-amqp', new URL(urlHere).host, ...shortTimeout];
+    const out = context.expect.stringContaining('is a node of the cluster to fill');
+    context.expect(await startMigrate(rabbit(), http, flags).ended).toMatchObject({ code: 1, out });
+    context.expect([await countThere('jobs'), await textsHere('jobs')]).toEqual([1, numbers(7)]);
+  });
 
   test.concurrent('waits for a slow message, also when it is told to stop, and returns none', async (context) => {
     const { channel, link, fill, migrate, urlHere } = await prepare('slow', context);
@@ -131,7 +131,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(sizes).toEqual([3 * megabyte, megabyte, 1, 1]);
   });
 
-  test.runIf(isLong).concurrent('never uses up a delivery limit, however often it is started', async (context) => {
+  longTest('never uses up a delivery limit, however often it is started', async (context) => {
     const { link, fill, migrate, urlHere } = await prepare('limits', context);
     // The link never carries the large message. The small ones around it make each try look like progress.
     await fill('cut', quorum({ 'x-delivery-limit': 3 }), [...numbers(4), Buffer.alloc(megabyte), 'y', 'z']);
@@ -157,7 +157,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     expect(await command.ended).toMatchObject({ code: 1, out: '', errors });
   });
 
-  test.runIf(isLong).concurrent('ends with 1 if the broker does not answer a count', async (context) => {
+  longTest('ends with 1 if the broker does not answer a count', async (context) => {
     const { link, fill, migrate } = await prepare('silent', context);
     await fill('orders', {}, []);
     link.addToxic(toxicOf('timeout', { timeout: 0 }));
@@ -166,17 +166,15 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(ended, ended.errors).toMatchObject({ code: 1, out });
   });
 
-  test
-    .runIf(isLong)
-    .concurrent('asks again when the management API fails at the end of a long round', async (context) => {
-      const { link, http, flags, fill } = await prepare('slow', context);
-      await fill('orders', {}, []);
-      link.addToxic(toxicOf('timeout', { timeout: 0 }));
-      const api = await openFailingApi(rabbit(), ['/api/connections'], 500, [1]);
-      context.onTestFinished(api.stop);
-      const { errors } = await startMigrate(api.url, http, [...flags, ...shortTimeout]).ended;
-      context.expect(errors).toContain('answers with status 500; it is asked again');
-    });
+  longTest('asks again when the management API fails at the end of a long round', async (context) => {
+    const { link, http, flags, fill } = await prepare('slow', context);
+    await fill('orders', {}, []);
+    link.addToxic(toxicOf('timeout', { timeout: 0 }));
+    const api = await openFailingApi(rabbit(), ['/api/connections'], 500, [1]);
+    context.onTestFinished(api.stop);
+    const { errors } = await startMigrate(api.url, http, [...flags, ...shortTimeout]).ended;
+    context.expect(errors).toContain('answers with status 500; it is asked again');
+  });
 
   test.concurrent('asks again when the management API fails for a moment', async (context) => {
     const { http, flags, fill, textsHere } = await prepare('hiccup', context);
@@ -188,7 +186,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await textsHere('jobs')).toEqual(numbers(5));
   });
 
-  test.runIf(isLong).concurrent('does not believe the empty list of a broker that is starting', async (context) => {
+  longTest('does not believe the empty list of a broker that is starting', async (context) => {
     const { channel, http, flags, fill } = await prepare('starting', context);
     await fill('jobs', { expires: 600_000 }, numbers(5));
     await channel.prefetch(1);
@@ -231,63 +229,53 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect([await textsHere('large'), await countThere('large')]).toEqual([['a'], 1]);
   });
 
-  test
-    .runIf(isLong)
-    .concurrent(
-      'names streams and different definitions, and ends with 0 only if flags accept them',
-      async (context) => {
-        const { http, fill, migrate } = await prepare('streams', context);
-        await fill('log', { arguments: { 'x-queue-type': 'stream' } }, numbers(3));
-        await until(async () => (await askApi(rabbit(), 'GET', 'queues/streams/log')).value.messages === 3);
-        await askApi(http, 'PUT', 'vhosts/streams', {});
-        for (const [at, length] of [
-          [rabbit(), 1],
-          [http, 2],
-        ] as const)
-          await askApi(at, 'PUT', 'policies/streams/short', {
-            pattern: '^short',
-            definition: { 'max-length': length },
-          });
-        const both = ['--leave-streams', '--skip-unsupported'];
-        const ends = await Promise.all([[both[0]!], [both[1]!], both].map((flags) => migrate(...flags).ended));
-        context.expect(ends.map(({ code }) => code)).toEqual([1, 1, 0]);
-        for (const { out } of ends) {
-          context.expect(out).toContain("left there: stream 'log' in 'streams': 3 records");
-          context
-            .expect(out)
-            .toContain("left there: policies, vhost 'streams', name 'short': this cluster has other definition");
-        }
-      },
-    );
+  longTest('names streams and different definitions, and ends with 0 only if flags accept them', async (context) => {
+    const { http, fill, migrate } = await prepare('streams', context);
+    await fill('log', { arguments: { 'x-queue-type': 'stream' } }, numbers(3));
+    await until(async () => (await askApi(rabbit(), 'GET', 'queues/streams/log')).value.messages === 3);
+    await askApi(http, 'PUT', 'vhosts/streams', {});
+    for (const [at, length] of [
+      [rabbit(), 1],
+      [http, 2],
+    ] as const)
+      await askApi(at, 'PUT', 'policies/streams/short', { pattern: '^short', definition: { 'max-length': length } });
+    const both = ['--leave-streams', '--skip-unsupported'];
+    const ends = await Promise.all([[both[0]!], [both[1]!], both].map((flags) => migrate(...flags).ended));
+    context.expect(ends.map(({ code }) => code)).toEqual([1, 1, 0]);
+    for (const { out } of ends) {
+      context.expect(out).toContain("left there: stream 'log' in 'streams': 3 records");
+      context
+        .expect(out)
+        .toContain("left there: policies, vhost 'streams', name 'short': this cluster has other definition");
+    }
+  });
 
-  test
-    .runIf(isLong)
-    .concurrent('keeps a failed try until the queue is empty, though later messages arrive', async (context) => {
-      const { http, link, fill, migrate, textsHere } = await prepare('half', context);
-      await fill('jobs', quorum({ 'x-delivery-limit': 3 }), [Buffer.alloc(megabyte)]);
-      const halfOpen = await openHalfOpenLink(link.listen, megabyte / 2);
-      context.onTestFinished(halfOpen.stop);
-      const tries = async () => {
-        const rows = Object.values((await askApi(http, 'GET', 'global-parameters')).value) as { value: object }[];
-        return rows.map(({ value }) => Object(value)).flatMap(({ vhost, tries }) => (vhost === 'half' ? [tries] : []));
-      };
-      const flags = ['--vhost', 'half', '--from-amqp', halfOpen.listen, '--timeout', '600'];
-      const failing = startMigrate(rabbit(), http, flags);
-      context.onTestFinished(() => void failing.kill('SIGKILL'));
-      await until(() => failing.errors().includes("'jobs'"));
-      failing.kill('SIGTERM');
-      await failing.ended;
-      halfOpen.stop();
-      await fill('jobs', quorum({ 'x-delivery-limit': 3 }), ['later']);
-      // Statistics of this age cannot show yet that the queue is empty.
-      const command = migrate('--statistics-age', '60');
-      await until(() => command.out().includes('2 messages moved'));
-      command.kill('SIGTERM');
-      await command.ended;
-      context.expect(await tries()).toEqual([1]);
-      context.expect((await migrate().ended).code).toBe(0);
-      context.expect([await tries(), (await textsHere('jobs')).length]).toEqual([[], 2]);
-    });
+  longTest('keeps a failed try until the queue is empty, though later messages arrive', async (context) => {
+    const { http, link, fill, migrate, textsHere } = await prepare('half', context);
+    await fill('jobs', quorum({ 'x-delivery-limit': 3 }), [Buffer.alloc(megabyte)]);
+    const halfOpen = await openHalfOpenLink(link.listen, megabyte / 2);
+    context.onTestFinished(halfOpen.stop);
+    const tries = async () => {
+      const rows = Object.values((await askApi(http, 'GET', 'global-parameters')).value) as { value: object }[];
+      return rows.map(({ value }) => Object(value)).flatMap(({ vhost, tries }) => (vhost === 'half' ? [tries] : []));
+    };
+    const flags = ['--vhost', 'half', '--from-amqp', halfOpen.listen, '--timeout', '600'];
+    const failing = startMigrate(rabbit(), http, flags);
+    context.onTestFinished(() => void failing.kill('SIGKILL'));
+    await until(() => failing.errors().includes("'jobs'"));
+    failing.kill('SIGTERM');
+    await failing.ended;
+    halfOpen.stop();
+    await fill('jobs', quorum({ 'x-delivery-limit': 3 }), ['later']);
+    // Statistics of this age cannot show yet that the queue is empty.
+    const command = migrate('--statistics-age', '60');
+    await until(() => command.out().includes('2 messages moved'));
+    command.kill('SIGTERM');
+    await command.ended;
+    context.expect(await tries()).toEqual([1]);
+    context.expect((await migrate().ended).code).toBe(0);
+    context.expect([await tries(), (await textsHere('jobs')).length]).toEqual([[], 2]);
+  });
 
   test.concurrent('respects the delivery limit of an operator policy', async (context) => {
     const { fill, migrate } = await prepare('operator', context);
@@ -298,32 +286,28 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await migrate().ended).toMatchObject({ code: 1, out });
   });
 
-  test
-    .runIf(isLong)
-    .concurrent('takes nothing from a queue that has a consumer, so that it keeps its order', async (context) => {
-      const { channel, fill, migrate, countThere, textsHere } = await prepare('order', context);
-      // Without a delivery limit RabbitMQ 3 returns a message to the end of a quorum queue.
-      const kinds = Object.entries({ classic: {}, quorum: quorum({ 'x-delivery-limit': 20 }) });
-      await channel.prefetch(1);
-      for (const [queue, options] of kinds) {
-        await fill(queue, options, numbers(10));
-        await channel.consume(queue, () => {}, { consumerTag: queue });
-      }
-      const out = context.expect.stringContaining(
-        "left there: 'classic' in 'order': 9 messages: it has consumers there",
-      );
-      context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
-      for (const [queue] of kinds) {
-        context.expect([queue, await countThere(queue)]).toEqual([queue, 9]);
-        await channel.cancel(queue);
-      }
-      // A cancelled consumer still holds its messages, and may return them.
-      context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1 });
-      for (const [queue] of kinds) context.expect([queue, await countThere(queue)]).toEqual([queue, 9]);
-      channel.nackAll();
-      context.expect(await migrate().ended).toMatchObject({ code: 0 });
-      for (const [queue] of kinds) context.expect([queue, await textsHere(queue)]).toEqual([queue, numbers(10)]);
-    });
+  longTest('takes nothing from a queue that has a consumer, so that it keeps its order', async (context) => {
+    const { channel, fill, migrate, countThere, textsHere } = await prepare('order', context);
+    // Without a delivery limit RabbitMQ 3 returns a message to the end of a quorum queue.
+    const kinds = Object.entries({ classic: {}, quorum: quorum({ 'x-delivery-limit': 20 }) });
+    await channel.prefetch(1);
+    for (const [queue, options] of kinds) {
+      await fill(queue, options, numbers(10));
+      await channel.consume(queue, () => {}, { consumerTag: queue });
+    }
+    const out = context.expect.stringContaining("left there: 'classic' in 'order': 9 messages: it has consumers there");
+    context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1, out });
+    for (const [queue] of kinds) {
+      context.expect([queue, await countThere(queue)]).toEqual([queue, 9]);
+      await channel.cancel(queue);
+    }
+    // A cancelled consumer still holds its messages, and may return them.
+    context.expect(await migrate(...shortTimeout).ended).toMatchObject({ code: 1 });
+    for (const [queue] of kinds) context.expect([queue, await countThere(queue)]).toEqual([queue, 9]);
+    channel.nackAll();
+    context.expect(await migrate().ended).toMatchObject({ code: 0 });
+    for (const [queue] of kinds) context.expect([queue, await textsHere(queue)]).toEqual([queue, numbers(10)]);
+  });
 
   test.concurrent.for([
     ['classic', {}],
@@ -341,7 +325,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await command.ended).toMatchObject({ code: 1, out });
   });
 
-  test.runIf(isLong).concurrent('neither reads nor copies the auto-delete queue of a subscriber', async (context) => {
+  longTest('neither reads nor copies the auto-delete queue of a subscriber', async (context) => {
     const { channel, link, http, fill, migrate, countThere } = await prepare('subscriber', context);
     await fill('own', { autoDelete: true }, numbers(10));
     await channel.bindQueue('own', 'amq.fanout', '');
@@ -355,26 +339,24 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect((await askApi(http, 'GET', 'queues/subscriber/own')).status).toBe(404);
   });
 
-  test
-    .runIf(isLong)
-    .concurrent('empties a queue with a time to live again and again while long backlogs move', async (context) => {
-      const { link, fill, migrate, countThere } = await prepare('backlog', context);
-      const backlogs = numbers(4);
-      for (const queue of backlogs) await fill(queue, {}, new Array(400).fill(Buffer.alloc(5_000)));
-      const limited = { messageTtl: 600_000 };
-      await fill('work', limited, []);
-      // A backlog takes 100 seconds.
-      link.addToxic(toxicOf('bandwidth', { rate: 20 }));
-      migrate();
-      await until(async () => (await countThere('0')) < 400, 60_000);
-      for (const body of ['a', 'b']) {
-        await fill('work', limited, [body]);
-        await until(async () => (await countThere('work')) === 0, 25_000);
-      }
-      for (const queue of backlogs) context.expect(await countThere(queue)).toBeGreaterThan(0);
-    });
+  longTest('empties a queue with a time to live again and again while long backlogs move', async (context) => {
+    const { link, fill, migrate, countThere } = await prepare('backlog', context);
+    const backlogs = numbers(4);
+    for (const queue of backlogs) await fill(queue, {}, new Array(400).fill(Buffer.alloc(5_000)));
+    const limited = { messageTtl: 600_000 };
+    await fill('work', limited, []);
+    // A backlog takes 100 seconds.
+    link.addToxic(toxicOf('bandwidth', { rate: 20 }));
+    migrate();
+    await until(async () => (await countThere('0')) < 400, 60_000);
+    for (const body of ['a', 'b']) {
+      await fill('work', limited, [body]);
+      await until(async () => (await countThere('work')) === 0, 25_000);
+    }
+    for (const queue of backlogs) context.expect(await countThere(queue)).toBeGreaterThan(0);
+  });
 
-  test.runIf(isLong).concurrent('gives every queue its turn while others never run empty', async (context) => {
+  longTest('gives every queue its turn while others never run empty', async (context) => {
     const { channel, link, http, fill, migrate } = await prepare('turns', context);
     const queues = numbers(6);
     for (const queue of queues) await fill(queue, { messageTtl: 600_000 }, ['a']);
@@ -413,49 +395,45 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await command.ended).toMatchObject({ code: 0, out });
   });
 
-  test
-    .runIf(isLong)
-    .concurrent('keeps a filled queue from expiring, and ends with 1 if one is deleted here', async (context) => {
-      const { channel, http, fill, migrate, countThere, textsHere } = await prepare('expires', context);
-      await askApi(rabbit(), 'PUT', 'policies/expires/brief', { pattern: '^brief', definition: { expires: 6_000 } });
-      for (const queue of ['held', 'deleted', 'brief']) await fill(queue, {}, ['a']);
-      // The command runs until this message is acknowledged.
-      await channel.get('held');
-      const command = migrate('--timeout', '120');
-      // Each count keeps the queue from expiring there.
-      await until(async () => (await countThere('brief')) === 0 && command.out().includes('2 messages moved'));
-      await askApi(http, 'DELETE', 'queues/expires/deleted');
-      context.expect((await askApi(http, 'PUT', 'queues/expires/brief-unused', { durable: true })).status).toBe(201);
-      await until(async () => (await askApi(http, 'GET', 'queues/expires/brief-unused')).status === 404);
-      context.expect(await textsHere('brief')).toEqual(['a']);
-      channel.ackAll();
-      const { code, errors } = await command.ended;
-      context.expect(code).toBe(1);
-      context.expect(errors).toContain("'brief' in 'expires' expires here");
-      context.expect(errors).toContain("not done: deleted here after messages were moved: 'deleted' in 'expires'\n");
-    });
+  longTest('keeps a filled queue from expiring, and ends with 1 if one is deleted here', async (context) => {
+    const { channel, http, fill, migrate, countThere, textsHere } = await prepare('expires', context);
+    await askApi(rabbit(), 'PUT', 'policies/expires/brief', { pattern: '^brief', definition: { expires: 6_000 } });
+    for (const queue of ['held', 'deleted', 'brief']) await fill(queue, {}, ['a']);
+    // The command runs until this message is acknowledged.
+    await channel.get('held');
+    const command = migrate('--timeout', '120');
+    // Each count keeps the queue from expiring there.
+    await until(async () => (await countThere('brief')) === 0 && command.out().includes('2 messages moved'));
+    await askApi(http, 'DELETE', 'queues/expires/deleted');
+    context.expect((await askApi(http, 'PUT', 'queues/expires/brief-unused', { durable: true })).status).toBe(201);
+    await until(async () => (await askApi(http, 'GET', 'queues/expires/brief-unused')).status === 404);
+    context.expect(await textsHere('brief')).toEqual(['a']);
+    channel.ackAll();
+    const { code, errors } = await command.ended;
+    context.expect(code).toBe(1);
+    context.expect(errors).toContain("'brief' in 'expires' expires here");
+    context.expect(errors).toContain("not done: deleted here after messages were moved: 'deleted' in 'expires'\n");
+  });
 
-  test
-    .runIf(isLong)
-    .concurrent('keeps empty queues from expiring on both brokers, also beside a busy one', async (context) => {
-      const { channel, http, fill } = await prepare('alive', context);
-      await fill('busy', {}, ['a']);
-      const publish = setInterval(() => channel.sendToQueue('busy', Buffer.from('b')), 20);
-      context.onTestFinished(() => clearInterval(publish));
-      const command = startMigrate(rabbit(), http, ['--vhost', 'alive', '--timeout', '12']);
-      context.onTestFinished(() => void command.kill('SIGKILL'));
-      await until(() => /[1-9]\d* messages? moved/.test(command.out()), 60_000);
-      const expires = { 'x-expires': 24_000 };
-      await fill('classic', { arguments: expires }, []);
-      await fill('quorum', quorum(expires), []);
-      await fill('single', quorum({ ...expires, 'x-single-active-consumer': true }), []);
-      await until(async () => (await askApi(http, 'GET', 'queues/alive/single')).status === 200, 60_000);
-      await sleep(32_000);
-      for (const at of [rabbit(), http]) {
-        const rows = Object.values((await askApi(at, 'GET', 'queues/alive')).value) as { name: string }[];
-        context.expect(rows.map(({ name }) => name).sort(), at).toEqual(['busy', 'classic', 'quorum', 'single']);
-      }
-    });
+  longTest('keeps empty queues from expiring on both brokers, also beside a busy one', async (context) => {
+    const { channel, http, fill } = await prepare('alive', context);
+    await fill('busy', {}, ['a']);
+    const publish = setInterval(() => channel.sendToQueue('busy', Buffer.from('b')), 20);
+    context.onTestFinished(() => clearInterval(publish));
+    const command = startMigrate(rabbit(), http, ['--vhost', 'alive', '--timeout', '12']);
+    context.onTestFinished(() => void command.kill('SIGKILL'));
+    await until(() => /[1-9]\d* messages? moved/.test(command.out()), 60_000);
+    const expires = { 'x-expires': 24_000 };
+    await fill('classic', { arguments: expires }, []);
+    await fill('quorum', quorum(expires), []);
+    await fill('single', quorum({ ...expires, 'x-single-active-consumer': true }), []);
+    await until(async () => (await askApi(http, 'GET', 'queues/alive/single')).status === 200, 60_000);
+    await sleep(32_000);
+    for (const at of [rabbit(), http]) {
+      const rows = Object.values((await askApi(at, 'GET', 'queues/alive')).value) as { name: string }[];
+      context.expect(rows.map(({ name }) => name).sort(), at).toEqual(['busy', 'classic', 'quorum', 'single']);
+    }
+  });
 
   test.concurrent('ends with 1 if a queue that expires is gone there with its messages', async (context) => {
     const { channel, fill, migrate } = await prepare('vanished', context);
@@ -469,7 +447,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await command.ended).toMatchObject({ code: 1, errors });
   });
 
-  test.runIf(isLong).concurrent('lets a moved delay queue last until its newest messages are due', async (context) => {
+  longTest('lets a moved delay queue last until its newest messages are due', async (context) => {
     const { channel, http, fill, migrate, urlHere } = await prepare('due', context);
     const delay = { messageTtl: 20_000, expires: 22_000, deadLetterExchange: '', deadLetterRoutingKey: 'work' };
     await fill('work', {}, []);
@@ -488,7 +466,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect((await drain(urlHere, 'work')).map(String)).toEqual(['a', 'b']);
   });
 
-  test.runIf(isLong).concurrent('watches the queues that an earlier run has filled', async (context) => {
+  longTest('watches the queues that an earlier run has filled', async (context) => {
     const { channel, http, fill, migrate } = await prepare('restart', context);
     await fill('brief', { expires: 600_000 }, ['a']);
     await fill('plain', {}, ['a']);
@@ -545,7 +523,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     });
   });
 
-  test.runIf(isLong).concurrent('reports volatile queues and exchanges as taken only once', async (context) => {
+  longTest('reports volatile queues and exchanges as taken only once', async (context) => {
     const { channel, fill, migrate } = await prepare('again', context);
     await fill('jobs', { durable: false }, []);
     await channel.assertExchange('events', 'topic', { durable: false });
