@@ -11,16 +11,14 @@ import rhea from 'rhea';
 import { expect, onTestFinished, test } from 'vitest';
 import { openConnection } from '../../chaos/client.ts';
 import type { LocalClusterOptions } from '../../chaos/local-cluster.ts';
+import { argumentsInForce, newFolder, numbers, publish, succeed, valuesOf, warren } from '../e2e/backup-support.ts';
 import { type Site, startSite } from '../golden/backup-scene.ts';
 import { askApi, drain, startMigrate } from '../interop/migration.ts';
 import { runLine } from '../support/command-line.ts';
 import { startHttpProxy } from '../support/http-proxy.ts';
-import { isLong } from '../support/rounds.ts';
 import { type AccessKeyPair, signRequest } from '../support/sign-request.ts';
-import { argumentsInForce, newFolder, numbers, publish, succeed, valuesOf, warren } from './backup-support.ts';
 
 /** For a further variant of a case that CI runs. */
-const longTest = test.runIf(isLong);
 
 type Node = Site['cluster']['nodes'][number];
 
@@ -50,7 +48,7 @@ async function startUnreplicated(settings = {}) {
   return site;
 }
 
-longTest('a backup has the queues, topics and offsets of a node that was not the first of its cluster', async () => {
+test('a backup has the queues, topics and offsets of a node that was not the first of its cluster', async () => {
   const [old, fresh] = await Promise.all([start({}), start({ nodes: 1 })]);
   const [first, survivor, third] = old.nodes as [Node, Node, Node];
   const [admin, producer] = [
@@ -77,7 +75,7 @@ longTest('a backup has the queues, topics and offsets of a node that was not the
   expect(await valuesOf(fresh, 'events', 'new', 5)).toEqual(numbers(0, 5));
 });
 
-longTest('a rescued node keeps records that have grown too old meanwhile', async () => {
+test('a rescued node keeps records that have grown too old meanwhile', async () => {
   const old = await start({
     nodes: 1,
     settings: { 'streams.close.milliseconds': '1000', 'streams.close.bytes.min': '1KiB' },
@@ -96,7 +94,7 @@ longTest('a rescued node keeps records that have grown too old meanwhile', async
   expect(await valuesOf(fresh, 'brief', 'new', 300)).toEqual(bodies);
 });
 
-longTest('a rescued node keeps queues and MQTT sessions that expire, and a backup has their last expiry', async () => {
+test('a rescued node keeps queues and MQTT sessions that expire, and a backup has their last expiry', async () => {
   const old = await start({ nodes: 1, settings: { 'mqtt.session.expiry.seconds': '600' } });
   const fresh = await start({ nodes: 1 });
   const properties = { sessionExpiryInterval: 5 };
@@ -123,7 +121,7 @@ longTest('a rescued node keeps queues and MQTT sessions that expire, and a backu
   }
 });
 
-longTest('of several nodes that are left, each queue and stream comes once, from the latest copy', async () => {
+test('of several nodes that are left, each queue and stream comes once, from the latest copy', async () => {
   const [old, fresh] = await Promise.all([start({}), start({ nodes: 1 })]);
   const [stale, latest, lost] = old.nodes as [Node, Node, Node];
   const fill = async (bodies: string[]) => {
@@ -254,7 +252,7 @@ test('a rescued node rejects the clients of every protocol, so its messages stay
   expect(`${await drain(fresh.amqp, 'orders')}`).toBe('kept');
 });
 
-longTest('a backup names what it takes from an older copy because the latest one is damaged', async () => {
+test('a backup names what it takes from an older copy because the latest one is damaged', async () => {
   const old = await start({});
   const [latest, stale, lost] = old.nodes as [Node, Node, Node];
   await publish(latest.url, 'events', ['early'], 'stream');
@@ -275,7 +273,7 @@ longTest('a backup names what it takes from an older copy because the latest one
   });
 });
 
-longTest("a backup names the shovels whose places in another broker's stream are lost", async () => {
+test("a backup names the shovels whose places in another broker's stream are lost", async () => {
   const settings = { 'bridges.allow': 'loopback' };
   const [old, fresh] = await Promise.all([startUnreplicated(settings), start({ nodes: 1, settings })]);
   const far = { 'src-uri': fresh.amqp, 'src-queue': 'log', 'src-consumer-args': { 'x-stream-offset': 'next' } };
@@ -321,7 +319,7 @@ test.each([
   expect(`${await drain(fresh.amqp, 'orders')}`).toBe('once');
 });
 
-longTest('a backup keeps the dead letters for lost streams, and names open transactions', async () => {
+test('a backup keeps the dead letters for lost streams, and names open transactions', async () => {
   const [old, fresh] = await Promise.all([startUnreplicated(), start({ nodes: 1 })]);
   const names = numbers(0, 6);
   const keeping = {
@@ -368,7 +366,7 @@ longTest('a backup keeps the dead letters for lost streams, and names open trans
     expect(await valuesOf(fresh, `log${n}`, `new${n}`, kept.length)).toEqual(kept.map(() => 'letter'));
 });
 
-longTest('exchanges that are not durable come along, and with them their delayed messages', async () => {
+test('exchanges that are not durable come along, and with them their delayed messages', async () => {
   const [old, restored, fresh] = await Promise.all([start({ nodes: 1 }), start({ nodes: 1 }), start({ nodes: 1 })]);
   await publish(old.amqp, 'due', []);
   const later = { type: 'x-delayed-message', durable: false, arguments: { 'x-delayed-type': 'fanout' } };
@@ -396,7 +394,7 @@ longTest('exchanges that are not durable come along, and with them their delayed
   expect((await askApi(fresh.http, 'GET', 'exchanges/%2F/hub')).value).toMatchObject({ durable: false });
 });
 
-longTest('a backup names the dead letters that a node has routed by outdated bindings', async () => {
+test('a backup names the dead letters that a node has routed by outdated bindings', async () => {
   const [old, fresh] = await Promise.all([startUnreplicated(), start({ nodes: 1 })]);
   const [stale, latest, lost] = old.nodes as [Node, Node, Node];
   const bind = async (queue: string) => {
@@ -420,7 +418,7 @@ longTest('a backup names the dead letters that a node has routed by outdated bin
   expect(`${await drain(fresh.amqp, 'found')}`).toBe('letter');
 });
 
-longTest('a backup is not whole if it takes an older copy because the latest one is not given', async () => {
+test('a backup is not whole if it takes an older copy because the latest one is not given', async () => {
   const old = await start({});
   const [stale, latest, lost] = old.nodes as [Node, Node, Node];
   await publish(stale.url, 'events', ['early'], 'stream');
@@ -454,7 +452,7 @@ test('a redrive stands still on a rescued node', async () => {
   expect([left.length, [...moved, ...left].map(String)]).toEqual([before, numbers(0, 200)]);
 });
 
-longTest('a backup names what an earlier backup has beyond the survivor', async () => {
+test('a backup names what an earlier backup has beyond the survivor', async () => {
   const old = await start({});
   const [stale, latest, lost] = old.nodes as [Node, Node, Node];
   await publish(stale.url, 'events', ['early'], 'stream');
@@ -486,7 +484,7 @@ test('a backup does not name what was deleted before a queue that the survivor k
   expect((await warren(old, `backup ${folder}`)).code).toBe(0);
 });
 
-longTest('a backup names the queues that are younger than the only copy of their shard', async () => {
+test('a backup names the queues that are younger than the only copy of their shard', async () => {
   const old = await start({ nodes: 5 });
   const [stale, latest] = old.nodes as [Node, Node];
   await stale.kill();

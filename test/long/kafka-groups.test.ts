@@ -10,10 +10,9 @@ import { listGroups, offsetFetch } from '../../node/doors/kafka/schemas/groups.t
 import { createTopics } from '../../node/doors/kafka/schemas/topics.ts';
 import { describeGroup } from '../generated/kafka/members.ts';
 import { speak } from '../generated/kafka/scene.ts';
-import { isLong, rounds } from '../support/rounds.ts';
-import { classPathOf, kafkaMembers } from './kafka-clients.ts';
-import { feedDuring } from './kafka-feed.ts';
-import { type Command, linesAfter, type Program, source, useHarness } from './programs.ts';
+import { classPathOf, kafkaMembers } from '../interop/kafka-clients.ts';
+import { feedDuring } from '../interop/kafka-feed.ts';
+import { type Command, linesAfter, type Program, source, useHarness } from '../interop/programs.ts';
 
 const free = await freePorts(12);
 const ports = free.slice(0, 3);
@@ -167,7 +166,7 @@ test.skipIf(isAbsent)(
     const { groupEpoch } = await group.settle();
     // @platformatic/kafka may wait for the return of a dead coordinator: see "Answers that differ" in the manual.
     const ofOthers = partitions.filter((one) => !group.holdings.includes(`platformatickafka ${one}`));
-    for (let round = 0; round < rounds(1, 3); round++) {
+    for (let round = 0; round < 3; round++) {
       const victim = ports.indexOf(await group.coordinator());
       const survivor = (victim + 1) % 3;
       const revoked = await group.during(async (next) => {
@@ -217,7 +216,7 @@ async function expectToolShows(group: Group): Promise<void> {
   expect(Array.from(rows, ([, number, id]) => `${id} orders-${number}`).sort(), printed).toEqual(group.holdings);
 }
 
-test.skipIf(isAbsent || !isLong)('a group changes its protocol member by member, and back', async () => {
+test.skipIf(isAbsent)('a group changes its protocol member by member, and back', async () => {
   const clients = kafkaMembers
     .filter(({ name }) => name === 'Java 4.4' || name === 'librdkafka')
     .map(({ name, prepare }) => ({ id: name.replace(/\W/g, ''), command: prepare() }));

@@ -2,11 +2,11 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { callApi, openChannel, openRedis, openSqs, readBackup, startCluster } from '../e2e/backup-clients.ts';
+import { newFolder, numbers, succeed, warren } from '../e2e/backup-support.ts';
 import type { Site } from '../golden/backup-scene.ts';
 import { askApi, drain } from '../interop/migration.ts';
 import { startHttpProxy } from '../support/http-proxy.ts';
-import { callApi, openChannel, openRedis, openSqs, readBackup, startCluster } from './backup-clients.ts';
-import { newFolder, numbers, succeed, warren } from './backup-support.ts';
 
 const day = 86_400_000;
 const scopes = ['--vhost shop', '--topic events', '--queue orders', '--queue orders --vhost shop'];

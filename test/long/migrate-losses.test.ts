@@ -9,13 +9,12 @@ import { connect, type Options } from 'amqplib';
 import { describe, test } from 'vitest';
 import { directions } from '../../chaos/toxiproxy/toxics.ts';
 import { useCluster } from '../e2e/support.ts';
+import { until } from '../interop/brokers.ts';
+import { numbers, quorum, shortTimeout, useMigration } from '../interop/migrate-hosts.ts';
+import { askApi, drain, openLink, startMigrate, toxicOf } from '../interop/migration.ts';
+import { isRabbitMissing } from '../interop/rabbitmq.ts';
 import { createMemoryRandom } from '../support/memory-random.ts';
-import { isLong, rounds } from '../support/rounds.ts';
 import { testSeed } from '../support/seed.ts';
-import { until } from './brokers.ts';
-import { numbers, quorum, shortTimeout, useMigration } from './migrate-hosts.ts';
-import { askApi, drain, openLink, startMigrate, toxicOf } from './migration.ts';
-import { isRabbitMissing } from './rabbitmq.ts';
 
 const signals = ['SIGKILL', 'SIGKILL', 'SIGTERM', 'SIGINT'] as const;
 const megabyte = 1024 * 1024;
@@ -56,8 +55,6 @@ async function openFailingApi(upstream: string, paths: readonly string[], status
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, stop: () => void server.close() };
 }
 
-const longTest = test.runIf(isLong).concurrent;
-
 describe.skipIf(isRabbitMissing())('warren migrate', () => {
   const { rabbit, cluster, prepare } = useMigration();
   const other = useCluster({ nodes: 1 });
@@ -78,24 +75,20 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
       context.expect([queue, await countThere(queue), await textsHere(queue)]).toEqual([queue, 0, numbers(50)]);
   });
 
-  longTest(
-    'gives up no queue before its turn, however long those before it take',
-    {
-      timeout: 300_000,
-    },
-    async (context) => {
-      const { fill, migrate, textsHere } = await prepare('late', context);
-      // Each of these is asked for a message for ten seconds, so they fill three rounds.
-      const slow = quorum({ 'x-single-active-consumer': true, 'x-expires': 3_600_000 });
-      for (const queue of numbers(37)) await fill(queue, slow, []);
-      await fill('work', {}, ['a']);
-      const errors = context.expect.not.stringContaining('Warning');
-      context.expect(await migrate('--timeout', '60').ended).toMatchObject({ code: 0, errors });
-      context.expect(await textsHere('work')).toEqual(['a']);
-    },
-  );
+  test.concurrent('gives up no queue before its turn, however long those before it take', {
+    timeout: 300_000,
+  }, async (context) => {
+    const { fill, migrate, textsHere } = await prepare('late', context);
+    // Each of these is asked for a message for ten seconds, so they fill three rounds.
+    const slow = quorum({ 'x-single-active-consumer': true, 'x-expires': 3_600_000 });
+    for (const queue of numbers(37)) await fill(queue, slow, []);
+    await fill('work', {}, ['a']);
+    const errors = context.expect.not.stringContaining('Warning');
+    context.expect(await migrate('--timeout', '60').ended).toMatchObject({ code: 0, errors });
+    context.expect(await textsHere('work')).toEqual(['a']);
+  });
 
-  longTest('reads nothing from its target, also if that has the address of the other broker', async (context) => {
+  test.concurrent('reads nothing from its target, also if that has the address of the other broker', async (context) => {
     const { fill, http, urlHere, countThere, textsHere } = await prepare('circle', context);
     await fill('jobs', {}, numbers(7));
     context
@@ -131,7 +124,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(sizes).toEqual([3 * megabyte, megabyte, 1, 1]);
   });
 
-  longTest('never uses up a delivery limit, however often it is started', async (context) => {
+  test.concurrent('never uses up a delivery limit, however often it is started', async (context) => {
     const { link, fill, migrate, urlHere } = await prepare('limits', context);
     // The link never carries the large message. The small ones around it make each try look like progress.
     await fill('cut', quorum({ 'x-delivery-limit': 3 }), [...numbers(4), Buffer.alloc(megabyte), 'y', 'z']);
@@ -157,7 +150,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     expect(await command.ended).toMatchObject({ code: 1, out: '', errors });
   });
 
-  longTest('ends with 1 if the broker does not answer a count', async (context) => {
+  test.concurrent('ends with 1 if the broker does not answer a count', async (context) => {
     const { link, fill, migrate } = await prepare('silent', context);
     await fill('orders', {}, []);
     link.addToxic(toxicOf('timeout', { timeout: 0 }));
@@ -166,7 +159,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(ended, ended.errors).toMatchObject({ code: 1, out });
   });
 
-  longTest('asks again when the management API fails at the end of a long round', async (context) => {
+  test.concurrent('asks again when the management API fails at the end of a long round', async (context) => {
     const { link, http, flags, fill } = await prepare('slow', context);
     await fill('orders', {}, []);
     link.addToxic(toxicOf('timeout', { timeout: 0 }));
@@ -186,7 +179,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await textsHere('jobs')).toEqual(numbers(5));
   });
 
-  longTest('does not believe the empty list of a broker that is starting', async (context) => {
+  test.concurrent('does not believe the empty list of a broker that is starting', async (context) => {
     const { channel, http, flags, fill } = await prepare('starting', context);
     await fill('jobs', { expires: 600_000 }, numbers(5));
     await channel.prefetch(1);
@@ -229,7 +222,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect([await textsHere('large'), await countThere('large')]).toEqual([['a'], 1]);
   });
 
-  longTest('names streams and different definitions, and ends with 0 only if flags accept them', async (context) => {
+  test.concurrent('names streams and different definitions, and ends with 0 only if flags accept them', async (context) => {
     const { http, fill, migrate } = await prepare('streams', context);
     await fill('log', { arguments: { 'x-queue-type': 'stream' } }, numbers(3));
     await until(async () => (await askApi(rabbit(), 'GET', 'queues/streams/log')).value.messages === 3);
@@ -250,7 +243,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     }
   });
 
-  longTest('keeps a failed try until the queue is empty, though later messages arrive', async (context) => {
+  test.concurrent('keeps a failed try until the queue is empty, though later messages arrive', async (context) => {
     const { http, link, fill, migrate, textsHere } = await prepare('half', context);
     await fill('jobs', quorum({ 'x-delivery-limit': 3 }), [Buffer.alloc(megabyte)]);
     const halfOpen = await openHalfOpenLink(link.listen, megabyte / 2);
@@ -286,7 +279,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await migrate().ended).toMatchObject({ code: 1, out });
   });
 
-  longTest('takes nothing from a queue that has a consumer, so that it keeps its order', async (context) => {
+  test.concurrent('takes nothing from a queue that has a consumer, so that it keeps its order', async (context) => {
     const { channel, fill, migrate, countThere, textsHere } = await prepare('order', context);
     // Without a delivery limit RabbitMQ 3 returns a message to the end of a quorum queue.
     const kinds = Object.entries({ classic: {}, quorum: quorum({ 'x-delivery-limit': 20 }) });
@@ -325,7 +318,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await command.ended).toMatchObject({ code: 1, out });
   });
 
-  longTest('neither reads nor copies the auto-delete queue of a subscriber', async (context) => {
+  test.concurrent('neither reads nor copies the auto-delete queue of a subscriber', async (context) => {
     const { channel, link, http, fill, migrate, countThere } = await prepare('subscriber', context);
     await fill('own', { autoDelete: true }, numbers(10));
     await channel.bindQueue('own', 'amq.fanout', '');
@@ -339,7 +332,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect((await askApi(http, 'GET', 'queues/subscriber/own')).status).toBe(404);
   });
 
-  longTest('empties a queue with a time to live again and again while long backlogs move', async (context) => {
+  test.concurrent('empties a queue with a time to live again and again while long backlogs move', async (context) => {
     const { link, fill, migrate, countThere } = await prepare('backlog', context);
     const backlogs = numbers(4);
     for (const queue of backlogs) await fill(queue, {}, new Array(400).fill(Buffer.alloc(5_000)));
@@ -356,7 +349,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     for (const queue of backlogs) context.expect(await countThere(queue)).toBeGreaterThan(0);
   });
 
-  longTest('gives every queue its turn while others never run empty', async (context) => {
+  test.concurrent('gives every queue its turn while others never run empty', async (context) => {
     const { channel, link, http, fill, migrate } = await prepare('turns', context);
     const queues = numbers(6);
     for (const queue of queues) await fill(queue, { messageTtl: 600_000 }, ['a']);
@@ -395,7 +388,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await command.ended).toMatchObject({ code: 0, out });
   });
 
-  longTest('keeps a filled queue from expiring, and ends with 1 if one is deleted here', async (context) => {
+  test.concurrent('keeps a filled queue from expiring, and ends with 1 if one is deleted here', async (context) => {
     const { channel, http, fill, migrate, countThere, textsHere } = await prepare('expires', context);
     await askApi(rabbit(), 'PUT', 'policies/expires/brief', { pattern: '^brief', definition: { expires: 6_000 } });
     for (const queue of ['held', 'deleted', 'brief']) await fill(queue, {}, ['a']);
@@ -415,7 +408,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(errors).toContain("not done: deleted here after messages were moved: 'deleted' in 'expires'\n");
   });
 
-  longTest('keeps empty queues from expiring on both brokers, also beside a busy one', async (context) => {
+  test.concurrent('keeps empty queues from expiring on both brokers, also beside a busy one', async (context) => {
     const { channel, http, fill } = await prepare('alive', context);
     await fill('busy', {}, ['a']);
     const publish = setInterval(() => channel.sendToQueue('busy', Buffer.from('b')), 20);
@@ -447,7 +440,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect(await command.ended).toMatchObject({ code: 1, errors });
   });
 
-  longTest('lets a moved delay queue last until its newest messages are due', async (context) => {
+  test.concurrent('lets a moved delay queue last until its newest messages are due', async (context) => {
     const { channel, http, fill, migrate, urlHere } = await prepare('due', context);
     const delay = { messageTtl: 20_000, expires: 22_000, deadLetterExchange: '', deadLetterRoutingKey: 'work' };
     await fill('work', {}, []);
@@ -466,7 +459,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     context.expect((await drain(urlHere, 'work')).map(String)).toEqual(['a', 'b']);
   });
 
-  longTest('watches the queues that an earlier run has filled', async (context) => {
+  test.concurrent('watches the queues that an earlier run has filled', async (context) => {
     const { channel, http, fill, migrate } = await prepare('restart', context);
     await fill('brief', { expires: 600_000 }, ['a']);
     await fill('plain', {}, ['a']);
@@ -523,7 +516,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     });
   });
 
-  longTest('reports volatile queues and exchanges as taken only once', async (context) => {
+  test.concurrent('reports volatile queues and exchanges as taken only once', async (context) => {
     const { channel, fill, migrate } = await prepare('again', context);
     await fill('jobs', { durable: false }, []);
     await channel.assertExchange('events', 'topic', { durable: false });
@@ -622,7 +615,7 @@ describe.skipIf(isRabbitMissing())('warren migrate', () => {
     link.addToxic(toxicOf('bandwidth', { rate: 1_000 }));
     for (const one of [link, here]) one.addToxic(toxicOf('latency', { latency: 2, jitter: 0 }));
 
-    for (let run = 0; run < Number(process.env.MIGRATE_STOPS ?? rounds(3, 6)); run++) {
+    for (let run = 0; run < Number(process.env.MIGRATE_STOPS ?? 6); run++) {
       await publish(150);
       const command = migrate(...shortTimeout);
       const awaitProgress = async () => {

@@ -11,9 +11,26 @@ import { openConnection } from '../../chaos/client.ts';
 import { freePorts } from '../../chaos/free-ports.ts';
 import type { LocalCluster, LocalNode } from '../../chaos/local-cluster.ts';
 import { killWholeNode } from '../e2e/whole-nodes.ts';
-import { buildGo, type Command, type Program, python, source, startProgram, untouchedNodes } from './programs.ts';
-import { hasNoCli, hasNoGo, hasNoJedis, hasNoNode, hasNoPython, java, node, printed } from './redis-clients.ts';
-import { startSixProcesses } from './six-processes.ts';
+import {
+  buildGo,
+  type Command,
+  type Program,
+  python,
+  source,
+  startProgram,
+  untouchedNodes,
+} from '../interop/programs.ts';
+import {
+  hasNoCli,
+  hasNoGo,
+  hasNoJedis,
+  hasNoNode,
+  hasNoPython,
+  java,
+  node,
+  printed,
+} from '../interop/redis-clients.ts';
+import { startSixProcesses } from '../interop/six-processes.ts';
 
 /** `confirmed`: the program publishes its first number only after its subscriptions are confirmed. */
 function client(name: string, isAbsent: boolean, prepare: () => Command, ways: string, start?: 'confirmed') {

@@ -8,7 +8,6 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { leaveConnection, openConnection } from '../../chaos/client.ts';
 import { openTarget } from '../../chaos/targets/index.ts';
 import { abilities, type Target } from '../../chaos/types.ts';
-import { isLong } from '../support/rounds.ts';
 import { leastOf } from '../support/timed.ts';
 
 /** Longest time until the nodes are ready, for busy machines. */
@@ -194,7 +193,7 @@ describe('a local target', { timeout: 180_000 }, () => {
     await target.waitReady(readyMilliseconds);
   });
 
-  it.runIf(isLong)('adds a node whose links can be cut like any, and removes it', async () => {
+  it('adds a node whose links can be cut like any, and removes it', async () => {
     const joined = await target.join();
     expect(joined).toBe(4);
     await target.waitReady(readyMilliseconds);
