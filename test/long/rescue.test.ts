@@ -273,7 +273,7 @@ test('a backup names what it takes from an older copy because the latest one is 
   });
 });
 
-test("a backup names the shovels whose places in another broker's stream are lost", async () => {
+test("a backup names the shovels whose offsets in another broker's stream are lost", async () => {
   const settings = { 'bridges.allow': 'loopback' };
   const [old, fresh] = await Promise.all([startUnreplicated(settings), start({ nodes: 1, settings })]);
   const far = { 'src-uri': fresh.amqp, 'src-queue': 'log', 'src-consumer-args': { 'x-stream-offset': 'next' } };
@@ -281,7 +281,7 @@ test("a backup names the shovels whose places in another broker's stream are los
   for (const n of numbers(0, 12)) await askApi(old.http, 'PUT', `parameters/shovel/%2F/s${n}`, { value });
   await Promise.all(old.nodes.map((node) => node.kill()));
   await old.rescue(old.nodes[0]!);
-  const lost = expect.stringContaining("no node has the place of shovel 's");
+  const lost = expect.stringContaining("no node has the offset of shovel 's");
   expect(await warren(old, `backup ${newFolder()}`)).toMatchObject({ code: 1, errors: lost });
 });
 
