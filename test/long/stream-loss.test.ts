@@ -1,4 +1,4 @@
-// A node is lost for good and replaced while readers at every node replay a stream.
+// A node is permanently lost and replaced while readers at every node replay a stream.
 
 import { expect, test } from 'vitest';
 import { useCluster } from '../e2e/support.ts';

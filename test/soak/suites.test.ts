@@ -48,7 +48,7 @@ describe('the suites', () => {
     expect(seededFiles).toEqual(expect.arrayContaining(filesWith(/^ +(await )?fc\.assert\(/m)));
   });
 
-  it('run every test file once that CI leaves out, completely or in part', () => {
+  it('run each long test file once', () => {
     const commands = trialsOf('long', 1_000).map(({ command }) => command);
     const inLongFolder = readdirSync(join(root, 'test/long')).map((name) => `test/long/${name}`);
     const files = [...new Set([...filesWith(/support\/rounds\.ts/), ...inLongFolder])];
