@@ -143,7 +143,7 @@ export { answeredBit, pinnedBit } from './machine/queue/standing.ts';
 export { idleArgument, redisStreamArgument } from './machine/queue/terms.ts';
 export { defaultDeadLetterSuffix } from './machine/queue/undeliverable.ts';
 export type { WaitingPage } from './machine/queue/waiting-pages.ts';
-export { createMatcher, type Matcher, type RoutingEntry } from './machine/routing.ts';
+export { createMatcher, type Matcher, type RoutingEntry, splitDotsArgument } from './machine/routing.ts';
 export type { FanOutCommand } from './machine/shard/fan-outs.ts';
 export { type ForwardCommand, forwardedMax } from './machine/shard/forwards.ts';
 export type { SessionCommand } from './machine/shard/sessions.ts';

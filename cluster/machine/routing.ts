@@ -22,6 +22,12 @@ export interface RoutingEntry {
   readonly arguments: Arguments;
 }
 
+/**
+ * A topic binding with this argument also matches a routing key whose slashes, read as dots, match its pattern. RabbitMQ turns both the dots and the
+ * slashes of an MQTT filter into dots, so an imported subscription does not say which of the two its client meant.
+ */
+export const splitDotsArgument = 'x-mqtt-split-dots';
+
 export interface Matcher<T extends RoutingEntry> {
   /** The entry must not be in the matcher yet. */
   add(entry: T): void;
@@ -120,8 +126,20 @@ class TopicMatcher<T extends RoutingEntry> implements Matcher<T> {
   #step = 0;
   #current: TopicPlace<T>[] = [];
   #next: TopicPlace<T>[] = [];
+  /** A second trie of the entries with `splitDotsArgument`. */
+  #splitting: TopicMatcher<T> | null = null;
 
   add(entry: T): void {
+    this.#insert(entry);
+    if (entry.arguments[splitDotsArgument] === true) (this.#splitting ??= new TopicMatcher<T>()).#insert(entry);
+  }
+
+  remove(entry: T): void {
+    this.#delete(entry);
+    if (entry.arguments[splitDotsArgument] === true) this.#splitting!.#delete(entry);
+  }
+
+  #insert(entry: T): void {
     let place = this.#root;
     for (const word of topicWords(entry.routingKey)) {
       if (word === '*') place = place.star ??= newPlace(false);
@@ -136,7 +154,7 @@ class TopicMatcher<T extends RoutingEntry> implements Matcher<T> {
     place.bucket = addTo(place.bucket, entry);
   }
 
-  remove(entry: T): void {
+  #delete(entry: T): void {
     const words = topicWords(entry.routingKey);
     const path = [this.#root];
     for (const word of words) {
@@ -163,7 +181,16 @@ class TopicMatcher<T extends RoutingEntry> implements Matcher<T> {
   }
 
   match(routingKey: string, _headers: HeaderLookup, into: T[], moreKeys = noKeys): void {
-    const places = moreKeys.length === 0 ? this.#walk(routingKey) : this.#walkAll([routingKey, ...moreKeys]);
+    const start = into.length;
+    this.#collect(moreKeys.length === 0 ? this.#walk(routingKey) : this.#walkAll([routingKey, ...moreKeys]), into);
+    const splitting = this.#splitting;
+    if (splitting === null || !routingKey.includes('/')) return;
+    const found = into.splice(start);
+    splitting.#collect(splitting.#walk(routingKey.replaceAll('/', '.')), found);
+    for (const entry of new Set(found)) into.push(entry);
+  }
+
+  #collect(places: readonly TopicPlace<T>[], into: T[]): void {
     for (const place of places) appendTo(place.bucket, into);
     this.#current.length = 0;
   }

@@ -279,6 +279,8 @@ export const since = {
   balances: 36,
   /** The `mark` and `findMark` commands of sessions. */
   sessionMarks: 36,
+  /** A log index in `Extras.group` of a last value. */
+  conditionalLastValues: 36,
   /** `CommandKind.dropPostponed`. */
   droppedPostponed: 36,
   /** The session commands `author` and `revoke`. */

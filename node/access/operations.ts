@@ -659,7 +659,7 @@ export const operations = {
   }),
   'bring messages over from RabbitMQ': change({
     who: 'administrator',
-    requests: { messages: ['POST queues/:vhost/:queue/restore'], cli: ['migrate'] },
+    requests: { messages: ['POST queues/:vhost/:queue/restore', 'POST mqtt-retained/:vhost/import'], cli: ['migrate'] },
   }),
 } as const satisfies Readonly<Record<string, Operation>>;
 

@@ -32,6 +32,7 @@ import type {
 } from './api.ts';
 import { hiddenAfterMove } from './hidden-headers.ts';
 import type { MessageId } from './search/api.ts';
+import type { BrokerSubscriber } from './subscriptions/api.ts';
 import type { BrokerTopics } from './topics/api.ts';
 import { notStored } from './unavailable.ts';
 
@@ -140,6 +141,13 @@ export class RequestClient {
   /** Streams as topics, with the rights of this client's user. */
   get topics(): BrokerTopics {
     return this.#session.topics;
+  }
+
+  /** Gives access to the retained messages. Call it once, and subscribe to nothing. */
+  openSubscriber(): BrokerSubscriber {
+    const opened = this.#session.openSubscriber({ broadcast: () => false });
+    if (!opened.ok) throw opened.error;
+    return opened.value;
   }
 
   /** Makes one call of the broker. Rejects with its `BrokerError`. */

@@ -4,7 +4,7 @@
 //   a subscription               a binding from `amq.topic` with `keyOf(filter)` (`message/mqtt-topics.ts`); its arguments are the options
 //   `$share/GROUP/FILTER`        the queue `mqtt-share-GROUP/FILTER`. A lasting member has a binding for the whole filter
 
-import type { Arguments } from '../../cluster/index.ts';
+import type { Arguments, splitDotsArgument } from '../../cluster/index.ts';
 
 const sessionPrefix = 'mqtt-subscription-';
 const sessionSuffix = 'qos1';
@@ -28,16 +28,27 @@ export const shareQueueOf = (filter: string): string | null =>
 
 export const isShareQueue = (queue: string): boolean => queue.startsWith(shareQueuePrefix);
 
+const splitDots: typeof splitDotsArgument = 'x-mqtt-split-dots';
+
 export interface SubscriptionOptions {
   readonly qos: number;
   readonly noLocal: boolean;
   readonly retainAsPublished: boolean;
   /** 0: none. */
   readonly subscriptionId: number;
+  /** The subscription was imported from RabbitMQ, where each level separator of its filter also matched a dot. */
+  readonly splitsDots?: true;
 }
 
-/** Leaves out the usual values: a binding without arguments has QoS 1, as those that are imported from RabbitMQ. */
-export const argumentsOf = ({ qos, noLocal, retainAsPublished, subscriptionId }: SubscriptionOptions): Arguments => ({
+/** Leaves out the default values: a binding without arguments has QoS 1. */
+export const argumentsOf = ({
+  qos,
+  noLocal,
+  retainAsPublished,
+  subscriptionId,
+  splitsDots,
+}: SubscriptionOptions): Arguments => ({
+  ...(splitsDots && { [splitDots]: true }),
   ...(qos !== 1 && { 'x-mqtt-qos': qos }),
   ...(noLocal && { 'x-mqtt-no-local': true }),
   ...(retainAsPublished && { 'x-mqtt-retain-as-published': true }),
@@ -55,5 +66,6 @@ export function optionsOf(given: Arguments): SubscriptionOptions {
     noLocal: given['x-mqtt-no-local'] === true,
     retainAsPublished: given['x-mqtt-retain-as-published'] === true,
     subscriptionId: typeof id === 'number' && Number.isInteger(id) && id > 0 && id <= subscriptionIdMax ? id : 0,
+    ...(given[splitDots] === true && { splitsDots: true }),
   };
 }

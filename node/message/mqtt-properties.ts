@@ -101,10 +101,8 @@ export function mqttOfFields(fields: MessageProperties): Pick<MqttProperties, 'e
   const { [replyHeader]: replyKey, [correlationHeader]: correlation = correlationId, ...others } = headers;
   const pieces: Buffer[] = [];
   const add = (identifier: number, ...values: (string | Buffer)[]) => {
-    if (values.some((value) => typeof value === 'string' && forbiddenCharacters.test(value))) return;
-    const all = values.map((value) => Buffer.from(value));
-    if (all.every(({ length }) => length <= textBytesMax))
-      pieces.push(Buffer.of(identifier), ...all.flatMap((one) => [Buffer.of(one.length >> 8, one.length & 0xff), one]));
+    const property = encodePassedOn(identifier, ...values);
+    if (property !== null) pieces.push(property);
   };
   if (contentType !== undefined) add(PassedOn.contentType, contentType);
   if (typeof replyKey === 'string' && replyKey !== '') add(PassedOn.responseTopic, topicOf(replyKey));
@@ -117,6 +115,17 @@ export function mqttOfFields(fields: MessageProperties): Pick<MqttProperties, 'e
   }
   const seconds = Math.max(1, Math.ceil(Number(expiration) / 1000));
   return { expirySeconds: seconds <= expirySecondsMax ? seconds : 0, passedOn: Buffer.concat(pieces) };
+}
+
+/** Encodes a property that consists of strings or binary data. Returns null if MQTT does not allow one of the values. */
+export function encodePassedOn(identifier: number, ...values: readonly (string | Buffer)[]): Buffer | null {
+  if (values.some((value) => typeof value === 'string' && forbiddenCharacters.test(value))) return null;
+  const all = values.map((value) => Buffer.from(value));
+  if (all.some(({ length }) => length > textBytesMax)) return null;
+  return Buffer.concat([
+    Buffer.of(identifier),
+    ...all.flatMap((one) => [Buffer.of(one.length >> 8, one.length & 0xff), one]),
+  ]);
 }
 
 /** Null for lists, tables, bytes and the like. */

@@ -62,6 +62,14 @@ const waitingBytesMax = 16 * 1024 * 1024;
 
 type MethodOf<Kind extends MethodName> = Extract<Method, { readonly kind: Kind }>;
 
+/** `signal` destroys the socket. */
+export function connectTo({ host, port, isSecure, authorities }: SourceAddress, signal: AbortSignal): Socket {
+  const socket = isSecure
+    ? connectSecurely({ host, port, servername: host, ...(authorities === undefined ? {} : { ca: authorities }) })
+    : connectPlainly({ host, port });
+  return addAbortSignal(signal, socket);
+}
+
 /** Connects to the other broker. `name`: the name of this connection in its list. `signal` destroys the connection. */
 export async function openSource(
   address: SourceAddress,
@@ -69,11 +77,7 @@ export async function openSource(
   name: string,
   signal: AbortSignal,
 ): Promise<AmqpSource> {
-  const { host, port, isSecure, authorities } = address;
-  const socket = isSecure
-    ? connectSecurely({ host, port, servername: host, ...(authorities === undefined ? {} : { ca: authorities }) })
-    : connectPlainly({ host, port });
-  const source = new AmqpSource(addAbortSignal(signal, socket), address);
+  const source = new AmqpSource(connectTo(address, signal), address);
   try {
     await source.open(vhost, name);
     return source;

@@ -1,5 +1,6 @@
 // Where the dead letters of a virtual host can go, by the lists of a management API. Routing keys are ignored, except at the default exchange. PURE.
 
+import { bindsSession } from '../broker/mqtt-imports.ts';
 import { missingDefinitions } from './definitions.ts';
 import type { PolicyRow } from './policies.ts';
 import { deadLetterTargetOf, lesserKindOf, type QueueRow, shownSetting } from './queue-rules.ts';
@@ -90,9 +91,9 @@ export class DeadLetterRoutes {
     const [ownAlternate, alternate] = [here.#alternateOf(own), this.#alternateOf(exchange)];
     if (alternate !== undefined && ownAlternate !== alternate)
       return `alternate-exchange is ${shownSetting(ownAlternate)} here, and '${alternate}' there. Its policy is ${shownSetting(own.policy || undefined)} here`;
-    // No migration brings an exclusive queue over.
+    // Exclusive queues are not migrated, and an MQTT client that has moved changes its own subscriptions.
     const bindings = (this.#bindings.get(name) ?? []).filter(
-      ({ destination, destination_type: kind }) => kind !== 'queue' || this.queues.get(destination)?.exclusive !== true,
+      (one) => !bindsSession(one) && (one.destination_type !== 'queue' || !this.queues.get(one.destination)?.exclusive),
     );
     const owns = { bindings: here.#bindings.get(name) ?? [] };
     const [missing] = missingDefinitions({ bindings }, owns, undefined).bindings as readonly BindingRow[];

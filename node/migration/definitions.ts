@@ -4,6 +4,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type PolicyRecord, targetAsInRabbitMq } from '../../cluster/index.ts';
 import { readLocalUri } from '../bridges/remote/uris.ts';
+import { bindsSession, importedBindingOf, importedQueueOf, isSessionQueue } from '../broker/mqtt-imports.ts';
 
 type Item = Readonly<Record<string, unknown>>;
 export type Definitions = Readonly<Record<string, unknown>>;
@@ -50,6 +51,18 @@ const ownParameters: readonly unknown[] = [
   'web_ui_sign_outs',
 ];
 
+/** Returns the definitions with RabbitMQ's MQTT sessions as an import stores them, so that they can be compared with this cluster's. */
+export function withImportedSessions(definitions: Definitions): Definitions {
+  const known = byName(definitions, 'queues');
+  const queues = itemsOf(definitions, 'queues').flatMap((queue) => {
+    const own = { ...queue, name: importedQueueOf(`${queue.name}`) };
+    return own.name === queue.name || !known.has(nameOf('queues', own)) ? [own] : [];
+  });
+  const isFromWarren = definitions.rabbit_version === undefined;
+  const bindings = itemsOf(definitions, 'bindings').map((binding) => importedBindingOf(binding, isFromWarren));
+  return { ...definitions, queues, bindings };
+}
+
 /** Returns what another broker's definitions have and this cluster lacks. `vhost`: only that virtual host; undefined: all. */
 export function missingDefinitions(there: Definitions, here: Definitions, vhost: string | undefined): Definitions {
   const isWanted = (item: Item) => vhost === undefined || (item.vhost ?? item.name) === vhost;
@@ -78,6 +91,8 @@ export function differentDefinitions(
     const fields = contents[section] ?? [];
     const known = byName(here, section);
     return itemsOf(wanted, section).flatMap((item) => {
+      // An MQTT client that has moved changes its own session.
+      if (section === 'queues' ? isSessionQueue(item.name) : section === 'bindings' && bindsSession(item)) return [];
       const own = known.get(nameOf(section, item));
       const name = names[section]!.map((field) => `${field} ${shown(item[field])}`).join(', ');
       if (own === undefined) return limitsNothing(item) ? [] : [`${section}, ${name}: this cluster lacks it`];

@@ -1,5 +1,7 @@
 // What the other broker's list says about a queue: how its messages can be taken without loss, and how many it still has. PURE.
 
+import { importedQueueOf, isSessionQueue } from '../broker/mqtt-imports.ts';
+
 type Settings = Readonly<Record<string, unknown>>;
 
 /** A queue in the words of the management API. RabbitMQ leaves out the fields for which it has no statistics yet. */
@@ -29,6 +31,11 @@ const defaultDeliveryLimit = 20;
 const lengthSettings = ['max-length', 'max-length-bytes'];
 /** Settings by which a queue without consumers drops messages. */
 export const droppingSettings = ['expires', 'message-ttl', ...lengthSettings];
+
+/** Returns the queue under the name that it has in this cluster. */
+export const importedRowOf = (queue: QueueRow): QueueRow => ({ ...queue, name: importedQueueOf(queue.name) });
+
+export const isMqttSession = ({ name }: QueueRow): boolean => isSessionQueue(name);
 
 export const labelOf = ({ vhost, name }: QueueRow): string => `'${name}' in '${vhost}'`;
 

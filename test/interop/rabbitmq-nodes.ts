@@ -2,12 +2,13 @@
 //
 // State owned: the processes of the nodes and of their name server, and the folder; all of it is gone after `stop`.
 
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, exec, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import { freePorts } from '../../chaos/free-ports.ts';
 
 export const rabbitServer = process.env.RABBITMQ_SERVER ?? '/usr/lib/rabbitmq/bin/rabbitmq-server';
@@ -17,10 +18,11 @@ export const startMillisecondsMax = 90_000;
 const erlangFlags = '+sbwt none +sbwtdcpu none +sbwtdio none -kernel inet_dist_use_interface {127,0,0,1}';
 
 export class RabbitCluster {
-  readonly nodes: { readonly url: string; readonly http: string; readonly pid: number }[] = [];
+  readonly nodes: { readonly url: string; readonly http: string; readonly mqtt: string; readonly pid: number }[] = [];
   readonly #folder = mkdtempSync(join(tmpdir(), 'warren-rabbitmq-'));
   readonly #children: ChildProcess[] = [];
   readonly #server: string;
+  #environment: NodeJS.ProcessEnv | undefined;
 
   constructor(server = rabbitServer) {
     this.#server = server;
@@ -28,7 +30,7 @@ export class RabbitCluster {
 
   /** `plugins` come beside the management plugin, and `flags` go to Erlang. Call `stop` also if this rejects. */
   async start(count: number, plugins: readonly string[], flags = ''): Promise<void> {
-    const [mapperPort, ...ports] = await freePorts(1 + 3 * count);
+    const [mapperPort, ...ports] = await freePorts(1 + 4 * count);
     const names = Array.from({ length: count }, (_, at) => `warren-test-${process.pid}-${at}@localhost`);
     const common = {
       ...process.env,
@@ -45,12 +47,13 @@ export class RabbitCluster {
     // The port mapper is started here, because Erlang would start it as a daemon, which nobody ends.
     this.#children.push(spawn('epmd', { env: common, stdio: 'ignore' }));
     for (const [at, name] of names.entries()) {
-      const [amqp, management, distribution] = ports.slice(3 * at);
+      const [amqp, management, distribution, mqtt] = ports.slice(4 * at);
       const peers = at === 0 ? [] : names.slice(0, at + 1);
       const settings = [
         `listeners.tcp.default = 127.0.0.1:${amqp}`,
         'management.tcp.ip = 127.0.0.1',
         `management.tcp.port = ${management}`,
+        ...(plugins.includes('rabbitmq_mqtt') ? [`mqtt.listeners.tcp.default = 127.0.0.1:${mqtt}`] : []),
         ...peers.map((peer, i) => `cluster_formation.classic_config.nodes.${i + 1} = ${peer}`),
       ];
       const own = {
@@ -60,10 +63,16 @@ export class RabbitCluster {
         RABBITMQ_CONFIG_FILE: this.#write(`${at}.conf`, `${settings.join('\n')}\n`),
       };
       const http = `http://127.0.0.1:${management}`;
+      this.#environment ??= { ...common, ...own };
       await this.#launch({ ...common, ...own }, http);
       const pid = Number(readFileSync(own.RABBITMQ_PID_FILE, 'utf8'));
-      this.nodes.push({ url: `amqp://guest:guest@127.0.0.1:${amqp}`, http, pid });
+      this.nodes.push({ url: `amqp://guest:guest@127.0.0.1:${amqp}`, http, mqtt: `mqtt://127.0.0.1:${mqtt}`, pid });
     }
+  }
+
+  /** Runs a shell command in which `rabbitmqctl` reaches the first node. Returns its output. */
+  async shell(command: string): Promise<string> {
+    return (await promisify(exec)(command, { env: this.#environment })).stdout;
   }
 
   async stop(): Promise<void> {

@@ -182,7 +182,7 @@ const zones: readonly Zone[] = [
   },
   {
     name: 'api',
-    files: /^node\/(broker\/(([a-z-]+\/)?api|names|mqtt-names)|access\/(principal|audit-entry))\.ts$/,
+    files: /^node\/(broker\/(([a-z-]+\/)?api|names|mqtt-(names|imports))|access\/(principal|audit-entry))\.ts$/,
     imports: ['api'],
     types: ['message', 'errors', 'cluster/index'],
     modules: 'none',
@@ -309,7 +309,7 @@ const zones: readonly Zone[] = [
   {
     name: 'migration',
     files: /^node\/migration\//,
-    imports: ['migration', 'bridges', 'codec', 'message', 'cluster/index'],
+    imports: ['migration', 'api', 'bridges', 'codec', 'message', 'cluster/index'],
     modules: 'all',
     globals: 'all',
   },

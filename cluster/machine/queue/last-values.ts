@@ -65,6 +65,10 @@ export class LastValues {
     return this.#rows.has(key);
   }
 
+  get(key: string): LastValue | undefined {
+    return this.#rows.get(key);
+  }
+
   /** Returns the row that is replaced. */
   set(row: LastValue): LastValue | undefined {
     const old = this.#take(row.key);

@@ -36,8 +36,11 @@ function enqueue(command: NodeCommand, at: number, bytesBefore: number): ResultC
     const bytes = bytesBefore + view.getUint32(at + publishLayout.bodyBytes, true);
     if (extras.receipt !== undefined) return publishOnce(command, bytes, extras.receipt);
     if (extras.will !== undefined) return keepWill(command, at, bytes, extras);
+    const queue = store.openQueue(view.getUint32(at + publishLayout.queues, true));
     // The restore would replace the value with an older one.
-    if (store.openQueue(view.getUint32(at + publishLayout.queues, true))?.terms.isHeld) return ResultCode.restoring;
+    if (queue?.terms.isHeld) return ResultCode.restoring;
+    const present = extras.group > 0 ? queue?.lastValues?.get(routingKeyOf(viewPublish(payload, at))) : undefined;
+    if (present !== undefined && present.index > extras.group) return ResultCode.ok;
     return retain(command, at, bytes, extras.lastValuesMax!);
   }
   if (extras.keptIn > 0) return postpone(command, at, bytesBefore, extras);

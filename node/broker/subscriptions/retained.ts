@@ -7,11 +7,14 @@
 import {
   type Cluster,
   type ConfirmTarget,
+  type Extras,
+  isInForce,
   type LastValue,
   type LastValuePage,
   type LastValueSearch,
   type MessageViews,
   noExtras,
+  notYetInForce,
   type QueueRecord,
   ResultCode,
   retainedQueue,
@@ -58,20 +61,31 @@ export class Retained {
 
   store(request: PublishRequest, isWill: boolean, reply: Reply<void>): void {
     const lastValuesMax = isWill ? Number.MAX_SAFE_INTEGER : this.#session.broker.options.retainedMax;
-    this.withQueue(reply, (queue) => this.#store(queue, request, lastValuesMax, reply));
+    this.withQueue(reply, (queue) => this.#store(queue, request, { ...noExtras, lastValuesMax }, reply));
   }
 
-  #store(queue: QueueRecord, request: PublishRequest, lastValuesMax: number, reply: Reply<void>): void {
+  /** As `BrokerSubscriber.replaceRetained`. */
+  replace(request: PublishRequest, position: number, reply: Reply<void>): void {
+    const { cluster, options } = this.#session.broker;
+    if (!isInForce('conditionalLastValues', cluster.metadata.machineVersion)) {
+      const text = notYetInForce('conditionalLastValues', 'importing retained messages', cluster.metadata);
+      return reply({ ok: false, error: new BrokerError('precondition-failed', text) });
+    }
+    const extras = { ...noExtras, lastValuesMax: options.retainedMax, group: position };
+    this.withQueue(reply, (queue) => this.#store(queue, request, extras, reply));
+  }
+
+  #store(queue: QueueRecord, request: PublishRequest, extras: Extras, reply: Reply<void>): void {
     const session = this.#session;
     const { cluster } = session.broker;
     const stop = session.stopByAlarm([queue], request.bodyBytes);
-    if (stop === 'held') return whenFresh(session, reply, () => this.#store(queue, request, lastValuesMax, reply));
+    if (stop === 'held') return whenFresh(session, reply, () => this.#store(queue, request, extras, reply));
     const pipe = cluster.pipe(queue.shard);
     if (stop !== null || pipe.isStalled) return reply({ ok: false, error: stop ?? unavailable(queue) });
     let error: BrokerError | null = null;
     const target: ConfirmTarget = {
       refused: (_tag, code) => {
-        if (code === ResultCode.rejected) error = tooManyRetained(queue.vhost, lastValuesMax);
+        if (code === ResultCode.rejected) error = tooManyRetained(queue.vhost, extras.lastValuesMax!);
         if (code === ResultCode.restoring) error = beingRestored(queue);
       },
       unroutable: () => {
@@ -82,7 +96,6 @@ export class Retained {
           ok && error === null ? { ok: true, value: undefined } : { ok: false, error: error ?? unavailable(queue) },
         ),
     };
-    const extras = { ...noExtras, lastValuesMax };
     pipe.publish(
       session,
       [queue.uid],

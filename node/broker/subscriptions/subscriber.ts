@@ -292,6 +292,12 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     else reply({ ok: false, error: refused });
   }
 
+  replaceRetained(request: PublishRequest, position: number, reply: Reply<void>): void {
+    const refused = this.publishRefusal(request.publication.routingKey);
+    if (refused === null) this.#retained.replace(request, position, reply);
+    else reply({ ok: false, error: refused });
+  }
+
   refreshRetained(): void {
     this.#retained.refresh();
   }

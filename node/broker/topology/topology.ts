@@ -28,6 +28,7 @@ import {
   type RoutingType,
   refusalText,
   routingTypeOf,
+  splitDotsArgument,
 } from '../../../cluster/index.ts';
 import type { QueueOperation } from '../../access/operations.ts';
 import { BrokerError } from '../../base/errors.ts';
@@ -625,6 +626,11 @@ function changeBinding(kind: 'bind' | 'unbind', session: SessionContext, binding
   const wanted = { vhost, source, destination, routingKey, arguments: plain(args) };
   // The binding is already in the wanted state.
   if (cluster.metadata.isBound(wanted) === (kind === 'bind')) return succeed(reply);
+  // Topic permissions are checked against the pattern, and such a binding also matches other keys.
+  if (type === 'topic' && args[splitDotsArgument] === true && session.rights.readableKeys(source) !== null) {
+    const text = `a user with topic permissions for exchange '${source}' cannot bind with '${splitDotsArgument}': write each dot of the MQTT topic as / in the binding key`;
+    return fail(reply, new BrokerError('access-refused', text));
+  }
   const isOfTopic = kind === 'bind' && notesIn(wanted) !== null && isTopic(cluster.metadata.exchange(vhost, source));
   if (isOfTopic && binding.isSubscription !== true) {
     const text = `the argument '${snsArgument}' belongs to SNS: use its Subscribe, or bind without it`;

@@ -16,6 +16,7 @@ import {
   hasItems,
   missingDefinitions,
   warningsOf,
+  withImportedSessions,
   without,
   withoutVanished,
   withRivalsPaused,
@@ -30,6 +31,7 @@ import { openOther } from '../migrate/other-broker.ts';
 import { withoutEndangering } from '../migrate/policies.ts';
 import { QueueMoves } from '../migrate/queue-moves.ts';
 import { type Survey, surveyExchanges, surveyQueues } from '../migrate/queue-survey.ts';
+import { RetainedCopies } from '../migrate/retained.ts';
 import { MigrateTarget } from '../migrate/target.ts';
 import { importDefinitions, printImported } from './definitions.ts';
 
@@ -45,7 +47,7 @@ interface ConnectionRow {
   readonly name: string;
   /** Missing until the client has named it. */
   readonly vhost?: string | null;
-  readonly client_properties?: { readonly connection_name?: string };
+  readonly client_properties?: { readonly connection_name?: string; readonly client_id?: string };
 }
 
 export const migrate: Programs = {
@@ -53,7 +55,7 @@ export const migrate: Programs = {
     const { given, printer, words } = call;
     const ageMilliseconds = 1000 * given.whole('statistics-age', 15, 1, 3600, 'seconds');
     const here = await call.api();
-    const { api: there, nodes, address } = await openOther(words[0]!, given, here);
+    const { api: there, nodes, address, isWarren } = await openOther(words[0]!, given, here);
     const [stopping, aborting] = [new AbortController(), new AbortController()];
     // Each queue that is kept alive listens, and each connection.
     setMaxListeners(0, aborting.signal);
@@ -72,7 +74,14 @@ export const migrate: Programs = {
     };
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, stop);
     try {
-      const options = { address, nodes, ageMilliseconds, stopping: stopping.signal, aborting: aborting.signal };
+      const options = {
+        address,
+        nodes,
+        isWarren,
+        ageMilliseconds,
+        stopping: stopping.signal,
+        aborting: aborting.signal,
+      };
       await new Migration(call, here, there, options).run();
       return CommandExit.done;
     } catch (error) {
@@ -90,6 +99,7 @@ interface MigrationOptions {
   readonly address: SourceAddress;
   /** The management APIs of `--from-nodes`. */
   readonly nodes: readonly Api[];
+  readonly isWarren: boolean;
   /** How long the management API may take to list a new connection or count. */
   readonly ageMilliseconds: number;
   readonly stopping: AbortSignal;
@@ -103,6 +113,8 @@ class Migration {
   readonly #options: MigrationOptions;
   readonly #target: MigrateTarget;
   readonly #moves: QueueMoves;
+  /** Null if the other broker is Warren, whose retained messages move with a backup. */
+  readonly #retained: RetainedCopies | null;
   readonly #noted = new Set<string>();
   /** The definitions there at the last import. */
   #imported: Definitions = {};
@@ -135,6 +147,10 @@ class Migration {
       ignoresDeliveryLimits,
       note,
     });
+    const retained = { ...options, given: call.given, there, target: this.#target, note };
+    this.#retained = options.isWarren
+      ? null
+      : new RetainedCopies({ ...retained, clientId: this.#moves.name, signal: options.stopping });
   }
 
   async run(): Promise<void> {
@@ -152,6 +168,7 @@ class Migration {
     const { address, ageMilliseconds, stopping } = this.#options;
     await this.#target.requireRelease();
     await this.#import('missing');
+    for (const line of (await this.#retained?.copy()) ?? []) this.#noteOnce(line);
     this.#activeAt = this.#unsureAt = performance.now();
     for (let failingSince: number | null = null; ;) {
       const before = this.#moves.moved;
@@ -282,7 +299,7 @@ class Migration {
 
   /** Returns the definitions there, without the auto-delete queues that may have a subscriber: a copy that gets no consumer would collect messages for ever. */
   async #readThere(): Promise<Definitions> {
-    const there = await readDefinitions(this.#there);
+    const there = withImportedSessions(await readDefinitions(this.#there));
     const vhost = this.#call.given.text('vhost');
     const { vhosts = [], queues = [] } = missingDefinitions(there, {}, vhost) as Record<string, QueueRow[]>;
     if (vhost !== undefined && vhosts.length === 0)
@@ -294,13 +311,13 @@ class Migration {
 
   /** Returns RabbitMQ's clients in the wanted virtual hosts, without this command. */
   async #clients(): Promise<readonly string[]> {
-    const columns = 'name,vhost,client_properties.connection_name';
+    const columns = 'name,vhost,client_properties.connection_name,client_properties.client_id';
     const wanted = this.#call.given.text('vhost');
     const rows = await this.#there.read<readonly ConnectionRow[]>('/api/connections', { columns });
     return rows
       .filter(({ vhost }) => wanted === undefined || (vhost ?? wanted) === wanted)
-      .filter(({ client_properties: properties }) => properties?.connection_name !== this.#moves.name)
-      .map(({ name, client_properties: properties }) => properties?.connection_name ?? name);
+      .map(({ name, client_properties: properties }) => properties?.connection_name ?? properties?.client_id ?? name)
+      .filter((name) => name !== this.#moves.name);
   }
 
   /** Prints the progress. `clients` null: unknown. */
@@ -340,7 +357,8 @@ class Migration {
     const [there, here] = await Promise.all([this.#readThere(), readWithVolatile(this.#here)]);
     const { name: login } = await this.#here.read<Whoami>('/api/whoami');
     const different = differentDefinitions(there, here, given.text('vhost'), login);
-    const all = [...left, ...pending, ...streams, ...different];
+    const retained = (await this.#retained?.copy()) ?? [];
+    const all = [...left, ...pending, ...streams, ...retained, ...different];
     if (isJson) printer.json({ moved: this.#moves.moved, waiting: ready, clients, left: all });
     else for (const line of all) printer.line(`left there: ${line}`);
     const deleted = [...this.#target.deleted];
@@ -351,6 +369,9 @@ class Migration {
       streams.length > 0 &&
         !given.has('leave-streams') &&
         'records of streams are not moved: read them there, then add --leave-streams',
+      retained.length > 0 &&
+        !given.has('leave-retained') &&
+        'retained MQTT messages may be missing: see above, or accept that with --leave-retained',
       different.length > 0 &&
         !given.has('skip-unsupported') &&
         'definitions differ: make them equal, or keep those here with --skip-unsupported',

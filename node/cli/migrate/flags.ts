@@ -10,10 +10,18 @@ export const otherFlags: Flags = {
     value: 'HOST:PORT',
     about: 'where it listens for AMQP, if not at the same host; amqps://HOST:PORT: with TLS',
   },
+  'from-mqtt': {
+    value: 'HOST:PORT',
+    about: 'its MQTT address, if that is on another host; mqtts://HOST:PORT: with TLS',
+  },
+  'retained-topics': {
+    value: 'FILE',
+    about: 'the topics of its retained MQTT messages; without this flag, the command shows how to list them',
+  },
   'from-nodes': {
     value: 'ADDRESSES',
     about:
-      'the management API of each of its nodes, separated by commas: needed to count delayed messages in a cluster',
+      'the management API of each of its nodes, separated by commas: needed for the delayed and retained messages of a cluster',
   },
   timeout: {
     value: 'SECONDS',
@@ -29,6 +37,7 @@ export const endFlags: Flags = {
   },
   'skip-unsupported': { about: 'leaves out what Warren does not have, and accepts definitions that differ here' },
   'leave-streams': { about: 'accepts that the records of streams stay there' },
+  'leave-retained': { about: 'accepts that some retained MQTT messages may not be copied' },
   'ignore-delivery-limits': {
     about: 'also reads queues whose delivery limit may drop a message if this command fails',
   },

@@ -14,6 +14,7 @@ import {
   hasDeadLetters,
   hasExpiry,
   hasTimeToLive,
+  importedRowOf,
   labelOf,
   lesserKindOf,
   type QueueRow,
@@ -115,7 +116,7 @@ async function compareReached(
   }
   for (const queue of queues) {
     if (queue.exclusive) continue;
-    const own = owns.queues.get(queue.name);
+    const own = owns.queues.get(importedRowOf(queue).name);
     const stricter =
       own === undefined ? 'this cluster lacks it: declare it here' : await compareQueue(there, queue, own, true);
     if (stricter !== null) return `${labelOf(queue)}: ${stricter}`;

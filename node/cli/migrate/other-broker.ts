@@ -17,7 +17,12 @@ export async function openOther(
   at: string,
   given: Given,
   here: Api,
-): Promise<{ readonly api: Api; readonly nodes: readonly Api[]; readonly address: SourceAddress }> {
+): Promise<{
+  readonly api: Api;
+  readonly nodes: readonly Api[];
+  readonly address: SourceAddress;
+  readonly isWarren: boolean;
+}> {
   const http = readAddress(at, 'the other broker');
   const timeoutMilliseconds = 1000 * given.whole('timeout', 30, 1, 3600, 'seconds');
   const user = given.text('from-user') ?? 'guest';
@@ -31,7 +36,7 @@ export async function openOther(
         ? 'guest'
         : await askSecret(`Password of ${user} at ${at}`, `user '${user}' needs a password: --from-password-file FILE`);
   const api = new Api(http, { user, password, flags: '--from-user and --from-password-file' }, authorities);
-  const { node, listeners: all = [] } = await api.read<Overview>('/api/overview').catch((error: unknown) => {
+  const overview = await api.read<Overview>('/api/overview').catch((error: unknown) => {
     if (!(error instanceof ApiRefusal) || error.status !== 404) throw error;
     throw new CommandError(`${at} has no management API: name the address of its web page, without /api`);
   });
@@ -42,27 +47,51 @@ export async function openOther(
     );
   if (targetId !== undefined && targetId === source.clusterId)
     throw usageError(`${api.name} and ${here.name} are nodes of one cluster: --http names the one to fill`);
+  const place = listenerOf('amqp', overview, api, given);
+  if (place === null)
+    throw new CommandError(`${api.name} does not say where it listens for AMQP: --from-amqp HOST:PORT does`);
+  const nodes = (given.text('from-nodes')?.split(',') ?? []).map((one) => api.at(readAddress(one, '--from-nodes')));
+  return {
+    api,
+    nodes,
+    isWarren: source.clusterId !== undefined,
+    address: { ...place, authorities, user, password, timeoutMilliseconds, targetId },
+  };
+}
+
+type Listener = Pick<SourceAddress, 'host' | 'port' | 'isSecure'>;
+
+/** Returns the address that `--from-amqp` or `--from-mqtt` names, or else that of the answering node. Null: the broker has no such listener. */
+function listenerOf(
+  protocol: 'amqp' | 'mqtt',
+  { node, listeners: all = [] }: Overview,
+  api: Api,
+  given: Given,
+): Listener | null {
+  const named = given.text(`from-${protocol}`);
+  if (named !== undefined) return readListener(protocol, named);
   // Other nodes may have other ports.
   const listeners = [...all.filter((listener) => listener.node === node), ...all];
-  const portOf = (protocol: string) => listeners.find((listener) => listener.protocol === protocol)?.port;
-  const named = given.text('from-amqp');
-  const [plain, secure] = [portOf('amqp'), portOf('amqp/ssl')];
-  const isSecure = http.isSecure ? secure !== undefined : plain === undefined;
+  const portOf = (name: string) => listeners.find((listener) => listener.protocol === name)?.port;
+  const [plain, secure] = [portOf(protocol), portOf(`${protocol}/ssl`)];
+  const isSecure = api.address.isSecure ? secure !== undefined : plain === undefined;
   const port = isSecure ? secure : plain;
-  if (named === undefined && port === undefined)
-    throw new CommandError(`${api.name} does not say where it listens for AMQP: --from-amqp HOST:PORT does`);
-  const place = named === undefined ? { host: http.host, port: port!, isSecure } : readAmqp(named);
-  const nodes = (given.text('from-nodes')?.split(',') ?? []).map((one) => api.at(readAddress(one, '--from-nodes')));
-  return { api, nodes, address: { ...place, authorities, user, password, timeoutMilliseconds, targetId } };
+  return port === undefined ? null : { host: api.address.host, port, isSecure };
+}
+
+/** Returns the MQTT address of a node, or null if it has none. `amqp` provides the login. */
+export async function mqttAddressOf(api: Api, given: Given, amqp: SourceAddress): Promise<SourceAddress | null> {
+  const listener = listenerOf('mqtt', await api.read<Overview>('/api/overview'), api, given);
+  return listener && { ...amqp, ...listener };
 }
 
 /** Only Warren has this route, so the fields are missing for another broker. */
 const clusterOf = async (api: Api): Promise<{ readonly clusterId?: string; readonly isRescue?: boolean }> =>
   Object((await api.answer('/cluster')).value);
 
-function readAmqp(text: string): Pick<SourceAddress, 'host' | 'port' | 'isSecure'> {
-  const [, scheme, host, port] = /^(?:(amqps?):\/\/)?(.+):([0-9]{1,5})\/?$/.exec(text) ?? [];
+function readListener(protocol: string, text: string): Listener {
+  const [, scheme, host, port] = new RegExp(`^(?:(${protocol}s?)://)?(.+):([0-9]{1,5})/?$`).exec(text) ?? [];
   if (host === undefined || host.includes('@'))
-    throw usageError(`--from-amqp "${text}": must be HOST:PORT, or amqps://HOST:PORT`);
-  return { host: host.replace(/^\[|\]$/g, ''), port: Number(port), isSecure: scheme === 'amqps' };
+    throw usageError(`--from-${protocol} "${text}": must be HOST:PORT, or ${protocol}s://HOST:PORT`);
+  return { host: host.replace(/^\[|\]$/g, ''), port: Number(port), isSecure: scheme === `${protocol}s` };
 }

@@ -127,7 +127,7 @@ export async function surveyExchanges(
 }
 
 /** Returns the names of the cluster's nodes that are not among `nodes`. In a cluster `there` stands for none, because it may be a load balancer. */
-async function nodesLeftOut(there: Api, nodes: readonly Api[]): Promise<string[]> {
+export async function nodesLeftOut(there: Api, nodes: readonly Api[]): Promise<string[]> {
   const all = await there.read<readonly { readonly name: string }[]>('/api/nodes', { columns: 'name' });
   if (all.length === 1) return [];
   const reached = await Promise.all(nodes.map(async (api) => (await api.read<Overview>('/api/overview')).node));
@@ -165,11 +165,15 @@ async function countQueues(survey: Survey, moves: QueueMoves, queues: readonly Q
   }
 }
 
+/** The type of a clean MQTT session's QoS 0 queue, in RabbitMQ 4 and 3. Such a queue stores nothing, and has no count. */
+const storelessTypes: readonly unknown[] = ['MQTT QoS 0', 'rabbit_mqtt_qos0_queue'];
+
 /** Asks the queues directly, which also works without statistics. Only the statistics have RabbitMQ's counts of streams. */
 export async function listQueues(there: Api, vhost: string | undefined): Promise<readonly QueueRow[]> {
   const path = vhost === undefined ? '/api/queues' : pathOf('queues', vhost);
   const list = (query: object) => there.read<readonly QueueRow[]>(path, { columns: queueColumns, ...query });
-  const rows = await list({ disable_stats: 'true', enable_queue_totals: 'true' });
+  const all = await list({ disable_stats: 'true', enable_queue_totals: 'true' });
+  const rows = all.filter(({ type }) => !storelessTypes.includes(type));
   const isUncountedStream = ({ type, messages }: QueueRow) => type === 'stream' && messages === undefined;
   const [policies, operatorPolicies, statistics] = await Promise.all([
     there.read<readonly PolicyRow[]>('/api/policies'),

@@ -4,9 +4,18 @@
 
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Upgrade } from '../../http-answers/index.ts';
+import type { Restored, Upgrade } from '../../http-answers/index.ts';
 import type { Place } from '../../migration/mover.ts';
-import { expiryOf, hasExpiry, labelOf, type QueueRow, queueColumns } from '../../migration/queue-rules.ts';
+import type { RetainedMessage } from '../../migration/mqtt-source.ts';
+import {
+  expiryOf,
+  hasExpiry,
+  importedRowOf,
+  isMqttSession,
+  labelOf,
+  type QueueRow,
+  queueColumns,
+} from '../../migration/queue-rules.ts';
 import { type Answer, type Api, pathOf, type Question } from '../api.ts';
 import { CommandError, isTransient, transientStatus } from '../errors.ts';
 
@@ -70,7 +79,8 @@ export class MigrateTarget {
   }
 
   /** Resolves when the cluster has stored the messages. They have names, so none is stored twice while the queue remembers these. `onFull` may throw to end the retries. */
-  async store(queue: QueueRow, body: Buffer, { series, first }: Place, onFull?: OnFull): Promise<void> {
+  async store(source: QueueRow, body: Buffer, { series, first }: Place, onFull?: OnFull): Promise<void> {
+    const queue = importedRowOf(source);
     const path = `${pathOf('queues', queue.vhost, queue.name)}/restore`;
     // Nodes of earlier releases number the messages of `batch` from 0.
     const query = { batch: first === 0 ? series : `${series}+${first}`, series, first, whole: 'true' };
@@ -115,7 +125,7 @@ export class MigrateTarget {
 
   /** Whether the queue may have messages here that were moved. */
   isFilled(queue: QueueRow): boolean {
-    return this.#filled.has(labelOf(queue));
+    return this.#filled.has(labelOf(importedRowOf(queue)));
   }
 
   /** Whether any queue of the virtual host is filled. */
@@ -123,22 +133,26 @@ export class MigrateTarget {
     return [...this.#filled.values()].includes(vhost);
   }
 
-  /** Returns this cluster's queue of the same name. */
-  async describe(queue: QueueRow): Promise<QueueRow> {
+  /** Returns this cluster's copy of a queue. */
+  async describe(source: QueueRow): Promise<QueueRow> {
+    const queue = importedRowOf(source);
     const { status, value } = await this.#ask(queue, pathOf('queues', queue.vhost, queue.name), {});
     if (status === notFound) throw new Error('the queue was deleted here a moment ago');
     return value as QueueRow;
   }
 
   /** Keeps a queue with `expires` from deleting itself, from now until the signal aborts. */
-  async keepAlive(queue: QueueRow): Promise<void> {
+  async keepAlive(source: QueueRow): Promise<void> {
+    const queue = importedRowOf(source);
     const label = labelOf(queue);
     if (this.#keptAlive.has(label)) return;
     const expiry = await this.#use(queue);
     if (expiry === null || !Number.isFinite(expiry) || this.#keptAlive.has(label)) return;
     this.#keptAlive.add(label);
     this.#note(
-      `${label} expires here with its messages after ${expiry / 1000} seconds without use: connect its consumer before this command ends`,
+      isMqttSession(queue)
+        ? 'the expiry interval of each offline MQTT session starts again in this cluster when this command ends'
+        : `${label} expires here with its messages after ${expiry / 1000} seconds without use: connect its consumer before this command ends`,
     );
     const pause = Math.min(expiry / usesPerExpiry, useMillisecondsMax);
     const repeat = async () => {
@@ -168,6 +182,14 @@ export class MigrateTarget {
     return expiry;
   }
 
+  /** Resolves with true if the cluster has taken the message, and with false if it has a newer one, or nothing to delete. */
+  async storeRetained(vhost: string, body: RetainedMessage): Promise<boolean> {
+    const path = `${pathOf('mqtt-retained', vhost)}/import`;
+    const answer = await this.#ask({ vhost, name: body.topic }, path, { method: 'POST', body });
+    if (answer.status === notFound) throw new QueueLeft(this.#here.refusalOf(answer));
+    return (answer.value as Restored).stored > 0;
+  }
+
   /** Returns how many failed tries may have returned a message that is still in the queue. */
   async readTries(queue: QueueRow): Promise<number> {
     const { status, value } = await this.#ask(queue, triesPath(queue), {});
@@ -187,7 +209,12 @@ export class MigrateTarget {
   }
 
   /** Returns a success or "not found". Throws `QueueLeft` for a refusal. */
-  async #ask(queue: QueueRow, path: string, question: Question, onRetry?: OnRetry): Promise<Answer> {
+  async #ask(
+    queue: Pick<QueueRow, 'vhost' | 'name'>,
+    path: string,
+    question: Question,
+    onRetry?: OnRetry,
+  ): Promise<Answer> {
     for (let wait = retryMilliseconds.first; ; wait = Math.min(2 * wait, retryMilliseconds.most)) {
       this.#signal.throwIfAborted();
       const answer = await this.#here.answer(path, question).catch((error: unknown) => {

@@ -178,7 +178,9 @@ export function readVerdict(type: number, bytes: Buffer, start: number, end: num
 /** Reads the beginning of an acknowledgement. */
 export function readPacketId(type: number, bytes: Buffer, start: number, end: number): number {
   if (end - start < 2) throw malformed(`${nameOf(type)} ends within its packet identifier`);
-  return (bytes[start]! << 8) | bytes[start + 1]!;
+  const id = (bytes[start]! << 8) | bytes[start + 1]!;
+  if (id === 0) throw malformed('the packet identifier is 0');
+  return id;
 }
 
 export const unexpected = (type: number): BrokerError =>

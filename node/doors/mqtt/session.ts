@@ -7,6 +7,7 @@
 
 import { BrokerError } from '../../base/errors.ts';
 import type { Binding, Reply, StoredMessage } from '../../broker/api.ts';
+import { withSplitDots } from '../../broker/mqtt-imports.ts';
 import {
   argumentsOf,
   optionsOf,
@@ -35,6 +36,8 @@ const leasesAhead = 64;
 
 const isSame = (one: SubscriptionOptions, other: SubscriptionOptions): boolean =>
   JSON.stringify(argumentsOf(one)) === JSON.stringify(argumentsOf(other));
+
+const precedenceOf = ({ qos, splitsDots }: SubscriptionOptions): number => (splitsDots ? qos - 3 : qos);
 
 export class Session {
   readonly deliveries: Deliveries;
@@ -177,8 +180,9 @@ export class Session {
     const shared = new Map<string, SubscriptionOptions>();
     for (const { pattern, arguments: given } of bound) {
       const [options, filter] = [optionsOf(given), filterOf(pattern)];
-      // A change of options that has stopped halfway has left two bindings.
-      if (options.qos < (this.subscriptions.get(pattern)?.qos ?? 0)) continue;
+      // A pattern has two bindings after an interrupted change of its options, or after a repeated import.
+      const other = this.subscriptions.get(pattern);
+      if (other !== undefined && precedenceOf(options) < precedenceOf(other)) continue;
       if (!filter.startsWith(sharePrefix)) this.subscriptions.set(pattern, options);
       else if (filterRefusal(filter, Number.POSITIVE_INFINITY) === null)
         shared.set(filter, { ...options, qos: Math.min(1, options.qos) });
@@ -210,7 +214,20 @@ export class Session {
   // ---- SUBSCRIBE and UNSUBSCRIBE
 
   #has(filter: string): boolean {
-    return this.subscriptions.get(keyOf(filter)) !== undefined || this.#shares?.has(filter) === true;
+    const pattern = keyOf(filter);
+    return (
+      this.subscriptions.get(pattern) !== undefined ||
+      this.subscriptions.get(withSplitDots(pattern))?.splitsDots === true ||
+      this.#shares?.has(filter) === true
+    );
+  }
+
+  /** Forgets the subscriptions that were imported from RabbitMQ for these patterns. Returns a test for their bindings. */
+  #dropImported(patterns: Iterable<string>): (one: LastingSubscription) => boolean {
+    const imported = new Set([...patterns].map(withSplitDots));
+    for (const pattern of imported)
+      if (this.subscriptions.get(pattern)?.splitsDots) this.subscriptions.set(pattern, undefined);
+    return (one) => imported.has(one.pattern) && optionsOf(one.arguments).splitsDots === true;
   }
 
   #granted(filter: string, asked: SubscriptionOptions): SubscriptionOptions {
@@ -265,8 +282,12 @@ export class Session {
       done();
     };
     const read = () => this.deliveries.readRetained(toRead, answer);
-    const isReplaced = (one: LastingSubscription) =>
-      replaced.has(one.pattern) && !isSame(optionsOf(one.arguments), replaced.get(one.pattern)!);
+    const unbindReplaced = () => {
+      const isImported = this.#dropImported(replaced.keys());
+      const isChanged = (one: LastingSubscription) =>
+        replaced.has(one.pattern) && !isSame(optionsOf(one.arguments), replaced.get(one.pattern)!);
+      this.#unbind((one) => isChanged(one) || isImported(one), read);
+    };
     this.deliveries.hold();
     const add = () =>
       forAll(
@@ -284,7 +305,7 @@ export class Session {
           });
         },
         // The new bindings come first, so that no message is missed.
-        () => (replaced.size > 0 && !this.isClean ? this.#unbind(isReplaced, read) : read()),
+        () => (replaced.size > 0 && !this.isClean ? unbindReplaced() : read()),
       );
     this.#pinIf(
       [...wanted].some(([filter, places]) => granted[places.at(-1)!]!.qos < 2 && this.#hasQos2(keyOf(filter))),
@@ -343,7 +364,10 @@ export class Session {
     const isLowered = [...patterns].some((pattern) => this.#hasQos2(pattern));
     for (const pattern of patterns) this.subscriptions.set(pattern, undefined);
     this.deliveries.unsubscribed(patterns);
-    if (!this.isClean) return this.#pinIf(isLowered, () => this.#unbind(({ pattern }) => patterns.has(pattern), leave));
+    if (!this.isClean) {
+      const isImported = this.#dropImported(patterns);
+      return this.#pinIf(isLowered, () => this.#unbind((one) => patterns.has(one.pattern) || isImported(one), leave));
+    }
     for (const pattern of patterns) this.#client.subscriber.unsubscribe(pattern);
     leave();
   }

@@ -2,13 +2,13 @@
 //
 // State owned: the options of each pattern; a matcher of them, which few sessions need.
 
-import type { Matcher } from '../../../cluster/index.ts';
-import type { SubscriptionOptions } from '../../broker/mqtt-names.ts';
+import type { Arguments, Matcher } from '../../../cluster/index.ts';
+import { argumentsOf, type SubscriptionOptions } from '../../broker/mqtt-names.ts';
 import { isHiddenFrom } from './topics.ts';
 
 interface Subscription extends SubscriptionOptions {
   readonly routingKey: string;
-  readonly arguments: typeof noArguments;
+  readonly arguments: Arguments;
 }
 
 const noArguments = {};
@@ -78,14 +78,10 @@ export class Subscriptions {
       this.#count(before, -1);
     }
     if (options === undefined) return void this.#all.delete(pattern);
-    const { qos, noLocal, retainAsPublished, subscriptionId } = options;
     const subscription = {
       routingKey: pattern,
-      arguments: noArguments,
-      qos,
-      noLocal,
-      retainAsPublished,
-      subscriptionId,
+      arguments: options.splitsDots ? argumentsOf(options) : noArguments,
+      ...options,
     };
     this.#all.set(pattern, subscription);
     this.#matcher?.add(subscription);

@@ -12,6 +12,7 @@ import { signOutsParameter } from '../../../access/sign-outs.ts';
 import { isBridgeComponent, shovelComponent, upstreamComponent } from '../../../base/bridge-components.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { upstreamSetComponent } from '../../../bridges/federation/definition.ts';
+import { vhostMappingProblem } from '../../../broker/mqtt-imports.ts';
 import { fieldOf, notesComponent, redriveRefusal } from '../../../broker/topology/redrive-policy.ts';
 import { subscriptionComponent } from '../../../broker/topology/sns-topics.ts';
 import { GlobalParameter, Parameter, Policy } from '../../../http-answers/index.ts';
@@ -300,6 +301,8 @@ function parameterRoutes(context: Context): Route[] {
       { about: 'sets a global parameter', body: parameterBody, answers: whenSet },
       async (request, { name }) => {
         checkGlobalName(name);
+        const problem = vhostMappingProblem(name);
+        if (problem !== null) throw new BrokerError('precondition-failed', problem);
         const isNew = metadata.parameters.parameter(null, '', name) === undefined;
         const value = await readValue(request);
         await context.admin.change(request, { kind: 'setParameter', vhost: null, component: '', name, value });

@@ -60,6 +60,7 @@ import { BridgePlan } from './import-bridges.ts';
 import { fallbackProblems, finderOf } from './import-fallbacks.ts';
 import { FieldNames } from './import-fields.ts';
 import { limitProblems, orderLimits } from './import-limits.ts';
+import { MqttPlan } from './import-mqtt.ts';
 import {
   assembledSettings,
   contradictions,
@@ -139,6 +140,7 @@ export class ImportPlan {
   readonly #metadata: MetadataView;
   readonly #tenants: TenantPlan;
   readonly #topics: TopicPlan;
+  readonly #mqtt = new MqttPlan();
   /** Exchanges that the definitions bind a partition to, by vhost and name. */
   readonly #assembled = new Set<string>();
   /** The bindings that are taken, as the definitions have them. */
@@ -180,16 +182,23 @@ export class ImportPlan {
     readers.topics = (item, what) =>
       plan.#topics.read(plan.#tenants.vhostOf(item, what), item, what, (problem) => plan.leftOut.push(problem));
     readers.exchanges = (item, what) => plan.#readExchange(item, what);
-    readers.queues = (item, what) => plan.#readQueue(item, what);
-    readers.bindings = (item, what) => plan.#readBinding(item, what);
+    readers.queues = (item, what) => plan.#mqtt.defers(item, what) || plan.#readQueue(item, what);
+    readers.bindings = (item, what) => {
+      for (const one of plan.#mqtt.bindingsOf(item, plan.#tenants.vhostOf(item, what), plan.#tenants.exporter))
+        plan.#readBinding(one, what);
+    };
     for (const source of sources) plan.#checkSections(source, Object.keys(readers));
-    for (const [kind, reader] of Object.entries(readers))
+    for (const [kind, reader] of Object.entries(readers)) {
       for (const { prefix, document } of sources) {
         const section = document.get(kind);
         plan.#tenants.exporter = exporterOf(document);
         if (section !== undefined) await plan.#readEach(`${prefix}${kind}`, section, new FieldNames(kind), reader);
       }
-    for (const warning of plan.#tenants.warnings) plan.warnings.push(warning);
+      if (kind === 'queues')
+        for (const { item, what } of plan.#mqtt.qos0Queues)
+          await plan.#readOne(what, () => plan.#hasQueue(item, what) || plan.#readQueue(item, what));
+    }
+    for (const warning of [...plan.#tenants.warnings, ...plan.#mqtt.warnings]) plan.warnings.push(warning);
     await plan.#settle();
     await plan.#checkLimits();
     await plan.#checkRetention();
@@ -257,25 +266,32 @@ export class ImportPlan {
   }
 
   async #readEach(kind: string, section: Section, names: FieldNames, read: Reader): Promise<void> {
-    const { turns } = this.#context;
     let count = 0;
     for await (const items of section.items())
       for (const item of items) {
-        if (turns.isOver) await turns.next();
         if (this.#isCut) return;
         const what = `${kind}[${count++}]`;
-        try {
+        await this.#readOne(what, () => {
           if (!isObject(item)) throw badRequest('must be an object');
           const misspelt = names.problemOf(item);
           if (misspelt !== null) throw badRequest(misspelt);
-          await read(item, what);
-        } catch (error) {
-          if (!(error instanceof BrokerError)) throw error;
-          const problems = error instanceof Unsupported ? this.unsupported : this.#wrong;
-          problems.push(error.detail.startsWith(what) ? error.detail : `${what}: ${error.detail}`);
-          this.#isCut = problems.length >= problemsMax;
-        }
+          return read(item, what);
+        });
       }
+  }
+
+  /** Records the problem that `read` throws. */
+  async #readOne(what: string, read: () => unknown): Promise<void> {
+    const { turns } = this.#context;
+    if (turns.isOver) await turns.next();
+    try {
+      if (!this.#isCut) await read();
+    } catch (error) {
+      if (!(error instanceof BrokerError)) throw error;
+      const problems = error instanceof Unsupported ? this.unsupported : this.#wrong;
+      problems.push(error.detail.startsWith(what) ? error.detail : `${what}: ${error.detail}`);
+      this.#isCut = problems.length >= problemsMax;
+    }
   }
 
   /** Decides what depends on all sections: the partitions, and the settings of each topic. */
@@ -418,6 +434,11 @@ export class ImportPlan {
     const type = ownExchanges.get(name);
     const plain = { durable: true, autoDelete: false, internal: false, arguments: {} };
     return type === undefined ? undefined : { name, type, ...plain };
+  }
+
+  #hasQueue(item: Given, what: string): boolean {
+    const vhost = this.#tenants.vhostOf(item, what);
+    return this.#queues.has(keyOf(vhost, item.name)) || this.#metadata.queue(vhost, asText(item.name)) !== undefined;
   }
 
   #readQueue(item: Given, what: string): void {

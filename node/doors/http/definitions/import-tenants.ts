@@ -12,6 +12,7 @@ import {
 } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { federationSettings, upstreamSetComponent } from '../../../bridges/federation/definition.ts';
+import { vhostMappingProblem } from '../../../broker/mqtt-imports.ts';
 import { notesComponent } from '../../../broker/topology/redrive-policy.ts';
 import * as f from '../../http-kit/fields.ts';
 import { badRequest, isObject, shortText, Unsupported } from '../../http-kit/values.ts';
@@ -223,6 +224,8 @@ export class TenantPlan {
 
   readGlobalParameter(item: Given, what: string): TenantCommand[] {
     if (notImported.includes(item.name)) return [];
+    const problem = vhostMappingProblem(item.name);
+    if (problem !== null) throw new Unsupported(problem);
     return [this.#parameter(null, '', shortText(item.name, `${what}.name`), item, what)];
   }
 

@@ -7,10 +7,12 @@ import type { QueueRecord } from '../../../../cluster/index.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Administration } from '../../../broker/admin/administration.ts';
 import type { PublishRequest } from '../../../broker/api.ts';
+import { isSessionQueue, sparkplugKeyOf } from '../../../broker/mqtt-imports.ts';
 import type { SharedClients } from '../../../broker/shared-clients.ts';
 import { alarmed, shardUnavailable } from '../../../broker/unavailable.ts';
 import { Restored } from '../../../http-answers/index.ts';
 import { hasMoreBesideBodies, readMoved } from '../../../message/moved.ts';
+import { encodeShortString } from '../../../message/table.ts';
 import { BodyMemory } from '../../http-kit/body.ts';
 import * as f from '../../http-kit/fields.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
@@ -49,8 +51,15 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
           checkProperties(body, restoredPropertiesBytesMax);
           const messages = readMoved(body, series, first);
           if (messages === null) throw badRequest('the body is no batch of messages');
+          const isSession = isSessionQueue(name);
           const publishes = messages.map(({ key, properties, body: content, traits }) => ({
-            publication: { exchange: '', routingKey: name, key, mandatory: false, route: null },
+            publication: {
+              exchange: '',
+              routingKey: name,
+              key: isSession ? withSparkplugTopic(key) : key,
+              mandatory: false,
+              route: null,
+            },
             properties,
             body: [content],
             bodyBytes: content.length,
@@ -73,6 +82,14 @@ export function restoreRoutes(context: Context, clients: SharedClients, limits: 
       },
     ),
   ];
+}
+
+/** `key`: the exchange and the routing key as two short strings. */
+function withSparkplugTopic(key: Buffer): Buffer {
+  const exchangeEnd = 1 + key[0]!;
+  const routingKey = key.toString('utf8', exchangeEnd + 1);
+  const own = sparkplugKeyOf(routingKey);
+  return own === routingKey ? key : Buffer.concat([key.subarray(0, exchangeEnd), encodeShortString(own)]);
 }
 
 /** Throws if the parts of a batch other than bodies exceed `bytesMax`. They cost far more work than bodies, and each message has some. */

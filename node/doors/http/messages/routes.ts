@@ -6,9 +6,11 @@ import type { Context } from '../api/context.ts';
 import { type PublishLimits, publishRoutes } from './publish-routes.ts';
 import { receiveRoutes } from './receive-routes.ts';
 import { restoreRoutes } from './restore-routes.ts';
+import { retainedRoutes } from './retained-routes.ts';
 
 export const messageRoutes = (context: Context, clients: SharedClients, limits: PublishLimits): Route[] => [
   ...publishRoutes(context, clients, limits),
   ...receiveRoutes(context, clients, limits.rawPropertiesBytesMax),
   ...restoreRoutes(context, clients, limits),
+  ...retainedRoutes(context),
 ];

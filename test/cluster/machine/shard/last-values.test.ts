@@ -85,3 +85,17 @@ it('refuse a further key beyond the limit, and all before their version', () => 
   expect(lines).toEqual([`result 1/1: ${ResultCode.rejected} 0 0`, 'applied 1']);
   expect(begun(since.subscriptions - 1).send(me, [value('a', 1)])[0]).toBe(`result 1/0: ${ResultCode.refused} 0 0`);
 });
+
+it('are not replaced or deleted by a publish that names an earlier position', () => {
+  const script = begun(since.conditionalLastValues);
+  const sizes = () => script.machine.lastValues(7, '#', '', 500).values.map(({ key, bytes }) => `${key} ${bytes}`);
+  script.send(me, [value('old', 1)]);
+  const position = script.index;
+  script.send(me, [value('new', 1)]);
+  const conditional = [value('old', 2), value('new', 2), value('new', 0), value('absent', 2)];
+  script.send(
+    me,
+    conditional.map((one) => ({ ...one, position })),
+  );
+  expect(sizes()).toEqual(['absent 2', 'new 1', 'old 2']);
+});

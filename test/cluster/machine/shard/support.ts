@@ -118,6 +118,7 @@ export type FurtherCommand =
       readonly key: string;
       readonly bytes: number;
       readonly valuesMax: number;
+      readonly position?: number;
     }
   /** A `value` command. Both halves of its hash are `hash`. */
   | {
@@ -184,7 +185,7 @@ function addFurther(builder: BatchBuilder, command: FurtherCommand): void {
     }
     case 'value': {
       const key = Buffer.from([0, Buffer.byteLength(command.key), ...Buffer.from(command.key)]);
-      const extras = { ...noExtras, lastValuesMax: command.valuesMax };
+      const extras = { ...noExtras, lastValuesMax: command.valuesMax, group: command.position ?? 0 };
       builder.addPublish([command.queue], newMessage(Buffer.alloc(command.bytes), { key, extras }));
       return;
     }

@@ -1,0 +1,69 @@
+// The MQTT part of an import: translates RabbitMQ's sessions, and finds the other bindings whose MQTT messages have a different routing key in Warren.
+
+import {
+  bindsSession,
+  importedBindingOf,
+  importedQueueOf,
+  isSessionQueue,
+  sparkplugKeyOf,
+} from '../../../broker/mqtt-imports.ts';
+import { subscribersExchange } from '../../../broker/names.ts';
+import type { Given } from '../api/declarations.ts';
+import type { TenantPlan } from './import-tenants.ts';
+
+const namedBindingsMax = 20;
+
+export class MqttPlan {
+  /** RabbitMQ's QoS 0 queues, renamed. Each one stands for its session only if the session has no QoS 1 queue. */
+  readonly qos0Queues: { readonly item: Given; readonly what: string }[] = [];
+  #hasSessions = false;
+  #isFromRabbit = false;
+  /** Bindings of `amq.topic` whose key may stand for an MQTT topic with a dot. */
+  readonly #ambiguous: string[] = [];
+  readonly #sparkplug: string[] = [];
+
+  /** Returns true if the queue is read later, as one of `qos0Queues`. */
+  defers(item: Given, what: string): boolean {
+    if (!isSessionQueue(item.name)) return false;
+    const name = importedQueueOf(item.name);
+    if (name !== item.name) this.qos0Queues.push({ item: { ...item, name }, what });
+    return name !== item.name;
+  }
+
+  /** Returns the bindings to create for an exported one. */
+  bindingsOf(item: Given, vhost: string, exporter: TenantPlan['exporter']): readonly Given[] {
+    const isFromWarren = exporter === 'Warren';
+    if (bindsSession(item)) {
+      this.#hasSessions ||= !isFromWarren;
+      return [importedBindingOf(item, isFromWarren)];
+    }
+    const { source, destination, routing_key: key } = item;
+    if (isFromWarren || source !== subscribersExchange || typeof key !== 'string') return [item];
+    this.#isFromRabbit ||= exporter === 'RabbitMQ';
+    const label = `'${key}' to '${destination}' in vhost '${vhost}'`;
+    const own = sparkplugKeyOf(key);
+    if (own !== key) this.#sparkplug.push(label);
+    // A dot within a level became a separator between two words, and `#` matches either form.
+    if (/(^|\.)[^#.]+\.[^#.]/.test(own)) this.#ambiguous.push(label);
+    // AMQP publishers still use the original key.
+    return own === key ? [item] : [item, { ...item, routing_key: own }];
+  }
+
+  get warnings(): string[] {
+    const warnings: string[] = [];
+    if (this.#sparkplug.length > 0)
+      warnings.push(
+        `Sparkplug messages have routing keys such as spBv1/0.GROUP.NDATA.NODE in Warren. A second binding with that prefix was added for each of these bindings of amq.topic: ${named(this.#sparkplug)}`,
+      );
+    if (this.#ambiguous.length > 0 && (this.#isFromRabbit || this.#hasSessions))
+      warnings.push(
+        `a dot in an MQTT topic does not separate words in Warren: the topic devices/10.0.0.1 has the routing key devices.10/0/0/1. If MQTT clients publish to topics with dots, write those dots as / in topic permissions and in these bindings of amq.topic: ${named(this.#ambiguous)}`,
+      );
+    return warnings;
+  }
+}
+
+function named(labels: readonly string[]): string {
+  const more = labels.length - namedBindingsMax;
+  return `${labels.slice(0, namedBindingsMax).join(', ')}${more > 0 ? `, and ${more} more` : ''}`;
+}

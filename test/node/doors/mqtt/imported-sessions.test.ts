@@ -1,0 +1,88 @@
+// Sessions that were imported from RabbitMQ, whose binding keys do not distinguish the dots of a filter from its slashes.
+
+import { expect, it } from 'vitest';
+import { RequestClient } from '../../../../node/broker/client.ts';
+import { importedBindingOf } from '../../../../node/broker/mqtt-imports.ts';
+import { MqttWorld } from '../../../support/mqtt-world.ts';
+
+const session = { clientId: 'c', clean: false };
+const queue = 'mqtt-subscription-cqos1';
+
+/** Starts a cluster in which the client `c` has RabbitMQ's bindings: `[QoS, key, arguments]`. */
+async function imported(...bindings: readonly (readonly [number, string, object?])[]): Promise<MqttWorld> {
+  const world = await MqttWorld.start({ nodes: 1 });
+  (await world.connect(1, session)).close();
+  for (const [qos, key, given = {}] of bindings) {
+    const exported = {
+      source: 'amq.topic',
+      destination: `mqtt-subscription-cqos${qos}`,
+      routing_key: key,
+      arguments: given,
+    };
+    const { source, destination: name, routing_key: routingKey, arguments: own } = importedBindingOf(exported, false);
+    const destination = { kind: 'queue', name } as const;
+    await world.change({ kind: 'bind', vhost: '/', source, destination, routingKey, arguments: own as never });
+  }
+  return world;
+}
+
+const keysOf = (world: MqttWorld) =>
+  [...world.cluster.node(1).cluster.metadata.bindingsTo('/', 'queue', queue)].map(({ routingKey }) => routingKey);
+
+it('receives the topics that matched on RabbitMQ, once each and with the QoS of their subscription', async () => {
+  const world = await imported([0, 'meter.*'], [1, 'spBv1___0.plant.#'], [1, 'host.10.0.0.1.*'], [1, 'host.#']);
+  const [sender, native] = [await world.connect(), await world.connect(1, { clientId: 'native', clean: false })];
+  await native.subscribe('host/10/0/0/1/+');
+  for (const topic of ['meter/7', 'spBv1.0/plant/NDATA', 'spBv1.0/other/NDATA', 'host/10.0.0.1/up'])
+    sender.publish(topic, 'x');
+  await world.run();
+  const device = await world.connect(1, session);
+  expect(device.connack?.isPresent).toBe(true);
+  expect(await device.heard()).toEqual(['meter/7 x q0', 'spBv1.0/plant/NDATA x q1', 'host/10.0.0.1/up x q1']);
+  expect(await native.heard()).toEqual([]);
+});
+
+it('keeps the options of MQTT 5', async () => {
+  const options = { id: 7, 'no-local': true, 'retain-as-published': true, qos: 1 };
+  const world = await imported([1, 'a.b.*', { 'x-binding-key': 'a.b.*', 'x-mqtt-subscription-opts': options }]);
+  const device = await world.connect5(1, { ...session, properties: { sessionExpiryInterval: 60 } });
+  device.publish('a.b/c', 'own');
+  await (await world.connect()).retain('a.b/c', 'other');
+  await world.run();
+  expect(device.messages).toMatchObject([{ topic: 'a.b/c', retain: true, properties: { subscriptionIdentifier: 7 } }]);
+});
+
+it('replaces or removes an imported subscription when its client names the filter', async () => {
+  const world = await imported([0, 'a.b.c'], [1, 'plain.key'], [1, 'x.y.z'], [1, 'other']);
+  const device = await world.connect(1, session);
+  await device.subscribe(['a.b/c', 'plain/key']);
+  await device.unsubscribe('x/y.z');
+  expect(keysOf(world).sort()).toEqual(['a/b.c', 'other', 'plain.key']);
+  for (const topic of ['a.b/c', 'a/b/c', 'plain/key', 'plain.key', 'x/y.z']) device.publish(topic, 'x');
+  expect(await device.heard()).toEqual(['a.b/c x q1', 'plain/key x q1']);
+});
+
+it('lets no user with topic permissions widen a binding in that way', async () => {
+  const world = await imported();
+  const all = { configure: '.*', write: '.*', read: '.*' };
+  await world.change({ kind: 'setUser', name: 'a', password: null, tags: [] });
+  await world.change({ kind: 'setPermission', user: 'a', vhost: '/', ...all });
+  await world.change({
+    kind: 'setTopicPermission',
+    user: 'a',
+    vhost: '/',
+    exchange: 'amq.topic',
+    write: '',
+    read: '^a\\.',
+  });
+  const principal = { user: 'a', uid: world.cluster.node(1).cluster.metadata.access.user('a')!.uid, tags: [] };
+  const info = { principal, vhost: '/', protocol: 'HTTP', remoteAddress: '', clientProperties: {} };
+  const client = new RequestClient(world.brokers[1]!, info);
+  const destination = { kind: 'queue', name: queue } as const;
+  const binding = { source: 'amq.topic', destination, routingKey: 'a.#', arguments: { 'x-mqtt-split-dots': true } };
+  const rejected = expect(client.ask((channel, reply) => channel.bind(binding, reply))).rejects.toThrow(
+    /topic permissions/,
+  );
+  await world.run();
+  await rejected;
+});
