@@ -79,6 +79,8 @@ export interface CertifiedName {
   readonly subject: string;
   /** The subject's common name; '' if it has none; several are separated by commas. */
   readonly commonName: string;
+  /** The subject alternative names in their order, each as `TYPE:VALUE` with OpenSSL's name of the type: `DNS:shop.example`. */
+  readonly alternativeNames?: readonly string[];
   /** The two names in the form of the first release, by which users may still be called. */
   readonly released?: { readonly subject: string; readonly commonName: string };
 }

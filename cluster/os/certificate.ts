@@ -42,6 +42,10 @@ export function namesOf(subject: string): CertifiedName {
   };
 }
 
+/** Reads `subjectAltName` of Node.js, which writes a value as a JSON string, with its commas escaped, if the list would be ambiguous otherwise. */
+export const alternativeNamesOf = (list: string): string[] =>
+  list.split(', ').map((name) => name.replace(/^([^:]+:)(".*")$/s, (_, type, quoted) => type + JSON.parse(quoted)));
+
 function splitPair(part: string): readonly [name: string, value: string] {
   const equals = part.indexOf('=');
   return [part.slice(0, equals), part.slice(equals + 1)];

@@ -6,7 +6,7 @@
 import { createServer, createConnection as dial, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, TLSSocket, type Server as TlsServer } from 'node:tls';
 import type { Address, CertifiedName, Connection, ListenAddress, Net, PeerProof } from '../ports.ts';
-import { namesOf } from './certificate.ts';
+import { alternativeNamesOf, namesOf } from './certificate.ts';
 import { CertifiedSockets } from './certified-sockets.ts';
 import { paceWrites } from './paced-writes.ts';
 
@@ -159,8 +159,10 @@ const secureOptions = ({ certificate, key, authority, revoked = [], versionMin =
 /** Null if the client has shown no certificate, or none that is trusted. */
 export function certifiedName(socket: Socket): CertifiedName | null {
   if (!(socket instanceof TLSSocket) || !socket.authorized) return null;
-  const subject = socket.getPeerX509Certificate()?.subject;
-  return subject === undefined ? null : namesOf(subject);
+  const { subject, subjectAltName } = socket.getPeerX509Certificate() ?? {};
+  if (subjectAltName === undefined) return subject === undefined ? null : namesOf(subject);
+  const names = subject === undefined ? { subject: '', commonName: '' } : namesOf(subject);
+  return { ...names, alternativeNames: alternativeNamesOf(subjectAltName) };
 }
 
 const connect = (

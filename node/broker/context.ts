@@ -93,6 +93,8 @@ export interface BrokerOptions extends SettingsUserOptions {
   readonly broadcastBacklogMax: number;
   /** Longest wait of a new subscription for the broadcasts that are on their way. */
   readonly broadcastMilliseconds: number;
+  /** For virtual hosts without a default type. Absent: classic. */
+  readonly defaultQueueType?: 'classic' | 'quorum';
   /** Retained messages of one virtual host. */
   readonly retainedMax: number;
   /** Longest wait of a session for the end of another one with its name. */

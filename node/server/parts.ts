@@ -317,6 +317,7 @@ class Parts implements NodeParts {
       lockedMilliseconds: settings['declare.locked.milliseconds'],
       broadcastBacklogMax: settings['broadcast.backlog.max'],
       broadcastMilliseconds: settings['broadcast.wait.milliseconds'],
+      defaultQueueType: settings['default.queue.type'],
       retainedMax: settings['retained.messages.max'],
       takeoverMilliseconds: settings['takeover.milliseconds'],
       lists: listOptions(settings),

@@ -1,6 +1,7 @@
 // Settings: MQTT's clients.
 
-import { bytes, choice, common, GiB, hosts, integer, KiB, MiB, type Table, text } from './spec.ts';
+import { bytes, choice, common, GiB, hosts, integer, KiB, MiB, path, secret, type Table, text } from './spec.ts';
+import { certificateField } from './tls.ts';
 
 export const mqttSettings = {
   'mqtt.host': hosts('addresses to listen on for MQTT clients; default: those of amqp.host'),
@@ -16,12 +17,29 @@ export const mqttSettings = {
   'mqtt.anonymous': choice(
     'on',
     ['on', 'off'],
-    'on: an MQTT client without a user name logs in as guest with the password guest, where that is allowed',
+    'on: an MQTT client without a user name logs in as mqtt.anonymous.user, where that user is allowed',
   ),
+  'mqtt.anonymous.user': text(
+    'guest',
+    /^[^\0]{1,255}$/,
+    '1 to 255 characters',
+    'user of MQTT clients that send no user name',
+  ),
+  'mqtt.anonymous.password': secret(
+    'guest',
+    /^[^\0]{1,1024}$/,
+    '1 to 1024 characters',
+    'password of mqtt.anonymous.user',
+  ),
+  'mqtt.anonymous.password.file': path('', 'file with mqtt.anonymous.password'),
   'mqtt.certificate.login': choice(
     'off',
     ['on', 'off'],
     'on: an MQTT client with a certificate and without a user name is the user that the certificate names (tls.login.name)',
+  ),
+  'mqtt.certificate.client.id': certificateField(
+    '',
+    "the field of a client's certificate that must equal its client id, if the certificate has that field; empty: no check",
   ),
   'mqtt.connections.max': common(integer(20_000, 1, 1_000_000, 'MQTT connections to this node')),
   'mqtt.session.expiry.seconds': common(
@@ -38,7 +56,7 @@ export const mqttSettings = {
     315_360_000,
     'the longest expiry of any session, whatever its client asks for; 0: no limit',
   ),
-  'mqtt.prefetch': integer(1_000, 1, 32_767, 'messages of QoS 1 and 2 that one client has not acknowledged'),
+  'mqtt.prefetch': integer(1_000, 0, 32_767, 'unacknowledged QoS 1 and 2 messages per client; 0: the maximum'),
   'mqtt.receive.max': integer(
     65_535,
     1,

@@ -114,6 +114,11 @@ export const nodeSettings = {
     '1 to 255 characters',
     'virtual host that a new cluster begins with, beside "/"',
   ),
+  'default.queue.type': choice(
+    'classic',
+    ['classic', 'quorum'],
+    'type of a durable queue that is declared without one, unless its virtual host has a default_queue_type',
+  ),
   'definitions.file': common(
     path(
       '',

@@ -1,21 +1,23 @@
 // Settings: counts for monitoring.
 
-import { common, integer, type Table } from './spec.ts';
+import { choice, common, hosts, integer, type Table } from './spec.ts';
 
 export const statisticsSettings = {
+  'prometheus.host': hosts('addresses to listen on for prometheus.port; default: those of http.host'),
+  'prometheus.tls.host': hosts('addresses to listen on for prometheus.tls.port; default: those of http.tls.host'),
+  'prometheus.per.object': choice(
+    'off',
+    ['on', 'off'],
+    'on: /metrics on the Prometheus ports answers like /metrics/per-object',
+  ),
   'prometheus.port': common(
-    integer(
-      0,
-      0,
-      65535,
-      'port that serves all metrics without a login, on the addresses of http.host; 0: none. RabbitMQ uses 15692',
-    ),
+    integer(0, 0, 65535, 'port that serves all metrics without a login; 0: none. RabbitMQ uses 15692'),
   ),
   'prometheus.tls.port': integer(
     0,
     0,
     65535,
-    'port that serves all metrics over HTTPS without a login, on the addresses of http.tls.host; 0: none. RabbitMQ uses 15691',
+    'port that serves all metrics over HTTPS without a login; 0: none. RabbitMQ uses 15691',
   ),
   'statistics.interval.milliseconds': integer(5_000, 100, 60_000, 'time between two samples of all counts'),
   'statistics.snapshot.milliseconds': integer(1_000, 10, 60_000, 'time for which all viewers share one answer'),

@@ -1,6 +1,6 @@
 // Settings: STOMP's clients.
 
-import { bytes, choice, common, GiB, hosts, integer, KiB, list, MiB, type Table, text } from './spec.ts';
+import { bytes, choice, common, GiB, hosts, integer, KiB, list, MiB, path, secret, type Table, text } from './spec.ts';
 
 export const stompSettings = {
   'stomp.host': hosts('addresses to listen on for STOMP clients; default: those of amqp.host'),
@@ -25,8 +25,21 @@ export const stompSettings = {
   'stomp.anonymous': choice(
     'on',
     ['on', 'off'],
-    'on: a STOMP client without a login logs in as guest with the password guest, where that is allowed',
+    'on: a STOMP client without a login logs in as stomp.anonymous.user, where that user is allowed',
   ),
+  'stomp.anonymous.user': text(
+    'guest',
+    /^[^\0]{1,255}$/,
+    '1 to 255 characters',
+    'user of STOMP clients that send no user name',
+  ),
+  'stomp.anonymous.password': secret(
+    'guest',
+    /^[^\0]{1,1024}$/,
+    '1 to 1024 characters',
+    'password of stomp.anonymous.user',
+  ),
+  'stomp.anonymous.password.file': path('', 'file with stomp.anonymous.password'),
   'stomp.certificate.login': choice(
     'off',
     ['on', 'off'],

@@ -1,6 +1,15 @@
 // Settings: TLS, the same for all doors. Each door has a port of its own for it.
 
-import { choice, common, path, secret, type Table } from './spec.ts';
+import { choice, common, path, secret, type Table, text } from './spec.ts';
+
+/** A field of a client's certificate. It may be empty only if its default is. */
+export const certificateField = (value: string, doc: string) =>
+  text(
+    value,
+    new RegExp(`^(subject|common-name|(dns|email|uri)(:[0-9]{1,3})?)${value === '' ? '?' : ''}$`),
+    'subject, common-name, dns, email or uri; dns:1 is the second DNS name',
+    doc,
+  );
 
 export const tlsSettings = {
   'tls.certificate.file': common(
@@ -34,10 +43,9 @@ export const tlsSettings = {
       'whether AMQP, Kafka, MQTT, STOMP and Redis clients that use TLS must show a certificate that an authority of tls.ca.file has signed',
     ),
   ),
-  'tls.login.name': choice(
+  'tls.login.name': certificateField(
     'subject',
-    ['subject', 'common-name'],
-    "which name in a client's certificate is the user of a login by EXTERNAL: the whole subject (CN=client,O=shop) or its common name (client)",
+    "the field of a client's certificate that names its user: the subject (CN=client,O=shop), its common name (client), or a subject alternative name",
   ),
   'tls.version.min': choice('1.2', ['1.2', '1.3'], 'oldest version of TLS that clients may use'),
 } as const satisfies Table;

@@ -261,9 +261,13 @@ function inequivalent({ name, existing, wanted }: Difference, what: string): Bro
 export const refusedDeclaration = (what: string, reason: number): BrokerError =>
   new BrokerError('precondition-failed', `${what} was refused${reason === 0 ? '' : `: ${refusalText(reason)}`}`);
 
-/** The virtual host may set the default type of durable queues. */
+/** The virtual host, or else the node, may set the default type of durable queues. */
 function withDefaultType({ broker, vhost }: SessionContext, wanted: Declaration): Declaration {
-  const type = broker.cluster.metadata.vhost(vhost)?.defaultQueueType ?? null;
+  const { metadata } = broker.cluster;
+  // A node's default must not contradict a queue that was declared through another node, or before the setting changed.
+  const existing = broker.options.defaultQueueType === 'quorum' && metadata.queue(vhost, wanted.name);
+  const isQuorum = existing !== false && (existing === undefined || existing.arguments['x-queue-type'] === 'quorum');
+  const type = metadata.vhost(vhost)?.defaultQueueType ?? (isQuorum ? 'quorum' : null);
   const { durable, exclusive, autoDelete, arguments: declared } = wanted;
   if (type === null || !durable || exclusive || autoDelete || Object.hasOwn(declared, 'x-queue-type')) return wanted;
   return { ...wanted, arguments: { ...declared, 'x-queue-type': type } };

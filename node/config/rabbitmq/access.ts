@@ -1,10 +1,21 @@
 // Keys of rabbitmq.conf: authentication, permissions, and the first user and virtual host of a new cluster.
 
-import { only, type Rule, type Rules, same, to, unused, word } from './rule.ts';
+import {
+  alternativeNameType,
+  certificateField,
+  only,
+  type Rule,
+  type Rules,
+  same,
+  to,
+  unsupported,
+  unused,
+} from './rule.ts';
 
 const ofBackend = unused('it belongs to an authentication backend, and the cluster keeps users itself');
 const wholeRights = only(['.*'], 'the first user may do everything. definitions.file makes users that may less');
-const byDefinitions = 'definitions.file or the management API says it';
+const byDefinitions = (what: string) =>
+  unsupported(`Warren adds no ${what} to new virtual hosts. Create them with definitions.file or the management API`);
 
 const anonymous = 'ANONYMOUS';
 const noGuest = ['amqp.anonymous.guest', 'off'] as const;
@@ -13,7 +24,14 @@ const noGuest = ['amqp.anonymous.guest', 'off'] as const;
 const anonymousUser: Rule = (value, others) => {
   const allowed = others.family('auth_mechanisms.');
   const isOff = value === 'none' || (allowed.length > 0 && !allowed.includes(anonymous));
-  return isOff ? { sets: [noGuest] } : { sets: [['amqp.anonymous.user', value]] };
+  const ofAmqp = isOff ? noGuest : (['amqp.anonymous.user', value] as const);
+  // MQTT uses this key whatever the mechanisms are.
+  const isOfMqtt = value !== 'none' && others.value('mqtt.default_user') === undefined;
+  if (isOfMqtt) return { sets: [ofAmqp, ['mqtt.anonymous.user', value]] };
+  return {
+    sets:
+      value === 'none' && others.given('mqtt.anonymous') === undefined ? [ofAmqp, ['mqtt.anonymous', 'off']] : [ofAmqp],
+  };
 };
 
 const mechanisms: Rule = (value, others) => {
@@ -43,23 +61,30 @@ export const accessRules: Rules = {
   'auth_cache.': ofBackend,
   'auth_mechanisms.': mechanisms,
   anonymous_login_user: anonymousUser,
-  anonymous_login_pass: unused('clients that log in without a password need none'),
-  ssl_cert_login_from: word('tls.login.name', { distinguished_name: 'subject', common_name: 'common-name' }),
-  ssl_cert_login_san_: unused('the name in a certificate is its subject or its common name'),
+  anonymous_login_pass: (value, others) =>
+    others.value('mqtt.default_pass') === undefined ? { sets: [['mqtt.anonymous.password', value]] } : same,
+  ssl_cert_login_from: certificateField('tls.login.name', ''),
+  ssl_cert_login_san_type: alternativeNameType,
+  ssl_cert_login_san_index: () => same,
+  'credentials_obfuscation.': unused('it configures how Erlang keeps passwords in memory'),
   password_hashing_module: unused('passwords are stored as scrypt hashes'),
-  'credential_validator.validation_backend': () => same,
+  'credential_validator.validation_backend': only(
+    ['accept_everything', 'min_password_length', 'password_regexp'].map(
+      (name) => `rabbit_credential_validator_${name}`,
+    ),
+    'Warren loads no plugins. Use password.length.min and password.pattern',
+  ),
   'credential_validator.min_length': to('password.length.min'),
   'credential_validator.regexp': to('password.pattern'),
-  'credential_validator.': unused('password.length.min and password.pattern say what new passwords must be like'),
 
   default_user: to('default.user'),
   default_pass: to('default.password'),
   default_vhost: to('default.vhost'),
   'default_user_tags.': tags,
   'default_permissions.': wholeRights,
-  'default_users.': unused(byDefinitions),
-  'default_limits.': unused(byDefinitions),
-  'default_policies.': unused(byDefinitions),
+  'default_users.': byDefinitions('users'),
+  'default_limits.': byDefinitions('limits'),
+  'default_policies.': byDefinitions('policies'),
   'loopback_users.': (value, _, user) =>
     value === 'true' || value === 'false'
       ? { sets: [['loopback.users', value === 'true' ? user : '']] }

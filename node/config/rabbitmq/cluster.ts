@@ -3,7 +3,19 @@
 import { isIP } from 'node:net';
 import type { Key } from '../../settings/index.ts';
 import { MiB } from '../../settings/spec.ts';
-import { limit, type Others, type Reading, type Rule, type Rules, same, size, to, unused, usually } from './rule.ts';
+import {
+  interceptor,
+  limit,
+  type Others,
+  only,
+  type Reading,
+  type Rule,
+  type Rules,
+  same,
+  size,
+  to,
+  unused,
+} from './rule.ts';
 
 const replicated = 'every durable queue is replicated, and survives the loss of a minority of nodes';
 const ownRaft = 'Warren stores and replicates in its own way: see its settings for disk and replication';
@@ -67,13 +79,20 @@ export const clusterRules: Rules = {
   mirroring_sync_: unused(replicated),
   queue_master_locator: unused('leaders are spread over the nodes'),
   queue_leader_locator: unused('leaders are spread over the nodes'),
-  default_queue_type: usually(['quorum', 'classic'], 'each virtual host has a default_queue_type of its own'),
+  'quorum_queue.property_equivalence.relaxed_checks_on_redeclaration': only(
+    ['false'],
+    'a declaration must name the type that its queue has. Classic queues are replicated too, so declare the queue with the type that its clients use',
+  ),
+  default_queue_type: (value) =>
+    value === 'classic' || value === 'quorum'
+      ? { sets: [['default.queue.type', value]] }
+      : { error: 'must be classic or quorum: set any other default_queue_type on the virtual host' },
   'queue_types.': unused(replicated),
   'exchange_types.': unused('all types of exchanges are always on'),
   'deprecated_features.': unused('nothing of Warren waits to be removed'),
   queue_index_embed_msgs_below: unused(ownRaft),
   message_store_shutdown_timeout: unused(ownRaft),
-  'message_interceptors.': unused('Warren changes no message on its way'),
+  'message_interceptors.': interceptor,
   'channel_interceptor.': unused('Warren has no plugins'),
   vhost_restart_strategy: unused('a virtual host cannot fail alone'),
   'runtime_parameters.': unused('http.value.bytes.max limits each'),

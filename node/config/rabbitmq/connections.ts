@@ -11,6 +11,7 @@ import {
   same,
   size,
   to,
+  unsupported,
   unused,
   usually,
   word,
@@ -21,7 +22,8 @@ const socket = /^(unix|local):/;
 
 /** A port, or ADDRESS:PORT. A port alone leaves the addresses as they are. */
 export function listener(value: string, port: Key, host: Key): Reading {
-  if (socket.test(value)) return { unused: 'Warren does not listen on Unix sockets' };
+  if (socket.test(value))
+    return { error: 'is not supported: Warren does not listen on Unix sockets. Use 127.0.0.1:PORT' };
   const [, name, number] = address.exec(value) ?? [];
   if (number === undefined) return { error: 'must be a port or ADDRESS:PORT' };
   const sets = [[port, number]] as const;
@@ -61,6 +63,43 @@ const version: Rule = (_, others) => {
   return { sets: [['tls.version.min', versions.every((name) => name === 'tlsv1.3') ? '1.3' : '1.2']] };
 };
 
+/** The first of these with a certificate gives it to all ports. */
+const certificateOwners = [
+  'ssl_options',
+  'management.ssl',
+  'management.listener.ssl_opts',
+  'web_mqtt.ssl',
+  'web_stomp.ssl',
+  'prometheus.ssl',
+];
+
+/** The rules for the certificate of a plugin. `prefix`: one of `certificateOwners`. */
+export function certificateRules(prefix: string): Rules {
+  const ruleOf =
+    (key: Key, name: string): Rule =>
+    (value, others) => {
+      const owner = certificateOwners.find((one) => others.value(`${one}.certfile`) !== undefined) ?? prefix;
+      if (owner === prefix) return { sets: [[key, value]] };
+      if (others.value(`${owner}.${name}`) === value) return same;
+      return {
+        error: `differs from ${owner}.${name}, but all ports of a node share one certificate: use one that has all their host names`,
+      };
+    };
+  return {
+    [`${prefix}.certfile`]: ruleOf('tls.certificate.file', 'certfile'),
+    [`${prefix}.keyfile`]: ruleOf('tls.key.file', 'keyfile'),
+    [`${prefix}.password`]: ruleOf('tls.key.password', 'password'),
+  };
+}
+
+const proxyProtocol: Rule = (value, others) =>
+  value === 'false' || others.given('proxies.tcp') !== undefined
+    ? same
+    : {
+        error:
+          'needs the addresses of the load balancers in proxies.tcp: Warren accepts the PROXY protocol only from them',
+      };
+
 export const connectionRules: Rules = {
   'listeners.tcp': (value) => (value === 'none' ? { sets: [['amqp.port', '0']] } : { error: 'must be none' }),
   'listeners.tcp.': (value, others) =>
@@ -71,10 +110,7 @@ export const connectionRules: Rules = {
   tcp_listen_options: unused(tuned),
   'tcp_listen_options.': unused(tuned),
   'socket_writer.': unused(tuned),
-  proxy_protocol: usually(
-    ['false'],
-    'name the load balancers in proxies.tcp: the PROXY protocol counts only from there',
-  ),
+  proxy_protocol: proxyProtocol,
   reverse_dns_lookups: usually(['false'], 'clients are shown by their addresses'),
 
   'ssl_options.cacertfile': authority,
@@ -86,10 +122,10 @@ export const connectionRules: Rules = {
   'ssl_options.fail_if_no_peer_cert': clientsMust,
   'ssl_options.versions.': version,
   'ssl_options.crl_check': only(['false'], 'name a file with the lists in tls.crl.file'),
-  'ssl_options.crl_sources.': only([], 'name a file with the lists in tls.crl.file'),
-  'ssl_options.cert': only([], inFiles),
-  'ssl_options.cacerts.': only([], inFiles),
-  'ssl_options.key.': only([], inFiles),
+  'ssl_options.crl_sources.': unsupported('name a file with the revocation lists in tls.crl.file'),
+  'ssl_options.cert': unsupported(inFiles),
+  'ssl_options.cacerts.': unsupported(inFiles),
+  'ssl_options.key.': unsupported(inFiles),
   ssl_options: usually(['none'], 'it is said by the keys that begin so'),
   'ssl_options.': unused(ownTls),
   ssl_allow_poodle_attack: unused(ownTls),
@@ -113,7 +149,7 @@ export const connectionRules: Rules = {
   'amqp10_client.': unused('nodes are no clients'),
 };
 
-/** The rules for the listeners of a plugin. */
+/** The rules for the listeners and sockets of a plugin. */
 export function listenerRules(plugin: 'mqtt' | 'stomp'): Rules {
   const rulesOf = (kind: 'tcp' | 'ssl', own: typeof plugin | `${typeof plugin}.tls`): Rules => {
     const name = `${plugin}.listeners.${kind}`;
@@ -124,10 +160,19 @@ export function listenerRules(plugin: 'mqtt' | 'stomp'): Rules {
         const [first, given] = [others.family(`${name}.`).find((one) => address.test(one)), value].map(
           (one) => address.exec(one ?? '')?.[2],
         );
-        if (given !== undefined && given !== first) return { unused: `${own}.port is that of the first listener` };
+        if (given !== undefined && given !== first)
+          return { error: `names a second port, and Warren has only ${own}.port: use one port on all addresses` };
         return listener(value, `${own}.port`, `${own}.host`);
       },
     };
   };
-  return { ...rulesOf('tcp', plugin), ...rulesOf('ssl', `${plugin}.tls`) };
+  return {
+    ...rulesOf('tcp', plugin),
+    ...rulesOf('ssl', `${plugin}.tls`),
+    [`${plugin}.proxy_protocol`]: proxyProtocol,
+    [`${plugin}.num_acceptors.`]: unused(tuned),
+    [`${plugin}.tcp_listen_options`]: unused(tuned),
+    [`${plugin}.tcp_listen_options.`]: unused(tuned),
+    [`${plugin}.login_timeout`]: unused('amqp.handshake.milliseconds limits the login of every protocol'),
+  };
 }

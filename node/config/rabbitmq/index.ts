@@ -8,7 +8,7 @@ import { connectionRules } from './connections.ts';
 import { managementRules } from './management.ts';
 import { mqttRules } from './mqtt.ts';
 import { oauthLists, oauthRules } from './oauth.ts';
-import { pluginRules } from './plugins.ts';
+import { defaultListeners, pluginRules } from './plugins.ts';
 import type { Others, Rules } from './rule.ts';
 import { stompRules } from './stomp.ts';
 import { type Content, type Outside, type RabbitEntry, readValue } from './value.ts';
@@ -66,6 +66,15 @@ export function readRabbit(entries: readonly RabbitEntry[], surroundings: Surrou
   const settings: RabbitSetting[] = [];
   // As in RabbitMQ, the last line of a key counts.
   const last = new Map(entries.map((entry) => [entry.key, entry]));
+  for (const { prefix, key, port, named, setting } of defaultListeners) {
+    const first = entries.find((entry) => entry.key.startsWith(prefix));
+    if (
+      first !== undefined &&
+      surroundings.given(setting) === undefined &&
+      !entries.some((entry) => named.test(entry.key))
+    )
+      last.set(key, { key, text: port, line: first.line });
+  }
   const values = new Map<string, string>();
   for (const entry of last.values()) {
     const value: Content = readValue(entry, last, surroundings);

@@ -1,5 +1,6 @@
 // Keys of rabbitmq.conf: the management API and its pages, metrics, the log.
 
+import { certificateRules } from './connections.ts';
 import {
   type Others,
   only,
@@ -9,22 +10,17 @@ import {
   same,
   size,
   to,
+  unsupported,
   unused,
   usually,
   word,
 } from './rule.ts';
 
 const ownServer = 'the HTTP port has limits of its own: see its settings';
-const noClients = only(['false', 'verify_none'], 'HTTPS asks clients for a password, and never for a certificate');
-
-/** HTTPS and AMQP share one certificate. */
-const certificate =
-  (key: 'tls.certificate.file' | 'tls.key.file' | 'tls.key.password', ofAmqp: string): Rule =>
-  (value, others, rest) => {
-    const other = others.value(`ssl_options.${ofAmqp}`);
-    if (other === undefined) return to(key)(value, others, rest);
-    return other === value ? same : { unused: 'HTTPS has the certificate of ssl_options' };
-  };
+const noClients = only(
+  ['false', 'verify_none'],
+  'the HTTPS ports do not request client certificates. Put a proxy in front of them',
+);
 
 /** The older form of `management.tcp.` and `management.ssl.`. */
 const either =
@@ -34,9 +30,7 @@ const either =
   });
 
 const tls = (beginning: string): Rules => ({
-  [`${beginning}.certfile`]: certificate('tls.certificate.file', 'certfile'),
-  [`${beginning}.keyfile`]: certificate('tls.key.file', 'keyfile'),
-  [`${beginning}.password`]: certificate('tls.key.password', 'password'),
+  ...certificateRules(beginning),
   [`${beginning}.verify`]: verify(beginning),
   [`${beginning}.fail_if_no_peer_cert`]: noClients,
 });
@@ -51,6 +45,7 @@ const metricsAreOpen = only(
   ['false'],
   'prometheus.port needs no login: leave it out, and scrape http.port as a user with the tag monitoring',
 );
+const noCors = 'pages of other sites cannot call the HTTP API. Serve the page and the API through one proxy';
 const wholeLog = 'a node writes one log, to its standard output: log.level and log.format say how';
 
 /** Log levels by RabbitMQ's names. */
@@ -82,20 +77,28 @@ export const managementRules: Rules = {
   'management.http.max_body_size': size('http.body.bytes.max'),
   'management.login_session_timeout': to('http.login.minutes'),
   'management.disable_basic_auth': only(['false'], 'programs log in with a name and a password'),
-  'management.path_prefix': unused('the HTTP port has all at /: let the proxy before it take the prefix away'),
-  'management.cors.': unused('pages of other sites may not use the HTTP port'),
-  'management.restrictions.': unused('what a user may change follows from the tags of the user'),
+  'management.path_prefix': only(['/'], 'the HTTP port has no path prefix. Let a proxy remove it'),
+  'management.cors.allow_origins': only(['none'], noCors),
+  'management.cors.allow_origins.': unsupported(noCors),
+  'management.restrictions.operator_policy_changes.disabled': only(
+    ['false'],
+    'every administrator may change operator policies. Give other users the tag policymaker',
+  ),
   'management.': unused(ownServer),
   'management_agent.': unused(ownServer),
   'http_dispatch.': unused(ownServer),
 
   'prometheus.tcp.port': to('prometheus.port'),
-  'prometheus.tcp.ip': unused('prometheus.port is open on the addresses of http.host'),
-  'prometheus.path': usually(['/metrics', 'metrics'], 'metrics are at /metrics'),
-  'prometheus.return_per_object_metrics': usually(['false'], 'metrics of each queue are at /metrics/per-object'),
+  'prometheus.tcp.ip': to('prometheus.host'),
+  'prometheus.path': only(['/metrics', 'metrics'], 'change metrics_path in Prometheus'),
+  'prometheus.return_per_object_metrics': word('prometheus.per.object', { true: 'on', false: 'off' }),
   'prometheus.authentication.enabled': metricsAreOpen,
-  'prometheus.ssl.': unused('set prometheus.tls.port, which uses the certificate in tls.certificate.file'),
-  'prometheus.': unused(ownServer),
+  'prometheus.ssl.port': to('prometheus.tls.port'),
+  'prometheus.ssl.ip': to('prometheus.tls.host'),
+  ...tls('prometheus.ssl'),
+  'prometheus.ssl.': unused(ownServer),
+  'prometheus.tcp.': unused(ownServer),
+  'prometheus.filter_aggregated_queue_metrics_pattern': unused('the aggregated metrics count all queues'),
 
   'log.console': usually(['true'], `${wholeLog}. log.level = silent turns it off`),
   'log.console.level': word('log.level', levels),

@@ -1,12 +1,48 @@
-// Keys of rabbitmq.conf: the plugin for MQTT. `mqtt.vhost` and `mqtt.prefetch` have the same names here.
+// Keys of rabbitmq.conf: the MQTT plugin. `mqtt.vhost` and `mqtt.prefetch` have the same names here.
 
 import { listenerRules } from './connections.ts';
-import { type Rules, size, unused, usually, word } from './rule.ts';
+import {
+  alternativeNameType,
+  certificateField,
+  interceptor,
+  only,
+  type Rule,
+  type Rules,
+  same,
+  size,
+  to,
+  unused,
+  word,
+} from './rule.ts';
+
+const allowsAnonymous: Rule = (value, others, rest) =>
+  others.value('anonymous_login_user') === 'none'
+    ? same
+    : word('mqtt.anonymous', { true: 'on', false: 'off' })(value, others, rest);
+
+/** The session expiry of RabbitMQ 3.12 and earlier, in milliseconds. */
+const subscriptionTtl: Rule = (value, others) => {
+  if (others.value('mqtt.max_session_expiry_interval_seconds') !== undefined) return same;
+  if (value === 'undefined' || value === 'infinity') return { sets: [['mqtt.session.expiry.seconds', '0']] };
+  if (!/^[0-9]+$/.test(value)) return { error: 'must be a number of milliseconds, or infinity' };
+  return { sets: [['mqtt.session.expiry.seconds', `${Math.max(1, Math.ceil(Number(value) / 1000))}`]] };
+};
+
+const storage = unused('sessions and retained messages are always replicated on disk');
 
 export const mqttRules: Rules = {
   ...listenerRules('mqtt'),
-  'mqtt.allow_anonymous': word('mqtt.anonymous', { true: 'on', false: 'off' }),
+  'mqtt.allow_anonymous': allowsAnonymous,
+  'mqtt.default_user': to('mqtt.anonymous.user'),
+  'mqtt.default_pass': to('mqtt.anonymous.password'),
   'mqtt.ssl_cert_login': word('mqtt.certificate.login', { true: 'on', false: 'off' }),
+  'mqtt.ssl_cert_client_id_from': certificateField('mqtt.certificate.client.id', 'mqtt.'),
+  'mqtt.ssl_cert_login_san_type': alternativeNameType,
+  'mqtt.ssl_cert_login_san_index': () => same,
+  'mqtt.disconnect_on_unauthorized': only(
+    ['true'],
+    'MQTT 3.1.1 cannot reject a publish, so Warren closes the connection. MQTT 5 clients get a reason code and stay connected',
+  ),
   'mqtt.max_session_expiry_interval_seconds': (value) => {
     const seconds = value === 'infinity' ? '0' : value === '0' ? '1' : value;
     return {
@@ -16,11 +52,27 @@ export const mqttRules: Rules = {
       ],
     };
   },
+  'mqtt.subscription_ttl': subscriptionTtl,
   'mqtt.max_packet_size_authenticated': size('mqtt.packet.bytes.max'),
+  'mqtt.max_packet_size_unauthenticated': size('mqtt.connect.bytes.max', 1024),
   'mqtt.topic_alias_maximum': (value) => ({ sets: [['mqtt.aliases.max', value]] }),
-  'mqtt.exchange': usually(['amq.topic'], 'MQTT uses amq.topic'),
-  'mqtt.default_user': usually(['guest'], 'clients without a user name are guest'),
-  'mqtt.durable_queue_type': unused('all queues are replicated alike'),
-  'mqtt.proxy_protocol': usually(['false'], 'name the load balancers in proxies.tcp'),
-  'mqtt.': unused('"warren node --help all" lists the settings of MQTT'),
+  'mqtt.exchange': only(
+    ['amq.topic'],
+    "MQTT messages go through amq.topic. Bind your exchange to it with the key '#', and move the topic permissions there",
+  ),
+  'mqtt.sparkplug': only(
+    ['false'],
+    'Warren always keeps the dot of spBv1.0 for MQTT clients. AMQP clients must use routing keys that begin with spBv1/0 in place of spBv1___0',
+  ),
+  'mqtt.message_interceptors.': interceptor,
+  'mqtt.retained_message_store': (value, others, rest) =>
+    value.endsWith('_noop')
+      ? {
+          error:
+            'is not supported: Warren always stores retained messages. Publish without the retain flag, and remove this key',
+        }
+      : storage(value, others, rest),
+  'mqtt.retained_message_store_dets_sync_interval': storage,
+  'mqtt.durable_queue_type': storage,
+  'mqtt.mailbox_soft_limit': unused('mqtt.subscriber.bytes.max limits the messages that wait for a slow client'),
 };

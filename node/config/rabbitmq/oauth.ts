@@ -2,7 +2,7 @@
 
 import { readSize } from '../../base/quantities.ts';
 import { oauthSettings } from '../../settings/oauth.ts';
-import { type Rule, type Rules, same, to, unused, usually } from './rule.ts';
+import { only, type Rule, type Rules, same, to, unused, usually } from './rule.ts';
 
 const backends: Readonly<Record<string, string>> = {
   internal: 'internal',
@@ -46,13 +46,16 @@ const firstFrame: Rule = (value) => {
 const oneOnly =
   'Warren accepts tokens of one provider, for one resource server. Remove this key, and name them with auth_oauth2.issuer (or auth_oauth2.jwks_uri) and auth_oauth2.resource_server_id';
 
-/** Named providers and resource servers decide which tokens are valid, so a node that accepts tokens must not ignore them. */
-const named: Rule = (_, others) => {
-  const takesTokens =
-    others.given('auth.backends')?.includes('oauth2') ??
-    others.family('auth_backends.').some((name) => backends[name] === 'oauth2');
-  return takesTokens ? { error: oneOnly } : { unused: oneOnly };
-};
+/** For keys that decide which tokens are valid: a node that accepts tokens must not ignore them. */
+const unlessTokens =
+  (reason: string): Rule =>
+  (_, others) => {
+    const takesTokens =
+      others.given('auth.backends')?.includes('oauth2') ??
+      others.family('auth_backends.').some((name) => backends[name] === 'oauth2');
+    return takesTokens ? { error: reason } : { unused: reason };
+  };
+const named = unlessTokens(oneOnly);
 
 const alwaysChecked = "the provider's certificate is always checked";
 
@@ -71,7 +74,9 @@ export const oauthRules: Rules = {
   'http_dispatch.auth_backends.': httpBackend,
   initial_frame_max: firstFrame,
   'auth_oauth2.resource_server_id': to('oauth.resource.server.id'),
-  'auth_oauth2.resource_server_type': unused('permissions in authorization_details are not read: use scopes'),
+  'auth_oauth2.resource_server_type': unlessTokens(
+    'Warren does not read permissions from authorization_details: use scopes, and remove this key',
+  ),
   'auth_oauth2.scope_prefix': to('oauth.scope.prefix'),
   'auth_oauth2.scope_aliases.': alias,
   'auth_oauth2.additional_scopes_key': to('oauth.additional.scopes.key'),
@@ -84,7 +89,9 @@ export const oauthRules: Rules = {
   'auth_oauth2.authorization_endpoint': to('oauth.authorization.endpoint'),
   'auth_oauth2.end_session_endpoint': unused('who signs out of the web UI stays signed in at the provider'),
   'auth_oauth2.discovery_endpoint_path': to('oauth.discovery.path'),
-  'auth_oauth2.discovery_endpoint_params.': unused('name the address of the keys with auth_oauth2.jwks_uri'),
+  'auth_oauth2.discovery_endpoint_params.': unlessTokens(
+    'Warren sends no parameters to the discovery endpoint: name the keys with auth_oauth2.jwks_uri, and remove this key',
+  ),
   'auth_oauth2.default_key': to('oauth.default.key'),
   'auth_oauth2.signing_keys.': (file, _, id) => ({ sets: [['oauth.signing.keys', `${id}=${file}`]] }),
   'auth_oauth2.algorithms.': to('oauth.algorithms'),
@@ -92,11 +99,11 @@ export const oauthRules: Rules = {
   'auth_oauth2.https.peer_verification': usually(['verify_peer'], alwaysChecked),
   'auth_oauth2.https.verify': usually(['verify_peer'], alwaysChecked),
   'auth_oauth2.https.hostname_verification': usually(['wildcard'], alwaysChecked),
+  'auth_oauth2.https.crl_check': only(['false'], "Warren does not check whether the provider's certificate is revoked"),
   'auth_oauth2.https.': unused(alwaysChecked),
   'auth_oauth2.oauth_providers.': named,
   'auth_oauth2.default_oauth_provider': named,
   'auth_oauth2.resource_servers.': named,
-  'auth_oauth2.': unused(oneOnly),
 
   'management.oauth_enabled': (value) =>
     ['true', 'false'].includes(value) ? same : { error: 'must be true or false' },

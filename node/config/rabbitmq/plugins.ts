@@ -1,17 +1,72 @@
-// Keys of rabbitmq.conf: plugins and protocols that Warren does not have.
+// Keys of rabbitmq.conf: the other plugins, and the ports that a plugin opens by default.
 
-import { type Rules, unused } from './rule.ts';
+import type { Key } from '../../settings/index.ts';
+import { only, type Rules, unsupported, unused } from './rule.ts';
 
-const noProtocol = (name: string) => unused(`Warren has no ${name}`);
+const noStreamProtocol = "Warren lacks RabbitMQ's stream protocol. Read streams with AMQP, HTTP or Kafka clients";
+const noTrustStore = unsupported(
+  'Warren has no list of trusted certificates. Name their authority in tls.ca.file, and revoke with tls.crl.file',
+);
+const ofBridges = unused("it tunes RabbitMQ's shovel and federation plugins");
 
 export const pluginRules: Rules = {
-  'stream.': unused('clients read streams by AMQP, HTTP and the protocol of Kafka'),
-  'shovel.': unused('Warren has no static shovels: add dynamic ones with "warren shovels add", or in definitions.file'),
-  'federation.': unused('upstreams and policies set up federation: see "warren federation --help"'),
-  'tracing.': noProtocol('tracing'),
-  'event_exchange.': noProtocol('exchange of events'),
-  'trust_store.': unused('clients are trusted whom tls.ca.file has signed, and no others'),
-  'aws.': noProtocol('discovery of nodes'),
+  'stream.listeners.': only(['none'], noStreamProtocol),
+  'stream.': unused(noStreamProtocol),
+  'shovel.operating_mode': only(['standard'], 'shovels always run in Warren. Pause those that must not'),
+  'shovel.topology.predeclared': only(['false'], 'set src-predeclared and dest-predeclared on each shovel'),
+  'shovel.': ofBridges,
+  'federation.': ofBridges,
+  'tracing.': unused('Warren writes no trace files'),
+  'event_exchange.': unsupported(
+    'Warren has no amq.rabbitmq.event. Read the audit log, or subscribe to the MQTT topics below $SYS/brokers',
+  ),
+  'trust_store.providers.': noTrustStore,
+  'trust_store.directory': noTrustStore,
+  'trust_store.url': noTrustStore,
+  'trust_store.': unused('Warren has no list of trusted certificates'),
+  'aws.': unused('cluster.nodes or cluster.join name the nodes'),
   'product.': unused('the product is Warren'),
   motd_file: unused('the product is Warren'),
 };
+
+export interface DefaultListener {
+  /** A file with a key that begins with this prefix is meant for a RabbitMQ that runs the plugin. */
+  readonly prefix: string;
+  /** The line that RabbitMQ assumes. */
+  readonly key: string;
+  readonly port: string;
+  /** Keys that name the plugin's plain port, or close it. */
+  readonly named: RegExp;
+  readonly setting: Key;
+}
+
+export const defaultListeners: readonly DefaultListener[] = [
+  {
+    prefix: 'mqtt.',
+    key: 'mqtt.listeners.tcp.default',
+    port: '1883',
+    named: /^mqtt\.listeners\.tcp/,
+    setting: 'mqtt.port',
+  },
+  {
+    prefix: 'stomp.',
+    key: 'stomp.listeners.tcp.default',
+    port: '61613',
+    named: /^stomp\.listeners\.tcp/,
+    setting: 'stomp.port',
+  },
+  {
+    prefix: 'web_mqtt.',
+    key: 'web_mqtt.tcp.port',
+    port: '15675',
+    named: /^web_mqtt\.tcp\.(port|listener)/,
+    setting: 'websocket.port',
+  },
+  {
+    prefix: 'web_stomp.',
+    key: 'web_stomp.tcp.port',
+    port: '15674',
+    named: /^web_stomp\.(port|tcp\.port|tcp\.listener)/,
+    setting: 'websocket.stomp.port',
+  },
+];

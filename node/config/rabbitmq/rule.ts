@@ -4,7 +4,8 @@ import { readSize } from '../../base/quantities.ts';
 import type { Key } from '../../settings/index.ts';
 
 /**
- * `sets`: the resulting settings, as text; none if Warren always behaves that way. `unused`: why the key has no effect; the log says it once.
+ * `sets`: the resulting settings, as text; none if Warren always behaves that way.
+ * `unused`: why the key has no effect; the log says it once. Only for tuning, logging and capacity limits, which no working client depends on.
  * `error`: why the value is wrong, or why a node must not start without the key's effect, and what to do.
  */
 export type Reading =
@@ -56,6 +57,18 @@ export const size =
       : { sets: [[key, `${Math.max(bytes, min)}`]] };
   };
 
+/** Sets a field of clients' certificates. `prefix`: what precedes RabbitMQ's keys for the subject alternative name. */
+export const certificateField =
+  (key: Key, prefix: string): Rule =>
+  (value, others, rest) => {
+    if (value !== 'subject_alternative_name' && value !== 'subject_alt_name')
+      return word(key, { distinguished_name: 'subject', common_name: 'common-name' })(value, others, rest);
+    const [type = 'dns', index = '0'] = ['type', 'index'].map((part) =>
+      others.value(`${prefix}ssl_cert_login_san_${part}`),
+    );
+    return { sets: [[key, `${type}:${index}`]] };
+  };
+
 export const unused =
   (why: string): Rule =>
   () => ({ unused: why });
@@ -66,8 +79,25 @@ export const usually =
   (value) =>
     usual.includes(value) ? same : { unused: why };
 
-/** Accepts only the values that describe what Warren always does. With another value, RabbitMQ would refuse clients that Warren lets in. */
+/** For a key without which clients would fail, receive other messages, or get in where RabbitMQ keeps them out. */
+export const unsupported =
+  (wayOut: string): Rule =>
+  () => ({ error: `is not supported: ${wayOut}` });
+
+/** Accepts only the values that describe what Warren always does. Other values are `unsupported`. */
 export const only =
   (safe: readonly string[], wayOut: string): Rule =>
   (value) =>
     safe.includes(value) ? same : { error: `must be ${safe.join(' or ')}: ${wayOut}` };
+
+export const alternativeNameType = only(['dns', 'email', 'uri'], 'Warren reads no other subject alternative names');
+
+/** `enabled = false` turns an interceptor off. `overwrite = false` does not. */
+export const interceptor: Rule = (value, others, rest) =>
+  value === 'false' && rest.endsWith('.enabled')
+    ? same
+    : unsupported('Warren adds no headers to messages. Let the publishers set them, and remove this key')(
+        value,
+        others,
+        rest,
+      );

@@ -1,21 +1,11 @@
 // Keys of rabbitmq.conf: the plugins for MQTT and STOMP over WebSocket. As there, each has ports of its own.
 
-import { type Rule, type Rules, same, to, unused, usually } from './rule.ts';
+import { certificateRules } from './connections.ts';
+import { only, type Rule, type Rules, same, to, unused } from './rule.ts';
 
 type Plugin = 'web_mqtt' | 'web_stomp';
 /** How the settings of a plugin's ports begin. */
 type Own = 'websocket' | 'websocket.stomp';
-
-/** The first of these with a certificate gives it to all ports. */
-const owners = ['ssl_options', 'management.ssl', 'management.listener.ssl_opts', 'web_mqtt.ssl', 'web_stomp.ssl'];
-
-const certificate =
-  (plugin: Plugin, key: 'tls.certificate.file' | 'tls.key.file' | 'tls.key.password', name: string): Rule =>
-  (value, others, rest) => {
-    const owner = owners.find((beginning) => others.value(`${beginning}.certfile`) !== undefined);
-    if (owner === undefined || owner === `${plugin}.ssl`) return to(key)(value, others, rest);
-    return others.value(`${owner}.${name}`) === value ? same : { unused: `WebSocket has the certificate of ${owner}` };
-  };
 
 /** All ports for connections share one rule about client certificates. */
 const clientsMust =
@@ -36,17 +26,17 @@ const port =
     return { sets: [[key, value], ...(isNarrowed ? [['websocket.protocols', 'mqtt'] as const] : [])] };
   };
 
+const tuning = unused('the settings websocket.* and tls.* configure WebSocket connections');
+
 const rulesOf = (plugin: Plugin, own: Own): Rules => ({
   [`${plugin}.tcp.port`]: port(`${own}.port`),
   [`${plugin}.tcp.ip`]: to(`${own}.host`),
   [`${plugin}.ssl.port`]: port(`${own}.tls.port`),
   [`${plugin}.ssl.ip`]: to(`${own}.tls.host`),
-  [`${plugin}.ssl.certfile`]: certificate(plugin, 'tls.certificate.file', 'certfile'),
-  [`${plugin}.ssl.keyfile`]: certificate(plugin, 'tls.key.file', 'keyfile'),
-  [`${plugin}.ssl.password`]: certificate(plugin, 'tls.key.password', 'password'),
+  ...certificateRules(`${plugin}.ssl`),
   [`${plugin}.ssl.cacertfile`]: unused('tls.ca.file names the authorities for all protocols'),
   [`${plugin}.ssl.fail_if_no_peer_cert`]: clientsMust(plugin),
-  [`${plugin}.ws_path`]: usually(['/ws', '/mqtt'], 'the paths are /ws and /mqtt'),
+  [`${plugin}.ws_path`]: only(['/ws', '/mqtt', '/'], 'change the path in the clients, or in a proxy'),
   // RabbitMQ refuses all other pages. Here they need a password that not everybody knows.
   [`${plugin}.allow_origins.`]: (value) => ({
     sets: [
@@ -54,11 +44,23 @@ const rulesOf = (plugin: Plugin, own: Own): Rules => ({
       ['websocket.local.users', 'guest'],
     ],
   }),
-  [`${plugin}.proxy_protocol`]: usually(['false'], 'WebSocket takes X-Forwarded-For from the proxies of proxies.http'),
-  [`${plugin}.`]: unused('"warren node --help all" lists the settings of WebSocket'),
+  [`${plugin}.proxy_protocol`]: only(['false'], 'let the proxy send X-Forwarded-For, and name it in proxies.http'),
+  [`${plugin}.ssl.crl_check`]: only(['false'], 'name a file with the revocation lists in tls.crl.file'),
+  [`${plugin}.tcp.listener`]: only(['none'], 'name a port with tcp.port'),
+  [`${plugin}.ssl.listener`]: only(['none'], 'name a port with ssl.port'),
+  [`${plugin}.ssl.`]: tuning,
+  [`${plugin}.tcp.backlog`]: tuning,
+  [`${plugin}.num_acceptors.`]: tuning,
+  [`${plugin}.max_connections`]: tuning,
+  [`${plugin}.cowboy_opts.`]: tuning,
+  [`${plugin}.ws_opts.`]: tuning,
+  [`${plugin}.use_file_handle_cache`]: tuning,
 });
 
 export const webSocketRules: Rules = {
   ...rulesOf('web_mqtt', 'websocket'),
   ...rulesOf('web_stomp', 'websocket.stomp'),
+  'web_stomp.port': port('websocket.stomp.port'),
+  'web_stomp.ws_frame': unused('a STOMP frame is sent as text if it is valid UTF-8, and otherwise as binary data'),
+  'web_stomp.use_http_auth': only(['false'], 'clients must send login and passcode in their CONNECT frame'),
 };

@@ -32,6 +32,7 @@ import type { BrokerApi, BrokerSession, Outcome, Principal, SessionEvents } from
 import { readU32 } from '../../message/bytes.ts';
 import { tooDeep } from '../../message/table.ts';
 import type { Sender } from '../listener/assembly.ts';
+import { nameIn } from '../listener/credentials.ts';
 import type { ClientLife, ConnectionFacts, Output, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
 import { Amqp10Connection } from './amqp10/connection.ts';
 import { isAmqp10Header } from './amqp10/frames.ts';
@@ -318,10 +319,8 @@ export class AmqpConnection implements ProtocolConnection, FrameSink, ChannelHos
       );
     this.#mechanism = mechanism;
     if (mechanism === 'EXTERNAL') {
-      const key = this.#options.loginsByCommonName ? 'commonName' : 'subject';
-      const certificate = this.#host.certificate!;
-      const { [key]: name, released = certificate } = certificate;
-      return this.#logIn(name, null, released[key]);
+      const [certificate, field] = [this.#host.certificate!, this.#options.certificateName];
+      return this.#logIn(nameIn(certificate, field), null, nameIn({ ...certificate, ...certificate.released }, field));
     }
     if (mechanism === 'ANONYMOUS') return this.#logIn(this.#options.anonymousUser, null);
     const credentials = readCredentials(mechanism, method.response);

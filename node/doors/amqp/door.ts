@@ -105,6 +105,6 @@ export function amqpOptions(settings: Settings) {
     largeRestMilliseconds: settings['large.rest.milliseconds'],
     mechanisms: settings['amqp.login.mechanisms'],
     clusterName: settings['cluster.name'],
-    loginsByCommonName: settings['tls.login.name'] === 'common-name',
+    certificateName: settings['tls.login.name'],
   } satisfies Partial<AmqpOptions>;
 }

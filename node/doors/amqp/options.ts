@@ -80,8 +80,8 @@ export interface AmqpOptions extends LinkOptions {
   readonly clusterName: string;
   /** How clients may log in, by names of SASL. */
   readonly mechanisms: readonly string[];
-  /** For clients that log in by certificate: the user is the certificate's common name, not its whole subject. */
-  readonly loginsByCommonName: boolean;
+  /** The field of a client's certificate that names its user (`tls.login.name`). */
+  readonly certificateName: string;
   /** The user of clients that log in with the mechanism ANONYMOUS; empty: they may not. */
   readonly anonymousUser: string;
 }
@@ -119,7 +119,7 @@ export const defaultAmqpOptions: AmqpOptions = {
   platform: 'Warren',
   clusterName: 'warren',
   mechanisms: ['PLAIN', 'AMQPLAIN', 'EXTERNAL'],
-  loginsByCommonName: false,
+  certificateName: 'subject',
   anonymousUser: '',
   isAnonymousGuest: true,
   failoverList: 'auto',

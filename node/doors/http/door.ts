@@ -8,7 +8,11 @@ export const httpDoor: RequestDoor<HttpSources> = {
   kind: 'requests',
   ports: (settings) => [
     { ...readPort(settings, 'http.port', 'http.host'), protocol: 'http', hasTls: false },
-    { ...readPort(settings, 'prometheus.port', 'http.host'), protocol: 'http/prometheus', hasTls: false },
+    {
+      ...readPort(settings, 'prometheus.port', 'prometheus.host', 'http.host'),
+      protocol: 'http/prometheus',
+      hasTls: false,
+    },
     {
       ...readPort(settings, 'http.tls.port', 'http.tls.host', 'http.host'),
       protocol: 'http',
@@ -16,7 +20,7 @@ export const httpDoor: RequestDoor<HttpSources> = {
       countsDown: true,
     },
     {
-      ...readPort(settings, 'prometheus.tls.port', 'http.tls.host', 'http.host'),
+      ...readPort(settings, 'prometheus.tls.port', 'prometheus.tls.host', 'http.tls.host', 'http.host'),
       protocol: 'http/prometheus',
       hasTls: true,
       countsDown: true,

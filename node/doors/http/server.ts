@@ -39,7 +39,16 @@ export function openHttp(settings: Settings, sources: HttpSources, guests: reado
       const hasBody =
         request.headers['transfer-encoding'] !== undefined || Number(request.headers['content-length'] ?? 0) > 0;
       if (hasBody) response.setHeader('connection', 'close');
-      return answerPlain(request, response, path, query, sources, limits, isMetricsPort);
+      const isPerObject = isMetricsPort && path === '/metrics' && settings['prometheus.per.object'] === 'on';
+      return answerPlain(
+        request,
+        response,
+        isPerObject ? '/metrics/per-object' : path,
+        query,
+        sources,
+        limits,
+        isMetricsPort,
+      );
     },
     answerFailure(request, response, detail) {
       const guest = guestOf(request, splitUrl(request)[1]);

@@ -12,8 +12,23 @@ export interface Credentials {
 
 export interface NamelessOptions {
   readonly allowsAnonymous: boolean;
-  /** The part of a certificate that names the user; null: certificates name no user. */
-  readonly certificateName: 'commonName' | 'subject' | null;
+  /** The login of anonymous clients. Absent: `guest`. */
+  readonly anonymous?: Pick<Credentials, 'user' | 'password'>;
+  /** The field of a certificate that names the user (`nameIn`); null: certificates name no user. */
+  readonly certificateName: string | null;
+}
+
+const alternativeTypes: Readonly<Record<string, string>> = { dns: 'DNS:', email: 'email:', uri: 'URI:' };
+
+/** Returns a field of a certificate, or '' if the certificate lacks it. `field`: a value of the setting `tls.login.name`. */
+export function nameIn(certificate: CertifiedName, field: string): string {
+  if (field === 'subject') return certificate.subject;
+  if (field === 'common-name') return certificate.commonName;
+  const [type, index = 0] = field.split(':');
+  const prefix = alternativeTypes[type!]!;
+  return (
+    certificate.alternativeNames?.filter((name) => name.startsWith(prefix))[Number(index)]?.slice(prefix.length) ?? ''
+  );
 }
 
 /** Such a client gets in exactly where `guest` gets in with its first password (`loopback.users`). */
@@ -22,12 +37,13 @@ export const guest = { user: 'guest', password: 'guest', mechanism: 'ANONYMOUS' 
 /** `setting`: that of `allowsAnonymous`. */
 export function namelessLogin(
   certificate: CertifiedName | null,
-  { allowsAnonymous, certificateName }: NamelessOptions,
+  { allowsAnonymous, anonymous, certificateName }: NamelessOptions,
   setting: string,
 ): Credentials | BrokerError {
   if (certificate !== null && certificateName !== null)
-    return { user: certificate[certificateName], password: null, mechanism: 'EXTERNAL' };
-  return allowsAnonymous ? guest : new BrokerError('login-refused', `the client sent no user name (${setting})`);
+    return { user: nameIn(certificate, certificateName), password: null, mechanism: 'EXTERNAL' };
+  if (!allowsAnonymous) return new BrokerError('login-refused', `the client sent no user name (${setting})`);
+  return { ...guest, ...anonymous };
 }
 
 /** Reads VHOST:USER. A user's own name may have a colon. */

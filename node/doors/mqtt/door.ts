@@ -1,6 +1,7 @@
 // MQTT in the list of doors.
 
 import type { Settings } from '../../settings/index.ts';
+import { mqttSettings } from '../../settings/mqtt.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';
 import { readPort } from '../../settings/ports.ts';
 import type { ConnectionDoor } from '../door.ts';
@@ -39,7 +40,6 @@ export const mqttDoor: ConnectionDoor = {
 };
 
 export function mqttOptions(settings: Settings): MqttOptions {
-  const certificateName = settings['tls.login.name'] === 'common-name' ? 'commonName' : 'subject';
   return {
     connectionsMax: settings['mqtt.connections.max'],
     handshakeMilliseconds: settings['amqp.handshake.milliseconds'],
@@ -48,7 +48,8 @@ export function mqttOptions(settings: Settings): MqttOptions {
     socketBufferBytesMax: settings['mqtt.write.buffer.bytes'],
     vhost: settings['mqtt.vhost'] || settings['default.vhost'],
     allowsAnonymous: settings['mqtt.anonymous'] === 'on',
-    certificateName: settings['mqtt.certificate.login'] === 'on' ? certificateName : null,
+    certificateName: settings['mqtt.certificate.login'] === 'on' ? settings['tls.login.name'] : null,
+    anonymous: { user: settings['mqtt.anonymous.user'], password: settings['mqtt.anonymous.password'] },
     connectBytesMax: Math.max(settings['mqtt.connect.bytes.max'], 2 * tokenBytesMax(settings)),
     packetBytesMax: settings['mqtt.packet.bytes.max'],
     assemblyBytesMax: settings['mqtt.assembly.bytes.max'],
@@ -59,7 +60,8 @@ export function mqttOptions(settings: Settings): MqttOptions {
     keepAliveSecondsMax: settings['mqtt.keepalive.seconds.max'],
     topicBytesMax: settings['mqtt.topic.bytes.max'],
     subscriptionsMax: settings['mqtt.subscriptions.max'],
-    prefetch: settings['mqtt.prefetch'],
+    prefetch: settings['mqtt.prefetch'] || mqttSettings['mqtt.prefetch'].max,
+    certificateClientId: settings['mqtt.certificate.client.id'],
     sessionExpirySeconds: settings['mqtt.session.expiry.seconds'],
     sessionExpirySecondsMax: settings['mqtt.session.expiry.seconds.max'],
     subscriberBytesMax: settings['mqtt.subscriber.bytes.max'],

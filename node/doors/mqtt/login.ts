@@ -3,7 +3,7 @@
 import type { CertifiedName } from '../../../cluster/index.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { BrokerApi } from '../../broker/api.ts';
-import { type Credentials, namelessLogin } from '../listener/credentials.ts';
+import { type Credentials, nameIn, namelessLogin } from '../listener/credentials.ts';
 import type { MqttOptions } from './options.ts';
 import { MqttError, protocolError, Reason } from './reasons.ts';
 import type { Connect } from './requests.ts';
@@ -14,7 +14,7 @@ export type Login = Credentials & { readonly vhost: string };
 const methods = ['OAUTH2-JWT', 'OAUTHBEARER'];
 
 export function loginOf(
-  { userName: name, password: plain, properties }: Connect,
+  { clientId, userName: name, password: plain, properties }: Connect,
   certificate: CertifiedName | null,
   options: MqttOptions,
   broker: Pick<BrokerApi, 'hasUser'>,
@@ -26,7 +26,13 @@ export function loginOf(
     const text = `the authentication method '${method.slice(0, 64)}' is not available: use ${methods.join(' or ')}, or none`;
     return new MqttError(Reason.badAuthenticationMethod, 'not-implemented', text);
   }
-  const { vhost } = options;
+  const { vhost, certificateClientId: field } = options;
+  // As in RabbitMQ, a client whose certificate lacks the field may choose its id.
+  const certified = certificate === null || field === '' ? '' : nameIn(certificate, field);
+  if (certified !== '' && certified !== clientId) {
+    const text = `the client id must be '${certified.slice(0, 255)}', as in the client's certificate (mqtt.certificate.client.id)`;
+    return new MqttError(Reason.clientIdentifierNotValid, 'precondition-failed', text);
+  }
   const [userName, password] = [name ?? '', data?.toString('utf8') ?? plain];
   if (userName !== '' || password) {
     const colon = broker.hasUser(userName) ? -1 : userName.lastIndexOf(':');

@@ -6,6 +6,7 @@ import type { ListenerOptions } from '../listener/protocol.ts';
 /** `settings/mqtt.ts` says what each means. */
 export interface MqttOptions extends ListenerOptions, NamelessOptions {
   readonly vhost: string;
+  readonly certificateClientId: string;
   readonly connectBytesMax: number;
   readonly packetBytesMax: number;
   readonly assemblyBytesMax: number;

@@ -66,7 +66,6 @@ export const redisDoor: ConnectionDoor = {
 };
 
 export function redisOptions(settings: Settings): RedisOptions {
-  const certificateName = settings['tls.login.name'] === 'common-name' ? 'commonName' : 'subject';
   return {
     connectionsMax: settings['redis.connections.max'],
     handshakeMilliseconds: settings['amqp.handshake.milliseconds'],
@@ -78,7 +77,7 @@ export function redisOptions(settings: Settings): RedisOptions {
     vhost: settings['redis.vhost'] || settings['default.vhost'],
     defaultUser: settings['default.user'],
     allowsAnonymous: settings['redis.anonymous'] === 'on',
-    certificateName: settings['redis.certificate.login'] === 'on' ? certificateName : null,
+    certificateName: settings['redis.certificate.login'] === 'on' ? settings['tls.login.name'] : null,
     loginBytesMax: 16 * 1024 + tokenBytesMax(settings),
     commandBytesMax: settings['redis.command.bytes.max'],
     keysMax: settings['redis.keys.max'],

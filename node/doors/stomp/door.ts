@@ -39,7 +39,6 @@ export const stompDoor: ConnectionDoor = {
 };
 
 export function stompOptions(settings: Settings): StompOptions {
-  const certificateName = settings['tls.login.name'] === 'common-name' ? 'commonName' : 'subject';
   return {
     connectionsMax: settings['stomp.connections.max'],
     handshakeMilliseconds: settings['amqp.handshake.milliseconds'],
@@ -49,7 +48,8 @@ export function stompOptions(settings: Settings): StompOptions {
     vhost: settings['stomp.vhost'] || settings['default.vhost'],
     vhostAliases: settings['stomp.vhost.aliases'],
     allowsAnonymous: settings['stomp.anonymous'] === 'on',
-    certificateName: settings['stomp.certificate.login'] === 'on' ? certificateName : null,
+    certificateName: settings['stomp.certificate.login'] === 'on' ? settings['tls.login.name'] : null,
+    anonymous: { user: settings['stomp.anonymous.user'], password: settings['stomp.anonymous.password'] },
     heartbeatMillisecondsMin: settings['stomp.heartbeat.milliseconds.min'],
     connectBytesMax: Math.max(settings['stomp.headers.bytes.max'], 2 * tokenBytesMax(settings)),
     headersMax: settings['stomp.headers.max'],

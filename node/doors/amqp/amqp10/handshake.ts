@@ -3,7 +3,7 @@
 import { BrokerError } from '../../../base/errors.ts';
 import { queuePrefix, topicPrefix } from '../../../message/amqp10/addresses.ts';
 import { array, symbol, symbolMap, uint, ushort, type Value } from '../../../message/amqp10/values.ts';
-import { type Credentials, guest } from '../../listener/credentials.ts';
+import { type Credentials, guest, nameIn } from '../../listener/credentials.ts';
 import type { SocketHost } from '../../listener/protocol.ts';
 import { type Mechanism, mechanismsFor, readCredentials } from '../credentials.ts';
 import type { AmqpOptions } from '../options.ts';
@@ -41,8 +41,7 @@ export function loginOf(
     );
   if (mechanism === 'ANONYMOUS')
     return options.anonymousUser === '' ? guest : { user: options.anonymousUser, password: null };
-  if (mechanism === 'EXTERNAL')
-    return { user: host.certificate![options.loginsByCommonName ? 'commonName' : 'subject'], password: null };
+  if (mechanism === 'EXTERNAL') return { user: nameIn(host.certificate!, options.certificateName), password: null };
   return (
     (response && readCredentials(mechanism, response)) ??
     new BrokerError('login-refused', `the response for ${mechanism} is not well formed`)

@@ -183,13 +183,51 @@ http.port = 15674
   });
 
   it('opens the ports of STOMP, and those of both plugins for WebSocket', () => {
-    const file = `stomp.listeners.tcp.1 = 127.0.0.1:61000\nstomp.listeners.tcp.2 = ::1:61000\nstomp.listeners.tcp.3 = 61001\nstomp.default_vhost = a\nstomp.default_nack_requeue = false
+    const file = `stomp.listeners.tcp.1 = 127.0.0.1:61000\nstomp.listeners.tcp.2 = ::1:61000\nstomp.default_vhost = a\nstomp.default_nack_requeue = false
 web_stomp.tcp.port = 15674\nweb_stomp.tcp.ip = 127.0.0.1\nweb_mqtt.tcp.port = 15675\nweb_mqtt.tcp.ip = 0.0.0.0`;
     expect(settingsOf(file)).toMatchObject({
       ...{ 'stomp.port': 61_000, 'stomp.host': ['127.0.0.1', '::1'], 'stomp.vhost': 'a', 'stomp.nack.requeue': 'off' },
       ...{ 'websocket.port': 15_675, 'websocket.host': ['0.0.0.0'], 'websocket.protocols': ['mqtt'] },
       ...{ 'websocket.stomp.port': 15_674, 'websocket.stomp.host': ['127.0.0.1'] },
     });
+  });
+
+  it.each([
+    ['mqtt.allow_anonymous = true', { 'mqtt.port': 1883, 'stomp.port': 0, 'websocket.port': 0 }],
+    ['mqtt.allow_anonymous = true\nmqtt.port = 0', { 'mqtt.port': 0 }],
+    ['mqtt.vhost = a\nmqtt.prefetch = 0', { 'mqtt.port': 0, 'mqtt.prefetch': 0 }],
+    ['stomp.default_vhost = a\nweb_stomp.ws_frame = text', { 'stomp.port': 61_613, 'websocket.stomp.port': 15_674 }],
+    ['web_mqtt.ws_path = /ws', { 'websocket.port': 15_675, 'websocket.protocols': ['mqtt'] }],
+    ['web_stomp.port = 15000', { 'websocket.stomp.port': 15_000 }],
+    ['mqtt.subscription_ttl = 1800000', { 'mqtt.session.expiry.seconds': 1800 }],
+    ['mqtt.subscription_ttl = undefined', { 'mqtt.session.expiry.seconds': 0 }],
+    ['anonymous_login_user = none\nmqtt.allow_anonymous = true', { 'mqtt.anonymous': 'off' }],
+    [
+      'anonymous_login_user = a\nanonymous_login_pass = b',
+      { 'mqtt.anonymous.user': 'a', 'mqtt.anonymous.password': 'b' },
+    ],
+    ['ssl_cert_login_from = subject_alternative_name\nssl_cert_login_san_index = 1', { 'tls.login.name': 'dns:1' }],
+    [
+      'mqtt.ssl_cert_client_id_from = subject_alternative_name\nmqtt.ssl_cert_login_san_type = uri',
+      { 'mqtt.certificate.client.id': 'uri:0' },
+    ],
+    [
+      'prometheus.tcp.ip = ::1\nprometheus.return_per_object_metrics = true',
+      { 'prometheus.host': ['::1'], 'prometheus.per.object': 'on' },
+    ],
+    ['default_queue_type = quorum', { 'default.queue.type': 'quorum' }],
+    ['proxy_protocol = true\nproxies.tcp = 10.0.0.0/8', { 'proxies.tcp': ['10.0.0.0/8'] }],
+  ])('follows %j', (file, expected) => {
+    expect(settingsOf(file)).toMatchObject(expected);
+  });
+
+  it.each([
+    ['stomp.listeners.tcp.1 = 61000\nstomp.listeners.tcp.2 = 61001', /names a second port/],
+    ['ssl_options.certfile = a\nmanagement.ssl.certfile = b', /differs from ssl_options.certfile/],
+    ['message_interceptors.incoming.set_header_timestamp.overwrite = false', /adds no headers/],
+    ['mqtt.prefech = 5', /did you mean mqtt.prefetch/],
+  ])('rejects %j', (file, expected) => {
+    expect(errorOf(file)).toMatch(expected);
   });
 
   it('is taken with keys that have no effect here, and the log tells them once, by reason', () => {
@@ -199,8 +237,8 @@ web_stomp.tcp.port = 15674\nweb_stomp.tcp.ip = 127.0.0.1\nweb_mqtt.tcp.port = 15
       'hipe_compile: a node runs on Node.js\n' +
         'tcp_listen_options.backlog, tcp_listen_options.nodelay: a node tunes its sockets itself',
     );
-    expect(unusedOf('vm_memory_high_watermark.relative = 0.4\nstomp.default_user = 10')).toMatch(
-      /^vm_memory_high_watermark.relative: messages are on disk.*\nstomp.default_user: clients without a login are guest$/,
+    expect(unusedOf('vm_memory_high_watermark.relative = 0.4\nstomp.hide_server_info = true')).toMatch(
+      /^vm_memory_high_watermark.relative: messages are on disk.*\nstomp.hide_server_info: some clients choose their dialect .*$/,
     );
     expect(unusedOf(quiet)).toBe('');
   });
@@ -211,8 +249,8 @@ web_stomp.tcp.port = 15674\nweb_stomp.tcp.ip = 127.0.0.1\nweb_mqtt.tcp.port = 15
     ['auth_mechanisms.1 = ANONYMOUS', /must be one of PLAIN/],
     ['ssl_options.crl_check = true', /tls.crl.file/],
     ['ssl_options.verify = verify_none\nssl_options.fail_if_no_peer_cert = true', /contradicts ssl_options.verify/],
-    ['ssl_cert_login_from = subject_alternative_name', /must be one of distinguished_name, common_name/],
-    ['management.ssl.fail_if_no_peer_cert = true', /HTTPS asks clients for a password/],
+    ['ssl_cert_login_san_type = other_name', /must be dns or email or uri/],
+    ['management.ssl.fail_if_no_peer_cert = true', /do not request client certificates/],
     ['management.disable_basic_auth = true', /must be false/],
     ['prometheus.authentication.enabled = true', /must be false/],
     ['default_permissions.write = ^shop', /must be \.\*/],
