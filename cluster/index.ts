@@ -132,7 +132,7 @@ export type {
   RoutingType,
   StreamTopic,
 } from './machine/metadata-types.ts';
-export { broadcastExchange, broadcastPrefix, isOwnQueue, retainedQueue } from './machine/own-queues.ts';
+export { broadcastExchange, broadcastPrefix, isEventKey, isOwnQueue, retainedQueue } from './machine/own-queues.ts';
 export type { ExpiringQueue } from './machine/queue/disuse.ts';
 export type { Fingerprint } from './machine/queue/elements.ts';
 export type { LastValue, LastValuePage, LastValueSearch } from './machine/queue/last-values.ts';

@@ -11,3 +11,9 @@ export const broadcastPrefix = 'amq.broadcast.';
 export const retainedQueue = 'amq.retained';
 
 export const isOwnQueue = (name: string): boolean => name === retainedQueue || name.startsWith(broadcastPrefix);
+
+/**
+ * True for the routing keys of the events that the broker publishes to `broadcastExchange`, and for the patterns that can match them. A pattern with a
+ * wildcard in this prefix matches no event, so `#` still means "all messages of clients".
+ */
+export const isEventKey = (key: string): boolean => key.startsWith('$SYS.brokers.');

@@ -281,6 +281,8 @@ export const since = {
   sessionMarks: 36,
   /** A log index in `Extras.group` of a last value. */
   conditionalLastValues: 36,
+  /** Every node routes by `isEventKey`. */
+  events: 36,
   /** `CommandKind.dropPostponed`. */
   droppedPostponed: 36,
   /** The session commands `author` and `revoke`. */

@@ -58,6 +58,7 @@ import type { SubscribedKeys } from './subscriptions/api.ts';
 import { Broadcasts } from './subscriptions/broadcasts.ts';
 import { Claims } from './subscriptions/claims.ts';
 import { ClientIds } from './subscriptions/client-ids.ts';
+import { Events } from './subscriptions/events.ts';
 import { Hub } from './subscriptions/hub.ts';
 import { answerLastValues } from './subscriptions/retained.ts';
 import { WillPermissions } from './subscriptions/will-permissions.ts';
@@ -94,6 +95,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
   readonly tickets: Tickets;
   readonly receivers = new Receivers(this);
   readonly broadcasts = new Broadcasts(this);
+  readonly events = new Events(this, this.broadcasts);
   /** For checks of permissions. Counts have their own, because publishers wait for them. */
   readonly pacer: Pacer;
   readonly unpacking: Pacer;
@@ -181,6 +183,7 @@ export class Broker implements BrokerApi, BrokerContext, Feed {
     this.claims.answerOthers();
     this.clientIds.answerOthers();
     this.broadcasts.answerOthers();
+    this.events.answerOthers();
     this.census.answerOthers();
     answerLastValues(this.cluster);
   }

@@ -5,7 +5,15 @@
 //
 // State owned: cached decisions, until the cluster's users, permissions or virtual hosts change; the session's user.
 
-import { type AccessView, createPattern, Memo, matches, type PermissionRecord } from '../../cluster/index.ts';
+import {
+  type AccessView,
+  broadcastExchange,
+  createPattern,
+  isEventKey,
+  Memo,
+  matches,
+  type PermissionRecord,
+} from '../../cluster/index.ts';
 import { type OperationName, operations, type Right, type Thing, type ThingOf } from '../access/operations.ts';
 import type { KeyFilter } from '../access/principal.ts';
 import { BrokerError } from '../base/errors.ts';
@@ -126,7 +134,7 @@ export class Rights {
   }
 
   #records(): readonly unknown[] {
-    return [this.#current(), ...this.#access().topicPermissionsOf(this.#principal.user, this.#vhost)];
+    return [this.#current(), this.#seesEvents, ...this.#access().topicPermissionsOf(this.#principal.user, this.#vhost)];
   }
 
   /** Returns the reason why the user may not open this session, or null. */
@@ -160,14 +168,35 @@ export class Rights {
 
   /** Checks the permission for a routing key of a topic exchange. */
   topicRefusal(right: 'write' | 'read', exchange: string, key: string): BrokerError | null {
-    if (this.areUnlimited) return null;
     const routingKey = right === 'read' ? (this.#topics?.patternIn?.(key) ?? key) : key;
+    const ofEvents = isEventKey(routingKey) && exchange === broadcastExchange ? this.#eventRefusal(right) : null;
+    if (ofEvents !== null || this.areUnlimited) return ofEvents;
     this.#current();
     const grant = this.#grant;
     const isOpen = grant?.allowsTopic(right, this.#vhost, exchange, routingKey) ?? !this.#hasTopicRules;
     if (isOpen || (grant === null && this.#mayUseTopic(right, exchange, routingKey))) return null;
     const what = `${right} access to topic '${routingKey}' in exchange '${exchange}' in vhost '${this.#vhost}'`;
     return this.#refuse(right === 'write' ? 'publish messages' : 'bind and unbind', exchange, what);
+  }
+
+  /** Events name the connections of other users, which the HTTP API also shows only to users with these tags. */
+  get #seesEvents(): boolean {
+    return this.#hasTag('monitoring') || this.#hasTag('administrator');
+  }
+
+  #eventRefusal(right: 'write' | 'read'): BrokerError | null {
+    if (right === 'write')
+      return this.#refuse(
+        'publish messages',
+        broadcastExchange,
+        "publishing to the broker's own topics below $SYS/brokers",
+      );
+    if (this.areUnlimited || this.#seesEvents) return null;
+    return this.#refuse(
+      'bind and unbind',
+      broadcastExchange,
+      'reading the topics below $SYS/brokers without the tag monitoring',
+    );
   }
 
   /**

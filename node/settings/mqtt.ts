@@ -66,7 +66,7 @@ export const mqttSettings = {
   'mqtt.aliases.max': integer(16, 0, 1_024, 'topic aliases of one client of MQTT 5, in each direction'),
   'mqtt.keepalive.seconds.max': integer(0, 0, 65_535, 'longest keep alive of clients of MQTT 5; 0: as each asks'),
   'mqtt.properties.bytes.max': bytes(96 * KiB, 1 * KiB, 100 * KiB, 'the properties of one packet of MQTT 5'),
-  'mqtt.subscriptions.max': integer(1_000, 1, 10_000, 'subscriptions of one session'),
+  'mqtt.subscriptions.max': integer(25_000, 1, 100_000, 'subscriptions of one session'),
   'mqtt.topic.bytes.max': integer(255, 1, 255, 'longest topic or filter'),
   'mqtt.packet.bytes.max': bytes(16 * MiB, 1 * KiB, 255 * MiB, 'largest packet from a client'),
   'mqtt.connect.bytes.max': bytes(

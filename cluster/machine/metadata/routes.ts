@@ -11,7 +11,7 @@
 
 import { foldHash } from '../bytes.ts';
 import type { Arguments, HeaderLookup, Route } from '../metadata-types.ts';
-import { broadcastExchange } from '../own-queues.ts';
+import { broadcastExchange, isEventKey } from '../own-queues.ts';
 import { argumentOf } from './arguments.ts';
 import { type Binding, type ExchangeNode, isLive, live, type QueueNode, type Vhost } from './graph.ts';
 import { textHash } from './hash.ts';
@@ -137,9 +137,11 @@ function resolve(
     exchange.matcher.match(routingKeys[0]!, headers, bindings, moreKeys);
     if (exchange.type === 'x-modulus-hash') keepOne(bindings, routingKeys);
     if (exchange.type === 'x-consistent-hash') keepByWeight(bindings, hashedText(exchange, routingKeys, headers));
-    let isTaken = false;
+    const isEvent = exchange.record.name === broadcastExchange && isEventKey(routingKeys[0]!);
+    // An event without a subscriber does not go to the alternate exchange.
+    let isTaken = isEvent;
     for (const binding of bindings) {
-      if (!isLive(binding)) continue;
+      if (!isLive(binding) || (isEvent && !isEventKey(binding.routingKey))) continue;
       isTaken = true;
       if (binding.queue === undefined) seen.add(binding.exchange!);
       else if (hasSelectors(exchange.type) && isSelective(binding.arguments)) selecting.add(binding);

@@ -50,6 +50,13 @@ export interface SubscribedKeys {
   readonly isComplete: boolean;
 }
 
+export interface BrokerEvent {
+  /** Satisfies `isEventKey`. */
+  readonly routingKey: string;
+  /** Published as JSON. */
+  readonly content: object;
+}
+
 export interface Will {
   /** Must never change. */
   readonly request: PublishRequest;
@@ -90,6 +97,10 @@ export interface BrokerSubscriber {
   expiryOf(queue: string): number;
   /** Replaces the queue's `x-expires`. Every node knows that when it replies. `lengthens`: of all such calls for a queue the longest time stays. */
   setExpiry(queue: string, milliseconds: number, lengthens: boolean, reply: Reply<void>): void;
+  /** Publishes an event in the broker's name, also while the session closes. */
+  publishEvent(event: BrokerEvent): void;
+  /** The name of this node, for events. */
+  readonly nodeName: string;
   /** True if a queue has a binding with exactly this pattern. */
   isBound(pattern: string): boolean;
   /** False if no message with this routing key can reach anybody. */

@@ -10,6 +10,7 @@ import {
   type ConnectionId,
   ConsumeFlag,
   createMatcher,
+  isEventKey,
   type MessageView,
   type NewLease,
   ResultCode,
@@ -108,6 +109,7 @@ export class Hub implements ChannelContext {
   readonly #subscribers = new Map<Subscriber, Map<string, Subscription>>();
   /** The subscribers without `mayMissTransient`. */
   readonly #strict = new Set<Subscriber>();
+  #eventSubscriptions = 0;
   #stage: 'new' | 'opening' | 'open' | 'ended' = 'new';
   /** Calls that wait for the queue, or for the next question. */
   #waiting: (() => void)[] = [];
@@ -146,6 +148,9 @@ export class Hub implements ChannelContext {
 
   get isOpen(): boolean {
     return this.#stage === 'open';
+  }
+  get wantsEvents(): boolean {
+    return this.#eventSubscriptions > 0;
   }
   get isBehind(): boolean {
     return (this.#consumer?.lined ?? 0) > behindMessages;
@@ -190,6 +195,7 @@ export class Hub implements ChannelContext {
     own.set(pattern, subscription);
     if (!subscriber.mayMissTransient) this.#strict.add(subscriber);
     this.#matcherOf(subscriber).add(subscription);
+    if (isEventKey(pattern)) this.#eventSubscriptions++;
     return subscription;
   }
 
@@ -230,6 +236,7 @@ export class Hub implements ChannelContext {
     if (own === undefined || subscription === undefined) return;
     own.delete(pattern);
     this.#matcherOf(subscriber).remove(subscription);
+    if (isEventKey(pattern)) this.#eventSubscriptions--;
     this.changed();
     if (own.size > 0) return;
     this.#subscribers.delete(subscriber);
@@ -468,8 +475,9 @@ export class Hub implements ChannelContext {
     let verdicts = earlier;
     let work = matchWork * (1 + moreKeys.length) + found.length + this.channels.weight;
     const workMax = 2 * work + checkWorkMax;
+    const isEvent = isEventKey(key);
     for (const { subscriber, routingKey, from } of found) {
-      if (from > leaseOrdinal) continue;
+      if (from > leaseOrdinal || (isEvent && !isEventKey(routingKey))) continue;
       const { readable } = subscriber;
       if (readable && (routingKey[0] === ChannelKind.pattern || subscriber.isUnderReview)) {
         if (!(verdicts ??= new Map()).has(readable)) {

@@ -9,6 +9,7 @@ import {
   createMatcher,
   isInForce,
   type Matcher,
+  nodeOfProcess,
   notYetInForce,
   ResultCode,
   type RoutingEntry,
@@ -24,6 +25,7 @@ import { isPassing } from '../topology/list-queues.ts';
 import { queueFor, unavailable } from '../topology/topology.ts';
 import { metadataUnavailable, sessionLost } from '../unavailable.ts';
 import type {
+  BrokerEvent,
   BrokerSubscriber,
   LastingSubscription,
   RetainedMark,
@@ -34,6 +36,7 @@ import type {
 import { type Broadcasts, routeOf } from './broadcasts.ts';
 import type { Claim, Claims } from './claims.ts';
 import type { ClientIds } from './client-ids.ts';
+import type { Events } from './events.ts';
 import type { Hub, Subscriber } from './hub.ts';
 import { Retained } from './retained.ts';
 import { publishRefusal, readRefusal } from './topic-rights.ts';
@@ -42,6 +45,7 @@ import { KeptWill, untilArrived } from './will.ts';
 /** What the subscribers of a process share. */
 export interface Subscribers {
   readonly broadcasts: Broadcasts;
+  readonly events: Events;
   readonly claims: Claims;
   readonly clientIds: ClientIds;
 }
@@ -149,6 +153,15 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
     cluster.changeMetadata({ kind: 'configureQueue', uid: queue.uid, arguments: table, lengthens }, (result) =>
       result === null ? told(false) : cluster.whenVisible(told),
     );
+  }
+
+  publishEvent(event: BrokerEvent): void {
+    this.#shared.events.publish(this.#session.vhost, event);
+  }
+
+  get nodeName(): string {
+    const { metadata, node } = this.#session.broker.cluster;
+    return nodeOfProcess(metadata.member(node)?.name ?? `${node}`);
   }
 
   isBound(pattern: string): boolean {

@@ -22,6 +22,7 @@ import type { Sender } from '../listener/assembly.ts';
 import { Backlog } from '../listener/backlog.ts';
 import { OutputBuffer } from '../listener/output-buffer.ts';
 import type { ClientLife, ConnectionFacts, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
+import { connectedEvent, disconnectedEvent, type Presence } from './events.ts';
 import { Fields } from './fields.ts';
 import { type Login, loginOf } from './login.ts';
 import { requestOfWill } from './messages.ts';
@@ -92,6 +93,9 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
   #linger: Timer | null = null;
   /** What a client of MQTT 5 is told, after the last acknowledgements. */
   #goodbye: BrokerError | null = null;
+  #connectedAt = 0;
+  /** The client has sent DISCONNECT. */
+  #hasDisconnected = false;
 
   constructor(service: MqttService, host: SocketHost) {
     this.service = service;
@@ -263,7 +267,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
       }
       case PacketType.SUBSCRIBE:
       case PacketType.UNSUBSCRIBE: {
-        const filters = readFilters(type, bytes.subarray(start, end), terms, this.service.options.subscriptionsMax);
+        const filters = readFilters(type, bytes.subarray(start, end), terms);
         if (this.isLeaving && this.#state!.isClean) return;
         return this.#ask((done) =>
           this.#state![type === PacketType.SUBSCRIBE ? 'subscribe' : 'unsubscribe'](filters, done),
@@ -302,6 +306,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
     const { expiryMilliseconds: before } = this.terms;
     const expiry = sessionExpiry === undefined ? before : expiryOf(sessionExpiry, this.service.options);
     if (before === 0 && expiry > 0) throw protocolError('DISCONNECT has a session expiry, and CONNECT had none');
+    this.#hasDisconnected = true;
     this.#endWill(reason === Reason.success ? null : expiry);
     if (expiry === before) return this.#close(null);
     this.#state!.deliveries.close();
@@ -438,6 +443,8 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
       grantedProperties(connect, terms, this.service.options),
     );
     this.#setStage('running', null);
+    this.#connectedAt = Math.floor(this.service.wall());
+    this.subscriber.publishEvent(connectedEvent(this.#presence));
     if (this.isLeaving) deliveries.close();
     else {
       this.#endWill(terms.expiryMilliseconds);
@@ -445,6 +452,23 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
       deliveries.release();
     }
     this.proceed();
+  }
+
+  get #presence(): Presence {
+    return {
+      node: this.subscriber.nodeName,
+      terms: this.terms,
+      user: this.user,
+      address: this.#host.remoteAddress,
+      connectedAt: this.#connectedAt,
+    };
+  }
+
+  #publishDisconnect(error: BrokerError | null): void {
+    const isTakeover = error !== null && this.subscriber.isTakeover(error);
+    const reason = this.#hasDisconnected ? 'normal' : isTakeover ? 'takenover' : (error?.detail ?? 'tcp_closed');
+    const now = Math.floor(this.service.wall());
+    this.subscriber.publishEvent(disconnectedEvent(this.#presence, now, reason));
   }
 
   // ---- from the listener and the broker
@@ -541,6 +565,7 @@ export class MqttConnection implements ProtocolConnection, PacketSink, SessionEv
 
   #close(error: BrokerError | null): void {
     if (this.stage === 'closing' || this.stage === 'closed') return;
+    if (this.stage === 'running') this.#publishDisconnect(error);
     if (this.stage === 'running' && this.terms.level === 5) this.#goodbye = error;
     this.#forgetLogin?.();
     this.#backlog.close();

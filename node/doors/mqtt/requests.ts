@@ -128,7 +128,10 @@ export interface Filters {
   }[];
 }
 
-export function readFilters(type: number, bytes: Buffer, dialect: Dialect, filtersMax: number): Filters {
+/** Bounds the work of one packet. Home Assistant sends 500 filters at a time. */
+const filtersMax = 10_000;
+
+export function readFilters(type: number, bytes: Buffer, dialect: Dialect): Filters {
   const fields = new Fields(bytes);
   const packetId = fields.packetId();
   const hasOptions = type === PacketType.SUBSCRIBE;
@@ -140,7 +143,7 @@ export function readFilters(type: number, bytes: Buffer, dialect: Dialect, filte
   const filters: Filters['filters'][number][] = [];
   do {
     if (filters.length === filtersMax)
-      throw new BrokerError('limit-reached', `${nameOf(type)} has over ${filtersMax} filters (mqtt.subscriptions.max)`);
+      throw new BrokerError('limit-reached', `${nameOf(type)} has over ${filtersMax} filters: send several packets`);
     const filter = fields.string('topic filter');
     const bits = hasOptions ? fields.u8('subscription options') : 0;
     const [qos, retainHandling] = [bits & 3, bits >> 4];

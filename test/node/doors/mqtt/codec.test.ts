@@ -124,7 +124,7 @@ describe('packets', () => {
       { topic: '#', qos: 0 },
     ] as const;
     expect(
-      readFilters(8, fieldsOf({ cmd: 'subscribe', messageId: 7, subscriptions: [...subscriptions] }), dialect(4), 2),
+      readFilters(8, fieldsOf({ cmd: 'subscribe', messageId: 7, subscriptions: [...subscriptions] }), dialect(4)),
     ).toEqual({
       packetId: 7,
       filters: [
@@ -215,4 +215,10 @@ describe('topics', () => {
   it.each(['', 'a#', '#/a', 'a/+b', 'a+', '++', 'a/#/'])('refuse the filter "%s"', (filter) => {
     expect(() => checkFilter(filter)).toThrow(BrokerError);
   });
+});
+
+it('a packet with more than 10,000 filters is rejected', () => {
+  const read = (count: number) => readFilters(10, Buffer.from(`0001${'000161'.repeat(count)}`, 'hex'), dialect(4));
+  expect(read(10_000).filters).toHaveLength(10_000);
+  expect(() => read(10_001)).toThrow('send several packets');
 });

@@ -103,7 +103,6 @@ describe('bad input', () => {
       [hex('82 02 0001'), 'ends within the topic filter'],
       [hex('82 06 0001 0001 61 03'), 'options 0x3 are not valid'],
       [hex('82 08 0001 0003 232f61 00'), '# before its end'],
-      [hex('a2 0b 0001 000161 000162 000163'), 'mqtt.subscriptions.max'],
       [hex('40 01 00'), 'within its packet identifier'],
       [hex('c0 01 00'), 'instead of none'],
       [hex('40 03 0001 00'), 'bytes after its last field'],
@@ -420,4 +419,25 @@ describe('a will', () => {
     await listener.subscribe('w');
     expect(await listener.heard()).toEqual(['w here q1 retain']);
   });
+});
+
+it.each([0x40, 0x50, 0x62, 0x70])(
+  'an acknowledgement of type %i with the packet identifier 0 closes the connection',
+  async (first) => {
+    const world = await MqttWorld.start({ nodes: 1 });
+    const device = (await world.connect()).send(Buffer.of(first, 2, 0, 0));
+    await world.until(() => device.isClosed);
+    expect(device.answers).toEqual([]);
+  },
+);
+
+it('an anonymous client logs in with the configured user and password', async () => {
+  const codes = [];
+  for (const password of ['sensor', 'wrong']) {
+    const world = await MqttWorld.start({ nodes: 1, mqtt: { anonymous: { user: 'sensor', password } } });
+    await world.change({ kind: 'setUser', name: 'sensor', password: null, tags: [] });
+    await world.change({ kind: 'setPermission', user: 'sensor', vhost: '/', configure: '', write: '.*', read: '' });
+    codes.push((await world.connect()).connack?.code);
+  }
+  expect(codes).toEqual([0, 5]);
 });
