@@ -283,6 +283,8 @@ export const since = {
   conditionalLastValues: 36,
   /** Every node routes by `isEventKey`. */
   events: 36,
+  /** Every node serves the certificates of SNS, and hides their parameters. */
+  snsSignatures: 36,
   /** `CommandKind.dropPostponed`. */
   droppedPostponed: 36,
   /** The session commands `author` and `revoke`. */

@@ -1,6 +1,19 @@
 // Settings: the HTTP port.
 
-import { bytes, common, GiB, hostAllowed, hostPattern, integer, KiB, list, MiB, type Table } from './spec.ts';
+import {
+  bytes,
+  choice,
+  common,
+  GiB,
+  hostAllowed,
+  hostPattern,
+  integer,
+  KiB,
+  list,
+  MiB,
+  type Table,
+  text,
+} from './spec.ts';
 
 export const httpSettings = {
   'http.host': common(
@@ -46,7 +59,18 @@ export const httpSettings = {
     256 * KiB,
     1 * KiB,
     1 * MiB,
-    'largest message or batch for a topic of Amazon SNS, with attributes',
+    'largest SNS message or batch, with attributes, for a topic without a MaximumMessageSize',
+  ),
+  'sns.certificate.url': text(
+    '',
+    /^(https?:\/\/[^\s?#@]+)?$/,
+    'a URL such as https://warren.example:15671',
+    "address at which handlers reach this cluster's HTTP port, for SigningCertURL; default: the address that the publisher used",
+  ),
+  'sns.signed': choice(
+    'all',
+    ['all', 'http'],
+    'the SNS envelopes that are signed; http leaves those for queues unsigned, which saves one RSA signature per publish',
   ),
   'sns.subscriptions.max': integer(500, 1, 2_000, 'subscriptions of one topic of Amazon SNS'),
   'sns.window.bytes': bytes(

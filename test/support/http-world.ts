@@ -25,6 +25,7 @@ import { Management } from '../../node/doors/http/management.ts';
 import type { PublishLimits } from '../../node/doors/http/messages/publish-routes.ts';
 import { isSqsRequest } from '../../node/doors/sqs/protocol.ts';
 import { SqsService } from '../../node/doors/sqs/service.ts';
+import { isCertificateRequest } from '../../node/doors/sqs/sns/signatures.ts';
 import { withDeath, withoutDeaths } from '../../node/message/deaths.ts';
 import { createRecordFormat } from '../../node/message/kafka-batch/keyed.ts';
 import { readHeaders } from '../../node/message/properties.ts';
@@ -86,7 +87,13 @@ const refusal = ({ hostname }: URL) => wireRefusal({ host: hostname });
 const bridgeRules = { sealer, bridgesMax: 150, linksMax: 5, refusal, wireRefusal };
 const guest = `Basic ${Buffer.from('guest:guest').toString('base64')}`;
 
-export const snsOptions = { messageBytesMax: 256 * 1024, subscriptionsMax: 30, windowBytes: 4 * 1024 * 1024 };
+export const snsOptions = {
+  messageBytesMax: 256 * 1024,
+  subscriptionsMax: 30,
+  windowBytes: 4 * 1024 * 1024,
+  certificateUrl: '',
+  signsForQueues: true,
+};
 
 export class HttpWorld {
   readonly cluster: MemoryCluster;
@@ -235,9 +242,10 @@ export class HttpWorld {
     this.managements.push(management);
     const server = createServer((request, response) => {
       const { pathname, search, searchParams } = new URL(request.url!, 'http://node');
-      const answered = isSqsRequest(request, search.slice(1))
-        ? sqs.answer(request, response)
-        : management.answer(request, response, pathname, searchParams);
+      const answered =
+        isSqsRequest(request, search.slice(1)) || isCertificateRequest(request)
+          ? sqs.answer(request, response)
+          : management.answer(request, response, pathname, searchParams);
       answered.catch((error) => {
         unexpected(error);
         response.destroy();

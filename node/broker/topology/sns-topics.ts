@@ -12,6 +12,8 @@ export const requestHeader = 'x-sqs-request';
 
 /** The component of the parameters with later changes of a topic's attributes and tags. */
 export const topicComponent = 'sns';
+/** How the names of the global parameters begin that hold the keys for signing envelopes. */
+export const snsKeyPrefix = 'sns_signing_key_';
 /** The component of the parameters that keep a queue's subscription when the queue is deleted. */
 export const subscriptionComponent = 'sns-subscription';
 

@@ -438,7 +438,7 @@ export class KafkaConnection implements ProtocolConnection, KafkaClient, Sender 
         welcome(() => {
           const error = outcome.ok ? this.#open(outcome.value) : outcome.error;
           if (error === null) done();
-          else this.#end('a request without a login', error);
+          else this.#end(error.code === 'login-refused' ? 'a request without a login' : error.detail, error);
         }),
       ),
     );

@@ -67,8 +67,10 @@ export const logInGuest = (broker: BrokerApi, remoteAddress: string, reply: Repl
   );
 
 /** Tells the reader of the log that the client lacks a login. */
-const withoutLogin = ({ code, detail }: BrokerError): BrokerError =>
-  new BrokerError(code, `the client sent no SASL login, which is one as ${guest}: ${detail}`);
+const withoutLogin = (error: BrokerError): BrokerError =>
+  error.code === 'login-refused'
+    ? new BrokerError(error.code, `the client sent no SASL login, so it tried to log in as ${guest}: ${error.detail}`)
+    : error;
 
 const malformed = (mechanism: string) =>
   ({ ok: false, error: new BrokerError('login-refused', `the token is none of ${mechanism}`) }) as const;

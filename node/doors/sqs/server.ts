@@ -8,6 +8,7 @@ import { type HttpGuest, HttpListener } from '../http-kit/http-listener.ts';
 import { SqsError } from './errors.ts';
 import { isSqsRequest, writeAnyError } from './protocol.ts';
 import { SqsService } from './service.ts';
+import { isCertificateRequest } from './sns/signatures.ts';
 
 export function openSqs(settings: Settings, node: StartingNode): OpenRequestDoor {
   const options = {
@@ -19,11 +20,13 @@ export function openSqs(settings: Settings, node: StartingNode): OpenRequestDoor
       messageBytesMax: settings['sns.message.bytes.max'],
       subscriptionsMax: settings['sns.subscriptions.max'],
       windowBytes: settings['sns.window.bytes'],
+      certificateUrl: settings['sns.certificate.url'],
+      signsForQueues: settings['sns.signed'] === 'all',
     },
   };
   let service: SqsService | null = null;
   const guest: HttpGuest = {
-    claims: isSqsRequest,
+    claims: (request, query) => isSqsRequest(request, query) || isCertificateRequest(request),
     answer(request, response) {
       if (service !== null && node.phase() === 'running') return service.answer(request, response);
       const text = 'This node is starting and serves no clients yet. Try again.';

@@ -42,6 +42,7 @@ import { Senders } from './senders.ts';
 import type { SnsOptions } from './sns/context.ts';
 import { isConfirmation, isSnsRequest, writeSnsError } from './sns/protocol.ts';
 import { SnsService } from './sns/service.ts';
+import { isCertificateRequest } from './sns/signatures.ts';
 
 /** JSON may triple a body of a megabyte. */
 const bodyBytesMax = 4 * 1024 * 1024;
@@ -117,12 +118,13 @@ export class SqsService {
     response: ServerResponse,
     requestId: string,
   ): Promise<Answer> {
-    const isSns = isSnsRequest(head);
+    const isSns = isSnsRequest(head) || isCertificateRequest(head);
     const hangUp = new AbortController();
     const closed = () => hangUp.abort();
     response.once('close', closed);
     let bytes = 0;
     try {
+      if (isCertificateRequest(head)) return await this.#sns.certificate(head);
       if (isSns && isConfirmation(head)) return await this.#sns.confirm(head, clientAddress(request), requestId);
       const claim = await this.#senders.claim(head, request).catch((error) => dropBody(request, error));
       const raw = { ...head, body: await receive(request, bodyBytesMax, this.#memory) };

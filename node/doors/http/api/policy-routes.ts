@@ -14,7 +14,7 @@ import { BrokerError } from '../../../base/errors.ts';
 import { upstreamSetComponent } from '../../../bridges/federation/definition.ts';
 import { vhostMappingProblem } from '../../../broker/mqtt-imports.ts';
 import { fieldOf, notesComponent, redriveRefusal } from '../../../broker/topology/redrive-policy.ts';
-import { subscriptionComponent } from '../../../broker/topology/sns-topics.ts';
+import { snsKeyPrefix, subscriptionComponent } from '../../../broker/topology/sns-topics.ts';
 import { GlobalParameter, Parameter, Policy } from '../../../http-answers/index.ts';
 import { arrayOf } from '../../../http-answers/parts.ts';
 import { clusterNameParameter, shownClusterName } from '../../../observe/cluster-name.ts';
@@ -280,7 +280,7 @@ function parameterRoutes(context: Context): Route[] {
       { about: 'global parameters', answers: { 200: arrayOf(GlobalParameter) } },
       () => {
         const given = [...metadata.parameters.parameters(null)]
-          .filter(({ name }) => name !== signOutsParameter)
+          .filter(({ name }) => !isInternal(name))
           .map(describeGlobal);
         return ok([...ownParameters().filter(({ name }) => !given.some((one) => one.name === name)), ...given]);
       },
@@ -323,9 +323,11 @@ function parameterRoutes(context: Context): Route[] {
   ];
 }
 
-/** A change of this parameter could make the cookies of signed-out users valid again. */
+/** With these parameters a user could make the cookies of signed-out users valid again, or forge the signatures of SNS. */
+const isInternal = (name: string): boolean => name === signOutsParameter || name.startsWith(snsKeyPrefix);
+
 function checkGlobalName(name: string): void {
-  if (name === signOutsParameter)
+  if (isInternal(name))
     throw new BrokerError(
       'precondition-failed',
       `global parameter '${name}' is internal to Warren: choose another name`,

@@ -3,6 +3,7 @@
 import type { PushStore } from '../../door.ts';
 import type { Caller, SqsContext } from '../context.ts';
 import type { Input, Output } from '../protocol.ts';
+import type { Signatures } from './signatures.ts';
 import type { Subscriptions } from './subscriptions.ts';
 import type { TopicName, Topics } from './topics.ts';
 
@@ -11,6 +12,8 @@ export interface SnsOptions {
   readonly messageBytesMax: number;
   readonly subscriptionsMax: number;
   readonly windowBytes: number;
+  readonly certificateUrl: string;
+  readonly signsForQueues: boolean;
 }
 
 export interface SnsContext extends Pick<SqsContext, 'admin' | 'clients' | 'queues' | 'rights' | 'turns' | 'wall'> {
@@ -18,6 +21,7 @@ export interface SnsContext extends Pick<SqsContext, 'admin' | 'clients' | 'queu
   readonly topics: Topics;
   readonly subscriptions: Subscriptions;
   readonly pushes: PushStore;
+  readonly signatures: Signatures;
   /** The running writes of missing subscription records, by topic and virtual host. */
   readonly recording: Map<string, Promise<unknown>>;
   /** Returns 20 digits that rise in this process, and follow its clock. */

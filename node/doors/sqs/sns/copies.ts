@@ -15,17 +15,16 @@ import { sentHeader } from '../message-attributes.ts';
 import { secondsOf } from '../queue-attributes.ts';
 import type { SqsQueue } from '../queues.ts';
 import { encodeStored, ownHeaders, senderHeader } from '../sending.ts';
+import type { SnsContext } from './context.ts';
 import { type Notification, textFor } from './notification.ts';
 import { invalidParameter } from './protocol.ts';
+import { type Signature, unsigned } from './signatures.ts';
 import { arnOf, type Subscription } from './subscriptions.ts';
 import type { Topic, TopicName } from './topics.ts';
 
 const empty = Buffer.alloc(0);
 /** How long an address is asked to confirm. */
 const confirmationMilliseconds = 3_600_000;
-
-/** Parsers insist on these fields. Validators refuse them, and no certificate can be at that host (RFC 2606). */
-const unsigned = { SignatureVersion: '1', Signature: 'unsigned', SigningCertURL: 'https://unsigned.invalid/' };
 
 const requestHeaders = (type: string, id: string, topic: TopicName, contentType = readTerms({}).contentType) => ({
   'content-type': contentType,
@@ -34,18 +33,23 @@ const requestHeaders = (type: string, id: string, topic: TopicName, contentType 
   'x-amz-sns-topic-arn': topic.arn,
 });
 
-export function confirmationCopy(topic: TopicName, origin: string, Token: string, now: number): Omit<Copy, 'queues'> {
+export async function confirmationCopy(
+  { signatures, wall }: SnsContext,
+  caller: Caller,
+  topic: Topic,
+  Token: string,
+): Promise<Omit<Copy, 'queues'>> {
   const [Type, MessageId] = ['SubscriptionConfirmation', randomUUID()];
   const body = {
     ...{ Type, MessageId, Token, TopicArn: topic.arn },
     Message: `You have chosen to subscribe to the topic ${topic.arn}.\nTo confirm the subscription, visit the SubscribeURL included in this message.`,
-    SubscribeURL: `${origin}/?Action=ConfirmSubscription&TopicArn=${topic.arn}&Token=${Token}`,
-    Timestamp: new Date(now).toISOString(),
-    ...unsigned,
+    SubscribeURL: `${caller.origin}/?Action=ConfirmSubscription&TopicArn=${topic.arn}&Token=${Token}`,
+    Timestamp: new Date(wall()).toISOString(),
   };
+  const signature = await signatures.sign(body, topic.notes.attributes.SignatureVersion, caller);
   const headers = { [requestHeader]: JSON.stringify(requestHeaders(Type, MessageId, topic)) };
   const properties = encodeProperties({ headers, deliveryMode: 2, expiration: `${confirmationMilliseconds}` });
-  return { properties, head: Buffer.from(JSON.stringify(body)), tail: empty };
+  return { properties, head: Buffer.from(JSON.stringify({ ...body, ...signature })), tail: empty };
 }
 
 export class Copies {
@@ -58,6 +62,8 @@ export class Copies {
   readonly #now: number;
   /** Heads and properties, by what they depend on. */
   readonly #buffers = new Map<string, Buffer>();
+  /** By the text of the message, which can differ between protocols. */
+  readonly #signatures = new Map<string, Signature>();
   /** The queues of raw copies, by their properties. */
   readonly #rawQueues = new Map<Buffer, number[]>();
 
@@ -67,6 +73,15 @@ export class Copies {
     this.#message = message;
     this.#caller = caller;
     this.#now = now;
+  }
+
+  /** Call this before `add`. Returns null if the subscription needs no further signature. */
+  sign({ signatures, options }: SnsContext, { protocol, attributes }: Subscription): Promise<unknown> | null {
+    const text = textFor(this.#message, protocol);
+    if (isRaw(attributes) || this.#signatures.has(text) || (protocol === 'sqs' && !options.signsForQueues)) return null;
+    return signatures
+      .sign(this.#signedPart(text), this.#topic.notes.attributes.SignatureVersion, this.#caller)
+      .then((signature) => this.#signatures.set(text, signature));
   }
 
   add(subscription: Subscription, queue: SqsQueue): void {
@@ -135,25 +150,30 @@ export class Copies {
 
   #head(protocol: string, raw: boolean): Buffer {
     const text = textFor(this.#message, protocol);
-    return this.#once(`${raw} ${protocol in this.#message.texts ? protocol : 'default'}`, () =>
-      Buffer.from(raw ? text : this.#envelope(text).slice(0, -1)),
-    );
+    const key = `${raw} ${protocol in this.#message.texts ? protocol : 'default'} ${!raw && this.#signatures.has(text)}`;
+    return this.#once(key, () => Buffer.from(raw ? text : this.#envelope(text).slice(0, -1)));
+  }
+
+  #signedPart(Message: string) {
+    return {
+      Type: 'Notification',
+      ...this.receipt,
+      TopicArn: this.#topic.arn,
+      Subject: this.#message.subject ?? undefined,
+      Message,
+      Timestamp: new Date(this.#now).toISOString(),
+    };
   }
 
   #envelope(Message: string): string {
-    const { subject, attributes } = this.#message;
+    const { attributes } = this.#message;
     const entries = Object.entries(attributes).map(([name, { DataType, StringValue, BinaryValue }]) => [
       name,
       { Type: DataType, Value: StringValue ?? BinaryValue },
     ]);
     return JSON.stringify({
-      Type: 'Notification',
-      ...this.receipt,
-      TopicArn: this.#topic.arn,
-      Subject: subject ?? undefined,
-      Message,
-      Timestamp: new Date(this.#now).toISOString(),
-      ...unsigned,
+      ...this.#signedPart(Message),
+      ...(this.#signatures.get(Message) ?? unsigned),
       MessageAttributes: entries.length === 0 ? undefined : Object.fromEntries(entries),
     });
   }

@@ -118,7 +118,7 @@ export async function askToConfirm(
   const queue = context.admin.metadata.queue(topic.vhost, subscription.queue);
   const token = subscription.opened?.definition.token;
   if (queue === undefined || token === undefined) return;
-  const copy = { queues: [queue.uid], ...confirmationCopy(topic, caller.origin, token, context.wall()) };
+  const copy = { queues: [queue.uid], ...(await confirmationCopy(context, caller, topic, token)) };
   const request = { exchange: topic.name, bytes: copy.head.length, isOrdered: false, copies: [copy] };
   await context.clients.fanOut(withAllRights(caller).principal, topic.vhost, request, context.options.windowBytes);
 }

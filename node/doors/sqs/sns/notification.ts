@@ -3,7 +3,7 @@
 import { type Attributes, attributesIn } from '../../../broker/notifications/subscription-terms.ts';
 import { parseJson } from '../../../broker/topology/redrive-policy.ts';
 import { SqsError } from '../errors.ts';
-import { attributeBytes, type MessageAttributes, readAttribute } from '../message-attributes.ts';
+import { attributeBytes, type MessageAttribute, type MessageAttributes, readAttribute } from '../message-attributes.ts';
 import type { Input } from '../protocol.ts';
 import { printableIn, sha256 } from '../sending.ts';
 import { objectIn, textOrNone } from '../values.ts';
@@ -42,10 +42,23 @@ function readAttributes(given: Input): MessageAttributes {
   // These are settings for SMS and mobile subscriptions.
   const own = Object.entries(given).filter(([name]) => !/^AWS\.(SNS|MM)\./.test(name));
   try {
-    return Object.fromEntries(own.map(([name, value]) => [name, readAttribute(name, value)]));
+    return Object.fromEntries(own.map(([name, value]) => [name, readSnsAttribute(name, value)]));
   } catch (error) {
     throw error instanceof SqsError ? new SqsError('InvalidAttributeValue', error.message) : error;
   }
+}
+
+function readSnsAttribute(name: string, given: unknown): MessageAttribute {
+  const attribute = readAttribute(name, given);
+  if (/^\.|\.\.|\.$/.test(name))
+    throw invalidParameter(
+      `The message attribute name '${name}' must not begin or end with a period, or have two in a row.`,
+    );
+  if (/^\w+\.$/.test(attribute.DataType))
+    throw invalidParameter(
+      `The message attribute '${name}' has the type '${attribute.DataType}': add a label after the period, or remove the period.`,
+    );
+  return attribute;
 }
 
 function readStructure(message: string): Attributes {

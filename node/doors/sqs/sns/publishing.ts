@@ -15,6 +15,7 @@ import type { SqsQueue } from '../queues.ts';
 import type { SnsContext, SnsOperations } from './context.ts';
 import { Copies } from './copies.ts';
 import { declareOwnQueue } from './http-subscriptions.ts';
+import { messageBytesMaxOf } from './message-size.ts';
 import { type Notification, readNotification, textFor } from './notification.ts';
 import { invalidParameter, toSnsError } from './protocol.ts';
 import { updateRecord } from './subscription-records.ts';
@@ -25,9 +26,9 @@ export const publishOperations: SnsOperations = {
   async Publish(context, caller, input, named) {
     const topic = context.topics.get(named);
     const message = readNotification(topic, input);
-    const { messageBytesMax } = context.options;
-    if (message.bytes > messageBytesMax)
-      throw invalidParameter(`Message too long: it may have ${messageBytesMax} bytes (sns.message.bytes.max)`);
+    const bytesMax = messageBytesMaxOf(context, topic);
+    if (message.bytes > bytesMax)
+      throw invalidParameter(`Message too long: the topic's MaximumMessageSize is ${bytesMax} bytes`);
     const [send] = await prepare(context, caller, topic, [message]);
     return send!();
   },
@@ -36,11 +37,11 @@ export const publishOperations: SnsOperations = {
     const topic = context.topics.get(named);
     const entries = readBatch({ Entries: input.PublishBatchRequestEntries }, 'Publish');
     const messages = entries.map((entry) => readNotification(topic, entry));
-    const { messageBytesMax } = context.options;
-    if (messages.reduce((sum, { bytes }) => sum + bytes, 0) > messageBytesMax)
+    const bytesMax = messageBytesMaxOf(context, topic);
+    if (messages.reduce((sum, { bytes }) => sum + bytes, 0) > bytesMax)
       throw new SqsError(
         'BatchRequestTooLong',
-        `The messages may have ${messageBytesMax} bytes together (sns.message.bytes.max).`,
+        `The messages may have ${bytesMax} bytes together, which is the topic's MaximumMessageSize.`,
       );
     const sends = await prepare(context, caller, topic, messages);
     return eachOf(entries, (entry) => sends[entries.indexOf(entry)]!(), toSnsError);
@@ -103,6 +104,8 @@ async function copiesOf(
     const text = textFor(message, subscription.protocol);
     if (!filtered.has(text)) filtered.set(text, new Filtered(text, message.attributes));
     if (context.subscriptions.filterOf(subscription)?.matches(filtered.get(text)!) === false) continue;
+    const signing = copies.sign(context, subscription);
+    if (signing !== null) await signing;
     const find = () => queues.lookUp({ vhost: topic.vhost, name: subscription.queue });
     const isCurrent = () => context.subscriptions.of(topic).subscriptions.has(subscription.id);
     if (subscription.protocol !== 'sqs' && find() === null && isCurrent())

@@ -18,6 +18,7 @@ import type { SnsContext, SnsOptions } from './context.ts';
 import { findByToken } from './http-subscriptions.ts';
 import { invalidParameter, readSnsCall, writeSnsAnswer } from './protocol.ts';
 import { publishOperations } from './publishing.ts';
+import { Signatures } from './signatures.ts';
 import { confirm, subscriptionOperations } from './subscription-operations.ts';
 import { Subscriptions } from './subscriptions.ts';
 import { topicOperations } from './topic-operations.ts';
@@ -31,14 +32,15 @@ export class SnsService {
   readonly #valueBytesMax: number;
   #sequence = 0n;
 
-  constructor(sqs: SqsContext, { pushes, entrance }: ManagedNode, options: SnsOptions, valueBytesMax: number) {
+  constructor(sqs: SqsContext, { pushes, entrance, sealer }: ManagedNode, options: SnsOptions, valueBytesMax: number) {
     const { admin, queues, wall } = sqs;
     const nextSequence = () => {
       const now = 10n ** 19n + BigInt(Math.floor(wall())) * 100_000n;
       return `${(this.#sequence = now > this.#sequence ? now : this.#sequence + 1n)}`;
     };
     const [topics, subscriptions] = [new Topics(admin, queues), new Subscriptions(admin, pushes)];
-    this.#context = { ...sqs, options, pushes, topics, subscriptions, nextSequence, recording: new Map() };
+    const signatures = new Signatures(admin, sealer, options.certificateUrl);
+    this.#context = { ...sqs, options, pushes, signatures, topics, subscriptions, nextSequence, recording: new Map() };
     this.#entrance = entrance;
     this.#valueBytesMax = valueBytesMax;
   }
@@ -67,6 +69,16 @@ export class SnsService {
       admin.changes.refused(caller, operation, error, { vhost: topic.vhost, object: topic.name || undefined });
       throw error;
     }
+  }
+
+  /** Answers a request for a `SigningCertURL`, which needs no login. */
+  async certificate({ url }: RawRequest): Promise<Answer> {
+    const { clients, signatures } = this.#context;
+    // Another node may have created the key a moment ago.
+    if (signatures.certificateAt(url) === null) await clients.whenFresh();
+    const body = signatures.certificateAt(url);
+    if (body === null) throw new BrokerError('not-found', 'This cluster has no such certificate.');
+    return { status: 200, headers: { 'content-type': 'application/x-pem-file' }, body };
   }
 
   /** Answers the visit of a `SubscribeURL`. Without the token nobody learns whether the topic exists. */

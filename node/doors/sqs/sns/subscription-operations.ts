@@ -4,7 +4,12 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Author } from '../../../access/changes.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import { termsOf } from '../../../bridges/pushes/definition.ts';
-import { type Attributes, checkAttributes, deadLetterArn } from '../../../broker/notifications/subscription-terms.ts';
+import {
+  type Attributes,
+  checkAttributes,
+  deadLetterArn,
+  readTerms,
+} from '../../../broker/notifications/subscription-terms.ts';
 import type { Caller } from '../context.ts';
 import { SqsError } from '../errors.ts';
 import type { Input, Output } from '../protocol.ts';
@@ -23,6 +28,7 @@ import {
   readAddress,
   withAllRights,
 } from './http-subscriptions.ts';
+import { checkMessageSize } from './message-size.ts';
 import { invalidParameter } from './protocol.ts';
 import { queueFor, rebindQueue, subscribeQueue, unsubscribeQueue } from './queue-subscriptions.ts';
 import { updateRecord } from './subscription-records.ts';
@@ -41,7 +47,7 @@ export const subscriptionOperations: SnsOperations = {
         `Protocol ${protocol} is not available: use sqs, http or https. A push calls a function from a queue`,
       );
     const endpoint = textIn(input, 'Endpoint');
-    const attributes = changed(context, caller, topic, {}, givenAttributes(input));
+    const attributes = changed(context, caller, topic, { protocol, endpoint, attributes: {} }, givenAttributes(input));
     const address = protocol === 'sqs' ? null : readAddress(caller.principal, topic, protocol, endpoint);
     const name = address?.name ?? queueFor(context, caller, topic, endpoint, 'SQS endpoint ARN');
     const id = subscriptionId(topic.name, address === null ? 'queue' : 'push', name);
@@ -51,6 +57,10 @@ export const subscriptionOperations: SnsOperations = {
       const full = () =>
         new SqsError('OverLimit', `A topic may have ${subscriptionsMax} subscriptions (sns.subscriptions.max).`);
       if (subscriptions.size >= subscriptionsMax) throw full();
+      checkMessageSize(topic.notes.attributes, [
+        protocol,
+        ...Array.from(subscriptions.values(), (one) => one.protocol),
+      ]);
       if (address !== null) await definePush(context, caller, topic, address, attributes);
       else if (!(await subscribeQueue(context, caller, topic, { queue: name, endpoint, attributes }))) throw full();
     }
@@ -101,7 +111,7 @@ export const subscriptionOperations: SnsOperations = {
     await untilDone(async () => {
       const one = get(context, named, idIn(input));
       checkOwner(caller, one);
-      const attributes = changed(context, caller, context.topics.get(named), one.attributes, givenAttribute(input));
+      const attributes = changed(context, caller, context.topics.get(named), one, givenAttribute(input));
       if (isDeepStrictEqual(attributes, one.attributes)) return true;
       return one.protocol === 'sqs'
         ? rebindQueue(context, caller, named, one, attributes)
@@ -163,13 +173,18 @@ function changed(
   context: SnsContext,
   caller: Caller,
   topic: Topic,
-  present: Attributes,
+  { protocol, endpoint = '', attributes: present }: { protocol: string; endpoint?: string; attributes: Attributes },
   changes: Attributes,
 ): Attributes {
+  // Only policies can be removed with an empty value.
+  readTerms({ RawMessageDelivery: changes.RawMessageDelivery ?? 'false' });
   const attributes = withChanges(present, changes);
   checkAttributes(attributes);
   const deadLetters = changes.RedrivePolicy === undefined ? null : deadLetterArn(attributes);
-  if (deadLetters !== null) queueFor(context, caller, topic, deadLetters, 'RedrivePolicy');
+  if (deadLetters === null) return attributes;
+  queueFor(context, caller, topic, deadLetters, 'RedrivePolicy');
+  if (protocol === 'sqs' && endpoint.endsWith('.fifo') && !deadLetters.endsWith('.fifo'))
+    throw invalidParameter('RedrivePolicy: must use a FIFO queue as DLQ for a FIFO Subscription to a FIFO Topic.');
   return attributes;
 }
 

@@ -21,21 +21,29 @@ import { textIn, textsIn } from '../values.ts';
 import { givenAttribute, givenAttributes, hasAll, isFound, pageOf, untilDone, withChanges } from './changes.ts';
 import type { SnsContext, SnsOperations } from './context.ts';
 import { deletePush } from './http-subscriptions.ts';
+import { checkMessageSize } from './message-size.ts';
 import { invalidParameter } from './protocol.ts';
 import { clearRecord } from './subscription-records.ts';
 import { accountIn, type Topic, type TopicName, type TopicNotes } from './topics.ts';
 
 const tagsMax = 50;
 const policyBounds = { depthMax: 32, valuesMax: 10_000 };
-/** Attributes that accept any text. */
+/** Attributes without a fixed list of values. */
 const inert =
-  /^(DisplayName|Policy|DeliveryPolicy|SignatureVersion|TracingConfig|(HTTP|SQS|Lambda|Firehose|Application)((Success|Failure)FeedbackRoleArn|SuccessFeedbackSampleRate))$/;
+  /^(DisplayName|Policy|DeliveryPolicy|MaximumMessageSize|(HTTP|SQS|Lambda|Firehose|Application)((Success|Failure)FeedbackRoleArn|SuccessFeedbackSampleRate))$/;
 /** The values of the attributes of FIFO topics. Other topics may have only the first. */
 const choices = new Map([
   ['FifoTopic', ['false', 'true']],
   ['ContentBasedDeduplication', ['false', 'true']],
   ['FifoThroughputScope', ['Topic', 'MessageGroup']],
 ]);
+const otherChoices = new Map([
+  ['SignatureVersion', ['1', '2']],
+  ['TracingConfig', ['PassThrough', 'Active']],
+]);
+/** The actions that AWS allows in the policy of a topic. */
+const policyActions =
+  /^(AddPermission|RemovePermission|DeleteTopic|[GS]etTopicAttributes|(Get|Put)DataProtectionPolicy|ListSubscriptionsByTopic|ListTagsForResource|Publish|Receive|Subscribe|\*)$/i;
 const usual = Object.fromEntries([...choices].map(([name, [first]]) => [name, first!]));
 
 export const topicOperations: SnsOperations = {
@@ -47,6 +55,7 @@ export const topicOperations: SnsOperations = {
     const attributes = withChanges({}, givenAttributes(input));
     const tags = withTags({}, input);
     checkAttributes(name, { ...context.topics.find(named)?.notes.attributes, ...attributes }, attributes);
+    checkMessageSize(attributes, []);
     if (context.admin.metadata.exchange(vhost, name) === undefined) {
       // Another door may have deleted an earlier topic of this name.
       await clearChanges(context, caller, named);
@@ -116,6 +125,11 @@ export const topicOperations: SnsOperations = {
       const given = givenAttribute(input);
       const attributes = withChanges(notes.attributes, given);
       checkAttributes(named.name, attributes, given);
+      const subscriptions = context.subscriptions.of(named).subscriptions.values();
+      checkMessageSize(
+        withChanges({}, given),
+        Array.from(subscriptions, ({ protocol }) => protocol),
+      );
       return { attributes };
     }),
 
@@ -135,6 +149,11 @@ export const topicOperations: SnsOperations = {
 
   async AddPermission(context, caller, input, named) {
     const Sid = textIn(input, 'Label');
+    const unknown = textsIn(input, 'ActionName').find((action) => !policyActions.test(action));
+    if (unknown !== undefined)
+      throw invalidParameter(
+        `Policy statement action out of service scope! A topic's policy cannot allow '${unknown}'`,
+      );
     const listed = (name: string, write: (text: string) => string) => {
       const texts = textsIn(input, name).map(write);
       return texts.length === 1 ? texts[0] : texts;
@@ -192,7 +211,9 @@ function checkAttributes(topic: string, attributes: Attributes, given: Attribute
       'Fifo Topic names must end with .fifo, and only these have the attribute FifoTopic with true',
     );
   for (const [name, text] of Object.entries(attributes)) {
-    const allowed = choices.get(name)?.slice(0, isFifo ? 2 : 1);
+    // An earlier release has stored any text for these.
+    if (otherChoices.has(name) && given[name] === undefined) continue;
+    const allowed = otherChoices.get(name) ?? choices.get(name)?.slice(0, isFifo ? 2 : 1);
     if (allowed === undefined && !inert.test(name)) throw invalidParameter(`AttributeName: ${name} is not available`);
     if (allowed?.includes(text) === false)
       throw invalidParameter(`${name}: for this topic it must be ${allowed.join(' or ')}`);

@@ -10,7 +10,7 @@ export const metadata = () => world.cluster.node(1).cluster.metadata;
 export function useWorld(): void {
   beforeAll(async () => {
     world = await HttpWorld.start(3, 54);
-    await vi.waitUntil(() => isInForce('notifications', metadata().machineVersion));
+    await vi.waitUntil(() => isInForce('snsSignatures', metadata().machineVersion));
     await world.addSqsUser('first', []);
   });
   afterAll(() => world.close());
