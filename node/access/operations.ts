@@ -620,7 +620,7 @@ export const operations = {
   'import definitions': change({
     who: 'administrator',
     requests: {
-      api: ['POST definitions', 'POST definitions/:vhost'],
+      api: ['POST definitions', 'POST definitions/:vhost', 'POST import-checks', 'POST import-checks/:vhost'],
       cli: ['definitions import'],
     },
   }),

@@ -18,6 +18,19 @@ const declarable: Readonly<Record<ExchangeType, true>> = {
   'x-jms-topic': true,
 };
 export const exchangeTypes: readonly string[] = Object.keys(declarable);
+/** What to use in place of RabbitMQ's exchange types that Warren lacks. */
+const alternativeTypes = new Map([
+  ['x-local-random', 'let the consumers share one queue, which every node can serve'],
+  ['x-random', 'let the consumers share one queue'],
+  ['x-recent-history', 'bind a stream to a fanout exchange'],
+]);
+
+/** `hint`: the advice for a type without an alternative. */
+export function unknownExchangeType(type: string, hint?: string): string {
+  const advice = alternativeTypes.get(type) ?? hint;
+  return `unknown exchange type '${type}'${advice === undefined ? '' : `: ${advice}`}`;
+}
+
 export const isExchangeType = (type: string): type is ExchangeType => Object.hasOwn(declarable, type);
 
 /** The names that the broker gives to queues begin so. */

@@ -4,7 +4,7 @@ import { backupCommand, restoreCommand } from './backup-commands.ts';
 import { bridgeCommands } from './bridge-commands.ts';
 import type { Command, Flag, Flags } from './command.ts';
 import { definitionsCommand } from './definitions-command.ts';
-import { endFlags, otherFlags } from './migrate/flags.ts';
+import { migrateCommand } from './migrate-command.ts';
 import { onlyVhost, vhost } from './vhost-flags.ts';
 
 const groupProtocol: Flag = {
@@ -726,32 +726,7 @@ export const commands: Readonly<Record<string, Command>> = {
     load: async () => (await import('./commands/vhosts.ts')).vhosts,
   },
   definitions: definitionsCommand,
-  migrate: {
-    group: 'change',
-    about: 'brings a running RabbitMQ over: definitions, then the waiting messages',
-    asksNode: true,
-    actions: {
-      '': {
-        words: 'RABBITMQ',
-        about:
-          'RABBITMQ is the address of its management API. Messages keep their order in each queue, and leave RabbitMQ once this cluster has them. Runs until no message waits there and its last client has gone; it can be stopped and started again',
-        flags: {
-          ...otherFlags,
-          vhost: onlyVhost,
-          ...endFlags,
-        },
-      },
-    },
-    examples: [
-      ['migrate http://rabbit:15672 --from-user admin --from-password-file rabbit.txt', ''],
-      ['migrate https://rabbit:15671 --vhost shop --once', ''],
-    ],
-    notes: [
-      'Move the consumers first, then the publishers. The messages of a queue move once it has no consumer there. What is here already stays as it is.',
-      'Ends with 0 only if every queue there was counted and is empty, and this cluster has all definitions. Otherwise it names what is left.',
-    ],
-    load: async () => (await import('./commands/migrate.ts')).migrate,
-  },
+  migrate: migrateCommand,
   backup: backupCommand,
   restore: restoreCommand,
   health: {

@@ -79,3 +79,13 @@ export const Imported = v.object({
   ),
 });
 export type Imported = Shape<typeof Imported>;
+
+export const ImportCheck = v.object({
+  imported: about(v.record(text, integer), 'the number of items of each section that an import would take'),
+  invalid: about(texts, 'problems that stop every import'),
+  unsupported: about(texts, 'problems that stop an import without `?skip=unsupported`'),
+  skipped: about(texts, 'what an import would leave out, and why'),
+  warnings: texts,
+  is_complete: about(v.boolean(), 'false if the check stopped because of too many problems'),
+});
+export type ImportCheck = Shape<typeof ImportCheck>;

@@ -212,6 +212,8 @@ const variants: readonly (readonly [RegExp, ...Variant[]])[] = [
   [/^DELETE \/api\/topic-permissions/, () => ({ names: { user: 'spare', exchange: 'hub' } })],
   [/^PUT \/api\/vhosts/, () => ({ names: { vhost: 'spare' } })],
   [/^PUT \/api\/users/, () => ({}), () => ({ body: { password_hash: undefined, password: 'secret', scram: true } })],
+  [/^POST \/api\/import-checks$/, () => ({ body: firstOfEach() })],
+  [/^POST \/api\/import-checks\//, () => ({ body: { queues: [{ name: 'checked', arguments: { a: 1 } }] } })],
   [/^POST \/api\/definitions$/, () => ({ query: { skip: 'unsupported' }, body: firstOfEach() })],
   [/^POST \/api\/definitions\//, () => ({ body: { queues: [{ name: `made-${++made}`, arguments: { a: 1 } }] } })],
   [/\/offsets$/, () => ({ body: { to: 'earliest', topic: 'log', partition: 0 } })],

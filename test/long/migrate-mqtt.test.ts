@@ -1,19 +1,22 @@
 // `warren migrate` with the MQTT devices of a real RabbitMQ: 4.2 from `.ci/toolchains`, or the one that RABBITMQ_SERVER names.
 
+import { execFile } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import mqtt, { type IClientOptions, type IPublishPacket, type MqttClient } from 'mqtt';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { freePorts } from '../../chaos/free-ports.ts';
 import { listCommand } from '../../node/migration/retained-topics.ts';
 import { useCluster } from '../e2e/support.ts';
 import { until } from '../interop/brokers.ts';
-import { startMigrate } from '../interop/migration.ts';
+import { askApi, startMigrate } from '../interop/migration.ts';
 import { cacheFolder } from '../interop/programs.ts';
 import { isRabbitMissing } from '../interop/rabbitmq.ts';
 import { RabbitCluster, rabbitServer, startMillisecondsMax } from '../interop/rabbitmq-nodes.ts';
+import { root } from '../support/root.ts';
 
 const newer = join(cacheFolder, 'rabbitmq', 'bin', 'rabbitmq-server');
 const server = process.env.RABBITMQ_SERVER ?? (existsSync(newer) ? newer : rabbitServer);
@@ -185,4 +188,27 @@ describe.skipIf(isRabbitMissing())('a RabbitMQ with MQTT devices', () => {
     expect(found['küche/v1.2/temp']!.properties!.messageExpiryInterval).toBeLessThan(1_000);
     expect(got).toEqual([]);
   }, 240_000);
+
+  test('is checked without a Warren cluster, and stays unchanged', async () => {
+    const { http } = rabbit.nodes[0]!;
+    await askApi(http, 'PUT', 'vhosts/closed');
+    await askApi(http, 'DELETE', 'permissions/closed/guest');
+    const before = await askApi(http, 'GET', 'definitions');
+    const run = promisify(execFile)(process.execPath, [
+      join(root, 'dist/node/main.js'),
+      'migrate',
+      '--check',
+      http,
+      '--json',
+    ]);
+    const { code, stdout } = await run.then(
+      (done) => ({ ...done, code: 0 }),
+      (error) => error,
+    );
+    const { moves, differences, blocked } = JSON.parse(stdout);
+    expect([code, blocked]).toMatchObject([1, [{ what: expect.stringContaining("vhost 'closed' cannot be read") }]]);
+    expect(moves).toContain(`queues: ${deviceCount}`);
+    expect(JSON.stringify(differences)).toMatch(/Set mqtt.port.*--retained-topics/);
+    expect(await askApi(http, 'GET', 'definitions')).toEqual(before);
+  }, 120_000);
 });

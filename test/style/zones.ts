@@ -322,6 +322,15 @@ const zones: readonly Zone[] = [
     globals: 'all',
   },
   { name: 'answers', files: /^node\/http-answers\//, imports: ['answers'], modules: 'all', globals: 'pure' },
+  // `migrate --check` reads a configuration as a node does.
+  {
+    name: 'cli',
+    files: /^node\/cli\/migrate\/check\.ts$/,
+    imports: ['cli', 'plain', 'migration', 'process'],
+    types: ['answers'],
+    modules: 'all',
+    globals: 'all',
+  },
   // Commands know the cluster only by HTTP.
   {
     name: 'cli',

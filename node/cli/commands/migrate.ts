@@ -24,7 +24,7 @@ import {
 import { hasExpiry, labelOf, type QueueRow } from '../../migration/queue-rules.ts';
 import { type Api, pathOf } from '../api.ts';
 import type { Call, Programs } from '../command.ts';
-import { CommandError, isTransient } from '../errors.ts';
+import { CommandError, isTransient, usageError } from '../errors.ts';
 import { counted, countOf } from '../format.ts';
 import { createLimitCheck } from '../migrate/limits.ts';
 import { openOther } from '../migrate/other-broker.ts';
@@ -53,6 +53,8 @@ interface ConnectionRow {
 export const migrate: Programs = {
   '': async (call) => {
     const { given, printer, words } = call;
+    if (given.has('check')) return (await import('../migrate/check.ts')).checkMigration(call);
+    if (words.length > 1) throw usageError(`migrate: unexpected "${words[1]}": only --check reads files`);
     const ageMilliseconds = 1000 * given.whole('statistics-age', 15, 1, 3600, 'seconds');
     const here = await call.api();
     const { api: there, nodes, address, isWarren } = await openOther(words[0]!, given, here);

@@ -7,7 +7,7 @@
 import type { Method, MethodArguments } from '../../amqp-wire/methods.ts';
 import { BrokerError } from '../../base/errors.ts';
 import type { Binding, BrokerChannel, QueueState, Reply } from '../../broker/api.ts';
-import { isExchangeType, withoutLineBreaks } from '../../broker/names.ts';
+import { isExchangeType, unknownExchangeType, withoutLineBreaks } from '../../broker/names.ts';
 
 export type TopologyMethod = Extract<Method, { kind: `exchange.${string}` | `queue.${string}` }>;
 
@@ -77,7 +77,7 @@ export class Topology {
     });
     const type = isExchangeType(method.type) ? method.type : null;
     if (!method.passive && type === null)
-      return done(refuse(codeOfUnknownType(method.type), `unknown exchange type '${method.type}'`));
+      return done(refuse(codeOfUnknownType(method.type), unknownExchangeType(method.type)));
     if (name === '') return done(refuse('access-refused', defaultExchangeRefused));
     const { durable, autoDelete, internal, arguments: args } = method;
     this.#decide(exchangeKey(name), done, (decided) => {

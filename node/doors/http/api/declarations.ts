@@ -1,7 +1,7 @@
 // Reads the declarations of queues, exchanges and bindings, from requests and from definitions. Pure.
 
 import type { Binding, ExchangeDeclaration, QueueDeclaration } from '../../../broker/api.ts';
-import { exchangeTypes, isExchangeType, withoutLineBreaks } from '../../../broker/names.ts';
+import { exchangeTypes, isExchangeType, unknownExchangeType, withoutLineBreaks } from '../../../broker/names.ts';
 import * as f from '../../http-kit/fields.ts';
 import { badRequest, readArguments, shortText, Unsupported } from '../../http-kit/values.ts';
 import { listed } from './limits.ts';
@@ -31,7 +31,7 @@ export function readQueue(name: unknown, given: f.Output<typeof queueBody>, with
 export function readExchange(name: unknown, given: f.Output<typeof exchangeBody>, within: string): ExchangeDeclaration {
   const { type, durable, auto_delete: autoDelete, internal } = given;
   if (!isExchangeType(type))
-    throw new Unsupported(`unknown exchange type '${type}': it must be one of ${exchangeTypes.join(', ')}`);
+    throw new Unsupported(unknownExchangeType(type, `it must be one of ${exchangeTypes.join(', ')}`));
   return {
     name: withoutLineBreaks(shortText(name, `${within}name`)),
     ...{ type, durable, autoDelete, internal },

@@ -32,6 +32,7 @@ import {
   invalidExchange,
   invalidQueue,
 } from '../../../broker/topology/topology.ts';
+import type { ImportCheck } from '../../../http-answers/index.ts';
 import type { Document, Section } from '../../http-kit/body.ts';
 import * as f from '../../http-kit/fields.ts';
 import {
@@ -238,6 +239,11 @@ export class ImportPlan {
     const more = refused.length - problemsShownMax;
     const rest = this.#isCut ? ' or above, as not all was looked at' : '';
     return `nothing was changed: ${shown}${more > 0 ? `; and ${more} more${rest}` : ''}`;
+  }
+
+  get report(): ImportCheck {
+    const { counts: imported, unsupported, leftOut: skipped, warnings } = this;
+    return { imported, invalid: this.#wrong, unsupported, skipped, warnings, is_complete: !this.#isCut };
   }
 
   /** True if no item is wrong. Some may be unsupported. */

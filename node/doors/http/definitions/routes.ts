@@ -1,6 +1,6 @@
 // Routes that export and import definitions.
 
-import { Definitions, Imported } from '../../../http-answers/index.ts';
+import { Definitions, ImportCheck, Imported } from '../../../http-answers/index.ts';
 import * as f from '../../http-kit/fields.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
 import { ok, type Route, route } from '../../http-kit/routes.ts';
@@ -8,6 +8,7 @@ import type { Context } from '../api/context.ts';
 import { secretsQuery } from '../api/policy-routes.ts';
 import { exportDefinitions } from './definitions.ts';
 import { importDefinitions } from './import.ts';
+import { ImportPlan } from './import-plan.ts';
 
 const exportQuery = {
   ...secretsQuery,
@@ -24,6 +25,13 @@ const importing = (about: string) => ({
   answers: { 200: Imported },
 });
 
+/** A check has its own path, because a node that does not know a query parameter would ignore it, and import. */
+const checking = (about: string) => ({
+  about,
+  content: { 'application/json': Definitions },
+  answers: { 200: ImportCheck },
+});
+
 export function definitionRoutes(context: Context): Route[] {
   const { product, version } = context.options;
   const versions = { rabbitmq_version: version, product_name: product, product_version: version };
@@ -37,7 +45,23 @@ export function definitionRoutes(context: Context): Route[] {
     });
     return ok({ ...versions, ...(await exportDefinitions(context, vhost, request.query)) });
   };
+  const check = async (request: ApiRequest, vhost: string | null) => {
+    const sources = [{ prefix: '', document: await request.document() }];
+    return ok((await ImportPlan.read(context, sources, vhost, request.principal)).report);
+  };
   return [
+    route(
+      'POST',
+      'import-checks',
+      checking('reports what an import of these definitions would do, and changes nothing'),
+      (request) => check(request, null),
+    ),
+    route(
+      'POST',
+      'import-checks/:vhost',
+      checking('the same for an import into one virtual host'),
+      async (request, { vhost }) => check(request, context.admin.vhost(vhost)),
+    ),
     route(
       'GET',
       'definitions',

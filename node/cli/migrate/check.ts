@@ -1,0 +1,240 @@
+// `warren migrate --check`: reports what will move, what will behave differently and what cannot move. It changes neither broker.
+//
+// A node checks the definitions with the code that imports them, and the configuration is read with the code that starts a node. So the report cannot
+// differ from what a migration does.
+
+import { existsSync } from 'node:fs';
+import { basename } from 'node:path';
+import { CommandExit } from '../../base/exit-codes.ts';
+import { decodeText } from '../../base/text.ts';
+import { readConfig } from '../../config/sources.ts';
+import type { ImportCheck } from '../../http-answers/index.ts';
+import { openSource } from '../../migration/amqp-source.ts';
+import { type Definitions, missingDefinitions, warningsOf } from '../../migration/definitions.ts';
+import { differencesOf, type Note, named, pluginDifferencesOf, rowsOf } from '../../migration/differences.ts';
+import { isMqttSession, labelOf, type QueueRow } from '../../migration/queue-rules.ts';
+import { listCommand } from '../../migration/retained-topics.ts';
+import { type Api, pathOf } from '../api.ts';
+import type { Call } from '../command.ts';
+import { usageError } from '../errors.ts';
+import { counted, countOf } from '../format.ts';
+import { readFile } from '../secret.ts';
+import { openOther } from './other-broker.ts';
+import { listQueues } from './queue-survey.ts';
+import { withoutSettings, withScratchNode } from './scratch-node.ts';
+
+const checkMilliseconds = 600_000;
+const beforeClients = 'Act on this before you move the clients.';
+/** The settings that open Warren's listeners, by RabbitMQ's names of the protocols. */
+const listenerSettings: Readonly<Record<string, string>> = {
+  'amqp/ssl': 'amqp.tls.port',
+  https: 'http.tls.port',
+  mqtt: 'mqtt.port',
+  'mqtt/ssl': 'mqtt.tls.port',
+  stomp: 'stomp.port',
+  'stomp/ssl': 'stomp.tls.port',
+  'http/web-mqtt': 'websocket.port',
+  'https/web-mqtt': 'websocket.tls.port',
+  'http/web-stomp': 'websocket.stomp.port',
+  'https/web-stomp': 'websocket.stomp.tls.port',
+  'http/prometheus': 'prometheus.port',
+  'https/prometheus': 'prometheus.tls.port',
+};
+
+export async function checkMigration(call: Call): Promise<number> {
+  const { words, given, environment, printer } = call;
+  const check = new Check(call);
+  const readAll = async (here: Api) => {
+    for (const word of words) await check.read(word, here);
+  };
+  const isNamed = (given.text('http') ?? environment.WARREN_CLI_HTTP) !== undefined;
+  if (!isNamed) printer.note('checking against a temporary node with default settings; --http names your own cluster');
+  await (isNamed ? readAll(await call.api()) : withScratchNode(readAll));
+  check.print();
+  return check.blocked.length === 0 ? CommandExit.done : CommandExit.no;
+}
+
+class Check {
+  readonly moves: string[] = [];
+  readonly differences: Note[] = [];
+  readonly blocked: Note[] = [];
+  readonly #call: Call;
+  #hasDefinitions = false;
+  /** Null: no configuration was read. */
+  #hasConsumerTimeout: boolean | null = null;
+
+  constructor(call: Call) {
+    this.#call = call;
+  }
+
+  /** `word`: a file, or the address of a management API. */
+  async read(word: string, here: Api): Promise<void> {
+    if (!existsSync(word) && word.includes(':')) return this.#readBroker(word, here);
+    const text = decodeText(readFile('', word));
+    if (!text.ok) throw usageError(`${word}: ${text.error}`);
+    if (basename(word) === 'enabled_plugins')
+      this.differences.push(...pluginDifferencesOf(text.value.replace(/%.*/g, '').match(/\w+/g) ?? []));
+    else if (word.endsWith('.json') || /^\s*\{/.test(text.value)) await this.#readFile(word, text.value, here);
+    else this.#readConfig(word);
+  }
+
+  async #readFile(file: string, text: string, here: Api): Promise<void> {
+    let definitions: Definitions;
+    try {
+      definitions = Object(JSON.parse(text));
+    } catch (error) {
+      throw usageError(`${file} is not JSON: ${(error as Error).message}`);
+    }
+    const vhost = this.#call.given.text('vhost');
+    // The export of a single virtual host does not name it in its items.
+    const isOfOne = vhost !== undefined && definitions.vhosts === undefined;
+    if (isOfOne) await this.#readDefinitions(definitions, here, pathOf('import-checks', vhost));
+    else
+      await this.#readDefinitions(vhost === undefined ? definitions : missingDefinitions(definitions, {}, vhost), here);
+    if (rowsOf<QueueRow>(definitions, 'queues').some(isMqttSession)) this.#noteRetained();
+  }
+
+  async #readDefinitions(definitions: Definitions, here: Api, path = '/api/import-checks'): Promise<void> {
+    const { value } = await here.ask(path, { method: 'POST', body: definitions, milliseconds: checkMilliseconds });
+    const { imported, invalid, unsupported, skipped, warnings, is_complete: isComplete } = value as ImportCheck;
+    const notesOf = (lines: readonly string[], step: string) =>
+      lines.map((line) => ({ what: withName(line, definitions), step }));
+    this.#hasDefinitions = true;
+    for (const [section, count] of Object.entries(imported))
+      if (count > 0) this.moves.push(`${section.replaceAll('_', ' ')}: ${counted(count)}`);
+    this.blocked.push(
+      ...notesOf(invalid, 'Correct or delete it, because it stops the whole import.'),
+      ...notesOf(unsupported, 'Replace it before the migration, or leave it out with --skip-unsupported.'),
+    );
+    if (!isComplete)
+      this.blocked.push({ what: 'The check stopped after these problems', step: 'Fix them, and check again.' });
+    this.differences.push(...notesOf(skipped, 'It is left out. Check that no client depends on it.'));
+    this.differences.push(...notesOf(warnings, beforeClients));
+    // The remaining rules expect well-formed items.
+    if (invalid.length > 0) return;
+    this.differences.push(
+      ...notesOf(warningsOf(definitions, {}, undefined), beforeClients),
+      ...differencesOf(definitions),
+    );
+  }
+
+  #readConfig(file: string): void {
+    const result = readConfig({ flags: ['--config', file], environment: withoutSettings(this.#call.environment) });
+    if (!result.ok) {
+      for (const what of result.error.split('\n'))
+        this.blocked.push({ what, step: 'Change the file as this says, or a node will not start with it.' });
+      return;
+    }
+    this.moves.push(`the settings in ${file}: start each node with --config`);
+    this.#hasConsumerTimeout = result.config.settings['consumer.timeout.milliseconds'] > 0;
+    for (const { text, details } of result.notes)
+      for (const line of (details.keys as readonly string[] | undefined)?.map((keys) => `Warren ignores ${keys}`) ?? [
+        text,
+      ])
+        this.differences.push({
+          what: line,
+          step: details.keys === undefined ? 'Change that before the first start.' : 'You can remove these lines.',
+        });
+  }
+
+  async #readBroker(at: string, here: Api): Promise<void> {
+    const { given } = this.#call;
+    const { api: there, nodes, address } = await openOther(at, given, here);
+    try {
+      const vhost = given.text('vhost');
+      const definitions = missingDefinitions(await there.read<Definitions>('/api/definitions'), {}, vhost);
+      const vhosts = rowsOf<{ name: string }>(definitions, 'vhosts').map(({ name }) => name);
+      if (vhost !== undefined && vhosts.length === 0)
+        throw usageError(`${there.name} has no virtual host '${vhost}': check --vhost`);
+      await this.#readDefinitions(definitions, here);
+      this.#countMessages(await listQueues(there, vhost));
+      await this.#readNodes(there);
+      for (const name of vhosts)
+        await openSource(
+          address,
+          name,
+          'warren migrate --check',
+          AbortSignal.timeout(address.timeoutMilliseconds),
+        ).then(
+          (source) => source.close(),
+          (error: NodeJS.ErrnoException) =>
+            this.blocked.push({
+              what: `The messages of vhost '${name}' cannot be read over AMQP: ${error.message || error.code}`,
+              step: `Give user '${address.user}' permissions for that virtual host, or name another address with --from-amqp.`,
+            }),
+        );
+    } finally {
+      for (const api of [there, ...nodes]) api.close();
+    }
+  }
+
+  /** Uses only the management API's list, because an AMQP count would renew the queues that have `expires`. */
+  #countMessages(queues: readonly QueueRow[]): void {
+    const movable = queues.filter(({ type, exclusive }) => type !== 'stream' && exclusive !== true);
+    const waiting = movable.filter(({ messages = 0 }) => messages > 0);
+    const messages = waiting.reduce((sum, queue) => sum + queue.messages!, 0);
+    this.moves.push(`${countOf(messages, 'waiting message')} in ${countOf(waiting.length, 'queue')}`);
+    const exclusive = queues.filter((queue) => queue.exclusive === true).map(labelOf);
+    if (exclusive.length > 0)
+      this.differences.push({
+        what: `Exclusive queues do not move, because their clients declare them: ${named(exclusive)}`,
+        step: 'Let these clients listen to both brokers until the last publisher has moved.',
+      });
+  }
+
+  async #readNodes(there: Api): Promise<void> {
+    const nodes = await there.read<readonly { readonly enabled_plugins?: readonly string[] }[]>('/api/nodes', {
+      columns: 'enabled_plugins',
+    });
+    this.differences.push(...pluginDifferencesOf(nodes.flatMap(({ enabled_plugins: plugins = [] }) => plugins)));
+    const { listeners = [] } = await there.read<{ readonly listeners?: readonly { readonly protocol: string }[] }>(
+      '/api/overview',
+    );
+    const protocols = [...new Set(listeners.map(({ protocol }) => protocol))].filter((one) =>
+      Object.hasOwn(listenerSettings, one),
+    );
+    if (protocols.length > 0)
+      this.differences.push({
+        what: `RabbitMQ listens for ${protocols.join(', ')}, and a Warren node opens these ports only if it is configured to`,
+        step: `Set ${protocols.map((one) => listenerSettings[one]).join(', ')} on each node, or start the nodes with your rabbitmq.conf.`,
+      });
+    if (protocols.some((one) => one.startsWith('mqtt'))) this.#noteRetained();
+  }
+
+  #noteRetained(): void {
+    this.differences.push({
+      what: 'Retained MQTT messages are not part of the definitions, and only a RabbitMQ node can list them',
+      step: `Run the migration with --retained-topics topics.txt, and in a cluster with --from-nodes. To create that file, run: ${listCommand} > topics.txt`,
+    });
+  }
+
+  print(): void {
+    const { printer, isJson } = this.#call;
+    const { moves, differences, blocked } = this;
+    if (this.#hasConsumerTimeout === null ? this.#hasDefinitions : !this.#hasConsumerTimeout)
+      differences.push({
+        what: 'RabbitMQ closes the channel of a consumer that holds a message for 30 minutes, and Warren has no such timeout by default',
+        step: 'If you rely on it, set consumer.timeout.milliseconds.',
+      });
+    if (isJson) return printer.json({ moves, differences, blocked });
+    const linesOf = ({ what, step }: Note) => `${what}\n    → ${step}`;
+    const sections = {
+      'Will move': moves,
+      'Will behave differently': differences.map(linesOf),
+      'Cannot move': blocked.map(linesOf),
+    };
+    for (const [title, lines] of Object.entries(sections))
+      printer.line(`${title}:\n${(lines.length > 0 ? lines : ['nothing']).map((line) => `  - ${line}\n`).join('')}`);
+    printer.line('Nothing was changed.');
+  }
+}
+
+/** An import names an item by its position, which means nothing for a running broker. */
+const withName = (line: string, definitions: Definitions): string =>
+  line.replace(/^(\w+)\[([0-9]+)\]/, (position, section, index) => {
+    const item = rowsOf<Record<string, unknown>>(definitions, section)[Number(index)];
+    const name =
+      item?.name ?? item?.user ?? (item?.source === undefined ? undefined : `${item.source} → ${item.destination}`);
+    const vhost = ['users', 'vhosts', 'global_parameters'].includes(section) ? '' : ` in vhost '${item?.vhost}'`;
+    return name === undefined ? position : `${position} ('${name}'${vhost})`;
+  });
