@@ -198,8 +198,10 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
       this.#write(amqpHeader);
       return this.#setStage(bytes.equals(amqpHeader) ? 'open' : 'closed');
     }
-    if (!bytes.equals(saslHeader)) return this.#logIn('ANONYMOUS', undefined, false);
+    if (bytes.equals(amqpHeader)) return this.#logIn('ANONYMOUS', undefined, false);
     this.#write(saslHeader);
+    // Section 2.2 of the specification: a header for another layer is answered with one that the port serves.
+    if (!bytes.equals(saslHeader)) return this.#setStage('closed');
     this.send(0, 'sasl-mechanisms', [array(mechanismsOf(this.options, this.#host).map(symbol))]);
     this.#setStage('sasl');
   }

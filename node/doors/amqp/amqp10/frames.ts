@@ -15,10 +15,12 @@ export const headBytes = 8;
 export const frameBytesMin = 512;
 export const amqpHeader = Buffer.from('AMQP\x00\x01\x00\x00');
 export const saslHeader = Buffer.from('AMQP\x03\x01\x00\x00');
+const protocolIdAt = 4;
 export const emptyFrame = Buffer.from([0, 0, 0, headBytes, 2, 0, 0, 0]);
 
+/** True for version 1.0.0 with any protocol id, also one that the port does not serve, such as that of TLS. */
 export const isAmqp10Header = (bytes: Buffer): boolean =>
-  [amqpHeader, saslHeader].some((header) => header.equals(bytes.subarray(0, headBytes)));
+  amqpHeader.every((byte, at) => at === protocolIdAt || bytes[at] === byte);
 
 /** Returns the offset of the performative. */
 export function writeHead(target: Buffer, at: number, frameBytes: number, channel: number, type = 0): number {

@@ -217,3 +217,10 @@ it('slow requests to /management of many connections do not all run in one turn'
   const answers = await Promise.all(clients.map((client) => client.manage('GET /bindings?src=amq.topic&dstq=q')));
   expect([answers.map(([status]) => status), work.mostInTurn]).toEqual([new Array(8).fill(200), 3]);
 });
+
+it('a header of AMQP 1.0 for another layer, such as TLS, is answered with the header for SASL', async () => {
+  const world = await Amqp10World.start({ nodes: 1 });
+  const client = world.socket().write(Buffer.from('AMQP\x02\x01\0\0'));
+  await world.until(() => client.isClosed);
+  expect([client.headers.map(String), client.frames]).toEqual([['AMQP\x03\x01\0\0'], []]);
+});
