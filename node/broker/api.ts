@@ -229,8 +229,8 @@ export interface ChannelEvents {
   readonly canDeliver: boolean;
   /** Deliveries that the channel-wide limit still allows; infinite without a limit. After it was 0, the channel calls `deliveriesResumed`. */
   readonly room: number;
-  /** Deliveries keep the properties of other protocols than AMQP 0-9-1 (`message/foreign.ts`). Absent: they are converted. */
-  readonly takesForeign?: boolean | undefined;
+  /** Deliveries keep the properties of other protocols than AMQP 0-9-1 (`message/foreign.ts`). Absent: they are converted. `from queues`: records of streams are converted, so that they get their offset as a header. */
+  readonly takesForeign?: boolean | 'from queues' | undefined;
   /** The largest properties that the client can take. Messages that are converted from another format keep to it. Absent: no limit. */
   readonly propertiesBytesMax?: number | undefined;
   /**
@@ -461,6 +461,8 @@ export interface BrokerChannel {
   describeQueue(name: string): QueueDescription | null;
   /** By this node's metadata, which may be out of date. Checks no right. */
   hasQueue(name: string): boolean;
+  /** True if a queue is bound to `amq.topic` with exactly this key. Checks no permission. */
+  isBound(key: string): boolean;
   /** Replies with the bindings to a queue, if the user may do this with it. `not-found`: there is no such queue. */
   bindingsOf(
     name: string,
@@ -511,7 +513,7 @@ export interface BrokerChannel {
   newTransactionRoutes(): TransactionRoutes;
   /**
    * Commits a transaction atomically. The requests and their bytes must never change. Mandatory messages without a queue come back by `returned`
-   * before the reply. The reply comes when everything is on a majority's disks.
+   * before the reply. The reply comes when everything is on a majority's disks. With `SessionInfo.hasLinks` the settlements may be those of any channel of the session.
    */
   commit(
     publishes: readonly PublishRequest[],
@@ -555,6 +557,8 @@ export interface BrokerChannel {
   figuresOf(consumer: number): ConsumerFigures | null;
   /** Returns the lease ordinals of the consumer's messages that wait to be delivered again. */
   redeliveriesOf(consumer: number): readonly number[];
+  /** Changes the prefetch of a queue's consumer that has one, on a channel without `limit`. The reader of a stream keeps its prefetch. */
+  setPrefetch(consumer: number, prefetch: number): void;
   /** Limits the unsettled deliveries of the whole channel, existing consumers included; 0: no limit. */
   limit(unsettledMax: number): void;
   /** `canDeliver` is true again, or there is `room` again. */

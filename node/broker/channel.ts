@@ -10,7 +10,6 @@ import {
   isStream,
   type NewLease,
   type QueueRecord,
-  RemoveFlag,
   ResultCode,
   relayedTo,
   SettleOperation,
@@ -49,7 +48,9 @@ import type { ForwardEvent, ForwardRequest } from './consume/api.ts';
 import { Browser } from './consume/browser.ts';
 import {
   autoSettle,
+  changePrefetch,
   dropConsumer,
+  finishAutoDelete,
   hasRoomToSpare,
   newConsumer,
   outageFlag,
@@ -69,7 +70,7 @@ import { cancelRedrive, redriveQueue } from './consume/redrive.ts';
 import { settleUndeliverable } from './consume/undeliverable.ts';
 import { Windows } from './consume/windows.ts';
 import type { BrokerContext, ChannelContext, Consumer, SessionContext } from './context.ts';
-import { whenFresh } from './fresh.ts';
+import { onceVisible, whenFresh } from './fresh.ts';
 import type { FanOutRequest } from './publish/api.ts';
 import { Confirms } from './publish/confirms.ts';
 import { destinationError } from './publish/destination.ts';
@@ -84,17 +85,17 @@ import type { MessageId, SearchRequest, SearchResult } from './search/api.ts';
 import { readChosen } from './search/queues.ts';
 import { search } from './search/search.ts';
 import { StreamReaders } from './streams/readers.ts';
+import { isBound } from './subscriptions/broadcasts.ts';
 import type { RouteTally } from './tallies.ts';
 import type { TopicChange, TopicChanged } from './topics/api.ts';
 import { changeTopic, notedChange } from './topics/changes.ts';
 import { bindingsOf, boundArguments, describeQueue, missingQueue } from './topology/lookups.ts';
 import * as topology from './topology/topology.ts';
-import { metadataUnavailable, notReturned, sessionLost } from './unavailable.ts';
+import { findOwners } from './transaction-owners.ts';
+import { notReturned, sessionLost } from './unavailable.ts';
 
 /** About the time of a commit. */
 const retryMilliseconds = 5;
-
-const noMetadata = () => ({ ok: false, error: metadataUnavailable() }) as const;
 
 /** The route that is cached on a `Publication`. */
 interface CachedRoute {
@@ -120,7 +121,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   /** Dead letters in flight after rejections. Created at the first one. */
   deadLetters: DeadLetters | null = null;
   /** Created for the first consumer of a stream. */
-  #readers: StreamReaders | null = null;
+  readers: StreamReaders | null = null;
   /** By their numbers. Created for the first one. */
   #browsers: Map<number, Browser> | null = null;
   /** Created for the first `get`. */
@@ -178,6 +179,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   hasQueue(name: string): boolean {
     return this.broker.cluster.metadata.queue(this.session.vhost, name) !== undefined;
   }
+  isBound(key: string): boolean {
+    return isBound(this.session, key);
+  }
   bindingsOf(name: string, purpose: QueueOperation, reply: Reply<readonly Binding[]>): void {
     this.#whenFresh(reply, () => reply(bindingsOf(this.session, name, purpose)));
   }
@@ -198,7 +202,9 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   }
   peekQueue(name: string, count: number, bytesMax: number, done: Reply<readonly Peeked[]>): void {
     const reply = noted(this.session, 'readMessages', name, done);
-    this.#whenFresh(reply, () => replyWith(peek(this.session, name, count, bytesMax), reply));
+    this.#whenFresh(reply, () =>
+      replyWith(peek(this.session, name, count, bytesMax, Boolean(this.#events.takesForeign)), reply),
+    );
   }
   search(request: SearchRequest, reply: Reply<SearchResult>): void {
     this.#whenFresh(reply, () => replyWith(search(this.session, request), reply));
@@ -236,25 +242,18 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     return noted(this.session, event, source, reply, { [destination.kind]: destination.name, routingKey });
   }
 
-  /** Delays an answer from the metadata until every routing node has that metadata: the client may use the queue through any node. */
   #whenKnown<T>(reply: Reply<T>, operation: (answer: Reply<T>) => void): void {
-    this.#whenFresh(reply, () => {
-      let isKnown: boolean | null = null;
-      let tell: (() => void) | null = null;
-      this.broker.cluster.whenVisible((isVisible) => {
-        isKnown = isVisible;
-        tell?.();
-      });
-      operation((outcome) => {
-        tell = () => reply(isKnown === true ? outcome : noMetadata());
-        if (isKnown !== null) tell();
-      });
-    });
+    this.#whenFresh(reply, () => operation(onceVisible(this.session, reply)));
   }
 
   /** Runs an operation on the metadata once this node's copy is fresh. */
-  #whenFresh<T>(reply: Reply<T>, run: () => void, passesAlarm = this.session.info.hasLinks): void {
-    const runIfOpen = () => void (this.#closed || run());
+  #whenFresh<T>(
+    reply: Reply<T>,
+    run: () => void,
+    passesAlarm = this.session.info.hasLinks,
+    ifClosed?: () => void,
+  ): void {
+    const runIfOpen = () => (this.#closed ? ifClosed?.() : run());
     if (passesAlarm && this.session.isStoppedByAlarm && this.broker.cluster.isFresh) runIfOpen();
     else whenFresh(this.session, reply, runIfOpen);
   }
@@ -477,18 +476,17 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const { tallies } = this.broker;
     for (const { bodyBytes } of publishes) this.traffic.published(1, bodyBytes, false);
     for (const { settlement, count } of settlements) tallies.countSettled(settlement, count);
-    // Streams lease nothing, so their settlements need no entry. They count once the commit has succeeded.
-    const read = this.#readers?.takeOwn(settlements);
-    const leased = read?.others ?? settlements;
+    const { others, leased, settleRecords } = findOwners(this, settlements);
     const committed: Reply<void> = (outcome) => {
-      if (outcome.ok) read?.settle();
+      if (outcome.ok) settleRecords();
       reply(outcome);
     };
     const passesAlarm = this.session.info.hasLinks === true && publishes.length === 0;
-    const transaction = { publishes, settlements: leased, followsPublishes: this.#sentSinceCommit, routes };
+    const transaction = { publishes, settlements: leased, followsPublishes: this.#sentSinceCommit, routes, others };
     this.#sentSinceCommit = false;
-    const attempt = () =>
-      this.#whenFresh(reply, () => commit(this, this.#events, transaction, committed, attempt), passesAlarm);
+    const run = () => commit(this, this.#events, transaction, committed, attempt);
+    // The other channels must learn of the failure, or they would keep their messages.
+    const attempt = () => this.#whenFresh(reply, run, passesAlarm, others.length > 0 ? run : undefined);
     attempt();
   }
 
@@ -536,8 +534,8 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     if (isStream(this.broker.cluster.metadata, queue.shard)) {
       if (request.isLasting)
         return reply({ ok: false, error: consumeRefusal(this.broker, queue, request, ResultCode.refused) });
-      this.#readers ??= new StreamReaders(this.session, this.#events);
-      return this.#readers.consume(queue, request, this.#windows.limit, reply);
+      this.readers ??= new StreamReaders(this.session, this.#events);
+      return this.readers.consume(queue, request, this.#windows.limit, reply);
     }
     const terms = consumerTerms(this.broker, queue, request);
     if (terms instanceof BrokerError) return reply({ ok: false, error: terms });
@@ -595,7 +593,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
 
   /** Cancels the consumers whose user may no longer read their queue, or the topics of their subscription. */
   followPermission(): void {
-    this.#readers?.followPermission();
+    this.readers?.followPermission();
     const { metadata } = this.broker.cluster;
     for (const consumer of [...this.#consumers]) {
       const { number, queue: uid, attached, cancelling } = consumer;
@@ -610,7 +608,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
   cancel(number: number, reply: Reply<void>): void {
     const consumer = this.broker.consumers.get(number);
     if (consumer === undefined || consumer.channel !== this) {
-      this.#readers?.cancel(number);
+      this.readers?.cancel(number);
       this.#browsers?.get(number)?.close();
       this.#browsers?.delete(number);
       return reply({ ok: true, value: undefined });
@@ -625,22 +623,10 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
       consumer.cancelled = true;
       this.#dropWhenSettled(consumer);
       const answer = () => reply({ ok: true, value: undefined });
-      if (consumer.autoDelete) this.#finishAutoDelete(consumer, answer);
+      if (consumer.autoDelete) finishAutoDelete(this.broker, this.session, consumer, answer);
       else answer();
     });
     this.broker.channelDirty(this); // messages that wait for the socket return to the queue
-  }
-
-  /** If this was the queue's last consumer, its shard has sealed the queue: answer the client after the metadata has deleted it. */
-  #finishAutoDelete({ shard, queue: uid }: Consumer, done: () => void): void {
-    const { cluster } = this.broker;
-    cluster.pipe(shard).remove(this.session, uid, RemoveFlag.ifUnused | RemoveFlag.automatic, (result) => {
-      if (result === null || result.code === ResultCode.inUse) done();
-      else {
-        this.broker.tallies.queueDeleted(null);
-        cluster.changeMetadata({ kind: 'deleteQueue', uid }, done);
-      }
-    });
   }
 
   get(name: string, noAck: boolean, done: Reply<Got | null>, chosen?: MessageId): void {
@@ -661,7 +647,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     const consumer = this.broker.consumers.get(number);
     if (consumer !== undefined) setCredit(this.broker, consumer, count, drained);
     else if (this.#browsers?.has(number)) this.#browsers.get(number)!.credit(count, drained);
-    else this.#readers?.credit(number, count, drained);
+    else this.readers?.credit(number, count, drained);
   }
 
   settle(settlement: Settlement, number: number, first: number, count: number): void {
@@ -675,7 +661,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     this.broker.tallies.countSettled(settlement, count);
     const consumer = this.broker.consumers.get(number);
     // The consumer reads a stream, or its queue was deleted.
-    if (consumer === undefined) return this.#readers?.settle(number, first, count);
+    if (consumer === undefined) return this.readers?.settle(number, first, count);
     const returns = settlement !== 'accept' && settlement !== 'discard';
     // The message comes back before those that its worker has not seen.
     if (returns && !consumer.isLasting) this.broker.reserves.release(consumer);
@@ -698,7 +684,8 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
 
   endSettled(number: number): void {
     const consumer = this.broker.consumers.get(number);
-    if (consumer?.cancelled) this.#dropWhenSettled(consumer);
+    // A transaction of AMQP 1.0 also settles the deliveries of other channels.
+    if (consumer?.cancelled) (consumer.channel as ClientChannel).#dropWhenSettled(consumer);
   }
 
   settleHeld(settlement: Settlement, number: number, first: number, count: number): void {
@@ -741,13 +728,18 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
 
   figuresOf(number: number): ConsumerFigures | null {
     const consumer = this.broker.consumers.get(number);
-    if (consumer === undefined) return this.#readers?.figuresOf(number) ?? null;
+    if (consumer === undefined) return this.readers?.figuresOf(number) ?? null;
     return { held: consumer.outstanding, waiting: consumer.lined, ackRate: consumer.tally.ackRate };
   }
 
   redeliveriesOf(number: number): readonly number[] {
     const consumer = this.broker.consumers.get(number);
     return consumer === undefined ? [] : this.#delivering.redeliveriesOf(consumer);
+  }
+
+  setPrefetch(number: number, prefetch: number): void {
+    const consumer = this.broker.consumers.get(number);
+    if (consumer !== undefined) changePrefetch(this.broker, consumer, prefetch);
   }
 
   limit(unsettledMax: number): void {
@@ -815,7 +807,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
 
   #closeParts(): void {
     this.#windows.close();
-    this.#readers?.close();
+    this.readers?.close();
     for (const browser of this.#browsers?.values() ?? []) browser.close();
     this.deadLetters?.close();
   }
@@ -853,7 +845,7 @@ export class ClientChannel implements BrokerChannel, ChannelContext {
     this.#confirms.flush();
     if (this.#closed) return;
     this.#delivering.pump();
-    this.#readers?.pump();
+    this.readers?.pump();
     if (this.#browsers !== null) for (const browser of this.#browsers.values()) browser.pump();
     for (const consumer of this.#consumers) {
       autoSettle(this.broker, consumer);

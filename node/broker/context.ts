@@ -290,6 +290,7 @@ export interface SessionContext {
   waitsForTurn(): boolean;
   /** A publish waits for room, and is dropped if the connection ends. So later acknowledgements must wait behind it. */
   readonly isStoppedByAlarm: boolean;
+  readonly channels: ReadonlySet<ChannelContext>;
   channelClosed(channel: ChannelContext): void;
 }
 
@@ -322,7 +323,7 @@ export interface Consumer {
   readonly channel: ChannelContext;
   readonly noAck: boolean;
   /** The consumer's own limit of unsettled messages; 0: none. */
-  readonly prefetch: number;
+  prefetch: number;
   /** The limit that the machine knows: lower under a channel-wide limit. */
   unsettledMax: number;
   /** Messages that the machine may lease to the consumer beyond `unsettledMax`. */

@@ -15,3 +15,17 @@ export function whenFresh<T>(session: SessionContext, reply: Reply<T>, run: () =
     },
   });
 }
+
+/** Returns a reply that waits until every routing node has this node's metadata: the client may use the queue through any node. */
+export function onceVisible<T>({ broker }: SessionContext, reply: Reply<T>): Reply<T> {
+  let isKnown: boolean | null = null;
+  let tell: (() => void) | null = null;
+  broker.cluster.whenVisible((isVisible) => {
+    isKnown = isVisible;
+    tell?.();
+  });
+  return (outcome) => {
+    tell = () => reply(isKnown === true ? outcome : { ok: false, error: metadataUnavailable() });
+    if (isKnown !== null) tell();
+  };
+}

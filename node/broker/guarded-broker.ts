@@ -266,7 +266,7 @@ class GuardedEvents implements Required<ChannelEvents> {
   get acceptsEnd(): boolean | undefined {
     return this.#events.acceptsEnd;
   }
-  get takesForeign(): boolean | undefined {
+  get takesForeign(): ChannelEvents['takesForeign'] {
     return this.#events.takesForeign;
   }
   get propertiesBytesMax(): number | undefined {

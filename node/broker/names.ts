@@ -49,6 +49,9 @@ export const subscribersExchange: typeof broadcastExchange = 'amq.topic';
 export const virtualTopicOf = (queue: string): string | null =>
   /^Consumer\.[^.]+\.(VirtualTopic\..+)$/.exec(queue)?.[1] ?? null;
 
+/** The arguments of the queues that are created for JMS and ActiveMQ clients. They have priorities and message groups. */
+export const jmsArguments = { 'x-queue-type': 'jms' } as const;
+
 /** The names of the queues of STOMP subscriptions begin with this, as in RabbitMQ. */
 export const stompSubscriptionPrefix = 'stomp-subscription-';
 

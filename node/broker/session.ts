@@ -288,6 +288,10 @@ export class ClientSession implements BrokerSession, SessionContext {
     }
   }
 
+  get channels(): ReadonlySet<ChannelContext> {
+    return this.#channels;
+  }
+
   channelClosed(channel: ChannelContext): void {
     if (this.#channels.delete(channel as ClientChannel))
       this.broker.counts.count('channels', this.info.principal.user, -1);

@@ -130,7 +130,7 @@ export class Browser {
       const { index, ordinal, wasOut } = waiting[passed++]!;
       this.#after = { index, ordinal };
       // Without a view, the message has been consumed since.
-      const message = view && shownMessage(view, this.#events.takesForeign);
+      const message = view && shownMessage(view, Boolean(this.#events.takesForeign));
       this.#passedOver++;
       if (message === null || this.#selects?.(message) === false) continue;
       this.#passedOver = 0;

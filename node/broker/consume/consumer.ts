@@ -4,11 +4,13 @@ import {
   CancelFlag,
   isInForce,
   type QueueRecord,
+  RemoveFlag,
+  ResultCode,
   restOrdinals,
   SettleOperation,
   settleRest,
 } from '../../../cluster/index.ts';
-import type { BrokerContext, ChannelContext, Consumer } from '../context.ts';
+import type { BrokerContext, ChannelContext, Consumer, SessionContext } from '../context.ts';
 
 export type Terms = Pick<Consumer, 'noAck' | 'prefetch' | 'unsettledMax' | 'grantedTo'> &
   Partial<Pick<Consumer, 'getter' | 'isLasting' | 'credit' | 'hasSelector'>>;
@@ -82,6 +84,32 @@ export function hasRoomToSpare(consumer: Consumer, count: number, openNumber: nu
 export function tellCredit({ cluster }: Pick<BrokerContext, 'cluster'>, consumer: Consumer): void {
   const { shard, number, unsettledMax, grantedTo, reserveMax } = consumer;
   cluster.pipe(shard).credit(number, unsettledMax, grantedTo, reserveMax);
+}
+
+/** As `BrokerChannel.setPrefetch`. */
+export function changePrefetch(broker: BrokerContext, consumer: Consumer, prefetch: number): void {
+  if (consumer.cancelling || consumer.prefetch === prefetch) return;
+  // Messages that were read ahead would otherwise wait for a settlement.
+  broker.reserves.release(consumer);
+  consumer.prefetch = consumer.unsettledMax = prefetch;
+  tellCredit(broker, consumer);
+}
+
+/** If this was the queue's last consumer, its shard has sealed the queue. Calls `done` after the metadata has deleted the queue. */
+export function finishAutoDelete(
+  broker: BrokerContext,
+  session: SessionContext,
+  { shard, queue: uid }: Consumer,
+  done: () => void,
+): void {
+  const { cluster } = broker;
+  cluster.pipe(shard).remove(session, uid, RemoveFlag.ifUnused | RemoveFlag.automatic, (result) => {
+    if (result === null || result.code === ResultCode.inUse) done();
+    else {
+      broker.tallies.queueDeleted(null);
+      cluster.changeMetadata({ kind: 'deleteQueue', uid }, done);
+    }
+  });
 }
 
 /**

@@ -82,7 +82,7 @@ export class Delivering {
     this.#perTurnMax = perTurnMax;
     this.#broker = broker;
     this.#events = events;
-    this.#takesForeign = events.takesForeign === true;
+    this.#takesForeign = Boolean(events.takesForeign);
     this.#goOn = goOn;
     this.#early = new EarlyReads(broker.cluster, goOn);
   }

@@ -44,6 +44,7 @@ export async function peek(
   name: string,
   count: number,
   bytesMax: number,
+  takesForeign = false,
 ): Promise<readonly Peeked[]> {
   const { cluster } = session.broker;
   const queue = queueFor(session, 'look at waiting messages', name);
@@ -55,7 +56,7 @@ export async function peek(
   const places = await askReplicas(cluster, queue, question, { count });
   if (places === null) throw unavailable(queue);
   for (const { index, ordinal, wasOut } of places as readonly Waiting[]) {
-    const message = await readWaiting(cluster, queue, index, ordinal);
+    const message = await readWaiting(cluster, queue, index, ordinal, takesForeign);
     if (message === null) continue;
     found.push({ message, redelivered: wasOut });
     bytes += bodyBytesOf(message);
@@ -89,6 +90,7 @@ export function readWaiting(
   queue: QueueRecord,
   index: number,
   ordinal: number,
+  takesForeign = false,
 ): Promise<Peeked['message'] | null> {
   const { vhost, name, shard } = queue;
   return new Promise((resolve, reject) => {
@@ -105,7 +107,7 @@ export function readWaiting(
       () => isWanted,
       ([message]) => {
         clearTimeout(timer);
-        resolve(message ? shownMessage(message) : null);
+        resolve(message ? shownMessage(message, takesForeign) : null);
       },
     );
   });

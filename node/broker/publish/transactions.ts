@@ -25,6 +25,8 @@ interface Transaction {
   /** The channel has published outside of a transaction since its last commit. The transaction's messages must not overtake those. */
   readonly followsPublishes: boolean;
   readonly routes: TransactionRouter;
+  /** The other channels whose deliveries the transaction settles. */
+  readonly others: readonly Pick<CommitContext, 'isClosed'>[];
 }
 
 /** The copies of a transaction's messages, one for each queue. Each copy takes memory until it has arrived, so more could exhaust a node's memory. */
@@ -34,7 +36,7 @@ const copiesMax = 16_000_000;
 export function commit(
   channel: CommitContext,
   events: ChannelEvents,
-  { publishes, settlements: requested, followsPublishes, routes }: Transaction,
+  { publishes, settlements: requested, followsPublishes, routes, others }: Transaction,
   done: Reply<void>,
   hold: () => void,
 ): void {
@@ -82,7 +84,7 @@ export function commit(
   const missed = channel.session.info.hasLinks && unroutable.find(isMissed);
   if (missed) return reply({ ok: false, error: noQueue(channel.session.vhost, missed.publication.routingKey) });
   // The channel can close while the commit is held. Its messages have then returned to their queues.
-  if (channel.isClosed && requested.length > 0)
+  if ((channel.isClosed && requested.length + others.length > 0) || others.some(({ isClosed }) => isClosed))
     return reply({ ok: false, error: notCommitted('the channel has closed') });
   const settled = new Map<number, HeldSettlement[]>();
   const settlements: HeldSettlement[] = [];

@@ -163,7 +163,7 @@ export class StreamReader {
       count++;
       this.#next = offset + 1;
       if (filter !== null && !passes(filter, message)) continue;
-      const shown = shownMessage(message, this.#terms.isCredited || this.#events.takesForeign);
+      const shown = shownMessage(message, this.#terms.isCredited || this.#events.takesForeign === true);
       if (selects !== undefined) selectedBytes += shown.bodyStart - shown.keyStart;
       if (selects === undefined || selects(shown)) this.#deliver(offset, shown);
     }

@@ -33,7 +33,7 @@ import type {
   SubscriberEvents,
   Will,
 } from './api.ts';
-import { type Broadcasts, routeOf } from './broadcasts.ts';
+import { type Broadcasts, isBound, routeOf } from './broadcasts.ts';
 import type { Claim, Claims } from './claims.ts';
 import type { ClientIds } from './client-ids.ts';
 import type { Events } from './events.ts';
@@ -165,13 +165,7 @@ export class SessionSubscriber implements BrokerSubscriber, Subscriber {
   }
 
   isBound(pattern: string): boolean {
-    const { metadata } = this.#session.broker.cluster;
-    const hasIt = (uid: number) => {
-      const { vhost, name } = metadata.queueByUid(uid)!;
-      return [...metadata.bindingsTo(vhost, 'queue', name)].some(({ routingKey }) => routingKey === pattern);
-    };
-    // A pattern matches itself.
-    return routeOf(this.#session, pattern).shards.some(({ queues }) => queues.some(hasIt));
+    return isBound(this.#session, pattern);
   }
 
   mayBeHeard(routingKey: string): boolean {

@@ -371,6 +371,8 @@ export class FakeChannel implements BrokerChannel {
   };
   describeQueue = this.credit;
   hasQueue = this.credit;
+  isBound = this.credit;
+  setPrefetch = this.credit;
   checkBinding = this.credit;
   bindingsOf = this.credit;
   boundArguments = this.credit;

@@ -44,6 +44,8 @@ const channelBackend: BrokerChannel = {
   fanOut: no,
   describeQueue: no,
   hasQueue: no,
+  isBound: no,
+  setPrefetch: no,
   checkBinding: no,
   bindingsOf: no,
   boundArguments: no,
