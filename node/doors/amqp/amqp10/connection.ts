@@ -37,6 +37,7 @@ import {
 } from './frames.ts';
 import { failoverList, loginOf, mechanismsOf, openFields, soleConnection, startHeartbeats } from './handshake.ts';
 import type { SessionHost } from './hosts.ts';
+import { OpenTransactions } from './open-transactions.ts';
 import { RequestLine } from './request-line.ts';
 import { Session } from './session.ts';
 
@@ -82,6 +83,7 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
   #current: Session | undefined;
   #resumed: Set<Session> | null = null;
   #requests: RequestLine | null = null;
+  #transactions: OpenTransactions | null = null;
   #backlogBytes = 0;
   /** Bytes that publishers have sent during the present pause. */
   #excessBytes = 0;
@@ -106,6 +108,9 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
   }
   get requests(): RequestLine {
     return (this.#requests ??= new RequestLine(this));
+  }
+  get transactions(): OpenTransactions {
+    return (this.#transactions ??= new OpenTransactions());
   }
   after(milliseconds: number, task: () => void): Timer {
     return this.#host.after(milliseconds, task);
@@ -326,10 +331,6 @@ export class Amqp10Connection implements ProtocolConnection, FrameSink, SessionH
     this.#sessions.set(channel, session);
     this.#host.channelOpened();
     session.answerBegin();
-  }
-
-  transactionsOf(channel: number): Session['transactions'] | undefined {
-    return this.#sessions.get(channel)?.transactions;
   }
 
   /** Answers at once, because the client may use the channel again. */

@@ -54,7 +54,7 @@ export class Deliveries {
     const tags = this.tags.upTo(to, from);
     if (id !== null) this.#transactions.claim(id, from, to, tags);
     if (tags.length === 0) return;
-    const transaction = id === null ? null : this.#transactions.find(id);
+    const transaction = id === null ? null : this.#transactions.outcomesIn(id);
     this.#take(tags, settlement, transaction?.settlements ?? this.#runs);
     if (isSettled) return;
     const { kind } = outcome!;

@@ -6,6 +6,7 @@ import type { OutputBuffer } from '../../listener/output-buffer.ts';
 import type { OverdueHost } from '../../listener/overdue.ts';
 import type { AmqpOptions } from '../options.ts';
 import type { Fault, Kind } from './composites.ts';
+import type { OpenTransactions } from './open-transactions.ts';
 import type { RequestLine } from './request-line.ts';
 import type { Transfers } from './transfers.ts';
 
@@ -24,6 +25,7 @@ export interface SessionHost extends OverdueHost {
   linkCount: number;
   /** Keys and values in the messages of all open transactions. One turn may commit and convert them all. */
   transactedValues: number;
+  readonly transactions: OpenTransactions;
   readonly requests: RequestLine;
   send(channel: number, kind: Kind, fields: Value[]): void;
   /** Milliseconds since 1970. */
@@ -43,7 +45,6 @@ export interface SessionHost extends OverdueHost {
   backlogChanged(bytes: number): void;
   /** Calls `resumeDeliveries` once, after the present chunk of bytes. */
   resumeAfterChunk(session: Pick<LinkHost, 'resumeDeliveries'>): void;
-  transactionsOf(channel: number): { doom(problem: string, id?: string): void } | undefined;
   renewToken(token: string, reply: Reply<void>): void;
   fail(fault: Fault): void;
 }

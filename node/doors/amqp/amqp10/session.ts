@@ -63,7 +63,7 @@ export class Session implements LinkHost, ChannelEvents {
       connection.writeBytesMax,
       begin.required(2, 'incoming-window'),
     );
-    this.transactions = new Transactions(this, channel);
+    this.transactions = new Transactions(this);
     this.#deliveries = new Deliveries(this, this.transactions, (consumer, fault) => this.cancelled(consumer, fault));
     this.backend = broker.openChannel(this);
   }
@@ -206,6 +206,7 @@ export class Session implements LinkHost, ChannelEvents {
   end(isAlone: boolean, isOrderly: boolean): void {
     this.#isOpen = false;
     this.#deliveries.close();
+    this.transactions.close();
     // The end of the channel returns their messages as failed. A client of JMS has failed those that its program has seen: so its links return the others.
     if (!isOrderly || !this.connection.isSole) this.#consumers.clear();
     for (const link of this.#links) {

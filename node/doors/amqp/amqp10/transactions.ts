@@ -1,10 +1,12 @@
-// The local transactions of one session (part 4 of the specification). Each holds publishes and settlements until its discharge. PURE.
+// One session's part in the local transactions of its connection (part 4 of the specification). A transaction holds publishes and settlements of any
+// session until its discharge. PURE.
 //
-// State owned: the open transactions. Invariants: a transaction that has lost any part rolls back. A rollback returns its messages as failed deliveries,
-// because the client has settled them. If the result of a commit is unknown, the connection ends: no outcome says that.
+// State owned: the transactions that this session has declared, or added outcomes to. Invariants: a transaction that has lost any part rolls
+// back. A rollback returns its messages as failed deliveries, because the client has settled them. If the result of a commit is unknown, the connection
+// ends: no outcome says that.
 
 import { BrokerError, InDoubtError } from '../../../base/errors.ts';
-import type { HeldSettlement, PublishRequest } from '../../../broker/api.ts';
+import type { BrokerChannel, PublishRequest } from '../../../broker/api.ts';
 import type { Fields } from '../../../message/amqp10/fields.ts';
 import type { ReceivedMessage } from '../../../message/amqp10/received.ts';
 import { array, symbol, type Value } from '../../../message/amqp10/values.ts';
@@ -23,59 +25,49 @@ import {
 import type { LinkHost } from './hosts.ts';
 import { type Arrival, Incoming } from './incoming.ts';
 import type { Link } from './link.ts';
+import type { HeldPublish, Participant, SessionOutcomes, Transaction } from './open-transactions.ts';
 import { aged } from './traits.ts';
 
-const capabilities = array(['amqp:local-transactions', 'amqp:multi-txns-per-ssn'].map(symbol));
+const capabilities = array(
+  ['amqp:local-transactions', 'amqp:multi-txns-per-ssn', 'amqp:multi-ssns-per-txn'].map(symbol),
+);
 /** The credit of a coordinator's link, less its pending commits. */
 const requestsMax = 16;
 const requestBytesMax = 4096;
 /** The longest range of deliveries that a disposition may repeat: each is looked up. */
 const repeatedMax = 256;
 
-interface HeldPublish {
-  readonly request: PublishRequest;
-  /** Milliseconds since 1970. */
-  readonly heldSince: number;
-}
-
-interface Transaction {
-  readonly coordinator: Link;
-  readonly publishes: HeldPublish[];
-  readonly settlements: HeldSettlement[];
-  /** The deliveries of these settlements. */
-  readonly tags: Set<number>;
-  readonly unfinished: Set<Arrival>;
-  /** Settle the deliveries that the client has left unsettled: with their outcome, or with the given one. */
-  readonly answers: ((outcome?: Value) => void)[];
-  bytes: number;
-  values: number;
-  /** Why it must roll back; null: it may commit. */
-  problem: string | null;
-}
-
 export const withinTransaction = (id: string, outcome: Value): Value =>
   composite('transactional-state', Buffer.from(id, 'latin1'), outcome);
 
-export class Transactions {
+export class Transactions implements Participant {
+  readonly declared = new Set<Transaction>();
+  readonly joined = new Set<Transaction>();
   readonly #host: LinkHost;
-  readonly #channel: number;
-  readonly #open = new Map<string, Transaction>();
-  #declared = 0;
+  #hasDeclared = false;
   #committing = 0;
+  #hasEnded = false;
 
-  constructor(host: LinkHost, channel: number) {
+  constructor(host: LinkHost) {
     this.#host = host;
-    this.#channel = channel;
   }
 
+  get backend(): BrokerChannel | null {
+    return this.#hasEnded ? null : this.#host.backend;
+  }
+
+  get #open(): ReadonlyMap<string, Transaction> {
+    return this.#host.connection.transactions.byId;
+  }
+
+  /** A transaction counts for the session that has declared it. */
   facts() {
-    const count = (part: 'publishes' | 'settlements') =>
-      [...this.#open.values()].reduce((sum, one) => sum + one[part].length, 0);
-    return {
-      isTransactional: this.#declared > 0,
-      heldPublishes: count('publishes'),
-      heldSettlements: count('settlements'),
-    };
+    const counts = { isTransactional: this.#hasDeclared, heldPublishes: 0, heldSettlements: 0 };
+    for (const { publishes, outcomes } of this.declared) {
+      counts.heldPublishes += publishes.length;
+      for (const { settlements } of outcomes.values()) counts.heldSettlements += settlements.length;
+    }
+    return counts;
   }
 
   attachCoordinator(link: Link, attach: Fields): void {
@@ -87,21 +79,19 @@ export class Transactions {
       bytesMax: requestBytesMax,
       take: (message, arrival) => this.#request(link, message, arrival),
       close: () => {
-        for (const [id, { coordinator }] of this.#open) if (coordinator === link) this.#rollBack(this.#take(id));
+        for (const { id, coordinator } of this.declared) if (coordinator === link) rollBack(this.#take(id));
       },
     });
     link.accept(composite('coordinator', capabilities));
   }
 
-  /** Throws if the id is unknown. */
-  find(id: string): Transaction {
-    const found = this.#open.get(id);
-    if (found !== undefined) return found;
-    throw new ProtocolError('transaction:unknown-id', 'the txn-id names no open transaction of this session');
+  /** Returns the outcomes that this session has added to a transaction. Throws if the id is unknown. */
+  outcomesIn(id: string): SessionOutcomes {
+    return this.#host.connection.transactions.join(id, this);
   }
 
   publish(id: string, held: HeldPublish, bytes: number, values: number): void {
-    const transaction = this.find(id);
+    const transaction = this.#host.connection.transactions.find(id);
     const error = this.#host.backend.checkPublication(held.request.publication);
     if (error !== null) throw error;
     const { connection } = this.#host;
@@ -119,7 +109,7 @@ export class Transactions {
 
   /** The client settles the tags [from, to], of which `unsettled` are left. Any other must be this transaction's already, or its message may have returned. */
   claim(id: string, from: number, to: number, unsettled: readonly number[]): void {
-    const own = this.#open.get(id)?.tags;
+    const own = this.#open.has(id) ? this.outcomesIn(id).tags : undefined;
     for (const tag of unsettled) own?.add(tag);
     const count = to - from + 1;
     if (unsettled.length === count) return;
@@ -135,11 +125,21 @@ export class Transactions {
     else unfinished?.delete(arrival);
   }
 
-  /** Forbids the commit of one transaction of the connection, or of all that this session has open. */
+  /** Forbids the commit of one transaction, or of all that this session has declared or added outcomes to. */
   doom(problem: string, id?: string): void {
-    const owner = id === undefined ? this.#channel : Number.parseInt(id, 10);
-    if (owner !== this.#channel) return this.#host.connection.transactionsOf(owner)?.doom(problem, id);
-    for (const [key, transaction] of this.#open) if (id === undefined || id === key) transaction.problem ??= problem;
+    const concerned = id === undefined ? this.declared.union(this.joined) : [this.#open.get(id)];
+    for (const transaction of concerned) if (transaction !== undefined) transaction.problem ??= problem;
+  }
+
+  /** The session ends, and its deliveries return to their queues. Its publishes stay in the transactions of other sessions. */
+  close(): void {
+    for (const transaction of this.joined) {
+      const own = transaction.outcomes.get(this)!;
+      transaction.problem ??= 'nothing was committed: a session has ended whose deliveries the transaction settles';
+      transaction.outcomes.delete(this);
+      returnDeliveries(this, own);
+    }
+    this.#hasEnded = true;
   }
 
   #request(link: Link, message: ReceivedMessage, { id, isSettled }: Arrival): void {
@@ -154,15 +154,16 @@ export class Transactions {
     if (transaction.unfinished.size > 0)
       transaction.problem ??= 'nothing was committed: a message has not arrived in whole';
     const end = (problem: string | null) => {
-      if (fails || problem !== null) this.#rollBack(transaction);
-      else for (const settle of transaction.answers) settle();
+      if (fails || problem !== null) rollBack(transaction);
+      else for (const { answers } of transaction.outcomes.values()) for (const settle of answers) settle();
       answer(problem === null ? accepted : rejected(new ProtocolError('transaction:rollback', problem)));
       link.role!.resume();
     };
     const problem = fails ? null : transaction.problem;
     if (fails || problem !== null) return end(problem);
     this.#committing++;
-    this.#host.backend.commit(this.#requestsOf(transaction), transaction.settlements, (outcome) => {
+    const settlements = [...transaction.outcomes.values()].flatMap((own) => own.settlements);
+    this.#host.backend.commit(this.#requestsOf(transaction), settlements, (outcome) => {
       this.#committing--;
       if (!outcome.ok && outcome.error instanceof InDoubtError) this.#host.connection.fail(inDoubt());
       else end(outcome.ok ? null : outcome.error.detail);
@@ -182,35 +183,29 @@ export class Transactions {
     if (request.value(0) !== null)
       throw notImplemented('declare has a global-id, and there are only local transactions');
     const { transactionsMax } = this.#host.connection.options;
-    if (this.#open.size >= transactionsMax)
+    if (this.declared.size >= transactionsMax)
       throw limitExceeded(`the session has ${transactionsMax} open transactions (amqp.transactions.max)`);
-    const id = `${this.#channel}.${++this.#declared}`;
-    this.#open.set(id, {
-      coordinator,
-      publishes: [],
-      settlements: [],
-      tags: new Set(),
-      unfinished: new Set(),
-      answers: [],
-      bytes: 0,
-      values: 0,
-      problem: null,
-    });
-    return composite('declared', Buffer.from(id));
+    const transaction = this.#host.connection.transactions.declare(coordinator, this);
+    this.#hasDeclared = true;
+    return composite('declared', Buffer.from(transaction.id));
   }
 
   #take(id: string): Transaction {
-    const transaction = this.find(id);
-    this.#open.delete(id);
-    this.#host.connection.transactedValues -= transaction.values;
-    this.#host.connection.heldChanged(-transaction.bytes);
+    const { connection } = this.#host;
+    const transaction = connection.transactions.remove(id);
+    connection.transactedValues -= transaction.values;
+    connection.heldChanged(-transaction.bytes);
     return transaction;
   }
+}
 
-  #rollBack({ settlements, answers }: Transaction): void {
-    for (const { consumer, first, count } of settlements) this.#host.backend.settle('reject', consumer, first, count);
-    for (const settle of answers) settle(released);
-  }
+function rollBack({ outcomes }: Transaction): void {
+  for (const [session, own] of outcomes) returnDeliveries(session, own);
+}
+
+function returnDeliveries({ backend }: Participant, { settlements, answers }: SessionOutcomes): void {
+  for (const { consumer, first, count } of settlements) backend?.settle('reject', consumer, first, count);
+  for (const settle of answers) settle(released);
 }
 
 const inDoubt = (): Fault =>

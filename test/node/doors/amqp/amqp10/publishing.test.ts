@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { accepted, composite } from '../../../../../node/doors/amqp/amqp10/composites.ts';
 import { encodeFrame } from '../../../../../node/doors/amqp/amqp10/frames.ts';
 import { encodeValues } from '../../../../../node/message/amqp10/encoder.ts';
-import { described, uint, type Value } from '../../../../../node/message/amqp10/values.ts';
+import { described, symbol, symbolMap, uint, type Value } from '../../../../../node/message/amqp10/values.ts';
 import { Amqp10World, bodies, encoded } from '../../../../support/amqp10-world.ts';
 
 async function scene(terms = {}) {
@@ -275,13 +275,82 @@ describe('a transaction', () => {
     },
   );
 
-  it('rolls back if another session has sent a message for it', async () => {
-    const { world, client, within, discharge } = await worked();
-    const attach = ['other', uint(0), false, null, null, null, composite('target'), null, null, uint(0)];
-    client.write(encodeFrame(1, 'begin', [null, uint(0), uint(9), uint(9)]), encodeFrame(1, 'attach', attach));
-    client.write(encodeFrame(1, 'transfer', [uint(0), uint(99), Buffer.of(1), null, false, false, null, within]));
-    await world.run();
-    expect(await discharge()).toMatch(/^amqp:transaction:rollback/);
+  describe('that another session has declared', () => {
+    /** The links of session 0 have settled `job` of `in`, and published `result` to `out`. The coordinator is on session 1. */
+    async function spanning(table: object = {}) {
+      const { world, client } = await scene({ nodes: 1, amqp: { unsettledMax: 1 } });
+      await client.fill('in', ['job'], table);
+      const filter = symbolMap({
+        from: { type: 'described', descriptor: symbol('rabbitmq:stream-offset-spec'), value: 'first' },
+      });
+      const source = 'x-queue-type' in table ? composite('source', 'in', ...Array(6).fill(null), filter) : 'in';
+      const [output, input] = [await client.fill('out'), await client.receiver(source)];
+      const attach = ['control', uint(0), false, null, null, null, composite('coordinator'), null, null, uint(0)];
+      input.give(1);
+      await world.until(() => input.deliveries.length > 0);
+      const job = input.deliveries.shift()!.id;
+      client.write(encodeFrame(1, 'begin', [null, uint(0), uint(9), uint(9)]), encodeFrame(1, 'attach', attach));
+      const send = (id: number, request: Value) => {
+        const head = encodeFrame(1, 'transfer', [uint(0), uint(id), Buffer.of(1)]);
+        const frame = Buffer.concat([head, encodeValues([described(0x77, request)])]);
+        frame.writeUInt32BE(frame.length);
+        client.write(frame);
+      };
+      const ask = async (id: number, request: Value) => {
+        send(id, request);
+        await world.run();
+        return client.states.get(id);
+      };
+      await world.run();
+      const id = (await ask(1000, composite('declare')))!.value(0);
+      client.settle(job, composite('transactional-state', id, accepted));
+      expect(await output.publish('result', composite('transactional-state', id))).toBe('accepted');
+      return {
+        ...{ world, client, input },
+        counts: async () => [await world.ready('in'), await world.ready('out')],
+        discharge: async (fails = false) => (await ask(1001, composite('discharge', id, fails)))?.kind,
+        end: (channel: number) => client.write(encodeFrame(channel, 'end', [])),
+      };
+    }
+
+    it.each([false, true])('commits its messages and outcomes, also after their link has ended: %s', async (ends) => {
+      const { world, client, input, counts, discharge } = await spanning();
+      if (ends) await input.detach();
+      expect([await counts(), await discharge()]).toEqual([[0, 0], 'accepted']);
+      expect(world.brokers[1]!.consumers.size).toBe(ends ? 0 : 1);
+      client.close();
+      expect(await counts()).toEqual([0, 1]);
+    });
+
+    it('settles the records of a stream', async () => {
+      const { client, input, discharge } = await spanning({ 'x-queue-type': 'stream' });
+      await (await client.sender('in')).publish('next');
+      input.give(1);
+      expect([await input.heard(), await discharge(), await input.heard()]).toEqual([[], 'accepted', ['next']]);
+    });
+
+    it.each(['by request', 'with the session of its coordinator'])('rolls back %s', async (how) => {
+      const { counts, discharge, end } = await spanning();
+      await (how === 'by request' ? discharge(true) : end(1));
+      expect(await counts()).toEqual([1, 0]);
+    });
+
+    it('rolls back if the session of its outcomes has ended', async () => {
+      const { counts, discharge, end } = await spanning();
+      end(0);
+      expect([await discharge(), await counts()]).toEqual(['rejected', [1, 0]]);
+    });
+
+    it.each([0, 1])('rolls back if session %d ends while an alarm holds the commit', async (channel) => {
+      const { world, counts, discharge, end } = await spanning();
+      const alarm = vi.spyOn(world.cluster.node(1).cluster, 'alarm', 'get').mockReturnValue('low on disk space');
+      expect(await discharge()).toBeUndefined();
+      end(channel);
+      await world.run();
+      alarm.mockRestore();
+      world.brokers[1]!.congestionChanged();
+      expect(await counts()).toEqual([1, 0]);
+    });
   });
 
   it('rolls back if its queue is deleted while an alarm holds the commit', async () => {
