@@ -211,6 +211,7 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     this.#isProceeding = false;
     if (!this.#isAlive) return;
     this.#passSettlements();
+    this.#adjustPrefetches();
     this.#countHeld();
     if (this.stage === 'running') backlog.resumeIfRoom();
     if (backlog.isLeaving && !this.#hasWork) this.#close(null);
@@ -406,8 +407,16 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
       this.channel.settle(settlement, consumer, first, count);
   }
 
+  /** Runs once for all frames of a chunk, because each change is a command for the queue's shard. */
+  #adjustPrefetches(): void {
+    if (this.#transactions === null) return;
+    for (const subscription of this.#transactions.takeChanged()) this.#deliveries.adjustPrefetch(subscription);
+  }
+
   #commit(name: string): void {
     const { publishes, acknowledgements } = this.#open.end(name);
+    // The prefetch must fall before the commit settles the messages, or the queue would send too many.
+    this.#adjustPrefetches();
     for (const { publication } of publishes)
       if (publication.mandatory && !this.subscriber.hasQueue(publication.routingKey))
         throw new BrokerError('not-found', `nothing was committed: no queue '${publication.routingKey}'`);

@@ -40,6 +40,8 @@ export interface Subscription {
   readonly unsettled: DeliveryTags | null;
   overdue: Overdue | null;
   nextTag: number;
+  /** The unsettled messages that open transactions have acknowledged. They do not count for the prefetch. */
+  transacted: number;
   hasEnded: boolean;
   /** The subscription has ended, and its messages have gone with its queues. */
   hasLostQueues: boolean;
@@ -107,6 +109,7 @@ export class Deliveries implements SubscriberEvents {
       unsettled: ack === 'auto' ? null : new DeliveryTags(),
       overdue: null,
       nextTag: 1,
+      transacted: 0,
       hasEnded: false,
       hasLostQueues: false,
     };
@@ -312,6 +315,14 @@ export class Deliveries implements SubscriberEvents {
     if (command === 'ACK') return { subscription, tag, settlement: 'accept' };
     const requeues = flagIn(headers, 'requeue') ?? service.options.requeues;
     return { subscription, tag, settlement: requeues ? 'requeue' : 'discard' };
+  }
+
+  /** As in ActiveMQ, a worker can commit a batch that is larger than its prefetch. */
+  adjustPrefetch({ consumers, transacted, unsettled, hasEnded }: Subscription): void {
+    // A client may acknowledge one message twice.
+    const further = Math.min(transacted, unsettled!.outstanding);
+    for (const { number, prefetch } of consumers)
+      if (prefetch > 0 && !hasEnded) this.#client.channel.setPrefetch(number, prefetch + further);
   }
 
   /** Adds the leases of the messages that are still unsettled to `runs`. */

@@ -4,12 +4,14 @@
 
 import { BrokerError } from '../../base/errors.ts';
 import type { PublishRequest } from '../../broker/api.ts';
-import type { Acknowledgement } from './deliveries.ts';
+import type { Acknowledgement, Subscription } from './deliveries.ts';
 import { invalid } from './headers.ts';
 
 export interface Transaction {
   readonly publishes: PublishRequest[];
   readonly acknowledgements: Acknowledgement[];
+  /** By subscription: how many messages the acknowledgements cover, and the highest tag among them. */
+  readonly covered: Map<Subscription, { count: number; lastTag: number }>;
   heldBytes: number;
 }
 
@@ -22,6 +24,8 @@ export class Transactions {
   heldBytes = 0;
   readonly #bytesMax: number;
   readonly #open = new Map<string, Transaction>();
+  /** The subscriptions whose `transacted` has changed since the last `takeChanged`. */
+  readonly #changed = new Set<Subscription>();
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
@@ -39,7 +43,7 @@ export class Transactions {
 
   begin(name: string): void {
     if (this.#open.has(name)) throw invalid('transaction', name, 'that transaction has begun before');
-    const transaction = { publishes: [], acknowledgements: [], heldBytes: 0 };
+    const transaction = { publishes: [], acknowledgements: [], covered: new Map(), heldBytes: 0 };
     this.#count(transaction, transactionBytes + name.length);
     this.#open.set(name, transaction);
   }
@@ -59,12 +63,29 @@ export class Transactions {
   acknowledge(transaction: Transaction, acknowledgement: Acknowledgement): void {
     this.#count(transaction, acknowledgementBytes);
     transaction.acknowledgements.push(acknowledgement);
+    const { subscription, tag } = acknowledgement;
+    const covered = transaction.covered.getOrInsertComputed(subscription, () => ({ count: 0, lastTag: 0 }));
+    const count = subscription.ack === 'client' ? subscription.unsettled!.upTo(tag, covered.lastTag + 1).length : 1;
+    covered.count += count;
+    covered.lastTag = Math.max(covered.lastTag, tag);
+    subscription.transacted += count;
+    this.#changed.add(subscription);
+  }
+
+  takeChanged(): Subscription[] {
+    const changed = [...this.#changed];
+    this.#changed.clear();
+    return changed;
   }
 
   end(name: string): Transaction {
     const transaction = this.named(name);
     this.#open.delete(name);
     this.heldBytes -= transaction.heldBytes;
+    for (const [subscription, { count }] of transaction.covered) {
+      subscription.transacted -= count;
+      this.#changed.add(subscription);
+    }
     return transaction;
   }
 
