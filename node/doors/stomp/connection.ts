@@ -42,6 +42,8 @@ interface Login {
   readonly heartbeats: Heartbeats;
 }
 
+/** stomp-php chooses its dialect by the word RabbitMQ in this header. */
+const serverName = 'Warren (compatible with RabbitMQ)';
 /** Publishes without a confirm, and their receipts, fill this many backlogs. */
 const backlogsUnconfirmed = 16;
 /** Frames and headers after which the socket is not read until the next turn: some milliseconds, and a turn can bring megabytes. */
@@ -346,7 +348,7 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     if (!subscriber.ok) throw subscriber.error;
     this.subscriber = subscriber.value;
     this.sessionId = `session-${this.service.newName()}`;
-    const lines = `version:${this.writer.version}\nsession:${this.sessionId}\nserver:Warren\nheart-beat:${heartbeats.out},${heartbeats.in}\n`;
+    const lines = `version:${this.writer.version}\nsession:${this.sessionId}\nserver:${serverName}\nheart-beat:${heartbeats.out},${heartbeats.in}\n`;
     this.writer.text(frameText('CONNECTED', lines));
     this.#setStage('running', null);
     if (this.#backlog.isLeaving || heartbeats.in + heartbeats.out === 0) return;
