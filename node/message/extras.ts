@@ -8,6 +8,7 @@
 
 import type { ArgumentValue } from '../../cluster/index.ts';
 import { BrokerError } from '../base/errors.ts';
+import { jmsGroupHeader } from './jms.ts';
 import { encodedHeader, longField, withHeaders, withMoreHeaders } from './properties.ts';
 import type { MessageWishes } from './types.ts';
 
@@ -17,7 +18,13 @@ export const groupHeader = 'x-group-id';
 /** How many publishes the deduplication id has served. */
 export const servedHeader = 'x-deduplicated';
 const servedOnce = longField(servedHeader, 1);
-export const wishHeaders = [delayHeader, repeatHeader, groupHeader, servedHeader];
+export const wishHeaders = [delayHeader, repeatHeader, groupHeader, jmsGroupHeader, servedHeader];
+
+/** Returns the value that names the ordered group. ActiveMQ's STOMP clients write `JMSXGroupID`. */
+export function groupIn(headers: Readonly<Record<string, ArgumentValue | undefined>>): ArgumentValue | undefined {
+  const ofJms = headers[jmsGroupHeader];
+  return headers[groupHeader] ?? (typeof ofJms === 'string' ? ofJms : undefined);
+}
 
 /** A year. */
 export const delayMillisecondsMax = 31_536_000_000;
@@ -32,7 +39,7 @@ export function wishesIn(
   const delayProblem = asked === null ? notNumber(headers[delayHeader]!) : null;
   const repeat = readName(headers[repeatHeader], repeatHeader);
   if (repeat instanceof BrokerError) return repeat;
-  const group = readName(headers[groupHeader], groupHeader);
+  const group = readName(groupIn(headers), groupHeader);
   if (group instanceof BrokerError) return group;
   if (delay === 0 && delayProblem === null && repeat === null && group === null) return null;
   return { delay, delayProblem, repeatId: repeat, repeatServed: readServed(headers), group, tellsPlace: false };

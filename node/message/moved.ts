@@ -4,7 +4,8 @@
 //   batch = *( u32 bytes, exchange and routing key as two short strings, u32 bytes, property flags and list, u32 bytes, body )
 
 import { ByteReader } from './bytes.ts';
-import { groupHeader } from './extras.ts';
+import { groupHeader, groupIn } from './extras.ts';
+import { jmsGroupHeader } from './jms.ts';
 import { PropertyScan, parseExpiration, withHeaders } from './properties.ts';
 import { FieldPicker } from './table.ts';
 import type { Traits } from './types.ts';
@@ -68,7 +69,7 @@ function nextOf(reader: ByteReader): Buffer {
 }
 
 const scan = new PropertyScan();
-const headers = new FieldPicker([groupHeader, ...spentHeaders]);
+const headers = new FieldPicker([groupHeader, jmsGroupHeader, ...spentHeaders]);
 
 /** Returns the properties to store, and what still applies of them. Null: they are not well formed. */
 export function readLasting(
@@ -79,8 +80,9 @@ export function readLasting(
   const { priority, headersStart, headersEnd, expirationStart, expirationEnd } = scan;
   const expiration = expirationStart < 0 ? -1 : parseExpiration(received, expirationStart, expirationEnd);
   const isPicked = headersStart >= 0 && headers.pick(new ByteReader(received, headersStart, headersEnd));
-  const { [groupHeader]: group, ...spent } = isPicked ? headers.values : {};
-  const hasSpent = Object.values(spent).some((value) => value !== undefined);
+  const values = isPicked ? headers.values : {};
+  const group = groupIn(values);
+  const hasSpent = spentHeaders.some((name) => values[name] !== undefined);
   const wishes = {
     delay: 0,
     delayProblem: null,

@@ -79,7 +79,8 @@ export class Script extends MemoryClient {
       const start = bytes.indexOf('\n\n', at) + 2;
       const [command, ...lines] = bytes.toString('utf8', at, start - 2).split('\n');
       const headers = Object.fromEntries(lines.map((line) => line.split(/:(.*)/s, 2)));
-      const end = start + Number(headers['content-length'] ?? 0);
+      const length = headers['content-length'];
+      const end = length === undefined ? bytes.indexOf(0, start) : start + Number(length);
       if (lines.length !== Object.keys(headers).length || bytes.toString('latin1', end, end + 2) !== '\0\n')
         throw new Error(`a bad frame: ${JSON.stringify(bytes.toString('utf8', at, end + 2))}`);
       const body = bytes.toString('utf8', start, end);

@@ -145,6 +145,7 @@ export class StompConnection implements ProtocolConnection, SessionEvents, Sende
     this.#host.channelOpened();
     this.#channel = this.#session!.openChannel({
       acceptsEnd: true,
+      takesForeign: 'from queues',
       confirmed: (first, last, ok) => {
         if (ok) return this.#confirmed(first, last);
         const text = 'a queue has no majority of its replicas, and may not have taken a message';

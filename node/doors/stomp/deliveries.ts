@@ -291,7 +291,7 @@ export class Deliveries implements SubscriberEvents {
     const hasAck = subscription.unsettled !== null && writer.version === '1.2';
     const own = hasAck ? `${tag}\nack:${sessionId}.${subscription.number}.${tag}` : `${tag}`;
     const lines = service.last.linesOf(message, counts, writer.version, subscription.keepsSlashes);
-    return writer.message(subscription.first, own, redelivered, lines, message);
+    return writer.message(subscription.first, own, redelivered, lines, message, service.last.isText);
   }
 
   // ---- ACK and NACK

@@ -1,67 +1,86 @@
-// Destinations, in RabbitMQ's and ActiveMQ's words, as exchanges and routing keys, and back. PURE, without state.
+// The headers `destination` and `reply-to`: reads them with the shared address parser, and writes them for messages. PURE, without state.
 
 import { subscribersExchange } from '../../broker/names.ts';
+import {
+  type Address,
+  type DestinationType,
+  destinationTypeOf,
+  type KnownNames,
+  parseAddress,
+  readAddress,
+  splitComposite,
+} from '../../message/addresses.ts';
 import { directReplyTo } from '../../message/properties.ts';
-import { invalid, isShort, nameBytesMax } from './headers.ts';
+import { type Headers, malformed, quoted } from './frames.ts';
+import { invalid } from './headers.ts';
 
-export interface Destination {
-  /** `queue` is declared if it is missing, `existing` is not, and `reply` may be gone. The key of `temporary` is its name in this connection. */
-  readonly kind: 'queue' | 'existing' | 'reply' | 'temporary' | 'exchange';
-  readonly exchange: string;
-  /** The routing key, the binding key, or the name of the queue. */
+/** The key of a `temporary` destination is its name in this connection. */
+export interface Destination extends Address {
   readonly key: string;
-  /** The client has written a slash in the name, which RabbitMQ refuses. So it expects no `%2F` in its messages either. */
-  readonly hasSlashes: boolean;
 }
 
-const prefixes = [
-  ['/queue/', 'queue'],
-  ['/topic/', 'topic'],
-  ['/exchange/', 'exchange'],
-  ['/amq/queue/', 'existing'],
-  ['/reply-queue/', 'reply'],
-  ['/temp-queue/', 'temporary'],
-  ['/temp-topic/', 'temporary'],
-  ['/remote-temp-queue/', 'reply'],
-  ['/remote-temp-topic/', 'reply'],
-] as const;
+const routingTypes = new Map<string, DestinationType>([
+  ['ANYCAST', 'queue'],
+  ['MULTICAST', 'topic'],
+]);
 
-const prefixOf = (text: string) => prefixes.find(([prefix]) => text.startsWith(prefix));
-
-export const isTemporary = (text: string): boolean => text === directReplyTo || prefixOf(text)?.[1] === 'temporary';
-
-/** Reads the header `destination`. A comma before a slash joins several. `bare`: what a name without a prefix is. */
-export function destinationsOf(text: string, most: number, bare: 'queue' | 'topic' = 'queue'): Destination[] {
-  const parts = text.split(/, ?(?=\/)/, most + 1);
-  if (parts.length > most) throw invalid('destination', text, `may name ${most} at most (stomp.destinations.max)`);
-  return [...new Set(parts)].map((part) => destinationOf(part, bare));
+/** Reads Artemis's routing type. Returns null if the frame does not have the header. */
+export function routingTypeIn(
+  headers: Headers,
+  name: 'destination-type' | 'subscription-type',
+): DestinationType | null {
+  const value = headers.get(name);
+  if (value === undefined) return null;
+  const type = routingTypes.get(value.trim());
+  if (type === undefined) throw invalid(name, value, 'must be ANYCAST or MULTICAST');
+  return type;
 }
 
-function destinationOf(text: string, bare: 'queue' | 'topic'): Destination {
-  const known = prefixOf(text);
-  if (known === undefined && text.trimStart().startsWith('/'))
-    throw invalid('destination', text, `must begin with ${prefixes.map(([prefix]) => prefix).join(', ')}`);
-  const [prefix, kind] = known ?? ['', bare];
-  const rest = text.slice(prefix.length);
-  const slash = kind === 'exchange' ? `${rest}/`.indexOf('/') : -1;
-  const [exchange, name] = [rest.slice(0, Math.max(0, slash)), rest.slice(slash + 1)];
-  if ((kind === 'exchange' ? exchange : name) === '') throw invalid('destination', text, 'must have a name');
-  const key = kind === 'reply' ? name : withSlashes(name);
-  if (!isShort(key) || !isShort(withSlashes(exchange)))
-    throw invalid('destination', text, `a name may have ${nameBytesMax} bytes at most`);
-  const hasSlashes = name.includes('/');
-  if (kind === 'topic') return { kind: 'exchange', exchange: subscribersExchange, key, hasSlashes };
-  if (kind === 'exchange') return { kind, exchange: withSlashes(exchange), key, hasSlashes };
-  if (kind === 'temporary') return { kind, exchange, key: text, hasSlashes };
-  return { kind: key === directReplyTo ? 'temporary' : kind, exchange, key, hasSlashes };
+export function isTemporary(text: string): boolean {
+  const address = parseAddress(text);
+  return text === directReplyTo || (typeof address !== 'string' && address.kind === 'temporary');
 }
 
-/** RabbitMQ decodes nothing else. */
-const withSlashes = (name: string): string => name.replaceAll('%2F', '/');
+/** Reads the header `destination`, which may name several destinations. `stated`: the routing type of the frame. */
+export function destinationsOf(
+  text: string,
+  stated: DestinationType | null,
+  destinationsMax: number,
+  names: KnownNames,
+): Destination[] {
+  const parts = splitComposite(text, destinationsMax + 1);
+  if (parts.length > destinationsMax)
+    throw invalid('destination', text, `may name ${destinationsMax} at most (stomp.destinations.max)`);
+  return [...new Set(parts)].map((part) => destinationOf(part, stated, names));
+}
 
-/** Returns the binding key of a subscription. ActiveMQ's last word `>` stands for any further words. */
-export const patternOf = ({ exchange, key }: Destination): string =>
-  exchange === subscribersExchange ? key.replace(/(^|\.)>$/, '$1#') : key;
+export const wrongDestination = (text: string, problem: string) =>
+  malformed(`the destination ${quoted(text)} ${problem}`);
+
+function destinationOf(text: string, stated: DestinationType | null, names: KnownNames): Destination {
+  const address = readAddress(text, stated, names);
+  if (typeof address === 'string') throw wrongDestination(text, address);
+  const { kind, key, prefix } = address;
+  if (key === null && kind !== 'exchange') throw wrongDestination(text, 'must have a name after its prefix');
+  const type = destinationTypeOf(address);
+  if (stated !== null && type !== null && type !== stated)
+    throw wrongDestination(
+      text,
+      `is a ${type}, but the frame's routing type is that of a ${stated}: change one of the two`,
+    );
+  // Clients that state no routing type use the queue, so they would never meet this client.
+  if (prefix === '' && stated === 'topic' && names.hasQueue(key!))
+    throw wrongDestination(
+      text,
+      'is MULTICAST here, but a queue has that name: write /topic/NAME in all clients of the topic',
+    );
+  if (kind === 'temporary') return { ...address, key: text };
+  return { ...address, kind: kind !== 'exchange' && key === directReplyTo ? 'temporary' : kind, key: key ?? '' };
+}
+
+/** True if the client has written a slash in the name, which RabbitMQ rejects. Such a client expects no `%2F` in its messages either. */
+export const hasSlashes = ({ kind, prefix, rest }: Destination): boolean =>
+  rest.includes('/', kind === 'exchange' && prefix.startsWith('/exchange') ? `${rest}/`.indexOf('/') + 1 : 0);
 
 /** Returns the header `destination` of a message. */
 export function destinationText(exchange: string, key: string, keepsSlashes: boolean): string {
@@ -73,6 +92,11 @@ export function destinationText(exchange: string, key: string, keepsSlashes: boo
 
 const encoded = (name: string): string => name.replace(/[/%]|[^ -\x7f]+/g, encodeURIComponent);
 
-/** Returns the header `reply-to` of a message. Clients of other protocols name a queue there. */
-export const replyToText = (replyTo: string): string =>
-  prefixOf(replyTo) === undefined ? `/reply-queue/${replyTo}` : replyTo;
+/** Returns the header `reply-to` for the reply address of another protocol, in which a bare name is a queue that may be temporary. */
+export function replyToText(replyTo: string, stated: DestinationType | null = null): string {
+  const address = parseAddress(replyTo, stated);
+  if (typeof address === 'string' || (address.prefix === '' && stated === null)) return `/reply-queue/${replyTo}`;
+  const type = destinationTypeOf(address);
+  if (type !== null) return `/${type}/${address.rest}`;
+  return address.prefix === '/queues/' ? `/reply-queue/${address.key}` : address.prefix + address.rest;
+}

@@ -4,6 +4,7 @@
 // State owned: a copy of the last message's key and properties, and its lines of headers in each form that was asked for. Those of the properties
 // also serve a message that differs only in its key, as those of a SEND to several destinations do.
 
+import { isAmqp10, StoredSections } from '../../message/amqp10/stored.ts';
 import { sameBytes } from '../../message/bytes.ts';
 import { readProperties } from '../../message/fields.ts';
 import { asAmqp } from '../../message/foreign.ts';
@@ -12,10 +13,15 @@ import { readKey } from '../../message/stored.ts';
 import type { StoredMessage } from '../../message/types.ts';
 import { destinationText } from './destinations.ts';
 import { type Version, versions } from './frames.ts';
+import { addJmsHeaders, hasTextBody } from './jms-headers.ts';
 import { headersOf } from './properties.ts';
 import { headerLine } from './writer.ts';
 
 export class LastHeaders {
+  /** The message of the last `linesOf` is a text that came by AMQP 1.0. */
+  isText = false;
+  /** Null unless the message came by AMQP 1.0. */
+  #sections: StoredSections | null = null;
   #key = Buffer.alloc(0);
   #properties = Buffer.alloc(0);
   #counts = 0;
@@ -28,6 +34,8 @@ export class LastHeaders {
     const { payload, keyStart, propertiesStart, bodyStart } = message;
     if (counts !== this.#counts || this.#properties.compare(payload, propertiesStart, bodyStart) !== 0) {
       this.#properties = Buffer.from(payload.subarray(propertiesStart, bodyStart));
+      this.#sections = isAmqp10(this.#properties) ? new StoredSections(this.#properties) : null;
+      this.isText = this.#sections !== null && hasTextBody(this.#sections);
       [this.#counts, this.#lines, this.#forms] = [counts, [], []];
     }
     if (!sameBytes(payload, keyStart, propertiesStart, this.#key))
@@ -45,6 +53,8 @@ export class LastHeaders {
   #propertyLines(version: Version): string {
     const stored = asAmqp(this.#properties);
     const properties = readProperties(this.#counts > 0 ? withDeliveryCounts(stored, this.#counts) : stored);
-    return [...headersOf(properties)].map(([name, value]) => headerLine(name, value, version)).join('');
+    const headers = headersOf(properties);
+    if (this.#sections !== null) addJmsHeaders(headers, this.#sections);
+    return [...headers].map(([name, value]) => headerLine(name, value, version)).join('');
   }
 }

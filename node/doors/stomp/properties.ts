@@ -2,14 +2,16 @@
 //
 // A header that does not fit its property, such as a `timestamp` in words, stays a header. So subscribers by STOMP get it as it was sent.
 
+import { isUtf8 } from 'node:buffer';
 import { BrokerError } from '../../base/errors.ts';
 import type { ArgumentValue } from '../../broker/api.ts';
 import { delayHeader } from '../../message/extras.ts';
 import { type MessageProperties, propertyKinds } from '../../message/fields.ts';
+import { type BodyType, expiryTimeOf, jmsGroupHeader, stompBodyType, stompMarks } from '../../message/jms.ts';
 import { expirationMillisecondsMax } from '../../message/properties.ts';
 import { replyToText } from './destinations.ts';
-import { type Headers, malformed, quoted } from './frames.ts';
-import { flagOf, integerIn, integerOf, isShort, nameBytesMax, shortIn } from './headers.ts';
+import { type Frame, type Headers, malformed, quoted } from './frames.ts';
+import { flagOf, integerIn, integerOf, invalid, isShort, nameBytesMax, shortIn } from './headers.ts';
 
 const propertyNames = new Map<string, Exclude<keyof MessageProperties, 'headers'>>([
   ['content-type', 'contentType'],
@@ -28,29 +30,45 @@ const propertyNames = new Map<string, Exclude<keyof MessageProperties, 'headers'
 
 /** These headers belong to a frame, and not to its message. A client may send on a MESSAGE with all its headers. */
 export const frameHeaders: ReadonlySet<string> = new Set([
-  ...['destination', 'receipt', 'transaction', 'content-length'],
+  ...['destination', 'receipt', 'transaction', 'content-length', 'destination-type', 'amq-msg-type'],
   ...['subscription', 'ack', 'redelivered'],
 ]);
 
 /** The headers that `propertiesOf` compares with the clock. */
 export const hasTimes = (headers: Headers): boolean => headers.has('expires') || headers.has('AMQ_SCHEDULED_TIME');
 
-/** An `expires` before 1973 is the application's own header, such as a time in seconds. */
-const expiresMin = 1e11;
+/** As in ActiveMQ, a frame without `content-length` is a text. A JMS client could not read a text that is not UTF-8. */
+export function bodyTypeOf({ headers, body }: Frame): BodyType {
+  const stated = headers.get('amq-msg-type');
+  if (stated !== undefined && stated !== 'text' && stated !== 'bytes')
+    throw invalid('amq-msg-type', stated, 'must be text or bytes');
+  const transformation = headers.get('transformation');
+  if (transformation !== undefined && /^jms-(map|object)-/.test(transformation))
+    throw invalid(
+      'transformation',
+      transformation,
+      'Warren does not convert bodies: remove the header, and parse the text in the JMS consumer',
+    );
+  const isText = stated === undefined ? !headers.has('content-length') : stated === 'text';
+  return isText && isUtf8(body) ? 'text' : 'bytes';
+}
 
 /** `now`: milliseconds since 1970. */
-export function propertiesOf(given: Headers, now: number): MessageProperties {
+export function propertiesOf(given: Headers, bodyType: BodyType, now: number): MessageProperties {
   const headers = new Map(given);
   if (!headers.has('amqp-message-id') && headers.has('message-id'))
     headers.set('amqp-message-id', headers.get('message-id')!);
   headers.delete('message-id');
-  const expires = integerOf(headers.get('expires')) ?? 0;
-  if (expires >= expiresMin && !headers.has('expiration'))
+  // Artemis shows the group under this name, and so its clients may send it.
+  if (headers.has('_AMQ_GROUP_ID') && !headers.has(jmsGroupHeader))
+    headers.set(jmsGroupHeader, headers.get('_AMQ_GROUP_ID')!);
+  const expires = expiryTimeOf(headers.get('expires'));
+  if (expires !== null && !headers.has('expiration'))
     headers.set('expiration', `${Math.min(Math.max(0, expires - now), expirationMillisecondsMax)}`);
   // The broker acts on these two, so they cannot stay headers.
   for (const name of ['expiration', 'user-id']) shortIn(headers, name);
   const delay = takeDelay(headers, now);
-  const properties: Record<string, unknown> = {};
+  const properties: Record<string, unknown> = { clusterId: stompMarks[bodyType] };
   const table: Record<string, ArgumentValue> = Object.create(null);
   for (const [name, text] of headers) {
     if (frameHeaders.has(name)) continue;
@@ -94,17 +112,22 @@ export function headersOf(properties: MessageProperties): Headers {
   for (const [name, property] of propertyNames) {
     const value = properties[property];
     if (value === undefined) continue;
-    if (property === 'replyTo') headers.set(name, replyToText(`${value}`));
+    if (property === 'replyTo') headers.set(name, isAsSent(properties) ? `${value}` : replyToText(`${value}`));
     else headers.set(name, `${property === 'deliveryMode' ? value === 2 : value}`);
   }
   for (const [name, value] of Object.entries(properties.headers ?? {})) {
     // Only the property `user-id` was checked against the publisher's login.
     if (headers.has(name) || frameHeaders.has(name) || ['', 'message-id', 'user-id'].includes(name)) continue;
-    const text = headerText(value);
+    // These annotations must stay bytes, and a client that sends the message on would make them texts.
+    const text = name.startsWith('x-opt-jms-') ? null : headerText(value);
     if (text !== null) headers.set(name, text);
   }
   return headers;
 }
+
+/** The reply address of a STOMP message is shown as it was sent, unless the broker has put the name of a temporary queue there. */
+const isAsSent = (properties: MessageProperties): boolean =>
+  stompBodyType(properties) !== null && !properties.replyTo!.startsWith('amq.');
 
 function headerText(value: ArgumentValue): string | null {
   if (typeof value !== 'object') return `${value}`;

@@ -2,10 +2,12 @@
 
 import { createHash } from 'node:crypto';
 import type { Arguments, ArgumentValue, ConsumeRequest, QueueDeclaration } from '../../broker/api.ts';
-import { stompSubscriptionPrefix } from '../../broker/names.ts';
+import { jmsArguments, stompSubscriptionPrefix } from '../../broker/names.ts';
 import { queueArgumentRows } from '../../broker/topology/queue-arguments.ts';
+import type { Destination } from './destinations.ts';
 import type { Headers } from './frames.ts';
 import { flagIn, flagOf, integerIn, integerOf, invalid, isShort, shortIn } from './headers.ts';
+import type { Client } from './service.ts';
 
 const rules = new Map(queueArgumentRows.map(([name, { value }]) => [name, value]));
 const flagHeaders = ['durable', 'exclusive', 'auto-delete'];
@@ -33,11 +35,20 @@ export function declarationOf(name: string, durable: boolean, headers: Headers):
   return { name, durable, exclusive, autoDelete, arguments: table };
 }
 
-/** Returns the declaration for the destination `/queue/NAME`. */
-export function namedDeclaration(name: string, headers: Headers): QueueDeclaration {
-  if (name.split('.').some((word) => word === '>' || word === '*'))
-    throw invalid('destination', name, 'only topics have wildcards');
-  return declarationOf(name, flagIn(headers, 'durable') ?? true, headers);
+/** Only ActiveMQ clients send these headers. */
+const activeMqHeader = /^(JMSXGroupID$|_AMQ_|activemq\.|(destination|subscription)-type$)/;
+
+/** Declares the queue of a destination. A new queue gets priorities and message groups if the frame is written for ActiveMQ. */
+export function declareNamed(client: Client, { key, type }: Destination, headers: Headers, then: () => void): void {
+  const { channel, subscriber } = client;
+  const declaration = declarationOf(key, flagIn(headers, 'durable') ?? true, headers);
+  const isForActiveMq = type !== null || headers.keys().some((name) => activeMqHeader.test(name));
+  const reply = client.ask<unknown>(then);
+  if (!isForActiveMq || hasTerms(headers) || subscriber.hasQueue(key)) return channel.declareQueue(declaration, reply);
+  // Another client may declare the queue at the same moment, with other arguments.
+  channel.declareQueue({ ...declaration, arguments: jmsArguments }, (outcome) =>
+    reply(!outcome.ok && subscriber.hasQueue(key) ? { ok: true, value: undefined } : outcome),
+  );
 }
 
 /** `random`: unique. */
@@ -60,6 +71,8 @@ export const isDurable = (headers: Headers): boolean =>
   flagIn(headers, 'durable') ?? flagIn(headers, 'persistent') ?? false;
 
 const nameHeaders = ['activemq.subscriptionName', 'durable-subscription-name', 'durable-subscriber-name'];
+
+export const hasSubscriptionName = (headers: Headers): boolean => nameHeaders.some((name) => headers.has(name));
 
 /** Returns the queue of a durable subscription as ActiveMQ's and Artemis' clients name it, or null if the frame names none. */
 export function namedSubscriptionQueue(clientId: string, headers: Headers): string | null {

@@ -7,16 +7,16 @@ import type { Publication, PublishRequest } from '../../broker/api.ts';
 import { encodeProperties } from '../../message/fields.ts';
 import { publicationOf } from '../../message/outgoing.ts';
 import { PropertyJudge } from '../../message/traits.ts';
-import { type Destination, destinationsOf, isTemporary } from './destinations.ts';
+import { type Destination, destinationsOf, isTemporary, routingTypeIn } from './destinations.ts';
 import type { Frame, Headers } from './frames.ts';
 import { invalid, required, shortIn } from './headers.ts';
-import { frameHeaders, hasTimes, propertiesOf } from './properties.ts';
-import { hasTerms, namedDeclaration } from './queues.ts';
+import { bodyTypeOf, frameHeaders, hasTimes, propertiesOf } from './properties.ts';
+import { declareNamed, hasTerms } from './queues.ts';
 import type { Client } from './service.ts';
 import type { Subscriptions } from './subscriptions.ts';
 
 interface Target {
-  readonly kind: Destination['kind'];
+  readonly destination: Destination;
   readonly publication: Publication;
   /** The queue is as the client has asked for. As in RabbitMQ, only the first SEND is compared, and none after a SUBSCRIBE. */
   isCompared: boolean;
@@ -33,7 +33,7 @@ export class Sending {
   readonly #subscriptions: Subscriptions;
   readonly #judge: PropertyJudge;
   readonly #targets = new Map<string, readonly Target[]>();
-  /** The names and values that `#judge` has the properties of. Null: it must judge again. */
+  /** The body type, names and values that `#judge` has the properties of. Null: it must judge again. */
   #judged: string[] | null = null;
 
   constructor(client: Client, subscriptions: Subscriptions) {
@@ -52,7 +52,7 @@ export class Sending {
         this.send(frame, take);
       });
     const targets = this.#targetsOf(required(frame, 'destination'), headers);
-    const { properties, traits } = this.#judgeOf(headers);
+    const { properties, traits } = this.#judgeOf(frame);
     this.#declare(targets, 0, headers, (left) => {
       for (const { publication } of left)
         take({ publication, properties, body: [body], bodyBytes: body.length, traits });
@@ -60,32 +60,37 @@ export class Sending {
   }
 
   #targetsOf(text: string, headers: Headers): readonly Target[] {
-    const isMulticast = headers.get('destination-type') === 'MULTICAST';
-    const known = isMulticast ? undefined : this.#targets.get(text);
+    const stated = routingTypeIn(headers, 'destination-type');
+    const cacheKey = stated === null ? text : `${text}\0${stated}`;
+    const known = this.#targets.get(cacheKey);
     if (known !== undefined) return known;
-    const { service, channel } = this.#client;
-    const destinations = destinationsOf(text, service.options.destinationsMax, isMulticast ? 'topic' : 'queue');
-    const targets = destinations.map(({ kind, exchange, key }) => {
+    const { service, channel, subscriber } = this.#client;
+    const targets = destinationsOf(text, stated, service.options.destinationsMax, subscriber).map((destination) => {
+      const { kind, exchange, key } = destination;
       const routingKey = kind === 'temporary' ? this.#subscriptions.temporaryQueue(key) : key;
       if (routingKey === undefined) throw invalid('destination', key, 'this connection has no such temporary queue');
       // A requester that has gone must not end the connection of the one who answers.
       const publication = publicationOf(exchange, routingKey, kind === 'queue' || kind === 'existing');
       const refused = channel.checkPublication(publication);
       if (refused !== null) throw refused;
-      return { kind, publication, isCompared: false };
+      return { destination, publication, isCompared: false };
     });
     if (this.#targets.size === targetsMax) this.#targets.clear();
-    if (!isMulticast && targets.length === 1 && targets[0]!.kind !== 'temporary') this.#targets.set(text, targets);
+    // A MULTICAST name is checked for each message, because a client may create a queue with that name.
+    if (stated !== 'topic' && targets.length === 1 && targets[0]!.destination.kind !== 'temporary')
+      this.#targets.set(cacheKey, targets);
     return targets;
   }
 
-  #judgeOf(headers: Headers): PropertyJudge {
-    const texts: string[] = [];
+  #judgeOf(frame: Frame): PropertyJudge {
+    const { headers } = frame;
+    const bodyType = bodyTypeOf(frame);
+    const texts: string[] = [bodyType];
     for (const [name, value] of headers) if (!frameHeaders.has(name)) texts.push(name, value);
     const judge = this.#judge;
     if (this.#judged?.length === texts.length && this.#judged.every((text, at) => text === texts[at])) return judge;
     const { service, user } = this.#client;
-    const problem = judge.judge(encodeProperties(propertiesOf(headers, service.wall())), user, null);
+    const problem = judge.judge(encodeProperties(propertiesOf(headers, bodyType, service.wall())), user, null);
     if (problem !== null) throw problem;
     this.#judged = judge.isOfOtherUser || hasTimes(headers) ? null : texts;
     return judge;
@@ -96,19 +101,17 @@ export class Sending {
     const client = this.#client;
     for (let at = from; at < targets.length; at++) {
       const target = targets[at]!;
-      if (target.kind !== 'queue') continue;
+      if (target.destination.kind !== 'queue') continue;
       const { routingKey: name } = target.publication;
       const mustCompare =
         !target.isCompared &&
         (hasTerms(headers) ? !this.#subscriptions.consumes(name) : client.subscriber.isPassing(name));
       target.isCompared = true;
       if (!mustCompare && client.subscriber.hasQueue(name)) continue;
-      const next = client.ask(() => this.#declare(targets, at + 1, headers, then));
-      return client.channel.declareQueue(namedDeclaration(name, headers), next);
+      return declareNamed(client, target.destination, headers, () => this.#declare(targets, at + 1, headers, then));
     }
     // A queue that was deleted meanwhile would have taken the message with it.
-    const isThere = ({ kind, publication }: Target) =>
-      kind !== 'queue' || client.subscriber.hasQueue(publication.routingKey);
+    const isThere = ({ destination: { kind, key } }: Target) => kind !== 'queue' || client.subscriber.hasQueue(key);
     then(from === 0 ? targets : targets.filter(isThere));
   }
 }

@@ -12,20 +12,22 @@ import { BrokerError } from '../../base/errors.ts';
 import type { Arguments, Binding, Consuming, Peeked, QueueState } from '../../broker/api.ts';
 import { subscribersExchange, virtualTopicOf } from '../../broker/names.ts';
 import type { LastingSubscription } from '../../broker/subscriptions/api.ts';
+import { patternOf } from '../../message/addresses.ts';
 import { SelectiveArgument } from '../../message/filters/bindings.ts';
 import { ackModes, type Deliveries, type Subscription } from './deliveries.ts';
-import { type Destination, destinationsOf, patternOf } from './destinations.ts';
+import { type Destination, destinationsOf, hasSlashes, routingTypeIn, wrongDestination } from './destinations.ts';
 import { type Frame, type Headers, malformed } from './frames.ts';
 import { flagIn, invalid, isShort, required, shortIn } from './headers.ts';
 import {
   type ConsumerTerms,
   consumerTerms,
   declarationOf,
+  declareNamed,
   durableQueueName,
   hasArguments,
+  hasSubscriptionName,
   hasTerms,
   isDurable,
-  namedDeclaration,
   namedSubscriptionQueue,
   ownQueueName,
 } from './queues.ts';
@@ -53,6 +55,9 @@ const nameWaitMilliseconds = 250;
 const again = (tries: number, declare: (tries: number) => void) =>
   tries < triesMax ? () => declare(tries + 1) : undefined;
 
+/** Such a subscription always gets a queue. Its binding tells the address parser that the bare name is in use as a topic. */
+const isBareTopic = ({ kind, prefix }: Destination): boolean => kind === 'exchange' && prefix === '';
+
 const bindingOf = (source: string, routingKey: string, name: string, table: Arguments = {}): Binding => ({
   source,
   destination: { kind: 'queue', name },
@@ -77,15 +82,14 @@ export class Subscriptions {
   subscribe(frame: Frame): void {
     const { headers } = frame;
     const text = required(frame, 'destination');
-    const bare = headers.get('subscription-type') === 'MULTICAST' ? 'topic' : 'queue';
-    const destinations = destinationsOf(text, this.#client.service.options.destinationsMax, bare);
+    const destinations = this.#destinationsOf(text, headers);
     const mode = headers.get('ack') ?? 'auto';
     const ack = ackModes.find((known) => known === mode);
     if (ack === undefined) throw invalid('ack', mode, `must be one of ${ackModes.join(', ')}`);
     const selection = selectorIn(headers, destinations, this.#client.service.options.selectorLimits);
     const terms = consumerTerms(headers, this.#client.service.options.prefetch);
     const id = shortIn(headers, 'id');
-    const keepsSlashes = destinations.some(({ hasSlashes }) => hasSlashes);
+    const keepsSlashes = destinations.some(hasSlashes);
     const name = id ?? shortIn(headers, 'destination')!;
     const isUnasked = text === name && this.#temporary.get(name)?.isUnasked === true;
     if (this.#running.has(name) && !isUnasked)
@@ -95,10 +99,11 @@ export class Subscriptions {
     const running: Running = { subscription, text: isShort(text) ? text : null, queue: null, isChosen: false };
     this.#running.set(name, running);
     const ofQueues = { ...terms, ...selection };
-    const attach = ({ kind, key }: Destination, next: () => void) => {
+    const attach = (destination: Destination, next: () => void) => {
+      const { kind, key } = destination;
       if (kind === 'exchange') next();
       else if (kind === 'temporary') this.#attachTemporary(subscription, key, ofQueues, next);
-      else if (kind === 'queue') this.#attachQueue(subscription, key, headers, ofQueues, next);
+      else if (kind === 'queue') this.#attachQueue(subscription, destination, headers, ofQueues, next);
       else this.#consume(subscription, key, ofQueues, next);
     };
     const exchanges = destinations.filter(({ kind }) => kind === 'exchange');
@@ -107,22 +112,33 @@ export class Subscriptions {
     });
   }
 
+  #destinationsOf(text: string, headers: Headers): Destination[] {
+    // In Artemis a bare name with the name of a durable subscription is a topic.
+    const isNamedTopic = hasSubscriptionName(headers) && !text.startsWith('/') && !text.includes('://');
+    const stated = routingTypeIn(headers, 'subscription-type') ?? (isNamedTopic ? 'topic' : null);
+    const { service, subscriber } = this.#client;
+    const destinations = destinationsOf(text, stated, service.options.destinationsMax, subscriber);
+    if (destinations.some((one) => isBareTopic(one) && /(^|\.)[*>#](\.|$)/.test(one.key)))
+      throw wrongDestination(
+        text,
+        'has a wildcard and no prefix, so it would miss the messages of senders that write no prefix: use /topic/NAME to subscribe and to send',
+      );
+    return destinations;
+  }
+
   #attachQueue(
     subscription: Subscription,
-    name: string,
+    destination: Destination,
     headers: Headers,
     terms: ConsumerTerms,
     then: () => void,
   ): void {
     const client = this.#client;
+    const { key: name } = destination;
     const pattern = virtualTopicOf(name);
     const bind = () =>
       pattern === null ? then() : client.channel.bind(bindingOf(subscribersExchange, pattern, name), client.ask(then));
-    const declare = (tries: number) =>
-      client.channel.declareQueue(
-        namedDeclaration(name, headers),
-        client.ask(() => consume(tries)),
-      );
+    const declare = (tries: number) => declareNamed(client, destination, headers, () => consume(tries));
     const consume = (tries: number) => this.#consume(subscription, name, terms, bind, again(tries, declare));
     if (client.subscriber.hasQueue(name) && !hasTerms(headers)) consume(0);
     else declare(0);
@@ -156,7 +172,12 @@ export class Subscriptions {
     const own = durable ? durableQueueName(keys, subscription.name) : null;
     const given = named ?? (shortIn(headers, 'x-queue-name') || own);
     const needsQueue =
-      !areTopics || subscription.ack !== 'auto' || given !== null || selector !== undefined || hasArguments(headers);
+      !areTopics ||
+      subscription.ack !== 'auto' ||
+      given !== null ||
+      selector !== undefined ||
+      hasArguments(headers) ||
+      all.some(isBareTopic);
     if (!needsQueue && this.#deliveries.mayBroadcast(patterns)) {
       for (const pattern of patterns)
         client.subscriber.subscribe(

@@ -25,8 +25,12 @@ export const headerLine = (name: string, value: string, version: Version): strin
   `${escaped(name, escapedIn[version === '1.0' ? '1.1' : version])}:${escaped(value, escapedIn[version])}\n`;
 
 const frameEnd = '\0\n';
-const redeliveredTrue = Buffer.from('\nredelivered:true\ncontent-length:');
-const redeliveredFalse = Buffer.from('\nredelivered:false\ncontent-length:');
+/** Indexed by `redelivered`. */
+const flagLines = [false, true].map((flag) => Buffer.from(`\nredelivered:${flag}`));
+const flagAndLengthLines = flagLines.map((line) => Buffer.from(`${line}\ncontent-length:`));
+
+const hasNul = ({ payload, bodyStart, bodyEnd, before }: StoredMessage): boolean =>
+  payload.subarray(bodyStart, bodyEnd).includes(0) || before.some((piece) => piece.includes(0));
 
 /** For a few characters, which `Buffer.write` takes longer for. */
 function writeAscii(buffer: Buffer, start: number, text: string): number {
@@ -63,14 +67,25 @@ export class FrameWriter {
     if (this.#isWebSocket) output.refer(endOfMessage);
   }
 
-  /** Writes a MESSAGE, and returns its bytes. `own`: ASCII that continues `first`, without its last line feed. `lines`: those of `LastHeaders`. */
-  message(first: Buffer, own: string, redelivered: boolean, lines: Buffer, message: StoredMessage): number {
+  /**
+   * Writes a MESSAGE, and returns its bytes. `own`: ASCII that continues `first`, without its last line feed. `lines`: those of `LastHeaders`.
+   * `isText`: the frame gets no `content-length` if it can do without, which is how ActiveMQ marks a text.
+   */
+  message(
+    first: Buffer,
+    own: string,
+    redelivered: boolean,
+    lines: Buffer,
+    message: StoredMessage,
+    isText: boolean,
+  ): number {
     const { output } = this;
     const { payload, bodyStart, bodyEnd, before } = message;
     const bodyBytes = bodyBytesOf(message);
     const isCopied = bodyBytes < referencedBytesMin && before.length === 0;
-    const flag = redelivered ? redeliveredTrue : redeliveredFalse;
-    const length = `${bodyBytes}`;
+    const hasLength = !isText || hasNul(message);
+    const flag = (hasLength ? flagAndLengthLines : flagLines)[Number(redelivered)]!;
+    const length = hasLength ? `${bodyBytes}` : '';
     const headBytes = first.length + own.length + flag.length + length.length + lines.length + 2;
     const bytes = headBytes + bodyBytes + frameEnd.length;
     let at = output.reserve(isCopied ? bytes : headBytes);

@@ -1,12 +1,14 @@
 // How a message of another protocol looks to clients of AMQP 1.0, and how the broker's changes of headers reach a message of AMQP 1.0. PURE.
 
+import { destinationTypeOf, destinationTypes, parseAddress } from '../addresses.ts';
 import { ByteReader } from '../bytes.ts';
 import { readProperties } from '../fields.ts';
 import { asAmqp } from '../foreign.ts';
+import { expiryTimeOf, JmsAnnotation, jmsBodyTypes, jmsGroupHeader, stompBodyType } from '../jms.ts';
 import { PropertyScan } from '../properties.ts';
 import { skipValue } from '../table.ts';
 import type { StoredMessage } from '../types.ts';
-import { addressOfQueue } from './addresses.ts';
+import { addressOfQueue, queuePrefix, topicPrefix } from './addresses.ts';
 import { encodeValues } from './encoder.ts';
 import { uintMax } from './fields.ts';
 import { BodyKind, deliveryAnnotations, isAmqp10, Section, StoredSections, storeParts } from './stored.ts';
@@ -90,25 +92,35 @@ function convert(stored: Buffer): Buffer {
   return storeParts({ ...header, annotations: annotationsOf(headers), bare, framing: empty, footer: empty });
 }
 
-/** Reads properties of AMQP 0-9-1. */
+/** Reads properties of AMQP 0-9-1. Those of a STOMP message are mapped to the JMS fields as in ActiveMQ. */
 function read(properties: Buffer) {
   const fields = readProperties(properties);
   const { deliveryMode, priority = -1, expiration, type } = fields;
   const headers = valuesOf(fieldsIn(properties));
   if (type !== undefined) headers.set(typeAnnotation, type);
+  // Encoded sections have their own body type.
+  const bodyType = type === encodedType ? null : stompBodyType(fields);
+  const isStomp = bodyType !== null;
+  if (isStomp) headers.set(JmsAnnotation.bodyType, byte(jmsBodyTypes[bodyType]));
+  const reply = fields.replyTo === undefined ? null : replyAddressOf(fields.replyTo, isStomp);
+  if (reply?.type != null) headers.set(JmsAnnotation.replyToType, byte(destinationTypes.indexOf(reply.type)));
+  // A dead letter has lost its expiration, and must not expire in the client either.
+  const expiryTime = isStomp && expiration !== undefined ? expiryTimeOf(headers.get('expires')) : null;
+  const group = textOf(headers.get(jmsGroupHeader));
+  if (isStomp) headers.delete(jmsGroupHeader);
   const optional = <T>(value: T | undefined, make: (value: T) => Value) => (value === undefined ? null : make(value));
   const list = [
     optional(fields.messageId, idOf),
     optional(fields.userId, (user) => Buffer.from(user)),
     null,
-    null,
-    optional(fields.replyTo, (name) => (name.startsWith('/exchanges/') ? name : addressOfQueue(name))),
+    isStomp ? (type ?? null) : null,
+    reply?.address ?? null,
     optional(fields.correlationId, idOf),
     optional(fields.contentType, symbol),
     optional(fields.contentEncoding, symbol),
-    null,
+    optional(expiryTime ?? undefined, timestamp),
     optional(fields.timestamp, (seconds) => timestamp(seconds * 1000)),
-    fields.appId ?? null,
+    (isStomp ? group : undefined) ?? fields.appId ?? null,
   ];
   const simple = [...headers].filter(
     ([name, value]) => !isAnnotation(name) && !['list', 'map'].includes(typeOf(value)),
@@ -122,6 +134,17 @@ function read(properties: Buffer) {
     applicationProperties: simple,
     headers,
   };
+}
+
+const byte = (value: number): Value => ({ type: 'byte', value });
+
+/** In AMQP 0-9-1 a reply address is the name of a queue. With a prefix, or in a STOMP message, it is a destination. */
+function replyAddressOf(replyTo: string, isStomp: boolean) {
+  const parsed = parseAddress(replyTo);
+  const isName = typeof parsed === 'string' || (parsed.prefix === '' && (!isStomp || replyTo.startsWith('amq.')));
+  if (isName) return { address: addressOfQueue(replyTo), type: null };
+  const type = parsed.rest.startsWith('/') ? null : destinationTypeOf(parsed);
+  return { address: type === null ? replyTo : (type === 'topic' ? topicPrefix : queuePrefix) + parsed.rest, type };
 }
 
 /** Returns the encoded value of each header. Leaves the result of its scan in `scan`. */

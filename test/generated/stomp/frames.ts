@@ -48,6 +48,8 @@ const weighted = commands.flatMap((command) => Array<Command>(weights[command]).
 type Table = Readonly<Record<string, readonly string[]>>;
 
 const flags = ['true', 'false', 'True'];
+/** Most of these contradict the prefix of the destination and end the connection, so they must be rare. */
+const routingTypes = ['ANYCAST', 'MULTICAST'];
 const subscriptionNames = { 'activemq.subscriptionName': ['n'], 'durable-subscription-name': ['m'] };
 const connectHeaders: Table = {
   host: ['/', 'localhost', '127.0.0.1', '::1'],
@@ -58,7 +60,8 @@ const sendHeaders: Table = {
   ...{ 'content-type': ['text/plain'], 'content-encoding': ['gzip'], 'correlation-id': ['c'], type: ['t'] },
   ...{ persistent: flags, priority: ['0', '9', '255'], timestamp: ['1', 'noon'], 'app-id': ['a'] },
   ...{ 'message-id': ['m'], 'amqp-message-id': ['m'], 'user-id': [], expiration: ['0', '20', '60000'] },
-  ...{ expires: ['0', '100000000000', '999999999999999'], 'destination-type': ['ANYCAST', 'MULTICAST'] },
+  ...{ expires: ['0', '100000000000', '999999999999999'] },
+  ...{ JMSXGroupID: ['g'], _AMQ_GROUP_ID: ['g'], 'amq-msg-type': ['text', 'bytes'], transformation: ['jms-byte'] },
   ...{ AMQ_SCHEDULED_DELAY: ['0', '20'], AMQ_SCHEDULED_TIME: ['1'], AMQ_SCHEDULED_REPEAT: ['0'] },
   ...{ AMQ_SCHEDULED_CRON: [''], subscription: ['s'], ack: ['a'], redelivered: flags, browser: ['end'] },
   ...{ 'x-delay': ['20'], 'x-deduplication-id': ['1', '2'], 'x-group-id': ['g'], 'x-stream-filter-value': ['f'] },
@@ -66,7 +69,7 @@ const sendHeaders: Table = {
 };
 const subscribeHeaders: Table = {
   ...{ 'prefetch-count': ['0', '1', '65536'], 'activemq.prefetchSize': ['2'], 'activemq.exclusive': flags },
-  ...{ 'x-priority': ['-1', '5'], 'activemq.priority': ['1'], 'subscription-type': ['ANYCAST', 'MULTICAST'] },
+  ...{ 'x-priority': ['-1', '5'], 'activemq.priority': ['1'] },
   ...{ browser: flags, selector: [''], 'activemq.noLocal': ['false'], 'no-local': ['false'] },
   ...{ persistent: flags, 'x-queue-name': ['named'], 'durable-subscriber-name': [] },
 };
@@ -103,6 +106,7 @@ const temporaries = ['/temp-queue/t', '/temp-topic/t', 'amq.rabbitmq.reply-to'];
 const prefixes = [
   ...['', '/', '/queue/', '/topic/', '/exchange/', '/exchange/amq.topic/', '/exchange/amq.headers/', '/amq/queue/'],
   ...['/reply-queue/', '/temp-queue/', '/remote-temp-queue/', '/remote-temp-topic/', '/queue/a,/queue/'],
+  ...['queue://', 'topic://', 'temp-queue://', '/queues/', '/exchanges/'],
   ...['/queue/Consumer.A.VirtualTopic.', '/reply-queue/amq.rabbitmq.reply-to.', '/queue/amq.broadcast.'],
 ];
 /** Written as they are, so they may break their line or their frame. */
@@ -188,6 +192,7 @@ export class Generator {
     if (dice.chance(0.1)) this.#declareOwn();
     else this.#addDestination(this.#heard.length > 0 && dice.chance(0.7) ? this.#heard : [...places, '/reply-queue/a']);
     this.#addSome(sendHeaders, dice.pick([0, 0.05, 0.3]));
+    if (dice.chance(0.02)) this.#add('destination-type', routingTypes);
     if (dice.chance(0.15)) this.#add('reply-to', [...temporaries, '/queue/a', 'a'], prefixes);
     this.#joinTransaction();
     if (this.#terms.isScaled) for (let at = 0; at < headersMax; at++) this.#headers.push([`h${at}`, 'v'.repeat(50)]);
@@ -209,6 +214,7 @@ export class Generator {
       if (kind === 'named') this.#add(...dice.pick(Object.entries(subscriptionNames)));
       if (kind !== 'plain' || dice.chance(0.05)) this.#addSome(queueHeaders, 0.02);
     }
+    if (dice.chance(0.02)) this.#add('subscription-type', routingTypes);
     // The id is part of a durable queue's name, so it must be one of few.
     if (kind === 'durable') this.#subscriptions.push(this.#add('id', ['d', 'e']));
     else this.#subscriptions.push(dice.chance(0.9) ? this.#add('id', [id], temporaries) : this.#headers[0]![1]);

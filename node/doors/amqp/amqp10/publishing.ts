@@ -6,7 +6,8 @@
 
 import { BrokerError } from '../../../base/errors.ts';
 import type { Publication, Reply } from '../../../broker/api.ts';
-import { generatedPrefix } from '../../../broker/names.ts';
+import { generatedPrefix, jmsArguments } from '../../../broker/names.ts';
+import type { Address } from '../../../message/addresses.ts';
 import { addressOfQueue, topicPrefix } from '../../../message/amqp10/addresses.ts';
 import type { Fields } from '../../../message/amqp10/fields.ts';
 import type { ReceivedMessage } from '../../../message/amqp10/received.ts';
@@ -14,7 +15,7 @@ import { storeParts } from '../../../message/amqp10/stored.ts';
 import { isShort } from '../../../message/amqp10/tables.ts';
 import { symbol, type Value } from '../../../message/amqp10/values.ts';
 import { publicationOf } from '../../../message/outgoing.ts';
-import { type Address, declarationOf, jmsAddressIn, jmsArguments, readAddress } from './addresses.ts';
+import { addressOf, declarationOf, jmsAddressIn } from './addresses.ts';
 import { accepted, composite, type Fault, invalidField, ProtocolError, rejected, released } from './composites.ts';
 import type { LinkHost } from './hosts.ts';
 import { type Arrival, Incoming, type Sink } from './incoming.ts';
@@ -86,16 +87,16 @@ export function attachPublisher(
   const isDynamic = target.flag(4, 'dynamic');
   const capabilities = target.symbols(6, 'capabilities');
   const begin = (text: string | undefined) => {
-    const address = text ? readAddress(text, capabilities) : null;
+    const address = text ? addressOf(text, link.host.backend, capabilities) : null;
     link.role = new Incoming(link, attach, new Publisher(link, address, transactions, outcomes));
     const accept = () =>
       link.accept(composite('target', text ?? null, null, null, null, isDynamic, null, target.value(6)));
     if (address === null) return accept();
-    const { exchange, routingKey, mayDeclare } = address;
+    const { kind, exchange, key } = address;
     if (isForReplies(link, address)) return link.host.backend.checkTarget(exchange, null, link.step(accept));
     link.withQueue<void>(
-      mayDeclare ? declarationOf(address) : null,
-      (reply) => link.host.backend.checkTarget(exchange, routingKey, reply),
+      kind === 'queue' ? declarationOf(address) : null,
+      (reply) => link.host.backend.checkTarget(exchange, key, reply),
       accept,
     );
   };
@@ -109,8 +110,8 @@ export function attachPublisher(
 }
 
 /** A client of JMS sends to a temporary queue. If that is gone the message is dropped, as in ActiveMQ: an error would make a worker repeat its request for ever. */
-const isForReplies = ({ host }: Link, { exchange, routingKey }: Address): boolean =>
-  host.connection.isSole && exchange === '' && routingKey?.startsWith(generatedPrefix) === true;
+const isForReplies = ({ host }: Link, { exchange, key }: Address): boolean =>
+  host.connection.isSole && exchange === '' && key?.startsWith(generatedPrefix) === true;
 
 interface Destination {
   readonly to: string;
@@ -145,9 +146,9 @@ export class Publisher implements Sink {
   preparationFor(message: ReceivedMessage): ((done: (fault: Fault | null) => void) => void) | null {
     const { address } = this.#destinationOf(message);
     const { backend } = this.#link.host;
-    if (address.jms === null || !address.mayDeclare || isForReplies(this.#link, address)) return null;
-    if (backend.hasQueue(address.routingKey!)) return null;
-    const check = (reply: Reply<void>) => backend.checkTarget('', address.routingKey, reply);
+    if (address.type === null || address.kind !== 'queue' || isForReplies(this.#link, address)) return null;
+    if (backend.hasQueue(address.key!)) return null;
+    const check = (reply: Reply<void>) => backend.checkTarget('', address.key, reply);
     return (done) =>
       declareIfMissing(backend, declarationOf(address), check, (outcome) => done(outcome.ok ? null : outcome.error));
   }
@@ -158,7 +159,7 @@ export class Publisher implements Sink {
     const destination = this.#destinationOf(message);
     // JMS takes any other outcome than `accepted` for a failure, and a topic needs no subscriber.
     const { address } = destination;
-    const mayDrop = address.exchange === '' ? isForReplies(this.#link, address) : address.jms === 'topic';
+    const mayDrop = address.exchange === '' ? isForReplies(this.#link, address) : address.type === 'topic';
     const publication = publicationFor(destination, message, !isSettled && transaction === null && !mayDrop);
     this.#checkUser(message);
     const properties = storeParts(message);
@@ -184,7 +185,7 @@ export class Publisher implements Sink {
       return;
     }
     const isGone = result === 'unroutable' ? publication.exchange === '' && !mayDrop : result.code === 'not-found';
-    const endsLink = isGone && this.#address?.routingKey != null;
+    const endsLink = isGone && this.#address?.key != null;
     if (result !== 'unroutable' && !endsLink) throw result;
     if (!isSettled) host.settle(id, id, mayDrop && !isGone ? accepted : released);
     if (endsLink) this.#link.fail(result === 'unroutable' ? queueDeleted(publication.routingKey) : result);
@@ -210,7 +211,8 @@ export class Publisher implements Sink {
         'precondition-failed',
         "the link has no target address, so each message needs the property 'to'",
       );
-    if (this.#last?.to !== to) this.#last = { to, address: this.#address ?? readAddress(to), publication: null };
+    if (this.#last?.to !== to)
+      this.#last = { to, address: this.#address ?? addressOf(to, this.#link.host.backend), publication: null };
     return this.#last;
   }
 
@@ -227,7 +229,7 @@ export class Publisher implements Sink {
 
 function publicationFor(destination: Destination, message: ReceivedMessage, mandatory: boolean): Publication {
   const { address, publication } = destination;
-  const routingKey = address.routingKey ?? message.text('subject') ?? '';
+  const routingKey = address.key ?? message.text('subject') ?? '';
   if (publication?.routingKey === routingKey && publication.mandatory === mandatory) return publication;
   if (!isShort(routingKey)) throw invalidField('the subject is the routing key here, and has more than 255 bytes');
   return (destination.publication = publicationOf(address.exchange, routingKey, mandatory));

@@ -1,13 +1,14 @@
 // Finds or makes the queue that a link's source names, and asks the broker for its consumer. Each step is one of the link's attach. PURE, without state.
 
 import type { Binding, ConsumeRequest, Consuming, Reply } from '../../../broker/api.ts';
-import { subscribersExchange, virtualTopicOf } from '../../../broker/names.ts';
+import { jmsArguments, subscribersExchange, virtualTopicOf } from '../../../broker/names.ts';
+import { type Address, patternOf } from '../../../message/addresses.ts';
 import { addressOfQueue, topicPrefix } from '../../../message/amqp10/addresses.ts';
 import type { Fields } from '../../../message/amqp10/fields.ts';
 import { sectionsOf } from '../../../message/amqp10/from-amqp091.ts';
 import { array, map, numberOf, propertyNames, symbol, uint, type Value } from '../../../message/amqp10/values.ts';
 import { directReplyTo } from '../../../message/properties.ts';
-import { type Address, declarationOf, jmsArguments, patternOf, readAddress } from './addresses.ts';
+import { addressOf, declarationOf } from './addresses.ts';
 import { composite, invalidField, notImplemented, released } from './composites.ts';
 import { type Filters, filtersOf, readFilters } from './filters.ts';
 import { Attach, type Link } from './link.ts';
@@ -55,7 +56,7 @@ function accept(host: SourceHost, consuming: Consuming, wanted: Wanted, copies: 
 export function attachSource(host: SourceHost, source: Fields): void {
   const capabilities = source.symbols(Source.capabilities, 'capabilities');
   const text = source.text(Source.address, 'address') ?? '';
-  const address = source.flag(Source.dynamic, 'dynamic') ? null : readAddress(text, capabilities);
+  const address = source.flag(Source.dynamic, 'dynamic') ? null : addressOf(text, host.link.host.backend, capabilities);
   const isTopic = address !== null && address.exchange !== '';
   const isBrowser = source.text(Source.mode, 'distribution-mode') === 'copy';
   const filters = readFilters(source.map(Source.filter, 'filter'), host.link.host.connection, !isTopic && !isBrowser);
@@ -89,7 +90,7 @@ export function attachSource(host: SourceHost, source: Fields): void {
   // JMS leaves noLocal on a queue open, and ActiveMQ ignores it.
   const ofQueue = { ...answer, filters: filters.known.filter((entry) => entry !== filters.noLocal) };
   if (address === null) return attachDynamic(host, terms, capabilities, ofQueue);
-  attachQueue(host, { ...terms, queue: address.routingKey ?? '', isBrowser }, address, ofQueue);
+  attachQueue(host, { ...terms, queue: address.key ?? '', isBrowser }, address, ofQueue);
 }
 
 function attachDynamic(
@@ -118,12 +119,12 @@ function attachQueue(host: SourceHost, asked: Wanted, address: Address, answer: 
   const { link } = host;
   const { backend } = link.host;
   const { queue, isBrowser = false, selects, streamFeature } = asked;
-  const wanted = isBrowser && address.jms !== null ? { ...asked, selects: withoutExpired(link, selects) } : asked;
+  const wanted = isBrowser && address.type !== null ? { ...asked, selects: withoutExpired(link, selects) } : asked;
   // A link that may be meant for a stream declares no queue.
   const mayDeclare =
-    address.mayDeclare &&
+    address.kind === 'queue' &&
     streamFeature === undefined &&
-    (address.jms !== null || (!isBrowser && selects === undefined));
+    (address.type !== null || (!isBrowser && selects === undefined));
   const declaration = mayDeclare ? declarationOf(address) : null;
   const consume = () =>
     link.withQueue<Consuming>(
@@ -131,7 +132,7 @@ function attachQueue(host: SourceHost, asked: Wanted, address: Address, answer: 
       (reply) => host.consume(wanted, reply),
       (consuming) => accept(host, consuming, wanted, isBrowser, answer),
     );
-  const routingKey = address.jms !== null && mayDeclare && !isBrowser ? virtualTopicOf(queue) : null;
+  const routingKey = mayDeclare && !isBrowser ? virtualTopicOf(queue) : null;
   if (routingKey === null) return consume();
   const binding = {
     source: subscribersExchange,
@@ -162,7 +163,7 @@ const wantedOf = (queue: string, { exchange: source, pattern: routingKey }: Subs
   subscribesTo: source === '' ? [] : [{ source, routingKey }],
 });
 
-function attachSubscription(host: SourceHost, subscription: Subscription, { jms }: Address, answer: Answer): void {
+function attachSubscription(host: SourceHost, subscription: Subscription, { type }: Address, answer: Answer): void {
   const { link } = host;
   const { isDurable } = subscription;
   const begin = (queue: string) => (consuming: Consuming) => {
@@ -170,7 +171,7 @@ function attachSubscription(host: SourceHost, subscription: Subscription, { jms 
     accept(host, consuming, { queue }, true, { ...answer, isDurable });
   };
   if (!isNamed(subscription))
-    return subscribePlainly(link, subscription, jms === null ? {} : jmsArguments, (queue) =>
+    return subscribePlainly(link, subscription, type === null ? {} : jmsArguments, (queue) =>
       host.consume(wantedOf(queue, subscription), link.step(begin(queue))),
     );
   const attempt = (tries: number) => {

@@ -11,11 +11,10 @@
 import { createHash } from 'node:crypto';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Arguments, Binding, QueueDeclaration, Reply } from '../../../broker/api.ts';
-import { subscriptionMark, withoutLineBreaks } from '../../../broker/names.ts';
+import { jmsArguments, subscriptionMark, withoutLineBreaks } from '../../../broker/names.ts';
 import { isShort } from '../../../message/amqp10/tables.ts';
 import { SelectiveArgument } from '../../../message/filters/bindings.ts';
 import { cutText } from '../../../message/table.ts';
-import { jmsArguments } from './addresses.ts';
 import { invalidField } from './composites.ts';
 import type { Link } from './link.ts';
 

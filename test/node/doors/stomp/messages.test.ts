@@ -35,7 +35,7 @@ describe('headers', () => {
     expect(readStored((await world.other().get('q'))!.message).properties).toEqual({
       ...{ contentType: 'text/plain', contentEncoding: 'gzip', deliveryMode: 2, priority: 3, correlationId: 'c' },
       ...{ replyTo: '/queue/r', expiration: '60000', messageId: 'm', timestamp: 1_700_000_000, type: 't' },
-      ...{ userId: 'guest', appId: 'a', headers: { 'o:wn': 'ü\n', __proto__x: '' } },
+      ...{ userId: 'guest', appId: 'a', clusterId: 'stomp-text', headers: { 'o:wn': 'ü\n', __proto__x: '' } },
     });
   });
 
@@ -106,7 +106,10 @@ describe('a destination', () => {
   it.each([
     ['/queue/a', 'a', '/queue/a'],
     ['/queue/a', '/amq/queue/a', '/queue/a'],
-    ['/queue/a,b', '/reply-queue/a,b', '/queue/a,b'],
+    ['queue://a', '/queues/a', '/queue/a'],
+    ['topic://a.>', '/exchanges/amq.topic/a.b', '/topic/a.b'],
+    ['queue://x,topic://y', '/queue/z,topic://y', '/topic/y'],
+    ['/exchange/amq.topic/a::b,c', '/exchange/amq.topic/a::b,c', '/topic/a\\c\\cb,c'],
     ['/queue/a%2Fü', '/queue/a/ü', '/queue/a%2F%C3%BC'],
     ['/topic/chat/1', '/topic/chat/1', '/topic/chat/1'],
     ['/topic/a.*', '/exchange/amq.topic/a.b', '/topic/a.b'],
@@ -169,10 +172,10 @@ describe('a destination', () => {
 
 it.each([
   ['SEND', {}, "SEND needs the header 'destination'"],
-  ['SEND', { destination: '/app/x' }, "the header 'destination' is '/app/x', but must begin with /queue/"],
+  ['SEND', { destination: '/app/x' }, "the destination '/app/x' must begin with /queue/"],
   ['SEND', { destination: ' /queue/q' }, 'must begin with /queue/'],
   ['SEND', { destination: '/queue/' }, 'must have a name'],
-  ['SEND', { destination: `/queue/${'ü'.repeat(128)}` }, 'a name may have 255 bytes'],
+  ['SEND', { destination: `/queue/${'ü'.repeat(128)}` }, 'more than 255 bytes'],
   ['SEND', { destination: Array(17).fill('/topic/t').join() }, 'stomp.destinations.max'],
   ['SEND', { destination: '/amq/queue/none' }, "no queue 'none'"],
   ['SEND', { destination: '/exchange/none/k' }, "no exchange 'none'"],
@@ -186,6 +189,7 @@ it.each([
   ],
   ['SEND', { destination, ['n'.repeat(256)]: '' }, 'has over 255 bytes'],
   ['SEND', { destination, AMQ_SCHEDULED_CRON: '* * * * *' }, "'AMQ_SCHEDULED_CRON' is not available"],
+  ['SEND', { destination, transformation: 'jms-map-json' }, 'does not convert bodies'],
   ['SEND', { destination, transaction: 't' }, 'send BEGIN first'],
   ['SUBSCRIBE', { id: 1, destination, selector: 'a = 1', browser: true }, "'selector' is not available for a browser"],
   [

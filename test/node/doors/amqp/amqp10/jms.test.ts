@@ -174,6 +174,10 @@ describe('a destination', () => {
     ['queue://a,b', 'names several destinations'],
     ['queue://a::b', 'fully qualified name'],
     ['queue://a.>', 'has a wildcard'],
+    ['a::b', 'fully qualified name'],
+    ['/queue/a,b', 'names several destinations'],
+    ['temp-queue://a', 'attach a dynamic link'],
+    ['activemq.management', 'management messages'],
     ['topic://ActiveMQ.Advisory.Connection', 'advisories'],
   ])('%s is refused: %s', async (address, problem) => {
     const client = await (await Amqp10World.start({ nodes: 1 })).connect();

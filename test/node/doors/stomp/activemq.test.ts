@@ -1,0 +1,232 @@
+// STOMP clients that were written for ActiveMQ: their addresses, their messages to and from JMS, and their transactions.
+
+import rhea from 'rhea';
+import { describe, expect, it } from 'vitest';
+import { composite } from '../../../../node/doors/amqp/amqp10/composites.ts';
+import { createAmqpServer } from '../../../../node/doors/amqp/server.ts';
+import { Script as AmqpScript } from '../../../support/amqp10-world.ts';
+import { sourceOf } from '../../../support/jms-script.ts';
+import { StompWorld } from '../../../support/stomp-world.ts';
+
+async function scene() {
+  const world = await StompWorld.start({ nodes: 1 });
+  const [, accept] = await world.openDoor(1, (node) => createAmqpServer({ heartbeatSeconds: 0 }, node));
+  const jms = await world.attach(new AmqpScript(world, 1), accept).open();
+  return { world, jms, stomp: await world.connect() };
+}
+
+const multicast = { 'subscription-type': 'MULTICAST' };
+
+it('CONNECTED names the compatibility with RabbitMQ, by which stomp-php chooses its dialect', async () => {
+  const { stomp } = await scene();
+  expect(stomp.answers[0]!.headers.server).toMatch(/^Warren.*RabbitMQ/);
+});
+
+describe('an address', () => {
+  it('that Warren does not implement is rejected, and creates no queue', async () => {
+    const { world } = await scene();
+    for (const [destination, problem, headers] of [
+      ['a::b', 'fully qualified name'],
+      ['/topic/a::b', 'write /exchange/amq.topic/KEY'],
+      ['/queue/a,b', 'as in /queue/a,/queue/b'],
+      ['/queue/a?consumer.exclusive=true', 'has options'],
+      ['/queue/a.#', 'only topics have wildcards'],
+      ['/topic/a.>.b', 'before its last word'],
+      ['/topic/ActiveMQ.Advisory.Queue', 'advisories'],
+      ['/queue/ActiveMQ.Statistics.Broker', 'management messages'],
+      ['jms.topic.a', 'write /topic/NAME'],
+      ['/queue/a', 'change one of the two', { ...multicast, 'destination-type': 'MULTICAST' }],
+      ['a', 'must be ANYCAST or MULTICAST', { 'subscription-type': 'topic', 'destination-type': 'topic' }],
+    ] as const)
+      for (const command of ['SEND', 'SUBSCRIBE'])
+        expect(await (await world.connect()).ask(command, { id: 1, destination, ...headers })).toContain(problem);
+    expect(world.queues).toEqual([]);
+  });
+
+  it('is the literal name of a queue that exists', async () => {
+    const { world, jms, stomp } = await scene();
+    await world.other().declare('App::Job,1');
+    await stomp.do('SEND', { destination: '/queue/App::Job,1' });
+    expect(await (await jms.sender('App::Job,1')).publish('a')).toBe('accepted');
+    expect(await world.ready('App::Job,1')).toBe(2);
+  });
+
+  it('without a prefix cannot be a MULTICAST topic and a queue at once', async () => {
+    const { world, jms, stomp } = await scene();
+    const ask = async (command: string, headers: object) => (await world.connect()).ask(command, { id: 1, ...headers });
+    await stomp.do('SUBSCRIBE', { id: 1, destination: 't', ...multicast });
+    await stomp.do('SEND', { destination: 't', 'destination-type': 'MULTICAST' }, 'a');
+    expect(await stomp.heard()).toEqual(['a']);
+    for (const error of [await ask('SEND', { destination: 't' }), (await jms.sender('t')).error])
+      expect(error).toContain('is the name of a topic that has subscribers');
+    await stomp.do('SEND', { destination: 'q' });
+    expect(await ask('SUBSCRIBE', { destination: 'q', ...multicast })).toContain('a queue has that name');
+    expect(await ask('SEND', { destination: 'q', 'destination-type': 'MULTICAST' })).toContain('a queue has that name');
+    expect(await ask('SUBSCRIBE', { destination: 'u.#', ...multicast })).toContain('has a wildcard and no prefix');
+  });
+
+  it('without a prefix is a topic for a durable subscription with a name', async () => {
+    const { world, stomp } = await scene();
+    const subscriber = await world.connect(1, { 'client-id': 'c' });
+    await subscriber.do('SUBSCRIBE', { id: 1, destination: 't', 'durable-subscription-name': 's' });
+    await stomp.do('SEND', { destination: '/topic/t' }, 'a');
+    expect([await subscriber.heard(), world.queues]).toEqual([['a'], ['stomp-subscription-c.s']]);
+  });
+
+  it('of a virtual topic, or with two prefixes, works for AMQP 1.0 too', async () => {
+    const { jms, stomp } = await scene();
+    const links = [
+      await jms.receiver('Consumer.A.VirtualTopic.T'),
+      await jms.receiver('queue://topic://VirtualTopic.T'),
+    ];
+    await stomp.do('SEND', { destination: '/topic/VirtualTopic.T' });
+    for (const link of links) expect(await link.drain()).toHaveLength(1);
+  });
+});
+
+describe('a STOMP message', () => {
+  it.each([
+    [{}, 'ü', 5],
+    [{ 'content-type': 'application/x-order' }, 'a', 5],
+    [{ 'content-length': 1, 'content-type': 'text/plain' }, 'a', 3],
+    [{ 'content-length': 1, 'amq-msg-type': 'text' }, 'a', 5],
+  ])('with %j and the body %s has the JMS body type %d', async (headers, body, type) => {
+    const { jms, stomp } = await scene();
+    await stomp.do('SEND', { destination: 'q', ...headers }, body);
+    const [got] = await (await jms.receiver('q')).drain();
+    expect([got!.message_annotations!['x-opt-jms-msg-type'], `${got!.body.content}`]).toEqual([type, body]);
+  });
+
+  it('keeps its JMS fields for selectors and consumers, and as a dead letter all but its expiry', async () => {
+    const { world, jms, stomp } = await scene();
+    await jms.fill('q', [], { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'dead' });
+    const dead = await jms.receiver('dead');
+    const expires = Math.floor(world.cluster.clock.wall()) + 1e11;
+    const fields = { type: 'order', JMSXGroupID: 'g', 'correlation-id': 'c', priority: 7, 'reply-to': '/topic/r' };
+    await stomp.do('SEND', { destination: 'q', expires, ...fields });
+    const link = await jms.receiver(sourceOf('q', { selector: "JMSType = 'order' AND JMSXGroupID = 'g'" }));
+    const [got] = await link.drain();
+    const expected = {
+      ...{ subject: 'order', group_id: 'g', correlation_id: 'c', priority: 7, reply_to: 'topic://r' },
+      message_annotations: { 'x-opt-jms-msg-type': 5, 'x-opt-jms-reply-to': 1 },
+    };
+    expect(got).toMatchObject({ ...expected, absolute_expiry_time: new Date(expires) });
+    jms.settle(got!.id, composite('rejected'));
+    await world.run();
+    const [letter] = await dead.drain();
+    expect([letter, letter!.absolute_expiry_time ?? null]).toMatchObject([expected, null]);
+  });
+
+  it.each(['/queue/r', 'r', '/topic/r', '/temp-queue/r', '/exchange/amq.direct/r'])(
+    'gets an answer from JMS at %s',
+    async (address) => {
+      const { jms, stomp } = await scene();
+      await stomp.do('SUBSCRIBE', { id: 1, destination: address });
+      await stomp.do('SEND', { destination: 'q', 'reply-to': address });
+      const { reply_to: replyTo } = (await (await jms.receiver('q')).drain())[0]!;
+      // Qpid JMS adds the prefix for queues to an address that has none.
+      await (await jms.sender(replyTo!.includes('://') ? replyTo! : `queue://${replyTo}`)).publish('answer');
+      expect(await stomp.heard()).toEqual(['answer']);
+    },
+  );
+
+  it.each(['JMSXGroupID', '_AMQ_GROUP_ID'])(
+    'with %s creates a queue that gives a group to one worker',
+    async (name) => {
+      const { world, stomp } = await scene();
+      const send = (group: string) => stomp.do('SEND', { destination: '/queue/q', [name]: group }, group);
+      await send('a');
+      const workers = [await world.connect(), await world.connect()];
+      for (const worker of workers) await worker.do('SUBSCRIBE', { id: 1, destination: '/queue/q', ack: 'client' });
+      for (const group of 'aaa') await send(group);
+      expect([await workers[0]!.heard(), await workers[1]!.heard()]).toEqual([[...'aaaa'], []]);
+    },
+  );
+});
+
+describe('a JMS message', () => {
+  const annotated = (bodyType: number, replyType = 0) => ({
+    message_annotations: {
+      'x-opt-jms-msg-type': rhea.types.wrap_byte(bodyType),
+      'x-opt-jms-reply-to': rhea.types.wrap_byte(replyType),
+    },
+  });
+
+  it.each([{}, { browser: true }])('has the headers of ActiveMQ for a subscription with %j', async (headers) => {
+    const { world, jms, stomp } = await scene();
+    const fields = { subject: 'order', group_id: 'g', group_sequence: 2, reply_to: 'topic://r', correlation_id: 'c' };
+    await jms.fill('q', [{ body: 'a', ...fields, absolute_expiry_time: new Date(2e12), ...annotated(5, 1) }]);
+    await stomp.do('SUBSCRIBE', { id: 1, destination: 'q', ...headers });
+    await world.until(() => stomp.messages.length > 0);
+    expect(stomp.messages[0]!.headers).toEqual({
+      ...{ subscription: '1', 'message-id': expect.any(String), destination: '/queue/q', redelivered: 'false' },
+      ...{ type: 'order', JMSXGroupID: 'g', JMSXGroupSeq: '2', 'app-id': 'g', 'reply-to': '/topic/r' },
+      ...{ 'correlation-id': 'c', expires: '2000000000000', priority: '4', persistent: 'false' },
+    });
+  });
+
+  it('has a content-length if it is bytes, or a text with a NUL', async () => {
+    const { jms, stomp } = await scene();
+    const bytes = rhea.message.data_section(Buffer.from('b'));
+    await jms.fill('q', ['a', { body: bytes, ...annotated(3) }, 'c\0', { body: bytes, ...annotated(5) }]);
+    await stomp.do('SUBSCRIBE', { id: 1, destination: 'q' });
+    expect((await stomp.taken()).map(({ headers, body }) => [body, headers['content-length']])).toEqual([
+      ['a', undefined],
+      ['b', '1'],
+      ['c\0', '2'],
+      ['b', undefined],
+    ]);
+  });
+
+  it('shows its reply address as a destination', async () => {
+    const { jms, stomp } = await scene();
+    const addresses = ['queue://r', '/queues/amq.gen-1', 'queue:///queues/a%20b', '/exchanges/x/k', 'r'];
+    await jms.fill('q', [...addresses.map((reply_to) => ({ reply_to })), { reply_to: 'r', ...annotated(5, 1) }]);
+    await stomp.do('SUBSCRIBE', { id: 1, destination: 'q' });
+    expect((await stomp.taken()).map(({ headers }) => headers['reply-to'])).toEqual([
+      ...['/queue/r', '/reply-queue/amq.gen-1', '/reply-queue/a b', '/exchanges/x/k', '/reply-queue/r', '/topic/r'],
+    ]);
+  });
+
+  it('in a stream has its offset', async () => {
+    const { jms, stomp } = await scene();
+    await jms.fill('s', ['a'], { 'x-queue-type': 'stream' });
+    const terms = { ack: 'client', 'prefetch-count': 1, 'x-stream-offset': 'first' };
+    await stomp.do('SUBSCRIBE', { id: 1, destination: '/amq/queue/s', ...terms });
+    expect(await stomp.taken()).toMatchObject([{ headers: { 'x-stream-offset': '0' } }]);
+  });
+});
+
+describe.each(['client', 'client-individual'])('an ACK in a transaction, with ack:%s,', (ack) => {
+  async function worked() {
+    const { world, stomp } = await scene();
+    for (const body of '12345678') await stomp.do('SEND', { destination: 'q' }, body);
+    await stomp.do('SUBSCRIBE', { id: 1, destination: 'q', ack, 'activemq.prefetchSize': 2 });
+    await stomp.do('BEGIN', { transaction: 't' });
+    const acknowledge = async () => {
+      const batch = await stomp.taken();
+      for (const { headers } of batch.slice(ack === 'client' ? -1 : 0))
+        stomp.send('ACK', { id: headers.ack!, transaction: 't' });
+      return batch.map(({ body }) => body).join('');
+    };
+    expect([await acknowledge(), await acknowledge()]).toEqual(['12', '34']);
+    expect(await stomp.heard()).toEqual(['5', '6']);
+    return { world, stomp };
+  }
+
+  it('frees its part of the prefetch once, and not again at the COMMIT', async () => {
+    const { world, stomp } = await worked();
+    await stomp.do('COMMIT', { transaction: 't' });
+    expect([await stomp.heard(), await world.ready('q')]).toEqual([[], 2]);
+    stomp.close();
+    expect(await world.ready('q')).toBe(4);
+  });
+
+  it('is undone by ABORT', async () => {
+    const { world, stomp } = await worked();
+    await stomp.do('ABORT', { transaction: 't' });
+    expect([await stomp.heard(), await world.ready('q')]).toEqual([[], 2]);
+    stomp.close();
+    expect(await world.ready('q')).toBe(8);
+  });
+});
