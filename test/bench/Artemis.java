@@ -1,4 +1,4 @@
-// One embedded node of Apache Artemis that serves AMQP 1.0 on loopback. Arguments: its port and its folder. It prints `ready`, and ends with its input.
+// One embedded node of Apache Artemis that listens on loopback. Arguments: its port, its folder and the options of its acceptor. It prints `ready`, and ends with its input.
 
 import java.io.File;
 import org.apache.activemq.artemis.core.config.impl.ConfigurationImpl;
@@ -14,9 +14,7 @@ public class Artemis {
     configuration.setJournalSyncNonTransactional(true).setJournalSyncTransactional(true);
     // The journal reuses its files, as that of an installed Artemis does.
     configuration.setJournalPoolFiles(10);
-    // With the prefix, the addresses of RabbitMQ and Warren name a queue. The default credit of 1,000 would halve the benchmark's window.
-    var options = "protocols=AMQP;anycastPrefix=/queues/;amqpCredits=4000;amqpLowCredits=2000";
-    configuration.addAcceptorConfiguration("amqp", "tcp://127.0.0.1:" + args[0] + "?" + options);
+    configuration.addAcceptorConfiguration("amqp", "tcp://127.0.0.1:" + args[0] + "?" + args[2]);
     var server = new EmbeddedActiveMQ().setConfiguration(configuration).start().getActiveMQServer();
     if (!server.isActive()) System.exit(1);
     System.out.println("ready " + server.getVersion().getFullVersion() + " " + configuration.getJournalType());

@@ -1,4 +1,4 @@
-// One node of Apache Artemis on this machine, which syncs its journal before each confirm: a peer of the trial `amqp10`.
+// One node of Apache Artemis on this machine, which syncs its journal before each confirm: a peer of the trial `amqp10`, and of the differential test.
 //
 // State owned: its process and its folder. The process ends when its input does, so it never outlives the benchmark.
 
@@ -25,13 +25,25 @@ export interface Artemis {
 export const whyNoArtemis = (): string | null =>
   existsSync(jars) ? null : `its jars are not in ${jars}; .ci/toolchains installs them`;
 
-/** Runs `work` beside a new Artemis. */
-export async function withArtemis<T>(work: (artemis: Artemis) => Promise<T>): Promise<T> {
+/** With the prefix, the addresses of RabbitMQ and Warren name a queue. The default credit of 1,000 would halve the benchmark's window. */
+const benchAcceptor = 'protocols=AMQP;anycastPrefix=/queues/;amqpCredits=4000;amqpLowCredits=2000';
+
+/** Runs `work` beside a new Artemis. `acceptor`: the options of its one port. */
+export async function withArtemis<T>(work: (artemis: Artemis) => Promise<T>, acceptor = benchAcceptor): Promise<T> {
   const [port] = await freePorts(1);
   const folder = mkdtempSync(path.join(tmpdir(), 'warren-artemis-'));
   const launcher = path.join(root, 'test/bench/Artemis.java');
   // The heap and the collector are those of an installed Artemis.
-  const child = spawn('java', ['-Xmx2g', '-XX:+UseG1GC', '-cp', path.join(jars, '*'), launcher, `${port}`, folder]);
+  const child = spawn('java', [
+    '-Xmx2g',
+    '-XX:+UseG1GC',
+    '-cp',
+    path.join(jars, '*'),
+    launcher,
+    `${port}`,
+    folder,
+    acceptor,
+  ]);
   const ended = new Promise((resolve) => child.once('close', resolve));
   try {
     const [version, journal] = await untilReady(child);

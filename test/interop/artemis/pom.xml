@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Apache Artemis, a JMS broker to compare with, and Qpid JMS; .ci/toolchains copies them into the tests' cache. -->
+<!-- Apache Artemis, a JMS and STOMP broker to compare with, and Qpid JMS; .ci/toolchains copies them into the tests' cache. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <parent>
@@ -18,6 +18,11 @@
     <dependency>
       <groupId>org.apache.artemis</groupId>
       <artifactId>artemis-amqp-protocol</artifactId>
+      <version>2.58.0</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.artemis</groupId>
+      <artifactId>artemis-stomp-protocol</artifactId>
       <version>2.58.0</version>
     </dependency>
     <dependency>
