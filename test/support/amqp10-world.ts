@@ -1,8 +1,8 @@
 // A cluster in memory whose nodes speak AMQP 1.0, and clients that send exactly the frames that a test wants. rhea encodes and decodes their messages.
 
 import rhea from 'rhea';
-import { accepted, composite, type Kind, readComposite } from '../../node/doors/amqp/amqp10/composites.ts';
-import { amqpHeader, encodeFrame, saslHeader } from '../../node/doors/amqp/amqp10/frames.ts';
+import { accepted, composite, type Kind, readComposite } from '../../node/amqp-wire/amqp10-composites.ts';
+import { amqpHeader, encodeFrame, saslHeader } from '../../node/amqp-wire/amqp10-frames.ts';
 import { type AmqpOptions, createAmqpServer } from '../../node/doors/amqp/server.ts';
 import { Decoder } from '../../node/message/amqp10/decoder.ts';
 import type { Fields } from '../../node/message/amqp10/fields.ts';

@@ -1,6 +1,6 @@
 // The frames of a client of JMS, for the scripts of `amqp10-world.ts`.
 
-import { composite } from '../../node/doors/amqp/amqp10/composites.ts';
+import { composite } from '../../node/amqp-wire/amqp10-composites.ts';
 import { encodeValues } from '../../node/message/amqp10/encoder.ts';
 import { array, described, symbol, symbolMap, uint, type Value } from '../../node/message/amqp10/values.ts';
 import type { Script } from './amqp10-world.ts';

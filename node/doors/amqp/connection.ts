@@ -9,6 +9,7 @@
 // only its answer counts; the broker's connection is closed exactly once, when the connection stops running; nothing is written once closed.
 
 import type { Arguments, Timer } from '../../../cluster/index.ts';
+import { isAmqp10Header } from '../../amqp-wire/amqp10-frames.ts';
 import {
   describePayload,
   FrameReader,
@@ -35,7 +36,6 @@ import type { Sender } from '../listener/assembly.ts';
 import { nameIn } from '../listener/credentials.ts';
 import type { ClientLife, ConnectionFacts, Output, ProtocolConnection, SocketHost } from '../listener/protocol.ts';
 import { Amqp10Connection } from './amqp10/connection.ts';
-import { isAmqp10Header } from './amqp10/frames.ts';
 import { Channel } from './channel.ts';
 import type { ChannelHost } from './channel-host.ts';
 import { type Mechanism, mechanismsFor, readCredentials } from './credentials.ts';

@@ -3,7 +3,7 @@
 //   packet = type (4 bits) and flags (4 bits), remaining length (1 to 4 bytes of 7 bits each, lowest first), that many bytes
 
 import { BrokerError } from '../../base/errors.ts';
-import { Unfinished } from '../listener/unfinished.ts';
+import { Unfinished } from '../../message/unfinished.ts';
 import { malformed } from './reasons.ts';
 
 export const PacketType = {

@@ -4,7 +4,7 @@
 //
 // State owned: the unread chunks, and the part of a command that has been read. Arguments are views of chunks, and never change.
 
-import { Unfinished } from '../listener/unfinished.ts';
+import { Unfinished } from '../../message/unfinished.ts';
 import { Refusal } from './errors.ts';
 
 /** Memory of an argument, or of a chunk, beside its bytes. */

@@ -9,7 +9,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { BrokerError } from '../../base/errors.ts';
-import { Unfinished } from '../listener/unfinished.ts';
+import { Unfinished } from '../../message/unfinished.ts';
 import type { StompOptions } from './options.ts';
 
 export const versions = ['1.2', '1.1', '1.0'] as const;

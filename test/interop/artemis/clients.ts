@@ -3,8 +3,8 @@
 import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import rhea from 'rhea';
-import { composite, type Kind, readComposite } from '../../../node/doors/amqp/amqp10/composites.ts';
-import { amqpHeader, encodeFrame, saslHeader } from '../../../node/doors/amqp/amqp10/frames.ts';
+import { composite, type Kind, readComposite } from '../../../node/amqp-wire/amqp10-composites.ts';
+import { amqpHeader, encodeFrame, saslHeader } from '../../../node/amqp-wire/amqp10-frames.ts';
 import { Decoder } from '../../../node/message/amqp10/decoder.ts';
 import { encodeValues } from '../../../node/message/amqp10/encoder.ts';
 import type { Fields } from '../../../node/message/amqp10/fields.ts';

@@ -1,7 +1,7 @@
 // Generates the scenes of the differential test. A scene runs the same steps against any broker, with names of its own, and returns what its clients saw.
 
 import rhea from 'rhea';
-import { accepted, composite, released } from '../../../node/doors/amqp/amqp10/composites.ts';
+import { accepted, composite, released } from '../../../node/amqp-wire/amqp10-composites.ts';
 import { Dice } from '../../generated/dice.ts';
 import { AmqpClient, type AmqpDelivery, type Headers, type Peer, StompClient, type StompFrame } from './clients.ts';
 

@@ -1,12 +1,12 @@
 // The addresses of links and messages, read with the shared address parser. Throws for an invalid address. PURE, without state.
 
+import { invalidField } from '../../../amqp-wire/amqp10-composites.ts';
 import type { QueueDeclaration } from '../../../broker/api.ts';
 import { jmsArguments } from '../../../broker/names.ts';
 import { type Address, destinationTypes, type KnownNames, readAddress } from '../../../message/addresses.ts';
 import { queuePrefix, topicPrefix } from '../../../message/amqp10/addresses.ts';
 import type { ReceivedMessage } from '../../../message/amqp10/received.ts';
 import { numberOf } from '../../../message/amqp10/values.ts';
-import { invalidField } from './composites.ts';
 
 export const managementAddress = '/management';
 

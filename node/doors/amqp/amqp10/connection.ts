@@ -6,6 +6,25 @@
 // pause its socket. Invariants: the broker's session is closed once, when the connection stops running; `close` is the last frame.
 
 import type { Arguments, Timer } from '../../../../cluster/index.ts';
+import {
+  errorOf,
+  type Fault,
+  faultOf,
+  invalidField,
+  type Kind,
+  limitExceeded,
+  ProtocolError,
+  readComposite,
+} from '../../../amqp-wire/amqp10-composites.ts';
+import {
+  amqpHeader,
+  emptyFrame,
+  encodeFrame,
+  FrameReader,
+  type FrameSink,
+  frameBytesMin,
+  saslHeader,
+} from '../../../amqp-wire/amqp10-frames.ts';
 import { BrokerError, ConnectionLimitError } from '../../../base/errors.ts';
 import type { BrokerSession, Principal, Reply, SessionEvents } from '../../../broker/api.ts';
 import { Decoder } from '../../../message/amqp10/decoder.ts';
@@ -16,25 +35,6 @@ import type { Sender } from '../../listener/assembly.ts';
 import { OutputBuffer } from '../../listener/output-buffer.ts';
 import type { ClientLife, ConnectionFacts, ProtocolConnection, SocketHost } from '../../listener/protocol.ts';
 import type { AmqpOptions, AmqpService } from '../options.ts';
-import {
-  errorOf,
-  type Fault,
-  faultOf,
-  invalidField,
-  type Kind,
-  limitExceeded,
-  ProtocolError,
-  readComposite,
-} from './composites.ts';
-import {
-  amqpHeader,
-  emptyFrame,
-  encodeFrame,
-  FrameReader,
-  type FrameSink,
-  frameBytesMin,
-  saslHeader,
-} from './frames.ts';
 import { failoverList, loginOf, mechanismsOf, openFields, soleConnection, startHeartbeats } from './handshake.ts';
 import type { SessionHost } from './hosts.ts';
 import { OpenTransactions } from './open-transactions.ts';

@@ -2,13 +2,13 @@
 //
 // State owned: the broker's consumer. The broker counts the same credit as the link, and is told each change by the client.
 
+import { ProtocolError } from '../../../amqp-wire/amqp10-composites.ts';
 import type { ConsumeRequest, Consuming, Reply, StoredMessage } from '../../../broker/api.ts';
 import type { Fields } from '../../../message/amqp10/fields.ts';
 import { argumentsOf } from '../../../message/amqp10/tables.ts';
 import { type Entry, entryOf } from '../../../message/amqp10/values.ts';
 import { cutText } from '../../../message/table.ts';
 import type { ConsumerFacts } from '../../listener/protocol.ts';
-import { ProtocolError } from './composites.ts';
 import type { Deliveries } from './deliveries.ts';
 import { Attach, type Link, type Role } from './link.ts';
 import { Outgoing } from './outgoing.ts';

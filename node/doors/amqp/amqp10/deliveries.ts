@@ -2,13 +2,13 @@
 //
 // State owned: their tags, and the settlements of the present chunk of bytes, which reach the broker as runs.
 
+import { composite, type Fault, invalidField, type Kind, readComposite } from '../../../amqp-wire/amqp10-composites.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Consuming, HeldSettlement, Settlement } from '../../../broker/api.ts';
 import type { Fields } from '../../../message/amqp10/fields.ts';
 import { uint, type Value } from '../../../message/amqp10/values.ts';
 import { DeliveryTags } from '../../listener/delivery-tags.ts';
 import { type LeaseRun, Overdue } from '../../listener/overdue.ts';
-import { composite, type Fault, invalidField, type Kind, readComposite } from './composites.ts';
 import type { LinkHost } from './hosts.ts';
 import { transactionOf } from './incoming.ts';
 import type { Transactions } from './transactions.ts';

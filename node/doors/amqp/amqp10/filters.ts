@@ -1,5 +1,6 @@
 // The filter set of a source, in the terms of the broker. Throws for a wrong filter. PURE, without state.
 
+import { invalidField } from '../../../amqp-wire/amqp10-composites.ts';
 import type { Arguments, ConsumeRequest } from '../../../broker/api.ts';
 import { sectionsOf } from '../../../message/amqp10/from-amqp091.ts';
 import { argumentsOf } from '../../../message/amqp10/tables.ts';
@@ -15,7 +16,6 @@ import {
 import { applicationPropertiesFilter, propertiesFilter } from '../../../message/filters/properties.ts';
 import { jmsSelector, Subject } from '../../../message/filters/selector.ts';
 import { sqlFilter } from '../../../message/filters/sql.ts';
-import { invalidField } from './composites.ts';
 import type { SessionHost } from './hosts.ts';
 
 export interface Filters extends Pick<ConsumeRequest, 'selects' | 'streamFeature'> {

@@ -1,11 +1,11 @@
 // What sessions need of their connection, and links of their session. Types only, so that no file has to import its owner.
 
+import type { Fault, Kind } from '../../../amqp-wire/amqp10-composites.ts';
 import type { BrokerChannel, Reply } from '../../../broker/api.ts';
 import type { Value } from '../../../message/amqp10/values.ts';
 import type { OutputBuffer } from '../../listener/output-buffer.ts';
 import type { OverdueHost } from '../../listener/overdue.ts';
 import type { AmqpOptions } from '../options.ts';
-import type { Fault, Kind } from './composites.ts';
 import type { OpenTransactions } from './open-transactions.ts';
 import type { RequestLine } from './request-line.ts';
 import type { Transfers } from './transfers.ts';

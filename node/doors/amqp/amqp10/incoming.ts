@@ -2,11 +2,18 @@
 //
 // State owned: the delivery count, the credit, and one unfinished delivery. Credit is never withdrawn, because several clients miscount then.
 
+import {
+  type Fault,
+  faultOf,
+  notImplemented,
+  ProtocolError,
+  readComposite,
+  rejected,
+} from '../../../amqp-wire/amqp10-composites.ts';
 import type { Fields } from '../../../message/amqp10/fields.ts';
 import { ReceivedMessage } from '../../../message/amqp10/received.ts';
 import { uint, type Value } from '../../../message/amqp10/values.ts';
-import { Unfinished } from '../../listener/unfinished.ts';
-import { type Fault, faultOf, notImplemented, ProtocolError, readComposite, rejected } from './composites.ts';
+import { Unfinished } from '../../../message/unfinished.ts';
 import { Attach, type Link, type Role } from './link.ts';
 
 export interface Arrival {

@@ -5,10 +5,10 @@
 // State owned: the stage, and the client's attach until it is answered. Invariants: the client gets one attach and then one detach, also if the link is
 // refused. The link keeps its handle until the client has sent a detach too.
 
+import { errorOf, type Fault, faultOf, limitExceeded } from '../../../amqp-wire/amqp10-composites.ts';
 import type { Arguments, BrokerChannel, Outcome, QueueDeclaration, Reply } from '../../../broker/api.ts';
 import type { Fields } from '../../../message/amqp10/fields.ts';
 import { ubyte, uint, ulong, type Value } from '../../../message/amqp10/values.ts';
-import { errorOf, type Fault, faultOf, limitExceeded } from './composites.ts';
 import type { LinkHost } from './hosts.ts';
 
 /** The places of the fields of `attach`. */

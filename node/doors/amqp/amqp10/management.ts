@@ -3,12 +3,12 @@
 // State owned: the requests, which run one after the other, and the answer that waits. A request holds its credit until it is answered, and
 // runs only when its answer could be sent.
 
+import { accepted, invalidField } from '../../../amqp-wire/amqp10-composites.ts';
 import { encodeValues } from '../../../message/amqp10/encoder.ts';
 import type { Fields } from '../../../message/amqp10/fields.ts';
 import type { ReceivedMessage } from '../../../message/amqp10/received.ts';
 import { Section } from '../../../message/amqp10/stored.ts';
 import { described, map, symbolMap, type Value } from '../../../message/amqp10/values.ts';
-import { accepted, invalidField } from './composites.ts';
 import type { LinkHost } from './hosts.ts';
 import { type Arrival, Incoming, type Sink } from './incoming.ts';
 import { Attach, type Link, type Role } from './link.ts';

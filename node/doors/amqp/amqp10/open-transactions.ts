@@ -2,9 +2,9 @@
 //
 // State owned: the transactions by their ids. `transactions.ts` changes their contents.
 
+import { ProtocolError } from '../../../amqp-wire/amqp10-composites.ts';
 import type { BrokerChannel, HeldSettlement, PublishRequest } from '../../../broker/api.ts';
 import type { Value } from '../../../message/amqp10/values.ts';
-import { ProtocolError } from './composites.ts';
 
 export interface HeldPublish {
   readonly request: PublishRequest;

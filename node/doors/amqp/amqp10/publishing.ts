@@ -4,6 +4,15 @@
 //
 // The confirm tag of a publish is its delivery id plus 1, so nothing is stored for a message that succeeds.
 
+import {
+  accepted,
+  composite,
+  type Fault,
+  invalidField,
+  ProtocolError,
+  rejected,
+  released,
+} from '../../../amqp-wire/amqp10-composites.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Publication, Reply } from '../../../broker/api.ts';
 import { generatedPrefix, jmsArguments } from '../../../broker/names.ts';
@@ -16,7 +25,6 @@ import { isShort } from '../../../message/amqp10/tables.ts';
 import { symbol, type Value } from '../../../message/amqp10/values.ts';
 import { publicationOf } from '../../../message/outgoing.ts';
 import { addressOf, declarationOf, jmsAddressIn } from './addresses.ts';
-import { accepted, composite, type Fault, invalidField, ProtocolError, rejected, released } from './composites.ts';
 import type { LinkHost } from './hosts.ts';
 import { type Arrival, Incoming, type Sink } from './incoming.ts';
 import { declareIfMissing, type Link } from './link.ts';

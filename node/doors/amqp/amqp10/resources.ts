@@ -1,5 +1,6 @@
 // The requests of `/management`, with RabbitMQ's paths, fields and statuses. The manual has the table. PURE, without state.
 
+import { type Fault, faultOf, invalidField } from '../../../amqp-wire/amqp10-composites.ts';
 import { BrokerError, type ErrorCode } from '../../../base/errors.ts';
 import type { Arguments, Binding, QueueState, Reply } from '../../../broker/api.ts';
 import { isExchangeType, withoutLineBreaks } from '../../../broker/names.ts';
@@ -8,7 +9,6 @@ import { Fields } from '../../../message/amqp10/fields.ts';
 import { argumentsOf, isShort, mapOfArguments } from '../../../message/amqp10/tables.ts';
 import { array, entriesOf, entryOf, map, textOf, uint, ulong, type Value } from '../../../message/amqp10/values.ts';
 import { encodeTable } from '../../../message/table.ts';
-import { type Fault, faultOf, invalidField } from './composites.ts';
 import type { LinkHost } from './hosts.ts';
 
 export interface Request {

@@ -3,12 +3,6 @@
 // State owned: the links by both handles, and the incoming window. That closes only while the broker has paused publishers who still have much credit.
 // A fault of a link ends that link. Any other is thrown, and ends the connection: clients hang when a session ends by itself.
 
-import type { BrokerError } from '../../../base/errors.ts';
-import type { BrokerChannel, BrokerSession, ChannelEvents, StoredMessage } from '../../../broker/api.ts';
-import type { Fields } from '../../../message/amqp10/fields.ts';
-import { uint, ushort, type Value } from '../../../message/amqp10/values.ts';
-import type { ChannelFacts } from '../../listener/protocol.ts';
-import { managementAddress } from './addresses.ts';
 import {
   composite,
   invalidField,
@@ -17,7 +11,13 @@ import {
   ProtocolError,
   readComposite,
   rejected,
-} from './composites.ts';
+} from '../../../amqp-wire/amqp10-composites.ts';
+import type { BrokerError } from '../../../base/errors.ts';
+import type { BrokerChannel, BrokerSession, ChannelEvents, StoredMessage } from '../../../broker/api.ts';
+import type { Fields } from '../../../message/amqp10/fields.ts';
+import { uint, ushort, type Value } from '../../../message/amqp10/values.ts';
+import type { ChannelFacts } from '../../listener/protocol.ts';
+import { managementAddress } from './addresses.ts';
 import { Consumer } from './consuming.ts';
 import { Deliveries } from './deliveries.ts';
 import type { LinkHost, SessionHost } from './hosts.ts';

@@ -1,5 +1,6 @@
 // Finds or makes the queue that a link's source names, and asks the broker for its consumer. Each step is one of the link's attach. PURE, without state.
 
+import { composite, invalidField, notImplemented, released } from '../../../amqp-wire/amqp10-composites.ts';
 import type { Binding, ConsumeRequest, Consuming, Reply } from '../../../broker/api.ts';
 import { jmsArguments, subscribersExchange, virtualTopicOf } from '../../../broker/names.ts';
 import { type Address, patternOf } from '../../../message/addresses.ts';
@@ -9,7 +10,6 @@ import { sectionsOf } from '../../../message/amqp10/from-amqp091.ts';
 import { array, map, numberOf, propertyNames, symbol, uint, type Value } from '../../../message/amqp10/values.ts';
 import { directReplyTo } from '../../../message/properties.ts';
 import { addressOf, declarationOf } from './addresses.ts';
-import { composite, invalidField, notImplemented, released } from './composites.ts';
 import { type Filters, filtersOf, readFilters } from './filters.ts';
 import { Attach, type Link } from './link.ts';
 import { findSubscription, isNamed, type Subscription, subscribeByName, subscribePlainly } from './subscriptions.ts';

@@ -9,13 +9,13 @@
 // has left a dead node waits for its earlier link's end, and keeps the order.
 
 import { createHash } from 'node:crypto';
+import { invalidField } from '../../../amqp-wire/amqp10-composites.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Arguments, Binding, QueueDeclaration, Reply } from '../../../broker/api.ts';
 import { jmsArguments, subscriptionMark, withoutLineBreaks } from '../../../broker/names.ts';
 import { isShort } from '../../../message/amqp10/tables.ts';
 import { SelectiveArgument } from '../../../message/filters/bindings.ts';
 import { cutText } from '../../../message/table.ts';
-import { invalidField } from './composites.ts';
 import type { Link } from './link.ts';
 
 export interface Subscription {

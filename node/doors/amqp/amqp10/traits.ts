@@ -1,5 +1,6 @@
 // What the sections of a message ask of the broker: priority, expiry, further keys, a delay, a group. Throws for a wrong one. PURE, without state.
 
+import { invalidField, notImplemented } from '../../../amqp-wire/amqp10-composites.ts';
 import { BrokerError } from '../../../base/errors.ts';
 import type { Traits } from '../../../broker/api.ts';
 import type { ReceivedMessage } from '../../../message/amqp10/received.ts';
@@ -9,7 +10,6 @@ import { entryOf, numberOf, propertyNames } from '../../../message/amqp10/values
 import { delayMillisecondsMax, wishHeaders } from '../../../message/extras.ts';
 import { asAmqp } from '../../../message/foreign.ts';
 import { PropertyJudge } from '../../../message/traits.ts';
-import { invalidField, notImplemented } from './composites.ts';
 import type { SessionHost } from './hosts.ts';
 
 const actingNames = new Set([keysAnnotation, ...wishHeaders]);

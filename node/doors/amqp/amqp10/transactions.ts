@@ -5,11 +5,6 @@
 // back. A rollback returns its messages as failed deliveries, because the client has settled them. If the result of a commit is unknown, the connection
 // ends: no outcome says that.
 
-import { BrokerError, InDoubtError } from '../../../base/errors.ts';
-import type { BrokerChannel, PublishRequest } from '../../../broker/api.ts';
-import type { Fields } from '../../../message/amqp10/fields.ts';
-import type { ReceivedMessage } from '../../../message/amqp10/received.ts';
-import { array, symbol, type Value } from '../../../message/amqp10/values.ts';
 import {
   accepted,
   composite,
@@ -21,7 +16,12 @@ import {
   readComposite,
   rejected,
   released,
-} from './composites.ts';
+} from '../../../amqp-wire/amqp10-composites.ts';
+import { BrokerError, InDoubtError } from '../../../base/errors.ts';
+import type { BrokerChannel, PublishRequest } from '../../../broker/api.ts';
+import type { Fields } from '../../../message/amqp10/fields.ts';
+import type { ReceivedMessage } from '../../../message/amqp10/received.ts';
+import { array, symbol, type Value } from '../../../message/amqp10/values.ts';
 import type { LinkHost } from './hosts.ts';
 import { type Arrival, Incoming } from './incoming.ts';
 import type { Link } from './link.ts';

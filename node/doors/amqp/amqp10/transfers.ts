@@ -2,11 +2,11 @@
 //
 // State owned: the next delivery id and transfer id, the client's window, and the rest of one unfinished delivery. No other begins before that has ended.
 
+import { codes } from '../../../amqp-wire/amqp10-composites.ts';
+import { headBytes, writeHead } from '../../../amqp-wire/amqp10-frames.ts';
 import { copyBytes, writeU32 } from '../../../message/bytes.ts';
 import { referencedBytesMin } from '../../../message/stored.ts';
 import type { OutputBuffer } from '../../listener/output-buffer.ts';
-import { codes } from './composites.ts';
-import { headBytes, writeHead } from './frames.ts';
 
 /** handle, delivery-id, delivery-tag, message-format, settled, more */
 const template = Buffer.from([

@@ -2,9 +2,9 @@
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Clock } from '../../../../cluster/index.ts';
+import { composite } from '../../../../node/amqp-wire/amqp10-composites.ts';
 import { SharedTurns } from '../../../../node/base/shared-turns.ts';
 import { StreamReader } from '../../../../node/broker/streams/reader.ts';
-import { composite } from '../../../../node/doors/amqp/amqp10/composites.ts';
 import { described, symbolMap } from '../../../../node/message/amqp10/values.ts';
 import { Amqp10World } from '../../../support/amqp10-world.ts';
 import { slowWork } from '../../../support/slow-work.ts';

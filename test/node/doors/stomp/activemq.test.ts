@@ -2,7 +2,7 @@
 
 import rhea from 'rhea';
 import { describe, expect, it } from 'vitest';
-import { composite } from '../../../../node/doors/amqp/amqp10/composites.ts';
+import { composite } from '../../../../node/amqp-wire/amqp10-composites.ts';
 import { createAmqpServer } from '../../../../node/doors/amqp/server.ts';
 import { Script as AmqpScript } from '../../../support/amqp10-world.ts';
 import { sourceOf } from '../../../support/jms-script.ts';

@@ -3,8 +3,8 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { machineVersions, since } from '../../../../../cluster/machine/versions.ts';
 import { createGrant } from '../../../../../node/access/tokens/scopes.ts';
+import { amqpHeader, encodeFrame, saslHeader } from '../../../../../node/amqp-wire/amqp10-frames.ts';
 import { ClientChannel } from '../../../../../node/broker/channel.ts';
-import { amqpHeader, encodeFrame, saslHeader } from '../../../../../node/doors/amqp/amqp10/frames.ts';
 import { Session } from '../../../../../node/doors/amqp/amqp10/session.ts';
 import { symbol, ubyte, uint } from '../../../../../node/message/amqp10/values.ts';
 import { Amqp10World } from '../../../../support/amqp10-world.ts';

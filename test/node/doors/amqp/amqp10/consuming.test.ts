@@ -1,9 +1,9 @@
 // Receivers of AMQP 1.0: credit, drain, windows, outcomes, and the end of a link.
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { accepted, composite, released } from '../../../../../node/amqp-wire/amqp10-composites.ts';
 import { ClientChannel } from '../../../../../node/broker/channel.ts';
 import { Deliveries } from '../../../../../node/broker/consume/deliveries.ts';
-import { accepted, composite, released } from '../../../../../node/doors/amqp/amqp10/composites.ts';
 import { DeliveryTags } from '../../../../../node/doors/listener/delivery-tags.ts';
 import {
   array,

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { machineVersions, since } from '../../../../../cluster/machine/versions.ts';
-import { composite } from '../../../../../node/doors/amqp/amqp10/composites.ts';
+import { composite } from '../../../../../node/amqp-wire/amqp10-composites.ts';
 import {
   entriesOf,
   entryOf,

@@ -2,7 +2,7 @@
 
 import rhea from 'rhea';
 import { beforeAll, expect, it } from 'vitest';
-import { composite } from '../../../../../node/doors/amqp/amqp10/composites.ts';
+import { composite } from '../../../../../node/amqp-wire/amqp10-composites.ts';
 import { encodeValues } from '../../../../../node/message/amqp10/encoder.ts';
 import { described, map, symbolMap } from '../../../../../node/message/amqp10/values.ts';
 import { composeMove } from '../../../../../node/message/outgoing.ts';

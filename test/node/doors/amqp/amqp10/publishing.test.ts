@@ -1,8 +1,8 @@
 // Senders of AMQP 1.0: addresses, outcomes, frames, credit, and transactions.
 
 import { describe, expect, it, vi } from 'vitest';
-import { accepted, composite } from '../../../../../node/doors/amqp/amqp10/composites.ts';
-import { encodeFrame } from '../../../../../node/doors/amqp/amqp10/frames.ts';
+import { accepted, composite } from '../../../../../node/amqp-wire/amqp10-composites.ts';
+import { encodeFrame } from '../../../../../node/amqp-wire/amqp10-frames.ts';
 import { encodeValues } from '../../../../../node/message/amqp10/encoder.ts';
 import { described, symbol, symbolMap, uint, type Value } from '../../../../../node/message/amqp10/values.ts';
 import { Amqp10World, bodies, encoded } from '../../../../support/amqp10-world.ts';

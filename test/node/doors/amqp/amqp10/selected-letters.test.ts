@@ -1,7 +1,7 @@
 // Dead letters that were moved before, and meet bindings with selectors.
 
 import { afterEach, expect, it, vi } from 'vitest';
-import { composite } from '../../../../../node/doors/amqp/amqp10/composites.ts';
+import { composite } from '../../../../../node/amqp-wire/amqp10-composites.ts';
 import { Subject } from '../../../../../node/message/filters/selector.ts';
 import { Amqp10World } from '../../../../support/amqp10-world.ts';
 import { numbered } from '../../../../support/jms-script.ts';

@@ -6,7 +6,7 @@ import { BatchBuilder } from '../../../../../cluster/machine/batch-builder.ts';
 import { MessageGroups } from '../../../../../cluster/machine/queue/message-groups.ts';
 import { machineVersions, since } from '../../../../../cluster/machine/versions.ts';
 import { defaultLimits } from '../../../../../cluster/options.ts';
-import { composite, released } from '../../../../../node/doors/amqp/amqp10/composites.ts';
+import { composite, released } from '../../../../../node/amqp-wire/amqp10-composites.ts';
 import { Subject } from '../../../../../node/message/filters/selector.ts';
 import { randomFrom } from '../../../../cluster/machine/shard/random.ts';
 import { Amqp10World, bodies, type Script, type ScriptLink } from '../../../../support/amqp10-world.ts';

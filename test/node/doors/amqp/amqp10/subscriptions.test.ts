@@ -1,7 +1,7 @@
 // Subscriptions of JMS: durable and shared ones, selectors and noLocal.
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { composite } from '../../../../../node/doors/amqp/amqp10/composites.ts';
+import { composite } from '../../../../../node/amqp-wire/amqp10-composites.ts';
 import { symbol, uint } from '../../../../../node/message/amqp10/values.ts';
 import { Subject } from '../../../../../node/message/filters/selector.ts';
 import { Amqp10World, bodies, type Script } from '../../../../support/amqp10-world.ts';

@@ -1,10 +1,10 @@
 // The composite types of AMQP 1.0 that this door knows, and its errors. PURE.
 
-import { BrokerError, type ErrorCode } from '../../../base/errors.ts';
-import { DecodeError } from '../../../message/amqp10/decoder.ts';
-import { Fields } from '../../../message/amqp10/fields.ts';
-import { described, isTyped, numberOf, symbol, symbolMap, textOf, type Value } from '../../../message/amqp10/values.ts';
-import { cutText } from '../../../message/table.ts';
+import { BrokerError, type ErrorCode } from '../base/errors.ts';
+import { DecodeError } from '../message/amqp10/decoder.ts';
+import { Fields } from '../message/amqp10/fields.ts';
+import { described, isTyped, numberOf, symbol, symbolMap, textOf, type Value } from '../message/amqp10/values.ts';
+import { cutText } from '../message/table.ts';
 
 // biome-ignore format: a table
 export const codes = {

@@ -4,12 +4,12 @@
 //
 // State owned: the first bytes of an unfinished frame, and the bytes that arrive during a pause.
 
-import { BrokerError } from '../../../base/errors.ts';
-import { encodeValues } from '../../../message/amqp10/encoder.ts';
-import type { Value } from '../../../message/amqp10/values.ts';
-import { readU16, readU32, writeU32 } from '../../../message/bytes.ts';
-import { Unfinished } from '../../listener/unfinished.ts';
-import { codes, composite, type Kind } from './composites.ts';
+import { BrokerError } from '../base/errors.ts';
+import { encodeValues } from '../message/amqp10/encoder.ts';
+import type { Value } from '../message/amqp10/values.ts';
+import { readU16, readU32, writeU32 } from '../message/bytes.ts';
+import { Unfinished } from '../message/unfinished.ts';
+import { codes, composite, type Kind } from './amqp10-composites.ts';
 
 export const headBytes = 8;
 export const frameBytesMin = 512;
