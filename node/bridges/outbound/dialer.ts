@@ -2,7 +2,7 @@
 
 import { once } from 'node:events';
 import { isIP, type Socket } from 'node:net';
-import { connect as connectTls, createSecureContext, rootCertificates, type SecureContext } from 'node:tls';
+import { connect as connectTls, createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
 import type { Place } from '../../base/hosts.ts';
 import { codeOf, DialFailure, placeText } from './failure.ts';
 import type { Guard } from './guard.ts';
@@ -55,7 +55,7 @@ export class Dialer {
 
   async #secure(plain: Socket, destination: Destination, signal: AbortSignal): Promise<Socket> {
     const own = this.#authorities;
-    this.#context ??= createSecureContext(own.length === 0 ? {} : { ca: [...rootCertificates, ...own] });
+    this.#context ??= createSecureContext(own.length === 0 ? {} : { ca: [...getCACertificates(), ...own] });
     const host = (destination.serverName ?? destination.host).replace(/\.$/, '');
     const socket = connectTls({
       socket: plain,

@@ -4,7 +4,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { isAbsolute, relative, resolve, sep } from 'node:path';
-import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls';
+import { createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
 import { Memo } from '../../../cluster/index.ts';
 import type { TlsWishes } from '../ports.ts';
 import { codeOf, DialFailure } from './failure.ts';
@@ -47,7 +47,7 @@ export class TlsFiles {
     for (const [name, file] of filesOf(wishes)) texts.push(file && (await this.#read(name, file)));
     const [authority, cert, key] = texts;
     if ((authority ?? cert) === undefined) return undefined;
-    const usual = this.#authorities.length === 0 ? undefined : [...rootCertificates, ...this.#authorities];
+    const usual = this.#authorities.length === 0 ? undefined : [...getCACertificates(), ...this.#authorities];
     const { keyPassword: passphrase } = wishes;
     const create = () => {
       // A key that cannot be used fails before the authorities take their time.
