@@ -45,6 +45,9 @@ export interface BridgeOptions {
   readonly remoteMilliseconds: number;
   readonly frameBytesMax: number;
   readonly messageBytesMax: number;
+  readonly sectionsBytesMax: number;
+  readonly valuesMax: number;
+  readonly announcedName: string;
 }
 
 /** Names are in lower case. */
@@ -90,6 +93,17 @@ export interface TlsWishes {
 
 export interface WirePlace extends Place {
   readonly tls: TlsWishes | null;
+  readonly own: OwnAccess;
+}
+
+/** How a bridge gets into this cluster's own AMQP service, if its URI leads there. */
+export interface OwnAccess {
+  /** True if the wire goes to this cluster whatever its host and port are. */
+  readonly isCertain: boolean;
+  /** The user who can log in without a password, by the mechanism EXTERNAL. */
+  readonly provenUser: string | null;
+  /** True if the bridge may log in as one of the `loopback.users`. */
+  readonly isLocalClient: boolean;
 }
 
 export interface WireEvents {
@@ -101,6 +115,8 @@ export interface WireEvents {
 
 /** A stream of bytes to another broker. It has no deadlines. */
 export interface Wire {
+  /** True if the other end is this cluster's own AMQP service. Known when the first bytes arrive. */
+  readonly isOwn?: boolean;
   readonly unsentBytes: number;
   /** May be called before the connection is made. The bytes must never change. */
   write(pieces: readonly Buffer[]): void;

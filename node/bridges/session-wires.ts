@@ -25,6 +25,9 @@ export class SessionWires {
     });
     this.#open.add(wire);
     return {
+      get isOwn() {
+        return wire.isOwn === true;
+      },
       get unsentBytes() {
         return wire.unsentBytes;
       },

@@ -51,6 +51,7 @@ export const upstreamFieldFlags: Flags = {
   exchange: { value: 'EXCHANGE', about: 'the exchange there; default: that of the same name' },
   'prefetch-count': { value: 'COUNT', about: 'messages that a link holds at a time; default: 1000' },
   ...remoteFlags,
+  'max-hops': { value: 'COUNT', about: 'links of exchanges that a message may pass; default: 1' },
   'queue-type': {
     value: 'TYPE',
     about: "of the queue that an exchange's link has there; default: classic",

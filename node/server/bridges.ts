@@ -15,24 +15,28 @@ import { createRequests, destinationOf } from '../bridges/outbound/requests.ts';
 import { type Lookup, Resolver } from '../bridges/outbound/resolver.ts';
 import { TlsFiles } from '../bridges/outbound/tls-files.ts';
 import { createWires } from '../bridges/outbound/wires.ts';
-import type { BridgeNode, WirePlace } from '../bridges/ports.ts';
+import type { BridgeNode } from '../bridges/ports.ts';
+import type { Address } from '../bridges/remote/uris.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { createDialects } from '../doors/dialects.ts';
 import type { DoorPort, RequestNode } from '../doors/door.ts';
+import type { ListenerNode } from '../doors/listener/listener.ts';
 import { shownClusterName } from '../observe/cluster-name.ts';
 import { bridgeOptions } from '../settings/bridges.ts';
 import { readBridgeAuthorities } from './bridge-authorities.ts';
+import { brokerPlacesOf, ownBrokerOpener } from './own-broker.ts';
 
 export interface OpenBridges extends Pick<Bridges, 'start' | 'review' | 'statuses' | 'stop'> {
   refusal(url: URL): string | null;
-  wireRefusal(place: WirePlace, vhost: string): string | null;
+  wireRefusal(place: Address, vhost: string): string | null;
 }
 
 export function createBridges(
   config: NodeConfig,
   doors: readonly DoorPort[],
   { clients, wall, sealer }: RequestNode,
-  node: Omit<BridgeNode, 'requests' | 'wires' | 'blocks' | 'dialects' | 'options' | 'sealer' | 'clusterName'>,
+  node: Omit<BridgeNode, 'requests' | 'wires' | 'blocks' | 'dialects' | 'options' | 'sealer' | 'clusterName'> &
+    ListenerNode,
 ): OpenBridges {
   const { settings } = config;
   const { cluster, clock } = node;
@@ -41,18 +45,23 @@ export function createBridges(
   // An optional port that is not among the doors belongs to another program.
   const required = config.ports.filter(({ isOptional = false }) => !isOptional);
   const ownPorts = [...doors, ...required, config.peerListen].map(({ port }) => port);
-  let known = { index: -1, places: [] as Place[] };
-  const clusterPlaces = () => {
+  let known = { index: -1, all: [] as Place[], amqp: [] as Place[] };
+  const places = () => {
     const index = cluster.metadata.appliedIndex;
-    if (index !== known.index) known = { index, places: placesOfCluster(cluster.status().nodes, ownPorts) };
-    return known.places;
+    if (index === known.index) return known;
+    const { nodes } = cluster.status();
+    return (known = { index, all: placesOfCluster(nodes, ownPorts), amqp: brokerPlacesOf(nodes, doors) });
   };
+  const surroundings = { clusterPlaces: () => places().all, brokerPlaces: () => places().amqp, ownAddresses };
   const resolver = new Resolver(lookUp, () => clock.now());
-  const guard = new Guard(settings['bridges.allow'], resolver, { clusterPlaces, ownAddresses });
+  const guard = new Guard(settings['bridges.allow'], resolver, surroundings);
   const connections = new Connections(settings['bridges.idle.max']);
   const dialer = new Dialer(guard, connectTo, authorities.value);
   const files = new TlsFiles(settings['bridges.tls.folder'], authorities.value);
-  const wires = createWires(dialer, files);
+  const wires = createWires(dialer, files, {
+    isAt: (place) => guard.leadsToOwnBroker(place),
+    open: ownBrokerOpener(settings, node),
+  });
   const requests = createRequests({
     dialer,
     connections,
@@ -72,7 +81,7 @@ export function createBridges(
     wires,
     blocks,
     dialects,
-    options: bridgeOptions(settings),
+    options: bridgeOptions(settings, node.broker.clusterId),
   });
   let stopped: Promise<void> | null = null;
   return {
@@ -82,7 +91,13 @@ export function createBridges(
     review: () => bridges.review(),
     statuses: () => bridges.statuses(),
     refusal: (url) => guard.refusal(destinationOf(url)),
-    wireRefusal: (place, vhost) => guard.refusal(place) ?? (place.tls && files.refusal(place.tls, vhost)),
+    wireRefusal(place, vhost) {
+      if (!place.own.isCertain && !guard.isOwnBroker(place))
+        return guard.refusal(place) ?? (place.tls && files.refusal(place.tls, vhost));
+      return place.mechanism === 'EXTERNAL'
+        ? 'it names this cluster, where a bridge cannot log in by certificate: give a user and password, or use amqp:///VHOST without a host'
+        : null;
+    },
   };
 }
 

@@ -105,6 +105,10 @@ export const bridgeSettings = {
   ),
 } as const satisfies Table;
 
+/** The name that AMQP clients are told. RabbitMQ's federation finds loops by cluster names, so clusters with the default name must differ. */
+export const announcedClusterName = (name: string, clusterId: string): string =>
+  name === 'warren' ? `${name}-${clusterId.slice(0, 8)}` : name;
+
 export const bridgeOptions = (
   settings: Values<typeof bridgeSettings> &
     Readonly<
@@ -113,11 +117,16 @@ export const bridgeOptions = (
         | 'stop.milliseconds'
         | 'question.milliseconds'
         | 'amqp.frame.bytes.max'
-        | 'amqp.message.bytes.max',
+        | 'amqp.message.bytes.max'
+        | 'amqp.sections.bytes.max'
+        | 'amqp.values.max',
         number
-      >
+      > &
+        Record<'cluster.name', string>
     >,
+  clusterId = '',
 ) => ({
+  announcedName: announcedClusterName(settings['cluster.name'], clusterId),
   reviewMilliseconds: settings['bridges.review.milliseconds'],
   stopMilliseconds: Math.min(settings['bridges.stop.milliseconds'], settings['stop.milliseconds'] / 3),
   handOverMilliseconds: settings['question.milliseconds'],
@@ -137,5 +146,7 @@ export const bridgeOptions = (
   remoteMilliseconds: settings['bridges.remote.timeout.milliseconds'],
   frameBytesMax: settings['amqp.frame.bytes.max'],
   messageBytesMax: settings['amqp.message.bytes.max'],
+  sectionsBytesMax: settings['amqp.sections.bytes.max'],
+  valuesMax: settings['amqp.values.max'],
   propertiesBytesMax: settings['http.raw.properties.bytes.max'],
 });

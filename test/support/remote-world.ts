@@ -1,10 +1,14 @@
 // Bridges whose other broker is the AMQP door of their own cluster in memory, under another id. So a test sees both sides by the same means.
+// Wires to the own cluster reach that door under the true id.
 
 import type { Arguments, Connection, JsonObject, Net } from '../../cluster/index.ts';
 import { sealedUpstreamFields, type UpstreamDefinition } from '../../node/bridges/federation/definition.ts';
+import { openOwnWire } from '../../node/bridges/outbound/own-wire.ts';
 import type { Wire, WireEvents, WirePlace } from '../../node/bridges/ports.ts';
 import { seal } from '../../node/bridges/sealed.ts';
 import { createAmqpServer } from '../../node/doors/amqp/server.ts';
+import { bridgeOptions } from '../../node/settings/bridges.ts';
+import { defaultSettings } from '../../node/settings/index.ts';
 import { MemorySocket, quietLog } from '../node/doors/amqp/harness.ts';
 import { strictBulkhead } from './bulkhead.ts';
 import { type ShovelWorld, startShovels } from './shovel-world.ts';
@@ -20,7 +24,25 @@ export async function startRemote(...given: Parameters<typeof startShovels>) {
   const world = await startShovels(...given);
   const net = new OtherBroker(world);
   await net.listen();
-  world.dial = (place, events) => net.dial(place, events);
+  const { clock, random } = world.memory;
+  const { announcedName: clusterName } = bridgeOptions(defaultSettings());
+  // The brokers in memory know only guest.
+  const broker = world.brokers[1]!;
+  const logIn = broker.login.bind(broker);
+  broker.login = (user, password, address, reply, ...rest) => {
+    if (password !== null) return logIn(user, password, address, reply, ...rest);
+    const { uid, tags } = world.cluster.metadata.access.user(user)!;
+    reply({ ok: true, value: { user, uid, tags } });
+    return () => {};
+  };
+  const own = createAmqpServer(
+    { clusterName, mechanisms: ['PLAIN', 'EXTERNAL'] },
+    { clock, random, broker, bulkhead: strictBulkhead(), log: quietLog },
+  );
+  world.dial = (place, events) =>
+    place.own.isCertain
+      ? openOwnWire(clock, (socket) => own.accept(socket, { hasTls: false }), place.own, events)
+      : net.dial(place, events);
   const upstream = (more: Partial<UpstreamDefinition>, name = 'up', vhost = '/') => {
     const userUid = world.cluster.metadata.access.user('ann')!.uid;
     const definition = { uri: other, user: 'ann', ...more };
@@ -46,8 +68,8 @@ export async function startRemote(...given: Parameters<typeof startShovels>) {
     });
     await world.run(1_000);
   };
-  const exchange = (name: string, type: 'topic' | 'headers' = 'topic', table: Arguments = {}) => {
-    const client = world.client();
+  const exchange = (name: string, type: 'topic' | 'headers' = 'topic', table: Arguments = {}, vhost = '/') => {
+    const client = world.client(vhost);
     const declaration = { name, type, durable: true, autoDelete: false, internal: false, arguments: table };
     return client.ask<void>((reply) => client.channel.declareExchange(declaration, reply));
   };

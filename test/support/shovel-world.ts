@@ -91,9 +91,9 @@ function helpersOf(world: PushWorld) {
         routingKey,
         arguments: table,
       }),
-    async send(exchange: string, routingKey: string, body: string, properties: MessageProperties = {}) {
+    async send(exchange: string, routingKey: string, body: string, properties: MessageProperties = {}, vhost = '/') {
       const message = { exchange, routingKey, mandatory: false, properties, body: Buffer.from(body) };
-      world.client().channel.publish(composeMessage(message, 'guest') as PublishRequest, 0);
+      world.client(vhost).channel.publish(composeMessage(message, 'guest') as PublishRequest, 0);
       await world.run(50);
     },
     async take(name: string) {

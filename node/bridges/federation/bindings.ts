@@ -12,17 +12,24 @@ import {
 } from '../../../cluster/index.ts';
 import { isList } from '../../message/table.ts';
 import { isOfDownstream, type Link } from './links.ts';
+import { stopsIn } from './origin.ts';
 
 export interface Bound {
   readonly routingKey: string;
   readonly arguments: Arguments;
+  /** For the binding of another link: the downstreams that have asked for it, the nearest first. */
+  readonly stops: readonly Arguments[];
+  /** How many more links it may pass. */
+  readonly hops: number;
 }
 
 /** By a text that is the same for equal bindings. */
 export type Wanted = ReadonlyMap<string, Bound>;
 
-/** Marks the bindings of a link, which go no further. */
+/** The argument of a link's binding that has its `stops`. The first one has the hops that were left, including that link. */
 export const markArgument = 'x-bound-from';
+
+const ofClient = { stops: [], hops: Number.POSITIVE_INFINITY };
 
 const keyOf = ({ vhost, local }: Link): string => JSON.stringify([vhost, local]);
 
@@ -54,27 +61,37 @@ export const withKeys = (wanted: Wanted, keys: ReadonlySet<string>): Wanted =>
     ? wanted
     : new Map([
         ...wanted,
-        ...Array.from(keys, (routingKey) => [idOf(routingKey, {}), { routingKey, arguments: {} }] as const),
+        ...Array.from(
+          keys,
+          (routingKey) => [idOf(routingKey, {}), { routingKey, arguments: {}, ...ofClient }] as const,
+        ),
       ]);
 
 const idOf = (routingKey: string, table: Arguments): string =>
   `${routingKey.length} ${routingKey}${canonicalArguments(table)}`;
 
-const isOfLink = ({ destination, arguments: given }: BindingRecord): boolean =>
-  markArgument in given || (destination.kind === 'exchange' && isOfDownstream(destination.name));
+function trailOf({ destination, arguments: given }: BindingRecord): Pick<Bound, 'stops' | 'hops'> {
+  const isOfLink = markArgument in given || (destination.kind === 'exchange' && isOfDownstream(destination.name));
+  if (!isOfLink) return ofClient;
+  const stops = stopsIn(given[markArgument]);
+  const hops = stops[0]?.hops;
+  return { stops, hops: Number.isSafeInteger(hops) ? (hops as number) - 1 : 0 };
+}
 
 function readBindings(metadata: MetadataView, { vhost, local }: Link): Wanted {
   const wanted = new Map<string, Bound>();
   const usesHeaders = metadata.usesHeaders(vhost, local);
   for (const binding of metadata.bindingsFrom(vhost, local)) {
-    if (isOfLink(binding)) continue;
-    const { routingKey, arguments: given } = binding;
+    const trail = trailOf(binding);
+    if (trail.hops < 1) continue;
+    const { routingKey } = binding;
+    const { [markArgument]: mark, ...given } = binding.arguments;
     // Selectors are evaluated here. Another Warren would refuse them, since the link binds an exchange.
     const table = usesHeaders && !isSelective(given) ? widened(given) : {};
-    const id = idOf(routingKey, table);
-    wanted.set(id, { routingKey, arguments: table });
+    const id = idOf(routingKey, mark === undefined ? table : { ...table, [markArgument]: mark });
+    wanted.set(id, { routingKey, arguments: table, ...trail });
     if (Object.values(table).some(Number.isSafeInteger))
-      wanted.set(`doubles ${id}`, { routingKey, arguments: withDoubles(table) });
+      wanted.set(`doubles ${id}`, { routingKey, arguments: withDoubles(table), ...trail });
   }
   return wanted;
 }

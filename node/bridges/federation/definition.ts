@@ -22,7 +22,7 @@ export interface UpstreamDefinition {
   readonly queue?: string;
   // These are for exchanges.
   readonly exchange?: string;
-  readonly 'max-hops'?: 1;
+  readonly 'max-hops'?: number;
   readonly expires?: number;
   readonly 'message-ttl'?: number;
   readonly 'queue-type'?: 'classic' | 'quorum';
@@ -40,9 +40,10 @@ export interface UpstreamDefinition {
 
 export const sealedUpstreamFields: readonly (keyof UpstreamDefinition)[] = ['uri'];
 
-/** The value of a set is a list of these, and is not sealed. */
-export interface SetMember {
+/** The value of a set is a list of these, and is not sealed. The fields replace those of the upstream. */
+export interface SetMember extends Omit<UpstreamDefinition, 'uri' | 'user' | 'paused'> {
   readonly upstream: string;
-  readonly queue?: string;
-  readonly exchange?: string;
 }
+
+/** The fields that become arguments of a link's queue at the upstream, which cannot change. */
+export const queueFields = ['queue-type', 'expires', 'message-ttl'] as const;

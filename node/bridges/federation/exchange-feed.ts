@@ -1,4 +1,4 @@
-// A federated exchange gets the messages of its upstream that its own bindings ask for. They make one hop.
+// A federated exchange gets the messages of its upstream that its own bindings ask for. With `max-hops`, it also passes on the bindings of its own downstreams.
 //
 //   upstream exchange ── the bindings ──► internal exchange A or B ──► the link's queue
 //
@@ -9,9 +9,8 @@
 //
 // State owned: the internal exchange in use, and the bindings that it has; the keys of those subscribers.
 
-import { broadcastExchange } from '../../../cluster/index.ts';
+import { type Arguments, broadcastExchange } from '../../../cluster/index.ts';
 import type { Received } from '../../amqp-wire/client.ts';
-import { encodedHeader } from '../../message/properties.ts';
 import { isList } from '../../message/table.ts';
 import type { PublishRequest } from '../../message/types.ts';
 import type { Connection } from '../remote/connection.ts';
@@ -30,7 +29,17 @@ import type { BareRun } from '../work.ts';
 import { type Bound, type LocalBindings, markArgument, type Wanted, withKeys } from './bindings.ts';
 import type { UpstreamDefinition } from './definition.ts';
 import type { Link } from './links.ts';
-import { type AddOrigin, originHeader, originOf } from './origin.ts';
+import {
+  type AddOrigin,
+  hasPassed,
+  originHeader,
+  originOf,
+  ownStop,
+  refuseSelf,
+  type Stop,
+  stopsIn,
+  upstreamStop,
+} from './origin.ts';
 
 type Change = readonly ['exchange.bind' | 'exchange.unbind', Bound];
 
@@ -46,6 +55,8 @@ export class ExchangeFeed implements Feed {
   readonly #link: Link;
   readonly #bindings: LocalBindings;
   readonly #upstream: UpstreamDefinition;
+  readonly #here: Stop;
+  readonly #hopsMax: number;
   #addOrigin: AddOrigin | null = null;
   #inner = '';
   /** Null: the link is deleted. */
@@ -68,6 +79,8 @@ export class ExchangeFeed implements Feed {
     this.#run = run;
     this.#link = link;
     this.#upstream = upstream;
+    this.#here = ownStop(run, link);
+    this.#hopsMax = upstream['max-hops'] ?? 1;
     if (upstream['resource-cleanup-mode'] === 'never') return;
     this.unbind = (connection) => {
       this.#connection = null;
@@ -76,6 +89,7 @@ export class ExchangeFeed implements Feed {
   }
 
   prepare(connection: Connection, done: () => void): void {
+    if (refuseSelf(this.#run, connection, this.#link)) return;
     const { expires, 'message-ttl': ttl, 'queue-type': type = 'classic' } = this.#upstream;
     const table = {
       'x-queue-type': type,
@@ -145,7 +159,8 @@ export class ExchangeFeed implements Feed {
     properties: Buffer,
     rewrite: (properties: Buffer) => PublishRequest,
   ): PublishRequest | null {
-    if (encodedHeader(properties, originHeader) !== null) return null;
+    const stops = stopsIn(readHeader(properties, originHeader));
+    if (stops.length >= this.#hopsMax || hasPassed(stops, this.#here)) return null;
     const publish = rewrite(this.#addOrigin!(properties, message.isRedelivered));
     const keys = readHeader(properties, 'CC');
     if (!isList(keys)) return publish;
@@ -207,19 +222,30 @@ export class ExchangeFeed implements Feed {
   }
 
   #sendSome(connection: Connection, changes: Iterator<Change>, done: (hasMore: boolean) => void): void {
-    const { vhost, remote: source } = this.#link;
-    const mark = [{ table: { 'cluster-name': this.#run.node.broker.clusterId, vhost, hops: 1 } }];
+    const [source, there] = [this.#link.remote, upstreamStop(connection)];
     let [sent, answered] = [0, 0];
-    for (; sent < requestsMax; sent++) {
+    while (sent < requestsMax) {
       const next = changes.next();
       if (next.done) break;
-      const [kind, { routingKey, arguments: given }] = next.value;
-      // With this match the mark would be one more header that a message needs.
-      const table = given['x-match'] === 'all-with-x' ? given : { ...given, [markArgument]: mark };
+      const [kind, bound] = next.value;
+      if (hasPassed(bound.stops, there)) continue;
+      const [{ routingKey }, table] = [bound, this.#marked(bound)];
+      sent++;
       const method = { kind, ticket: 0, destination: this.#inner, source, routingKey, nowait: false, arguments: table };
       connection.ask(method, () => ++answered === sent && done(sent === requestsMax));
     }
     if (sent === 0) done(false);
+  }
+
+  /** Returns the arguments of a binding at the upstream. */
+  #marked({ arguments: given, stops, hops: left }: Bound): Arguments {
+    const hops = Math.min(left, this.#hopsMax);
+    const markOf = (own: Arguments) => [{ ...this.#here, ...own }, ...stops].map((table) => ({ table }));
+    if (given['x-match'] !== 'all-with-x') return { ...given, [markArgument]: markOf({ hops }) };
+    // With this match the mark would be one more header that a message needs. The match `all` takes more messages, which this exchange then drops.
+    return hops === 1 && stops.length === 0
+      ? given
+      : { ...given, 'x-match': 'all', [markArgument]: markOf({ hops, match: 'all-with-x' }) };
   }
 }
 

@@ -24,6 +24,8 @@ export interface Link {
   readonly local: string;
   readonly remote: string;
   readonly upstream: ParameterRecord;
+  /** The fields that a set gives in place of the upstream's. */
+  readonly overrides: Omit<SetMember, 'upstream'>;
 }
 
 type Member = Omit<SetMember, 'upstream'> & { readonly upstream: ParameterRecord };
@@ -31,6 +33,20 @@ type Member = Omit<SetMember, 'upstream'> & { readonly upstream: ParameterRecord
 /** Different sets and patterns for the queues, or the exchanges, of one virtual host. Each review goes through them all. */
 export const searchesMax = 32;
 const matched = new WeakMap<ParameterRecord, Memo<string, boolean>>();
+
+const memberTypes = new Map(
+  Object.entries({
+    ...{ upstream: 'string', queue: 'string', exchange: 'string', 'consumer-tag': 'string', 'ha-policy': 'string' },
+    ...{
+      'ack-mode': 'string',
+      'queue-type': 'string',
+      'resource-cleanup-mode': 'string',
+      'channel-use-mode': 'string',
+    },
+    ...{ 'prefetch-count': 'number', 'reconnect-delay': 'number', 'max-hops': 'number', expires: 'number' },
+    ...{ 'message-ttl': 'number', 'trust-user-id': 'boolean', 'bind-nowait': 'boolean' },
+  } satisfies Record<keyof SetMember, string>),
+);
 
 /** A queue or exchange whose policy names upstreams. */
 type Federated = Pick<Link, 'vhost' | 'type' | 'local'> & { readonly definition: JsonObject };
@@ -100,11 +116,11 @@ function* linksOf(metadata: MetadataView, group: readonly Federated[]): Generato
       ]);
     }
     const names = new Set<string>();
-    for (const { upstream, [type]: other } of known.get(key)!) {
+    for (const { upstream, ...overrides } of known.get(key)!) {
       const usual = `${fieldsOf(upstream)![type] || local}`;
-      const remote = other || usual;
+      const remote = overrides[type] || usual;
       const name = `${type} ${JSON.stringify(local)} from ${JSON.stringify(upstream.name)}${remote === usual ? '' : ` as ${JSON.stringify(remote)}`}`;
-      if (!names.has(name)) yield { vhost, name, type, local, remote, upstream };
+      if (!names.has(name)) yield { vhost, name, type, local, remote, upstream, overrides };
       names.add(name);
     }
   }
@@ -137,7 +153,8 @@ export function membersOf({ parameters }: MetadataView, vhost: string, definitio
   // An earlier release may have stored any value.
   return (Array.isArray(listed) ? listed : []).flatMap((given) => {
     const member: SetMember = Object(given);
-    const isValid = Object.values(member).every((value) => typeof value === 'string') && 'upstream' in member;
+    const isValid =
+      'upstream' in member && Object.entries(member).every(([field, value]) => typeof value === memberTypes.get(field));
     const upstream = isValid ? parameters.parameter(vhost, upstreamComponent, member.upstream) : undefined;
     return isUpstream(upstream) ? [{ ...member, upstream }] : [];
   });

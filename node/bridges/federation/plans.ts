@@ -6,7 +6,7 @@ import type { ParameterRecord } from '../../../cluster/index.ts';
 import type { BridgeNode } from '../ports.ts';
 import { ownName } from '../remote/topology.ts';
 import { type Inherited, ownerOf, unseal } from '../sealed.ts';
-import { type ShovelTerms, type StoredShovel, shovelTerms } from '../shovels/definition.ts';
+import { remoteOf, type StoredShovel, shovelTerms } from '../shovels/definition.ts';
 import { planPull } from '../shovels/plan.ts';
 import type { Plan } from '../work.ts';
 import { LocalBindings } from './bindings.ts';
@@ -25,7 +25,7 @@ export class LinkPlans {
   hasMore = false;
   readonly #node: BridgeNode;
   readonly #bindings = new LocalBindings();
-  /** By upstream, and then by name. */
+  /** By upstream, and then by name and overrides. */
   #known = new Map<ParameterRecord, Map<string, Planned>>();
 
   constructor(node: BridgeNode) {
@@ -40,9 +40,10 @@ export class LinkPlans {
     this.hasMore = hasMore;
     this.#bindings.keep(links);
     return links.map((link) => {
-      const { upstream, name } = link;
-      const planned = earlier.get(upstream)?.get(name) ?? planLink(this.#node, link, this.#bindings);
-      this.#known.set(upstream, (this.#known.get(upstream) ?? new Map()).set(name, planned));
+      const { upstream, name, overrides } = link;
+      const key = name + JSON.stringify(overrides);
+      const planned = earlier.get(upstream)?.get(key) ?? planLink(this.#node, link, this.#bindings);
+      this.#known.set(upstream, (this.#known.get(upstream) ?? new Map()).set(key, planned));
       return planned;
     });
   }
@@ -53,7 +54,8 @@ function planLink({ sealer, broker }: BridgeNode, link: Link, bindings: LocalBin
   const parameter = { vhost, component: linkComponent, name, value: null };
   const unsealed = unseal<UpstreamDefinition & Inherited>(sealer, upstream);
   if (unsealed === null) return { parameter, plan: 'unreadable' };
-  const { definition, userUid } = unsealed;
+  const { userUid } = unsealed;
+  const definition = { ...unsealed.definition, ...link.overrides };
   const common = {
     ...definition,
     serial: '',
@@ -61,11 +63,9 @@ function planLink({ sealer, broker }: BridgeNode, link: Link, bindings: LocalBin
     'src-uri': definition.uri,
     'dest-uri': `amqp:///${encodeURIComponent(vhost)}`,
   };
-  const termsOf = (fields: Partial<StoredShovel>): ShovelTerms => {
-    const terms = shovelTerms({ ...common, ...fields });
-    // As in RabbitMQ, and unlike for a shovel, a URI without a path means the virtual host of the federated queue or exchange.
-    return { ...terms, from: terms.from && { ...terms.from, defaultVhost: vhost } };
-  };
+  // As in RabbitMQ, and unlike for a shovel, a URI without a path means the virtual host of the federated queue or exchange.
+  const from = { ...remoteOf(common, 'src'), defaultVhost: vhost };
+  const termsOf = (fields: Partial<StoredShovel>) => shovelTerms({ ...common, ...fields }, from);
   if (type === 'queue') {
     // The upstream's own consumers come first.
     const terms = termsOf({

@@ -16,7 +16,7 @@ import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
 import type { UpstreamDefinition } from './definition.ts';
 import type { Link } from './links.ts';
-import { type AddOrigin, originOf } from './origin.ts';
+import { type AddOrigin, originOf, refuseSelf } from './origin.ts';
 
 const [exchangeHeader, keyHeader] = ['x-original-exchange', 'x-original-routing-key'];
 const lookMillisecondsMin = 2;
@@ -49,6 +49,7 @@ export class QueueFeed implements Feed {
   }
 
   prepare(connection: Connection, done: () => void): void {
+    if (refuseSelf(this.#run, connection, this.#link)) return;
     const { durable, autoDelete, arguments: table } = this.#local;
     this.#addOrigin = originOf(connection, this.#link);
     // The twin of a temporary queue would stay for ever.

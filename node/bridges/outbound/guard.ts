@@ -13,6 +13,8 @@ import { barredAs, canonical, scopeOf } from './scopes.ts';
 export interface Surroundings {
   /** Where the cluster's processes listen. A host of this machine stands for all its addresses. */
   clusterPlaces(): readonly Place[];
+  /** The places among these that serve AMQP. Only a wildcard host stands for all addresses of this machine. */
+  brokerPlaces(): readonly Place[];
   /** The addresses of this machine's interfaces. */
   ownAddresses(): readonly string[];
 }
@@ -49,16 +51,37 @@ export class Guard {
     return `${refusal.reason}: ${way}`;
   }
 
+  /** True if the place is an AMQP port of this cluster, as far as that shows without a lookup. */
+  isOwnBroker(place: Place): boolean {
+    const addresses = fixedAddresses(place.host);
+    if (addresses !== null) return this.#servesAmqp(addresses, place.port);
+    return this.#brokerHosts(place.port).map(plainName).includes(plainName(place.host));
+  }
+
+  /** As `isOwnBroker`, but looks up a name if `admit` would do so. Rejects with a `DialFailure`. */
+  async leadsToOwnBroker(place: Place): Promise<boolean> {
+    if (this.isOwnBroker(place)) return true;
+    const hosts = this.#brokerHosts(place.port);
+    if (hosts.length === 0 || this.#judgeHost(place, []) !== null) return false;
+    return this.#servesAmqp(await this.#addressesOf(place, hosts), place.port);
+  }
+
   /** Returns the addresses of a place that pass, at least one. Rejects with a `DialFailure`. */
   async admit(place: Place): Promise<readonly string[]> {
     const nodeHosts = this.#nodeHosts(place.port);
     const early = this.#judgeHost(place, nodeHosts);
     if (early !== null) throw new DialFailure('forbidden', early.reason);
-    const addresses = fixedAddresses(place.host) ?? (await this.#resolve(place.host));
-    await Promise.all(nodeHosts.filter((host) => fixedAddresses(host) === null).map((host) => this.#findNode(host)));
+    const addresses = await this.#addressesOf(place, nodeHosts);
     const refusals = addresses.map((address) => this.#judge(place, address, nodeHosts));
     if (!refusals.includes(null)) throw new DialFailure('forbidden', refusals[0]!.reason);
     return addresses.filter((_, at) => refusals[at] === null);
+  }
+
+  /** Also looks up the names among `nodeHosts`. */
+  async #addressesOf(place: Place, nodeHosts: readonly string[]): Promise<readonly string[]> {
+    const addresses = fixedAddresses(place.host) ?? (await this.#resolve(place.host));
+    await Promise.all(nodeHosts.filter((host) => fixedAddresses(host) === null).map((host) => this.#findNode(host)));
+    return addresses;
   }
 
   async #resolve(name: string): Promise<readonly string[]> {
@@ -76,6 +99,17 @@ export class Guard {
 
   #nodeHosts(port: number): string[] {
     return this.#surroundings.clusterPlaces().flatMap((place) => (place.port === port ? [place.host] : []));
+  }
+
+  #brokerHosts(port: number): string[] {
+    return this.#surroundings.brokerPlaces().flatMap((place) => (place.port === port ? [place.host] : []));
+  }
+
+  /** Stricter than `#isNode`: another broker can listen on the same port at another address of this machine. */
+  #servesAmqp(addresses: readonly string[], port: number): boolean {
+    const served = this.#knownAddresses(this.#brokerHosts(port));
+    const isServed = (one: string) => served.includes(one) || (served.some(isWildcardHost) && this.#isHere(one));
+    return addresses.map(canonical).some(isServed);
   }
 
   #rulesFor({ port }: Place): Rule[] {
@@ -103,12 +137,18 @@ export class Guard {
 
   #isNode(address: string, nodeHosts: readonly string[]): boolean {
     if (nodeHosts.length === 0) return false;
-    const nodes = nodeHosts
-      .flatMap((host) => fixedAddresses(host) ?? this.#nodeAddresses.get(host) ?? [])
-      .map(canonical);
-    const own = this.#surroundings.ownAddresses().map(canonical);
-    const isHere = (one: string) => scopeOf(one) === 'loopback' || isWildcardHost(one) || own.includes(one);
-    return nodes.includes(address) || (isHere(address) && nodes.some(isHere));
+    const nodes = this.#knownAddresses(nodeHosts);
+    return nodes.includes(address) || (this.#isHere(address) && nodes.some((one) => this.#isHere(one)));
+  }
+
+  #knownAddresses(hosts: readonly string[]): string[] {
+    return hosts.flatMap((host) => fixedAddresses(host) ?? this.#nodeAddresses.get(host) ?? []).map(canonical);
+  }
+
+  /** `address`: canonical. */
+  #isHere(address: string): boolean {
+    if (scopeOf(address) === 'loopback' || isWildcardHost(address)) return true;
+    return this.#surroundings.ownAddresses().map(canonical).includes(address);
   }
 }
 

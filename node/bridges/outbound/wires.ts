@@ -1,39 +1,48 @@
-// The port `Wires` on real connections, behind the guard.
+// The port `Wires` on real connections, behind the guard. A wire to this cluster's own AMQP port stays in the process.
 //
 // State owned: for each wire, its socket and the bytes that wait for it.
 
-import type { Socket } from 'node:net';
-import type { Wire, WireEvents, WirePlace, Wires } from '../ports.ts';
+import { Socket } from 'node:net';
+import type { OwnAccess, Wire, WireEvents, WirePlace, Wires } from '../ports.ts';
 import type { Dialer } from './dialer.ts';
 import { codeOf, DialFailure, placeText } from './failure.ts';
 import type { TlsFiles } from './tls-files.ts';
 
-export const createWires = (dialer: Dialer, files: TlsFiles): Wires => ({
+/** This cluster's own AMQP service. */
+export interface OwnBroker {
+  /** Rejects with a `DialFailure`. */
+  isAt(place: WirePlace): Promise<boolean>;
+  open(access: OwnAccess, events: WireEvents): Promise<Wire>;
+}
+
+export const createWires = (dialer: Dialer, files: TlsFiles, own: OwnBroker): Wires => ({
   open(place, vhost, events) {
     const { host, port, tls } = place;
     const dial = async (signal: AbortSignal) => {
+      if (place.own.isCertain || (await own.isAt(place))) return own.open(place.own, events);
       const context = tls === null ? undefined : await files.contextOf(tls, vhost);
       return dialer.dial({ host, port, hasTls: tls !== null, ...tls, context }, signal);
     };
-    return new SocketWire(dial, place, events);
+    return new DialedWire(dial, place, events);
   },
 });
 
 /** TLS encrypts all that it is given at once. */
 const turnBytesMax = 1024 * 1024;
 
-class SocketWire implements Wire {
-  unsentBytes = 0;
+class DialedWire implements Wire {
   readonly #events: WireEvents;
   readonly #dialing = new AbortController();
   readonly #waiting: Buffer[] = [];
   #socket: Socket | null = null;
+  #own: Wire | null = null;
+  #unsentBytes = 0;
   #isWriting = false;
 
-  constructor(dial: (signal: AbortSignal) => Promise<Socket>, place: WirePlace, events: WireEvents) {
+  constructor(dial: (signal: AbortSignal) => Promise<Socket | Wire>, place: WirePlace, events: WireEvents) {
     this.#events = events;
     dial(this.#dialing.signal).then(
-      (socket) => this.#attach(socket, placeText(place)),
+      (opened) => (opened instanceof Socket ? this.#attach(opened, placeText(place)) : this.#attachOwn(opened)),
       (error) =>
         error instanceof DialFailure
           ? this.#end(error.message, error.kind === 'forbidden')
@@ -41,15 +50,25 @@ class SocketWire implements Wire {
     );
   }
 
+  get isOwn(): boolean {
+    return this.#own !== null;
+  }
+
+  get unsentBytes(): number {
+    return this.#own?.unsentBytes ?? this.#unsentBytes;
+  }
+
   write(pieces: readonly Buffer[]): void {
+    if (this.#own !== null) return this.#own.write(pieces);
     for (const piece of pieces) {
       this.#waiting.push(piece);
-      this.unsentBytes += piece.length;
+      this.#unsentBytes += piece.length;
     }
     this.#flush();
   }
 
   pause(isPaused: boolean): void {
+    this.#own?.pause(isPaused);
     if (isPaused) this.#socket?.pause();
     else this.#socket?.resume();
   }
@@ -57,7 +76,14 @@ class SocketWire implements Wire {
   close(): void {
     this.#dialing.abort();
     this.#socket?.destroy();
+    this.#own?.close();
     this.#waiting.length = 0;
+  }
+
+  #attachOwn(own: Wire): void {
+    this.#own = own;
+    if (this.#dialing.signal.aborted) own.close();
+    else own.write(this.#waiting.splice(0));
   }
 
   #attach(socket: Socket, place: string): void {
@@ -75,7 +101,7 @@ class SocketWire implements Wire {
     let [count, bytes] = [0, 0];
     while (count < this.#waiting.length && bytes < turnBytesMax) bytes += this.#waiting[count++]!.length;
     const goOn = () => {
-      this.unsentBytes -= bytes;
+      this.#unsentBytes -= bytes;
       this.#isWriting = false;
       this.#flush();
     };

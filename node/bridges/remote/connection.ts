@@ -2,26 +2,17 @@
 //
 //   login ──► opened ──► requests, publishes, deliveries ──► closed
 //
-// State owned: the requests without an answer, the bytes of this turn of the event loop, and how long the broker has been silent.
+// State owned: the requests without an answer.
 // Invariants: silence is never an answer. Nothing is called after `closed`. Nothing but the protocol's header goes to a server of another protocol.
 
-import type { Timer } from '../../../cluster/index.ts';
-import { addPublish, closing, login, methodFrame, ServerReader, type ServerSink } from '../../amqp-wire/client.ts';
+import type { Arguments } from '../../../cluster/index.ts';
+import { addPublish, closing, login, methodFrame, ServerReader } from '../../amqp-wire/client.ts';
 import { frameBytesMin, heartbeatFrame, protocolHeader } from '../../amqp-wire/frames.ts';
 import type { Method, MethodName } from '../../amqp-wire/methods.ts';
 import type { PublishRequest } from '../../message/types.ts';
-import type { Wire } from '../ports.ts';
-import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
+import { type ConnectionEvents, loginHint, printable, reconnectHint, Transport } from './transport.ts';
 import type { Address } from './uris.ts';
-
-export interface ConnectionEvents extends Pick<ServerSink, 'keeps' | 'begun' | 'divert' | 'message'> {
-  opened(connection: Connection): void;
-  confirmed?(tag: number, isMultiple: boolean, isTaken: boolean): void;
-  /** All that has arrived is passed on. */
-  read(): void;
-  closed(obstacle: Obstacle): void;
-}
 
 type MethodOf<Kind> = Extract<Method, { readonly kind: Kind }>;
 
@@ -36,33 +27,26 @@ export const ReplyCode = { accessRefused: 403, notFound: 404, locked: 405, notAl
 const sentFrameBytesMax = 131_072;
 /** RabbitMQ delivers properties of any size, whatever the client has asked for. */
 const frameSlackBytes = 1024 * 1024;
-const unsentWindowsMax = 8;
-const silentHeartbeatsMax = 2.5;
-const again = 'it connects again by itself, and messages wait at their source';
 
 export class Connection {
   readonly address: Address;
   /** Why the broker takes no publishes at the moment. */
   alarm: string | null = null;
   clusterName = '';
+  /** Empty unless the broker is a Warren cluster. */
+  clusterId = '';
   /** The reply text with which the broker has ended the connection, or null. */
   refusal: string | null = null;
   readonly #run: BareRun;
-  readonly #events: ConnectionEvents;
-  readonly #wire: Wire;
+  readonly #events: ConnectionEvents<Connection>;
+  readonly #transport: Transport;
   readonly #reader: ServerReader;
   readonly #requests: Request[] = [];
-  #unsent: Buffer[] = [];
   #state: 'greeting' | 'login' | 'open' | 'closed' = 'greeting';
   #frameBytesMax = sentFrameBytesMax;
   #publishes = 0;
-  #isPaused = false;
-  /** Counted in ticks, so that a pause of this process is not held against the broker. */
-  #silentMilliseconds = 0;
-  #owedMilliseconds = 0;
-  #timer: Timer | null = null;
 
-  constructor(run: BareRun, address: Address, events: ConnectionEvents) {
+  constructor(run: BareRun, address: Address, events: ConnectionEvents<Connection>) {
     this.address = address;
     this.#run = run;
     this.#events = events;
@@ -74,18 +58,22 @@ export class Connection {
       message: (message) => (this.#state === 'open' ? events.message(message) : this.#broken('a message too early')),
       broken: (what) => this.#broken(what),
     });
-    this.#wire = run.dial(address, {
-      data: (chunk) => this.#read(chunk),
-      closed: (reason, isForbidden) =>
-        this.#end(
-          isForbidden
-            ? { state: 'blocked', reason, hint: "change the URI, or the nodes' settings" }
-            : { state: 'down', reason, hint: again },
-        ),
+    this.#transport = new Transport(run, address, protocolHeader, {
+      read: (chunk) => this.#read(chunk),
+      heartbeat: () => (this.#state === 'greeting' ? null : heartbeatFrame),
+      isOwed: () => this.awaitsAnswer && this.alarm === null,
+      closed: (obstacle) => {
+        this.#state = 'closed';
+        this.#reader.stop();
+        events.closed(obstacle);
+      },
     });
-    this.#wire.write([protocolHeader]);
     this.#expect('connection.start', (start) => this.#logIn(start));
-    this.#tickLater();
+  }
+
+  /** True if a connection through the network has led back to this cluster. It has ended before the login. */
+  get isDetour(): boolean {
+    return this.clusterId === this.#run.node.broker.clusterId && !this.#transport.isOwn;
   }
 
   /** Rises with each sign that no delivery is stuck on its way. */
@@ -106,7 +94,7 @@ export class Connection {
   }
 
   send(method: Method): void {
-    this.#pieces().push(methodFrame(method));
+    this.#transport.pieces().push(methodFrame(method));
   }
 
   /** A refusal ends the connection. With `refused`, one for a missing thing or right, or an exclusive queue, opens a new channel instead; nothing else may use the old one. */
@@ -121,13 +109,28 @@ export class Connection {
 
   /** Publishes as mandatory, and returns the tag of the confirm. */
   publish(request: PublishRequest): number {
-    addPublish(this.#pieces(), request, this.#frameBytesMax);
+    this.#transport.hasPublished = true;
+    addPublish(this.#transport.pieces(), request, this.#frameBytesMax);
     return ++this.#publishes;
   }
 
+  consume(queue: string, consumerTag: string, prefetchCount: number, table: Arguments, done: () => void): void {
+    const flags = { noLocal: false, noAck: false, exclusive: false, nowait: false };
+    this.ask({ kind: 'basic.qos', prefetchSize: 0, prefetchCount, global: false });
+    this.ask({ kind: 'basic.consume', ticket: 0, queue, consumerTag, ...flags, arguments: table }, done);
+  }
+
+  cancel(consumerTag: string, done: () => void): void {
+    this.ask({ kind: 'basic.cancel', consumerTag, nowait: false }, done);
+  }
+
+  /** `multiple`: also all earlier deliveries. */
+  acknowledge(deliveryTag: number, multiple: boolean): void {
+    this.send({ kind: 'basic.ack', deliveryTag, multiple });
+  }
+
   pause(isPaused: boolean): void {
-    if (isPaused !== this.#isPaused) this.#wire.pause(isPaused);
-    this.#isPaused = isPaused;
+    this.#transport.pause(isPaused);
   }
 
   /** Ends once the broker has read all that was sent. */
@@ -138,8 +141,8 @@ export class Connection {
   }
 
   /** Ends at once. `what`: follows the broker's address. */
-  fail(what: string, hint = again): void {
-    this.#end({ state: 'down', reason: `${this.address.shown} ${what}`, hint });
+  fail(what: string, hint?: string): void {
+    this.#transport.fail(what, hint);
   }
 
   #expect<Kind extends MethodName>(answer: Kind, done: (answer: MethodOf<Kind>) => void): void {
@@ -147,11 +150,11 @@ export class Connection {
   }
 
   #logIn({ serverProperties, mechanisms }: MethodOf<'connection.start'>): void {
-    const { node, parameter } = this.#run;
+    const { parameter } = this.#run;
     const { user, password, mechanism, vhost, heartbeatSeconds: heartbeat } = this.address;
+    this.clusterId = typeof serverProperties.cluster_id === 'string' ? printable(serverProperties.cluster_id) : '';
     // A proxy can hide this cluster from the guard, and make the node seem a local program.
-    if (serverProperties.cluster_id === node.broker.clusterId)
-      return this.fail('is this cluster', 'name another broker, or use a shovel without a host in its URI');
+    if (this.isDetour) return this.fail('is this cluster');
     if (!`${mechanisms}`.split(' ').includes(mechanism))
       return this.fail(`has no login by ${mechanism}`, 'change auth_mechanism in the URI');
     this.clusterName =
@@ -177,11 +180,10 @@ export class Connection {
 
   #read(chunk: Buffer): void {
     const before = this.#reader.contentFrames;
-    this.#silentMilliseconds = 0;
     this.#reader.push(chunk);
     if (this.#state !== 'open') return;
     // An answer waits behind the deliveries.
-    if (this.#reader.contentFrames > before) this.#owedMilliseconds = 0;
+    if (this.#reader.contentFrames > before) this.#transport.answered();
     this.#events.read();
   }
 
@@ -201,7 +203,7 @@ export class Connection {
         return this.#refused(method);
       default:
         if (this.#requests[0]?.answer !== method.kind) return this.#broken(`an unexpected ${method.kind}`);
-        this.#owedMilliseconds = 0;
+        this.#transport.answered();
         this.#requests.shift()!.done(method as never);
     }
   }
@@ -216,10 +218,10 @@ export class Connection {
       return this.#openChannel(() => refused(replyCode));
     }
     if (kind === 'channel.close') this.send({ kind: 'connection.close', ...closing });
-    this.#flush();
+    this.#transport.flush();
     this.refusal = replyText;
     const isOfUser = replyCode === ReplyCode.accessRefused || replyCode === ReplyCode.notAllowed;
-    const hint = isOfUser ? "check the URI's user, password and vhost, and the permissions there" : again;
+    const hint = isOfUser ? loginHint : reconnectHint;
     this.fail(`has answered ${replyCode} ${printable(replyText)}`, hint);
   }
 
@@ -228,47 +230,4 @@ export class Connection {
       this.fail('does not speak AMQP 0-9-1', 'check the port, and whether it needs amqps');
     else this.fail(`has sent ${what}`);
   }
-
-  #pieces(): Buffer[] {
-    const { node, compartment } = this.#run;
-    if (this.#unsent.length === 0) node.clock.soon(() => compartment.run(() => this.#flush()));
-    return this.#unsent;
-  }
-
-  #flush(): void {
-    const pieces = this.#unsent;
-    this.#unsent = [];
-    if (this.#state === 'closed' || pieces.length === 0) return;
-    const { messageBytesMax, windowBytes } = this.#run.node.options;
-    const bytesMax = unsentWindowsMax * windowBytes + (this.#publishes === 0 ? 0 : messageBytesMax);
-    if (this.#wire.unsentBytes > bytesMax) this.fail('does not read what it is sent');
-    else this.#wire.write(pieces);
-  }
-
-  #tickLater(): void {
-    const { remoteMilliseconds } = this.#run.node.options;
-    const heartbeat = 1_000 * this.address.heartbeatSeconds;
-    const tick = Math.min(heartbeat / 2, remoteMilliseconds / 4);
-    this.#timer = this.#run.after(tick, () => {
-      this.#tickLater();
-      if (this.#state !== 'greeting') this.#pieces().push(heartbeatFrame);
-      if (this.#isPaused) return;
-      this.#silentMilliseconds += tick;
-      if (this.#requests.length > 0 && this.alarm === null) this.#owedMilliseconds += tick;
-      if (this.#silentMilliseconds > silentHeartbeatsMax * heartbeat || this.#owedMilliseconds > remoteMilliseconds)
-        this.fail('does not answer');
-    });
-  }
-
-  #end(obstacle: Obstacle): void {
-    if (this.#state === 'closed') return;
-    this.#state = 'closed';
-    this.#timer?.cancel();
-    this.#reader.stop();
-    this.#wire.close();
-    this.#events.closed(obstacle);
-  }
 }
-
-/** Words of another broker reach logs and terminals. */
-const printable = (text: string): string => text.slice(0, 255).replace(/\p{C}/gu, ' ');

@@ -1,13 +1,14 @@
 // Keeps a connection to another broker: after a failure it waits, and tries the next URI.
 //
-// State owned: the connection, the failures in a row, and the last one's reason.
+// State owned: the connection, the failures in a row, the last one's reason, and the URIs that have led to this cluster.
 
 import type { Timer } from '../../../cluster/index.ts';
 import { backoff } from '../backoff.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
-import { Connection, type ConnectionEvents } from './connection.ts';
-import { type Remote, readAddress } from './uris.ts';
+import { Connection } from './connection.ts';
+import type { ConnectionEvents } from './transport.ts';
+import { type Address, localAddress, type Remote, readAddress } from './uris.ts';
 
 /** The next connection of the process begins this much later. */
 const dialMilliseconds = 10;
@@ -19,14 +20,15 @@ export class Peer {
   obstacle: Obstacle | null | undefined;
   readonly #run: BareRun;
   readonly #remote: Remote;
-  readonly #events: ConnectionEvents;
+  readonly #events: ConnectionEvents<Connection>;
+  readonly #ownUris = new Set<string>();
   #latest: Connection | null = null;
   #turn: number;
   #failures = 0;
   #rest: Timer | null = null;
   #stopped: (() => void) | null = null;
 
-  constructor(run: BareRun, remote: Remote, events: ConnectionEvents) {
+  constructor(run: BareRun, remote: Remote, events: ConnectionEvents<Connection>) {
     this.#run = run;
     this.#remote = remote;
     this.#events = events;
@@ -63,9 +65,20 @@ export class Peer {
     this.#latest?.fail('was left');
   }
 
+  #addressOf(uri: string): Address | string {
+    const { user, tags } = this.#run.principal;
+    const { defaultVhost, isOwn = false } = this.#remote;
+    const address = localAddress(uri, user, defaultVhost) ?? readAddress(uri, defaultVhost);
+    if (typeof address === 'string' || address.own.isCertain) return address;
+    // Everybody knows the first password of `guest`. A policymaker must not gain that user's permissions by writing `localhost`.
+    const isLocalClient = address.user === user || tags.includes('administrator');
+    return { ...address, own: { isCertain: isOwn || this.#ownUris.has(uri), provenUser: null, isLocalClient } };
+  }
+
   #connect(): void {
-    const { uris, defaultVhost } = this.#remote;
-    const address = readAddress(uris[this.#turn++ % uris.length]!, defaultVhost);
+    const { uris } = this.#remote;
+    const uri = uris[this.#turn % uris.length]!;
+    const address = this.#addressOf(uri);
     const began = this.#run.node.clock.now();
     if (typeof address === 'string')
       return this.#closed(
@@ -79,7 +92,11 @@ export class Peer {
     this.#latest = new Connection(this.#run, address, {
       ...this.#events,
       opened: (connection) => this.#events.opened((this.connection = connection)),
-      closed: (obstacle) => this.#closed(obstacle, began),
+      closed: (obstacle) => {
+        if (!this.#latest?.isDetour || address.own.isCertain) return this.#closed(obstacle, began);
+        this.#ownUris.add(uri);
+        this.#connect();
+      },
     });
   }
 
@@ -87,6 +104,7 @@ export class Peer {
     const { node, after } = this.#run;
     const { uris, reconnectMillisecondsMax } = this.#remote;
     this.connection = this.#latest = null;
+    this.#turn++;
     if (this.#stopped !== null) return this.#stopped();
     if (this.obstacle === null && node.clock.now() - began > reconnectMillisecondsMax) this.#failures = 0;
     this.obstacle = obstacle;

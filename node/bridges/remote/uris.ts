@@ -14,6 +14,8 @@ export interface Remote {
   readonly reconnectMillisecondsMax: number;
   /** The virtual host for a URI without a path. Absent: '/'. */
   readonly defaultVhost?: string;
+  /** True if the URIs mean this cluster, whatever their hosts are. */
+  readonly isOwn?: boolean;
 }
 
 export interface Address extends WirePlace {
@@ -29,14 +31,31 @@ export interface Address extends WirePlace {
 const heartbeatSecondsUsual = 10;
 
 /** Reads a URI without a host, which means this cluster. Null: it has a host, or is malformed. */
-export function readLocalUri(uri: string): { readonly vhost: string; readonly user: string | null } | null {
+export function readLocalUri(
+  uri: string,
+  defaultVhost = '/',
+): { readonly vhost: string; readonly user: string | null } | null {
   const parts = /^amqps?:\/\/(?:([^:@/?#]*)(?::[^@/?#]*)?@)?(?:\/([^/?#]*))?(?:\?[^#]*)?$/i.exec(uri);
   if (parts === null) return null;
   try {
-    return { vhost: decodeURIComponent(parts[2] || '/'), user: decodeURIComponent(parts[1] ?? '') || null };
+    return {
+      vhost: decodeURIComponent(parts[2] ?? '') || defaultVhost,
+      user: decodeURIComponent(parts[1] ?? '') || null,
+    };
   } catch {
     return null;
   }
+}
+
+/** Returns the address of a URI without a host, where the bridge logs in as its own `user`. Null: the URI has a host. */
+export function localAddress(uri: string, user: string, defaultVhost?: string): Address | null {
+  const vhost = readLocalUri(uri, defaultVhost)?.vhost;
+  if (vhost === undefined) return null;
+  return {
+    ...{ host: '', port: 0, tls: null, own: { isCertain: true, provenUser: user, isLocalClient: true } },
+    ...{ vhost, user, password: '', mechanism: 'EXTERNAL', heartbeatSeconds: heartbeatSecondsUsual },
+    shown: shownUri(uri),
+  };
 }
 
 /** Reads a URI with a host. A text tells what is wrong with it, and repeats nothing of it. */
@@ -61,6 +80,7 @@ export function readAddress(uri: string, defaultVhost = '/'): Address | string {
       host: new URL(`http://${host}`).hostname.replace(/^\[|\]$/g, ''),
       ...{ port, vhost, user: decodeURIComponent(user || 'guest'), password: decodeURIComponent(password) },
       tls: secure ? tlsIn(query) : null,
+      own: { isCertain: false, provenUser: null, isLocalClient: false },
       mechanism: query.get('auth_mechanism')?.toLowerCase() === 'external' ? 'EXTERNAL' : 'PLAIN',
       heartbeatSeconds: Number(query.get('heartbeat')) || heartbeatSecondsUsual,
       shown: shownUri(uri),

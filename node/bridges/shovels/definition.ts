@@ -14,6 +14,8 @@ import type { MessageProperties } from '../../message/fields.ts';
 import { type Remote, readLocalUri, type Uris } from '../remote/uris.ts';
 import type { Inherited } from '../sealed.ts';
 
+/** `local`: this cluster, whatever host the URI has. */
+type Protocol = 'amqp091' | 'local';
 type Limit = 'never' | 'queue-length' | number;
 /** With the names of the management API, such as `delivery_mode`; without headers. */
 type Properties = Readonly<Record<string, string | number>>;
@@ -21,6 +23,7 @@ type Properties = Readonly<Record<string, string | number>>;
 /** A checked definition, with only the fields that were given. It has `src-queue` or `src-exchange`. */
 export interface ShovelDefinition {
   readonly 'src-uri': Uris;
+  readonly 'src-protocol'?: Protocol;
   readonly 'src-queue'?: string;
   readonly 'src-queue-args'?: Arguments;
   readonly 'src-predeclared'?: boolean;
@@ -30,6 +33,7 @@ export interface ShovelDefinition {
   readonly 'src-prefetch-count'?: number;
   readonly 'src-delete-after'?: Limit;
   readonly 'dest-uri': Uris;
+  readonly 'dest-protocol'?: Protocol;
   readonly 'dest-queue'?: string;
   readonly 'dest-queue-args'?: Arguments;
   readonly 'dest-predeclared'?: boolean;
@@ -39,6 +43,13 @@ export interface ShovelDefinition {
   readonly 'dest-add-forward-headers'?: boolean;
   readonly 'dest-add-timestamp-header'?: boolean;
   readonly 'reconnect-delay'?: number;
+  /** Protects the shovel from deletion by the routes for shovels. */
+  readonly internal?: boolean;
+  readonly internal_owner?: {
+    readonly virtual_host: string;
+    readonly kind: 'queue' | 'exchange';
+    readonly name: string;
+  };
   // RabbitMQ's older names.
   readonly 'prefetch-count'?: number;
   readonly 'delete-after'?: Limit;
@@ -46,8 +57,6 @@ export interface ShovelDefinition {
   readonly 'add-forward-headers'?: boolean;
   readonly 'add-timestamp-header'?: boolean;
   // These have no effect.
-  readonly 'src-protocol'?: 'amqp091' | 'local';
-  readonly 'dest-protocol'?: 'amqp091' | 'local';
   readonly 'src-consumer-name'?: string;
   readonly 'ack-mode'?: 'on-confirm' | 'on-publish' | 'no-ack';
   // RabbitMQ does not have these.
@@ -76,7 +85,7 @@ export interface StoredShovel extends ShovelDefinition, Inherited {
 /** URIs can have passwords, and the seal does not take tables among its open fields. */
 export const sealedShovelFields: readonly (keyof ShovelDefinition)[] = [
   ...(['src-uri', 'dest-uri', 'src-queue-args', 'src-consumer-args', 'dest-queue-args'] as const),
-  ...(['dest-publish-properties', 'publish-properties'] as const),
+  ...(['dest-publish-properties', 'publish-properties', 'internal_owner'] as const),
 ];
 
 /** Leaves room for what the names of the consumer and of the own queue add. */
@@ -156,7 +165,8 @@ const prefetchMax = 65_535;
 const hopsUsual = 32;
 const reconnectSeconds = { min: 1, usual: 5, max: 3_600 };
 
-export function shovelTerms(given: StoredShovel): ShovelTerms {
+/** `from`: for a link of federation, which reads through a connection even if its source is in this cluster. */
+export function shovelTerms(given: StoredShovel, from = remoteOrNull(given, 'src')): ShovelTerms {
   const { 'src-exchange': exchange, 'dest-queue': queue } = given;
   const end = (side: 'src' | 'dest', name: string): QueueEnd => {
     const isDeclared = given[`${side}-predeclared`] !== true || (side === 'src' && exchange !== undefined);
@@ -167,7 +177,7 @@ export function shovelTerms(given: StoredShovel): ShovelTerms {
   };
   const limit = given['src-delete-after'] ?? given['delete-after'] ?? 'never';
   const properties = Object.entries(given['dest-publish-properties'] ?? given['publish-properties'] ?? {});
-  const [from, to] = [remoteOf(given, 'src-uri'), remoteOf(given, 'dest-uri')];
+  const to = remoteOrNull(given, 'dest');
   const isLocal = from === null && to === null;
   return {
     ...{ definition: given, from, to },
@@ -196,11 +206,14 @@ export function shovelTerms(given: StoredShovel): ShovelTerms {
   };
 }
 
-function remoteOf(given: ShovelDefinition, field: 'src-uri' | 'dest-uri'): Remote | null {
-  if (vhostOf(given[field]) !== undefined) return null;
+const remoteOrNull = (given: ShovelDefinition, side: 'src' | 'dest'): Remote | null =>
+  vhostOf(given[`${side}-uri`]) === undefined ? remoteOf(given, side) : null;
+
+export function remoteOf(given: ShovelDefinition, side: 'src' | 'dest'): Remote {
   const { min, usual, max } = reconnectSeconds;
   const seconds = Math.min(max, Math.max(min, given['reconnect-delay'] || usual));
-  return { uris: [given[field]].flat(), reconnectMillisecondsMax: 1_000 * seconds };
+  const isOwn = given[`${side}-protocol`] === 'local';
+  return { uris: [given[`${side}-uri`]].flat(), reconnectMillisecondsMax: 1_000 * seconds, isOwn };
 }
 
 /** The tag of a shovel's consumer, under which a stream keeps its place. Shovels of other virtual hosts may have the same name. */

@@ -44,7 +44,7 @@ export class Deliveries implements Intake {
   /** The last record has come again. */
   repeated(tag: number): void {
     this.#repeatedTag = this.old > 0 ? tag : null;
-    if (this.old === 0) this.connection!.send({ kind: 'basic.ack', deliveryTag: tag, multiple: false });
+    if (this.old === 0) this.connection!.acknowledge(tag, false);
   }
 
   settle(count: number): void {
@@ -56,7 +56,7 @@ export class Deliveries implements Intake {
     this.stored = last.position;
     this.#settled(fresh);
     if (this.#repeatedTag !== null) this.repeated(this.#repeatedTag);
-    connection?.send({ kind: 'basic.ack', deliveryTag: last.leaseOrdinal, multiple: true });
+    connection?.acknowledge(last.leaseOrdinal, true);
   }
 
   /** A queue has taken all messages back: the first one stays, and shows when the destination takes messages again. A stream's records all stay. */

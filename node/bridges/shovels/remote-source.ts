@@ -351,20 +351,15 @@ export class RemoteSource implements Source {
       this.#later('place', this.#run.node.options.remoteMilliseconds, () => this.#lack(this.#place!.obstacle));
     this.#prefetch = this.#caution.prefetch;
     if (intake.connection !== connection) this.#signs = connection.signs;
-    const flags = { noLocal: false, noAck: false, exclusive: false, nowait: false };
     intake.connection = connection;
     this.#consumer = 'changing';
     this.#consumers++;
-    connection.ask({ kind: 'basic.qos', prefetchSize: 0, prefetchCount: this.#prefetch, global: false });
-    connection.ask(
-      { kind: 'basic.consume', ticket: 0, queue: this.#feed.queue, consumerTag: this.#tag, ...flags, arguments: table },
-      () => {
-        this.#consumer = 'active';
-        this.#unusable = null;
-        this.#recovered();
-        this.#steer();
-      },
-    );
+    connection.consume(this.#feed.queue, this.#tag, this.#prefetch, table, () => {
+      this.#consumer = 'active';
+      this.#unusable = null;
+      this.#recovered();
+      this.#steer();
+    });
   }
 
   get #tag(): string {
@@ -373,7 +368,7 @@ export class RemoteSource implements Source {
 
   #cancel(connection: Connection, done: () => void): void {
     this.#consumer = 'changing';
-    connection.ask({ kind: 'basic.cancel', consumerTag: this.#tag, nowait: false }, () => {
+    connection.cancel(this.#tag, () => {
       this.#consumer = 'none';
       done();
     });
@@ -443,7 +438,7 @@ export class RemoteSource implements Source {
     const rewrite = (changed: Buffer) => this.#rewriter.publishOf(message, changed);
     const publish =
       this.#feed.publishOf === undefined ? rewrite(properties) : this.#feed.publishOf(message, properties, rewrite);
-    if (publish === null) return intake.connection!.send({ kind: 'basic.ack', deliveryTag: tag, multiple: false });
+    if (publish === null) return intake.connection!.acknowledge(tag, false);
     const fault = isValid ? this.#faultOf(message, publish.properties) : faulty('has malformed properties', '');
     // The publish refers to the whole message as it has come.
     const bytes = Math.max(bytesOf(publish), payload.length);

@@ -1,5 +1,6 @@
 // AMQP 0-9-1 and 1.0 in the list of doors.
 
+import { announcedClusterName } from '../../settings/bridges.ts';
 import type { Settings } from '../../settings/index.ts';
 import { tokenBytesMax } from '../../settings/oauth.ts';
 import { readPort } from '../../settings/ports.ts';
@@ -69,7 +70,8 @@ export const amqpDoor: ConnectionDoor = {
   ],
   async open(settings, node) {
     const { createAmqpServer } = await import('./server.ts');
-    return createAmqpServer(amqpOptions(settings), node);
+    const clusterName = announcedClusterName(settings['cluster.name'], node.broker.clusterId);
+    return createAmqpServer({ ...amqpOptions(settings), clusterName }, node);
   },
 };
 

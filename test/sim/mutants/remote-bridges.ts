@@ -50,8 +50,8 @@ const rows: readonly Omit<Mutant, 'simulation' | 'seedsMax' | 'pitfall'>[] = [
     also: [
       {
         file: 'node/bridges/shovels/deliveries.ts',
-        find: 'connection?.send(',
-        replace: 'if (!this.isTold) connection?.send(',
+        find: 'connection?.acknowledge(',
+        replace: 'if (!this.isTold) connection?.acknowledge(',
       },
     ],
   },
@@ -86,7 +86,7 @@ const rows: readonly Omit<Mutant, 'simulation' | 'seedsMax' | 'pitfall'>[] = [
   {
     name: 'ended-connection-keeps-its-wire',
     mistake: 'a bridge leaves it to the other broker to close the socket',
-    file: 'node/bridges/remote/connection.ts',
+    file: 'node/bridges/remote/transport.ts',
     find: 'this.#wire.close();',
     replace: '',
     also: [{ file: 'node/bridges/session-wires.ts', find: 'of this.#open', replace: 'of []' }],

@@ -1,8 +1,9 @@
 // The kinds of fields that shovels and upstreams share. Forms send numbers and flags as text. Pure.
 
+import { isInForce, type MetadataView, notYetInForce } from '../../../../cluster/index.ts';
 import { nearest } from '../../../base/nearest.ts';
 import * as f from '../../http-kit/fields.ts';
-import { badRequest, type Description } from '../../http-kit/values.ts';
+import { badRequest, type Description, Unsupported } from '../../http-kit/values.ts';
 
 export const fromDigits = (value: unknown) =>
   typeof value === 'string' && /^\d+$/.test(value) ? Number(value) : value;
@@ -21,6 +22,13 @@ export const commonFields = {
   user: f.shortText,
   paused: flag,
 };
+
+/** Throws unless all nodes run at least version 36 of the state machines. A node of an earlier release would misread the field. */
+export function requireVersion36(metadata: MetadataView, what: string): void {
+  // No state machine has a rule for these fields, so any novelty of that version serves.
+  if (!isInForce('pushLeases', metadata.machineVersion))
+    throw new Unsupported(notYetInForce('pushLeases', what, metadata));
+}
 
 /** Throws for an unknown field that is nearly a known one. */
 export function checkSpelling(given: Description, fields: f.Fields, what: string): void {

@@ -1,15 +1,14 @@
 // Checks the URIs of shovels and upstreams, and hides their passwords. No error repeats a URI. Pure.
 
 import { unescape as decoded } from 'node:querystring';
-import type { WirePlace } from '../../../bridges/ports.ts';
-import { readAddress, readLocalUri, shownUri, type Uris } from '../../../bridges/remote/uris.ts';
+import { type Address, readAddress, readLocalUri, shownUri, type Uris } from '../../../bridges/remote/uris.ts';
 import { badRequest, Unsupported } from '../../http-kit/values.ts';
 import { hidden } from './push-secrets.ts';
 
 /** Why a bridge of this virtual host may not connect to a place, or null. */
-export type WireRefusal = (place: WirePlace, vhost: string) => string | null;
+export type WireRefusal = (place: Address, vhost: string) => string | null;
 
-export const urisMax = 16;
+const urisMax = 16;
 const uriLengthMax = 2_048;
 
 const isBounded = (uri: unknown): uri is string => typeof uri === 'string' && uri.length <= uriLengthMax;
@@ -19,10 +18,11 @@ export const localUri = (uri: unknown) => (isBounded(uri) ? readLocalUri(uri) : 
 const isPlaceholder = (uri: string): boolean => /^[\w$%{}()<>. -]+$/.test(uri);
 
 /** Whether a node may have connected to one of these. */
-export const isReal = (uris: Uris): boolean => [uris].flat().some((uri) => typeof readAddress(uri) !== 'string');
+export const isReal = (uris: Uris): boolean =>
+  [uris].flat().some((uri) => localUri(uri) !== null || typeof readAddress(uri) !== 'string');
 
 /** For a valid URI. The names in a query can be percent-encoded too. */
-export const withQueryPassword = (uri: string, password: string): string =>
+const withQueryPassword = (uri: string, password: string): string =>
   uri.replace(/(?<=\?).*/s, (query) =>
     query
       .split('&')
@@ -38,10 +38,35 @@ export const hidePasswords = (uris: Uris): Uris => (typeof uris === 'string' ? h
 /** For the audit log. */
 export const hostsOf = (uris: Uris): string => [uris].flat().map(shownUri).join(' ');
 
-/** Returns the URIs of another broker with their passwords. `kept`: the present ones of the same field, or why the author cannot use those. */
-export function readRemoteUris(given: unknown, what: string, kept: readonly string[] | string): Uris {
+/** Returns the user that unchecked URIs without a host name. */
+export const userInUris = (given: unknown): string | undefined =>
+  (Array.isArray(given) ? given.slice(0, urisMax) : [given])
+    .map((uri) => localUri(uri)?.user)
+    .find((user) => typeof user === 'string');
+
+/**
+ * Returns checked URIs. Those without a host lose their passwords, because the bridge acts as `user` there. `kept`: the present URIs of the same field,
+ * or why the author cannot use their passwords.
+ */
+export function readUris(given: unknown, user: unknown, what: string, kept: readonly string[] | string): Uris {
   const uris = [given].flat();
   if (uris.length > urisMax) throw badRequest(`${what} has more than ${urisMax} URIs`);
+  const read = uris.some(localUri) ? readLocalUris(uris, user, what) : readRemoteUris(uris, what, kept);
+  return Array.isArray(given) ? read : read[0]!;
+}
+
+const readLocalUris = (uris: readonly unknown[], user: unknown, what: string): string[] =>
+  uris.map((uri) => {
+    const local = localUri(uri);
+    if (local === null)
+      throw badRequest(`${what} has URIs with and without a host: a list names the nodes of one broker`);
+    if (local.vhost !== localUri(uris[0])!.vhost) throw badRequest(`${what} names several vhosts: keep one`);
+    if ((local.user ?? user) !== user)
+      throw badRequest(`${what} names a second user, and a shovel or upstream acts as one: leave it out`);
+    return withQueryPassword(uri as string, '').replace(/^(\w+:\/\/[^:@/?]*):[^@]*@/, '$1@');
+  });
+
+function readRemoteUris(uris: readonly unknown[], what: string, kept: readonly string[] | string): string[] {
   const vhosts = new Set<string>();
   const read = uris.map((one, at) => {
     if (!isBounded(one))
@@ -54,7 +79,7 @@ export function readRemoteUris(given: unknown, what: string, kept: readonly stri
     return uri;
   });
   if (vhosts.size > 1) throw badRequest(`${what} names several vhosts: keep one`);
-  return Array.isArray(given) ? read : read[0]!;
+  return read;
 }
 
 /** With any other change of the URI, the author could have the password sent to another server, or without TLS. */
@@ -66,15 +91,21 @@ function restore(uri: string, at: number, what: string, kept: readonly string[] 
   throw new Unsupported(`${what} has a ${hidden} password, but ${why}: give the password itself`);
 }
 
-/** Returns why nodes would not connect to one of these checked URIs, beginning with the field's name; or null. */
-export function urisRefusal(field: string, uris: Uris, vhost: string, refusalOf: WireRefusal): string | null {
+/** Returns why nodes would not connect to one of these checked URIs, beginning with the field's name; or null. `isOwn`: as in `Remote`. */
+export function urisRefusal(
+  field: string,
+  uris: Uris,
+  vhost: string,
+  refusalOf: WireRefusal,
+  isOwn = false,
+): string | null {
   for (const uri of [uris].flat()) {
     if (localUri(uri) !== null) continue;
     const address = readAddress(uri);
     const refusal =
       typeof address === 'string'
         ? 'it is a placeholder; give a URI such as amqp://USER:PASSWORD@HOST:PORT/VHOST'
-        : refusalOf(address, vhost);
+        : refusalOf({ ...address, own: { ...address.own, isCertain: isOwn } }, vhost);
     if (refusal !== null) return `${field}: ${refusal}`;
   }
   return null;

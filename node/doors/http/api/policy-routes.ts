@@ -250,7 +250,8 @@ function parameterRoutes(context: Context): Route[] {
           throw badRequest(`${component} parameters cannot be set directly: use the Subscribe operation of SNS`);
         const isNew = find(vhost, component, name) === undefined;
         const given = await readValue(request);
-        const value = component === upstreamSetComponent ? readUpstreamSet(metadata, name, given, 'value') : given;
+        const value =
+          component === upstreamSetComponent ? readUpstreamSet(metadata, vhost, name, given, 'value') : given;
         const notes = component === notesComponent ? fieldOf(value, 'notes') : null;
         const refused = redriveRefusal(metadata, request.principal, { vhost, name }, notes);
         if (refused !== null) throw refused;

@@ -1,6 +1,5 @@
 // Checks the fields of a shovel, as far as that needs no cluster. Errors name the field, and repeat no URI, which can have a password. Pure.
 
-import type { Uris } from '../../../bridges/remote/uris.ts';
 import { type ShovelDefinition, shovelTerms } from '../../../bridges/shovels/definition.ts';
 import { isHidden } from '../../../broker/hidden-queues.ts';
 import { isReplyName } from '../../../broker/replies.ts';
@@ -9,7 +8,7 @@ import { parseExpiration } from '../../../message/properties.ts';
 import * as f from '../../http-kit/fields.ts';
 import { badRequest, type Description, isNothing, readArguments } from '../../http-kit/values.ts';
 import { checkSpelling, commonFields, count, flag, fromDigits, name } from './bridge-fields.ts';
-import { localUri, readRemoteUris, urisMax, withQueryPassword } from './broker-uris.ts';
+import { localUri, readUris, userInUris } from './broker-uris.ts';
 import { givenProperties } from './properties.ts';
 
 const localUris = 'amqp:///VHOST means this cluster, and amqp:// its vhost /';
@@ -44,6 +43,10 @@ const fields = {
   'publish-properties': table,
   'add-forward-headers': flag,
   'add-timestamp-header': flag,
+  internal: flag,
+  internal_owner: f.optional(
+    f.exactObject({ virtual_host: f.shortText, kind: f.oneOf('queue', 'exchange'), name: f.shortText }),
+  ),
   ...commonFields,
 } satisfies Record<keyof ShovelDefinition, f.Schema>;
 const schema = f.exactObject(fields);
@@ -51,13 +54,8 @@ const schema = f.exactObject(fields);
 export const argumentFields = ['src-queue-args', 'src-consumer-args', 'dest-queue-args'] as const;
 
 /** Returns the user that an unchecked value names, in its field or in a URI. */
-export function shovelUserIn(value: Description): unknown {
-  if (isGiven(value, 'user')) return value.user;
-  const uris = [value['src-uri'], value['dest-uri']].flatMap((one) =>
-    Array.isArray(one) ? one.slice(0, urisMax) : one,
-  );
-  return uris.map((uri) => localUri(uri)?.user).find((user) => typeof user === 'string');
-}
+export const shovelUserIn = (value: Description): unknown =>
+  isGiven(value, 'user') ? value.user : (userInUris(value['src-uri']) ?? userInUris(value['dest-uri']));
 
 /** Throws for the first fault. `what`: names the value in errors. `kept`: as for `BridgeKind.read`. */
 export function readShovelFields(value: Description, what: string, kept: ShovelDefinition | string): ShovelDefinition {
@@ -67,6 +65,7 @@ export function readShovelFields(value: Description, what: string, kept: ShovelD
       throw badRequest(`${what}.${side}-protocol: shovels do not speak AMQP 1.0; use amqp091`);
     const field = `${side}-uri` as const;
     const present = typeof kept === 'string' ? kept : [kept[field]].flat();
+    if (given[field] === undefined) throw badRequest(`${what}.${field} is missing: ${localUris}`);
     given[field] = readUris(given[field], given.user, `${what}.${field}`, present);
   }
   checkSpelling(given, fields, what);
@@ -86,24 +85,6 @@ function isGiven(value: Description, field: string): boolean {
   if (value[field] !== '') return !isNothing(value[field]);
   if (field === 'src-exchange-key') return isGiven(value, 'src-exchange');
   return (field === 'dest-exchange' || field === 'dest-exchange-key') && !isGiven(value, 'dest-queue');
-}
-
-/** Returns local URIs without passwords, which they do not need. */
-function readUris(given: unknown, user: unknown, what: string, kept: readonly string[] | string): Uris {
-  if (given === undefined) throw badRequest(`${what} is missing: ${localUris}`);
-  const uris = [given].flat();
-  if (uris.length > urisMax) throw badRequest(`${what} has more than ${urisMax} URIs`);
-  if (!uris.some(localUri)) return readRemoteUris(given, what, kept);
-  const read = uris.map((uri) => {
-    const local = localUri(uri);
-    if (local === null)
-      throw badRequest(`${what} has URIs with and without a host: a list names the nodes of one broker`);
-    if (local.vhost !== localUri(uris[0])!.vhost) throw badRequest(`${what} names several vhosts: keep one`);
-    if ((local.user ?? user) !== user)
-      throw badRequest(`${what} names a second user, and a shovel acts as one: leave it out`);
-    return withQueryPassword(uri as string, '').replace(/^(\w+:\/\/[^:@/?]*):[^@]*@/, '$1@');
-  });
-  return Array.isArray(given) ? read : read[0]!;
 }
 
 function readPublishProperties(given: Description, what: string): Description {

@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { type Arguments, isInForce, isStream, type MetadataView, notYetInForce } from '../../../../cluster/index.ts';
+import type { Remote } from '../../../bridges/remote/uris.ts';
 import {
   type QueueEnd,
   type ShovelTerms,
@@ -19,6 +20,7 @@ import { offsetArgument, offsetsAllowed, readOffset } from '../../../broker/stre
 import { checkCount, checkInteger } from '../../../broker/topology/argument-values.ts';
 import { invalidArgument, tooLarge } from '../../../broker/topology/arguments.ts';
 import { argumentsAsJson, badRequest, Unsupported } from '../../http-kit/values.ts';
+import { requireVersion36 } from './bridge-fields.ts';
 import type { BridgeKind } from './bridge-kind.ts';
 import { hidePasswords, hostsOf, isReal, urisRefusal, type WireRefusal } from './broker-uris.ts';
 import { partitionsMisfit } from './push-kind.ts';
@@ -53,6 +55,8 @@ export const shovelKind = (
       ['trust-user-id', 'max-hops'].find((field) => field in definition);
     if (novel !== undefined && !isInForce('remoteBridges', admin.metadata.machineVersion))
       throw new Unsupported(notYetInForce('remoteBridges', `${what}.${novel}`, admin.metadata));
+    const newest = ['internal', 'internal_owner'].find((field) => field in definition);
+    if (newest !== undefined) requireVersion36(admin.metadata, `${what}.${newest}`);
     for (const field of argumentFields) {
       const error = tooLarge(definition[field] ?? {}, argumentsBytesMax, 'the shovel');
       if (error !== null) throw badRequest(`${what}.${field}: ${error.detail}`);
@@ -62,6 +66,7 @@ export const shovelKind = (
   fixedField(_, earlier, definition) {
     const [before, now] = [shovelTerms(earlier), shovelTerms(definition)];
     const keepsQueue =
+      before.from !== null &&
       isReal(earlier['src-uri']) &&
       now.from !== null &&
       now.binding !== null &&
@@ -89,8 +94,12 @@ export const shovelKind = (
     const lack = findLack(admin.metadata, terms, user, vhost);
     return lack === null ? endsMisfit(admin.metadata, terms) : `${lack.field}: ${lack.reason}; ${lack.hint}`;
   },
-  refusal: (vhost, { 'src-uri': from, 'dest-uri': to }) =>
-    urisRefusal('src-uri', from, vhost, refusalOf) ?? urisRefusal('dest-uri', to, vhost, refusalOf),
+  refusal(vhost, definition) {
+    const { from, to } = shovelTerms(definition);
+    const check = (field: string, end: Remote | null) =>
+      end && urisRefusal(field, end.uris, vhost, refusalOf, end.isOwn);
+    return check('src-uri', from) ?? check('dest-uri', to);
+  },
   shown(definition, hasSecrets) {
     const tables = argumentFields.filter((field) => field in definition);
     return {

@@ -11,7 +11,7 @@ import * as f from '../../http-kit/fields.ts';
 import { type Kind, list, listing, listQuery } from '../../http-kit/lists.ts';
 import type { ApiRequest } from '../../http-kit/requests.ts';
 import { done, ok, type Route, route, whenDone } from '../../http-kit/routes.ts';
-import type { Description } from '../../http-kit/values.ts';
+import { badRequest, type Description } from '../../http-kit/values.ts';
 import type { BridgeName } from './bridge-kind.ts';
 import { describeProgress, type Standing, standings, waitingIn } from './bridge-statuses.ts';
 import type { Control } from './bridge-store.ts';
@@ -56,7 +56,10 @@ export function shovelRoutes(context: Context): Route[] {
     }),
     route('DELETE', one, { about: 'deletes a shovel', answers: whenDone }, async (request, names) => {
       const shovel = { ...names, component };
-      bridges.get(request.principal, shovel);
+      if (bridges.shovelTerms(bridges.get(request.principal, shovel))?.definition.internal === true)
+        throw badRequest(
+          `shovel '${names.name}' is protected by internal: define it without that field, or delete it by DELETE /api/parameters/shovel/VHOST/NAME`,
+        );
       await bridges.delete(request, shovel);
       return done;
     }),

@@ -214,7 +214,7 @@ export class TenantPlan {
       return [this.#withScope({ kind: 'setPolicy', vhost, name, ...this.#policy(item.value, true, `${what}.value`) })];
     }
     if (component === upstreamSetComponent) {
-      const value = readUpstreamSet(this.#metadata, name, item.value, `${what}.value`);
+      const value = readUpstreamSet(this.#metadata, vhost, name, item.value, `${what}.value`);
       return [{ kind: 'setParameter', vhost, component, name, value }];
     }
     const problem = parameterProblem(component);

@@ -1,6 +1,7 @@
 // The guard and its setting, with made-up names. Nothing here can connect.
 
 import { describe, expect, it } from 'vitest';
+import { placeOf } from '../../../../node/base/hosts.ts';
 import type { DialFailure } from '../../../../node/bridges/outbound/failure.ts';
 import type { Guard } from '../../../../node/bridges/outbound/guard.ts';
 import { destinationOf } from '../../../../node/bridges/outbound/requests.ts';
@@ -114,4 +115,22 @@ describe('the guard', () => {
     expect(guardOf('localhost:8080').refusal(at('localhost:8080'))).toBeNull();
     expect(guardOf('public:443,b.test').refusal(at('a.test'))).toContain('add a.test:80');
   });
+});
+
+it("recognises this cluster's AMQP ports, and no other broker on its machine", async () => {
+  const brokers = [
+    { host: '0.0.0.0', port: 5672 },
+    { host: ownAddress, port: 5673 },
+    { host: 'n2.test', port: 5672 },
+  ];
+  const names = { 'n2.test': ['10.0.0.2'], 'alias.test': ['10.0.0.2'], 'other.test': ['10.0.0.3'] };
+  const guard = guardOf('public', names, brokers, brokers);
+  const isOwn = (address: string, of = guard) => of.leadsToOwnBroker(placeOf(address));
+  for (const address of ['localhost:5672', `${ownAddress}:5672`, 'N2.test:5672', 'alias.test:5672', '10.0.0.2:5672'])
+    expect([address, await isOwn(address)]).toEqual([address, true]);
+  for (const address of ['localhost:5673', 'localhost:15672', 'other.test:5672', '10.0.0.2:5673'])
+    expect([address, await isOwn(address)]).toEqual([address, false]);
+  // A node that may connect nowhere looks up no name either.
+  expect(await isOwn('alias.test:5672', guardOf('', names, brokers, brokers))).toBe(false);
+  await expect(guard.admit(placeOf('localhost:5672'))).rejects.toThrow('never allowed');
 });

@@ -33,9 +33,10 @@ afterAll(() => {
 
 const guard = guardOf('loopback', { 'a.test': ['127.0.0.1'], 'b.test': ['127.0.0.1'], 'far.test': ['10.0.0.1'] });
 const dialer = new Dialer(guard, () => connect((server.address() as AddressInfo).port, '127.0.0.1'), []);
+const noOwnBroker = { isAt: async () => false, open: () => Promise.reject(new Error('no own broker')) };
 const greet = (rest: string, vhost = 'shop', setting = folder) =>
   new Promise<string>((done) =>
-    createWires(dialer, new TlsFiles(setting, []))
+    createWires(dialer, new TlsFiles(setting, []), noOwnBroker)
       .open(readAddress(`amqps://${rest}`) as Address, vhost, { data: (chunk) => done(`${chunk}`), closed: done })
       .write([Buffer.from('hello')]),
   );

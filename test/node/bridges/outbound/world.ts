@@ -11,6 +11,7 @@ export function guardOf(
   allow: string,
   names: Record<string, string[] | Promise<string[]>> = {},
   cluster: readonly Place[] = [],
+  brokers: readonly Place[] = [],
 ): Guard {
   let now = 0;
   const lookup = async (name: string) => names[name] ?? [];
@@ -19,5 +20,9 @@ export function guardOf(
     return cluster;
   };
   const entries = allow === '' ? [] : allow.split(',');
-  return new Guard(entries, new Resolver(lookup, () => now), { clusterPlaces, ownAddresses: () => [ownAddress] });
+  return new Guard(entries, new Resolver(lookup, () => now), {
+    clusterPlaces,
+    brokerPlaces: () => brokers,
+    ownAddresses: () => [ownAddress],
+  });
 }

@@ -179,15 +179,6 @@ it("writes to another client's exclusive queue", async () => {
   expect(client.bodies).toEqual(['a']);
 });
 
-it('does not log in at its own cluster', async () => {
-  const world = await startRemote();
-  world.net.clusterId = world.brokers[1]!.clusterId;
-  await world.publish(['a']);
-  await world.shovel(directions.from);
-  expect(await world.bodies('far')).toEqual([]);
-  expect(world.status()!.reason).toBe(`${other} is this cluster`);
-});
-
 it.each(['impersonator', 'administrator'])(
   "takes another broker's user ids only with a tag such as %s",
   async (tag) => {

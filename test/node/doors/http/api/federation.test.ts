@@ -137,14 +137,16 @@ describe('a shovel between brokers', () => {
 describe('federation', () => {
   it.each<[string, unknown, string]>([
     [upstream, {}, 'uri is missing'],
-    [upstream, { uri: 'amqp:///far' }, 'use a shovel'],
-    [upstream, { uri, 'max-hops': 2 }, 'add an upstream for each'],
+    [upstream, { uri: 'amqp:///none' }, "may not use vhost 'none'"],
+    [upstream, { uri: 'amqp://bob@', user: 'ann' }, 'names a second user'],
+    [upstream, { uri, 'max-hops': 32_768 }, 'max-hops must be'],
     [upstream, { uri, 'trust-user-id': true, user: 'ann' }, 'impersonator'],
     [upstream, { uri, user: 'stranger' }, 'needs permissions'],
     [upstream, { uri, qeue: 'q' }, 'is queue meant?'],
     [set, { upstream: 'p' }, 'must be a list'],
     [set, new Array(257).fill({}), 'at most 256'],
     [set, [{ upstream: 'p', uri }], 'has no uri'],
+    [set, [{ upstream: 'p', user: 'guest' }], 'has no user'],
     [set, [{ queue: 'q' }], 'upstream must be text'],
   ])('refuses a faulty %s (%#), which stops no import that skips', async (component, value, reason) => {
     await expectRefusal(put(component, value), reason);
@@ -165,6 +167,26 @@ describe('federation', () => {
     await expectRefusal(call('POST', 'definitions', { policies }), reason);
     expect((await call('POST', 'definitions?skip=unsupported', { policies })).body.skipped).toHaveLength(2);
     expect((await get('policies/%2F/f')).definition).toEqual({ 'max-length': 9 });
+  });
+
+  it('takes an upstream without a host, which only an administrator gives another user', async () => {
+    expect((await put(upstream, { uri: 'amqp://guest@' }, 'ann')).status).toBe(401);
+    await put(upstream, { uri: 'amqp://ann:SECRET@', 'max-hops': 3 });
+    expect((await get(`parameters/${upstream}/%2F/p?secrets=true`)).value).toEqual({
+      uri: 'amqp://ann@',
+      'max-hops': 3,
+      user: 'ann',
+    });
+  });
+
+  it("takes the fields of an upstream in a set, but no change of a link's queue", async () => {
+    const member = { upstream: 'p', 'prefetch-count': 10, 'max-hops': 2, expires: 1_000 };
+    await put(upstream, { uri });
+    expect((await put(set, [member])).status).toBe(201);
+    await setPolicy({ [set]: 'p' });
+    await expect.poll(() => get('federation-links')).toHaveLength(2);
+    await expectRefusal(put(set, [{ ...member, expires: 2_000 }]), 'value[0].expires cannot change');
+    expect((await put(set, [{ ...member, 'max-hops': 3 }])).status).toBe(204);
   });
 
   it('takes the empty fields and the texts of tools', async () => {
@@ -260,6 +282,26 @@ it('nothing of this is stored while a node runs an earlier release', async () =>
     policies: [policy({ [set]: 'all' })],
   });
   expect(body.skipped).toHaveLength(7);
+});
+
+it('stores no definition that release 0.3 would misread while a node runs it', async () => {
+  vi.spyOn(api.cluster().metadata, 'machineVersion', 'get').mockReturnValue(35);
+  for (const [component, value] of [
+    [upstream, { uri: 'amqp://' }],
+    [upstream, { uri, 'max-hops': 2 }],
+    [set, [{ upstream: 'p', expires: 1 }]],
+    ['shovel', { ...shovel, internal: true }],
+  ] as const)
+    await expectRefusal(put(component, value), 'release');
+});
+
+it('an internal shovel is deleted only as a parameter', async () => {
+  setStatuses();
+  const value = { ...shovel, internal: true, internal_owner: { virtual_host: '/', kind: 'queue', name: 'q' } };
+  await put('shovel', value);
+  expect((await get('parameters/shovel/%2F/p')).value).toMatchObject(value);
+  await expectRefusal(call('DELETE', 'shovels/vhost/%2F/p'), 'is protected');
+  expect((await call('DELETE', 'parameters/shovel/%2F/p')).status).toBe(204);
 });
 
 it('the arguments of a queue at another broker cannot change', async () => {

@@ -1,0 +1,147 @@
+// Shovels and federation whose URI leads to their own cluster, and federation over several hops.
+
+import { describe, expect, it, vi } from 'vitest';
+import type { Arguments } from '../../../cluster/index.ts';
+import { numbers } from '../../support/push-world.ts';
+import { directions, other, startRemote } from '../../support/remote-world.ts';
+
+describe('a shovel whose URI leads to its own cluster', () => {
+  async function start() {
+    const world = await startRemote();
+    world.net.clusterId = world.brokers[1]!.clusterId;
+    return Object.assign(world, { login: vi.spyOn(world.brokers[1]!, 'login') });
+  }
+
+  it('moves its messages within the process, also large ones', async () => {
+    const world = await start();
+    const bodies = [...numbers(50), 'x'.repeat(700_000), 'last'];
+    await world.publish(bodies);
+    await world.shovel(directions.between);
+    expect(await world.bodies('far')).toEqual(bodies);
+    expect([world.state('q'), world.net.sockets.size]).toEqual([{ ready: 0, unsettled: 0 }, 0]);
+  });
+
+  it('needs the right password', async () => {
+    const world = await start();
+    await world.publish(['a']);
+    await world.shovel({ 'src-uri': 'amqp://guest:wrong@other.test' });
+    expect(await world.bodies('far')).toEqual([]);
+    expect(world.status()!.reason).toContain('403');
+  });
+
+  it.each([
+    [['policymaker'], 'bridge:0'],
+    [['administrator'], '127.0.0.1:0'],
+  ])('of a user with the tags %j logs in as guest from %s', async (tags, remoteAddress) => {
+    const world = await start();
+    await world.change({ kind: 'setUser', name: 'ann', tags });
+    await world.shovel(directions.from);
+    await world.run(1_000);
+    expect(new Set(world.login.mock.calls.map((call) => call[2]))).toEqual(new Set([remoteAddress]));
+  });
+
+  it('ignores the host with the protocol local', async () => {
+    const world = await startRemote();
+    await world.publish(['a']);
+    await world.shovel({ ...directions.from, 'src-protocol': 'local' });
+    expect([await world.bodies('far'), world.net.dialed]).toEqual([['a'], []]);
+  });
+});
+
+describe('federation between virtual hosts', () => {
+  /** Each virtual host has the exchange `x`, and the queue `q` that gets the key `k`. `links`: from, to and max-hops, such as `ab2`. */
+  async function start(vhosts: string, links: string, table: Arguments = {}) {
+    const world = await startRemote();
+    for (const vhost of vhosts) {
+      await world.change({ kind: 'setVhost', name: vhost });
+      await world.permit({ vhost });
+      await world.exchange('x', 'x-match' in table ? 'headers' : 'topic', {}, vhost);
+      await world.client(vhost).declare('q');
+      await world.policy('x', { 'federation-upstream-set': 'all' }, vhost);
+    }
+    for (const [from, to, hops] of links.split(' '))
+      await world.upstream({ uri: `amqp:///${from}`, 'max-hops': Number(hops) }, from, to);
+    const change = async (kind: 'bind' | 'unbind', vhost: string) => {
+      const destination = { kind: 'queue', name: 'q' } as const;
+      await world.change({ kind, vhost, source: 'x', destination, routingKey: 'k', arguments: table });
+      await world.run(2_000);
+    };
+    const send = (vhost: string, headers = {}) => world.send('x', 'k', vhost, { headers }, vhost);
+    const bound = (vhost: string) => [...world.cluster.metadata.bindingsFrom(vhost, 'x')].length;
+    return { world, change, send, bound };
+  }
+
+  it.each([
+    ['ab1 bc1 cd1', ['c']],
+    ['ab1 bc1 cd2', ['b', 'c']],
+    ['ab1 bc2 cd3', ['a', 'b', 'c']],
+    ['ab3 bc1 cd3', ['b', 'c']],
+  ])('with the links %s brings the messages of %j to the end of the chain', async (links, expected) => {
+    const { world, change, send, bound } = await start('abcd', links);
+    await change('bind', 'd');
+    for (const vhost of 'abc') await send(vhost);
+    expect((await world.bodies('q', 'd')).sort()).toEqual(expected);
+    await change('unbind', 'd');
+    expect([...'abcd'].map(bound)).toEqual([0, 0, 0, 0]);
+  });
+
+  it('brings each message once to each member of a ring', async () => {
+    const { world, change, send, bound } = await start('abc', 'ab9 bc9 ca9');
+    for (const vhost of 'abc') await change('bind', vhost);
+    for (const vhost of 'abc') await send(vhost);
+    for (const vhost of 'abc') expect((await world.bodies('q', vhost)).sort()).toEqual([...'abc']);
+    for (const vhost of 'abc') await change('unbind', vhost);
+    expect([...'abc'].map(bound)).toEqual([0, 0, 0]);
+  });
+
+  it('passes on a binding with all-with-x', async () => {
+    const { world, change, send } = await start('abc', 'ab2 bc2', { 'x-match': 'all-with-x', 'x-kind': 'k', n: 1 });
+    await change('bind', 'c');
+    await send('a', { 'x-kind': 'k', n: 1 });
+    await send('b', { n: 1 });
+    expect(await world.bodies('q', 'c')).toEqual(['a']);
+  });
+
+  it("federates a queue, as far as the upstream's user may read it", async () => {
+    const { world } = await start('ab', 'ab1');
+    await world.permit({ vhost: 'a', read: '' });
+    await world.policy('q', { 'federation-upstream': 'a' }, 'b');
+    await world.send('', 'q', 'job', {}, 'a');
+    const client = world.client('b');
+    await client.consume('q', { noAck: true });
+    await world.run(3_000);
+    expect(client.bodies).toEqual([]);
+    await world.permit({ vhost: 'a' });
+    await world.until(() => client.bodies.length > 0);
+    expect(client.bodies).toEqual(['job']);
+  });
+
+  it('does not feed an exchange from itself', async () => {
+    const { world, change, send } = await start('a', 'aa1');
+    await change('bind', 'a');
+    await send('a');
+    expect(await world.bodies('q', 'a')).toEqual(['a']);
+    expect(world.bridges[1]!.statuses()[0]!.reason).toContain("leads to the exchange 'x' itself");
+  });
+});
+
+it("a member of a set replaces its upstream's fields", async () => {
+  const world = await startRemote();
+  const set = (value: object) =>
+    world.change({
+      ...{ kind: 'setParameter', vhost: '/', component: 'federation-upstream-set', name: 'one' },
+      value: [{ upstream: 'up', exchange: 'there', 'message-ttl': 60_000, ...value }],
+    });
+  await world.exchange('here');
+  await world.bind('here', 'far', '#');
+  await world.upstream({ uri: other, 'message-ttl': 1 });
+  await set({});
+  await world.policy('here', { 'federation-upstream-set': 'one' });
+  expect(world.queue(world.ownQueues()[0]!)!.arguments['x-message-ttl']).toBe(60_000);
+  const headers = { 'x-received-from': [{ table: { 'cluster-name': 'third', vhost: '/' } }] };
+  await world.send('there', 'k', 'too far', { headers });
+  await set({ 'max-hops': 2 });
+  await world.run(2_000);
+  await world.send('there', 'k', 'second hop', { headers });
+  expect(await world.bodies('far')).toEqual(['second hop']);
+});
