@@ -6,6 +6,7 @@ import type { Bulkhead } from '../base/bulkhead.ts';
 import type { Place } from '../base/hosts.ts';
 import type { Log } from '../base/logger.ts';
 import type { BrokerApi, LeasedMessage, LeaseName, Principal } from '../broker/api.ts';
+import type { PublishRequest } from '../message/types.ts';
 
 export interface BridgeNode {
   readonly cluster: Cluster;
@@ -154,8 +155,10 @@ export interface DeadLetterRule {
   readonly tries: number;
 }
 
-/** How the doors for HTTP and SQS show messages, so that a pushed message looks like a received one. */
+/** How the protocol adapters show messages, so that a pushed or shovelled message looks like a received one. */
 export interface Dialects {
+  /** The encoded sections of an AMQP 1.0 delivery. */
+  amqp10Sections(message: PublishRequest): Buffer[];
   /** The headers of a raw receive, and `content-encoding`. */
   rawHeaders(message: LeasedMessage): Headers;
   /** An item of `Records` in Lambda's event. */

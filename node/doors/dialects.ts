@@ -1,7 +1,8 @@
-// Joins what the doors for HTTP and SQS lend to pushes.
+// Joins what the protocol adapters lend to pushes and shovels.
 
 import type { Dialects } from '../bridges/ports.ts';
 import { propertiesOf, readKey } from '../message/stored.ts';
+import { payloadOf } from './amqp/amqp10/payloads.ts';
 import { propertiesAsJson } from './http/api/properties.ts';
 import { rawHeaders } from './http/messages/raw-headers.ts';
 import { sqsDialect } from './sqs/pushing.ts';
@@ -13,6 +14,12 @@ export function createDialects(...given: Parameters<typeof sqsDialect>): Dialect
   const sqs = sqsDialect(...given);
   return {
     ...sqs,
+    amqp10Sections({ publication: { key }, properties, body }) {
+      const payload = Buffer.concat([key, properties]);
+      const places = { keyStart: 0, propertiesStart: key.length, bodyStart: payload.length, bodyEnd: payload.length };
+      const { ranges } = payloadOf({ payload, ...places, before: body }, false, 0, -1);
+      return ranges.map(({ source, start, end }) => source.subarray(start, end));
+    },
     rawHeaders(leased) {
       const properties = propertiesOf(leased.message);
       const { contentEncoding = '' } = properties;

@@ -15,8 +15,8 @@ export const Shovel = v.object({
   state: about(v.picklist(['starting', 'running', 'terminated']), "RabbitMQ's word; `terminated`: paused or blocked"),
   blocked_status: v.picklist(['running', 'blocked']),
   ...{ src_uri: text, src_protocol: text, dest_uri: text, dest_protocol: text },
-  ...optional({ src_queue: text, src_exchange: text, src_exchange_key: text, src_vhost: text }),
-  ...optional({ dest_queue: text, dest_exchange: text, dest_exchange_key: text, dest_vhost: text }),
+  ...optional({ src_queue: text, src_exchange: text, src_exchange_key: text, src_address: text, src_vhost: text }),
+  ...optional({ dest_queue: text, dest_exchange: text, dest_exchange_key: text, dest_address: text, dest_vhost: text }),
   ...optional({
     component: text,
     value: about(table, 'only for one shovel, where RabbitMQ answers with the parameter'),

@@ -6,29 +6,32 @@ import type { Timer } from '../../../cluster/index.ts';
 import { backoff } from '../backoff.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
+import { Amqp10Connection } from './amqp10-connection.ts';
 import { Connection } from './connection.ts';
 import type { ConnectionEvents } from './transport.ts';
-import { type Address, localAddress, type Remote, readAddress } from './uris.ts';
+import { type Address, amqp10Address, localAddress, type Remote, readAddress } from './uris.ts';
+
+export type PeerConnection = Connection | Amqp10Connection;
 
 /** The next connection of the process begins this much later. */
 const dialMilliseconds = 10;
 
 export class Peer {
   /** Null: it is not open. */
-  connection: Connection | null = null;
+  connection: PeerConnection | null = null;
   /** Why the last connection has ended, until `recovered` is called. Undefined: the first one has not got so far. */
   obstacle: Obstacle | null | undefined;
   readonly #run: BareRun;
   readonly #remote: Remote;
-  readonly #events: ConnectionEvents<Connection>;
+  readonly #events: ConnectionEvents<PeerConnection>;
   readonly #ownUris = new Set<string>();
-  #latest: Connection | null = null;
+  #latest: PeerConnection | null = null;
   #turn: number;
   #failures = 0;
   #rest: Timer | null = null;
   #stopped: (() => void) | null = null;
 
-  constructor(run: BareRun, remote: Remote, events: ConnectionEvents<Connection>) {
+  constructor(run: BareRun, remote: Remote, events: ConnectionEvents<PeerConnection>) {
     this.#run = run;
     this.#remote = remote;
     this.#events = events;
@@ -49,7 +52,7 @@ export class Peer {
   }
 
   /** `leave`: the last requests on an open connection. */
-  stop(done: () => void, leave = (_connection: Connection, left: () => void) => left()): void {
+  stop(done: () => void, leave = (_connection: PeerConnection, left: () => void) => left()): void {
     const latest = this.#latest;
     this.#rest?.cancel();
     this.#stopped = done;
@@ -76,7 +79,7 @@ export class Peer {
   }
 
   #connect(): void {
-    const { uris } = this.#remote;
+    const { uris, terminus } = this.#remote;
     const uri = uris[this.#turn % uris.length]!;
     const address = this.#addressOf(uri);
     const began = this.#run.node.clock.now();
@@ -89,15 +92,20 @@ export class Peer {
         },
         began,
       );
-    this.#latest = new Connection(this.#run, address, {
+    const events: ConnectionEvents<PeerConnection> = {
       ...this.#events,
       opened: (connection) => this.#events.opened((this.connection = connection)),
       closed: (obstacle) => {
-        if (!this.#latest?.isDetour || address.own.isCertain) return this.#closed(obstacle, began);
+        const isDetour = this.#latest instanceof Connection && this.#latest.isDetour;
+        if (!isDetour || address.own.isCertain) return this.#closed(obstacle, began);
         this.#ownUris.add(uri);
         this.#connect();
       },
-    });
+    };
+    this.#latest =
+      terminus === undefined
+        ? new Connection(this.#run, address, events)
+        : new Amqp10Connection(this.#run, amqp10Address(uri, address), terminus, events);
   }
 
   #closed(obstacle: Obstacle, began: number): void {

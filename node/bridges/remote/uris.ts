@@ -16,16 +16,24 @@ export interface Remote {
   readonly defaultVhost?: string;
   /** True if the URIs mean this cluster, whatever their hosts are. */
   readonly isOwn?: boolean;
+  /** The source or target of an AMQP 1.0 link. Absent: the protocol is AMQP 0-9-1. */
+  readonly terminus?: { readonly side: 'src' | 'dest'; readonly address: string };
 }
 
 export interface Address extends WirePlace {
   readonly vhost: string;
   readonly user: string;
   readonly password: string;
-  readonly mechanism: 'PLAIN' | 'EXTERNAL';
+  readonly mechanism: 'PLAIN' | 'EXTERNAL' | 'ANONYMOUS';
   readonly heartbeatSeconds: number;
   /** The URI without user, password and query. */
   readonly shown: string;
+}
+
+export interface Amqp10Address extends Address {
+  /** For the frame `open`. RabbitMQ and Warren read `vhost:NAME` from it. */
+  readonly hostname: string;
+  readonly containerId: string | undefined;
 }
 
 const heartbeatSecondsUsual = 10;
@@ -69,7 +77,7 @@ export function readAddress(uri: string, defaultVhost = '/'): Address | string {
   const [, secure, user, password = 'guest', host, digits, path, search = ''] = parts;
   const port = Number(digits || (secure ? 5671 : 5672));
   if (port < 1 || port > 65_535) return 'needs a port from 1 to 65535';
-  const query = new URLSearchParams(search.replaceAll('+', '%2B'));
+  const query = queryOf(search);
   const problem = queryProblem(query);
   if (problem !== null) return problem;
   try {
@@ -90,11 +98,35 @@ export function readAddress(uri: string, defaultVhost = '/'): Address | string {
   }
 }
 
+/** Returns what the URI of a valid `address` means in AMQP 1.0, where a URI without a user logs in anonymously. */
+export function amqp10Address(uri: string, address: Address): Amqp10Address {
+  const query = queryOf(uri.replace(/^[^?]*/, ''));
+  const { host, vhost, heartbeatSeconds, mechanism } = address;
+  const usual = mechanism === 'PLAIN' && !uri.includes('@') ? 'ANONYMOUS' : mechanism;
+  return {
+    ...address,
+    mechanism: saslMechanisms.get(query.get('sasl')) ?? usual,
+    heartbeatSeconds: Math.ceil(Number(query.get('idle_time_out')) / 1_000) || heartbeatSeconds,
+    hostname: query.get('hostname') || (vhost === '/' ? host : `vhost:${vhost}`),
+    containerId: query.get('container_id') || undefined,
+  };
+}
+
+const saslMechanisms = new Map<string | null, Address['mechanism']>([
+  ['anon', 'ANONYMOUS'],
+  ['external', 'EXTERNAL'],
+  ['plain', 'PLAIN'],
+]);
+
+const queryOf = (search: string) => new URLSearchParams(search.replaceAll('+', '%2B'));
+
 /** Returns the first URI without user, password and query. */
 export const shownUri = (uris: Uris): string => [uris].flat()[0]!.replace(/(?<=\/\/)[^/?]*@|\?.*/gs, '');
 
 const queryRules = {
   heartbeat: [/^\d{1,4}$/, 'seconds, at most 9999'],
+  idle_time_out: [/^\d{1,7}$/, 'milliseconds, at most 9999999'],
+  sasl: [/^(anon|plain|external)$/, 'anon, plain or external'],
   verify: [/^verify_(peer|none)$/, 'verify_peer or verify_none'],
   auth_mechanism: [/^(plain|amqplain|external)$/i, 'plain or external'],
   server_name_indication: [/^[\w.-]{1,253}$/, 'a host name'],

@@ -8,6 +8,7 @@
 
 import type { Received } from '../../amqp-wire/client.ts';
 import { PropertyScan } from '../../message/properties.ts';
+import { isAmqp10Received } from '../remote/amqp10-receiver.ts';
 import type { Feed } from './feed.ts';
 import { readHeader } from './headers.ts';
 
@@ -102,7 +103,9 @@ export class Caution {
   }
 
   /** Null: the source counts none. A classic queue of Warren can have a limit, and shows no counts. */
-  #failuresOf({ payload, propertiesStart, bodyStart }: Received): number | null {
+  #failuresOf(head: Received): number | null {
+    if (isAmqp10Received(head)) return head.failures;
+    const { payload, propertiesStart, bodyStart } = head;
     const isValid = scan.scan(payload, propertiesStart, bodyStart);
     const count = isValid && readHeader(payload.subarray(propertiesStart, bodyStart), 'x-delivery-count');
     if (typeof count === 'number') return count;

@@ -15,15 +15,16 @@ import { type Remote, readLocalUri, type Uris } from '../remote/uris.ts';
 import type { Inherited } from '../sealed.ts';
 
 /** `local`: this cluster, whatever host the URI has. */
-type Protocol = 'amqp091' | 'local';
+type Protocol = 'amqp091' | 'amqp10' | 'local';
 type Limit = 'never' | 'queue-length' | number;
 /** With the names of the management API, such as `delivery_mode`; without headers. */
 type Properties = Readonly<Record<string, string | number>>;
 
-/** A checked definition, with only the fields that were given. It has `src-queue` or `src-exchange`. */
+/** A checked definition, with only the fields that were given. It has `src-queue`, `src-exchange` or, for AMQP 1.0, `src-address`. */
 export interface ShovelDefinition {
   readonly 'src-uri': Uris;
   readonly 'src-protocol'?: Protocol;
+  readonly 'src-address'?: string;
   readonly 'src-queue'?: string;
   readonly 'src-queue-args'?: Arguments;
   readonly 'src-predeclared'?: boolean;
@@ -34,6 +35,7 @@ export interface ShovelDefinition {
   readonly 'src-delete-after'?: Limit;
   readonly 'dest-uri': Uris;
   readonly 'dest-protocol'?: Protocol;
+  readonly 'dest-address'?: string;
   readonly 'dest-queue'?: string;
   readonly 'dest-queue-args'?: Arguments;
   readonly 'dest-predeclared'?: boolean;
@@ -181,7 +183,7 @@ export function shovelTerms(given: StoredShovel, from = remoteOrNull(given, 'src
   const isLocal = from === null && to === null;
   return {
     ...{ definition: given, from, to },
-    source: end('src', given['own-queue'] ?? given['src-queue'] ?? ''),
+    source: end('src', given['own-queue'] ?? given['src-queue'] ?? given['src-address'] ?? ''),
     binding: exchange === undefined ? null : { exchange, routingKey: given['src-exchange-key'] ?? '' },
     prefetch: Math.min(
       prefetchMax,
@@ -213,7 +215,9 @@ export function remoteOf(given: ShovelDefinition, side: 'src' | 'dest'): Remote 
   const { min, usual, max } = reconnectSeconds;
   const seconds = Math.min(max, Math.max(min, given['reconnect-delay'] || usual));
   const isOwn = given[`${side}-protocol`] === 'local';
-  return { uris: [given[`${side}-uri`]].flat(), reconnectMillisecondsMax: 1_000 * seconds, isOwn };
+  const address = given[`${side}-address`];
+  const terminus = address !== undefined && { terminus: { side, address } };
+  return { uris: [given[`${side}-uri`]].flat(), reconnectMillisecondsMax: 1_000 * seconds, isOwn, ...terminus };
 }
 
 /** The tag of a shovel's consumer, under which a stream keeps its place. Shovels of other virtual hosts may have the same name. */

@@ -2,7 +2,7 @@
 //
 // State owned: those messages. Invariant: a delivery tag is acknowledged only on its own connection, and after all earlier ones are stored.
 
-import type { Connection } from '../remote/connection.ts';
+import type { PeerConnection } from '../remote/peer.ts';
 import type { Intake, Pending } from './ends.ts';
 
 export class Deliveries implements Intake {
@@ -16,7 +16,7 @@ export class Deliveries implements Intake {
   /** So many of the first messages, pending or still spooled, are of connections that have ended. */
   old = 0;
   /** Where the other pending messages come from. */
-  connection: Connection | null = null;
+  connection: PeerConnection | null = null;
   /** The tag of a repeated record waits here until the old messages are stored. */
   #repeatedTag: number | null = null;
   readonly #settled: (count: number) => void;

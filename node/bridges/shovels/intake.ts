@@ -15,6 +15,7 @@ import type { Run } from '../work.ts';
 import type { Cursor } from './cursor.ts';
 import { consumerOf, type ShovelTerms } from './definition.ts';
 import { bytesOf, type Intake, isLarge, type Pending } from './ends.ts';
+import { keepsFormat } from './formats.ts';
 import { Rewriter } from './rewriter.ts';
 import { findEnd, findOffset, storeFirst } from './span.ts';
 
@@ -54,8 +55,7 @@ export class LocalIntake implements Intake {
     const hasRoom = () => this.#hasRoom;
     this.#channel = session.openChannel({
       ...{ ...noEvents, propertiesBytesMax },
-      // Another broker is reached by AMQP 0-9-1, and needs converted properties.
-      takesForeign: terms.to === null,
+      takesForeign: keepsFormat(terms),
       get canDeliver() {
         return hasRoom();
       },

@@ -10,8 +10,8 @@ import { partBytesMax, type Timer } from '../../../cluster/index.ts';
 import type { Received } from '../../amqp-wire/client.ts';
 import { bodyOf, readKey } from '../../message/stored.ts';
 import { backoff } from '../backoff.ts';
-import type { Connection } from '../remote/connection.ts';
-import { Peer } from '../remote/peer.ts';
+import { Connection } from '../remote/connection.ts';
+import { Peer, type PeerConnection } from '../remote/peer.ts';
 import { ensureQueue, expectExchange, expectQueue } from '../remote/topology.ts';
 import type { Obstacle } from '../status.ts';
 import type { BareRun } from '../work.ts';
@@ -34,7 +34,7 @@ export class Publisher implements Outlet {
   readonly #course: Course;
   readonly #peer: Peer;
   /** Null: none has confirms yet. */
-  #connection: Connection | null = null;
+  #connection: PeerConnection | null = null;
   /** By the tag of the confirm, ascending. */
   readonly #flights = new Map<number, Flight>();
   readonly #taken = new Set<Pending>();
@@ -66,7 +66,7 @@ export class Publisher implements Outlet {
       opened: (connection) => this.#prepare(connection),
       keeps: (bodyBytes) => bodyBytes <= partBytesMax,
       message: (message) => this.#returned(message),
-      confirmed: (tag, isMultiple, isTaken) => this.#confirmed(tag, isMultiple, isTaken),
+      confirmed: (tag, isMultiple, isTaken, why) => this.#confirmed(tag, isMultiple, isTaken, why),
       read: () => this.#goOn(),
       closed: (obstacle) => this.#lost(obstacle),
     });
@@ -132,15 +132,16 @@ export class Publisher implements Outlet {
       this.#connection!.fail('confirms nothing');
   }
 
-  #prepare(connection: Connection): void {
+  #prepare(connection: PeerConnection): void {
     const { target, definition } = this.#terms;
     const exchange = definition['dest-exchange'] ?? '';
-    const select = () =>
-      connection.ask({ kind: 'confirm.select', nowait: false }, () => {
-        this.#connection = connection;
-        this.#peer.recovered();
-        this.#source.outletOpened?.();
-      });
+    const ready = () => {
+      this.#connection = connection;
+      this.#peer.recovered();
+      this.#source.outletOpened?.();
+    };
+    if (!(connection instanceof Connection)) return connection.preparePublishing(ready);
+    const select = () => connection.ask({ kind: 'confirm.select', nowait: false }, ready);
     if (exchange !== '') expectExchange(connection, exchange, select);
     else if (target === null) select();
     else if (target.arguments === null) expectQueue(connection, target.name, select);
@@ -174,7 +175,7 @@ export class Publisher implements Outlet {
     for (const flight of alike.length > 0 ? alike : flights) flight.isReturned = true;
   }
 
-  #confirmed(tag: number, isMultiple: boolean, isTaken: boolean): void {
+  #confirmed(tag: number, isMultiple: boolean, isTaken: boolean, why?: string): void {
     for (const one of isMultiple ? this.#flights.keys() : [tag]) {
       const flight = this.#flights.get(one);
       if (flight === undefined || one > tag) return;
@@ -184,6 +185,11 @@ export class Publisher implements Outlet {
       this.#lacksQueue = flight.isReturned && this.#terms.target !== null;
       if (flight.isReturned) this.#refusal ??= this.#unroutable(flight.message);
       else if (isTaken) this.#taken.add(flight.message);
+      else if (why !== undefined)
+        this.#refusal ??= this.#down(
+          `has not accepted its next message: ${why}`,
+          'check dest-address and the queues there; it tries again by itself',
+        );
       else
         this.#refusal ??= this.#down(
           'has refused its next message',

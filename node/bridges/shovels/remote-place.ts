@@ -10,6 +10,7 @@ import { type Arguments, crc32 } from '../../../cluster/index.ts';
 import type { Received } from '../../amqp-wire/client.ts';
 import { offsetArgument } from '../../broker/streams/offsets.ts';
 import { PropertyScan } from '../../message/properties.ts';
+import { isAmqp10Received } from '../remote/amqp10-receiver.ts';
 import type { Obstacle } from '../status.ts';
 import { readHeader } from './headers.ts';
 
@@ -21,10 +22,19 @@ const scan = new PropertyScan();
 const offsetIn = (position: number): number => Math.floor(position / checksums) - 1;
 
 /** Leaves the properties in `scan`. -1: the message is no record. */
-function offsetOf({ payload, propertiesStart, bodyStart }: Received): number {
-  const properties = payload.subarray(propertiesStart, bodyStart);
-  const offset = scan.scan(properties, 0, properties.length) ? readHeader(properties, offsetArgument) : null;
+function offsetOf(message: Received): number {
+  const properties = message.payload.subarray(message.propertiesStart, message.bodyStart);
+  const offset = isAmqp10Received(message)
+    ? message.offset
+    : scan.scan(properties, 0, properties.length) && readHeader(properties, offsetArgument);
   return typeof offset === 'number' && offset >= 0 && Number.isSafeInteger((offset + 2) * checksums) ? offset : -1;
+}
+
+/** Returns the properties that count for the checksum. Call `offsetOf` first. */
+function idsOf(message: Received): Buffer {
+  if (isAmqp10Received(message)) return message.bare;
+  const idsStart = scan.headersEnd + Number(scan.deliveryMode >= 0) + Number(scan.priority >= 0);
+  return message.payload.subarray(message.propertiesStart + idsStart, message.bodyStart);
 }
 
 export class RemotePlace {
@@ -89,12 +99,11 @@ export class RemotePlace {
 
   /** Returns the position after a record. `known`: it has gone already. `foreign`: the stream is not the earlier one, or is none. */
   read(message: Received): number | 'known' | 'foreign' {
-    const { payload, propertiesStart, bodyStart } = message;
+    const { payload, bodyStart } = message;
     const offset = offsetOf(message);
     if (offset < 0) return 'foreign';
-    const idsStart = scan.headersEnd + Number(scan.deliveryMode >= 0) + Number(scan.priority >= 0);
     const [base, ofBody] = [(offset + 1) * checksums, this.#sum ?? crc32(payload.subarray(bodyStart))];
-    const position = base + (crc32(payload.subarray(propertiesStart + idsStart, bodyStart), ofBody) % checksums);
+    const position = base + (crc32(idsOf(message), ofBody) % checksums);
     const expected = this.#expected;
     this.#expected = 0;
     this.#sum = null;

@@ -13,8 +13,9 @@ import { contentHeaderFixedBytes, frameOverheadBytes } from '../../amqp-wire/fra
 import { offsetArgument } from '../../broker/streams/offsets.ts';
 import { PropertyScan } from '../../message/properties.ts';
 import { budgetLookMilliseconds } from '../budget.ts';
-import type { Connection } from '../remote/connection.ts';
-import { Peer } from '../remote/peer.ts';
+import { Amqp10Connection } from '../remote/amqp10-connection.ts';
+import { Connection } from '../remote/connection.ts';
+import { Peer, type PeerConnection } from '../remote/peer.ts';
 import { countReady, deleteQueue } from '../remote/topology.ts';
 import { shownUri } from '../remote/uris.ts';
 import { countSkipped } from '../skips.ts';
@@ -71,7 +72,7 @@ export class RemoteSource implements Source {
   readonly #rewriter: Rewriter;
   readonly #peer: Peer;
   /** Null: none is prepared. */
-  #connection: Connection | null = null;
+  #connection: PeerConnection | null = null;
   #consumer: 'none' | 'changing' | 'active' = 'none';
   #consumers = 0;
   readonly #caution: Caution;
@@ -121,7 +122,11 @@ export class RemoteSource implements Source {
     this.#isWanted = feed.demand === undefined;
     this.#rewriter = new Rewriter(run, terms);
     this.#peer = new Peer(run, from!, {
-      opened: (connection) => feed.prepare(connection, () => this.#findEnd(connection)),
+      // AMQP 1.0 can neither declare nor count.
+      opened: (connection) =>
+        connection instanceof Connection
+          ? feed.prepare(connection, () => this.#findEnd(connection))
+          : this.#findEnd(connection),
       keeps: (bodyBytes) => this.#inflow.keeps(bodyBytes),
       begun: (head) => this.#caution.begun(head),
       divert: (head) => this.#inflow.divert(head),
@@ -148,7 +153,7 @@ export class RemoteSource implements Source {
   }
 
   review(): void {
-    if (this.#connection !== null) this.#feed.review?.(this.#connection);
+    if (this.#connection instanceof Connection) this.#feed.review?.(this.#connection);
     if (this.#inflow.isPaused) this.#inflow.review();
   }
 
@@ -160,8 +165,10 @@ export class RemoteSource implements Source {
     this.#end();
     this.#peer.stop(done, (connection, left) => {
       connection.pause(false);
-      if (this.#feed.unbind === undefined || this.#connection === null || this.#run.isInUse(this.#feed.queue)) left();
-      else this.#removeQueue(connection, left);
+      const isRemoved =
+        this.#feed.unbind !== undefined && this.#connection !== null && !this.#run.isInUse(this.#feed.queue);
+      if (isRemoved && connection instanceof Connection) this.#removeQueue(connection, left);
+      else left();
     });
   }
 
@@ -190,8 +197,9 @@ export class RemoteSource implements Source {
   lookIdle(): void {
     const { taken } = this.intake!;
     if (this.#terms.limit !== 'queue-length' || this.#consumer !== 'active' || this.#inflow.hasBacklog) return;
+    if (!(this.#connection instanceof Connection)) return;
     const { clock, options } = this.#run.node;
-    countReady(this.#connection!, this.#feed.queue, (ready, consumers) => {
+    countReady(this.#connection, this.#feed.queue, (ready, consumers) => {
       if (this.#inflow.hasBacklog) return;
       const earlier = this.#emptyAt?.taken === taken ? this.#emptyAt : null;
       this.#emptyAt = ready === 0 && this.intake!.taken === taken ? (earlier ?? { taken, time: clock.now() }) : null;
@@ -255,20 +263,21 @@ export class RemoteSource implements Source {
     if (!this.#isOver) this.#timers[name] = this.#run.after(milliseconds, task);
   }
 
-  #findEnd(connection: Connection): void {
+  #findEnd(connection: PeerConnection): void {
     const { limit, definition } = this.#terms;
     const begin = () => {
       if (this.#peer.connection !== connection || this.#isOver) return;
       this.#connection = connection;
       this.review();
+      if (!(connection instanceof Connection)) return this.#steer();
       this.#refreshLater(connection);
       this.#askDemand();
       this.#touch(connection);
     };
     const propose = (count: number) => this.cursor.proposeEnd(definition.serial, this.intake!.stored + count, begin);
     if (limit === 'never') begin();
-    else if (limit === 'queue-length') countReady(connection, this.#feed.queue, propose);
-    else propose(limit);
+    else if (limit !== 'queue-length') propose(limit);
+    else if (connection instanceof Connection) countReady(connection, this.#feed.queue, propose);
   }
 
   #refreshLater(connection: Connection): void {
@@ -336,7 +345,7 @@ export class RemoteSource implements Source {
     this.#course.changed();
   }
 
-  #consume(connection: Connection): void {
+  #consume(connection: PeerConnection): void {
     const intake = this.intake!;
     if (intake.connection === null && !this.#inflow.claim(this.#terms.prefetch) && !this.#feed.expires) {
       if (this.#inflow.hasBacklog) this.#recovered();
@@ -366,7 +375,7 @@ export class RemoteSource implements Source {
     return `${this.#run.parameter.component}-${this.#consumers}`;
   }
 
-  #cancel(connection: Connection, done: () => void): void {
+  #cancel(connection: PeerConnection, done: () => void): void {
     this.#consumer = 'changing';
     connection.cancel(this.#tag, () => {
       this.#consumer = 'none';
@@ -409,7 +418,10 @@ export class RemoteSource implements Source {
     this.#hasSurplus = false;
     this.#inflow.lost(obstacle.reason);
     const hasOwnPriority = 'x-priority' in (this.#terms.definition['src-consumer-args'] ?? {});
-    if (this.#place === null && !hasOwnPriority && connection?.refusal?.includes(streamRefusal)) this.#switchToStream();
+    const isStream =
+      connection?.refusal?.includes(streamRefusal) ||
+      (connection instanceof Amqp10Connection && connection.hasFoundStream);
+    if (this.#place === null && !hasOwnPriority && isStream) this.#switchToStream();
     this.#course.changed();
   }
 
@@ -433,13 +445,14 @@ export class RemoteSource implements Source {
     const { payload, propertiesStart, bodyStart, tag } = message;
     this.#hasSurplus ||= this.#isOver || intake.taken >= this.cursor.end;
     if (this.#hasSurplus) return;
-    const isValid = scan.scan(payload, propertiesStart, bodyStart);
+    const isOfAmqp10 = this.#terms.from!.terminus !== undefined;
+    const isValid = isOfAmqp10 ? bodyStart > propertiesStart : scan.scan(payload, propertiesStart, bodyStart);
     const properties = isValid ? payload.subarray(propertiesStart, bodyStart) : noProperties;
     const rewrite = (changed: Buffer) => this.#rewriter.publishOf(message, changed);
     const publish =
       this.#feed.publishOf === undefined ? rewrite(properties) : this.#feed.publishOf(message, properties, rewrite);
     if (publish === null) return intake.connection!.acknowledge(tag, false);
-    const fault = isValid ? this.#faultOf(message, publish.properties) : faulty('has malformed properties', '');
+    const fault = this.#faultOf(message, isValid ? publish.properties : null);
     // The publish refers to the whole message as it has come.
     const bytes = Math.max(bytesOf(publish), payload.length);
     const position = this.#place === null ? intake.taken + 1 : ofRecord;
@@ -447,9 +460,11 @@ export class RemoteSource implements Source {
     this.#course.wake();
   }
 
-  #faultOf({ bodyBytes }: Received, properties: Buffer): Hindrance | null {
+  /** `properties` null: they are malformed. */
+  #faultOf({ bodyBytes }: Received, properties: Buffer | null): Hindrance | null {
     const { messageBytesMax, frameBytesMax } = this.#run.node.options;
     if (bodyBytes > messageBytesMax) return faulty(`has ${bodyBytes} bytes`, 'raise amqp.message.bytes.max, or ');
+    if (properties === null) return faulty('has malformed properties', '');
     if (properties.length + contentHeaderFixedBytes + frameOverheadBytes > frameBytesMax)
       return faulty(`has ${properties.length} bytes of properties`, 'raise amqp.frame.bytes.max, or ');
     return this.#rewriter.fault;

@@ -19,7 +19,7 @@ import type { BareRun } from '../work.ts';
 import type { ShovelTerms } from './definition.ts';
 import { blocked } from './destination.ts';
 import type { Hindrance } from './ends.ts';
-import { inOriginalFormat } from './formats.ts';
+import { inOriginalFormat, keepsFormat, withoutAmqp10UserId } from './formats.ts';
 import { encodeHeaders, withHistory } from './headers.ts';
 
 const historyHeader = 'x-shovelled';
@@ -44,7 +44,7 @@ export class Rewriter {
   constructor(run: BareRun, terms: ShovelTerms) {
     this.#run = run;
     this.#terms = terms;
-    this.#history = terms.addsHistory ? historyOf(run, terms) : null;
+    this.#history = terms.addsHistory && !terms.to?.terminus ? historyOf(run, terms) : null;
   }
 
   /** `received`: valid properties in place of the message's, if that has a buffer of its own. */
@@ -53,11 +53,14 @@ export class Rewriter {
     const view = payload.subarray(propertiesStart, bodyEnd);
     // A view would keep the message's whole entry of the log in memory.
     const own = received === undefined ? Buffer.from(view) : view;
-    const stored = received ?? own.subarray(0, bodyStart - propertiesStart);
+    const given = received ?? own.subarray(0, bodyStart - propertiesStart);
+    const stored = this.#terms.keepsUserId ? given : withoutAmqp10UserId(given);
     const converted = asAmqp(stored);
     const changed = readLasting(this.#change(converted), null)!;
     const { properties, traits } =
-      converted === stored ? changed : inOriginalFormat(stored, converted, changed, this.#terms.properties);
+      converted === stored || !keepsFormat(this.#terms)
+        ? changed
+        : inOriginalFormat(stored, converted, changed, this.#terms.properties);
     const body = [...before, own.subarray(bodyStart - propertiesStart)];
     return { publication: this.#publicationOf(message), properties, body, bodyBytes: bodyBytesOf(message), traits };
   }
@@ -100,6 +103,7 @@ export class Rewriter {
     let properties = withoutRetention(stored);
     if ((this.#terms.from ?? this.#terms.to) !== null) properties = this.#cross(properties);
     if (this.#terms.onward.changesProperties) properties = withProperties(properties, this.#terms.properties);
+    if (this.#terms.to?.terminus !== undefined) return this.#annotate(properties);
     if (this.#history !== null) properties = withHistory(properties, historyHeader, this.#history);
     if (!this.#terms.addsTime) return properties;
     return withHeaders(
@@ -107,6 +111,21 @@ export class Rewriter {
       [timeHeader],
       [longField(timeHeader, Math.floor(this.#run.node.clock.wall() / 1_000))],
     );
+  }
+
+  /** Towards AMQP 1.0, RabbitMQ writes other names, and milliseconds. Headers with `x-` become message annotations. */
+  #annotate(properties: Buffer): Buffer {
+    const [{ node, parameter }, { addsHistory, addsTime }] = [this.#run, this.#terms];
+    if (!addsHistory && !addsTime) return properties;
+    const added = {
+      ...(addsHistory && {
+        'x-opt-shovelled-by': node.clusterName(),
+        'x-opt-shovel-type': 'dynamic',
+        'x-opt-shovel-name': parameter.name,
+      }),
+      ...(addsTime && { 'x-opt-shovelled-timestamp': Math.floor(node.clock.wall()) }),
+    };
+    return withHeaders(properties, Object.keys(added), [encodeHeaders(added)]);
   }
 }
 
@@ -119,7 +138,7 @@ function historyOf({ node, parameter }: BareRun, { definition }: ShovelTerms): B
   };
   for (const side of ['src', 'dest'] as const) {
     table[`${side}-uri`] = shownUri(definition[`${side}-uri`]);
-    for (const field of [`${side}-queue`, `${side}-exchange`, `${side}-exchange-key`] as const)
+    for (const field of [`${side}-queue`, `${side}-exchange`, `${side}-exchange-key`, `${side}-address`] as const)
       if (definition[field] !== undefined) table[field] = definition[field];
   }
   return encodeHeaders({ [historyHeader]: [{ table }] });

@@ -49,6 +49,7 @@ function definitionOf(call: Call): Definition {
     if (uris !== undefined && vhost !== undefined)
       throw usageError(`leave out --${side}-vhost: the URI ends with its vhost`);
     fields[`${side}-uri`] = uris ?? `amqp:///${encodeURIComponent(vhost ?? call.vhost)}`;
+    if (`${side}-address` in fields) fields[`${side}-protocol`] = 'amqp10';
   }
   // An expiration is a text of digits. The node reads the numbers among the properties from texts too.
   const properties = (fields['dest-publish-properties'] ?? {}) as Definition;
@@ -73,7 +74,7 @@ async function awaitStart(call: Call): Promise<Shovel | null> {
 function endOf(row: Shovel, side: 'src' | 'dest'): string {
   const [exchange, key, vhost] = [row[`${side}_exchange`], row[`${side}_exchange_key`], row[`${side}_vhost`]];
   const through = exchange === undefined ? "each message's exchange" : `exchange ${exchange || 'amq.default'}`;
-  const end = row[`${side}_queue`] ?? (key ? `${through}, key ${key}` : through);
+  const end = row[`${side}_address`] ?? row[`${side}_queue`] ?? (key ? `${through}, key ${key}` : through);
   if (vhost === undefined) return `${end} at ${row[`${side}_uri`]}`;
   return vhost === row.vhost ? end : `${end} in ${vhost}`;
 }

@@ -17,7 +17,7 @@ import { signPost } from './signature.ts';
 export function sqsDialect(
   admin: Pick<Administration, 'metadata' | 'queueTag'>,
   { clients, wall }: Pick<SqsContext, 'clients' | 'wall'>,
-): Omit<Dialects, 'rawHeaders'> {
+): Omit<Dialects, 'rawHeaders' | 'amqp10Sections'> {
   const queues = new Queues(admin);
   const context = { admin, clients, queues, wall };
   return {

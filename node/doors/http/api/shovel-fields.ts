@@ -15,10 +15,11 @@ const localUris = 'amqp:///VHOST means this cluster, and amqp:// its vhost /';
 
 const limit = f.optional(f.lenient(fromDigits, f.anything));
 const table = f.optional(f.anyObject);
-const protocol = f.optional(f.oneOf('amqp091', 'local'));
+const protocol = f.optional(f.oneOf('amqp091', 'amqp10', 'local'));
 const fields = {
   'src-uri': f.anything,
   'src-protocol': protocol,
+  'src-address': name,
   'src-queue': name,
   'src-queue-args': table,
   'src-predeclared': flag,
@@ -30,6 +31,7 @@ const fields = {
   'src-delete-after': limit,
   'dest-uri': f.anything,
   'dest-protocol': protocol,
+  'dest-address': name,
   'dest-queue': name,
   'dest-queue-args': table,
   'dest-predeclared': flag,
@@ -51,6 +53,8 @@ const fields = {
 } satisfies Record<keyof ShovelDefinition, f.Schema>;
 const schema = f.exactObject(fields);
 
+const bareMessageFields = ['dest-properties', 'dest-application-properties', 'dest-message-annotations'];
+
 export const argumentFields = ['src-queue-args', 'src-consumer-args', 'dest-queue-args'] as const;
 
 /** Returns the user that an unchecked value names, in its field or in a URI. */
@@ -61,13 +65,16 @@ export const shovelUserIn = (value: Description): unknown =>
 export function readShovelFields(value: Description, what: string, kept: ShovelDefinition | string): ShovelDefinition {
   const given = Object.fromEntries(Object.entries(value).filter(([field]) => isGiven(value, field)));
   for (const side of ['src', 'dest'] as const) {
-    if (given[`${side}-protocol`] === 'amqp10')
-      throw badRequest(`${what}.${side}-protocol: shovels do not speak AMQP 1.0; use amqp091`);
     const field = `${side}-uri` as const;
     const present = typeof kept === 'string' ? kept : [kept[field]].flat();
     if (given[field] === undefined) throw badRequest(`${what}.${field} is missing: ${localUris}`);
     given[field] = readUris(given[field], given.user, `${what}.${field}`, present);
   }
+  for (const field of bareMessageFields)
+    if (field in given)
+      throw badRequest(
+        `${what}.${field} is not supported, because AMQP 1.0 lets no intermediary change a message. RabbitMQ ignores it since 4.2: leave it out`,
+      );
   checkSpelling(given, fields, what);
   const read = f.check(schema, given, what);
   for (const field of argumentFields) if (field in read) read[field] = readArguments(read[field], `${what}.${field}`);
@@ -75,16 +82,22 @@ export function readShovelFields(value: Description, what: string, kept: ShovelD
     if (field in read) read[field] = readPublishProperties(read[field]!, `${what}.${field}`);
   // As it comes out of its seal, so that the two compare equal.
   const definition: ShovelDefinition = JSON.parse(JSON.stringify(read));
-  const problem = endsProblem(definition) ?? limitProblem(definition);
+  const problem =
+    protocolProblem(definition, 'src') ??
+    protocolProblem(definition, 'dest') ??
+    endsProblem(definition) ??
+    limitProblem(definition);
   if (problem !== null) throw badRequest(`${what}.${problem}`);
   return definition;
 }
 
 /** Tools send empty values for the fields that their user has left out. But a key can be empty, and so is the name of the default exchange. */
 function isGiven(value: Description, field: string): boolean {
+  if (bareMessageFields.includes(field)) return Object.keys(value[field] ?? {}).length > 0;
   if (value[field] !== '') return !isNothing(value[field]);
   if (field === 'src-exchange-key') return isGiven(value, 'src-exchange');
-  return (field === 'dest-exchange' || field === 'dest-exchange-key') && !isGiven(value, 'dest-queue');
+  if (field !== 'dest-exchange' && field !== 'dest-exchange-key') return false;
+  return !isGiven(value, 'dest-queue') && !isGiven(value, 'dest-address');
 }
 
 function readPublishProperties(given: Description, what: string): Description {
@@ -105,8 +118,45 @@ function readPublishProperties(given: Description, what: string): Description {
   return properties;
 }
 
+function protocolProblem(definition: ShovelDefinition, side: 'src' | 'dest'): string | null {
+  const hasAddress = `${side}-address` in definition;
+  if (definition[`${side}-protocol`] !== 'amqp10')
+    return hasAddress
+      ? `${side}-address is only for AMQP 1.0: set ${side}-protocol to amqp10, or give ${side}-queue`
+      : null;
+  if (!hasAddress) return `${side}-address is missing: AMQP 1.0 needs an address, such as /queues/orders`;
+  if ([definition[`${side}-uri`]].flat().some(localUri))
+    return `${side}-uri needs a host for AMQP 1.0: for this cluster, leave out ${side}-protocol, and give ${side}-queue`;
+  const named = ['queue', 'exchange', 'exchange-key'].find((field) => `${side}-${field}` in definition);
+  if (named !== undefined) return `${side}-${named} is not for AMQP 1.0: ${side}-address names that end`;
+  if (definition[`${side}-predeclared`] === false)
+    return `${side}-predeclared cannot be false, because AMQP 1.0 declares nothing: declare the queue, and leave the field out`;
+  return side === 'src' ? amqp10SourceProblem(definition) : amqp10DestinationProblem(definition);
+}
+
+function amqp10SourceProblem(definition: ShovelDefinition): string | null {
+  if ((definition['src-delete-after'] ?? definition['delete-after']) === 'queue-length')
+    return 'src-delete-after cannot be queue-length, because AMQP 1.0 does not report a length: give a number';
+  if (Object.keys(definition['src-queue-args'] ?? {}).some((name) => name !== 'x-delivery-limit'))
+    return 'src-queue-args can only name x-delivery-limit, because AMQP 1.0 declares nothing: declare the queue';
+  const other = Object.keys(definition['src-consumer-args'] ?? {}).find((name) => name !== offsetArgument);
+  return other === undefined
+    ? null
+    : `src-consumer-args can only have ${offsetArgument} for AMQP 1.0: leave the others out`;
+}
+
+function amqp10DestinationProblem(definition: ShovelDefinition): string | null {
+  const field = (['dest-queue-args', 'dest-publish-properties', 'publish-properties'] as const).find(
+    (one) => Object.keys(definition[one] ?? {}).length > 0,
+  );
+  if (field !== undefined) return `${field} is not for AMQP 1.0: leave it out, or use dest-protocol amqp091`;
+  return definition['dest-unroutable'] === 'drop'
+    ? 'dest-unroutable cannot be drop, because AMQP 1.0 does not report why a message was released: leave it out'
+    : null;
+}
+
 function endsProblem(definition: ShovelDefinition): string | null {
-  if ((definition['src-queue'] ?? definition['src-exchange']) === undefined)
+  if ((definition['src-queue'] ?? definition['src-exchange'] ?? definition['src-address']) === undefined)
     return 'src-queue is missing: name a queue or stream, or give src-exchange';
   if ('src-exchange' in definition && definition['src-queue-args']?.['x-queue-type'] === 'stream')
     return 'src-queue-args: the own queue of a shovel cannot be a stream; bind a stream, and name it as src-queue';
@@ -136,10 +186,14 @@ function limitProblem(definition: ShovelDefinition): string | null {
   const isOneVhost =
     from && remote ? from.uris.some((uri) => remote.uris.includes(uri)) : source.vhost === onward.vhost;
   if (limit !== 'never' || !isOneVhost) return null;
+  const advice =
+    'leads back to the source, so messages would go round for ever: name another one, or set src-delete-after';
+  if (from?.terminus || remote?.terminus)
+    return definition['src-address'] === definition['dest-address'] ? `dest-address ${advice}` : null;
   const { exchange, routingKey } = binding ?? { exchange: '', routingKey: source.name };
   // Only for a binding is it known how the messages were published.
   const { exchange: to = binding?.exchange, routingKey: key = binding?.routingKey } = onward;
   if (to !== exchange || key !== routingKey) return null;
   const field = definition['dest-queue'] === undefined ? 'dest-exchange' : 'dest-queue';
-  return `${field} leads back to the source, so messages would go round for ever: name another one, or set src-delete-after`;
+  return `${field} ${advice}`;
 }

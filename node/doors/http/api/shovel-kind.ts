@@ -55,7 +55,7 @@ export const shovelKind = (
       ['trust-user-id', 'max-hops'].find((field) => field in definition);
     if (novel !== undefined && !isInForce('remoteBridges', admin.metadata.machineVersion))
       throw new Unsupported(notYetInForce('remoteBridges', `${what}.${novel}`, admin.metadata));
-    const newest = ['internal', 'internal_owner'].find((field) => field in definition);
+    const newest = ['src-address', 'dest-address', 'internal', 'internal_owner'].find((field) => field in definition);
     if (newest !== undefined) requireVersion36(admin.metadata, `${what}.${newest}`);
     for (const field of argumentFields) {
       const error = tooLarge(definition[field] ?? {}, argumentsBytesMax, 'the shovel');
@@ -119,7 +119,7 @@ export const shovelKind = (
   details(definition) {
     const { source, onward, from, to } = shovelTerms(definition);
     const ends = Object.entries(definition).filter(([field]) =>
-      /^(src|dest)-(queue|exchange|exchange-key)$/.test(field),
+      /^(src|dest)-(queue|exchange|exchange-key|address)$/.test(field),
     );
     return {
       user: definition.user,

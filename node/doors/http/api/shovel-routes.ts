@@ -107,7 +107,7 @@ function shovelRows(
     const definition = bridges.shown(parameter) as Description;
     const terms = bridges.shovelTerms(parameter);
     const ends = Object.entries(definition)
-      .filter(([field]) => /^(src|dest)-(uri|protocol|queue|exchange|exchange-key)$/.test(field))
+      .filter(([field]) => /^(src|dest)-(uri|protocol|address|queue|exchange|exchange-key)$/.test(field))
       .map(([field, value]) => [field.replaceAll('-', '_'), [value].flat()[0]]);
     return {
       ...{ name: parameter.name, vhost: parameter.vhost!, type: 'dynamic' as const },

@@ -35,6 +35,8 @@ function endOf(shovel: Shovel, side: 'src' | 'dest') {
   const link = (page: string, name: string) =>
     vhost === undefined ? visibleName(name) : html`<a href=${linkTo(page, vhost, name)}>${visibleName(name)}</a>`;
   const where = vhost === undefined ? ` at ${shovel[`${side}_uri`]}` : vhost !== shovel.vhost && ` in ${vhost}`;
+  const address = shovel[`${side}_address`];
+  if (address !== undefined) return html`${visibleName(address)}${where}`;
   if (queue !== undefined) return html`${link('queues', queue)}${where}`;
   const through =
     exchange === undefined ? "each message's exchange" : html`exchange ${link('exchanges', exchange || 'amq.default')}`;

@@ -291,6 +291,7 @@ it('stores no definition that release 0.3 would misread while a node runs it', a
     [upstream, { uri, 'max-hops': 2 }],
     [set, [{ upstream: 'p', expires: 1 }]],
     ['shovel', { ...shovel, internal: true }],
+    ['shovel', { ...shovel, 'dest-protocol': 'amqp10', 'dest-uri': uri, 'dest-address': 'a', 'dest-queue': '' }],
   ] as const)
     await expectRefusal(put(component, value), 'release');
 });

@@ -27,6 +27,9 @@ beforeAll(async () => {
   await call('PUT', 'topics/%2F/parts', { partitions: 2 });
 });
 
+const toAddress = { 'dest-protocol': 'amqp10', 'dest-uri': 'amqp://other.test', 'dest-address': 'a', 'dest-queue': '' };
+const fromAddress = { 'src-protocol': 'amqp10', 'src-uri': 'amqp://other.test', 'src-address': 'a', 'src-queue': '' };
+
 describe('the definition of a shovel', () => {
   it.each<[object, string]>([
     [{ 'src-uri': [] }, 'src-uri is missing'],
@@ -34,7 +37,17 @@ describe('the definition of a shovel', () => {
     [{ 'src-uri': ['amqp://', 'amqp:///far'] }, 'src-uri names several vhosts'],
     [{ 'src-uri': 'amqp://ann@', 'dest-uri': 'amqp://bob:SECRET@' }, 'dest-uri names a second user'],
     [{ 'dest-uri': 'amqp:///none' }, "dest-uri: its user 'guest' may not use vhost 'none'"],
-    [{ 'dest-protocol': 'amqp10', 'dest-address': 'a' }, 'dest-protocol: shovels do not speak AMQP 1.0'],
+    [{ 'dest-address': 'a' }, 'dest-address is only for AMQP 1.0'],
+    [{ 'dest-protocol': 'amqp10' }, 'dest-address is missing'],
+    [{ ...toAddress, 'dest-uri': 'amqp://' }, 'dest-uri needs a host'],
+    [{ ...toAddress, 'dest-queue': 'a' }, 'dest-queue is not for AMQP 1.0'],
+    [{ ...toAddress, 'dest-properties': { subject: 'a' } }, 'dest-properties is not supported'],
+    [{ ...toAddress, 'dest-publish-properties': { priority: 1 } }, 'dest-publish-properties is not for AMQP 1.0'],
+    [{ ...toAddress, 'dest-unroutable': 'drop' }, 'dest-unroutable cannot be drop'],
+    [{ ...toAddress, 'dest-predeclared': false }, 'dest-predeclared cannot be false'],
+    [{ ...fromAddress, 'src-delete-after': 'queue-length' }, 'cannot be queue-length'],
+    [{ ...fromAddress, 'src-consumer-args': { 'x-priority': 1 } }, 'can only have x-stream-offset'],
+    [{ ...fromAddress, ...toAddress }, 'dest-address leads back'],
     [{ 'src-queue': '' }, 'src-queue is missing'],
     [{ 'src-queue': 'x'.repeat(256) }, 'src-queue is longer'],
     [{ 'src-queue': 'a\nb' }, 'src-queue has a line break'],
@@ -176,7 +189,7 @@ it('a push and a shovel of one name each have their own status', async () => {
 describe('an import', () => {
   const item = (more: object, name = 'p') => ({ vhost: '/', component: 'shovel', name, value: { ...plain, ...more } });
 
-  it('gives a shovel a user who has its permissions, and can skip one of AMQP 1.0', async () => {
+  it('gives a shovel a user who has its permissions, and can skip a faulty one', async () => {
     const definitions = {
       vhosts: [{ name: 'new' }],
       permissions: [{ vhost: 'new', user: 'ann', ...all }],
@@ -184,7 +197,7 @@ describe('an import', () => {
     };
     expect((await call('POST', 'definitions', definitions)).status).toBe(400);
     expect((await call('POST', 'definitions?skip=unsupported', definitions)).body).toMatchObject({
-      skipped: [expect.stringContaining('parameters[1].value.dest-protocol')],
+      skipped: [expect.stringContaining('parameters[1].value.dest-address')],
       warnings: ["shovel 'p' names no user, and acts as 'ann'"],
     });
     await call('POST', 'definitions', { parameters: [item({})] });
