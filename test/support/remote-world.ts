@@ -1,5 +1,5 @@
 // Bridges whose other broker is the AMQP door of their own cluster in memory, under another id. So a test sees both sides by the same means.
-// Wires to the own cluster reach that door under the true id.
+// Wires to the own cluster reach an AMQP service with the true id.
 
 import type { Arguments, Connection, JsonObject, Net } from '../../cluster/index.ts';
 import { sealedUpstreamFields, type UpstreamDefinition } from '../../node/bridges/federation/definition.ts';

@@ -53,7 +53,7 @@ export class Amqp10Connection implements FrameSink {
   readonly #events: ConnectionEvents<Amqp10Connection>;
   readonly #transport: Transport;
   readonly #reader = new FrameReader(this);
-  /** The same for each connection, so that a broker with topics keeps the subscription. */
+  /** The name of the link and the container. Each connection has the same one, so that a broker with topics keeps the subscription. */
   readonly #name: string;
   #stage: 'greeting' | 'sasl' | 'opening' | 'open' | 'closing' | 'closed' = 'greeting';
   #sentFrameBytesMax = frameBytesMax;
@@ -78,9 +78,9 @@ export class Amqp10Connection implements FrameSink {
       read: (chunk) => this.#read(chunk),
       heartbeat: () => (this.isOpen ? emptyFrame : null),
       isOwed: () => this.awaitsAnswer,
-      closed: (obstacle) => {
+      closed: (why) => {
         this.#stage = 'closed';
-        events.closed(obstacle);
+        events.closed(why);
       },
     });
   }

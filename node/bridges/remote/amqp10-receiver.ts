@@ -28,11 +28,11 @@ import { publicationOf } from '../../message/outgoing.ts';
 import type { BridgeOptions } from '../ports.ts';
 import type { ConnectionEvents } from './transport.ts';
 
-/** Its properties are sections in the stored format (`message/amqp10/stored.ts`). They are empty if the message is malformed. */
+/** A message whose properties are sections in the stored format (`message/amqp10/stored.ts`). They are empty if the message is malformed. */
 export interface Amqp10Received extends Received {
   /** The delivery-count of its header. */
   readonly failures: number;
-  /** Its offset in a stream; -1: it has none. */
+  /** The offset in a stream; -1: the message has none. */
   readonly offset: number;
   /** The properties and application properties, which no broker changes. */
   readonly bare: Buffer;

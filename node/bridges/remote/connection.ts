@@ -62,10 +62,10 @@ export class Connection {
       read: (chunk) => this.#read(chunk),
       heartbeat: () => (this.#state === 'greeting' ? null : heartbeatFrame),
       isOwed: () => this.awaitsAnswer && this.alarm === null,
-      closed: (obstacle) => {
+      closed: (why) => {
         this.#state = 'closed';
         this.#reader.stop();
-        events.closed(obstacle);
+        events.closed(why);
       },
     });
     this.#expect('connection.start', (start) => this.#logIn(start));

@@ -95,9 +95,9 @@ export class Peer {
     const events: ConnectionEvents<PeerConnection> = {
       ...this.#events,
       opened: (connection) => this.#events.opened((this.connection = connection)),
-      closed: (obstacle) => {
+      closed: (why) => {
         const isDetour = this.#latest instanceof Connection && this.#latest.isDetour;
-        if (!isDetour || address.own.isCertain) return this.#closed(obstacle, began);
+        if (!isDetour || address.own.isCertain) return this.#closed(why, began);
         this.#ownUris.add(uri);
         this.#connect();
       },

@@ -15,7 +15,7 @@ export interface ConnectionEvents<Connection> extends Pick<ServerSink, 'keeps' |
   confirmed?(tag: number, isMultiple: boolean, isTaken: boolean, why?: string): void;
   /** All that has arrived is passed on. */
   read(): void;
-  closed(obstacle: Obstacle): void;
+  closed(why: Obstacle): void;
 }
 
 interface TransportHost {
@@ -24,7 +24,7 @@ interface TransportHost {
   heartbeat(): Buffer | null;
   /** True while the broker owes an answer. */
   isOwed(): boolean;
-  closed(obstacle: Obstacle): void;
+  closed(why: Obstacle): void;
 }
 
 const unsentWindowsMax = 8;
@@ -133,11 +133,11 @@ export class Transport {
     });
   }
 
-  #end(obstacle: Obstacle): void {
+  #end(why: Obstacle): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#timer?.cancel();
     this.#wire.close();
-    this.#host.closed(obstacle);
+    this.#host.closed(why);
   }
 }

@@ -232,7 +232,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'upstream-is-acknowledged-before-the-forward': 37,
   'old-tag-is-acknowledged-on-a-new-connection': 91,
   'backlog-is-overtaken': 37,
-  'backlog-outlives-its-connection': 49,
+  'backlog-outlives-its-connection': 91,
   'remote-stream-resumes-too-far': 19,
   'ended-connection-keeps-its-wire': 19,
   'link-unbinds-before-it-binds': 19,
