@@ -235,7 +235,7 @@ export const seeds: Readonly<Record<string, number>> = {
   'backlog-outlives-its-connection': 91,
   'remote-stream-resumes-too-far': 19,
   'ended-connection-keeps-its-wire': 19,
-  'link-unbinds-before-it-binds': 19,
+  'link-unbinds-before-it-binds': 49,
   'lower-credit-keeps-its-grant': 425,
   'drain-does-not-ask-its-queue': 425,
   'void-grant-keeps-waiting-leases': 425,
