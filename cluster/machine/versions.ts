@@ -285,6 +285,8 @@ export const since = {
   events: 36,
   /** Every node serves the certificates of SNS, and hides their parameters. */
   snsSignatures: 36,
+  /** Shovels with AMQP 1.0 or `internal`, and upstreams without a host or with several hops. An earlier release would misread these fields. */
+  bridgeFields: 36,
   /** `CommandKind.dropPostponed`. */
   droppedPostponed: 36,
   /** The session commands `author` and `revoke`. */

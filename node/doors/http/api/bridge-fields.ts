@@ -23,11 +23,10 @@ export const commonFields = {
   paused: flag,
 };
 
-/** Throws unless all nodes run at least version 36 of the state machines. A node of an earlier release would misread the field. */
-export function requireVersion36(metadata: MetadataView, what: string): void {
-  // No state machine has a rule for these fields, so any novelty of that version serves.
-  if (!isInForce('pushLeases', metadata.machineVersion))
-    throw new Unsupported(notYetInForce('pushLeases', what, metadata));
+/** Throws until all nodes understand the field. A node of an earlier release would misread it. */
+export function requireUpgradedNodes(metadata: MetadataView, what: string): void {
+  if (!isInForce('bridgeFields', metadata.machineVersion))
+    throw new Unsupported(notYetInForce('bridgeFields', what, metadata));
 }
 
 /** Throws for an unknown field that is nearly a known one. */

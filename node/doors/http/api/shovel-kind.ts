@@ -20,7 +20,7 @@ import { offsetArgument, offsetsAllowed, readOffset } from '../../../broker/stre
 import { checkCount, checkInteger } from '../../../broker/topology/argument-values.ts';
 import { invalidArgument, tooLarge } from '../../../broker/topology/arguments.ts';
 import { argumentsAsJson, badRequest, Unsupported } from '../../http-kit/values.ts';
-import { requireVersion36 } from './bridge-fields.ts';
+import { requireUpgradedNodes } from './bridge-fields.ts';
 import type { BridgeKind } from './bridge-kind.ts';
 import { hidePasswords, hostsOf, isReal, urisRefusal, type WireRefusal } from './broker-uris.ts';
 import { partitionsMisfit } from './push-kind.ts';
@@ -56,7 +56,7 @@ export const shovelKind = (
     if (novel !== undefined && !isInForce('remoteBridges', admin.metadata.machineVersion))
       throw new Unsupported(notYetInForce('remoteBridges', `${what}.${novel}`, admin.metadata));
     const newest = ['src-address', 'dest-address', 'internal', 'internal_owner'].find((field) => field in definition);
-    if (newest !== undefined) requireVersion36(admin.metadata, `${what}.${newest}`);
+    if (newest !== undefined) requireUpgradedNodes(admin.metadata, `${what}.${newest}`);
     for (const field of argumentFields) {
       const error = tooLarge(definition[field] ?? {}, argumentsBytesMax, 'the shovel');
       if (error !== null) throw badRequest(`${what}.${field}: ${error.detail}`);

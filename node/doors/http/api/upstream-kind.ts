@@ -15,7 +15,7 @@ import type { Administration } from '../../../broker/admin/administration.ts';
 import { Rights } from '../../../broker/rights.ts';
 import * as f from '../../http-kit/fields.ts';
 import { badRequest, type Description, isNothing, isObject, Unsupported } from '../../http-kit/values.ts';
-import { checkSpelling, commonFields, count, flag, fromDigits, name, requireVersion36 } from './bridge-fields.ts';
+import { checkSpelling, commonFields, count, flag, fromDigits, name, requireUpgradedNodes } from './bridge-fields.ts';
 import type { BridgeKind } from './bridge-kind.ts';
 import {
   hidePasswords,
@@ -75,8 +75,8 @@ export const upstreamKind = (
     checkSpelling(given, fields, what);
     const read = f.check(schema, given, what);
     const uri = readUris(read.uri, read.user, `${what}.uri`, typeof kept === 'string' ? kept : [kept.uri].flat());
-    if ([uri].flat().some(localUri)) requireVersion36(admin.metadata, `${what}.uri without a host`);
-    if ((read['max-hops'] ?? 1) > 1) requireVersion36(admin.metadata, `${what}.max-hops above 1`);
+    if ([uri].flat().some(localUri)) requireUpgradedNodes(admin.metadata, `${what}.uri without a host`);
+    if ((read['max-hops'] ?? 1) > 1) requireUpgradedNodes(admin.metadata, `${what}.max-hops above 1`);
     return { ...read, uri } as UpstreamDefinition;
   },
   fixedField({ vhost, name }, earlier, definition) {
@@ -122,7 +122,7 @@ export function readUpstreamSet(
     throw badRequest(`${what} must be a list of at most ${membersMax} items such as {"upstream": "NAME"}`);
   const members = value.map((one, at) => f.check(member, isObject(one) ? givenIn(one) : one, `${what}[${at}]`));
   for (const [at, { upstream, queue, exchange, ...more }] of members.entries())
-    for (const field of Object.keys(more)) requireVersion36(metadata, `${what}[${at}].${field}`);
+    for (const field of Object.keys(more)) requireUpgradedNodes(metadata, `${what}[${at}].${field}`);
   checkQueueFields(metadata, vhost, setName, members as SetMember[], what);
   return members as JsonValue;
 }
