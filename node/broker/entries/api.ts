@@ -123,6 +123,9 @@ export interface BrokerEntries {
   ): Promise<EntryAnswers[Kind] | null>;
   /** Null: there is no such stream. `makes`: then it is made. Each request of the stream checks the right again. */
   open(key: string, use: EntryUse, makes: boolean, steps: Steps | null): Promise<EntryStream | null>;
-  /** Resolves when there may be something to read, also without reason, or after the time, which may be infinite. Tells how much of it is left. */
-  wait(awaited: readonly Awaited[], milliseconds: number): Promise<number>;
+  /**
+   * Resolves when there may be something to read, also without reason, or after the time, which may be infinite. Returns the time that is left.
+   * `isFirst`: false for the further waits of one command, which keep its position among the waiting consumers.
+   */
+  wait(awaited: readonly Awaited[], milliseconds: number, isFirst: boolean): Promise<number>;
 }

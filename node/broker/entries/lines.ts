@@ -3,20 +3,26 @@
 // State owned: the lines, and one timer for all.
 //
 // A consumer that is woken asks for entries, and `answered` then wakes further ones or waits again. The timer wakes the first of each line now and then:
-// that finds a group that was moved or destroyed, and replaces a consumer that has gone before it asked.
+// that finds a group that was moved or destroyed, and replaces a consumer that has gone before it asked. A consumer that finds no entry
+// returns to its position in the line, so the one that has waited longest is served first.
 
-import type { Clock, Cluster, QueueRecord } from '../../../cluster/index.ts';
+import { type Clock, type Cluster, countWhile, type QueueRecord } from '../../../cluster/index.ts';
 
 interface Owner {
   readonly cluster: Cluster;
   readonly clock: Clock;
 }
 
-/** Must leave all its lines. */
-type Wake = () => void;
+export interface WaitingConsumer {
+  /** From `Links.nextTurn`, when its command began to wait. */
+  readonly turn: number;
+  /** Must leave all its lines. */
+  readonly wake: () => void;
+}
 
 interface Line {
-  readonly waiters: Set<Wake>;
+  /** Ascending by `turn`. */
+  readonly waiters: WaitingConsumer[];
   /** Ends the wait for the next record; null: a consumer was woken, and has no answer yet. */
   stop: (() => void) | null;
 }
@@ -34,16 +40,22 @@ export class Lines {
     this.#owner = owner;
   }
 
-  /** `next`: where the group has found no entry. Returns a function that leaves the line. */
-  join(stream: QueueRecord, group: string, next: number, wake: Wake): () => void {
+  /** `next`: where the group has found no entry. Returns a function that leaves the line, and must be called once. */
+  join(stream: QueueRecord, group: string, next: number, waiter: WaitingConsumer): () => void {
     const key = keyOf(stream, group);
-    const line = this.#lines.get(key) ?? { waiters: new Set(), stop: null };
+    const line = this.#lines.get(key) ?? { waiters: [], stop: null };
     this.#lines.set(key, line);
-    line.waiters.add(wake);
+    const { waiters } = line;
+    waiters.splice(
+      countWhile(waiters.length, (at) => waiters[at]!.turn <= waiter.turn),
+      0,
+      waiter,
+    );
     if (line.stop === null) this.#await(line, stream, next);
     if (!this.#isLooking) this.#lookLater();
     return () => {
-      if (!line.waiters.delete(wake) || line.waiters.size > 0) return;
+      waiters.splice(waiters.indexOf(waiter), 1);
+      if (waiters.length > 0) return;
       line.stop?.();
       this.#lines.delete(key);
     };
@@ -71,13 +83,18 @@ export class Lines {
     this.#isLooking = this.#lines.size > 0;
     if (!this.#isLooking) return;
     this.#owner.clock.after(lookMilliseconds, () => {
-      for (const line of [...this.#lines.values()]) wakeFirst(line);
+      for (const line of [...this.#lines.values()]) {
+        // An entry that arrives while the first consumer is being answered must not go to the second one.
+        line.stop?.();
+        line.stop = null;
+        wakeFirst(line);
+      }
       this.#lookLater();
     });
   }
 }
 
 function wakeFirst({ waiters }: Line): void {
-  const [wake] = waiters;
+  const wake = waiters[0]?.wake;
   wake?.();
 }

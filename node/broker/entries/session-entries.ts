@@ -125,8 +125,8 @@ export class SessionEntries implements BrokerEntries {
     };
   }
 
-  wait(awaited: readonly Awaited[], milliseconds: number): Promise<number> {
-    return this.waiting.begin(awaited, milliseconds);
+  wait(awaited: readonly Awaited[], milliseconds: number, isFirst: boolean): Promise<number> {
+    return this.waiting.begin(awaited, milliseconds, isFirst);
   }
 
   #recordsOf(stream: QueueRecord, { key, use }: Job): Records {

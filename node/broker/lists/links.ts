@@ -42,6 +42,7 @@ export class Links {
   readonly #dirty = new Set<Link>();
   readonly #waiters = new Set<Waiter>();
   #isReviewing = false;
+  #lastTurn = 0;
 
   constructor(owner: Owner) {
     this.#owner = owner;
@@ -101,6 +102,11 @@ export class Links {
 
   get waiting(): number {
     return this.#waiters.size;
+  }
+
+  /** Returns a number that orders waiting commands: a lower one has waited longer. */
+  nextTurn(): number {
+    return ++this.#lastTurn;
   }
 
   beginWait(waiter: Waiter): void {

@@ -6,6 +6,8 @@
 import type { Clock, Cluster } from '../../../cluster/index.ts';
 
 export interface Poller {
+  /** From `Links.nextTurn`. A session that was woken in vain keeps its turn. */
+  readonly turn: number;
   readonly vhost: string;
   readonly keys: readonly string[];
   /** Tells the queue's shard that the queue is in use. */
@@ -99,12 +101,10 @@ export class Polls {
     cluster.queueStatus(queue.shard, queue.uid, (status) => {
       key.isAsking = false;
       // Without a status one session finds out what is wrong.
-      let left = Math.min(key.pollers.size, status?.ready ?? 1);
-      for (const poller of key.pollers) {
-        if (left-- === 0) break;
-        this.delete(poller);
-        poller.wake();
-      }
+      const count = status?.ready ?? 1;
+      if (count === 0) return;
+      for (const poller of [...key.pollers].sort((a, b) => a.turn - b.turn).slice(0, count))
+        if (this.delete(poller)) poller.wake();
     });
   }
 }

@@ -82,7 +82,7 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
   /** This session's part of `Links.watchedKeys`. */
   #watchedKeys = 0;
   /** The transaction whose time to wait runs, or is over. */
-  #wait: { readonly transaction: ListTransaction; timer: Timer | null } | null = null;
+  #wait: { readonly transaction: ListTransaction; readonly turn: number; timer: Timer | null } | null = null;
   /** Set by `stopWaiting`. */
   #stopped: (() => void) | null = null;
 
@@ -299,7 +299,8 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
       session.attempt(goOn);
     };
     links.beginWait(this);
-    links.polls.add((this.#poller = { vhost: session.vhost, keys, use: (name) => countUse(session, name), wake }));
+    const use = (name: string) => countUse(session, name);
+    links.polls.add((this.#poller = { turn: this.#wait!.turn, vhost: session.vhost, keys, use, wake }));
   }
 
   /** Ends the wait of the present pop or move. */
@@ -386,14 +387,14 @@ export class SessionLists implements BrokerLists, RoundOwner, Waiter {
     this.#round.send(json);
   }
 
-  #startTimer(transaction: ListTransaction, milliseconds: number): void {
+  #startTimer(transaction: ListTransaction, milliseconds: number, turn = this.session.broker.links.nextTurn()): void {
     const timer = this.session.broker.clock.after(Math.min(milliseconds, timerMillisecondsMax), () => {
       if (milliseconds > timerMillisecondsMax)
-        return this.#startTimer(transaction, milliseconds - timerMillisecondsMax);
-      this.#wait = { transaction, timer: null };
+        return this.#startTimer(transaction, milliseconds - timerMillisecondsMax, turn);
+      this.#wait = { transaction, turn, timer: null };
       this.#interrupt();
     });
-    this.#wait = { transaction, timer };
+    this.#wait = { transaction, turn, timer };
   }
 
   #isOver(transaction: ListTransaction): boolean {

@@ -119,6 +119,7 @@ function afterOf(word: Buffer | undefined, isOfGroup: boolean): EntryId | null {
 
 async function read(terms: Terms, sources: Source[], steps: Steps | null, waitMilliseconds: number): Promise<Write> {
   const { client, member } = terms;
+  let hasWaited = false;
   for (let [left, isFirst] = [waitMilliseconds, true]; ; isFirst = false) {
     await Promise.all(sources.map((source) => open(client, source, steps)));
     const found = member === null ? await findAfter(terms, sources) : await findForGroup(terms, sources, isFirst);
@@ -127,7 +128,8 @@ async function read(terms: Terms, sources: Source[], steps: Steps | null, waitMi
     const awaited = sources.map(
       ({ key, stream, next }): Awaited => ({ key, stream, next, group: member?.group ?? null }),
     );
-    if (left > 0) left = await park(client, client.login.entries.wait(awaited, left));
+    if (left > 0) left = await park(client, client.login.entries.wait(awaited, left, !hasWaited));
+    hasWaited = true;
     if (left === 0) return (writer) => writer.array(null);
   }
 }
